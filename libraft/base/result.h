@@ -31,7 +31,7 @@ inline std::unexpected<Error> fail(Error error) {
 #define RETURN_IF_ERROR(expression)                                     \
   do {                                                                  \
     if (auto raft_result_ = (expression); !raft_result_) [[unlikely]] { \
-      return ::raft::fail(std::move(raft_result_.error()));             \
+      return std::unexpected(std::move(raft_result_.error()));          \
     }                                                                   \
   } while (false)
 
@@ -40,7 +40,7 @@ inline std::unexpected<Error> fail(Error error) {
 #define RAFT_ASSIGN_OR_RETURN_INNER(result, target, expression) \
   auto result = (expression);                                   \
   if (!result) [[unlikely]]                                     \
-    return ::raft::fail(std::move(result.error()));             \
+    return std::unexpected(std::move(result.error()));          \
   target = std::move(*result)
 
 /// Assigns the value of `expression` (a Result<T>) to `target`, or returns its error from the calling

@@ -26,5 +26,4 @@ kvd_module(tools_common
     suggestion.cc
     table.cc
     timestamp.cc
-    units.cc
   LINKS raft_base Boost::program_options OpenSSL::Crypto)

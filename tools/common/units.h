@@ -1,25 +1,13 @@
-// Converts numbers, durations and sizes to and from text.
+// The numbers, durations and sizes in options and in output.
 #pragma once
 
-#include <chrono>
-#include <cstdint>
-#include <optional>
-#include <string>
-#include <string_view>
+#include "libraft/base/units.h"
 
 namespace tools {
 
-/// Parses a decimal integer. Returns nothing for anything else, including white space around it.
-std::optional<std::int64_t> parse_integer(std::string_view text);
-
-/// Parses a duration in Go's format: "300ms", "5s", "1m30s", "1.5h". A number without a unit is in seconds.
-/// Returns nothing for anything else, including negative durations and those of more than 100 years.
-std::optional<std::chrono::nanoseconds> parse_duration(std::string_view text);
-
-/// Formats a duration like Go, e.g. "1.983306ms", "5.000957465s", "2m3s".
-std::string format_duration(std::chrono::nanoseconds duration);
-
-/// Formats a size in powers of 1000 like etcdctl, e.g. "20 kB", "1.5 GB".
-std::string format_bytes(std::uint64_t bytes);
+using raft::format_bytes;
+using raft::format_duration;
+using raft::parse_duration;
+using raft::parse_integer;
 
 }  // namespace tools

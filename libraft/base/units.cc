@@ -1,11 +1,11 @@
-#include "tools/common/units.h"
+#include "libraft/base/units.h"
 
 #include <array>
 #include <charconv>
 #include <cmath>
 #include <cstdio>
 
-namespace tools {
+namespace raft {
 namespace {
 
 using std::chrono::nanoseconds;
@@ -101,4 +101,4 @@ std::string format_bytes(std::uint64_t bytes) {
   return fixed(value, value < 10 ? 1 : 0) + ' ' + std::string(kNames[power]);
 }
 
-}  // namespace tools
+}  // namespace raft

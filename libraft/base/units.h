@@ -1,0 +1,27 @@
+// Converts numbers, durations and sizes to and from text.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "libraft/export.h"
+
+namespace raft {
+
+/// Parses a decimal integer. Returns nothing for anything else, including white space around it.
+RAFT_EXPORT std::optional<std::int64_t> parse_integer(std::string_view text);
+
+/// Parses a duration in Go's format: "300ms", "5s", "1m30s", "1.5h". A number without a unit is in seconds.
+/// Returns nothing for anything else, including negative durations and those of more than 100 years.
+RAFT_EXPORT std::optional<std::chrono::nanoseconds> parse_duration(std::string_view text);
+
+/// Formats a duration like Go, e.g. "1.983306ms", "5.000957465s", "2m3s".
+RAFT_EXPORT std::string format_duration(std::chrono::nanoseconds duration);
+
+/// Formats a size in powers of 1000 like etcdctl, e.g. "20 kB", "1.5 GB".
+RAFT_EXPORT std::string format_bytes(std::uint64_t bytes);
+
+}  // namespace raft

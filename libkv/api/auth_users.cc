@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "libkv/api/auth_service.h"
-#include "libkv/server/passwords.h"
+#include "libkv/server/authentication/passwords.h"
 
 namespace kv::api {
 namespace {

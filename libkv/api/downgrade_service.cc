@@ -1,9 +1,9 @@
 // The method Downgrade of etcdserverpb.Maintenance.
 //
 // After an upgrade, members can be rolled back to the previous version until the upgrade is confirmed
-// (libkv/server/version_monitor.h). No request is needed to permit that. Until then, Status reports a
-// downgrade as enabled, and the action CANCEL confirms the upgrade. A confirmed upgrade cannot be undone, so
-// ENABLE and VALIDATE refuse every version.
+// (libkv/server/membership/version_monitor.h). No request is needed to permit that. Until then, Status
+// reports a downgrade as enabled, and the action CANCEL confirms the upgrade. A confirmed upgrade cannot be
+// undone, so ENABLE and VALIDATE refuse every version.
 #include <algorithm>
 #include <string_view>
 

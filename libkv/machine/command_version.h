@@ -3,9 +3,9 @@
 //
 // Every member reports the newest version that it supports to the others. The leader raises the version of
 // the cluster to the lowest of them, through the log. In a new cluster this happens immediately, after an
-// upgrade when the upgrade is confirmed (libkv/server/version_monitor.h). Until then, members can be upgraded
-// and rolled back one at a time. The version is never lowered, and a member that does not support it does not
-// start.
+// upgrade when the upgrade is confirmed (libkv/server/membership/version_monitor.h). Until then, members can
+// be upgraded and rolled back one at a time. The version is never lowered, and a member that does not support
+// it does not start.
 #pragma once
 
 #include <cstdint>

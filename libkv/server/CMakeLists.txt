@@ -1,31 +1,26 @@
 kvd_module(kv_server
   SOURCES
-    login_attempt_limiter.cc
-    authenticator.cc
-    auto_compaction.cc
-    component_registry.cc
-    divergence_detector.cc
-    auth_failure_log.cc
-    maintenance_thread.cc
-    leader_tracker.cc
-    lease_service.cc
-    lease_timers.cc
-    jwt.cc
-    membership_manager.cc
-    component_message.cc
-    password_thread.cc
-    passwords.cc
-    peer_directory.cc
-    peer_url_announcer.cc
-    connection_tracker.cc
-    proposed_writes.cc
-    reconfiguration.cc
-    replica_server.cc
-    requests.cc
-    space_policy.cc
-    space_monitor.cc
-    state_comparison.cc
-    token_table.cc
-    version_monitor.cc
-    watch_service.cc
+    component_message.cc component_registry.cc replica_server.cc watch_service.cc
+    authentication/auth_failure_log.cc authentication/authenticator.cc authentication/jwt.cc
+    authentication/login_attempt_limiter.cc authentication/password_thread.cc authentication/passwords.cc
+    authentication/token_table.cc
+    divergence/divergence_detector.cc divergence/state_comparison.cc
+    leases/lease_service.cc leases/lease_timers.cc
+    membership/connection_tracker.cc membership/membership_manager.cc membership/peer_directory.cc
+    membership/peer_url_announcer.cc membership/reconfiguration.cc membership/version_monitor.cc
+    requests/leader_tracker.cc requests/proposed_writes.cc requests/requests.cc
+    space/auto_compaction.cc space/maintenance_thread.cc space/space_monitor.cc space/space_policy.cc
   LINKS kv_auth kv_lease kv_machine kv_watch raft_node OpenSSL::Crypto Boost::json PkgConfig::CRYPT)
+
+# Programs may also include these installed headers without their folder.
+foreach(header
+    authentication/auth_failure_log.h authentication/authenticator.h authentication/jwt.h
+    authentication/login_attempt_limiter.h authentication/password_thread.h authentication/passwords.h
+    authentication/token_table.h divergence/divergence_detector.h divergence/state_comparison.h
+    divergence/state_hash_history.h leases/lease_timers.h membership/own_peer_urls.h space/auto_compaction.h)
+  cmake_path(GET header FILENAME name)
+  file(CONFIGURE OUTPUT aliases/${name} CONTENT "#include \"libkv/server/${header}\"\n")
+endforeach()
+if(BUILD_SHARED_LIBS)
+  install(DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/aliases/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/kvd/libkv/server COMPONENT libkv-dev)
+endif()

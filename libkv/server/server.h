@@ -181,7 +181,7 @@ class KvServer {
   /// kAuthNotEnabled, kAuthFailed, kNoPasswordUser or kNoSigningKey, and with kTooManyRequests if there were
   /// too many failed attempts for the user from the client's address.
   virtual void authenticate(Credentials credentials, AuthenticateDone done) = 0;
-  /// Returns the hash of a password. Requires is_hashable (libkv/server/passwords.h).
+  /// Returns the hash of a password. Requires is_hashable (libkv/server/authentication/passwords.h).
   virtual void hash_password(std::string password, HashDone done) = 0;
   /// Returns the user of a token, as of the last applied entry, and extends the lifetime of the token. Does
   /// not block.

@@ -40,6 +40,9 @@ def check_unused_files(paths: list) -> list:
     for path in paths:
         folder, _, name = path.rpartition("/")
         if path.endswith((".cc", ".proto")):
+            if not (ROOT / folder / "CMakeLists.txt").is_file():  # a subfolder of a module
+                folder = folder.rpartition("/")[0]
+                name = path.removeprefix(folder + "/")
             cmake = ROOT / folder / "CMakeLists.txt"
             if not cmake.is_file() or not re.search(rf"(?<![\w/]){re.escape(name)}(?!\w)|GLOB", cmake.read_text()):
                 errors.append(f"{path}: is in no CMakeLists.txt")

@@ -5,7 +5,7 @@
 #include <set>
 #include <span>
 
-#include "libkv/server/space_policy.h"
+#include "libkv/server/space/space_policy.h"
 #include "tools/common/initial_cluster.h"
 #include "tools/common/units.h"
 #include "tools/kvd/join.h"

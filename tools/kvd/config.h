@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "libkv/server/auto_compaction.h"
-#include "libkv/server/jwt.h"
+#include "libkv/server/authentication/jwt.h"
+#include "libkv/server/space/auto_compaction.h"
 #include "libraft/base/log_sink.h"
 #include "libraft/socket/tls_options.h"
 #include "tools/common/join_token.h"

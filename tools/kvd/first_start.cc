@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "libkv/machine/ids.h"
-#include "libkv/server/reconfiguration.h"
+#include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/checksum.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/membership.h"

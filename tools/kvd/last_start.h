@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "libkv/server/own_peer_urls.h"
+#include "libkv/server/membership/own_peer_urls.h"
 #include "libraft/base/result.h"
 #include "tools/kvd/config.h"
 

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <random>
 
-#include "libkv/server/space_policy.h"
+#include "libkv/server/space/space_policy.h"
 #include "tools/kvd/open_files.h"
 
 namespace tools::kvd {

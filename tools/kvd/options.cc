@@ -2,7 +2,7 @@
 
 #include <array>
 
-#include "libkv/server/passwords.h"
+#include "libkv/server/authentication/passwords.h"
 #include "libraft/core/membership.h"
 
 namespace tools::kvd {

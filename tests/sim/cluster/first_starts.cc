@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "libkv/machine/ids.h"
-#include "libkv/server/reconfiguration.h"
+#include "libkv/server/membership/reconfiguration.h"
 #include "libraft/core/describe.h"
 #include "tests/sim/cluster/cluster.h"
 

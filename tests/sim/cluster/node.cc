@@ -264,7 +264,7 @@ void Node::tick() {
 
 void Node::receive(raft::NodeId from, std::vector<raft::Message> messages) {
   if (!running()) return;
-  // All members report their addresses to each other (libkv/server/peer_url_announcer.h).
+  // All members report their addresses to each other (libkv/server/membership/peer_url_announcer.h).
   if (known_peers_ && !known_peers_->contains(from)) directory_->set_reported_urls(from, {"http://reported"});
   input_.messages.emplace_back(from, std::move(messages));
   schedule_step();

@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "libkv/machine/state_machine.h"
-#include "libkv/server/lease_timers.h"
-#include "libkv/server/peer_directory.h"
-#include "libkv/server/proposed_writes.h"
+#include "libkv/server/leases/lease_timers.h"
+#include "libkv/server/membership/peer_directory.h"
+#include "libkv/server/requests/proposed_writes.h"
 #include "libkv/watch/hub.h"
 #include "libraft/disk/fail_stop_env.h"
 #include "libraft/log/log_store.h"

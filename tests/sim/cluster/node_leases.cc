@@ -1,6 +1,6 @@
-// The commands that members propose themselves: those for leases, as in libkv/server/lease_service.cc, and
-// the one that raises the command version. The leader measures leases with an exact clock, even if its ticks
-// are too long or too short.
+// The commands that members propose themselves: those for leases, as in libkv/server/leases/lease_service.cc,
+// and the one that raises the command version. The leader measures leases with an exact clock, even if its
+// ticks are too long or too short.
 #include <utility>
 
 #include "libkv/machine/command_version.h"
@@ -28,7 +28,7 @@ void Node::update_lease_keeper() {
   raise_command_version();
 }
 
-/// A new cluster begins to use all commands at once (libkv/server/version_monitor.h).
+/// A new cluster begins to use all commands at once (libkv/server/membership/version_monitor.h).
 void Node::raise_command_version() {
   if (machine_->command_version() == kv::kSupportedVersion) return;
   kv::RaiseVersionOp raise{.version = kv::kSupportedVersion, .members = {}};

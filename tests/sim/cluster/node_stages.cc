@@ -61,7 +61,7 @@ raft::Result<void> Node::apply(std::span<const raft::Entry> entries) {
   return {};
 }
 
-/// The same as Requests::on_applied() in libkv/server/requests.cc.
+/// The same as Requests::on_applied() in libkv/server/requests/requests.cc.
 void Node::answer_writes(std::span<const kv::AppliedCommand> applied, raft::Term term) {
   std::vector<const kv::AppliedCommand*> answers;
   for (const kv::AppliedCommand& one : applied) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "libkv/machine/command_version.h"
-#include "libkv/server/reconfiguration.h"
+#include "libkv/server/membership/reconfiguration.h"
 #include "libraft/core/describe.h"
 #include "tests/sim/run/seed.h"
 #include "tests/sim/scenarios/scenario.h"

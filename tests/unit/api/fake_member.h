@@ -13,7 +13,7 @@
 #include <string>
 #include <utility>
 
-#include "libkv/server/authenticator.h"
+#include "libkv/server/authentication/authenticator.h"
 #include "libkv/server/server.h"
 #include "libkv/server/watch_service.h"
 #include "tests/unit/server/fake_member_context.h"

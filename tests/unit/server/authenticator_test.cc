@@ -1,4 +1,4 @@
-#include "libkv/server/authenticator.h"
+#include "libkv/server/authentication/authenticator.h"
 
 #include <gtest/gtest.h>
 

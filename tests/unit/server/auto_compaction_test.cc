@@ -1,4 +1,4 @@
-#include "libkv/server/auto_compaction.h"
+#include "libkv/server/space/auto_compaction.h"
 
 #include <gtest/gtest.h>
 

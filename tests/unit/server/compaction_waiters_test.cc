@@ -1,4 +1,4 @@
-#include "libkv/server/compaction_waiters.h"
+#include "libkv/server/space/compaction_waiters.h"
 
 #include <gtest/gtest.h>
 

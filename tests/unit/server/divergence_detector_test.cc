@@ -1,4 +1,4 @@
-#include "libkv/server/divergence_detector.h"
+#include "libkv/server/divergence/divergence_detector.h"
 
 #include <gtest/gtest.h>
 

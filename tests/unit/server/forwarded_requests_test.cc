@@ -1,4 +1,4 @@
-#include "libkv/server/forwarded_requests.h"
+#include "libkv/server/requests/forwarded_requests.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "libkv/server/jwt.h"
+#include "libkv/server/authentication/jwt.h"
 
 #include <gtest/gtest.h>
 #include <openssl/pem.h>

@@ -1,4 +1,4 @@
-#include "libkv/server/leader_tracker.h"
+#include "libkv/server/requests/leader_tracker.h"
 
 #include <gtest/gtest.h>
 

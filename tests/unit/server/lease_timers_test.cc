@@ -1,4 +1,4 @@
-#include "libkv/server/lease_timers.h"
+#include "libkv/server/leases/lease_timers.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "libkv/server/login_attempt_limiter.h"
+#include "libkv/server/authentication/login_attempt_limiter.h"
 
 #include <gtest/gtest.h>
 

@@ -5,7 +5,7 @@
 
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/ids.h"
-#include "libkv/server/reconfiguration.h"
+#include "libkv/server/membership/reconfiguration.h"
 #include "tests/unit/server/members_fixture.h"
 
 namespace kv {

@@ -1,4 +1,4 @@
-#include "libkv/server/passwords.h"
+#include "libkv/server/authentication/passwords.h"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 #include <string>
 #include <thread>
 
-#include "libkv/server/password_thread.h"
+#include "libkv/server/authentication/password_thread.h"
 
 namespace kv {
 namespace {

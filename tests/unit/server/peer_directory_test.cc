@@ -1,4 +1,4 @@
-#include "libkv/server/peer_directory.h"
+#include "libkv/server/membership/peer_directory.h"
 
 #include <gtest/gtest.h>
 

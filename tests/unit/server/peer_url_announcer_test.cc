@@ -1,6 +1,6 @@
 // Tests that a member whose peer URLs have changed reports them to the other members and updates the member
 // table.
-#include "libkv/server/peer_url_announcer.h"
+#include "libkv/server/membership/peer_url_announcer.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "libkv/server/pending_requests.h"
+#include "libkv/server/requests/pending_requests.h"
 
 #include <gtest/gtest.h>
 

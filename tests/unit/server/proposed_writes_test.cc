@@ -1,4 +1,4 @@
-#include "libkv/server/proposed_writes.h"
+#include "libkv/server/requests/proposed_writes.h"
 
 #include <gtest/gtest.h>
 

@@ -1,9 +1,9 @@
-#include "libkv/server/reconfiguration.h"
+#include "libkv/server/membership/reconfiguration.h"
 
 #include <gtest/gtest.h>
 
 #include "libkv/machine/command_version.h"
-#include "libkv/server/connection_tracker.h"
+#include "libkv/server/membership/connection_tracker.h"
 
 namespace kv {
 namespace {

@@ -1,4 +1,4 @@
-#include "libkv/server/space_monitor.h"
+#include "libkv/server/space/space_monitor.h"
 
 #include <gtest/gtest.h>
 

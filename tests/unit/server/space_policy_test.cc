@@ -1,4 +1,4 @@
-#include "libkv/server/space_policy.h"
+#include "libkv/server/space/space_policy.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "libkv/server/state_comparison.h"
+#include "libkv/server/divergence/state_comparison.h"
 
 #include <gtest/gtest.h>
 

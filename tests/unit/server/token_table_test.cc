@@ -1,4 +1,4 @@
-#include "libkv/server/token_table.h"
+#include "libkv/server/authentication/token_table.h"
 
 #include <gtest/gtest.h>
 

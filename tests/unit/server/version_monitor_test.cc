@@ -1,4 +1,4 @@
-#include "libkv/server/version_monitor.h"
+#include "libkv/server/membership/version_monitor.h"
 
 #include <gtest/gtest.h>
 

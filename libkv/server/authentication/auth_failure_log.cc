@@ -1,0 +1,45 @@
+#include "libkv/server/authentication/auth_failure_log.h"
+
+#include <cstdio>
+#include <string>
+
+namespace kv {
+namespace {
+
+constexpr std::chrono::seconds kPause{1};
+constexpr std::size_t kShownMax = 64;
+
+std::string printable(std::string_view bytes) {
+  std::string text;
+  for (const char c : bytes.substr(0, kShownMax)) {
+    if (c >= ' ' && c <= '~' && c != '"' && c != '\\') {
+      text += c;
+      continue;
+    }
+    char escaped[5];
+    std::snprintf(escaped, sizeof(escaped), "\\x%02x", static_cast<unsigned char>(c));
+    text += escaped;
+  }
+  if (bytes.size() > kShownMax) text += "...";
+  return text;
+}
+
+}  // namespace
+
+void AuthFailureLog::failed(std::string_view user, std::string_view client, std::string_view reason,
+                            Clock::time_point now) {
+  const std::uint64_t count = count_.fetch_add(1, std::memory_order_relaxed) + 1;
+  std::uint64_t since = 0;
+  {
+    const std::lock_guard lock(mutex_);
+    if (logged_count_ != 0 && now - logged_at_ < kPause) return;
+    since = count - logged_count_;
+    logged_at_ = now;
+    logged_count_ = count;
+  }
+  context_.log(raft::LogLevel::kWarning, "event=authentication-failed user=\"" + printable(user) +
+                                             "\" client=" + printable(client) + " reason=\"" +
+                                             std::string(reason) + "\" failures=" + std::to_string(since));
+}
+
+}  // namespace kv

@@ -1,0 +1,292 @@
+#include "libkv/server/authentication/authenticator.h"
+
+#include <openssl/crypto.h>
+
+#include <cmath>
+#include <utility>
+#include <vector>
+
+#include "libraft/base/source_address.h"
+
+namespace kv {
+namespace {
+
+/// How often an authentication is repeated because users or roles have changed in the meantime.
+constexpr int kTriesMax = 16;
+/// The interval at which expired tokens are removed.
+constexpr std::chrono::seconds kTokenSweepInterval{5};
+
+void wipe(std::string& secret) {
+  OPENSSL_cleanse(secret.data(), secret.size());
+}
+
+std::unexpected<AuthRefusal> failure(ServerError error, Stage stage = Stage::kQueued) {
+  return std::unexpected(AuthRefusal(RequestFailure{error, stage}));
+}
+
+}  // namespace
+
+Authenticator::Authenticator(const AuthenticatorOptions& options, MemberContext& context)
+    : options_(options),
+      context_(context),
+      tokens_(options.tokens),
+      attempts_(options.attempts),
+      failures_(context),
+      revision_(context.auth()->revision()),
+      applied_(context.applied().index.value()),
+      passwords_(options.passwords_max) {}
+
+void Authenticator::authenticate(Credentials credentials, AuthenticateDone done) {
+  std::string source = raft::source_of(credentials.client);
+  start_attempt(
+      std::make_shared<Attempt>(std::move(credentials), std::move(done), Clock::now(), std::move(source)));
+}
+
+void Authenticator::make_own_token(AuthenticateDone done) {
+  auto attempt =
+      std::make_shared<Attempt>(Credentials{.user = std::string(kRootUser), .password = {}, .client = {}},
+                                std::move(done), Clock::now(), std::string(), 0, true);
+  register_token(attempt, context_.auth()->revision());
+}
+
+/// The linearizable read ensures that all changes of users that any member has acknowledged are taken into
+/// account.
+void Authenticator::start_attempt(const AttemptPtr& attempt) {
+  context_.read([this, attempt](const std::expected<ReadView, RequestFailure>& view) {
+    if (!view) return attempt->done(std::unexpected(AuthRefusal(view.error())));
+    if (!context_.auth()->enabled()) {
+      return attempt->done(std::unexpected(AuthRefusal(KvError::kAuthNotEnabled)));
+    }
+    enqueue(attempt);
+  });
+}
+
+void Authenticator::enqueue(const AttemptPtr& attempt) {
+  if (!check_attempt_limit(attempt)) return;
+  // Sources of failures come last, so that guesses delay nobody else, wherever they come from.
+  const double failures = attempts_.failures_from(attempt->source, Clock::now());
+  const bool taken =
+      passwords_.add({.run = [this, attempt] { verify(attempt); },
+                      .dropped = [attempt](ServerError error) { attempt->done(failure(error)); },
+                      .source = attempt->source,
+                      .delay = static_cast<std::size_t>(std::ceil(failures))});
+  if (!taken) attempt->done(failure(ServerError::kTooManyRequests));
+}
+
+bool Authenticator::check_attempt_limit(const AttemptPtr& attempt) {
+  const Credentials& given = attempt->credentials;
+  const auto now = Clock::now();
+  if (attempts_.may_try(given.user, attempt->source, now)) return true;
+  failures_.failed(given.user, given.client, "too many failed attempts", now);
+  attempt->done(failure(ServerError::kTooManyRequests));
+  return false;
+}
+
+/// Runs on the password thread. Takes the same time whether or not the user exists, so that the response does
+/// not reveal it.
+void Authenticator::verify(const AttemptPtr& attempt) {
+  const auto now = Clock::now();
+  const Credentials& given = attempt->credentials;
+  if (now - attempt->since >= options_.request_timeout) return attempt->done(failure(ServerError::kTimeout));
+  if (!check_attempt_limit(attempt)) return;  // other attempts may have failed in the meantime
+  const auto table = context_.auth();
+  const User* const user = table->find_user(given.user);
+  if (user != nullptr && user->no_password) {
+    failures_.failed(given.user, given.client, "the user has no password", now);
+    attempts_.failed(given.user, attempt->source, now);
+    return attempt->done(failure(ServerError::kNoPasswordUser));
+  }
+  const bool right = verify_password(given.password, user == nullptr ? dummy_hash() : user->password_hash);
+  if (!right || user == nullptr) return refuse(attempt, KvError::kAuthFailed);
+  if (options_.jwt) return issue_jwt(attempt, table->revision());
+  register_token(attempt, table->revision());
+}
+
+std::string Authenticator::dummy_hash() {
+  if (dummy_hash_.empty()) dummy_hash_ = kv::hash_password("", options_.bcrypt_cost).value_or("");
+  return dummy_hash_;
+}
+
+void Authenticator::refuse(const AttemptPtr& attempt, KvError error) {
+  const auto now = Clock::now();
+  attempts_.failed(attempt->credentials.user, attempt->source, now);
+  failures_.failed(attempt->credentials.user, attempt->credentials.client, "wrong user or password", now);
+  wipe(attempt->credentials.password);
+  attempt->done(std::unexpected(AuthRefusal(error)));
+}
+
+void Authenticator::issue_jwt(const AttemptPtr& attempt, std::uint64_t revision) {
+  wipe(attempt->credentials.password);
+  if (!options_.jwt->can_sign()) return attempt->done(failure(ServerError::kNoSigningKey));
+  auto token =
+      options_.jwt->sign({.user = attempt->credentials.user, .revision = revision}, Jwt::Clock::now());
+  if (!token) return attempt->done(failure(ServerError::kNoRandomNumbers));
+  attempt->done(std::move(*token));
+}
+
+/// Registers the token through the log. The command fails if users or roles have changed since the password
+/// was verified.
+void Authenticator::register_token(const AttemptPtr& attempt, std::uint64_t revision) {
+  auto secret = new_token_secret();
+  if (!secret) return attempt->done(failure(ServerError::kNoRandomNumbers));
+  AuthenticateOp op{
+      .user = attempt->credentials.user, .token_digest = digest_of_secret(*secret), .revision = revision};
+  const auto on_outcome = [this, attempt, secret = std::move(*secret)](const auto& outcome) {
+    on_token_registered(attempt, secret, outcome);
+  };
+  if (attempt->is_for_member) return context_.propose(op, on_outcome);
+  context_.write(std::move(op), on_outcome);
+}
+
+void Authenticator::on_token_registered(const AttemptPtr& attempt, const std::string& secret,
+                                        const std::expected<Outcome, RequestFailure>& outcome) {
+  if (!outcome) return attempt->done(std::unexpected(AuthRefusal(outcome.error())));
+  const auto index = outcome->result ? tokens_.index_of(digest_of_secret(secret)) : std::nullopt;
+  if (index) {
+    wipe(attempt->credentials.password);
+    return attempt->done(secret + "." + std::to_string(index->value()));
+  }
+  // If the token was removed again in the same batch, its user was changed in that batch, too.
+  const bool users_changed = outcome->result || outcome->result.error() == KvError::kAuthOldRevision;
+  if (users_changed && ++attempt->tries < kTriesMax) {
+    return attempt->is_for_member ? register_token(attempt, context_.auth()->revision())
+                                  : start_attempt(attempt);
+  }
+  attempt->done(
+      std::unexpected(AuthRefusal(outcome->result ? KvError::kAuthOldRevision : outcome->result.error())));
+}
+
+void Authenticator::hash_password(std::string password, HashDone done) {
+  const auto secret =
+      std::make_shared<std::string>(std::move(password));  // shared, so that the password is not copied
+  const auto work = [this, secret, done] {
+    auto hash = kv::hash_password(*secret, options_.bcrypt_cost);
+    wipe(*secret);
+    if (!hash) return done(std::unexpected(ServerError::kNoRandomNumbers));
+    done(std::move(*hash));
+  };
+  const bool taken =
+      passwords_.add({.run = work, .dropped = [done](ServerError error) { done(std::unexpected(error)); }});
+  if (!taken) done(std::unexpected(ServerError::kTooManyRequests));
+}
+
+std::optional<Principal> Authenticator::principal_of(std::string_view text) const {
+  const auto token = Token::parse(text);
+  if (!token) return options_.jwt ? options_.jwt->verify(text, Jwt::Clock::now()) : std::nullopt;
+  const std::uint64_t known =
+      revision();  // read before the table, so that a change in between makes the principal outdated
+  auto user = tokens_.find_user_and_renew(*token, TokenTable::Clock::now());
+  if (!user) return std::nullopt;
+  return Principal{.user = std::move(*user), .revision = known};
+}
+
+void Authenticator::await_principal(std::string_view text, std::string_view client, PrincipalDone done) {
+  const auto token = Token::parse(text);
+  const bool is_not_applied_yet = token && token->index.value() > applied_.load();
+  if (is_not_applied_yet) {
+    std::unique_lock lock(mutex_);
+    if (!closed_ && waiting_.size() < options_.tokens_awaited_max) {
+      waiting_.emplace(token->index.value(), Waiting{.token = std::string(text),
+                                                     .client = std::string(client),
+                                                     .done = std::move(done),
+                                                     .until = Clock::now() + options_.request_timeout});
+      waiting_count_.store(waiting_.size());
+      lock.unlock();
+      // The entry may have been applied before the request was added to waiting_.
+      return release(raft::Index(applied_.load()));
+    }
+  }
+  answer({.token = std::string(text), .client = std::string(client), .done = std::move(done), .until = {}});
+}
+
+void Authenticator::answer(const Waiting& one) {
+  auto principal = principal_of(one.token);
+  if (!principal) failures_.failed("", one.client, "invalid auth token", Clock::now());
+  one.done(std::move(principal));
+}
+
+void Authenticator::on_applied(AppliedBatch& batch) {
+  const bool concerned = batch.holds<AuthenticateResult>() || batch.holds<AuthResult>();
+  process_outcomes(
+      concerned ? std::span<const AppliedCommand>(batch.outcomes) : std::span<const AppliedCommand>(),
+      batch.entries.back().index);
+}
+
+void Authenticator::process_outcomes(std::span<const AppliedCommand> outcomes, raft::Index last) {
+  for (const AppliedCommand& one : outcomes) {
+    if (!one.outcome.result) continue;
+    if (const auto* const made = std::get_if<AuthenticateResult>(&*one.outcome.result)) {
+      tokens_.add(made->token_digest, made->user, one.index, TokenTable::Clock::now());
+    } else if (const auto* const changed = std::get_if<AuthResult>(&*one.outcome.result)) {
+      if (!changed->enabled) tokens_.clear();
+      if (!changed->invalidated_user.empty()) tokens_.drop_user(changed->invalidated_user);
+      revision_.store(changed->revision, std::memory_order_release);
+    }
+  }
+  applied_.store(last.value());
+  if (waiting_count_.load() != 0) release(last);
+}
+
+/// The snapshot may contain changes that invalidated tokens, so all tokens are removed.
+void Authenticator::on_snapshot_installed() {
+  const raft::Index last = context_.applied().index;
+  tokens_.clear();
+  revision_.store(context_.auth()->revision(), std::memory_order_release);
+  applied_.store(last.value());
+  release(last);
+}
+
+void Authenticator::release(raft::Index applied) {
+  std::vector<Waiting> due;
+  {
+    const std::lock_guard lock(mutex_);
+    const auto end = waiting_.upper_bound(applied.value());
+    for (auto it = waiting_.begin(); it != end; ++it) due.push_back(std::move(it->second));
+    waiting_.erase(waiting_.begin(), end);
+    waiting_count_.store(waiting_.size());
+  }
+  for (const Waiting& one : due) answer(one);
+}
+
+void Authenticator::on_tick(Clock::time_point now) {
+  if (now - swept_at_ >= kTokenSweepInterval) {
+    swept_at_ = now;
+    tokens_.expire(TokenTable::Clock::now());
+  }
+  if (waiting_count_.load() == 0) return;
+  std::vector<Waiting> late;
+  {
+    const std::lock_guard lock(mutex_);
+    for (auto it = waiting_.begin(); it != waiting_.end();) {
+      if (it->second.until > now) {
+        ++it;
+        continue;
+      }
+      late.push_back(std::move(it->second));
+      it = waiting_.erase(it);
+    }
+    waiting_count_.store(waiting_.size());
+  }
+  for (const Waiting& one : late) answer(one);
+}
+
+AuthCounts Authenticator::counts() const {
+  return {.failures = failures_.count(), .tokens = tokens_.size()};
+}
+
+void Authenticator::stop_threads() {
+  passwords_.stop();
+}
+
+void Authenticator::fail_requests() {
+  std::multimap<std::uint64_t, Waiting> rest;
+  {
+    const std::lock_guard lock(mutex_);
+    closed_ = true;
+    rest.swap(waiting_);
+    waiting_count_.store(0);
+  }
+  for (const auto& [index, one] : rest) one.done(std::nullopt);
+}
+
+}  // namespace kv

@@ -1,0 +1,68 @@
+#include "libkv/server/authentication/password_thread.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "libraft/base/thread_name.h"
+
+namespace kv {
+
+/// Each source has one piece of work in each turn.
+std::size_t PasswordThread::turn_of(const Work& work) const {
+  std::size_t turn = turn_ + work.delay;
+  for (const Waiting& other : waiting_) {
+    if (other.work.source == work.source) turn = std::max(turn, other.turn + 1);
+  }
+  return turn;
+}
+
+bool PasswordThread::add(Work work) {
+  std::optional<Work> displaced;
+  {
+    const std::lock_guard lock(mutex_);
+    if (stopping_) return false;
+    const std::size_t turn = turn_of(work);
+    if (waiting_.size() >= waiting_max_) {
+      if (waiting_.empty() || waiting_.back().turn <= turn) return false;
+      displaced = std::move(waiting_.back().work);
+      waiting_.pop_back();
+    }
+    waiting_.insert(std::ranges::upper_bound(waiting_, turn, {}, &Waiting::turn),
+                    Waiting{.work = std::move(work), .turn = turn});
+    if (!std::exchange(started_, true)) thread_ = std::thread([this] { run(); });
+    changed_.notify_one();
+  }
+  if (displaced) displaced->dropped(ServerError::kTooManyRequests);
+  return true;
+}
+
+void PasswordThread::run() {
+  raft::set_thread_name("passwords");
+  for (;;) {
+    Work work;
+    {
+      std::unique_lock lock(mutex_);
+      changed_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
+      if (stopping_) return;
+      turn_ = waiting_.front().turn;
+      work = std::move(waiting_.front().work);
+      waiting_.pop_front();
+    }
+    work.run();
+  }
+}
+
+void PasswordThread::stop() {
+  std::deque<Waiting> dropped;
+  {
+    const std::lock_guard lock(mutex_);
+    stopping_ = true;
+    dropped.swap(waiting_);
+    changed_.notify_all();
+  }
+  for (const Waiting& one : dropped) one.work.dropped(ServerError::kStopped);
+  if (thread_.joinable()) thread_.join();
+}
+
+}  // namespace kv

@@ -1,0 +1,212 @@
+#include "libkv/server/leases/lease_service.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kv {
+namespace {
+
+/// The maximum number of requests that wait for the revocation of one lease. Others are repeated by the
+/// member that sent them.
+constexpr std::size_t kAwaitingRevokeMax = 64;
+
+bool is_about_leases(const AppliedCommand& one) {
+  if (one.is_retry) return false;  // was processed when the first attempt was applied
+  return one.outcome.result && (std::holds_alternative<LeaseGrantResult>(*one.outcome.result) ||
+                                std::holds_alternative<LeaseRevokeResult>(*one.outcome.result) ||
+                                std::holds_alternative<LeaseCheckpointResult>(*one.outcome.result));
+}
+
+}  // namespace
+
+LeaseService::LeaseService(const LeaseTimerOptions& timers, const ForwardedRequestsOptions& requests,
+                           MemberContext& context, const SharedLeaseTable& leases)
+    : context_(context),
+      leases_(leases),
+      requests_(requests, context,
+                {.encode = encode_lease_message,
+                 .decode = decode_lease_message,
+                 .answer = [this](const LeaseMessage& request,
+                                  Reply reply) { answer(request, std::move(reply)); }}),
+      timers_(timers) {}
+
+void LeaseService::answer(const LeaseMessage& request, Reply reply) {
+  Clock::time_point active_time;
+  {
+    const std::lock_guard lock(mutex_);
+    active_time = timers_.active_time(Clock::now());
+    if (!timers_.is_leader()) return;
+  }
+  context_.read([this, kind = request.kind, lease = request.lease, active_time,
+                 reply = std::move(reply)](const auto& view) {
+    if (!view) return reply(std::nullopt);
+    if (kind == LeaseRequestKind::kKeepAlive) return renew(lease, active_time, reply);
+    reply(local_ttl(lease));
+  });
+}
+
+void LeaseService::renew(std::int64_t lease, Clock::time_point active_time, Reply reply) {
+  std::optional<LeaseTtl> response;
+  {
+    const std::lock_guard lock(mutex_);
+    switch (timers_.renew(lease, active_time, Clock::now())) {
+      case Renewal::kRenewed: {
+        const auto info = leases_.read([&](const LeaseTable& table) { return table.find(lease); });
+        const std::int64_t ttl = info ? info->ttl : 0;
+        ++counts_.renewed;
+        response = LeaseTtl{.ttl = ttl, .granted = ttl};
+        break;
+      }
+      case Renewal::kUnknown:
+        response = LeaseTtl{};
+        break;
+      case Renewal::kExpired: {
+        auto& waiting = awaiting_revoke_[lease];
+        if (waiting.size() < kAwaitingRevokeMax) {
+          waiting.push_back(std::move(reply));
+          return;
+        }
+        break;
+      }
+      case Renewal::kNeedsCheckpoint: {
+        const auto retry = [this, lease, active_time, reply](const auto& outcome) {
+          if (outcome && outcome->result) return renew(lease, active_time, reply);
+          reply(std::nullopt);
+        };
+        proposals_.emplace_back(LeaseCheckpointOp{.term = term_, .leases = {{lease, 0}}}, retry);
+        break;
+      }
+      case Renewal::kNotLeader:
+        break;
+    }
+  }
+  if (response) return reply(response);
+  propose_queued();
+}
+
+std::optional<LeaseTtl> LeaseService::local_ttl(std::int64_t lease) const {
+  const std::lock_guard lock(mutex_);
+  if (!timers_.is_leader()) return std::nullopt;
+  const auto info = leases_.read([&](const LeaseTable& table) { return table.find(lease); });
+  const auto left = timers_.remaining(lease, Clock::now());
+  if (!info || !left) return LeaseTtl{.ttl = -1, .granted = 0};
+  return LeaseTtl{.ttl = *left, .granted = info->ttl};
+}
+
+void LeaseService::on_status_changed(const raft::CoreStatus& status) {
+  std::unordered_map<std::int64_t, std::vector<Reply>> released;
+  {
+    const std::lock_guard lock(mutex_);
+    const bool leads = status.role == raft::RoleName::kLeader;
+    if (leads && !(timers_.is_leader() && term_ == status.term)) {
+      term_ = status.term;
+      // Holds the lock, as the function that processes applied batches does. So a lease that is granted at
+      // the same time is either in this list or passed to granted() later.
+      timers_.become_leader(term_, Clock::now(),
+                            leases_.read([](const LeaseTable& table) { return table.list(); }));
+      released.swap(awaiting_revoke_);
+    } else if (!leads && timers_.is_leader()) {
+      timers_.become_follower();
+      released.swap(awaiting_revoke_);
+    }
+  }
+  for (auto& [lease, replies] : released) {
+    for (Reply& reply : replies) reply(std::nullopt);
+  }
+  requests_.on_status_changed(status);  // last, because this member may answer them now
+}
+
+void LeaseService::on_applied(AppliedBatch& batch) {
+  if (!batch.holds<LeaseGrantResult>() && !batch.holds<LeaseRevokeResult>() &&
+      !batch.holds<LeaseCheckpointResult>()) {
+    return;
+  }
+  std::vector<Reply> ended;
+  {
+    const std::lock_guard lock(mutex_);
+    const auto now = Clock::now();
+    for (const AppliedCommand& one : batch.outcomes) {
+      if (is_about_leases(one)) process_result(*one.outcome.result, now, ended);
+    }
+  }
+  for (Reply& reply : ended) reply(LeaseTtl{});
+}
+
+void LeaseService::process_result(const OperationResult& result, Clock::time_point now,
+                                  std::vector<Reply>& ended) {
+  if (const auto* grant = std::get_if<LeaseGrantResult>(&result)) {
+    ++counts_.granted;
+    timers_.granted(grant->lease, grant->ttl, now);
+  } else if (const auto* revoke = std::get_if<LeaseRevokeResult>(&result)) {
+    ++counts_.revoked;
+    if (revoke->expired && timers_.is_leader()) ++counts_.expired;
+    timers_.ended(revoke->lease);
+    if (auto waiting = awaiting_revoke_.extract(revoke->lease); !waiting.empty()) {
+      std::ranges::move(waiting.mapped(), std::back_inserter(ended));
+    }
+  } else if (const auto* checkpoint = std::get_if<LeaseCheckpointResult>(&result)) {
+    for (const LeaseRemaining& remaining : checkpoint->leases) timers_.checkpointed(remaining, now);
+  }
+}
+
+void LeaseService::on_tick(Clock::time_point now) {
+  {
+    const std::lock_guard lock(mutex_);
+    propose_due(now);
+  }
+  propose_queued();
+  requests_.on_tick(now);
+}
+
+void LeaseService::propose_due(Clock::time_point now) {
+  LeaseTimers::Work work = timers_.tick(now);
+  if (work.checkpoint) proposals_.emplace_back(std::move(*work.checkpoint), [](const auto&) {});
+  for (const LeaseExpireOp& op : work.expire) {
+    proposals_.emplace_back(op, [this, op](const auto& outcome) {
+      if (outcome && outcome->result) return;  // processed when the command was applied
+      const std::lock_guard lock(mutex_);
+      timers_.failed(op, Clock::now());
+    });
+  }
+}
+
+/// Proposes the commands in the order in which they were created, on whichever thread calls this. A
+/// checkpoint that resets the TTL of a lease must come after an earlier checkpoint of the same lease.
+void LeaseService::propose_queued() {
+  std::unique_lock lock(mutex_);
+  if (std::exchange(is_proposing_, true)) return;
+  while (!proposals_.empty()) {
+    auto [operation, done] = std::move(proposals_.front());
+    proposals_.pop_front();
+    lock.unlock();
+    context_.write(std::move(operation), std::move(done));
+    lock.lock();
+  }
+  is_proposing_ = false;
+}
+
+void LeaseService::fail_requests() {
+  requests_.fail_requests();
+  const std::lock_guard lock(mutex_);
+  timers_.become_follower();
+  awaiting_revoke_.clear();
+}
+
+std::vector<std::int64_t> LeaseService::ids() const {
+  {
+    const std::lock_guard lock(mutex_);
+    if (timers_.is_leader()) return timers_.ids_by_expiry();
+  }
+  std::vector<std::int64_t> ids;
+  for (const LeaseInfo& info : leases_.read([](const LeaseTable& table) { return table.list(); })) {
+    ids.push_back(info.id);
+  }
+  return ids;
+}
+
+LeaseCounts LeaseService::counts() const {
+  const std::lock_guard lock(mutex_);
+  return counts_;
+}
+
+}  // namespace kv

@@ -1,0 +1,77 @@
+// Serves requests that renew a lease or ask for its remaining time. Only the leader can answer them, so other
+// members forward them.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "libkv/lease/shared_lease_table.h"
+#include "libkv/server/leases/lease_timers.h"
+#include "libkv/server/member_component.h"
+#include "libkv/server/member_context.h"
+#include "libkv/server/requests/forwarded_requests.h"
+#include "libkv/server/server.h"
+#include "libraft/core/status.h"
+
+namespace kv {
+
+/// The maximum number of requests of this member's clients that wait for the leader.
+inline constexpr std::size_t kLeaseRequestsMax = 65536;
+
+/// Thread-safe. Callbacks run without the lock.
+class LeaseService final : public MemberComponent {
+ public:
+  /// `leases` are those of the state machine. Does not own its arguments.
+  LeaseService(const LeaseTimerOptions& timers, const ForwardedRequestsOptions& requests,
+               MemberContext& context, const SharedLeaseTable& leases);
+
+  /// If the lease does not exist, keep_alive returns a TTL of 0, and time_to_live a TTL of -1.
+  void keep_alive(std::int64_t lease, LeaseDone done) {
+    requests_.submit({.kind = LeaseRequestKind::kKeepAlive, .lease = lease}, std::move(done));
+  }
+  void time_to_live(std::int64_t lease, LeaseDone done) {
+    requests_.submit({.kind = LeaseRequestKind::kTimeToLive, .lease = lease}, std::move(done));
+  }
+
+  // MemberComponent
+  void on_status_changed(const raft::CoreStatus& status) override;
+  void on_applied(AppliedBatch& batch) override;
+  void on_message(raft::NodeId from, const ComponentMessage& message) override {
+    requests_.on_message(from, message);
+  }
+  void on_tick(Clock::time_point now) override;
+  void fail_requests() override;
+
+  /// The IDs of all leases. On the leader, they are in the order in which they expire.
+  [[nodiscard]] std::vector<std::int64_t> ids() const;
+  [[nodiscard]] LeaseCounts counts() const;
+
+ private:
+  using Reply = ForwardedRequests<LeaseMessage>::Reply;
+
+  void answer(const LeaseMessage& request, Reply reply);
+  void renew(std::int64_t lease, Clock::time_point active_time, Reply reply);
+  [[nodiscard]] std::optional<LeaseTtl> local_ttl(std::int64_t lease) const;
+  void process_result(const OperationResult& result, Clock::time_point now, std::vector<Reply>& ended);
+  void propose_due(Clock::time_point now);
+  void propose_queued();
+
+  MemberContext& context_;
+  const SharedLeaseTable& leases_;
+  ForwardedRequests<LeaseMessage> requests_;
+  mutable std::mutex mutex_;  // guards the following members
+  LeaseTimers timers_;
+  raft::Term term_;  // the term in which this member is or was the leader
+  std::unordered_map<std::int64_t, std::vector<Reply>> awaiting_revoke_;
+  std::deque<std::pair<Operation, WriteDone>> proposals_;  // proposed in this order, by one thread at a time
+  bool is_proposing_ = false;
+  LeaseCounts counts_;
+};
+
+}  // namespace kv

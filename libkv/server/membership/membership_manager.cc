@@ -1,0 +1,156 @@
+#include "libkv/server/membership/membership_manager.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "libkv/server/membership/reconfiguration.h"
+#include "libraft/base/url.h"
+#include "libraft/core/describe.h"
+
+namespace kv {
+namespace {
+
+/// The interval at which the connections are checked.
+constexpr std::chrono::milliseconds kConnectionCheckInterval{250};
+
+}  // namespace
+
+MembershipManager::MembershipManager(const Options& options, MemberContext& context,
+                                     const KvStateMachine& machine, PeerDirectory& peers)
+    : strict_reconfig_check_(options.strict_reconfig_check),
+      replace_lost_members_(options.replace_lost_members),
+      context_(context),
+      machine_(machine),
+      peers_(peers),
+      promotions_(options.promotions, context,
+                  {.encode = encode_promotion_message,
+                   .decode = decode_promotion_message,
+                   .answer =
+                       [this](const PromotionMessage& request, const auto& reply) {
+                         if (!context_.is_leader()) return;
+                         // A linearizable read confirms that this member is still the leader.
+                         context_.read([this, learner = request.learner, reply](const auto& view) {
+                           if (view && context_.is_leader()) reply(check_promotion(learner));
+                         });
+                       }}),
+      connections_(context.self()) {
+  update();
+}
+
+/// Takes the members from the state machine, for the transport, which connects to them. The other components
+/// use MemberContext::members().
+void MembershipManager::update() {
+  peers_.update({.members = machine_.peers(),
+                 .configuration = machine_.configuration().members,
+                 .removed = machine_.was_removed(context_.self()),
+                 .removed_members = machine_.removed_members()});
+}
+
+/// The member table changes with membership commands, and with the configurations that complete such a
+/// change.
+void MembershipManager::on_applied(AppliedBatch& batch) {
+  const bool configured = std::ranges::any_of(
+      batch.entries, [](const raft::Entry& entry) { return entry.type == raft::EntryType::kConfiguration; });
+  if (configured || batch.holds<MembersResult>()) update();
+}
+
+void MembershipManager::on_tick(Clock::time_point now) {
+  promotions_.on_tick(now);
+  if (now - connections_checked_at_ < kConnectionCheckInterval) return;
+  connections_checked_at_ = now;
+  connections_.update(now, context_.members(), [this](raft::NodeId id) { return context_.connected(id); });
+}
+
+std::optional<ServerError> MembershipManager::check_change(const Operation& operation) const {
+  if (!strict_reconfig_check_) return std::nullopt;
+  const auto now = Clock::now();
+  return check_reconfiguration(context_.members(), operation,
+                               [&](raft::NodeId id) { return connections_.connection_state(now, id); });
+}
+
+/// The decision of the leader: only the leader knows how far a learner has caught up. If the member does not
+/// exist or is not a learner, the promotion is allowed here, and the member table rejects it.
+PromotionVerdict MembershipManager::check_promotion(raft::NodeId learner) const {
+  const Operation operation = PromoteMemberOp{learner};
+  if (learner_to_promote(context_.members(), operation) &&
+      std::ranges::count(context_.caught_up_peers(), learner) == 0) {
+    return PromotionVerdict::kNotInSync;
+  }
+  const auto error = check_change(operation);
+  if (!error) return PromotionVerdict::kAllowed;
+  return *error == ServerError::kLearnerNotReady ? PromotionVerdict::kNotInSync
+                                                 : PromotionVerdict::kNotEnoughStarted;
+}
+
+void MembershipManager::change(Operation operation, WriteDone done, const WriteOptions& options) {
+  if (const auto* const promotion = std::get_if<PromoteMemberOp>(&operation)) {
+    return promote(*promotion, std::move(done), options);
+  }
+  if (const auto error = check_change(operation)) {
+    return done(std::unexpected(RequestFailure{*error, Stage::kQueued}));
+  }
+  context_.write(std::move(operation), std::move(done), options);
+}
+
+void MembershipManager::promote(const PromoteMemberOp& op, WriteDone done, const WriteOptions& options) {
+  promotions_.submit({.learner = op.member},
+                     [this, op, options, done = std::move(done)](const auto& verdict) {
+                       const auto refuse = [&done](ServerError error) {
+                         done(std::unexpected(RequestFailure{error, Stage::kQueued}));
+                       };
+                       if (!verdict) return refuse(verdict.error());
+                       switch (*verdict) {
+                         case PromotionVerdict::kAllowed:
+                           return context_.write(op, done, options);
+                         case PromotionVerdict::kNotInSync:
+                           return refuse(ServerError::kLearnerNotReady);
+                         case PromotionVerdict::kNotEnoughStarted:
+                           return refuse(ServerError::kNotEnoughStarted);
+                       }
+                     });
+}
+
+/// The new member does not count before it has caught up and can vote. Until then, the lost one remains a
+/// member, so this is safe even if it was not lost.
+std::string MembershipManager::replace_lost(raft::NodeId lost, std::uint64_t nonce) {
+  if (!context_.is_leader()) return context_.has_leader() ? "" : "the cluster has no leader";
+  const std::vector<MemberInfo> members = context_.members();
+  const std::optional<Operation> op = replacement_of(members, lost, nonce, machine_.command_version());
+  if (!op) return "";
+  const std::vector<std::string>& peer_urls = find_member(members, lost)->peer_urls;
+  const auto* const add = std::get_if<AddMemberOp>(&*op);
+  if (!replace_lost_members_) {
+    return "the leader has --replace-lost-members=false; run kvctl member " +
+           (add == nullptr
+                ? "remove " + raft::describe(lost)
+                : "replace " + raft::describe(lost) + " NAME --peer-urls=" + raft::comma_list(peer_urls));
+  }
+  if (context_.connected(lost)) return "that member is running, with another data directory";
+  // A member that was added and has not joined yet has no vote, so the majority does not depend on it.
+  const bool has_vote = raft::is_in(machine_.configuration().members.voters, lost);
+  if (has_vote && check_change(*op))
+    return "the leader is waiting until a majority has been connected for some seconds";
+  if (is_replacing_.exchange(true)) return "the leader is changing the members";
+  context_.log(raft::LogLevel::kWarning,
+               "event=member-lost member=" + raft::describe(lost) +
+                   (add == nullptr ? "" : " replaced_by=" + raft::describe(add->member.id)) +
+                   " peer_urls=" + raft::comma_list(peer_urls) +
+                   " msg=\"it runs with an empty data directory, and joins again as a new member\"");
+  context_.propose(*op, [this](const auto&) { is_replacing_ = false; });
+  return add == nullptr ? "the leader is removing the learner whose data was lost"
+                        : "the leader is adding the new member";
+}
+
+bool MembershipManager::quorum_connected() const {
+  std::size_t voters = 0;
+  std::size_t connected = 0;
+  for (const MemberInfo& member : context_.members()) {
+    if (member.learner) continue;
+    ++voters;
+    if (member.id == context_.self() || context_.connected(member.id)) ++connected;
+  }
+  return 2 * connected > voters;
+}
+
+}  // namespace kv

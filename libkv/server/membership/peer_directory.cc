@@ -1,0 +1,72 @@
+#include "libkv/server/membership/peer_directory.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "libkv/server/membership/reconfiguration.h"
+
+namespace kv {
+namespace {
+
+/// Empty if the member is not in the list.
+std::vector<std::string> urls_in(const std::vector<MemberInfo>& members, raft::NodeId id) {
+  const MemberInfo* const member = find_member(members, id);
+  return member == nullptr ? std::vector<std::string>() : member->peer_urls;
+}
+
+}  // namespace
+
+void PeerDirectory::update(AppliedState applied) {
+  const MemberInfo* const self = find_member(applied.members, self_);
+  learner_.store(self != nullptr && self->learner, std::memory_order_relaxed);
+  removed_.store(applied.removed, std::memory_order_relaxed);
+  std::lock_guard lock(mutex_);
+  std::erase_if(reported_urls_, [&](const auto& one) {
+    return urls_in(applied.members, one.first) != urls_in(applied_.members, one.first) ||
+           raft::is_in(applied.removed_members, one.first);
+  });
+  applied_ = std::move(applied);
+  notify();
+}
+
+void PeerDirectory::set_reported_urls(raft::NodeId member, const std::vector<std::string>& urls) {
+  std::lock_guard lock(mutex_);
+  if (raft::is_in(applied_.removed_members, member)) return;
+  if (reported_urls_.size() >= raft::kMembersMax && !reported_urls_.contains(member)) return;
+  reported_urls_[member] = urls;
+  notify();
+}
+
+void PeerDirectory::configured(const raft::Membership& membership) {
+  std::lock_guard lock(mutex_);
+  membership_ = membership;
+  notify();
+}
+
+bool PeerDirectory::is_member(raft::NodeId id) const {
+  const std::lock_guard lock(mutex_);
+  return find_member(applied_.members, id) != nullptr || membership_.has(id) ||
+         applied_.configuration.has(id);
+}
+
+/// Members that were removed from the table remain peers while they are part of the current or the last
+/// applied configuration. Until then their votes may be needed, and they must still be informed of their
+/// removal. Requires the lock.
+void PeerDirectory::notify() {
+  std::map<raft::NodeId, MemberInfo> peers;
+  for (const MemberInfo& member : applied_.members) peers.emplace(member.id, member);
+  for (const auto& [id, member] : peers_) {
+    if (membership_.has(id) || applied_.configuration.has(id)) peers.emplace(id, member);
+  }
+  for (const auto& [id, urls] : reported_urls_) {
+    std::vector<std::string>& known = peers.try_emplace(id, MemberInfo{.id = id}).first->second.peer_urls;
+    std::erase_if(known, [&](const std::string& url) { return std::ranges::find(urls, url) != urls.end(); });
+    known.insert(known.begin(), urls.begin(), urls.end());
+  }
+  if (peers == std::exchange(peers_, peers) || !peers_changed_) return;
+  std::vector<MemberInfo> all;
+  for (const auto& [id, member] : peers_) all.push_back(member);
+  peers_changed_(all);
+}
+
+}  // namespace kv

@@ -1,0 +1,104 @@
+#include "libkv/server/membership/peer_url_announcer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "libkv/server/membership/reconfiguration.h"
+#include "libraft/base/url.h"
+#include "libraft/core/describe.h"
+#include "libraft/core/membership.h"
+
+namespace kv {
+namespace {
+
+constexpr std::chrono::milliseconds kPeerUrlsInterval{1000};
+
+using raft::comma_list;
+using raft::sorted;
+using Urls = std::vector<std::string>;
+
+/// Returns another member that already uses one of these URLs, or null.
+const MemberInfo* find_owner(const std::vector<MemberInfo>& members, raft::NodeId self, const Urls& urls) {
+  const auto holds = [&](const MemberInfo& member) {
+    return member.id != self && std::ranges::find_first_of(member.peer_urls, urls) != member.peer_urls.end();
+  };
+  const auto found = std::ranges::find_if(members, holds);
+  return found == members.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+void PeerUrlAnnouncer::on_message(raft::NodeId from, const ComponentMessage& message) {
+  auto urls = decode_peer_urls_message(message);
+  if (!urls) return;
+  const std::lock_guard lock(mutex_);
+  if (received_urls_.size() < raft::kMembersMax || received_urls_.contains(from))
+    received_urls_[from] = std::move(*urls);
+}
+
+void PeerUrlAnnouncer::on_tick(Clock::time_point now) {
+  if (now - sent_at_ < kPeerUrlsInterval) return;
+  sent_at_ = now;
+  process_received_urls();
+  send_urls(context_.members());
+  if (is_update_due_ && context_.has_leader() && !is_updating_.exchange(true)) announce();
+}
+
+void PeerUrlAnnouncer::process_received_urls() {
+  std::map<raft::NodeId, Urls> received;
+  {
+    const std::lock_guard lock(mutex_);
+    received.swap(received_urls_);
+  }
+  for (const auto& [member, urls] : received) {
+    if (!context_.connected(member)) callbacks_.urls_reported(member, urls);
+  }
+}
+
+/// Reports the configured URLs until the member table was updated. After that it reports those in the table,
+/// because an administrator may have changed them.
+void PeerUrlAnnouncer::send_urls(const std::vector<MemberInfo>& members) {
+  const MemberInfo* const self = find_member(members, context_.self());
+  if (self == nullptr) return;
+  const std::string body = encode_peer_urls_message(is_update_due_ ? own_.urls : self->peer_urls);
+  context_.send_to_others(members, {.kind = ComponentMessageKind::kPeerUrls, .body = body});
+}
+
+/// After a linearizable read, the local member table contains all earlier changes.
+void PeerUrlAnnouncer::announce() {
+  context_.read([this](const auto& view) {
+    if (view) propose_unless_changed();
+    is_updating_ = false;
+  });
+}
+
+void PeerUrlAnnouncer::propose_unless_changed() {
+  const std::vector<MemberInfo> members = context_.members();
+  const MemberInfo* const self = find_member(members, context_.self());
+  if (self == nullptr) return;
+  const Urls known = sorted(self->peer_urls);
+  if (known == own_.urls) return finish_update();
+  if (std::ranges::find(own_.replaces, known) == own_.replaces.end()) {
+    context_.log(raft::LogLevel::kWarning, "event=peer-urls-ignored urls=" + comma_list(own_.urls) +
+                                               " current=" + comma_list(known) +
+                                               " reason=\"the cluster has newer peer URLs for this member\"");
+    return finish_update();
+  }
+  if (const MemberInfo* const owner = find_owner(members, self->id, own_.urls)) {
+    if (has_warned_.exchange(true)) return;
+    return context_.log(raft::LogLevel::kWarning,
+                        "event=peer-urls-in-use urls=" + comma_list(own_.urls) +
+                            " member=" + raft::describe(owner->id) +
+                            " action=\"announcing them once that member has other URLs\"");
+  }
+  // The next tick checks whether the member table has changed.
+  context_.log(raft::LogLevel::kInfo,
+               "event=peer-urls-announced urls=" + comma_list(own_.urls) + " replaces=" + comma_list(known));
+  context_.propose(UpdateMemberOp{self->id, own_.urls}, [](const auto&) {});
+}
+
+void PeerUrlAnnouncer::finish_update() {
+  if (is_update_due_.exchange(false) && callbacks_.updated) callbacks_.updated();
+}
+
+}  // namespace kv

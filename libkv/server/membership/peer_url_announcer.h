@@ -1,0 +1,61 @@
+// Announces the peer URLs of this member to the cluster when they have changed.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "libkv/server/member_component.h"
+#include "libkv/server/member_context.h"
+#include "libkv/server/membership/own_peer_urls.h"
+
+namespace kv {
+
+/// The functions of the member that this class uses, besides MemberContext.
+struct PeerUrlAnnouncerCallbacks {
+  /// Another member listens at `urls`, and cannot be reached at the URLs in the member table.
+  std::function<void(raft::NodeId member, const std::vector<std::string>& urls)> urls_reported;
+  /// The member table contains this member's new URLs, or others that an administrator has set.
+  /// OwnPeerUrls::replaces can be cleared. Called once. May be null.
+  std::function<void()> updated;
+};
+
+/// When the configured peer URLs of this member have changed, updates them in the member table, through the
+/// log. This requires a leader, but a member at a new address cannot be reached by the others, and so does
+/// not learn of the leader. Therefore every member also sends its URLs to all others once a second. They use
+/// them to reach members to which they have no connection. Thread-safe.
+class PeerUrlAnnouncer final : public MemberComponent {
+ public:
+  PeerUrlAnnouncer(OwnPeerUrls own, MemberContext& context, PeerUrlAnnouncerCallbacks callbacks)
+      : own_(std::move(own)),
+        context_(context),
+        callbacks_(std::move(callbacks)),
+        is_update_due_(!own_.replaces.empty()) {}
+
+  // MemberComponent
+  void on_message(raft::NodeId from, const ComponentMessage& message) override;
+  void on_tick(Clock::time_point now) override;
+
+ private:
+  void send_urls(const std::vector<MemberInfo>& members);
+  void process_received_urls();
+  void announce();
+  void propose_unless_changed();
+  void finish_update();
+
+  const OwnPeerUrls own_;
+  MemberContext& context_;
+  const PeerUrlAnnouncerCallbacks callbacks_;
+  Clock::time_point sent_at_;              // only for on_tick()
+  std::atomic<bool> is_update_due_;        // the member table must still be updated
+  std::atomic<bool> is_updating_ = false;  // an update is in progress
+  std::atomic<bool> has_warned_ = false;
+  std::mutex mutex_;  // guards heard_
+  std::map<raft::NodeId, std::vector<std::string>>
+      received_urls_;  // URLs received since on_tick() last processed them
+};
+
+}  // namespace kv

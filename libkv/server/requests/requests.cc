@@ -1,0 +1,188 @@
+#include "libkv/server/requests/requests.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "libkv/machine/alarm_table.h"
+
+namespace kv {
+
+// Writes: admitted.
+
+void Requests::write(Operation operation, WriteDone done, const WriteOptions& options) {
+  if (options.session) return write_in_session(std::move(operation), std::move(done), options);
+  if (parts_.divergence.has_diverged()) {
+    return done(std::unexpected(RequestFailure{ServerError::kCorrupt, Stage::kQueued}));
+  }
+  if (parts_.space.disks_are_full() && cost_of(operation) > 0) {
+    return done(std::unexpected(RequestFailure{ServerError::kNoSpace, Stage::kQueued}));
+  }
+  if (!parts_.space.admits(operation)) return parts_.space.refuse(std::move(done));
+  const std::uint32_t needed = options_.required_version(operation);
+  if (needed > kBaseVersion && needed > parts_.machine.command_version()) {
+    return refuse_for_version(needed, done);
+  }
+  propose(operation, std::move(done), options);
+}
+
+/// A write that exceeds the quota is not rejected here: an earlier attempt may have been applied, and then
+/// the retry must return its outcome. This is only known when the command is applied.
+void Requests::write_in_session(Operation operation, WriteDone done, const WriteOptions& options) {
+  if (parts_.divergence.has_diverged()) {
+    return done(std::unexpected(RequestFailure{ServerError::kCorrupt, Stage::kProposed}));
+  }
+  if (parts_.space.disks_are_full() && cost_of(operation) > 0) {
+    return done(std::unexpected(RequestFailure{ServerError::kNoSpace, Stage::kProposed}));
+  }
+  if (parts_.machine.command_version() < kSessionsVersion) return refuse_for_version(kSessionsVersion, done);
+  if (parts_.space.admits(operation) || parts_.space.alarm()) {
+    return propose(operation, std::move(done), options);
+  }
+  parts_.space.raise_alarm([this, options, operation = std::move(operation), done = std::move(done)](
+                               const auto&) mutable { propose(operation, std::move(done), options); });
+}
+
+void Requests::refuse_for_version(std::uint32_t needed, const WriteDone& done) const {
+  const std::uint32_t has = parts_.machine.command_version();
+  done(std::unexpected(
+      RequestFailure{ServerError::kNotCapable, Stage::kQueued,
+                     "the request requires command version " + std::to_string(needed) +
+                         ", the cluster uses " + std::to_string(has) + ": " +
+                         parts_.versions.describe_missing_support(VersionMonitor::Clock::now(),
+                                                                  parts_.machine.members(), needed)}));
+}
+
+// Writes: proposed, and from then on waiting.
+
+void Requests::propose(const Operation& operation, WriteDone done, const WriteOptions& options) {
+  if (driver_->backlog() > options_.backlog_entries_max) {
+    return done(std::unexpected(RequestFailure{ServerError::kTooManyRequests, Stage::kQueued}));
+  }
+  const auto ticket = writes_.add(std::move(done));
+  if (!ticket) return;
+  const bool has_terms = has_terms_.load(std::memory_order_relaxed);
+  std::string command =
+      encode_command(options_.replica.self, *ticket, operation, options.session, options.principal,
+                     has_terms ? std::optional<raft::Term>(0) : std::nullopt);
+  if (command.size() > options_.request_bytes_max) return writes_.refuse(*ticket, ServerError::kTooLarge);
+  raft::SharedBytes payload;
+  if (has_terms) {
+    const auto deadline = Clock::now() + options_.request_timeout;
+    const std::lock_guard lock(proposed_mutex_);
+    payload = proposed_.add(*ticket, std::move(command), deadline);
+  } else {
+    payload = std::make_shared<const std::string>(std::move(command));
+  }
+  if (driver_->propose(std::move(payload))) return;
+  {
+    const std::lock_guard lock(proposed_mutex_);
+    proposed_.remove(*ticket);
+  }
+  writes_.refuse(*ticket, ServerError::kTooManyRequests);
+}
+
+/// Those that do not fit into the queue of the driver time out.
+void Requests::propose_again(const std::vector<raft::SharedBytes>& lost) {
+  repeated_writes_.fetch_add(lost.size(), std::memory_order_relaxed);
+  for (const raft::SharedBytes& payload : lost) static_cast<void>(driver_->propose(payload));
+}
+
+void Requests::update_command_version() {
+  has_terms_.store(parts_.machine.command_version() >= kTermVersion, std::memory_order_relaxed);
+}
+
+// Writes: answered.
+
+void Requests::on_applied(AppliedBatch& batch) {
+  std::vector<std::pair<std::uint64_t, Outcome>> answers;
+  answers.reserve(batch.outcomes.size());
+  for (AppliedCommand& one : batch.outcomes) {
+    const bool is_repeated = one.outcome.result == std::unexpected(KvError::kOtherTerm);
+    if (one.origin == options_.replica.self && !is_repeated)
+      answers.emplace_back(one.sequence, std::move(one.outcome));
+  }
+  if (batch.holds<RaiseVersionResult>()) update_command_version();
+  std::vector<raft::SharedBytes> lost;
+  {
+    const std::lock_guard lock(proposed_mutex_);
+    for (const auto& [ticket, outcome] : answers) proposed_.remove(ticket);
+    lost = proposed_.applied_entry_of(batch.entries.back().term);
+  }
+  if (!lost.empty()) propose_again(lost);
+  applied_writes_.fetch_add(batch.outcomes.size(), std::memory_order_relaxed);
+  writes_.answer(std::move(answers));
+}
+
+/// The snapshot may contain writes of this member, which then time out.
+void Requests::on_snapshot_installed() {
+  update_command_version();
+  const std::lock_guard lock(proposed_mutex_);
+  proposed_.forget_all();
+}
+
+void Requests::on_status_changed(const raft::CoreStatus& status) {
+  if (std::exchange(term_, status.term) == status.term) return;
+  const std::lock_guard lock(proposed_mutex_);
+  proposed_.enter(status.term);
+}
+
+// Reads: admitted and waiting, and then answered.
+
+void Requests::read(ReadDone done) {
+  if (parts_.divergence.has_diverged()) {
+    return done(std::unexpected(RequestFailure{ServerError::kCorrupt, Stage::kQueued}));
+  }
+  const auto ticket = reads_.add(std::move(done));
+  if (ticket && !driver_->read(*ticket)) reads_.refuse(*ticket, ServerError::kTooManyRequests);
+}
+
+void Requests::reads_ready(std::span<const std::uint64_t> tickets) {
+  const ReadView view = parts_.machine.view();
+  std::vector<std::pair<std::uint64_t, ReadView>> answers;
+  answers.reserve(tickets.size());
+  for (std::uint64_t ticket : tickets) answers.emplace_back(ticket, view);
+  reads_.answer(std::move(answers));
+}
+
+// Writes and reads: answered with an error.
+
+void Requests::on_tick(Clock::time_point now) {
+  {
+    const std::lock_guard lock(proposed_mutex_);
+    proposed_.expire(now);
+  }
+  writes_.expire(now, [this](Clock::time_point since) {
+    failed_writes_.fetch_add(1, std::memory_order_relaxed);
+    return timeout_error(since);
+  });
+  reads_.expire(now, [this](Clock::time_point since) {
+    failed_reads_.fetch_add(1, std::memory_order_relaxed);
+    return timeout_error(since);
+  });
+}
+
+ServerError Requests::timeout_error(Clock::time_point since) const {
+  if (parts_.leader.changed_since(since)) return ServerError::kTimeoutLeaderFailure;
+  return parts_.members.quorum_connected() ? ServerError::kTimeout : ServerError::kTimeoutConnectionLost;
+}
+
+void Requests::fail_requests() {
+  {
+    const std::lock_guard lock(proposed_mutex_);
+    proposed_.forget_all();
+  }
+  writes_.fail_all(ServerError::kStopped);
+  reads_.fail_all(ServerError::kStopped);
+}
+
+void Requests::fill_counts(ServerStatus& status) const {
+  status.proposals_pending = writes_.size();
+  status.proposals_applied = applied_writes_.load(std::memory_order_relaxed);
+  status.proposals_failed = failed_writes_.load(std::memory_order_relaxed);
+  status.proposals_repeated = repeated_writes_.load(std::memory_order_relaxed);
+  status.reads_failed = failed_reads_.load(std::memory_order_relaxed);
+}
+
+}  // namespace kv

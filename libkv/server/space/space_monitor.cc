@@ -1,0 +1,177 @@
+#include "libkv/server/space/space_monitor.h"
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+#include <utility>
+
+#include "libkv/machine/alarm_table.h"
+
+namespace kv {
+namespace {
+
+/// The maximum time for which reclaim() waits until compacted records are deleted, because old views may
+/// still use them, and the interval at which it checks this.
+constexpr std::chrono::milliseconds kCompactionWaitMax{60000};
+constexpr std::chrono::milliseconds kCompactionPollInterval{10};
+
+/// The time after which the report of a full disk is no longer valid. Members repeat it twice a second.
+constexpr std::chrono::milliseconds kFullDiskReportLifetime{3000};
+
+/// The minimum time between two warnings that there is little space left.
+constexpr std::chrono::hours kWarningInterval{1};
+
+}  // namespace
+
+SpaceMonitor::SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& context,
+                           KvStateMachine& machine)
+    : quota_(options.quota_bytes),
+      disk_space_(options.disk_space),
+      context_(context),
+      machine_(machine),
+      compaction_(options.auto_compaction, Clock::now()),
+      policy_(options.quota_bytes),
+      maintenance_thread_(
+          {.check_disk_space = [this](Clock::time_point now) { return check_disk_space(now); },
+           .reclaim =
+               [this](const std::function<bool()>& should_continue) { reclaim_now(should_continue); }}) {
+  measure();
+}
+
+bool SpaceMonitor::admits(const Operation& operation) const {
+  return fits_quota(quota_, bytes_on_disk(), cost_of(operation));
+}
+
+AlarmOp SpaceMonitor::own_alarm() const {
+  return {.alarm = {.member = context_.self(), .type = AlarmType::kNoSpace, .automatic = true}};
+}
+
+void SpaceMonitor::raise_alarm(WriteDone done) {
+  context_.propose(own_alarm(), std::move(done));
+}
+
+void SpaceMonitor::refuse(WriteDone done) {
+  const RequestFailure refusal{ServerError::kNoSpace, Stage::kQueued};
+  if (alarm()) return done(std::unexpected(refusal));
+  raise_alarm([done = std::move(done), refusal](const auto&) { done(std::unexpected(refusal)); });
+}
+
+std::uint64_t SpaceMonitor::bytes_on_disk() const {
+  const auto written = static_cast<std::int64_t>(machine_.bytes_written());
+  return static_cast<std::uint64_t>(
+      std::max<std::int64_t>(1, bytes_before_.load(std::memory_order_relaxed) + written));
+}
+
+std::uint64_t SpaceMonitor::bytes_in_use() const {
+  return std::clamp<std::uint64_t>(machine_.bytes_in_use(), 1, bytes_on_disk());
+}
+
+void SpaceMonitor::measure() {
+  const auto written = static_cast<std::int64_t>(machine_.bytes_written());
+  const auto measured = static_cast<std::int64_t>(machine_.measure_bytes_on_disk());
+  bytes_before_.store(measured - written, std::memory_order_relaxed);
+}
+
+/// Adds the request before it checks whether a compaction is running. Otherwise it could miss the end of the
+/// compaction.
+void SpaceMonitor::await_compaction(CompactionDone done) {
+  compaction_waiters_.add(std::move(done));
+  if (!machine_.compacting()) compaction_waiters_.release();
+}
+
+void SpaceMonitor::on_message(raft::NodeId from, const ComponentMessage& /*message*/) {
+  const std::lock_guard lock(full_disks_mutex_);
+  full_disks_[from] = Clock::now();
+}
+
+/// Logs why clients will soon be unable to add data.
+void SpaceMonitor::warn_if_low(const std::optional<raft::DiskSpace>& disk, Clock::time_point now) {
+  const bool is_quota_near = quota_ && is_near_quota(*quota_, bytes_on_disk());
+  if (now < next_warning_ || !((disk && disk->is_low()) || is_quota_near)) return;
+  next_warning_ = now + kWarningInterval;
+  const auto megabytes = [](std::uint64_t bytes) { return std::to_string(bytes / 1'000'000) + " MB"; };
+  context_.log(raft::LogLevel::kWarning,
+               is_quota_near
+                   ? "event=space-low reason=\"the database has " + megabytes(bytes_on_disk()) + " of " +
+                         megabytes(*quota_) +
+                         ", its maximum\" action=\"compact the history, delete keys, or raise "
+                         "--quota-backend-bytes\""
+                   : "event=space-low reason=\"only " + megabytes(disk->free) +
+                         " are free on the disk; with less than " + megabytes(disk->required) +
+                         ", clients cannot add data\" action=\"free space on the disk, or enlarge it\"");
+}
+
+void SpaceMonitor::check_disks(bool is_own_full, Clock::time_point now) {
+  const std::vector<MemberInfo> members = context_.members();
+  if (is_own_full) {
+    context_.send_to_others(members, {.kind = ComponentMessageKind::kDiskNearlyFull, .body = {}});
+  }
+  std::size_t voters = 0;
+  std::size_t with_space = 0;
+  {
+    const std::lock_guard lock(full_disks_mutex_);
+    std::erase_if(full_disks_, [now](const auto& one) { return now - one.second > kFullDiskReportLifetime; });
+    for (const MemberInfo& member : members) {
+      if (member.learner) continue;
+      ++voters;
+      if (!(member.id == context_.self() ? is_own_full : full_disks_.contains(member.id))) ++with_space;
+    }
+  }
+  const bool are_full = voters > 0 && 2 * with_space <= voters;
+  if (disks_are_full_.exchange(are_full, std::memory_order_relaxed) == are_full) return;
+  context_.log(
+      are_full ? raft::LogLevel::kError : raft::LogLevel::kInfo,
+      are_full
+          ? "event=disks-full error=\"No space left: the disks of " + std::to_string(voters - with_space) +
+                " of " + std::to_string(voters) +
+                " voting members are nearly full\" action=\"clients can read and delete, but not add data\""
+          : std::string("event=disks-have-space action=\"clients can add data again\""));
+}
+
+bool SpaceMonitor::check_disk_space(Clock::time_point now) {
+  measure();
+  const auto disk = disk_space_ ? disk_space_() : std::nullopt;
+  check_disks(disk && disk->is_nearly_full(), now);
+  warn_if_low(disk, now);
+  const ReadView view = machine_.view();
+  const auto ignored = [](const auto&) {};
+  const AutoCompaction::Observation history{.now = now,
+                                            .revision = view.revision(),
+                                            .compacted = view.compacted_revision(),
+                                            .leads = context_.is_leader()};
+  if (const auto revision = compaction_.due(history)) context_.propose(CompactOp{*revision}, ignored);
+  const std::optional<Alarm> raised = alarm();
+  const SpacePolicy::Advice advice = policy_.evaluate({.now = now,
+                                                       .bytes_on_disk = bytes_on_disk(),
+                                                       .bytes_in_use = bytes_in_use(),
+                                                       .revision = view.revision(),
+                                                       .compacted = view.compacted_revision(),
+                                                       .compacting = machine_.compacting(),
+                                                       .alarm_active = raised.has_value(),
+                                                       .raised_by_quota = raised && raised->automatic});
+  if (context_.has_leader() && (advice.raise || advice.clear)) {
+    AlarmOp op = own_alarm();
+    op.deactivate = advice.clear;
+    context_.propose(op, ignored);
+  }
+  return advice.reclaim;
+}
+
+/// Waits until the compacted records are deleted, because only then can rewriting the files release their
+/// space.
+void SpaceMonitor::reclaim_now(const std::function<bool()>& should_continue) {
+  const auto until = Clock::now() + kCompactionWaitMax;
+  while (machine_.compacting() && should_continue() && Clock::now() < until) {
+    std::this_thread::sleep_for(kCompactionPollInterval);
+  }
+  const std::int64_t compacted = machine_.view().compacted_revision();
+  const bool is_deleted = !machine_.compacting();
+  if (!policy_.reclaimable(compacted)) return;
+  if (const auto reclaimed = machine_.reclaim(should_continue); !reclaimed) {
+    context_.log(raft::LogLevel::kError,
+                 "event=disk-space-not-released error=\"" + reclaimed.error().text() + "\"");
+  }
+  if (is_deleted) policy_.reclaimed(compacted);
+}
+
+}  // namespace kv

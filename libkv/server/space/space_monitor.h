@@ -1,0 +1,93 @@
+// Monitors the disk space of the member: enforces the quota, compacts the history automatically and releases
+// unused space.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+
+#include "libkv/machine/state_machine.h"
+#include "libkv/server/member_component.h"
+#include "libkv/server/member_context.h"
+#include "libkv/server/space/auto_compaction.h"
+#include "libkv/server/space/compaction_waiters.h"
+#include "libkv/server/space/maintenance_thread.h"
+#include "libkv/server/space/space_policy.h"
+#include "libraft/disk/disk_env.h"
+
+namespace kv {
+
+struct SpaceMonitorOptions {
+  std::optional<std::uint64_t> quota_bytes;
+  std::function<std::optional<raft::DiskSpace>()> disk_space;  ///< see ReplicaServerOptions
+  AutoCompactionOptions auto_compaction;
+};
+
+/// Thread-safe.
+class SpaceMonitor final : public MemberComponent {
+ public:
+  /// Does not own its arguments.
+  SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& context, KvStateMachine& machine);
+
+  /// Starts the background thread. Called when the member has started.
+  void start() { maintenance_thread_.start(); }
+
+  [[nodiscard]] bool admits(const Operation& operation) const;
+  /// Whether the disks of so many voters are nearly full that the others are not a majority. Clients must
+  /// then add no data. Otherwise the members would end one after the other, and nobody could delete anything.
+  [[nodiscard]] bool disks_are_full() const { return disks_are_full_.load(std::memory_order_relaxed); }
+  /// This member's NOSPACE alarm, if it is active.
+  [[nodiscard]] std::optional<Alarm> alarm() const {
+    return context_.find_alarm(context_.self(), AlarmType::kNoSpace);
+  }
+  /// Calls `done` when the alarm is active, or could not be raised.
+  void raise_alarm(WriteDone done);
+  /// Rejects a write that exceeds the quota. As in etcd, the response is sent when the alarm is active.
+  void refuse(WriteDone done);
+
+  /// See KvServer.
+  [[nodiscard]] std::uint64_t bytes_on_disk() const;
+  /// An estimate of the size of the live data, in bytes: between 1 and bytes_on_disk().
+  [[nodiscard]] std::uint64_t bytes_in_use() const;
+  void await_compaction(CompactionDone done);
+  void reclaim(std::function<void()> done) { maintenance_thread_.reclaim(std::move(done)); }
+  /// All compacted records have been deleted.
+  void all_deleted() { compaction_waiters_.release(); }
+
+  // MemberComponent
+  void on_message(raft::NodeId from, const ComponentMessage& message) override;
+  void on_snapshot_installed() override { measure(); }
+  void fail_requests() override { compaction_waiters_.stop(); }
+  void stop_threads() override { maintenance_thread_.stop(); }
+
+ private:
+  [[nodiscard]] AlarmOp own_alarm() const;
+  void measure();
+  // Called on the background thread.
+  bool check_disk_space(Clock::time_point now);
+  void check_disks(bool is_own_full, Clock::time_point now);
+  void warn_if_low(const std::optional<raft::DiskSpace>& disk, Clock::time_point now);
+  void reclaim_now(const std::function<bool()>& should_continue);
+
+  const std::optional<std::uint64_t> quota_;
+  const std::function<std::optional<raft::DiskSpace>()> disk_space_;
+  MemberContext& context_;
+  KvStateMachine& machine_;
+  /// The size of the files minus the bytes written since the state was opened, so that the current size can
+  /// be computed without asking the file system.
+  std::atomic<std::int64_t> bytes_before_ = 0;
+  std::atomic<bool> disks_are_full_ = false;
+  std::mutex full_disks_mutex_;  // guards the next member
+  /// When the members reported that their disks were nearly full.
+  std::map<raft::NodeId, Clock::time_point> full_disks_;
+  AutoCompaction compaction_;       // only for the background thread
+  SpacePolicy policy_;              // only for the background thread
+  Clock::time_point next_warning_;  // no warning is logged before this time; only for the background thread
+  CompactionWaiters compaction_waiters_;
+  MaintenanceThread maintenance_thread_;  // last, because its thread uses all other members
+};
+
+}  // namespace kv

@@ -1,0 +1,51 @@
+#include "libkv/server/space/space_policy.h"
+
+#include <algorithm>
+
+namespace kv {
+namespace {
+
+/// The alarm is disarmed when a tenth of the quota has been free for some time. Otherwise it could be raised
+/// and disarmed with every write.
+constexpr std::uint64_t kFreeShare = 10;
+constexpr std::chrono::seconds kFitsFor{2};
+/// The minimum time between proposals, so that they do not accumulate while there is no leader.
+constexpr std::chrono::seconds kQuotaAlarmInterval{2};
+
+/// The files are rewritten if they contain at least this much unused space, and at least as much as live
+/// data.
+constexpr std::uint64_t kUnusedBytesMin = 64U << 20U;
+
+}  // namespace
+
+/// Whether the files contain much unused space. The size of the live data is only an estimate, without
+/// compression and the overhead of the files, so small differences are ignored.
+bool SpacePolicy::has_much_unused_space(const Observation& observation) const {
+  const std::uint64_t unused = observation.bytes_on_disk > observation.bytes_in_use
+                                   ? observation.bytes_on_disk - observation.bytes_in_use
+                                   : 0;
+  if (unused > std::max(kUnusedBytesMin, observation.bytes_in_use)) return true;
+  const bool is_nearly_full = quota_ && observation.bytes_on_disk > *quota_ - *quota_ / kFreeShare;
+  return is_nearly_full && unused > *quota_ / kFreeShare;
+}
+
+SpacePolicy::Advice SpacePolicy::evaluate(const Observation& observation) {
+  Advice advice;
+  advice.reclaim =
+      !observation.compacting && reclaimable(observation.compacted) && has_much_unused_space(observation);
+  const bool has_free_space = !quota_ || observation.bytes_on_disk <= *quota_ - *quota_ / kFreeShare;
+  if (!observation.alarm_active || !has_free_space) fits_since_.reset();
+  if (observation.alarm_active && has_free_space && !fits_since_) fits_since_ = observation.now;
+  if (next_proposal_at_ && observation.now < *next_proposal_at_) return advice;
+  if (!observation.alarm_active && quota_ && observation.bytes_on_disk >= *quota_ &&
+      observation.revision != raised_at_) {
+    advice.raise = true;
+    raised_at_ = observation.revision;
+  }
+  if (observation.raised_by_quota && fits_since_ && observation.now - *fits_since_ >= kFitsFor)
+    advice.clear = true;
+  if (advice.raise || advice.clear) next_proposal_at_ = observation.now + kQuotaAlarmInterval;
+  return advice;
+}
+
+}  // namespace kv

@@ -64,7 +64,7 @@ std::expected<Number, JsonError> read_number(const json::value& value) {
     return unmarshal_error("number " + std::string(text), go_name<Number>());
   }
   if (value.is_int64() || value.is_uint64()) {
-    json::error_code error;
+    boost::system::error_code error;
     const auto number = value.to_number<Number>(error);
     if (!error) return number;
     const std::string text =
@@ -172,7 +172,7 @@ class Reader {
   ReadResult byte_list(const FieldDescriptor& field, const json::array& numbers) {
     std::string read;
     for (const json::value& number : numbers) {
-      json::error_code error;
+      boost::system::error_code error;
       const auto byte = number.is_number() ? number.to_number<std::uint8_t>(error) : std::uint8_t{0};
       if (error || !number.is_number()) return unmarshal_error(kind_name(number), "uint8");
       read += static_cast<char>(byte);
@@ -225,7 +225,7 @@ std::expected<std::vector<json::value>, JsonError> read_values(std::string_view 
   options.max_depth = kJsonDepthMax;
   while (values.size() < count_max && !is_blank(text)) {
     json::stream_parser parser({}, options);
-    json::error_code error;
+    boost::system::error_code error;
     const std::size_t used = parser.write_some(text.data(), text.size(), error);
     if (!error && !parser.done()) parser.finish(error);
     if (error == json::error::incomplete) return std::unexpected("unexpected EOF");

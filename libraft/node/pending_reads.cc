@@ -8,7 +8,7 @@ void PendingReads::add(std::vector<std::uint64_t> tickets) {
   if (waiting_.empty()) {
     waiting_ = std::move(tickets);
   } else {
-    waiting_.insert(waiting_.end(), tickets.begin(), tickets.end());
+    for (const std::uint64_t ticket : tickets) waiting_.push_back(ticket);
   }
   if (waiting_.size() > waiting_max_) {
     waiting_.erase(waiting_.begin(), waiting_.end() - static_cast<std::ptrdiff_t>(waiting_max_));

@@ -34,21 +34,27 @@ void set_option(int socket, int level, int option, int value) {
 
 int send_without_signal(BIO* bio, const char* data, int size) {
   BIO_clear_retry_flags(bio);
-  const auto socket = static_cast<int>(BIO_get_fd(bio, nullptr));
+  const auto socket = static_cast<int>(BIO_get_fd(BIO_next(bio), nullptr));
   const auto sent = static_cast<int>(::send(socket, data, static_cast<std::size_t>(size), MSG_NOSIGNAL));
   if (sent < 0 && BIO_sock_should_retry(sent) != 0) BIO_set_retry_write(bio);
   return sent;
 }
 
-/// Like OpenSSL's own access to sockets, which however ends the process with SIGPIPE if a connection is lost.
+/// A filter in front of OpenSSL's own access to sockets, which ends the process with SIGPIPE if it writes to
+/// a lost connection.
 const BIO_METHOD* socket_without_signal() {
   static const BIO_METHOD* const method = [] {
-    BIO_METHOD* const made = BIO_meth_new(BIO_TYPE_SOCKET, "socket without SIGPIPE");
+    BIO_METHOD* const made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_FILTER, "socket without SIGPIPE");
     if (made == nullptr) throw std::bad_alloc();
-    BIO_meth_set_create(made, BIO_meth_get_create(BIO_s_socket()));
-    BIO_meth_set_destroy(made, BIO_meth_get_destroy(BIO_s_socket()));
-    BIO_meth_set_ctrl(made, BIO_meth_get_ctrl(BIO_s_socket()));
-    BIO_meth_set_read(made, BIO_meth_get_read(BIO_s_socket()));
+    BIO_meth_set_ctrl(made, [](BIO* bio, int command, long number, void* pointer) {
+      return BIO_next(bio) == nullptr ? 0 : BIO_ctrl(BIO_next(bio), command, number, pointer);
+    });
+    BIO_meth_set_read(made, [](BIO* bio, char* data, int size) {
+      const int received = BIO_read(BIO_next(bio), data, size);
+      BIO_clear_retry_flags(bio);
+      BIO_copy_next_retry(bio);
+      return received;
+    });
     BIO_meth_set_write(made, send_without_signal);
     return made;
   }();
@@ -155,7 +161,8 @@ Stream::HandshakeStep Stream::handshake_step() {
     tls_context_.reset();
     BIO* const bio = BIO_new(socket_without_signal());
     if (bio == nullptr) throw std::bad_alloc();
-    BIO_set_fd(bio, socket_.native_handle(), BIO_NOCLOSE);
+    BIO_push(bio, BIO_new_socket(socket_.native_handle(), BIO_NOCLOSE));
+    if (BIO_next(bio) == nullptr) throw std::bad_alloc();
     SSL_set_bio(tls_.get(), bio, bio);
     record_refused_certificate(tls_.get(), refused_certificate_);
   }

@@ -163,7 +163,7 @@ std::string to_der(std::string_view raw, int number_bytes) {
 double number_of(const boost::json::object& claims, std::string_view name, double missing) {
   const boost::json::value* const found = claims.if_contains(name);
   if (found == nullptr) return missing;
-  boost::json::error_code error;
+  boost::system::error_code error;
   const auto number = found->to_number<double>(error);
   return error ? std::numeric_limits<double>::quiet_NaN() : number;
 }
@@ -318,7 +318,7 @@ std::optional<Jwt::Claims> Jwt::find_verified(const TokenDigest& digest) const {
 }
 
 std::optional<Jwt::Claims> Jwt::parse_claims(std::string_view json) {
-  boost::json::error_code error;
+  boost::system::error_code error;
   const boost::json::value value = boost::json::parse(json, error);
   const boost::json::object* const object = error ? nullptr : value.if_object();
   if (object == nullptr) return std::nullopt;

@@ -24,7 +24,5 @@ kvd_library(kv
           libkv/api/proto/lock.pb.h libkv/api/proto/rpc.pb.h libkv/api/proto/sessions.pb.h
   PKGCONFIG protobuf
   PACKAGES Protobuf)
-if(TARGET kv)
-  target_include_directories(kv SYSTEM INTERFACE $<BUILD_INTERFACE:${CMAKE_BINARY_DIR}/proto>)
-  target_link_libraries(kv INTERFACE protobuf::libprotobuf)
-endif()
+target_include_directories(kv SYSTEM INTERFACE $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/proto>)
+target_link_libraries(kv INTERFACE protobuf::libprotobuf)

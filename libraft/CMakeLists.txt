@@ -1,3 +1,10 @@
+# libraft can be built without the rest of kvd, and then needs none of its dependencies.
+if(NOT TARGET kvd_flags)
+  cmake_minimum_required(VERSION 3.25)
+  project(kvd-raft LANGUAGES CXX)
+  include(cmake/settings.cmake)
+endif()
+
 # From the inside out; a room links only rooms above it in this list.
 add_subdirectory(base)
 add_subdirectory(core)

@@ -11,7 +11,7 @@ function(kvd_install_library)
   set(package kvd-${name})
   set(dev COMPONENT lib${name}-dev)
   set(so_version ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
-  set(here ${PROJECT_SOURCE_DIR}/libraft/install)
+  set(here ${KVD_ROOT}/libraft/install)
   if(LIBRARY_ON)
     list(PREPEND LIBRARY_PACKAGES kvd-${LIBRARY_ON})
     list(PREPEND LIBRARY_PKGCONFIG "kvd-${LIBRARY_ON} = ${PROJECT_VERSION}")
@@ -19,13 +19,12 @@ function(kvd_install_library)
   endif()
 
   target_include_directories(${name} INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/kvd>)
-  target_compile_features(${name} INTERFACE cxx_std_23)
   install(TARGETS ${name} EXPORT ${package}
     LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT lib${name} NAMELINK_SKIP)
 
   set_target_properties(${name} PROPERTIES KVD_HEADERS "${LIBRARY_HEADERS}")
   install(CODE "
-    set(SOURCE \"${PROJECT_SOURCE_DIR}\")
+    set(SOURCE \"${KVD_ROOT}\")
     set(GENERATED \"${PROJECT_BINARY_DIR}/proto\")
     set(HEADERS \"${LIBRARY_HEADERS}\")
     set(WITHOUT \"${without}\")

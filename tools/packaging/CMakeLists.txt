@@ -3,19 +3,20 @@
 install(TARGETS kvd COMPONENT kvd)
 install(TARGETS kvctl COMPONENT kvctl)
 install(TARGETS kvsnap kvwal COMPONENT kv-tools)
-install(FILES ${CMAKE_SOURCE_DIR}/man/kvd.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8 COMPONENT kvd)
-install(FILES ${CMAKE_SOURCE_DIR}/man/kvd-recovery.7 DESTINATION ${CMAKE_INSTALL_MANDIR}/man7 COMPONENT kvd)
-install(FILES ${CMAKE_SOURCE_DIR}/man/kvd-wal.5 ${CMAKE_SOURCE_DIR}/man/kvd-snapshot.5
+install(FILES ${PROJECT_SOURCE_DIR}/man/kvd.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8 COMPONENT kvd)
+install(FILES ${PROJECT_SOURCE_DIR}/man/kvd-recovery.7 DESTINATION ${CMAKE_INSTALL_MANDIR}/man7 COMPONENT kvd)
+install(FILES ${PROJECT_SOURCE_DIR}/man/kvd-wal.5 ${PROJECT_SOURCE_DIR}/man/kvd-snapshot.5
   DESTINATION ${CMAKE_INSTALL_MANDIR}/man5 COMPONENT kvd)
-install(FILES ${CMAKE_SOURCE_DIR}/man/kvctl.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT kvctl)
-install(FILES ${CMAKE_SOURCE_DIR}/man/kvsnap.1 ${CMAKE_SOURCE_DIR}/man/kvwal.1
+install(FILES ${PROJECT_SOURCE_DIR}/man/kvctl.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT kvctl)
+install(FILES ${PROJECT_SOURCE_DIR}/man/kvsnap.1 ${PROJECT_SOURCE_DIR}/man/kvwal.1
   DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT kv-tools)
 install(FILES sysusers.conf DESTINATION lib/sysusers.d RENAME kvd.conf COMPONENT kvd)
 install(FILES tmpfiles.conf DESTINATION lib/tmpfiles.d RENAME kvd.conf COMPONENT kvd)
 
 # The prefix is not known before the installation, so these files are installed by scripts.
-install(CODE "set(SOURCE \"${CMAKE_SOURCE_DIR}\")
+install(CODE "set(SOURCE \"${PROJECT_SOURCE_DIR}\")
   set(BINARY \"${CMAKE_CURRENT_BINARY_DIR}\")
+  set(EMULATOR \"${CMAKE_CROSSCOMPILING_EMULATOR}\")
   set(BINDIR \"${CMAKE_INSTALL_BINDIR}\")" ALL_COMPONENTS)
 install(SCRIPT install_units.cmake COMPONENT kvd)
 install(SCRIPT install_backup.cmake COMPONENT kv-tools)
@@ -23,8 +24,13 @@ foreach(program_and_component kvd:kvd kvctl:kvctl kvsnap:kv-tools kvwal:kv-tools
   string(REGEX MATCH "(.*):(.*)" _ ${program_and_component})
   set(program ${CMAKE_MATCH_1})
   install(CODE "set(PROGRAM \"$<TARGET_FILE:${program}>\")" COMPONENT ${CMAKE_MATCH_2})
-  install(SCRIPT install_completion.cmake COMPONENT ${CMAKE_MATCH_2})
+  if(CMAKE_CROSSCOMPILING_EMULATOR OR NOT CMAKE_CROSSCOMPILING)
+    install(SCRIPT install_completion.cmake COMPONENT ${CMAKE_MATCH_2})
+  endif()
 endforeach()
+if(NOT PROJECT_IS_TOP_LEVEL)
+  return()
+endif()
 
 # kvd_package(COMPONENT NAME SECTION SUMMARY TEXT): sets the name and the description of the Debian package for a component.
 set(CPACK_COMPONENTS_ALL "")
@@ -93,7 +99,7 @@ set(CPACK_THREADS 0)
 set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS
   OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
 set(CPACK_PRE_BUILD_SCRIPTS ${CMAKE_CURRENT_SOURCE_DIR}/debian_files.cmake)
-set(CPACK_PACKAGE_DIRECTORY ${CMAKE_BINARY_DIR})
-set(CPACK_OUTPUT_FILE_PREFIX ${CMAKE_SOURCE_DIR}/build/packages)
+set(CPACK_PACKAGE_DIRECTORY ${PROJECT_BINARY_DIR})
+set(CPACK_OUTPUT_FILE_PREFIX ${PROJECT_SOURCE_DIR}/build/packages)
 set(CPACK_VERBATIM_VARIABLES ON)
 include(CPack)

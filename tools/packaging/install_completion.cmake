@@ -11,6 +11,6 @@ foreach(shell_and_file
   string(REGEX MATCH "([a-z]+):(.*)/(.*)" _ ${shell_and_file})
   set(script ${BINARY}/${CMAKE_MATCH_1}/${CMAKE_MATCH_3})
   file(MAKE_DIRECTORY ${BINARY}/${CMAKE_MATCH_1})
-  execute_process(COMMAND ${PROGRAM} completion ${CMAKE_MATCH_1} OUTPUT_FILE ${script} COMMAND_ERROR_IS_FATAL ANY)
+  execute_process(COMMAND ${EMULATOR} ${PROGRAM} completion ${CMAKE_MATCH_1} OUTPUT_FILE ${script} COMMAND_ERROR_IS_FATAL ANY)
   file(INSTALL ${script} DESTINATION ${CMAKE_INSTALL_PREFIX}/share/${CMAKE_MATCH_2})
 endforeach()

@@ -4,23 +4,23 @@ set(protos auth.proto election.proto health.proto history.proto kv.proto lease.p
 set(generated)
 foreach(proto ${protos})
   string(REPLACE .proto "" stem ${proto})
-  set(out ${CMAKE_BINARY_DIR}/proto/libkv/api/proto/${stem})
+  set(out ${PROJECT_BINARY_DIR}/proto/libkv/api/proto/${stem})
   add_custom_command(
     OUTPUT ${out}.pb.cc ${out}.pb.h
-    COMMAND ${CMAKE_COMMAND} -E make_directory ${CMAKE_BINARY_DIR}/proto
-    COMMAND protobuf::protoc -I${CMAKE_SOURCE_DIR} --cpp_out=dllexport_decl=KV_EXPORT:${CMAKE_BINARY_DIR}/proto
+    COMMAND ${CMAKE_COMMAND} -E make_directory ${PROJECT_BINARY_DIR}/proto
+    COMMAND protobuf::protoc -I${PROJECT_SOURCE_DIR} --cpp_out=dllexport_decl=KV_EXPORT:${PROJECT_BINARY_DIR}/proto
             libkv/api/proto/${proto}
     COMMAND sed -i "s|^// @@protoc_insertion_point(includes)|#include \"libkv/export.h\"|" ${out}.pb.h
     # These names are the same in all generated sources, which are compiled as one.
     COMMAND sed -i -E "s/\\b(schemas|file_default_instances)\\b/&_${stem}/g" ${out}.pb.cc
-    WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
+    WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
     DEPENDS ${proto}
     VERBATIM
     COMMENT "Generating ${stem}.pb.cc")
   list(APPEND generated ${out}.pb.cc)
 endforeach()
 add_library(kv_proto STATIC ${generated})
-target_include_directories(kv_proto SYSTEM PUBLIC ${CMAKE_BINARY_DIR}/proto)
+target_include_directories(kv_proto SYSTEM PUBLIC ${PROJECT_BINARY_DIR}/proto)
 target_link_libraries(kv_proto PUBLIC kvd_flags protobuf::libprotobuf)
 
 # protoc generates no C++ code for services. methods.pb.h has their methods, as constants.
@@ -47,5 +47,5 @@ inline constexpr ::kv::RpcMethod<${CMAKE_MATCH_3}, ${CMAKE_MATCH_5}> ${CMAKE_MAT
     endif()
   endforeach()
 endforeach()
-configure_file(methods.pb.h.in ${CMAKE_BINARY_DIR}/proto/libkv/api/proto/methods.pb.h @ONLY)
+configure_file(methods.pb.h.in ${PROJECT_BINARY_DIR}/proto/libkv/api/proto/methods.pb.h @ONLY)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${protos})

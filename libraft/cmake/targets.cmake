@@ -1,0 +1,135 @@
+# The functions that define modules, libraries and programs.
+
+# All builds except dev compile the sources of a target as one file (CMAKE_UNITY_BUILD), which takes less than half of the
+# time. If file-local names of two sources clash, which causes an error that names both, list one of them under NO_UNITY_BUILD.
+function(kvd_exclude_from_unity_build)
+  if(ARGN)
+    set_source_files_properties(${ARGN} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  endif()
+endfunction()
+
+# kvd_precompiled(NAME HEADER ...): headers that are parsed once for all targets that reuse them from NAME. Parsing them for
+# each target would take half of the build time.
+file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/precompiled.cc CONTENT "")
+function(kvd_precompiled name)
+  add_library(${name} OBJECT ${PROJECT_BINARY_DIR}/precompiled.cc)
+  target_link_libraries(${name} PRIVATE kvd_flags kvd_warnings)
+  target_precompile_headers(${name} PRIVATE ${ARGN})
+endfunction()
+set(KVD_HEADERS
+  <algorithm> <array> <atomic> <charconv> <chrono> <condition_variable> <deque> <expected> <filesystem> <fstream>
+  <functional> <future> <map> <memory> <mutex> <optional> <set> <span> <sstream> <string> <string_view> <thread>
+  <unordered_map> <utility> <variant> <vector>
+  <boost/asio/buffer.hpp> <boost/asio/connect.hpp> <boost/asio/error.hpp> <boost/asio/io_context.hpp>
+  <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp> <boost/asio/steady_timer.hpp>
+  <boost/asio/write.hpp>)
+kvd_precompiled(kvd_headers ${KVD_HEADERS})
+
+# kvd_module(NAME SOURCES ... LINKS ... [NO_UNITY_BUILD ...]): a module, which is built as a static library. It may include
+# headers of the modules that it links; tests/tidy checks this.
+function(kvd_module name)
+  cmake_parse_arguments(MODULE "" "" "SOURCES;LINKS;NO_UNITY_BUILD" ${ARGN})
+  kvd_exclude_from_unity_build(${MODULE_NO_UNITY_BUILD})
+  add_library(${name} STATIC ${MODULE_SOURCES})
+  target_link_libraries(${name} PUBLIC kvd_flags ${MODULE_LINKS} PRIVATE kvd_warnings)
+  target_precompile_headers(${name} REUSE_FROM kvd_headers)
+endfunction()
+
+# kvd_resolve_links(MODULES OBJECTS EXTERNAL LINK...): resolves a list of links and everything that these link to. Returns the
+# modules of libraft and libkv, the objects of all other modules, and the external libraries.
+function(kvd_resolve_links modules_out objects_out external_out)
+  set(todo ${ARGN})
+  while(todo)
+    list(POP_FRONT todo link)
+    if(link IN_LIST seen OR link MATCHES "^kvd_flags$|kvd_warnings")
+      continue()
+    endif()
+    list(APPEND seen ${link})
+    if(NOT link MATCHES "^[a-z_]+$")
+      list(APPEND external ${link})
+      continue()
+    endif()
+    get_target_property(next ${link} INTERFACE_LINK_LIBRARIES)
+    list(APPEND todo ${next})
+    if(link MATCHES "^(raft|kv)_")
+      list(APPEND modules ${link})
+    else()
+      list(APPEND objects $<TARGET_OBJECTS:${link}>)
+    endif()
+  endwhile()
+  set(${modules_out} ${modules} PARENT_SCOPE)
+  set(${objects_out} ${objects} PARENT_SCOPE)
+  set(${external_out} ${external} PARENT_SCOPE)
+endfunction()
+
+# kvd_library(NAME LINKS ... [ON LIBRARY] ...): the shared library lib${NAME}.so. It consists of the modules LINKS and of those
+# that they depend on, except for the modules in the library ON, which it links to. It exports the symbols that are marked with
+# the macro in its export.h and permitted by its exports.map. The binary interface may change with each minor version before 1.0,
+# so the SONAME contains it. Without BUILD_SHARED_LIBS, the target kvd::${NAME} stands for the static modules.
+# The other arguments are described in libraft/install/library.cmake.
+function(kvd_library name)
+  cmake_parse_arguments(LIBRARY "" "ON;DESCRIPTION" "LINKS;HEADERS;PKGCONFIG;PACKAGES" ${ARGN})
+  if(BUILD_SHARED_LIBS)
+    kvd_shared_library()
+  else()
+    add_library(${name} INTERFACE)
+    list(TRANSFORM LIBRARY_LINKS REPLACE "(.+)" "$<LINK_ONLY:\\1>")
+    target_link_libraries(${name} INTERFACE ${LIBRARY_LINKS} ${LIBRARY_ON})
+  endif()
+  add_library(kvd::${name} ALIAS ${name})
+  target_include_directories(${name} INTERFACE $<BUILD_INTERFACE:${KVD_ROOT}>)
+  target_compile_features(${name} INTERFACE cxx_std_23)
+endfunction()
+
+function(kvd_shared_library)
+  kvd_resolve_links(modules objects external ${LIBRARY_LINKS})
+  list(FILTER modules INCLUDE REGEX "^${name}_")
+  list(TRANSFORM modules REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")
+  add_library(${name} SHARED ${modules})
+  target_link_libraries(${name} PUBLIC ${LIBRARY_ON} PRIVATE kvd_flags ${external})
+  target_link_options(${name} PRIVATE
+    -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/exports.map -Wl,-Bsymbolic-functions -Wl,--no-undefined)
+  set_target_properties(${name} PROPERTIES
+    LINKER_LANGUAGE CXX
+    LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/exports.map
+    VERSION ${PROJECT_VERSION}
+    SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
+  if(KVD_INSTALL)
+    kvd_install_library()
+  endif()
+endfunction()
+
+# kvd_tool(NAME [STATIC_MODULES] SOURCES ... LINKS ...): a program in bin/. It uses the shared libraries for all that it needs
+# of libraft and libkv. With STATIC_MODULES, it links to the modules themselves. This is for tests that use functions that are
+# not exported.
+function(kvd_tool name)
+  cmake_parse_arguments(TOOL "STATIC_MODULES" "" "SOURCES;LINKS" ${ARGN})
+  if(BUILD_SHARED_LIBS AND NOT TOOL_STATIC_MODULES)
+    kvd_resolve_links(modules objects external ${TOOL_LINKS})
+    list(APPEND TOOL_SOURCES ${objects})
+    set(TOOL_LINKS kv raft ${external})
+  endif()
+  add_executable(${name} ${TOOL_SOURCES})
+  target_link_libraries(${name} PRIVATE kvd_flags kvd_warnings ${TOOL_LINKS})
+  target_precompile_headers(${name} REUSE_FROM kvd_headers)
+endfunction()
+
+# kvd_optimise(SANITIZER TARGET...): optimises targets in the build with this sanitizer (address, thread, or "" for both), where
+# their tests would compute for minutes. Otherwise, these builds are not optimised, because compiling would take longer.
+function(kvd_optimise sanitizer)
+  if(KVD_SANITIZE AND KVD_SANITIZE MATCHES "${sanitizer}")
+    foreach(target ${ARGN})
+      target_compile_options(${target} PRIVATE -O1)
+      set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)  # these are not optimised
+    endforeach()
+  endif()
+endfunction()
+
+# kvd_use_mimalloc(TARGET): replaces the malloc of glibc in a program, with which a write takes a quarter more processor time, and a
+# simulation as well. The sanitizers have their own malloc.
+function(kvd_use_mimalloc target)
+  if(NOT KVD_SANITIZE)
+    find_package(mimalloc REQUIRED)
+    target_link_options(${target} PRIVATE LINKER:--push-state,--no-as-needed $<TARGET_FILE:mimalloc> LINKER:--pop-state)
+  endif()
+endfunction()

@@ -87,6 +87,9 @@ void add_raft(MetricsPage& page, const ServerStatus& status) {
   page.gauge("kvd_state_verified_index",
              "Index of the last log entry after which this member's state matched that of a majority.",
              number(status.agreed_index.value()));
+  page.gauge("kvd_state_odd", "Deprecated: use kvd_state_diverged.", status.diverged ? 1 : 0);
+  page.gauge("kvd_state_agreed_index", "Deprecated: use kvd_state_verified_index.",
+             number(status.agreed_index.value()));
   page.counter(
       "kvd_peer_lost_entries_total",
       "Number of times that another member's disk had lost log entries that it had acknowledged to this "

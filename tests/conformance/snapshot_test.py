@@ -342,7 +342,7 @@ class Restore(Snapshots):
 
     def restore(self, server: Server, *more, code: int = OK) -> bytes:
         return run("kvsnap", "restore", self.file, "--data-dir", server.data_dir, "--name", server.name,
-                   "--initial-cluster", server.initial_cluster, "--cluster-id", "5eed",
+                   "--initial-cluster", server.initial_cluster,
                    "--initial-advertise-peer-urls", f"http://127.0.0.1:{server.peer_port}", *more, code=code)
 
     def test_a_backup_under_load_becomes_a_new_cluster(self):
@@ -437,21 +437,27 @@ class Restore(Snapshots):
             clusters.add((self.directory / name / "identity").read_text())
         self.assertEqual(len(clusters), 2)
 
-    def test_one_of_several_members_needs_the_id_of_the_cluster(self):
+    def test_members_that_are_restored_one_by_one_compute_the_same_id(self):
         self.save()
         server = self.new_members(self.directory)[0]
-        options = ("--data-dir", str(server.data_dir), "--initial-cluster", server.initial_cluster, "--bump-revision", "7")
-        refused = subprocess.run([testenv.binary("kvsnap"), "restore", str(self.file), "--name", "r0", *options],
-                                 capture_output=True, text=True, env=testenv.environment(), check=False)
-        self.assertEqual(refused.returncode, USAGE)
-        commands = [line.split() for line in refused.stderr.splitlines() if line.startswith("  kvsnap ")]
-        self.assertEqual([command[command.index("--name") + 1] for command in commands], ["r0", "r1", "r2"])
-        clusters = set()
-        for command in commands:
-            run(*command)
-            clusters.add((server.data_dir / "identity").read_text().splitlines()[1])
+
+        def cluster_id(name: str, *more, source=self.file) -> str:
+            done = subprocess.run([testenv.binary("kvsnap"), "restore", source, "--name", name, "--data-dir", server.data_dir,
+                                   "--initial-cluster", server.initial_cluster, *more],
+                                  input=self.file.read_bytes(), capture_output=True, env=testenv.environment(), check=True)
+            self.assertIn(b"new --initial-cluster-token", done.stderr)
+            found = (server.data_dir / "identity").read_text().splitlines()[1]
             shutil.rmtree(server.data_dir)
-        self.assertEqual(len(clusters), 1)
+            return found
+
+        same = {cluster_id("r0"), cluster_id("r1"), cluster_id("r2", source="-")}
+        self.assertEqual(len(same), 1)
+        others = {(self.server.data_dir / "identity").read_text().splitlines()[1],
+                  cluster_id("r0", "--initial-cluster-token=again"), cluster_id("r0", "--bump-revision=7")}
+        fill(self.server, 1)
+        self.file.unlink()
+        self.save()
+        self.assertEqual(len({*same, *others, cluster_id("r0")}), 5)
 
     def test_existing_data_is_never_overwritten(self):
         self.save()

@@ -70,22 +70,44 @@ bool has_equals_signs(std::string_view text) {
   return false;
 }
 
+/// Returns whether YAML reads the value as a text or a list. Mistakes with quotes are left for it to report.
+bool is_yaml_value(std::string_view value) try {
+  const YAML::Node node = YAML::Load("name: " + std::string(value))["name"];
+  return !node.IsMap() && !value.starts_with('!') && !(value.starts_with('&') && node.IsNull());
+} catch (const YAML::Exception&) {
+  return value.starts_with('"') || value.starts_with('\'');
+}
+
 /// Converts the text to YAML with the same line numbers, so that comments, quotes and white space have the
-/// same meaning in both forms.
-raft::Result<std::string> as_yaml(std::string_view text, const std::string& path) {
-  if (!has_equals_signs(text)) return std::string(text);
+/// same meaning in both forms. Quotes values like `*` that YAML cannot read.
+raft::Result<std::string> as_yaml(const std::string_view file, const std::string& path) {
+  const bool equals_signs = has_equals_signs(file);
   std::string yaml;
-  for (int number = 1; !text.empty(); ++number) {
+  std::string_view text = file;
+  for (int number = 1; !text.empty(); ++number, yaml += '\n') {
+    const std::string_view whole = text.substr(0, text.find('\n'));
     const std::string_view line = take_line(text);
-    if (is_setting(line)) {
-      const auto separator = line.find_first_of("=:");
-      if (separator == std::string_view::npos) {
-        return fail(ErrorCode::kInvalidArgument, path + " line " + std::to_string(number),
-                    "is not of the form name = value");
-      }
-      yaml.append(trim(line.substr(0, separator))).append(": ").append(line.substr(separator + 1));
+    const auto separator = line.find_first_of("=:");
+    if (equals_signs && !is_setting(line)) continue;
+    if (equals_signs && separator == std::string_view::npos) {
+      return fail(ErrorCode::kInvalidArgument, path + " line " + std::to_string(number),
+                  "is not of the form name = value");
     }
-    yaml += '\n';
+    const std::string_view name = trim(line.substr(0, separator));
+    const std::string_view value = trim(line.substr(separator + 1));
+    const std::string bare(trim(value.substr(0, std::min(value.find(" #"), value.find("\t#")))));
+    const bool is_alias = bare.size() > 1 && bare[0] == '*' && file.contains('&' + bare.substr(1));
+    const bool literal =
+        equals_signs ? !is_alias && !is_yaml_value(value) : bare == "*" && whole.starts_with(name);
+    if (literal && separator != std::string_view::npos) {
+      yaml.append(name).append(": '");
+      for (const char c : bare) yaml.append(c == '\'' ? 2 : 1, c);
+      yaml += '\'';
+    } else if (equals_signs) {
+      yaml.append(name).append(": ").append(value);
+    } else {
+      yaml += whole;
+    }
   }
   return yaml;
 }

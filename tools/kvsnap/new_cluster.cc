@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <charconv>
+#include <iostream>
+#include <sstream>
 
 #include "libkv/machine/ids.h"
 #include "tools/common/completion.h"
@@ -63,24 +65,30 @@ Outcome<InitialCluster> read_members(const ParsedOptions& parsed) {
   return std::move(*members);
 }
 
-/// Two members with different IDs would be in different clusters, so an ID is never drawn for one of several.
-Failure missing_cluster_id(const ParsedOptions& parsed, const InitialCluster& members) {
-  std::string text =
-      "--cluster-id is missing: all members of the new cluster need the same new ID, so that members of the "
-      "old cluster stay out (an --initial-cluster-token cannot do this). Run on the machine of each "
-      "member:\n";
-  const std::uint64_t cluster = draw_cluster_id();
-  for (const auto& [name, urls] : members) text += "  " + restore_command(parsed, name, cluster) + "\n";
-  return {kExitUsage, text +
-                          "Or create all directories here, with --output-dir in place of --data-dir and "
-                          "--name."};
+/// Members that are restored one by one cannot draw an ID. They compute it from all that determines their
+/// state, so those that were given different backups or options do not accept each other.
+std::uint64_t derive_cluster_id(const ParsedOptions& parsed, const InitialCluster& members,
+                                const kv::SnapshotHeader& backup) {
+  std::vector<std::string> peers;
+  for (const auto& [name, urls] : members) peers.push_back(comma_list(sorted(urls)) + " ");
+  std::ostringstream state;
+  state << backup.cluster_id << ' ' << backup.last.index.value() << ' ' << backup.last.term.value() << ' '
+        << backup.revision << ' ' << parsed.number("bump-revision") << ' ' << parsed.is_on("mark-compacted")
+        << ' ' << parsed.text("initial-cluster-token");
+  std::cerr
+      << "kvsnap: warning: without --cluster-id, the ID of the cluster follows from the backup and the "
+         "options. If this backup was restored like this before, members of that cluster could join the "
+         "new one: delete their data, or use a new --initial-cluster-token on all machines\n";
+  return kv::member_id(peers, state.str());
 }
 
-Outcome<std::uint64_t> read_cluster_id(const ParsedOptions& parsed, const InitialCluster& members) {
+Outcome<std::uint64_t> read_cluster_id(const ParsedOptions& parsed, const InitialCluster& members,
+                                       const ReadHeader& read_header) {
   const std::string text = parsed.text("cluster-id");
   if (text.empty()) {
-    if (members.size() > 1 && !restores_all(parsed)) return refuse(missing_cluster_id(parsed, members));
-    return draw_cluster_id();
+    if (members.size() == 1 || restores_all(parsed)) return draw_cluster_id();
+    TRY_ASSIGN(const kv::SnapshotHeader backup, read_header());
+    return derive_cluster_id(parsed, members, backup);
   }
   std::uint64_t id = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id, 16);
@@ -96,11 +104,11 @@ std::uint64_t NewCluster::member_id(const std::string& name) const {
   return kv::member_id(initial.at(name), id_text(id));
 }
 
-Outcome<NewCluster> new_cluster(const ParsedOptions& parsed) {
+Outcome<NewCluster> new_cluster(const ParsedOptions& parsed, const ReadHeader& read_header) {
   TRY(check_directories(parsed));
   NewCluster cluster;
   TRY_ASSIGN(cluster.initial, read_members(parsed));
-  TRY_ASSIGN(cluster.id, read_cluster_id(parsed, cluster.initial));
+  TRY_ASSIGN(cluster.id, read_cluster_id(parsed, cluster.initial, read_header));
   for (const auto& [name, urls] : cluster.initial) {
     const raft::NodeId id(cluster.member_id(name));
     if (cluster.membership.has(id)) return refuse_usage("--initial-cluster: two members have the same URLs");
@@ -112,15 +120,6 @@ Outcome<NewCluster> new_cluster(const ParsedOptions& parsed) {
   std::ranges::sort(cluster.membership.voters);
   std::ranges::sort(cluster.members, {}, &kv::MemberInfo::id);
   return cluster;
-}
-
-std::string restore_command(const ParsedOptions& parsed, const std::string& name, std::uint64_t cluster) {
-  std::string command = "kvsnap restore " + shell_word(parsed.arguments().front()) + " --cluster-id " +
-                        id_text(cluster) + " --name " + shell_word(name);
-  for (const char* const option : {"data-dir", "initial-cluster", "bump-revision"}) {
-    if (parsed.is_set(option)) command += " --" + std::string(option) + " " + shell_word(parsed.text(option));
-  }
-  return parsed.is_on("mark-compacted") ? command + " --mark-compacted" : command;
 }
 
 std::string start_command(const NewCluster& cluster, const std::string& name, const std::string& directory) {

@@ -2,10 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "libkv/machine/member_info.h"
+#include "libkv/snapshot/format.h"
 #include "libraft/core/membership.h"
 #include "tools/common/initial_cluster.h"
 #include "tools/common/options.h"
@@ -23,13 +25,13 @@ struct NewCluster {
   [[nodiscard]] std::uint64_t member_id(const std::string& name) const;
 };
 
-/// Reads the options about the members. The cluster has the ID in --cluster-id, or else a random one. If only
-/// one of several members is restored, --cluster-id is required, because the others need the same ID. The
-/// error message then contains the commands for all of them. Exit code of failures: 64.
-Outcome<NewCluster> new_cluster(const ParsedOptions& parsed);
+using ReadHeader = std::function<Outcome<kv::SnapshotHeader>()>;
 
-/// Returns `kvsnap restore` with the options for one member.
-std::string restore_command(const ParsedOptions& parsed, const std::string& name, std::uint64_t cluster);
+/// Reads the options about the members. The cluster has the ID in --cluster-id, or else a random one. If only
+/// one of several members is restored, the others need the same ID: it then follows from the options and the
+/// header of the backup, and a warning is printed. Exit code for invalid options: 64.
+Outcome<NewCluster> new_cluster(const ParsedOptions& parsed, const ReadHeader& read_header);
+
 /// Returns the command that starts a member with the restored directory.
 std::string start_command(const NewCluster& cluster, const std::string& name, const std::string& directory);
 

@@ -42,6 +42,35 @@ kv::SnapshotRewriterOptions rewriter_options(const ParsedOptions& parsed, const 
   return options;
 }
 
+/// An input whose header can be looked at before it is read, even if it is a pipe.
+class PeekedInput final : public Input {
+ public:
+  explicit PeekedInput(std::unique_ptr<Input> input) : input_(std::move(input)) {}
+
+  Outcome<kv::SnapshotHeader> header() {
+    kv::StreamReader reader({}, kv::FileChecksum::kAllowed);
+    while (!reader.header()) {
+      TRY_ASSIGN(const std::string bytes, input_->read(kReadBytes));
+      if (bytes.empty()) return refuse(failure_in(*this, reader.finish().error()));
+      if (auto pushed = reader.push(bytes); !pushed) return refuse(failure_in(*this, pushed.error()));
+      peeked_ += bytes;
+    }
+    return *reader.header();
+  }
+  Outcome<std::string> read(std::size_t bytes_max) override {
+    if (peeked_.empty()) return input_->read(bytes_max);
+    std::string bytes = peeked_.substr(0, bytes_max);
+    peeked_.erase(0, bytes_max);
+    return bytes;
+  }
+  std::uint64_t bytes_total() const override { return input_->bytes_total(); }
+  const std::string& name() const override { return input_->name(); }
+
+ private:
+  std::unique_ptr<Input> input_;
+  std::string peeked_;
+};
+
 /// Reads the old snapshot, changes it with `rewriter`, and writes it to `sink`.
 Outcome<kv::SnapshotHeader> convert(Input& input, std::uint64_t cluster, kv::SnapshotRewriter& rewriter,
                                     kv::StateSink& sink) {
@@ -134,7 +163,15 @@ void print_result(const ParsedOptions& parsed, const NewCluster& cluster, const 
 }  // namespace
 
 Outcome<void> restore(const ParsedOptions& parsed) {
-  TRY_ASSIGN(const NewCluster cluster, new_cluster(parsed));
+  std::unique_ptr<Input> input;
+  const auto read_header = [&]() -> Outcome<kv::SnapshotHeader> {
+    TRY_ASSIGN(auto opened, open_input(parsed.arguments().front()));
+    auto peeked = std::make_unique<PeekedInput>(std::move(opened));
+    auto header = peeked->header();
+    input = std::move(peeked);
+    return header;
+  };
+  TRY_ASSIGN(const NewCluster cluster, new_cluster(parsed, read_header));
   TRY_ASSIGN(const Target target, Target::make(parsed));
   const std::string output = parsed.text("output-dir");
   if (target.is_set() && output.empty() && cluster.initial.size() > 1) {
@@ -142,7 +179,9 @@ Outcome<void> restore(const ParsedOptions& parsed) {
         "--archive, --at and --rev restore several members only with --output-dir, so that all get the same "
         "state");
   }
-  TRY_ASSIGN(auto input, open_input(parsed.arguments().front()));
+  if (!input) {
+    TRY_ASSIGN(input, open_input(parsed.arguments().front()));
+  }
   TRY_ASSIGN(NewDirectory directory, NewDirectory::make(output.empty() ? parsed.text("data-dir") : output));
   const std::string work = directory.partial() + "/.state";
   if (target.is_set()) {

@@ -144,6 +144,16 @@ TEST(ConfigFile, BothFormsHaveTheSameMeaning) {
   EXPECT_TRUE(in_file("# nothing\n").empty());
 }
 
+TEST(ConfigFile, ValuesThatYamlCannotReadAreTakenAsTheyAre) {
+  for (const std::string value :
+       {"*", "*.example.org,it's", "[::1],localhost", "@a", "!a", "&a", "a: b", "a:"}) {
+    EXPECT_EQ(in_file("host-whitelist = " + value + " # comment\n")["host-whitelist"], value);
+  }
+  EXPECT_EQ(in_file("cors: *\n")["cors"], "*");
+  EXPECT_EQ(in_file("name = &n [a, b]\ncors = *n\n")["cors"], "a,b");
+  EXPECT_EQ(fault_in_file("name = 'a\n").substr(0, 13), "kvd.conf line");
+}
+
 TEST(ConfigFile, SectionsOfEtcdSetOptions) {
   EXPECT_EQ(in_file("client-transport-security:\n  cert-file: c.pem\n  key-file:\n  client-cert-auth: true\n"
                     "peer-transport-security:\n  cert-file: p.pem\n  allowed-cn: [x, y]\n"

@@ -224,7 +224,7 @@ class Moves(unittest.TestCase):
                 third.kill()
 
     def test_a_cluster_moves_while_clients_use_it(self):
-        """The commands are those in README.md."""
+        """The commands are those in man/guides/moving-from-etcd.md."""
         with Cluster("etcd", 3) as cluster:
             first = cluster.servers[0]
             new = Server(kind="kvd", name="a", directory=self.directory / "a", client_port=first.client_port,
@@ -263,9 +263,9 @@ class Moves(unittest.TestCase):
         self.assertEqual(self.state(new), before)
 
     def test_a_database_that_is_behind_its_log_is_refused(self):
+        self.etcd.flags += ("--backend-batch-interval=1h",)  # how long after a put etcd writes its database
         self.start(self.etcd)
         random_requests(self.etcd.endpoint, 8, 50)
-        # etcd writes its database 100 ms after a request.
         for number in range(200):
             with Api(self.etcd.endpoint) as api:
                 api.put(b"last", b"%d" % number)

@@ -130,16 +130,29 @@ class OneMember(unittest.TestCase):
             self.assertTrue(next(stream).created)
             self.assertEqual(next(a for a in stream if a.events).events[0].kv.key, PREFIX + b"compacted/y")
 
+    def attach(self, api: Api, names: list, ttl: int):
+        """Creates the keys with a new lease. Returns it and their revisions, or None if this machine was too slow for its TTL."""
+        written, renewed = {}, time.monotonic()
+        granted = api.lease.LeaseGrant(rpc_pb2.LeaseGrantRequest(TTL=ttl), timeout=20 * testenv.time_scale())
+        for name in names:
+            if (now := time.monotonic()) - renewed > ttl / 10:
+                if next(api.lease.LeaseKeepAlive(iter([rpc_pb2.LeaseKeepAliveRequest(ID=granted.ID)]))).TTL > 0:
+                    renewed = now
+            try:
+                written[name] = self.store.create(name, b"event", lease=granted.ID)
+            except grpc.RpcError as error:
+                self.assertIn("lease not found", error.details())
+                self.assertGreater(time.monotonic() - renewed, ttl, "the lease has ended too early")
+                return None
+        return granted, written
+
     def test_an_expired_lease_deletes_a_thousand_keys_in_one_revision(self):
         names = sorted(PREFIX + b"events/%d" % i for i in range(1000))
         with self.api() as api, WatchStream(api.channel) as stream:
-            granted = api.lease.LeaseGrant(rpc_pb2.LeaseGrantRequest(TTL=3), timeout=20 * testenv.time_scale())
-            keep = rpc_pb2.LeaseKeepAliveRequest(ID=granted.ID)
-            written = {}
-            for number, name in enumerate(names):
-                if number % 20 == 0:  # the lease must not expire before all keys are written
-                    self.assertGreater(next(api.lease.LeaseKeepAlive(iter([keep]))).TTL, 0)
-                written[name] = self.store.create(name, b"event", lease=granted.ID)
+            ttl = 3
+            while not (attached := self.attach(api, names, ttl)):
+                ttl *= 2
+            granted, written = attached
             stream.create(key=PREFIX, range_end=PREFIX_END, start=max(written.values()) + 1, prev_kv=True)
             self.assertTrue(next(stream).created)
             events = next(a for a in stream if a.events).events

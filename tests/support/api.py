@@ -11,6 +11,7 @@ from etcd3.etcdrpc import kv_pb2, rpc_pb2, rpc_pb2_grpc  # noqa: E402
 
 import testenv  # noqa: E402
 
+SECONDS = 5 * testenv.time_scale()
 CHANNEL_OPTIONS = [
     ("grpc.initial_reconnect_backoff_ms", 50),
     # Despite its name, this is the timeout of an attempt to connect.
@@ -49,13 +50,13 @@ class Api:
     def __exit__(self, *_) -> None:
         self.channel.close()
 
-    def put(self, key: bytes, value: bytes, timeout: float = 5.0, **more):
+    def put(self, key: bytes, value: bytes, timeout: float = SECONDS, **more):
         return self.kv.Put(rpc_pb2.PutRequest(key=key, value=value, **more), timeout=timeout)
 
-    def range(self, key: bytes, timeout: float = 5.0, **more):
+    def range(self, key: bytes, timeout: float = SECONDS, **more):
         return self.kv.Range(rpc_pb2.RangeRequest(key=key, **more), timeout=timeout)
 
-    def put_if(self, key: bytes, value: bytes, mod_revision: int, timeout: float = 5.0):
+    def put_if(self, key: bytes, value: bytes, mod_revision: int, timeout: float = SECONDS):
         """Puts the key if its mod_revision is the given one; 0 means that the key does not exist."""
         compare = rpc_pb2.Compare(
             key=key, target=rpc_pb2.Compare.MOD, result=rpc_pb2.Compare.EQUAL, mod_revision=mod_revision
@@ -63,7 +64,7 @@ class Api:
         put = rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=key, value=value))
         return self.kv.Txn(rpc_pb2.TxnRequest(compare=[compare], success=[put]), timeout=timeout)
 
-    def status(self, timeout: float = 2.0):
+    def status(self, timeout: float = 2 * testenv.time_scale()):
         return self.maintenance.Status(rpc_pb2.StatusRequest(), timeout=timeout)
 
     def is_leader(self) -> bool:
@@ -73,11 +74,11 @@ class Api:
             return False
         return status.leader != 0 and status.leader == status.header.member_id
 
-    def raw(self, method: str, request: bytes, timeout: float = 5.0, metadata=()) -> bytes:
+    def raw(self, method: str, request: bytes, timeout: float = SECONDS, metadata=()) -> bytes:
         """Makes a unary call with raw bytes, for requests that the generated messages cannot express."""
         return self.begin_raw(method, request, timeout, metadata).result()
 
-    def begin_raw(self, method: str, request: bytes, timeout: float = 5.0, metadata=()):
+    def begin_raw(self, method: str, request: bytes, timeout: float = SECONDS, metadata=()):
         """Like raw(), but returns a future."""
         return self.channel.unary_unary(method, identity, identity).future(request, timeout=timeout, metadata=metadata)
 

@@ -4,7 +4,7 @@
 Each client writes one key after the other. Its pause is the longest time between two writes that succeeded. All clients run at
 the same time. The clients `api` and `python` are connected to one of the other members each, and the rest know all three:
 
-  api      writes with gRPC, without a client library
+  api      writes with gRPC, without a client library, and tries again after 0.2 s
   python   Debian's python3-etcd3
   etcdctl  is started again for each write
   go       the Go client of etcd (tests/bench/clients/writer.go); needs Go 1.24 or newer and, once, a module proxy
@@ -75,7 +75,9 @@ FAULTS = {
     "stop": (Server.terminate, Server.start),
     "cut": (disconnect, reconnect),
 }
-API_LIMIT = 20  # seconds; longer than any pause, so that the client `api` measures the cluster alone
+# Seconds after which the client `api` tries again. etcd does not answer a write that was lost with the leader, so a longer limit
+# would measure the timeout, and not the cluster.
+API_LIMIT = 0.2
 WRITE_LIMIT = 5  # seconds for a write of the other clients, the default of etcdctl
 START_LIMIT, PAUSE_LIMIT = 60, 60  # seconds
 CLIENTS = Path(__file__).resolve().parent / "clients"

@@ -31,9 +31,13 @@ int main(int argc, char** argv) {
   std::string directory = (std::filesystem::temp_directory_path() / "engine-bench-XXXXXX").string();
   if (::mkdtemp(directory.data()) == nullptr) return 1;
   auto env = raft::make_disk_env({});
-  auto log = raft::open_log_store({.env = env.get(), .path = directory + "/wal"});
-  auto machine = kv::KvStateMachine::open(
-      {.env = env.get(), .path = directory + "/snap", .members = {{.id = raft::NodeId(1)}}});
+  const raft::EntryId first{raft::Index(1), raft::Term(1)};
+  auto log = raft::open_log_store({.env = env.get(), .path = directory + "/wal", .first_base = first});
+  auto machine = kv::KvStateMachine::open({.env = env.get(),
+                                           .path = directory + "/snap",
+                                           .members = {{.id = raft::NodeId(1)}},
+                                           .log_base = first.index,
+                                           .first = first});
   NoTransport transport;
   kv::ReplicaServerOptions options;
   options.replica.self = raft::NodeId(1);

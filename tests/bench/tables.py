@@ -115,10 +115,10 @@ def kubernetes(kind: str, settings: Settings) -> Iterator[Figure]:
                 yield Figure(f"{name}: p99", found["latency_ms"]["p99"], "ms")
 
 
-def leader_failures(kind: str, _settings: Settings) -> Iterator[Figure]:
+def leader_failures(kind: str, settings: Settings) -> Iterator[Figure]:
     rounds = 3
     for fault, text in (("kill", "killed"), ("freeze", "frozen"), ("stop", "stopped")):
-        with Cluster(kind, 3) as cluster:
+        with cluster_of(kind, 3, settings) as cluster:
             results = failover.measure(cluster, fault, rounds, {"api": []})
         pauses = [result.pause for result in results if result.pause is not None]
         yield Figure(f"no writes after the leader was {text}", 1000 * statistics.median(pauses), "ms")

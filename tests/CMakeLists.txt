@@ -52,13 +52,23 @@ if(KVD_SANITIZE)
   set(KVD_TIME_SCALE 6)
 endif()
 
-# kvd_python_test(NAME SCRIPT ... [LABELS ...] [ENVIRONMENT ...]): a Python test that runs the programs of this build.
+# kvd_command_test(NAME [NEEDS WHAT] COMMAND ...): a test that is skipped if the machine lacks WHAT (support/needs.sh).
+function(kvd_command_test name)
+  cmake_parse_arguments(RUN "" "NEEDS" "COMMAND" ${ARGN})
+  if(RUN_NEEDS)
+    list(PREPEND RUN_COMMAND ${KVD_ROOT}/tests/support/needs.sh ${RUN_NEEDS})
+  endif()
+  add_test(NAME ${name} COMMAND ${RUN_COMMAND})
+  set_tests_properties(${name} PROPERTIES TIMEOUT ${KVD_TEST_TIMEOUT} SKIP_RETURN_CODE 77)
+endfunction()
+
+# kvd_python_test(NAME SCRIPT ... [NEEDS WHAT] [LABELS ...] [ENVIRONMENT ...]): a Python test that runs the programs of this build.
 function(kvd_python_test name)
-  cmake_parse_arguments(TEST "SERIAL" "SCRIPT" "ARGUMENTS;LABELS;ENVIRONMENT" ${ARGN})
-  add_test(NAME ${name}
+  cmake_parse_arguments(TEST "SERIAL" "SCRIPT;NEEDS" "ARGUMENTS;LABELS;ENVIRONMENT" ${ARGN})
+  kvd_command_test(${name} NEEDS ${TEST_NEEDS}
     COMMAND ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/${TEST_SCRIPT} ${TEST_ARGUMENTS})
   set_tests_properties(${name} PROPERTIES
-    TIMEOUT ${KVD_TEST_TIMEOUT} LABELS "${TEST_LABELS}" RUN_SERIAL ${TEST_SERIAL}
+    LABELS "${TEST_LABELS}" RUN_SERIAL ${TEST_SERIAL}
     ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE};PYTHONFAULTHANDLER=1;${TEST_ENVIRONMENT}")
 endfunction()
 
@@ -66,9 +76,11 @@ add_subdirectory(support)
 add_subdirectory(unit)
 add_subdirectory(fuzz)
 add_subdirectory(conformance)
+add_subdirectory(compatibility)
 add_subdirectory(documents)
 add_subdirectory(install)
 add_subdirectory(packages)
+add_subdirectory(platforms)
 add_subdirectory(crash)
 add_subdirectory(chaos)
 add_subdirectory(tidy)

@@ -8,14 +8,17 @@ kvd_python_test(chaos_three_nodes SCRIPT three_nodes_test.py SERIAL
 kvd_python_test(chaos_exactly_once SCRIPT exactly_once_test.py LABELS chaos)
 kvd_python_test(chaos_users SCRIPT users_test.py LABELS chaos ENVIRONMENT KVD_CHAOS_KILLS=4)
 
-# The oldest commit from which the current version supports upgrades, and to which it supports rollbacks.
-set(baseline 290e7366dc42f5d9989f43126c55bb21b50c33f2)
-string(SUBSTRING ${baseline} 0 7 short)
-set(baseline_dir ${CMAKE_SOURCE_DIR}/build/baseline-${short})
-add_test(NAME upgrade_baseline COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/baseline.sh ${baseline} ${baseline_dir})
-set_tests_properties(upgrade_baseline PROPERTIES TIMEOUT 1800 LABELS upgrade FIXTURES_SETUP baseline)
-kvd_python_test(upgrade SCRIPT upgrade_test.py ARGUMENTS --from ${baseline_dir}/kvd LABELS upgrade)
-set_tests_properties(upgrade PROPERTIES FIXTURES_REQUIRED baseline)
+# kvd_upgrade_test(COMMIT LABEL...): upgrades from a released build, and rolls back to it.
+function(kvd_upgrade_test commit)
+  string(SUBSTRING ${commit} 0 7 short)
+  set(directory ${CMAKE_SOURCE_DIR}/build/baseline-${short})
+  kvd_command_test(upgrade_${short} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/baseline.sh ${commit} ${directory}
+    ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_test.py --from ${directory}/kvd)
+  set_tests_properties(upgrade_${short} PROPERTIES TIMEOUT 3000 LABELS "${ARGN}"
+    ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE}" RUN_SERIAL ON)
+endfunction()
+kvd_upgrade_test(290e7366dc42f5d9989f43126c55bb21b50c33f2 upgrade)
+kvd_upgrade_test(588fb1c5dc542d193545e3f95a24a7433cf27487 upgrade release)
 
 kvd_python_test(chaos_checks SCRIPT checks_test.py LABELS chaos)
 kvd_python_test(chaos_watch_checks SCRIPT watch_checks_test.py LABELS chaos)

@@ -1,18 +1,21 @@
 #!/usr/bin/env bash
-# Builds kvd from the sources of COMMIT, as DIRECTORY/kvd. Does nothing if this file exists.
-# usage: baseline.sh COMMIT DIRECTORY
+# Builds kvd from the sources of COMMIT, as DIRECTORY/kvd, unless this file exists. Then runs COMMAND.
+# usage: baseline.sh COMMIT DIRECTORY [COMMAND...]
 set -euo pipefail
 
 readonly COMMIT=$1 DIRECTORY=$2
 SOURCE=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 readonly SOURCE WORK=$DIRECTORY/work
-[[ ! -x $DIRECTORY/kvd ]] || exit 0
+[[ ! -x $DIRECTORY/kvd ]] || {
+  "${@:3}"
+  exit
+}
 
 # The checkout may belong to another user, for example in the containers of continuous integration. Git refuses that by default.
-repository() { git -c safe.directory='*' -C "$SOURCE" "$@"; }
+repository() { git -c safe.directory='*' -C "$SOURCE" --git-dir=.git "$@"; }
 if ! repository cat-file -e "$COMMIT^{commit}" 2>/dev/null && ! repository fetch --quiet --depth 1 origin "$COMMIT"; then
-  echo "baseline.sh: commit $COMMIT is neither in this clone nor at its origin; a complete clone has it: git fetch --unshallow" >&2
-  exit 1
+  echo "SKIPPED: needs commit ${COMMIT:0:7}, which a complete clone has"
+  exit 77
 fi
 
 # Parsing these headers takes most of the build time, so they are precompiled.
@@ -26,7 +29,10 @@ rm -rf "$WORK"
 mkdir -p "$WORK/source"
 repository archive "$COMMIT" | tar --extract --directory "$WORK/source"
 common_headers >"$WORK/headers.h"
-clang++-19 -std=c++23 -fPIC -w -Xclang -fno-pch-timestamp -x c++-header "$WORK/headers.h" -o "$WORK/headers.pch"
+hidden=()
+! grep -q VISIBILITY_PRESET "$WORK/source/CMakeLists.txt" || hidden=(-fvisibility=hidden -fvisibility-inlines-hidden)
+clang++-19 -std=c++23 -fPIC -w -isystem "$SOURCE/build/deps/usr/include" "${hidden[@]}" \
+  -Xclang -fno-pch-timestamp -x c++-header "$WORK/headers.h" -o "$WORK/headers.pch"
 # raft_core and the programs are compiled with other options, so they cannot use the precompiled headers.
 cat >"$WORK/options.cmake" <<'END'
 set(library $<STREQUAL:$<TARGET_PROPERTY:TYPE>,STATIC_LIBRARY>)
@@ -34,7 +40,9 @@ set(core $<STREQUAL:$<TARGET_PROPERTY:NAME>,raft_core>)
 add_compile_options(-w "$<$<AND:${library},$<NOT:${core}>>:SHELL:-include-pch ${CMAKE_CURRENT_LIST_DIR}/headers.pch>")
 END
 cmake -S "$WORK/source" -B "$WORK/build" -G Ninja -DCMAKE_CXX_COMPILER=clang++-19 -DCMAKE_BUILD_TYPE=None \
-  -DCMAKE_PROJECT_INCLUDE="$WORK/options.cmake" -DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=0 -DKVD_TESTS=OFF
-CCACHE_SLOPPINESS=pch_defines,time_macros cmake --build "$WORK/build" --target kvd
+  -DCMAKE_PROJECT_INCLUDE="$WORK/options.cmake" -DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=0 -DKVD_TESTS=OFF \
+  -DBUILD_SHARED_LIBS=OFF -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON -DCMAKE_PREFIX_PATH="$SOURCE/build/deps/usr"
+CCACHE_DISABLE=1 cmake --build "$WORK/build" --target kvd
 mv "$WORK/build/bin/kvd" "$DIRECTORY/"
 rm -rf "$WORK"
+"${@:3}"

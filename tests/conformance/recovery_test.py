@@ -177,7 +177,8 @@ class Recovery(unittest.TestCase):
             self.assertIn("--force-new-cluster has no effect", survivor.log())
             self.assertEqual(len(kvctl.members()), 2)
 
-    @unittest.skipUnless(os.geteuid() == 0, "only root can run the command for another user")
+
+class AsRoot(unittest.TestCase):
     def test_the_files_belong_to_the_owner_of_the_directory(self):
         with started_cluster(3) as (cluster, _):
             kill_all(cluster)

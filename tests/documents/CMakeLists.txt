@@ -4,16 +4,16 @@ if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
   # The machines see the source tree, in which the packages must be built first (tests/packages).
   # The first run installs the clean Debian. This is a test of its own, so that the tests that wait for it do not keep others
   # from running.
-  add_test(NAME document_debian COMMAND ${DEBIAN})
-  set_tests_properties(document_debian PROPERTIES TIMEOUT ${KVD_TEST_TIMEOUT} LABELS documents FIXTURES_SETUP debian COST 1000)
+  kvd_command_test(document_debian NEEDS machines COMMAND ${DEBIAN})
+  set_tests_properties(document_debian PROPERTIES LABELS documents FIXTURES_SETUP debian COST 1000)
   foreach(document README.md man/kvd.8 man/kvctl.1 man/kvsnap.1 man/kvwal.1 man/kvd-wal.5 man/kvd-snapshot.5)
     get_filename_component(name ${document} NAME)
-    add_test(NAME document_${name}
+    kvd_command_test(document_${name} NEEDS machines
       COMMAND ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/document_test.py ${document})
-    set_tests_properties(document_${name} PROPERTIES TIMEOUT ${KVD_TEST_TIMEOUT} LABELS documents FIXTURES_REQUIRED "debian;packages")
+    set_tests_properties(document_${name} PROPERTIES LABELS documents FIXTURES_REQUIRED "debian;packages")
   endforeach()
-  add_test(NAME service COMMAND ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/service_test.py)
-  add_test(NAME disasters COMMAND ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/disasters_test.py)
-  set_tests_properties(service disasters PROPERTIES TIMEOUT ${KVD_TEST_TIMEOUT} LABELS documents FIXTURES_REQUIRED "debian;packages")
+  kvd_command_test(service NEEDS machines COMMAND ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/service_test.py)
+  kvd_command_test(disasters NEEDS machines COMMAND ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/disasters_test.py)
+  set_tests_properties(service disasters PROPERTIES LABELS documents FIXTURES_REQUIRED "debian;packages")
   set_tests_properties(disasters PROPERTIES COST 1000)
 endif()

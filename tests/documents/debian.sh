@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs a command next to machines with a clean Debian 12, on which only those packages are installed that kvd's documents ask
+# Runs a command next to machines with a clean system of this machine's release, on which only those packages are installed that kvd's documents ask
 # for.
 # usage: debian.sh [--bare] [COMMAND...]
 # Runs COMMAND as root while seven machines run: home, a, b, c, d, e and f. Each is a container with its own systemd, whose
@@ -13,6 +13,8 @@ set -euo pipefail
 
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 readonly ROOT DEBIANS=$ROOT/build/debian
+# shellcheck source=tools/devkit/install.sh
+source "$ROOT/tools/devkit/install.sh"
 KIND=${KIND:-full}
 if [[ ${1:-} == --bare ]]; then
   KIND=bare
@@ -23,16 +25,16 @@ if [[ $KIND == full ]]; then NAMES=(home a b c d e f); else NAMES=(a); fi
 readonly KIND NAMES
 export MACHINES=$ROOT/build/machines
 
-# packages: those that `tools/dev run` and `tools/dev package` install, those that README.md asks for, and those that every
+# packages: those that `tools/dev run` and `tools/dev package` install, those that the documents ask for, and those that every
 # server has.
 packages() {
   if [[ $KIND == bare ]]; then
     printf '%s\n' systemd bash-completion
     return
   fi
-  awk '$1 == "build" || $1 == "run" || $1 == "package" { print $2 }' "$ROOT/tools/devkit/packages"
-  sed -n 's/^    sudo apt-get install \([^#]*\).*/\1/p' "$ROOT/README.md" | xargs -r -n 1
-  printf '%s\n' sudo systemd
+  needs_of build run package | cut -d ' ' -f 1
+  sed -n 's/^    sudo apt-get install \([^#]*\).*/\1/p' "$ROOT/README.md" "$ROOT"/man/guides/*.md | xargs -r -n 1
+  printf '%s\n' passwd sudo systemd
 }
 
 # make_debian DIRECTORY PACKAGE...: installs Debian from the mirrors that apt uses on this machine.
@@ -43,9 +45,9 @@ make_debian() {
   [[ $KIND == full ]] || hooks=(--customize-hook="'$0' --mirror \"\$1\"")
   flock "$ROOT/build" apt-get update -qq # another call of this script may do so at the same time
   # shellcheck disable=SC2016  # apt-get replaces these
-  apt-get indextargets --format 'deb $(REPO_URI) $(RELEASE) $(COMPONENT)' 'Identifier: Packages' 'Origin: Debian' |
+  apt-get indextargets --format 'deb $(REPO_URI) $(RELEASE) $(COMPONENT)' 'Identifier: Packages' "Origin: $(. /etc/os-release && echo "${ID^}")" |
     mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io --aptopt='APT::Install-Recommends "false"' \
-      --include="${*:2}" "${hooks[@]}" bookworm "$made" -
+      --include="${*:2}" "${hooks[@]}" "$(. /etc/os-release && echo "$VERSION_CODENAME")" "$made" -
   if [[ $KIND == bare ]]; then
     echo 'deb [trusted=yes] file:/mirror ./' >"$made/etc/apt/sources.list"
     chroot "$made" apt-get update -qq
@@ -61,7 +63,7 @@ make_debian() {
 # make_mirror DIRECTORY: creates a repository in /mirror there, with the packages that kvd is built with and all their
 # dependencies.
 make_mirror() {
-  awk '$1 == "build" && $2 ~ /-dev$/ { print $2 }' "$ROOT/tools/devkit/packages" |
+  needs_of build | awk '$1 ~ /-dev$/ { print $1 }' |
     APT_CONFIG=$MMDEBSTRAP_APT_CONFIG xargs apt-get install --yes -qq --download-only >/dev/null
   mkdir "$1/mirror"
   find "$1/var/cache/apt/archives" -name '*.deb' -exec mv -t "$1/mirror" {} +
@@ -144,7 +146,7 @@ case ${1:-} in
     exit
     ;;
 esac
-[[ $(id -u) -eq 0 ]] || exec sudo "$0" "$@"
+[[ $(id -u) -eq 0 ]] || exec sudo KIND="$KIND" "$0" "$@"
 mapfile -t wanted < <(packages | sort -u)
 debian=$DEBIANS/$KIND-$({ echo "${wanted[@]}" && grep ^build "$ROOT/tools/devkit/packages" && declare -f make_debian make_mirror; } | sha256sum | cut -c1-16)
 mkdir -p "$MACHINES"

@@ -4,6 +4,7 @@
 KVD_BIN_DIR selects the build."""
 
 import collections
+import platform
 import re
 import subprocess
 import sys
@@ -18,10 +19,11 @@ from support.ports import free_port  # noqa: E402
 
 COMPONENTS = ("libraft", "libraft-dev", "libkv", "libkv-dev", "kvd", "kvctl", "kv-tools")
 PROGRAMS = ("kvd", "kvctl", "kvsnap", "kvwal")
-ENDBR64 = b"\xf3\x0f\x1e\xfa"
+# The instructions endbr64 and paciasp.
+BRANCH_PROTECTION = {"x86_64": b"\xf3\x0f\x1e\xfa", "aarch64": b"\x3f\x23\x03\xd5"}
 EXAMPLE = ROOT / "libraft" / "example"
-# Variables of Boost.Asio of which each library may have its own copy, because nothing depends on their address.
-HARMLESS_COPIES = re.compile(r"^(guard variable for )?(boost::system::|boost::asio::.*(::id|::top_|::loc|::flag|openssl_init<true>::instance_)$|std::)")
+# Variables of which each library may have its own copy, because nothing depends on their address. `loc` is a source location.
+HARMLESS_COPIES = re.compile(r"^(guard variable for )?(boost::system::|boost::asio::.*::loc$|std::)")
 
 
 def run(*command, **extra) -> str:
@@ -83,6 +85,11 @@ int main() {
         self.build("kvd-kv", source, self.work / "all")
         run(self.work / "all", LD_LIBRARY_PATH=str(self.lib))
 
+    def test_a_program_for_a_released_build_works(self):
+        self.build("kvd-kv", ROOT / "tests/compatibility/program_of_588fb1c.cc", self.work / "old")
+        printed = run(self.work / "old", self.work, free_port(), LD_LIBRARY_PATH=str(self.lib))
+        self.assertEqual(printed, "echo\nrevision 2\nlogged\n")
+
     def libraries(self) -> dict:
         return {name: self.lib / f"lib{name}.so.0.1" for name in ("raft", "kv")}
 
@@ -119,7 +126,7 @@ int main() {
                 headers = run("readelf", "-lW", path)
                 self.assertIn("GNU_RELRO", headers)
                 self.assertRegex(headers, r"GNU_STACK .* RW ")
-                self.assertGreater(path.read_bytes().count(ENDBR64), 100)  # -fcf-protection
+                self.assertGreater(path.read_bytes().count(BRANCH_PROTECTION[platform.machine()]), 100)
                 symbols = run("nm", "-D", "--undefined-only", path)
                 self.assertIn("__stack_chk_fail", symbols)
                 self.assertRegex(symbols, r"__\w+_chk")
@@ -131,7 +138,10 @@ int main() {
         for name, path in self.libraries().items():
             source = "".join(p.read_text() for p in (ROOT / f"lib{name}").rglob("*.h"))
             marked = set(re.findall(rf"{name.upper()}_EXPORT (?:[^;{{(]*?)(~?\w+)(?: final)?(?: :[^;{{(]*)? ?[({{]", source))
-            for line in run("nm", "-DC", "--defined-only", path).splitlines():
+            listings = (run("nm", form, "--defined-only", "--no-sort", path).splitlines() for form in ("-D", "-DC"))
+            for mangled, line in zip(*listings):
+                if re.search(r" _Z[A-Z]+5boost4asio", mangled):
+                    continue
                 symbol = line.split(" ", 2)[2]
                 own = re.search(rf"(?:^|for |\s)(?:{name})::((?:~?\w+::)*~?\w+)", symbol)
                 if own:

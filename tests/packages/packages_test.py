@@ -63,13 +63,17 @@ def main_process() -> str:
 
 
 class Packages(unittest.TestCase):
+    def test_0_the_archive_runs_without_any_package(self):
+        shutil.copytree(PACKAGES, ROOT / "root" / "download")
+        run(f"{SOURCE}/tests/packages/run_archive.sh download; status=$?; rm -r download; exit $status")
+
     def test_1_installation_with_dependencies(self):
-        self.assertFalse(exists("/usr/lib/x86_64-linux-gnu/libleveldb.so.1d"), "this machine is not bare")
+        self.assertFalse(list(ROOT.glob("usr/lib/*/libleveldb*")), "this machine is not bare")
         copy_packages("new")
         run(f"{APT} install ./new/*.deb")
         for program in ("kvd", "kvctl", "kvsnap", "kvwal"):
             run(f"{program} --version")
-        for page in (SOURCE / "man").iterdir():
+        for page in (SOURCE / "man").glob("*.[1-8]"):
             self.assertTrue(exists(f"/usr/share/man/man{page.suffix[1:]}/{page.name}.gz"), page.name)
         self.assertEqual(run("systemctl is-active kvd", 3), "inactive\n")
         self.assertEqual(run("systemctl is-enabled kvd", 1), "disabled\n")

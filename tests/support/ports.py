@@ -13,7 +13,7 @@ _held = []
 
 def _lock(port: int) -> bool:
     """Reserves the port until this process ends. Returns False if another test has reserved it."""
-    directory = Path(tempfile.gettempdir()) / f"kvd-test-ports-{os.getuid()}"
+    directory = Path(tempfile.gettempdir()) / f"kvd-test-ports-{os.environ.get('KVD_TEST_USER', os.getuid())}"
     directory.mkdir(exist_ok=True)
     file = open(directory / str(port), "w", encoding="ascii")
     try:

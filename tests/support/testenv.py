@@ -2,9 +2,12 @@
 
 import os
 import shutil
+import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+UNPACKED = ROOT / "build" / "deps" / "usr"  # packages that tools/dev does not install
+sys.path.append(str(UNPACKED / "lib" / "python3" / "dist-packages"))
 SANITIZER_ENVIRONMENT = {
     "ASAN_OPTIONS": "abort_on_error=0:exitcode=99:detect_leaks=1:handle_sigill=1",
     "TSAN_OPTIONS": "exitcode=99:halt_on_error=0:second_deadlock_stack=1"
@@ -30,8 +33,9 @@ def binary(name: str) -> str:
 
 
 def tool(name: str, package: str) -> str:
-    """Returns the path of a program of the system."""
-    path = shutil.which(name, path="/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin")
+    """Returns the path of a program of the system. KVD_TEST_TOOLS is a directory with others to use, like a newer etcd."""
+    path = shutil.which(name, path=f"{os.environ.get('KVD_TEST_TOOLS', UNPACKED / 'bin')}:/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin")
+    path = path or shutil.which(name)
     if path is None:
         raise MissingTool(f"{name} is not installed (Debian package {package})")
     return path

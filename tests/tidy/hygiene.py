@@ -8,7 +8,7 @@ from tree import ROOT, is_cpp, text, without_comments
 
 TOP = {
     "CMakeLists.txt", "CMakePresets.json", "LICENSE", "README.md", "libraft", "libkv", "tools", "tests", "man",
-    ".ci", ".github", ".clang-format", ".clang-tidy", ".gitignore",
+    ".ci", ".github", ".clang-format", ".clang-tidy", ".gitignore", ".ruff.toml",
 }
 SNAKE = re.compile(r"^[a-z][a-z0-9_]*$")
 LEFTOVER = re.compile(r"\b(?:TO" r"DO|FIX" r"ME|XX" r"X|HA" r"CK)\b|^#if 0|^<{7} |^>{7} ", re.MULTILINE)
@@ -93,7 +93,7 @@ def check_manual(paths: list) -> list:
     if mandoc is None:
         return ["mandoc is not installed (Debian package mandoc)"]
     errors = []
-    for page in [p for p in paths if p.startswith("man/")]:
+    for page in [p for p in paths if p.startswith("man/") and not p.endswith(".md")]:
         done = subprocess.run([mandoc, "-Tlint", "-Wwarning", str(ROOT / page)], capture_output=True, text=True)
         if done.returncode or done.stdout:
             errors.append(f"{page}: mandoc says {done.stdout.strip()}")

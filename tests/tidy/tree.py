@@ -13,11 +13,12 @@ def tracked() -> list:
     """Returns the paths of all files under version control, or of all files if this is not a git repository."""
     try:
         listed = subprocess.run(
-            ["git", "-c", "safe.directory=*", "-C", str(ROOT), "ls-files", "--cached"],
+            ["git", "-c", "safe.directory=*", "-C", str(ROOT), "--git-dir=.git", "ls-files", "--cached"],
             capture_output=True, text=True, check=True,
         ).stdout.split("\n")
     except (OSError, subprocess.CalledProcessError):
-        listed = [str(p.relative_to(ROOT)) for p in ROOT.rglob("*") if "build" not in p.relative_to(ROOT).parts]
+        listed = [str(p.relative_to(ROOT)) for top in ROOT.iterdir() if top.name not in ("build", ".git")
+                  for p in (top, *top.rglob("*")) if "__pycache__" not in p.parts]
     return [path for path in listed if path and (ROOT / path).is_file()]
 
 

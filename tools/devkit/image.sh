@@ -6,27 +6,13 @@
 #
 # The image contains the programs and the shared libraries that they need, but no shell and no package manager. It can replace
 # etcd's image, because it has the same paths, ports, working directory and default command. The same packages and installed
-# libraries result in the same image. Its time stamps are SOURCE_DATE_EPOCH, or the time of the last commit.
+# libraries result in the same image.
 set -euo pipefail
 
-readonly PACKAGES=$1 OUTPUT=$2 PROGRAMS=(kvd kvctl kvsnap kvwal)
-EPOCH=${SOURCE_DATE_EPOCH:-$(git -c safe.directory='*' -C "$(dirname "${BASH_SOURCE[0]}")" log -1 --format=%ct)}
+# shellcheck source=tools/devkit/bundle.sh
+source "$(dirname "${BASH_SOURCE[0]}")/bundle.sh"
 CREATED=$(date --utc --date="@$EPOCH" +%Y-%m-%dT%H:%M:%SZ)
-WORK=$(mktemp -d "${TMPDIR:-/tmp}/kvd-image.XXXXXX")
-trap 'rm -rf "$WORK"' EXIT
-readonly EPOCH CREATED WORK UNPACKED=$WORK/unpacked ROOTFS=$WORK/rootfs
-umask 022
-
-# unpack_packages: unpacks all packages except those for developers, and prints kvd's version.
-unpack_packages() {
-  local package
-  for package in "$PACKAGES"/*.deb; do
-    [[ $package == *-dev_* || $package == *-dbgsym_* ]] && continue
-    dpkg-deb --extract "$package" "$UNPACKED"
-    add_notes "$(dpkg-deb --field "$package" Package)" "$UNPACKED" <<<"$(dpkg-deb --field "$package")"
-    [[ $package != */kvd_* ]] || dpkg-deb --field "$package" Version
-  done
-}
+readonly CREATED ROOTFS=$WORK/rootfs
 
 # add_notes PACKAGE ROOT: adds the licence of a package, and its control fields, which are read from standard input, where
 # vulnerability scanners look for them.
@@ -34,15 +20,6 @@ add_notes() {
   mkdir -p "$ROOTFS/var/lib/dpkg/status.d" "$ROOTFS/usr/share/doc/$1"
   cat >"$ROOTFS/var/lib/dpkg/status.d/$1"
   cp -L "$2/usr/share/doc/$1/copyright" "$ROOTFS/usr/share/doc/$1/"
-}
-
-# libraries: prints the paths of all shared libraries that the programs need, and that of the dynamic linker.
-libraries() {
-  local triplet
-  triplet=$(gcc -print-multiarch)
-  LD_LIBRARY_PATH=$UNPACKED/usr/lib/$triplet:$UNPACKED/usr/lib ldd "${PROGRAMS[@]/#/$UNPACKED/usr/bin/}" >"$WORK/ldd"
-  if grep 'not found' "$WORK/ldd" >&2; then return 1; fi
-  grep -o '/[^ ]* (0x' "$WORK/ldd" | cut -d ' ' -f 1 | sort -u
 }
 
 # add_library PATH: adds a shared library. If it is not part of kvd, adds the licence and the control fields of its Debian
@@ -53,15 +30,13 @@ add_library() {
     install -D -m 644 "$path" "$ROOTFS/${path#"$UNPACKED"/}"
     return
   fi
-  install -D -m 755 "$path" "$ROOTFS/usr/${path#/usr}"
-  # In Debian 12, the path of a file begins with /lib or /usr/lib, depending on its package.
-  path=$(readlink -f "$path")
-  package=$({ dpkg-query --search "$path" "${path#/usr}" 2>/dev/null || true; } | sed -n '1s/:.*//p')
-  [[ -e $ROOTFS/var/lib/dpkg/status.d/$package ]] || add_notes "$package" "" <<<"$(dpkg-query --status "$package")"
+  install -D -m 755 "$path" "$ROOTFS/${path#"$SYSROOT"/}"
+  package=$(package_of "$path")
+  [[ -e $ROOTFS/var/lib/dpkg/status.d/$package ]] || add_notes "$package" "$SYSROOT" <<<"$(ask_dpkg --status "$package:$ARCHITECTURE")"
 }
 
 make_rootfs() {
-  local program library
+  local program library linker package
   mkdir -p "$ROOTFS"/{dev,proc,sys,run,root,etc/ssl/certs,usr/{bin,lib,lib64,lib/ssl,local/bin},var/{etcd,lib/etcd}}
   mkdir -m 1777 "$ROOTFS/tmp"
   ln -s usr/bin usr/lib usr/lib64 "$ROOTFS"
@@ -69,6 +44,11 @@ make_rootfs() {
   ln -s ../../bin/kvd "$ROOTFS/usr/local/bin/etcd"
   ln -s ../../bin/kvctl "$ROOTFS/usr/local/bin/etcdctl"
   libraries | while read -r library; do add_library "$library"; done
+  linker=$(patchelf --print-interpreter "$UNPACKED/usr/bin/kvd")
+  ln -s "../../$LIBRARIES/${linker##*/}" "$ROOTFS$linker"
+  for package in "${OWN_PACKAGES[@]}"; do
+    add_notes "$(dpkg-deb --field "$package" Package)" "$UNPACKED" <<<"$(dpkg-deb --field "$package")"
+  done
   # The default path of OpenSSL for the certificate authorities of the system.
   cp /etc/ssl/certs/ca-certificates.crt "$ROOTFS/etc/ssl/certs/"
   ln -s /etc/ssl/certs/ca-certificates.crt "$ROOTFS/usr/lib/ssl/cert.pem"
@@ -87,7 +67,7 @@ make_image() {
   umoci init --layout "$1"
   umoci new --image "$image"
   umoci raw add-layer --image "$image" --history.created "$CREATED" --history.created_by 'tools/dev image' "$WORK/layer.tar"
-  umoci config --image "$image" --no-history --created "$CREATED" --os linux --architecture "$(dpkg --print-architecture)" \
+  umoci config --image "$image" --no-history --created "$CREATED" --os linux --architecture "$ARCHITECTURE" \
     --config.env PATH=/usr/local/bin:/usr/bin --config.workingdir /var/lib/etcd --config.cmd /usr/local/bin/etcd \
     --config.exposedports 2379/tcp --config.exposedports 2380/tcp \
     --config.label org.opencontainers.image.title=kvd --config.label "org.opencontainers.image.version=$2" \
@@ -110,14 +90,11 @@ make_archive() {
 }
 
 main() {
-  local version
-  mkdir -p "$OUTPUT" "$UNPACKED"
   rm -rf "$OUTPUT/kvd" "$OUTPUT/kvd.tar"
-  version=$(unpack_packages)
   make_rootfs
-  make_image "$OUTPUT/kvd" "$version"
-  make_archive "$OUTPUT/kvd" "$version" "$OUTPUT/kvd.tar"
-  echo "image kvd:$version, $(du -sh "$ROOTFS" | cut -f 1): $OUTPUT/kvd.tar" >&2
+  make_image "$OUTPUT/kvd" "$VERSION"
+  make_archive "$OUTPUT/kvd" "$VERSION" "$OUTPUT/kvd.tar"
+  echo "image kvd:$VERSION, $(du -sh "$ROOTFS" | cut -f 1): $OUTPUT/kvd.tar" >&2
 }
 
 main

@@ -1,14 +1,51 @@
-# Sourced by tools/dev. Installs missing Debian packages from the list in devkit/packages.
+# Sourced by tools/dev. Provides what the list in devkit/packages names. No package is ever removed, and no service enabled.
 
-# missing_of GROUP...: prints the packages of the groups that are not installed. A package is not missing if its command exists.
+readonly DEPS=$ROOT/build/deps OLDEST_BOOST=1.81 RUFF=0.17.8
+
+has_apt() { command -v apt-get >/dev/null && command -v dpkg-query >/dev/null; }
+is_installed() { [[ $(dpkg-query -W -f '${db:Status-Abbrev}' "$1" 2>/dev/null) == *[ih]i* ]]; }
+
+# boost_version: prints the version of Boost that is there if it is new enough, or else the oldest such that apt offers.
+boost_version() {
+  local version
+  for version in $({
+    dpkg-query -W -f '${db:Status-Abbrev}${Package}\n' 'libboost1.*-dev' | sed -n 's/^.i //p'
+    ls "$DEPS/unpacked"
+    apt-cache pkgnames libboost1. | sort -V
+  } 2>/dev/null | sed -n 's/^libboost\([0-9.]*\)-dev$/\1/p') $OLDEST_BOOST; do
+    dpkg --compare-versions "$version" lt $OLDEST_BOOST || break
+  done
+  echo "$version"
+}
+
+# needs_of GROUP...: prints `package sign [unpack]` for all that the groups need.
+needs_of() {
+  local boost=$OLDEST_BOOST
+  ! has_apt || boost=$(boost_version)
+  awk -v groups=" $* " -v boost="$boost" 'index(groups, " " $1 " ") { sub(/BOOST/, boost); print $2, $3, $4 }' \
+    "$ROOT/tools/devkit/packages" | sort -u
+}
+
+# shows SIGN: whether a sign in the list of packages is there.
+shows() {
+  case $1 in
+    -) ;;
+    \<*) "${CXX:-c++}" -E -x c++ - <<<"#if !__has_include($1)"$'\n#error\n#endif' ;;
+    python:*) /usr/bin/python3 -c "import ${1#python:}" ;;
+    *) PATH=$PATH:/usr/sbin:/sbin command -v "$1" ;;
+  esac >/dev/null 2>&1
+}
+
+# missing_of GROUP...: prints the lines of needs_of for all that is missing. Node.js often comes from other sources than apt.
 missing_of() {
-  local groups=" $* " group package command status
-  while read -r group package command; do
-    [[ $groups == *" $group "* ]] || continue
-    [[ -n $command ]] && command -v "$command" >/dev/null && continue
-    status=$(dpkg-query -W -f '${db:Status-Abbrev}' "$package" 2>/dev/null || true)
-    [[ $status == ii* ]] || echo "$package"
-  done <"$ROOT/tools/devkit/packages"
+  local package sign unpack
+  needs_of "$@" | while read -r package sign unpack; do
+    if ! has_apt || [[ $sign == node || $sign == npm ]]; then
+      shows "$sign"
+    else
+      [[ -e $DEPS/unpacked/$package ]] || { [[ -z $unpack ]] && is_installed "$package"; }
+    fi || echo "$package $sign $unpack"
+  done
 }
 
 # as_root COMMAND...: runs a command as root, with sudo if necessary.
@@ -20,40 +57,71 @@ as_root() {
   fi
 }
 
-# hold_services: packages are only installed for tests here, so their services must not be started. Packages ask policy-rc.d
-# before they start a service. If that file already exists, it is not changed.
-readonly POLICY=/usr/sbin/policy-rc.d
-hold_services() {
-  [[ -e $POLICY ]] && return
-  trap release_services EXIT
-  printf '#!/bin/sh\nexit 101\n' | as_root tee "$POLICY" >/dev/null
-  as_root chmod 755 "$POLICY"
-}
-release_services() {
-  trap - EXIT
-  as_root rm -f "$POLICY"
-}
+# plan PACKAGE...: prints what apt would do to install them: `Inst NAME ...` and `Remv NAME ...`.
+plan() { apt-get install --simulate -qq --no-install-recommends "$@"; }
 
-apt_install() {
-  as_root apt-get update -qq &&
-    as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 \
-      apt-get install -y -qq --no-install-recommends -o Dpkg::Use-Pty=0 "$@" >/dev/null
-}
+enabled_units() { find /etc/systemd -path '*.wants/*' 2>/dev/null | sort || true; }
 
-# install_packages GROUP...: installs the missing packages of the groups. Does not run apt if there are none.
+# apt_install PACKAGE...: names and installs the packages and their dependencies. Some of these have services, like the timer of
+# man-db. policy-rc.d keeps them from starting, and they are disabled again.
+apt_install() (
+  steps=$(plan "$@") || fail "apt cannot install: $*"
+  removed=$(awk '$1 == "Remv" { printf " %s", $2 }' <<<"$steps")
+  [[ -z $removed ]] || fail "nothing was installed, because apt would remove$removed. If you agree, run: sudo apt-get install $*"
+  say "installing$(awk '$1 == "Inst" { printf " %s%s", $2, $3 ~ /^\[/ ? " (upgrade)" : "" }' <<<"$steps")"
+  policy=/usr/sbin/policy-rc.d ours=() before=$(enabled_units)
+  [[ -e $policy ]] || ours=("$policy")
+  trap 'as_root rm -f "${ours[@]}" $(comm -13 <(echo "$before") <(enabled_units))' EXIT
+  [[ -e $policy ]] || { printf '#!/bin/sh\nexit 101\n' | as_root tee "$policy" >/dev/null && as_root chmod 755 "$policy"; }
+  as_root env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
+    apt-get install -y -qq --no-remove --no-install-recommends -o Dpkg::Use-Pty=0 "$@" >/dev/null ||
+    fail "apt-get could not install: $*"
+)
+
+# apt_unpack PACKAGE...: unpacks the packages in build/deps, where CMake and the tests look first. Needs no root.
+apt_unpack() (
+  say "unpacking in build/deps: $*"
+  mkdir -p "$DEPS/unpacked" && cd "$DEPS"
+  apt-get download -qq -o APT::Sandbox::User="$(id -un)" "$@" || fail "could not download $*; try: sudo apt-get update"
+  for package; do
+    dpkg-deb --extract "$package"_*.deb . || fail "could not unpack $package"
+    rm "$package"_*.deb
+    touch "unpacked/$package"
+  done
+  # The links for the linker lead to libraries that are installed.
+  find usr -name '*.so' -xtype l -printf '%h/%l\n' | while read -r library; do ln -sf "/$library" "$library"; done
+)
+
+# install_packages GROUP...: provides what the groups need. Changes nothing if all is there.
 install_packages() {
-  local absent status=0
-  command -v dpkg-query >/dev/null || fail "dpkg was not found; this script needs Debian 12"
-  mapfile -t absent < <(missing_of "$@" | sort -u)
-  [[ ${#absent[@]} -gt 0 ]] || return 0
-  if [[ $(id -u) -ne 0 ]] && ! command -v sudo >/dev/null; then
-    fail "packages are missing, and sudo is not installed; as root, run: apt-get install ${absent[*]}"
+  local missing install unpack boost steps
+  missing=$(missing_of "$@")
+  [[ -n $missing ]] || return 0
+  has_apt || fail "this system has no apt; please install what is missing:" \
+    "$(awk '{ printf "\n  %s (in Debian: %s)", $2, $1 }' <<<"$missing")"
+  if [[ $(id -u) -eq 0 ]] || grep -qv ' unpack$' <<<"$missing" || sudo -n true 2>/dev/null; then
+    as_root true </dev/null 2>/dev/null ||
+      fail "packages are missing; as root, run: apt-get install$(awk '!$3 { printf " %s", $1 }' <<<"$missing")"
+    as_root apt-get update -qq || say "apt could not update all lists of packages"
+    missing=$(missing_of "$@")
   fi
-  say "installing ${absent[*]}"
-  hold_services
-  apt_install "${absent[@]}" || status=$?
-  [[ -z $(trap -p EXIT) ]] || release_services
-  [[ $status -eq 0 ]] || fail "apt-get could not install: ${absent[*]}"
+  install=$(awk '!$3 { print $1 }' <<<"$missing") unpack=$(awk '$3 { print $1 }' <<<"$missing")
+  # The headers of two versions of Boost conflict. Their shared libraries do not.
+  # shellcheck disable=SC2086  # lists of words
+  if boost=$(grep ^libboost <<<"$install") && steps=$(plan $boost) && [[ $steps == *Remv* ]]; then
+    unpack+=$(awk '$1 == "Inst" && $2 ~ /^libboost.*-dev$/ { printf " %s", $2 }' <<<"$steps")
+    install=$(sed /^libboost/d <<<"$install" && awk '$1 == "Inst" && $2 !~ /^libboost.*-dev$/ { print $2 }' <<<"$steps")
+  fi
+  [[ -z $install ]] || apt_install $install
+  [[ -z $unpack ]] || apt_unpack $unpack
+}
+
+# install_ruff: Debian has no package of this linter.
+install_ruff() {
+  [[ ! -d $DEPS/ruff/ruff-$RUFF.dist-info ]] || return 0
+  say "installing ruff $RUFF in build/deps"
+  PIP_ROOT_USER_ACTION=ignore /usr/bin/python3 -m pip install --quiet --no-cache-dir --only-binary :all: --upgrade \
+    --target "$DEPS/ruff" "ruff==$RUFF" || fail "pip could not install ruff"
 }
 
 # install_npm: installs the npm packages that the tests use in build/npm, exactly as in the lock file. Does not run their
@@ -67,7 +135,7 @@ install_npm() {
     cp "$from/$file" "$to/$file"
   done
   # If no registry responds, npm may wait forever.
-  (cd "$to" && timeout 300 npm ci --silent) ||
+  (cd "$to" && timeout 300 npm ci --silent --cache .cache) ||
     fail "npm could not install what $from/package-lock.json lists. It needs the npm registry once;" \
       "without it, copy $to from a machine where \`tools/dev test\` has run"
   cp "$from/package-lock.json" "$to/node_modules/.installed"

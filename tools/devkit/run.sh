@@ -139,11 +139,16 @@ END
   show kvctl endpoint health
 }
 
+# package_list: prints dpkg's database. Without dpkg, each program counts as a package.
+package_list() {
+  cat "$DATABASE" 2>/dev/null || find /usr/bin -type f -printf 'Package: %f\nSize: %s\n\n'
+}
+
 load() {
   local source="$WORK/packages.jsonl"
   # JSON allows no control characters, and no bytes that are not UTF-8. iconv removes the latter, and exits with 1 if there were
   # any.
-  tr -d '\000-\010\013-\037' <"$DATABASE" | awk -f "$HERE/dpkg_jsonl.awk" |
+  package_list | tr -d '\000-\010\013-\037' | awk -f "$HERE/dpkg_jsonl.awk" |
     { iconv -c -f UTF-8 -t UTF-8 || true; } >"$source"
   [[ -z $LINES_MAX ]] || sed -i "$((LINES_MAX + 1)),\$d" "$source"
   step "Load some data" <<END

@@ -1,8 +1,8 @@
 # Sourced by tools/dev. Formats and checks the sources.
 
-# sources: prints the names of all C++ files under version control.
+# sources: prints the names of all C++ files.
 sources() {
-  git -C "$ROOT" ls-files -z -- '*.h' '*.cc'
+  find libraft libkv tools tests \( -name '*.h' -o -name '*.cc' \) -print0
 }
 
 format_sources() {
@@ -18,19 +18,15 @@ verify_sources() {
   /usr/bin/python3 -B "$ROOT/tests/tidy/tidy.py"
 }
 
-# lint_sources [--tidy]: verifies the sources and lists the longest files and functions; with --tidy, also runs clang-tidy.
+# lint_sources [FILE...]: verifies the sources, lists the longest files and functions, and runs the linters.
 lint_sources() {
-  case ${1:-} in
-    '' | --tidy) ;;
-    *) usage_error "lint: unknown option '$1'; there is --tidy" ;;
-  esac
+  [[ ${1:-} != --tidy ]] || shift  # accepted, but clang-tidy always runs
   verify_sources
   /usr/bin/python3 -B "$ROOT/tests/tidy/tidy.py" --longest
-  [[ ${1:-} == --tidy ]] || return 0
-  install_packages build test
+  install_packages build test lint
+  install_ruff
   configure dev >/dev/null
   # The generated headers of the API must exist before clang-tidy reads the sources that include them.
   compile dev kv_proto >/dev/null
-  (cd "$ROOT" && git ls-files -z -- '*.cc' |
-    xargs -0 -n 4 -P "$(nproc)" clang-tidy-19 -p build/dev --quiet --extra-arg=-Wno-unknown-warning-option)
+  /usr/bin/python3 -B "$ROOT/tools/devkit/lint.py" "$ROOT/build/dev" "$@"
 }

@@ -28,15 +28,18 @@ step() {
     SUMMARY+=("$(printf '%-34s %4d s' "$name" $((SECONDS - began)))")
     return
   fi
+  [[ $(head -n 1 "$log") != SKIPPED:* ]] || { cat "$log" && return; }
   printf 'FAILED after %d s\n' $((SECONDS - began))
   tail -n "${KVD_LOG_LINES:-40}" "$log"
   failed_tests "$log"
   fail "$name failed; the whole log is $log"
 }
 
-# configure PRESET [CMAKE ARGUMENT...]
+# configure PRESET [CMAKE ARGUMENT...]: warnings are errors only on the systems whose compilers are known to print none.
 configure() {
-  cmake -S "$ROOT" --preset "$1" -DKVD_TESTS=ON "${@:2}"
+  local strict=OFF
+  ! grep -qsE '^VERSION_CODENAME=(bookworm|trixie)$' /etc/os-release || strict=ON
+  CMAKE_PREFIX_PATH=$DEPS/usr${CMAKE_PREFIX_PATH:+:$CMAKE_PREFIX_PATH} cmake -S "$ROOT" --preset "$1" -DKVD_WERROR=$strict "${@:2}"
 }
 
 # compile PRESET TARGET...
@@ -92,7 +95,7 @@ targets() {
     tsan-*) echo kvd kvctl threaded_tests ;;
     release-no) echo "$TOOLS" release_tests ;;
     release-yes) echo all ;;
-    upgrade-*) echo kvd ;;
+    upgrade-*) echo "$TOOLS" ;;
   esac
 }
 
@@ -143,10 +146,23 @@ use_memory() {
   mkdir -p -m 1777 "$TMPDIR"
 }
 
+# keep_sudo: asks for the password now, and keeps it valid while this script runs. Tests cannot ask.
+keep_sudo() {
+  [[ $(id -u) -ne 0 && -t 0 ]] && command -v sudo >/dev/null || return 0
+  sudo -v -p 'Password of %p, for the tests that need root (Ctrl-D skips them): ' || return 0
+  while sleep 30 && kill -0 $$ && sudo -n -v; do :; done >/dev/null 2>&1 &
+}
+
+# skipped_tests PRESET: prints the tests that the last run has skipped, with their reasons (tests/support/needs.sh).
+skipped_tests() {
+  awk '$2 == "Test:" { name = $3 } sub(/^SKIPPED: /, "") { printf "\n  %-32s %s", name, $0 }' \
+    "$ROOT/build/$1/Testing/Temporary/LastTest.log"
+}
+
 # test_all [--all] [asan|tsan|release|upgrade ...]: runs the given parts, or the first three. With --all, release includes the
 # tests of upgrade.
 test_all() {
-  local began=$SECONDS part
+  local began=$SECONDS part skipped=
   if [[ ${1:-} == --all ]]; then
     EVERY=yes
     shift
@@ -156,6 +172,10 @@ test_all() {
     [[ $part =~ ^(asan|tsan|release|upgrade)$ ]] ||
       usage_error "test: unknown part '$part'; it may be asan, tsan, release or upgrade"
   done
+  install_packages build package image test clients lint
+  install_npm
+  install_ruff
+  keep_sudo
   use_memory
   mkdir -p "$LOGS"
   start_build "$1"
@@ -164,9 +184,11 @@ test_all() {
     [[ $# -eq 1 ]] || start_build "$2"
     # shellcheck disable=SC2046  # a list of words
     step "$1 tests" check "$(preset "$1")" -j "$(tests_at_once)" $(selection "$1")
+    skipped+=$(skipped_tests "$(preset "$1")")
     shift
   done
   echo
   printf '%s\n' "${SUMMARY[@]}"
-  printf '%-34s %4d s\n' "everything passed" $((SECONDS - began))
+  [[ -z $skipped ]] || echo "skipped:$skipped"
+  printf '%-34s %4d s\n' "everything ${skipped:+else }passed" $((SECONDS - began))
 }

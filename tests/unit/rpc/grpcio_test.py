@@ -113,7 +113,8 @@ class GrpcioTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    SERVER = subprocess.Popen([sys.argv.pop(1)], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    SERVER = subprocess.Popen(sys.argv[1:], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    del sys.argv[1:]
     try:
         PORT = int(SERVER.stdout.readline())
         outcome = unittest.main(exit=False)

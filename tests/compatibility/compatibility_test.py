@@ -1,0 +1,96 @@
+#!/usr/bin/python3
+"""Programs that were written for a released build keep working, and all that it has stored opens whole."""
+
+import json
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+from content import content  # noqa: E402
+from interface import is_hidden_option, observe, run  # noqa: E402
+from ports import free_port  # noqa: E402
+from server import Server  # noqa: E402
+
+RELEASES = Path(__file__).resolve().parent / "releases"
+
+
+class Interface(unittest.TestCase):
+    def test_all_that_was_recorded_still_holds(self):
+        facts = observe()
+        for release in (Of290e736, Of588fb1c):
+            with self.subTest(release.commit):
+                recorded = (RELEASES / f"{release.commit}.txt").read_text().splitlines()
+                if lost := [fact for fact in recorded if fact not in facts and not is_hidden_option(fact)]:
+                    self.fail("\n".join(["no longer true:", *lost]))
+
+
+class Of290e736(unittest.TestCase):
+    commit = "290e736"
+
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        subprocess.run(["tar", "-xf", RELEASES / f"{self.commit}.tar.xz", "-C", self.directory], check=True)
+        self.expected = json.loads((self.directory / "content.json").read_text())
+        self.server = Server("kvd", "n1", self.directory, free_port(), free_port())
+        self.addCleanup(self.server.kill)
+
+    def do(self, line):
+        done = run(line, self.server)
+        self.assertEqual(done.returncode, 0, f"{line}: {done.stderr}")
+        return done.stdout
+
+    def assert_serves_everything(self):
+        """Also after the upgrade has been confirmed, and after a crash."""
+        self.server.start().wait_healthy()
+        self.assertEqual(content(self.server), self.expected)
+        run("kvctl downgrade cancel", self.server)  # refused if there is nothing to confirm
+        self.do("kvctl put new 1")
+        self.server.kill()
+        self.server.start().wait_healthy()
+        self.assertEqual(content(self.server)["history"][:-1], self.expected["history"])
+        self.do("kvctl auth enable")
+        self.assertEqual(self.do("kvctl --user alice:secret get a"), "a\n3\n")
+
+    def assert_opens(self, name):
+        self.do(f"kvwal verify {name}")
+        self.do(f"kvsnap verify {name}")
+        self.assertEqual(self.do(f"kvsnap dump {name} -w jsonl"), self.do("kvsnap dump backup.kvd -w jsonl"))
+        (self.directory / name).rename(self.server.data_dir)
+        self.assert_serves_everything()
+
+    def assert_restores(self, source):
+        self.do(f"kvsnap restore {source} --bump-revision 0 --data-dir data --name n1"
+                f" --initial-cluster n1=http://127.0.0.1:{self.server.peer_port}")
+        self.assert_serves_everything()
+
+    def test_the_directory_of_a_stopped_member(self):
+        self.assert_opens("stopped")
+
+    def test_the_directory_of_a_killed_member(self):
+        self.assert_opens("killed")
+
+    def test_a_backup(self):
+        self.assert_restores("backup.kvd")
+
+    def test_an_export(self):
+        self.server.start().wait_healthy()
+        self.do("kvctl import export")
+        self.assertEqual(self.do("kvctl export"), (self.directory / "export").read_text())
+
+
+class Of588fb1c(Of290e736):
+    commit = "588fb1c"
+
+    def test_a_backup_in_the_format_of_etcd(self):
+        self.assert_restores("backup.etcd")
+
+    def test_an_archive(self):
+        self.assert_restores("base --archive archive")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,60 @@
+#!/usr/bin/python3
+"""Records the interface of the released build in KVD_BIN_DIR, and samples of all that it stores. Usage: record.py COMMIT"""
+
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+from api import Api, rpc_pb2  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from content import COMPACTED, content  # noqa: E402
+from interface import observe, run  # noqa: E402
+
+# What 588fb1c refused by mistake.
+FAULTS = {"exit kvd config check --config-file stars.conf: 78"}
+
+
+def store(server, facts):
+    def do(lines):
+        for line in lines.split("; "):
+            run(line, server).check_returncode()
+
+    stored = server.directory / "stored"
+    stored.mkdir()
+    do("kvctl put a 1; kvctl put gone 1; kvctl put a 2; kvctl incr counter; kvctl snapshot save stored/base")
+    do("kvctl user add root:r; kvctl user grant-role root root; kvctl user add alice:secret; kvctl role add reader")
+    do(f"kvctl role grant-permission reader read a --prefix; kvctl user grant-role alice reader; kvctl compaction {COMPACTED}")
+    server.terminate()  # a part of the data is then in tables
+    server.start().wait_healthy()
+    with Api(server.endpoint) as api:
+        api.lease.LeaseGrant(rpc_pb2.LeaseGrantRequest(ID=7, TTL=86400))
+        api.put(b"leased", b"", lease=7)
+        api.put(b"\0\xffbinary", bytes(range(256)) * 300)
+    do("kvctl del gone; kvctl cas a 2 3; kvctl lease grant 86400; kvctl snapshot save stored/backup.kvd")
+    (stored / "content.json").write_text(json.dumps(content(server)))
+    (stored / "export").write_text(run("kvctl export", server).stdout)
+    if "command kvwal archive" in facts:
+        do("kvctl snapshot save --format etcd stored/backup.etcd; kvwal archive data --to stored/archive")
+    server.kill()
+    shutil.copytree(server.data_dir, stored / "killed")
+    server.start().wait_healthy().terminate()
+    shutil.copytree(server.data_dir, stored / "stopped")
+    return stored
+
+
+def main(commit):
+    target = Path(__file__).resolve().parent / "releases" / commit
+    target.parent.mkdir(exist_ok=True)
+    facts = observe() - FAULTS
+    target.with_suffix(".txt").write_text("".join(f"{fact}\n" for fact in sorted(facts)))
+    with Cluster("kvd", 1, flags=("--data-dir=data",)) as cluster:
+        subprocess.run(["tar", "-cJf", target.with_suffix(".tar.xz"), "--numeric-owner", "-C", store(cluster.servers[0], facts), "."],
+                       check=True)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

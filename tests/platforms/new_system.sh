@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# Runs a shell command on a new, minimal system, as an ordinary user with sudo, in a copy of the sources without .git.
+# usage: new_system.sh [--again] bookworm|trixie|noble COMMAND
+# The system is in build/platforms, and shares this machine's network. --again: use that of the last call, with today's sources.
+# Packages come from the mirror that apt uses here, or from mmdebstrap's default for a release of another distribution.
+set -euo pipefail
+
+ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+[[ $$ -eq 1 ]] || exec "$ROOT/tests/support/needs.sh" machines unshare --mount --pid --fork --kill-child --mount-proc "$0" "$@"
+AGAIN=no
+[[ $1 != --again ]] || { AGAIN=yes && shift; }
+readonly ROOT AGAIN SUITE=$1 COMMAND=$2 SYSTEM=$ROOT/build/platforms/$1 AUTHORITIES=/etc/ssl/certs/ca-certificates.crt
+
+make_system() {
+  local label=Debian components=main mirror
+  [[ $SUITE != noble ]] || label=Ubuntu components=main,universe
+  # shellcheck disable=SC2016  # apt-get replaces it
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Identifier: Packages' "Label: $label" | sed -n 1p)
+  rm -rf "$SYSTEM"
+  mkdir -p "$SYSTEM"
+  mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io --include=sudo,passwd,mount --components="$components" "$SUITE" "$SYSTEM" \
+    ${mirror:+"$mirror"} </dev/null
+  chroot "$SYSTEM" useradd --uid 1234 --create-home --shell /bin/bash user
+  echo 'user ALL=(ALL) NOPASSWD: ALL' >"$SYSTEM/etc/sudoers.d/user"
+  printf '%s\n' "127.0.0.1 localhost $HOSTNAME" >"$SYSTEM/etc/hosts"
+  # pip and npm trust whom this machine trusts.
+  cp "$AUTHORITIES" "$SYSTEM/etc/authorities.crt"
+}
+
+[[ $AGAIN == yes ]] || make_system
+mkdir -p "$SYSTEM/home/user/kvd" "$SYSTEM/old"
+find "$SYSTEM/home/user/kvd" -mindepth 1 -maxdepth 1 ! -name build -exec rm -r {} +
+tar --create --format=posix --directory "$ROOT" --exclude=./build --exclude=./.git --owner=1234 --group=1234 --numeric-owner . |
+  tar --extract --directory "$SYSTEM/home/user/kvd"
+
+# Not chroot, in which the tests could create no namespaces.
+mount --bind "$SYSTEM" "$SYSTEM"
+cd "$SYSTEM"
+mount -t proc proc proc
+mount --rbind /sys sys
+mount --rbind /dev dev
+mount -t tmpfs -o size=90% shm dev/shm
+pivot_root . old
+umount --lazy old
+cd /home/user/kvd
+env -i PATH=/usr/local/bin:/usr/bin:/bin HOME=/home/user CI="${CI:-}" PIP_CERT=/etc/authorities.crt \
+  NODE_EXTRA_CA_CERTS=/etc/authorities.crt setpriv --reuid=user --regid=user --init-groups bash -ec "$COMMAND"

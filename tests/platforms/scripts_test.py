@@ -1,0 +1,69 @@
+#!/usr/bin/python3
+"""The scripts for developers on machines that lack something, and the linters on files with faults."""
+
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+class Scripts(unittest.TestCase):
+    def setUp(self):
+        self.work = Path(self.enterContext(tempfile.TemporaryDirectory(dir=ROOT / "build")))
+        for name in ("bash", "dirname", "awk", "sort", "sed", "grep", "ls"):
+            (self.work / name).symlink_to(shutil.which(name))
+
+    def imitate(self, name, script):
+        (self.work / name).write_text(f"#!/bin/sh\n{script}\n")
+        (self.work / name).chmod(0o755)
+
+    def run_script(self, script, *words, **environment):
+        """Runs it with only those programs that the test has provided."""
+        done = subprocess.run([ROOT / script, *words], env={"PATH": str(self.work), **environment}, text=True, check=False,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        return done.returncode, done.stdout
+
+    def test_without_apt_only_what_is_missing_is_named(self):
+        self.imitate("cmake", "")
+        self.imitate("c++", "! grep -q leveldb")
+        code, said = self.run_script("tools/dev", "build")
+        self.assertEqual(code, 1)
+        self.assertRegex(said, "(?s)leveldb/db.h.*ninja")
+        self.assertNotRegex(said, "cmake|zstd")
+
+    def test_nothing_is_installed_if_apt_would_remove_a_package(self):
+        self.imitate("id", "echo 0")
+        self.imitate("dpkg", "exit 1")
+        self.imitate("dpkg-query", 'case $4 in libssl-dev) ;; *) echo "ii " ;; esac')
+        self.imitate("apt-get", 'case $* in *--simulate*) echo "Remv precious [1]" ;; install*) echo changed >&2 ;; esac')
+        code, said = self.run_script("tools/dev", "build")
+        self.assertEqual(code, 1)
+        self.assertIn("would remove precious", said)
+        self.assertNotIn("changed", said)
+
+    def test_a_skip_has_a_reason_and_is_a_failure_in_continuous_integration(self):
+        self.imitate("unshare", "echo not permitted; exit 1")
+        for user, what, reason in ((1000, "root", "needs root"), (0, "mounts", "not permitted"), (0, "machines", "needs dpkg")):
+            self.imitate("id", f"echo {user}")
+            for environment, expected in (({}, 77), ({"CI": "true"}, 1)):
+                code, said = self.run_script("tests/support/needs.sh", what, "ls", **environment)
+                self.assertEqual(code, expected)
+                self.assertIn(reason, said)
+
+    def test_each_linter_finds_a_fault(self):
+        faults = {"a.cc": "int* p = 0;\n", "b.h": "int* q = 0;\n", "c.py": "import os\ndef f(x): return x\n", "d": "#!/bin/sh\nls $1\n"}
+        for name, text in faults.items():
+            (self.work / name).write_text(text)
+        done = subprocess.run([sys.executable, "-B", ROOT / "tools/devkit/lint.py", ".", *faults], cwd=self.work,
+                              capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 1)
+        for finding in ("a.cc:1", "b.h:1", "imported but unused", "no-untyped-def", "SC2086"):
+            self.assertIn(finding, done.stdout)
+
+
+if __name__ == "__main__":
+    unittest.main()

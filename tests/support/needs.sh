@@ -1,0 +1,49 @@
+#!/usr/bin/env bash
+# Runs a test that needs more than an ordinary user has, or skips it with exit code 77 and says why. With CI=true it fails instead.
+# usage: needs.sh WHAT COMMAND...
+#   dpkg      a system with Debian's tools for packages
+#   root      root, if necessary through sudo
+#   mounts    mount and network namespaces; a user namespace can take the place of root
+#   machines  root, dpkg, and the namespaces and file systems of containers
+set -euo pipefail
+
+readonly WHAT=$1
+shift
+
+skip() {
+  if [[ ${CI:-} == true ]]; then
+    echo "this test $1, and with CI=true it must not be skipped"
+    exit 1
+  fi
+  echo "SKIPPED: $1"
+  exit 77
+}
+
+if [[ $WHAT == dpkg || $WHAT == machines ]]; then
+  command -v apt-get >/dev/null || skip "needs dpkg and apt"
+  [[ $WHAT == machines ]] || exec "$@"
+fi
+
+as_root=()
+if [[ $(id -u) -eq 0 ]]; then
+  :
+elif [[ $WHAT == mounts ]] && unshare --map-root-user --mount mount -t tmpfs probe /mnt 2>/dev/null; then
+  # Tests reserve ports in a directory that is named after their user.
+  as_root=(unshare --map-root-user env "KVD_TEST_USER=$UID")
+elif sudo -n true 2>/dev/null; then
+  as_root=(sudo -n env)
+  for name in "${!KVD_@}" "${!TMPDIR@}" CI; do as_root+=("$name=${!name:-}"); done
+else
+  skip "needs root, or sudo"
+fi
+
+case $WHAT in
+  root) probe=(true) ;;
+  mounts) probe=(unshare --mount --net mount -t tmpfs probe /mnt) ;;
+  machines)
+    probe=(unshare --mount --net --uts --ipc --cgroup --pid --fork --mount-proc sh -ec 'mount -t tmpfs probe /mnt; cd /mnt
+      mkdir a b c d; mount -t overlay -o metacopy=on,lowerdir=a,upperdir=b,workdir=c overlay d; mount -t cgroup2 cgroup2 d')
+    ;;
+esac
+refusal=$("${as_root[@]}" "${probe[@]}" 2>&1) || skip "needs namespaces (${refusal%%$'\n'*})"
+PATH=$PATH:/usr/sbin:/sbin exec "${as_root[@]}" "$@"

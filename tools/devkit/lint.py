@@ -1,0 +1,82 @@
+#!/usr/bin/python3
+"""Runs clang-tidy, ruff and shellcheck on all files that tests/tidy/unlinted does not list, and mypy on those that are no tests.
+
+usage: lint.py BUILD [FILE...]
+BUILD is a build directory in which the headers of the API have been generated.
+"""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+UNLINTED = "tests/tidy/unlinted"
+FOLDERS = (".ci", "libraft", "libkv", "tools", "tests")
+Command = list[str]
+
+
+def language(path: Path) -> str:
+    """Returns the suffix of a file, or for a script without one, the suffix of its language."""
+    first = b"" if path.suffix else path.read_bytes().partition(b"\n")[0]
+    if first.startswith(b"#!"):
+        return ".py" if b"python" in first else ".sh"
+    return path.suffix
+
+
+def exempt() -> set[Path]:
+    lines = [line.split() for line in Path(UNLINTED).read_text(encoding="utf-8").splitlines() if not line.startswith("#")]
+    return {Path(folder, name) for folder, *names in lines for name in names}
+
+
+def clang_tidy(sources: list[str], headers: list[str], build: Path, scratch: Path) -> list[Command]:
+    """Reports nothing in other headers than these. The build has no command for a single source, hence the options here."""
+    if headers:
+        together = scratch / "headers.cc"
+        together.write_text("".join(f'#include "{header}"\n' for header in headers), encoding="utf-8")
+        sources = [str(together), *sources]
+    options = ["-std=c++23", "-w", f"-I{ROOT}", f"-isystem{build}/proto", f"-isystem{ROOT}/build/deps/usr/include"]
+    options += [f'-D{name}="."' for name in ("KVD_VERSION", "KVCTL_VERSION", "KVD_SOURCE_DIR")]
+    only = f"--header-filter=/({'|'.join(map(re.escape, headers)) or 'none'})$"
+    return [["clang-tidy-19", "--quiet", "--config-file=.clang-tidy", only, source, "--", *options] for source in sources]
+
+
+def commands(files: list[Path], build: Path, scratch: Path) -> list[Command]:
+    sources, headers, python, shell = ([str(f) for f in files if language(f) == kind] for kind in (".cc", ".h", ".py", ".sh"))
+    typed = [name for name in python if not name.startswith("tests/")]
+    linters = (
+        (["ruff", "check", "--no-cache", "--config=.ruff.toml"], python),
+        (["shellcheck", "--external-sources"], shell),
+        ([sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent", "--cache-dir=/dev/null"], typed),
+    )
+    return clang_tidy(sources, headers, build, scratch) + [linter + names for linter, names in linters if names]
+
+
+def passes(command: Command) -> bool:
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    if done.returncode != 0:
+        print(done.stdout, flush=True)
+    return done.returncode == 0
+
+
+def main(build: Path, *named: Path) -> int:
+    os.chdir(ROOT)
+    os.environ["PATH"] = f"{ROOT}/build/deps/ruff/bin:{os.environ['PATH']}"
+    files = [Path(os.path.relpath(path)) for path in named]
+    if not files:
+        found = {path for folder in FOLDERS for path in Path(folder).rglob("*") if path.is_file()}
+        if gone := sorted(exempt() - found):
+            print(f"{UNLINTED} lists files that were moved or deleted:", *gone)
+            return 1
+        files = sorted(found - exempt())
+    with tempfile.TemporaryDirectory() as scratch, ThreadPoolExecutor(os.cpu_count()) as pool:
+        results = list(pool.map(passes, commands(files, build, Path(scratch))))
+    print(f"{results.count(False)} of {len(results)} runs of linters have findings")
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main(*(Path(word).resolve() for word in sys.argv[1:])) if sys.argv[1:] else __doc__)

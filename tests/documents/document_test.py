@@ -3,7 +3,8 @@
 
 usage: debian.sh /usr/bin/python3 -B document_test.py README.md|man/PAGE
 
-The commands are those in the indented blocks of README.md, and in the EXAMPLES of a man page. A command fails if its exit code
+The commands are those in the indented blocks of README.md and its guides, and in the EXAMPLES of a man page.
+A command fails if its exit code
 is not 0, unless the comment after it says otherwise. The tables below contain what the document alone does not tell.
 """
 
@@ -32,8 +33,8 @@ PROMISES = {
     "ready, yes": (0, r"^ready\nyes$"),
     "exits with code 1: cfg/x has changed since": (1, r"^~ x$"),
 }
-# Blocks of README.md that are not commands, by their first words.
-TEXTS = ("1  bytes become a call", "1  the request is checked")
+# Guides that continue on the machines of the README, where the packages are built and one server runs.
+GUIDES = [f"man/guides/{name}.md" for name in ("backups", "working-with-keys", "three-servers")]
 # Commands that are not run, and the reason.
 NOT_RUN = {"tools/dev test": "runs this test"}
 
@@ -83,13 +84,14 @@ STEPS = {
         # Everything has already been compiled outside of the machines. A changed source is compiled again, which needs all
         # packages.
         "tools/dev run": Step(before=("home$ touch tools/kvsnap/main.cc", UNUSUAL_PACKAGE)),
+        "sudo apt-get install": Step(before=("home$ kvctl del cfg/x",)),
         "kvctl watch": Step(after=(WATCHED,)),
         "apt install": Step("a b c d e f"),
         "kvd config check": Step("a b c"),
         "systemctl": Step("a b c"),
         "kvd join": Step("d"),
         "kvctl member replace": Step(after=("e$ kvd join --peer http://10.0.0.1:2380,... --token kvd1....",)),
-        "kvsnap restore": Step("f"),
+        "kvsnap restore": Step("f", before=("f$ export PATH=$PATH:$PWD/build/release/bin",)),
     },
     "man/kvd.8": {
         "kvd --data-dir": Step("f"),
@@ -252,9 +254,9 @@ def own(text: str, name: str) -> str:
 
 
 def blocks(document: str) -> list:
-    """Returns the indented blocks of README.md, or of a man page's examples as a terminal with 80 columns shows them."""
+    """Returns the indented blocks of a Markdown page, or of a man page's examples as a terminal with 80 columns shows them."""
     text, indent = re.sub(r"^```.*?^```$", "", (SOURCE / document).read_text(), flags=re.MULTILINE | re.DOTALL), 4  # without diagrams
-    if document != "README.md":
+    if not document.endswith(".md"):
         page = subprocess.run(["mandoc", "-Tutf8", SOURCE / document], capture_output=True, text=True, check=True).stdout
         text, indent = re.search(r"^EXAMPLES\n(.*?)^\S", re.sub(".\b", "", page), re.MULTILINE | re.DOTALL)[1], 11
     found = re.findall(rf"(?:^ {{{indent}}}.*\n)+", text, re.MULTILINE)
@@ -263,12 +265,13 @@ def blocks(document: str) -> list:
 
 def main(document: str) -> int:
     reader = Reader(document)
-    for block in blocks(document):
+    pages = [document, *GUIDES] if document == "README.md" else [document]
+    for block in (block for page in pages for block in blocks(page)):
         if block.startswith("name = a\n"):
             for name in "abc":
                 file = Path(os.environ["MACHINES"]) / name / "etc/kvd/kvd.conf"
                 file.write_text(own(block, name))
-        elif not block.lstrip().startswith(TEXTS):
+        else:
             for line in block.replace("\\\n", "").splitlines():
                 reader.follow(line)
     errors = reader.errors + [f"{text}\n    is in the tables, but not in the document" for text in reader.expected]

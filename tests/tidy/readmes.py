@@ -35,20 +35,20 @@ def check_named_files(paths: list) -> list:
 
 
 def check_write_path(paths: list) -> list:
-    """README.md describes the write path: all steps in order, each with a file."""
-    if "README.md" not in paths:
-        return ["README.md is not there"]
-    section = re.search(r"^## [^\n]*write path.*?(?=^## |\Z)", text("README.md"), re.MULTILINE | re.DOTALL)
+    """libkv/README.md describes the write path: all steps in order, each with a file."""
+    if "libkv/README.md" not in paths:
+        return ["libkv/README.md is not there"]
+    section = re.search(r"^## [^\n]*write path.*?(?=^## |\Z)", text("libkv/README.md"), re.MULTILINE | re.DOTALL)
     if section is None:
-        return ["README.md: has no section about the write path"]
+        return ["libkv/README.md: has no section about the write path"]
     steps = [line for line in section[0].splitlines() if re.match(r"\s*\d+[a-z]? ", line)]
     numbers = sorted({int(re.match(r"\s*(\d+)", line)[1]) for line in steps})
-    errors = [] if numbers == list(range(1, STEPS + 1)) else [f"README.md: the write path has the steps {numbers}"]
+    errors = [] if numbers == list(range(1, STEPS + 1)) else [f"libkv/README.md: the write path has the steps {numbers}"]
     for line in steps:
         files = re.findall(r"\b(?:libraft|libkv)/[\w/]+\.(?:cc|h)\b", line)
         if not files:
-            errors.append(f"README.md: this step of the write path names no file: {line.strip()}")
-        errors += [f"README.md: the write path names {name}, which is not there" for name in files
+            errors.append(f"libkv/README.md: this step of the write path names no file: {line.strip()}")
+        errors += [f"libkv/README.md: the write path names {name}, which is not there" for name in files
                    if not (ROOT / name).is_file()]
     return errors
 

@@ -29,8 +29,8 @@ struct ChangesKeys {
 
 /// Returns a field whose value cannot be mistaken for the end of the field: double quotes become single ones,
 /// and single ones are escaped, as describe() already does with double ones in names and keys.
-std::string field(std::string_view name, std::string_view value) {
-  std::string text = " " + std::string(name) + "=\"";
+raft::LogField field(std::string_view name, std::string_view value) {
+  std::string text;
   for (const char c : value.substr(0, kOperationBytesMax)) {
     const auto byte = static_cast<unsigned char>(c);
     if (c == '\'' || byte < ' ' || byte == 0x7F) {
@@ -42,11 +42,14 @@ std::string field(std::string_view name, std::string_view value) {
     }
   }
   if (value.size() > kOperationBytesMax) text += "...";
-  return text + '"';
+  return {name, std::move(text), true};
 }
 
-std::string beginning(const rpc::ServerCall& call, const std::optional<Principal>& user) {
-  return "event=audit client=" + std::string(call.peer()) + field("user", user ? user->user : "");
+raft::LogFields beginning(const rpc::ServerCall& call, const std::optional<Principal>& user,
+                          std::string_view operation) {
+  return {{"client", std::string(call.peer())},
+          field("user", user ? user->user : ""),
+          field("operation", operation)};
 }
 
 std::string result_of(const std::expected<Outcome, RequestFailure>& outcome) {
@@ -66,20 +69,20 @@ WriteDone AuditLog::record(const rpc::ServerCall& call, const std::optional<Prin
                            const Operation& operation, WriteDone done) {
   const bool keys = std::visit(ChangesKeys(), operation);
   if (keys && scope_ != AuditScope::kKeys) return done;
-  return [this, keys, line = beginning(call, user) + field("operation", describe(operation)),
+  return [this, keys, fields = beginning(call, user, describe(operation)),
           done = std::move(done)](std::expected<Outcome, RequestFailure> outcome) {
-    write(keys ? keys_ : administration_, line + field("outcome", result_of(outcome)));
+    write(keys ? keys_ : administration_, fields, result_of(outcome));
     done(std::move(outcome));
   };
 }
 
 void AuditLog::record_refusal(const rpc::ServerCall& call, const std::optional<Principal>& user,
                               const rpc::Status& status) {
-  write(administration_,
-        beginning(call, user) + field("operation", call.path()) + field("outcome", status.message));
+  write(administration_, beginning(call, user, call.path()), status.message);
 }
 
-void AuditLog::write(Budget& budget, std::string line) {
+void AuditLog::write(Budget& budget, raft::LogFields fields, std::string_view outcome) {
+  fields.push_back(field("outcome", outcome));
   {
     const std::lock_guard lock(mutex_);
     if (!budget.limiter.allow(std::chrono::steady_clock::now())) {
@@ -87,9 +90,9 @@ void AuditLog::write(Budget& budget, std::string line) {
       return;
     }
     if (const auto skipped = std::exchange(budget.skipped, 0); skipped != 0)
-      line += " skipped=" + std::to_string(skipped);
+      fields.push_back({"skipped", std::to_string(skipped)});
   }
-  log_(raft::LogLevel::kInfo, line);
+  log_event(log_, raft::LogLevel::kInfo, "audit", fields);
 }
 
 void write_for(const Context& context, const rpc::ServerCall& call, Operation operation, WriteDone done,

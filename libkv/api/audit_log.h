@@ -9,7 +9,7 @@
 #include "libkv/auth/principal.h"
 #include "libkv/export.h"
 #include "libkv/rpc/rate_limiter.h"
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 
 namespace kv::api {
 
@@ -38,7 +38,7 @@ class AuditLog {
     std::uint64_t skipped = 0;  // lines since the last one that was written
   };
 
-  void write(Budget& budget, std::string line);
+  void write(Budget& budget, raft::LogFields fields, std::string_view outcome);
 
   const AuditScope scope_;
   const raft::LogSink log_;

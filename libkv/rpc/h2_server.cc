@@ -163,15 +163,15 @@ void H2Server::on_goaway(std::uint32_t error, std::string_view) {
 }
 
 void H2Server::on_violation(std::string_view what) {
-  worker_.shared().debug("event=http2-error client=" + connection_info_->remote.address + " error=\"" +
-                         std::string(what) + "\"");
+  worker_.shared().debug("http2-error",
+                         {{"client", connection_info_->remote.address}, {"error", std::string(what)}});
 }
 
 /// Sends a GOAWAY frame with the reason, then closes the connection.
 void H2Server::disconnect_client(std::string_view why) {
   if (std::exchange(disconnecting_, true)) return;
-  worker_.shared().debug("event=client-disconnected client=" + connection_info_->remote.address +
-                         " reason=" + std::string(why));
+  worker_.shared().debug("client-disconnected",
+                         {{"client", connection_info_->remote.address}, {"reason", std::string(why)}});
   session_.goaway(H2Error::kEnhanceYourCalm, why);
 }
 

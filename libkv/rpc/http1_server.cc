@@ -177,7 +177,7 @@ void Http1Server::refuse(const error_code& error) {
   int status = 400;
   if (error == http::error::body_limit) status = 413;
   if (error == http::error::header_limit) status = 431;
-  worker_.shared().debug("event=invalid-http-request error=\"" + error.message() + "\"");
+  worker_.shared().debug("invalid-http-request", {{"error", error.message()}});
   respond(plain_response(status));
 }
 

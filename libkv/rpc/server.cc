@@ -226,7 +226,7 @@ void ServerImpl::on_accepted(std::unique_ptr<raft::Stream> stream, std::string p
 void ServerImpl::admit(ServerWorker& worker, std::shared_ptr<Transport> transport, std::string peer,
                        std::shared_ptr<const void> counted) {
   if (draining_) {
-    shared_.debug("event=client-rejected client=" + peer + " reason=\"the server is shutting down\"");
+    shared_.debug("client-rejected", {{"client", peer}, {"reason", "the server is shutting down"}});
     return transport->close();
   }
   worker.add(std::move(transport), std::move(peer), std::move(counted));

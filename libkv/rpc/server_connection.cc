@@ -172,8 +172,7 @@ void ServerConnection::close(std::string_view reason) {
   closed_ = true;
   if (!lingering_) worker_.on_connection_ended();
   timer_.disarm();
-  worker_.shared().debug("event=client-connection-closed client=" + peer_ + " reason=\"" +
-                         std::string(reason) + "\"");
+  worker_.shared().debug("client-connection-closed", {{"client", peer_}, {"reason", std::string(reason)}});
   if (protocol_) protocol_->on_connection_lost();
   transport_->close();
   worker_.remove(*this);

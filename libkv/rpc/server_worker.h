@@ -14,6 +14,7 @@
 #include "libkv/rpc/server.h"
 #include "libkv/rpc/slow_tasks.h"
 #include "libkv/rpc/transport.h"
+#include "libraft/base/log_event.h"
 #include "libraft/base/log_sink.h"
 #include "libraft/socket/refusal_log.h"
 
@@ -33,8 +34,8 @@ struct ServerShared {
     if (observer.connection) observer.connection(event);
   }
   /// Writes a message to the log with level debug, if there is a log.
-  void debug(const std::string& line) const {
-    if (log) log(raft::LogLevel::kDebug, line);
+  void debug(std::string_view event, const raft::LogFields& fields) const {
+    log_event(log, raft::LogLevel::kDebug, event, fields);
   }
 };
 

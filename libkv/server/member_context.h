@@ -8,7 +8,7 @@
 
 #include "libkv/server/component_message.h"
 #include "libkv/server/server.h"
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
 
 namespace kv {
@@ -45,6 +45,9 @@ class MemberContext {
   /// Reports a fatal error: the process should stop.
   virtual void fail(const raft::Error& error) = 0;
   virtual void log(raft::LogLevel level, std::string_view line) const = 0;
+  virtual void report(raft::LogLevel level, std::string_view event, const raft::LogFields& fields) const {
+    log(level, raft::log_line(event, fields));
+  }
 
   /// The active alarm of this type for `member`, if there is one.
   [[nodiscard]] std::optional<Alarm> find_alarm(raft::NodeId member, AlarmType type) const {

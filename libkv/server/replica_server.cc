@@ -177,6 +177,9 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
     if (!failed_.exchange(true)) events_.failed(error);
   }
   void log(raft::LogLevel level, std::string_view line) const override { log_(level, line); }
+  void report(raft::LogLevel level, std::string_view event, const raft::LogFields& fields) const override {
+    log_event(log_, level, event, fields);
+  }
 
   // raft::StateMachine: the key-value state machine, whose results are passed on to the components.
   raft::EntryId applied() const override { return machine().applied(); }

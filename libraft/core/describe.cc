@@ -102,15 +102,20 @@ std::string describe(const CoreStatus& status) {
          " last=" + describe(status.last);
 }
 
-std::string describe(const Membership& membership) {
+LogFields log_fields(const Membership& membership) {
   const auto list = [](const std::vector<NodeId>& ids) {
     std::string text;
     for (NodeId id : ids) text += (text.empty() ? "" : ",") + describe(id);
     return text.empty() ? "none" : text;
   };
-  return "voters=" + list(membership.voters) +
-         (membership.joint() ? " outgoing_voters=" + list(membership.outgoing) : "") +
-         " learners=" + list(membership.learners);
+  LogFields fields{{"voters", list(membership.voters)}};
+  if (membership.joint()) fields.push_back({"outgoing_voters", list(membership.outgoing)});
+  fields.push_back({"learners", list(membership.learners)});
+  return fields;
+}
+
+std::string describe(const Membership& membership) {
+  return log_line("", log_fields(membership)).substr(std::string_view("event= ").size());
 }
 
 }  // namespace raft

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "libraft/base/log_event.h"
 #include "libraft/core/membership.h"
 #include "libraft/core/message.h"
 #include "libraft/core/status.h"
@@ -18,5 +19,6 @@ std::string_view name(RoleName role);
 RAFT_EXPORT std::string describe(const Message& message);
 RAFT_EXPORT std::string describe(const CoreStatus& status);
 RAFT_EXPORT std::string describe(const Membership& membership);
+RAFT_EXPORT LogFields log_fields(const Membership& membership);
 
 }  // namespace raft

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 
 namespace raft {
 
@@ -16,13 +16,10 @@ class DeduplicatedLog {
   /// If `sink` is null, nothing is logged.
   explicit DeduplicatedLog(LogSink sink) : sink_(std::move(sink)) {}
 
-  /// Logs `line`, unless `what` is the same as in the previous call for `subject`. `what` is the part of the
-  /// event that has to change for the event to be logged again.
-  void report(LogLevel level, const std::string& subject, std::string_view what, std::string_view line);
-  /// Compares the whole line.
-  void report(LogLevel level, const std::string& subject, std::string_view line) {
-    report(level, subject, line, line);
-  }
+  /// Logs an event, unless `what` is the same as in the previous call for `subject`. `what` is the part of
+  /// the event that has to change for the event to be logged again.
+  void report(LogLevel level, const std::string& subject, std::string_view what, std::string_view event,
+              const LogFields& fields = {});
   /// Forgets the last event about `subject`, for example because the problem is solved. The next event is
   /// logged in any case.
   void clear(const std::string& subject) { last_.erase(subject); }

@@ -47,9 +47,11 @@ void IncomingConnection::close_and_report() {
 void IncomingConnection::close_with_error(const std::string& fault) {
   if (events_ == nullptr) return;
   context_.stats.protocol_errors += 1;
-  const std::string who = peer_ ? " peer=" + describe(*peer_) : "";
-  context_.log.report(LogLevel::kWarning, "from " + host_of(remote_), who + fault,
-                      "event=peer-connection-closed address=" + remote_ + who + " reason=\"" + fault + "\"");
+  const std::string who = peer_ ? describe(*peer_) : "";
+  LogFields fields{{"address", remote_}, {"reason", fault}};
+  if (peer_) fields.insert(fields.begin() + 1, LogField{"peer", who});
+  context_.log.report(LogLevel::kWarning, "from " + host_of(remote_), who + fault, "peer-connection-closed",
+                      fields);
   close_and_report();
 }
 
@@ -159,8 +161,7 @@ void IncomingConnection::refuse(const Hello& hello, const Refusal& refusal) {
   if (context_.cluster_id == 0)
     return write(refusal_frame(refusal));  // this member has nothing to report yet
   context_.log.report(LogLevel::kWarning, "refusal " + host_of(remote_) + " " + describe(hello.sender),
-                      refusal.reason,
-                      "event=peer-rejected address=" + remote_ + " reason=\"" + refusal.reason + "\"");
+                      refusal.reason, "peer-rejected", {{"address", remote_}, {"reason", refusal.reason}});
   write(refusal_frame(refusal));
 }
 

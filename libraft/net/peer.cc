@@ -125,16 +125,17 @@ void Peer::on_lost(const std::string& reason) {
   }
   if (!was_established) stats_->connect_failures += 1;
   disconnect();
-  report(LogLevel::kWarning, was_established ? "peer-disconnected" : "peer-unreachable",
-         " reason=\"" + reason + "\"");
+  report(LogLevel::kWarning, was_established ? "peer-disconnected" : "peer-unreachable", reason);
   schedule_reconnect();
 }
 
 /// Each endpoint is a separate subject of the log. Attempts alternate between endpoints, so with a common
 /// subject every attempt would be logged.
-void Peer::report(LogLevel level, std::string_view event, const std::string& rest) {
-  const std::string subject = " peer=" + describe(id_) + " address=" + describe(endpoint());
-  context_.log.report(level, subject, "event=" + std::string(event) + subject + rest);
+void Peer::report(LogLevel level, std::string_view event, const std::string& reason) {
+  LogFields fields{{"peer", describe(id_)}, {"address", describe(endpoint())}};
+  const std::string subject = log_line("", fields);
+  if (!reason.empty()) fields.push_back({"reason", reason});
+  context_.log.report(level, subject, std::string(event) + reason, event, fields);
 }
 
 void Peer::on_written() {

@@ -51,7 +51,7 @@ class Peer : public std::enable_shared_from_this<Peer>, private OutgoingConnecti
   void fill_frame();
   void frame_written();
   [[nodiscard]] const Endpoint& endpoint() const;
-  void report(LogLevel level, std::string_view event, const std::string& rest);
+  void report(LogLevel level, std::string_view event, const std::string& reason);
 
   boost::asio::io_context& io_;
   NetContext& context_;

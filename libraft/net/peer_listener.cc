@@ -13,10 +13,9 @@ PeerListener::PeerListener(boost::asio::io_context& io, NetContext& context, std
       listener_(io, {.tls = std::move(tls),
                      .timeouts = context.tcp_timeouts,
                      .clients = "connections from other members",
-                     .log =
-                         [&context](LogLevel level, std::string_view line) {
-                           context.log.report(level, std::string(line), line);
-                         },
+                     .log = event_sink([&context](LogLevel level, auto event, const LogFields& fields) {
+                       context.log.report(level, log_line(event, fields), "", event, fields);
+                     }),
                      .descriptors_max = context.limits.descriptors_max,
                      .is_full = {},
                      .on_refused = [&context] { context.stats.rejected += 1; }}) {}
@@ -56,9 +55,9 @@ void PeerListener::admit(std::unique_ptr<Stream> stream, const std::string& remo
   if (connections_.size() >= context_.limits.connections_max) {
     context_.stats.rejected += 1;
     const std::string limit = std::to_string(context_.limits.connections_max);
-    context_.log.report(LogLevel::kWarning, "connections", "full",
-                        "event=peer-connection-rejected address=" + remote + " reason=\"the limit of " +
-                            limit + " connections from other members is reached\"");
+    context_.log.report(LogLevel::kWarning, "connections", "full", "peer-connection-rejected",
+                        {{"address", remote},
+                         {"reason", "the limit of " + limit + " connections from other members is reached"}});
     if (!make_room()) return;
   }
   context_.stats.accepted += 1;

@@ -63,8 +63,9 @@ Result<void> Applier::install(TransferId transfer) {
   RETURN_IF_ERROR(machine_.install(std::move(received)));
   const EntryId applied = machine_.applied();
   applied_.store(applied.index.value(), std::memory_order_release);
-  log_(LogLevel::kInfo, "event=snapshot-installed index=" + std::to_string(applied.index.value()) +
-                            " term=" + std::to_string(applied.term.value()));
+  log_event(
+      log_, LogLevel::kInfo, "snapshot-installed",
+      {{"index", std::to_string(applied.index.value())}, {"term", std::to_string(applied.term.value())}});
   return {};
 }
 

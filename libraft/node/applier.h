@@ -9,7 +9,7 @@
 #include <variant>
 #include <vector>
 
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
 #include "libraft/node/replica.h"
 #include "libraft/node/snapshot_worker.h"

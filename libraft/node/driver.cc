@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include "libraft/base/log_event.h"
 #include "libraft/base/queue.h"
 #include "libraft/base/thread_name.h"
 #include "libraft/core/describe.h"
@@ -18,24 +19,27 @@
 namespace raft {
 namespace {
 
-/// Returns the log line for a change of the role, the leader or the term.
-std::string describe_change(const CoreStatus& before, const CoreStatus& now) {
-  std::string line = before.role != now.role ? "event=role-changed" : "event=term-changed";
-  if (now.leader != before.leader) line = now.leader ? "event=leader-changed" : "event=leader-lost";
-  line += " role=" + std::string(name(now.role)) + " term=" + std::to_string(now.term.value()) +
-          " leader=" + (now.leader ? describe(*now.leader) : "none");
-  if (before.leader && !now.leader) line += " previous_leader=" + describe(*before.leader);
-  return line + " commit_index=" + std::to_string(now.commit.value()) +
-         " last_index=" + std::to_string(now.last.index.value());
+/// Logs a change of the role, the leader or the term.
+void log_change(const LogSink& log, const CoreStatus& before, const CoreStatus& now) {
+  std::string_view event = before.role != now.role ? "role-changed" : "term-changed";
+  if (now.leader != before.leader) event = now.leader ? "leader-changed" : "leader-lost";
+  LogFields fields{{"role", std::string(name(now.role))},
+                   {"term", std::to_string(now.term.value())},
+                   {"leader", now.leader ? describe(*now.leader) : "none"}};
+  if (before.leader && !now.leader) fields.push_back({"previous_leader", describe(*before.leader)});
+  fields.push_back({"commit_index", std::to_string(now.commit.value())});
+  fields.push_back({"last_index", std::to_string(now.last.index.value())});
+  log_event(log, LogLevel::kInfo, event, fields);
 }
 
-/// Returns the log line for a peer whose disk is not reliable.
-std::string describe_loss(const LostEntries& lost) {
-  return "event=peer-lost-entries peer=" + describe(lost.peer) +
-         " acknowledged_index=" + std::to_string(lost.acknowledged.value()) +
-         " last_index=" + std::to_string(lost.last.value()) +
-         " reason=\"its disk ignores flushes, or its data directory was replaced by an older copy\""
-         " action=\"sending the entries again\"";
+/// Logs a peer whose disk is not reliable.
+void log_loss(const LogSink& log, const LostEntries& lost) {
+  log_event(log, LogLevel::kError, "peer-lost-entries",
+            {{"peer", describe(lost.peer)},
+             {"acknowledged_index", std::to_string(lost.acknowledged.value())},
+             {"last_index", std::to_string(lost.last.value())},
+             {"reason", "its disk ignores flushes, or its data directory was replaced by an older copy"},
+             {"action", "sending the entries again"}});
 }
 
 using Clock = std::chrono::steady_clock;
@@ -259,7 +263,7 @@ void Driver::Impl::add_membership_target(ReplicaInput& input) {
 bool Driver::Impl::dispatch(ReplicaWork work) {
   bool queued = true;
   for (const LostEntries& lost : work.lost_entries) {
-    log(LogLevel::kError, describe_loss(lost));
+    log_loss(log, lost);
     peer_losses.fetch_add(1, std::memory_order_relaxed);
   }
   // Queue committed entries first, because clients are waiting for their results.
@@ -293,7 +297,7 @@ void Driver::Impl::publish_status() {
   if (before == now) return;
   committed.store(now.commit.value(), std::memory_order_release);
   if (before.role == now.role && before.term == now.term && before.leader == now.leader) return;
-  log(LogLevel::kInfo, describe_change(before, now));
+  log_change(log, before, now);
   events.status_changed(now);
 }
 
@@ -311,7 +315,7 @@ void Driver::Impl::publish_membership() {
     if (changed) membership = replica.membership();
   }
   if (!changed) return;
-  log(LogLevel::kInfo, "event=membership-changed " + describe(replica.membership()));
+  log_event(log, LogLevel::kInfo, "membership-changed", log_fields(replica.membership()));
   events.membership_changed(replica.membership());
 }
 
@@ -387,10 +391,11 @@ void Driver::Impl::run_snapshots() {
       if (!result) continue;
       const auto* stored = std::get_if<ChunksStored>(&*result);
       if (opens_sink && stored != nullptr && stored->next > 0)
-        log(LogLevel::kInfo, "event=snapshot-continued chunks=" + std::to_string(stored->next));
+        log_event(log, LogLevel::kInfo, "snapshot-continued", {{"chunks", std::to_string(stored->next)}});
       if (const auto* failure = std::get_if<JobFailed>(&*result)) {
-        log(LogLevel::kWarning, "event=snapshot-" + std::string(failure->sending ? "send" : "receive") +
-                                    "-failed error=\"" + failure->error.text() + "\"");
+        log_event(log, LogLevel::kWarning,
+                  failure->sending ? "snapshot-send-failed" : "snapshot-receive-failed",
+                  {{"error", failure->error.text()}});
         // A disk error stops the whole member. Otherwise it might go unnoticed for a long time, because a
         // member that is being sent a snapshot writes nothing else.
         const ErrorCode code = failure->error.code;
@@ -403,8 +408,9 @@ void Driver::Impl::run_snapshots() {
 
 void Driver::Impl::fail_stop(const Error& error) {
   if (failed.exchange(true)) return;
-  log(LogLevel::kError, "event=fatal-error code=" + std::string(name(error.code)) + " error=\"" +
-                            error.text() + "\" action=\"this member stops\"");
+  log_event(
+      log, LogLevel::kError, "fatal-error",
+      {{"code", std::string(name(error.code))}, {"error", error.text()}, {"action", "this member stops"}});
   events.failed(error);
 }
 

@@ -63,10 +63,8 @@ Result<std::vector<tcp::acceptor>> listen(asio::io_context& io, Addresses addres
     const error_code error = open(acceptor, addresses[i]);
     const bool has_alternatives = !acceptors.empty() || i + 1 < addresses.size();
     if (error && is_not_local(error) && has_alternatives) {
-      if (log) {
-        log(LogLevel::kInfo, "event=listen-address-skipped address=" + describe(addresses[i]) + " reason=\"" +
-                                 error.message() + "\"");
-      }
+      log_event(log, LogLevel::kInfo, "listen-address-skipped",
+                {{"address", describe(addresses[i])}, {"reason", error.message()}});
       continue;
     }
     if (error) {

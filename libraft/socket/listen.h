@@ -7,7 +7,7 @@
 #include <chrono>
 #include <vector>
 
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
 #include "libraft/export.h"
 #include "libraft/socket/endpoint.h"

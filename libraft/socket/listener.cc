@@ -139,17 +139,16 @@ void Listener::report_refused(const std::string& remote, const std::string& reas
   const auto now = std::chrono::steady_clock::now();
   if (!options_.log || now < next_refusal_report_) return;
   next_refusal_report_ = now + kReportInterval;
-  options_.log(LogLevel::kWarning, "event=connections-refused address=" + remote +
-                                       " count=" + std::to_string(std::exchange(refused_, 0)) + " reason=\"" +
-                                       reason + "\"");
+  log_event(options_.log, LogLevel::kWarning, "connections-refused",
+            {{"address", remote}, {"count", std::to_string(std::exchange(refused_, 0))}, {"reason", reason}});
 }
 
 void Listener::report(const error_code& error) {
   const auto now = std::chrono::steady_clock::now();
   if (!options_.log || now < next_report_) return;
   next_report_ = now + kReportInterval;
-  options_.log(LogLevel::kError, "event=accept-failed error=\"" + error.message() + "\" action=\"" +
-                                     options_.clients + " wait; accepting is retried\"");
+  log_event(options_.log, LogLevel::kError, "accept-failed",
+            {{"error", error.message()}, {"action", options_.clients + " wait; accepting is retried"}});
 }
 
 }  // namespace raft

@@ -22,8 +22,9 @@ void RefusalLog::report(const std::string& remote, const std::string& reason, Cl
   std::erase_if(entries_, [now](const auto& one) { return now >= one.second.silent_until; });
   if (entries_.size() >= kEntriesMax) return;
   entries_[host + " " + reason] = {.silent_until = now + kInterval};
-  log_(LogLevel::kWarning, "event=" + event_ + " address=" + remote + " reason=\"" + reason + "\"" +
-                               (not_logged == 0 ? "" : " repeated=" + std::to_string(not_logged)));
+  LogFields fields{{"address", remote}, {"reason", reason}};
+  if (not_logged != 0) fields.push_back({"repeated", std::to_string(not_logged)});
+  log_event(log_, LogLevel::kWarning, event_, fields);
 }
 
 }  // namespace raft

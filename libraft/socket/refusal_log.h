@@ -7,7 +7,7 @@
 #include <mutex>
 #include <string>
 
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 #include "libraft/export.h"
 
 namespace raft {

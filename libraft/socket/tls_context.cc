@@ -200,7 +200,7 @@ class TlsContext::Loaded {
     const auto loaded = load();
     if (!loaded) return report(loaded.error().text());
     failures_ = 0;
-    log(LogLevel::kInfo, "event=certificates-reloaded files=" + names());
+    log_event(log_, LogLevel::kInfo, "certificates-reloaded", {{"files", names()}});
   }
 
   /// A certificate and its key are replaced one after the other, so an error is only logged if it lasts.
@@ -208,8 +208,8 @@ class TlsContext::Loaded {
     if (error != last_error_) failures_ = 0;
     last_error_ = std::move(error);
     if (++failures_ != 2) return;
-    log(LogLevel::kError, "event=certificates-not-reloaded error=\"" + last_error_ +
-                              "\" action=\"the certificates that were loaded before stay in use\"");
+    log_event(log_, LogLevel::kError, "certificates-not-reloaded",
+              {{"error", last_error_}, {"action", "the certificates that were loaded before stay in use"}});
   }
 
   [[nodiscard]] std::string names() const {
@@ -218,9 +218,6 @@ class TlsContext::Loaded {
       if (!file.empty()) list.append(list.empty() ? "" : ",").append(file);
     }
     return list;
-  }
-  void log(LogLevel level, const std::string& line) const {
-    if (log_) log_(level, line);
   }
 
   const Load load_;

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
 #include "libraft/export.h"
 #include "libraft/socket/tls_options.h"

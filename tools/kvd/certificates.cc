@@ -108,9 +108,12 @@ void ExpiryLog::report(const std::vector<CertificateExpiry>& expiries, sys_secon
     LastLine& last = last_[expiry.file.option];
     if (!warning || (last.until == expiry.validity.until && now < last.next)) continue;
     last = {.until = expiry.validity.until, .next = now + kLogInterval};
-    log_(now >= expiry.validity.until ? raft::LogLevel::kError : raft::LogLevel::kWarning,
-         "event=certificate-expiry option=--" + expiry.file.option + " file=" + expiry.file.path +
-             " reason=\"it " + *warning + "\" action=\"replace the file; a restart is not necessary\"");
+    log_event(log_, now >= expiry.validity.until ? raft::LogLevel::kError : raft::LogLevel::kWarning,
+              "certificate-expiry",
+              {{"option", "--" + expiry.file.option},
+               {"file", expiry.file.path},
+               {"reason", "it " + *warning},
+               {"action", "replace the file; a restart is not necessary"}});
   }
 }
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 #include "libraft/socket/certificate_files.h"
 #include "tools/kvd/config.h"
 

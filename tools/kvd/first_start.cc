@@ -37,7 +37,7 @@ std::uint64_t draw_nonce() {
   return (static_cast<std::uint64_t>(device()) << 32U) | device();
 }
 
-/// Returns text that can be part of a quoted value in the log. Names and text from other members may contain
+/// Returns text that can be part of a line of status. Names and text from other members may contain
 /// any characters.
 std::string printable(std::string text) {
   std::ranges::replace_if(text, [](unsigned char c) { return c < 0x20 || c == 0x7f || c == '"'; }, '?');
@@ -145,13 +145,12 @@ raft::Result<MemberList> FirstStart::wait() {
            .token = {},
            .initial_cluster = {},
            .member_list = encode_member_list(member_list.cluster, member_list.members)});
-  const std::string ids = " cluster=" + raft::describe(raft::NodeId(member_list.cluster)) +
-                          " member=" + raft::describe(member_list.self);
-  log_(raft::LogLevel::kInfo,
-       member_list.is_initial_member
-           ? "event=cluster-founded" + ids + " members=" + std::to_string(file_.state.founders.size())
-           : "event=member-replaced" + ids +
-                 " msg=\"joins with a new ID, because the data directory was empty\"");
+  const bool founded = member_list.is_initial_member;
+  log_event(log_, raft::LogLevel::kInfo, founded ? "cluster-founded" : "member-replaced",
+            {{"cluster", raft::describe(raft::NodeId(member_list.cluster))},
+             {"member", raft::describe(member_list.self)},
+             founded ? raft::LogField{"members", std::to_string(file_.state.founders.size())}
+                     : raft::LogField{"msg", "joins with a new ID, because the data directory was empty"}});
   return member_list;
 }
 
@@ -314,7 +313,7 @@ void FirstStart::report() {
   waiting_(text);
   const auto since = now - std::max(logged_at_, started_);
   if (since < kLogIntervalMin || (text == logged_ && since < kLogInterval)) return;
-  log_(raft::LogLevel::kWarning, "event=waiting-for-members msg=\"" + text + "\"");
+  log_event(log_, raft::LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
   logged_ = text;
   logged_at_ = now;
 }

@@ -15,7 +15,7 @@
 #include <string_view>
 #include <vector>
 
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
 #include "libraft/founding/founding.h"
 #include "libraft/net/asio_transport.h"

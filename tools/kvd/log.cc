@@ -13,10 +13,8 @@
 #include <cctype>
 #include <cstdlib>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 namespace tools::kvd {
@@ -51,37 +49,11 @@ std::string_view priority(raft::LogLevel level) {
   return "<3>";
 }
 
-/// Removes a field from the beginning of `line` and returns it: `key=value` or `key="some words"`. Returns
-/// nothing if there is none.
-std::optional<std::pair<std::string_view, std::string_view>> take_field(std::string_view& line) {
-  const auto equals = line.find_first_of("= ");
-  if (equals == 0 || equals == std::string_view::npos || line[equals] == ' ') return std::nullopt;
-  const std::string_view key = line.substr(0, equals);
-  line.remove_prefix(equals + 1);
-  const bool quoted = line.starts_with('"');
-  if (quoted) line.remove_prefix(1);
-  const std::string_view end = quoted ? "\" " : " ";
-  const auto found = line.find(end);
-  if (quoted && found == std::string_view::npos && !line.ends_with('"')) return std::nullopt;
-  const std::string_view value = found == std::string_view::npos
-                                     ? line.substr(0, line.size() - (quoted ? 1 : 0))
-                                     : line.substr(0, found);
-  line.remove_prefix(found == std::string_view::npos ? line.size() : found + end.size());
-  return std::pair(key, value);
-}
-
-/// Converts a log line to JSON. `msg` is the line's own `msg` field, or else the name of the event. If the
-/// line does not consist of fields only, `msg` is the whole line.
-boost::json::object fields_of(std::string_view line) {
-  boost::json::object fields{{"msg", line}};
-  std::string_view rest = line;
-  while (!rest.empty()) {
-    const auto field = take_field(rest);
-    if (!field) return {{"msg", line}};
-    fields[field->first] = field->second;
-    if (field->first == "event") fields["msg"] = field->second;
-  }
-  return fields;
+/// `msg` is the event's own `msg` field, or else its name.
+std::string to_json(std::string_view event, const raft::LogFields& fields) {
+  boost::json::object object{{"msg", event}, {"event", event}};
+  for (const raft::LogField& field : fields) object[field.name] = field.value;
+  return boost::json::serialize(object);
 }
 
 /// Formats a field for the journal, in which names have only capital letters, digits and underscores:
@@ -92,26 +64,12 @@ std::string journal_field(std::string_view key, std::string_view value) {
   return field.append("=").append(value);
 }
 
-/// Returns the fields of a journal entry: the line as the message, and each field of the line. If the line
-/// also has other text, only its first field is added, which is the event.
-std::vector<std::string> journal_fields(raft::LogLevel level, std::string_view line) {
-  std::vector<std::string> fields{"MESSAGE=" + std::string(line),
+/// Sends a journal entry with the line as the message, and each field of the event.
+bool send_entry(JournalSend send, raft::LogLevel level, std::string_view event, const raft::LogFields& own) {
+  std::vector<std::string> fields{"MESSAGE=" + raft::log_line(event, own),
                                   "PRIORITY=" + std::string(priority(level).substr(1, 1)),
-                                  "SYSLOG_IDENTIFIER=kvd"};
-  const std::size_t common = fields.size();
-  while (!line.empty()) {
-    const auto field = take_field(line);
-    if (!field) {
-      if (fields.size() > common + 1) fields.resize(common + 1);
-      break;
-    }
-    fields.push_back(journal_field(field->first, field->second));
-  }
-  return fields;
-}
-
-bool send_entry(JournalSend send, raft::LogLevel level, std::string_view line) {
-  std::vector<std::string> fields = journal_fields(level, line);
+                                  "SYSLOG_IDENTIFIER=kvd", journal_field("event", event)};
+  for (const raft::LogField& field : own) fields.push_back(journal_field(field.name, field.value));
   std::vector<iovec> parts;
   for (std::string& field : fields) parts.push_back({.iov_base = field.data(), .iov_len = field.size()});
   return send(parts.data(), static_cast<int>(parts.size())) >= 0;
@@ -150,18 +108,20 @@ void Log::set_level(raft::LogLevel level) const {
 }
 
 raft::LogSink Log::sink() const {
-  return [logger = logger_, options = options_](raft::LogLevel level, std::string_view line) {
+  return raft::event_sink([logger = logger_, options = options_](raft::LogLevel level, std::string_view event,
+                                                                 const raft::LogFields& fields) {
     if (!logger->should_log(level_of(level))) return;
     if (options.json) {
       // without the first brace, which is part of the pattern
-      logger->log(level_of(level), "{}", boost::json::serialize(fields_of(line)).substr(1));
+      logger->log(level_of(level), "{}", to_json(event, fields).substr(1));
     } else if (options.journal) {
-      if (options.send_to_journal != nullptr && send_entry(options.send_to_journal, level, line)) return;
-      logger->log(level_of(level), "{}{}", priority(level), line);
+      if (options.send_to_journal != nullptr && send_entry(options.send_to_journal, level, event, fields))
+        return;
+      logger->log(level_of(level), "{}{}", priority(level), raft::log_line(event, fields));
     } else {
-      logger->log(level_of(level), "{}", line);
+      logger->log(level_of(level), "{}", raft::log_line(event, fields));
     }
-  };
+  });
 }
 
 }  // namespace tools::kvd

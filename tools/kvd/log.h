@@ -6,7 +6,7 @@
 
 #include <memory>
 
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 
 namespace spdlog {
 class logger;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "libkv/api/context.h"
+#include "libraft/base/log_event.h"
 #include "libraft/disk/open_files.h"
 #include "tools/common/exit_codes.h"
 #include "tools/kvd/certificates.h"
@@ -135,7 +136,7 @@ struct Process {
 
 void announce_stop(int signal, const Process& process) {
   process.notifier.stopping();
-  process.log.sink()(raft::LogLevel::kInfo, "event=stopping signal=" + std::to_string(signal));
+  log_event(process.log.sink(), raft::LogLevel::kInfo, "stopping", {{"signal", std::to_string(signal)}});
 }
 
 /// Lets a signal end the process while a node starts or stops. This may take long, as it waits for peers,
@@ -150,7 +151,7 @@ ExitOnSignal exit_on_signal(Process& process) {
   exit_on_next_signal();
   announce_stop(signal, process);
   node->stop(kStopTimeout);
-  log(raft::LogLevel::kInfo, "event=stopped");
+  log_event(log, raft::LogLevel::kInfo, "stopped", {});
   // Do not destroy the node, as this would wait for name lookups of peers.
   static_cast<void>(node.release());
   exit_by_signal(signal);
@@ -200,17 +201,17 @@ void reload(Process& process) {
     const SettingChanges changes = find_changes(process.settings, settings);
     // Log the result of the reload whatever the log level is.
     process.log.set_level(raft::LogLevel::kInfo);
-    log(changes.needs_restart.empty() ? raft::LogLevel::kInfo : raft::LogLevel::kWarning,
-        "event=settings-reloaded changed=" + list_of(changes.reloadable) +
-            " needs_restart=" + list_of(changes.needs_restart));
+    log_event(log, changes.needs_restart.empty() ? raft::LogLevel::kInfo : raft::LogLevel::kWarning,
+              "settings-reloaded",
+              {{"changed", list_of(changes.reloadable)}, {"needs_restart", list_of(changes.needs_restart)}});
     apply_settings(config, process);
     for (const std::string_view name : changes.reloadable) {
       process.settings.erase(std::string(name));
       if (const auto set = settings.find(name); set != settings.end()) process.settings.insert(*set);
     }
   } else {
-    log(raft::LogLevel::kError, "event=settings-not-reloaded error=\"" + reread.error() +
-                                    "\" action=\"the previous settings stay in effect\"");
+    log_event(log, raft::LogLevel::kError, "settings-not-reloaded",
+              {{"error", reread.error()}, {"action", "the previous settings stay in effect"}});
   }
   process.notifier.reloaded();
 }
@@ -262,7 +263,7 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
                   .notifier = make_service_notifier()};
   const raft::LogSink log = process.log.sink();
   for (const std::string& warning : checked.warnings)
-    log(raft::LogLevel::kWarning, "event=configuration-warning msg=\"" + warning + "\"");
+    log_event(log, raft::LogLevel::kWarning, "configuration-warning", {{"msg", warning}});
   if (const auto start_error = find_start_error(checked.config)) return print_error(*start_error);
   if (const auto prepared = prepare_data_directory(checked.config, process); !prepared)
     return print_error(prepared.error());

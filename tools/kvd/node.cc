@@ -281,7 +281,7 @@ void RunningNode::clear_replaced_urls() {
 /// options with those of an earlier one, or with the table of members.
 void RunningNode::write_last_start_file() {
   if (const auto written = write_last_start(config_.data_dir, last_start_); !written)
-    log_(raft::LogLevel::kError, "event=last-start-write-failed error=\"" + written.error().text() + "\"");
+    log_event(log_, raft::LogLevel::kError, "last-start-write-failed", {{"error", written.error().text()}});
 }
 
 raft::Result<void> RunningNode::start_replica(const MemberList& member_list,
@@ -324,10 +324,13 @@ void RunningNode::serve_clients() {
   serving_ = true;
   client_servers_->serve_clients();
   const kv::Origin origin = server_->origin();
-  log_(raft::LogLevel::kInfo,
-       "event=serving msg=\"ready to serve client requests\" name=" + config_.name + " member=" +
-           raft::describe(origin.member) + " cluster=" + raft::describe(raft::NodeId(origin.cluster_id)) +
-           " client_url=" + config_.listen_client_urls.front().text() + " data_dir=" + config_.data_dir);
+  log_event(log_, raft::LogLevel::kInfo, "serving",
+            {{"msg", "ready to serve client requests"},
+             {"name", config_.name},
+             {"member", raft::describe(origin.member)},
+             {"cluster", raft::describe(raft::NodeId(origin.cluster_id))},
+             {"client_url", config_.listen_client_urls.front().text()},
+             {"data_dir", config_.data_dir}});
 }
 
 /// Sends this member's name and client URLs to the cluster at the start, and again until the cluster has
@@ -358,7 +361,7 @@ bool RunningNode::published() const {
 void RunningNode::check_certificates() {
   const auto now = utc_now();
   if (const auto created = create_own_certificates(config_, now); !created)
-    log_(raft::LogLevel::kError, "event=certificate-not-created error=\"" + created.error().text() + "\"");
+    log_event(log_, raft::LogLevel::kError, "certificate-not-created", {{"error", created.error().text()}});
   const std::vector<CertificateExpiry> expiries = read_expiries(config_);
   expiry_log_.report(expiries, now);
   std::vector<kv::api::CertificateMetrics> metrics;
@@ -451,7 +454,7 @@ void RunningNode::tick() {
 void RunningNode::save_index() {
   if (const auto space = raft::disk_space(config_.data_dir, disk_options_); !space || space->is_low()) return;
   if (const auto saved = machine_->save_index(); !saved)
-    log_(raft::LogLevel::kWarning, "event=index-not-saved error=\"" + saved.error().text() + "\"");
+    log_event(log_, raft::LogLevel::kWarning, "index-not-saved", {{"error", saved.error().text()}});
 }
 
 void RunningNode::stop(milliseconds limit) {

@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
 #include "tools/kvd/config.h"
 

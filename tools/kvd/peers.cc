@@ -33,14 +33,12 @@ Peers::Peers(const Config& config, const MemberList& member_list, bool urls_chan
 void Peers::log_names(const std::vector<kv::MemberInfo>& members) {
   for (const kv::MemberInfo& member : members) {
     if (member.id == self_ || member.name.empty()) continue;
-    std::string name = member.name;  // may contain any characters
-    std::ranges::replace_if(name, [](unsigned char c) { return c < 0x20 || c == '"'; }, '?');
-    std::string line = "event=peer-identified peer=" + raft::describe(member.id) + " name=\"" + name +
-                       "\" peer_urls=" + comma_list(member.peer_urls);
-    std::string& logged = logged_names_[member.id];
-    if (logged == line) continue;
-    log_(raft::LogLevel::kInfo, line);
-    logged = std::move(line);
+    const raft::LogFields fields{{"peer", raft::describe(member.id)},
+                                 {"name", member.name, true},
+                                 {"peer_urls", comma_list(member.peer_urls)}};
+    const std::string line = raft::log_line("", fields);
+    if (std::exchange(logged_names_[member.id], line) != line)
+      log_event(log_, raft::LogLevel::kInfo, "peer-identified", fields);
   }
 }
 
@@ -79,8 +77,8 @@ void Peers::update_transport() {
     const auto address = address_of(member);
     const auto known = address ? transport_.set_peer(*address) : raft::fail(address.error());
     if (!known) {
-      log_(raft::LogLevel::kWarning, "event=peer-address-invalid peer=" + raft::describe(member.id) +
-                                         " error=\"" + known.error().text() + "\"");
+      log_event(log_, raft::LogLevel::kWarning, "peer-address-invalid",
+                {{"peer", raft::describe(member.id)}, {"error", known.error().text()}});
     }
   }
   for (raft::NodeId former_peer : connected_) {

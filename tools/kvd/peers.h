@@ -10,7 +10,7 @@
 
 #include "libkv/api/metrics.h"
 #include "libkv/machine/member_info.h"
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 #include "libraft/net/asio_transport.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/member_list.h"

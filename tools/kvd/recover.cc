@@ -57,12 +57,15 @@ void log_recovery(const Recovery& recovery, const raft::LogSink& log) {
   for (const kv::MemberInfo& member : recovery.others) {
     others += (others.empty() ? "" : ",") + (member.name.empty() ? id_text(member.id.value()) : member.name);
   }
-  log(raft::LogLevel::kWarning,
-      "event=cluster-recovered cluster=" + id_text(recovery.identity.cluster) + " revision=" +
-          std::to_string(recovery.revision) + " uncertain_commands=" + std::to_string(recovery.uncertain) +
-          " removed_members=" + others + " old_data=" + recovery.copy +
-          " action=\"remove --force-new-cluster, delete the data directories of the removed members, and add "
-          "them again with kvctl member add\"");
+  log_event(log, raft::LogLevel::kWarning, "cluster-recovered",
+            {{"cluster", id_text(recovery.identity.cluster)},
+             {"revision", std::to_string(recovery.revision)},
+             {"uncertain_commands", std::to_string(recovery.uncertain)},
+             {"removed_members", others},
+             {"old_data", recovery.copy},
+             {"action",
+              "remove --force-new-cluster, delete the data directories of the removed members, and add them "
+              "again with kvctl member add"}});
 }
 
 }  // namespace
@@ -92,7 +95,8 @@ raft::Result<void> recover_command(const Config& config) {
 raft::Result<void> recover_before_start(const Config& config, const raft::LogSink& log,
                                         const RecoveryProgress& progress) {
   ASSIGN_OR_RETURN(const bool finished, finish_recovery(config.data_dir, config.wal_dir, progress));
-  if (finished) log(raft::LogLevel::kWarning, "event=recovery-completed data_dir=" + config.data_dir);
+  if (finished)
+    log_event(log, raft::LogLevel::kWarning, "recovery-completed", {{"data_dir", config.data_dir}});
   if (!config.options.is_on("force-new-cluster") || !is_in_use(config.data_dir)) return {};
   if (!was_recovered(config.data_dir)) {
     ASSIGN_OR_RETURN(const auto recovery, recover_member(recovery_options(config, progress)));
@@ -101,9 +105,10 @@ raft::Result<void> recover_before_start(const Config& config, const raft::LogSin
       return {};
     }
   }
-  log(raft::LogLevel::kWarning,
-      "event=configuration-warning msg=\"--force-new-cluster has no effect, as this cluster was created by a "
-      "recovery or has no other member; remove the option; to recover this member again, run kvd recover\"");
+  log_event(log, raft::LogLevel::kWarning, "configuration-warning",
+            {{"msg",
+              "--force-new-cluster has no effect, as this cluster was created by a recovery or has no other "
+              "member; remove the option; to recover this member again, run kvd recover"}});
   return {};
 }
 

@@ -1,7 +1,7 @@
 // `kvd recover` and --force-new-cluster: create a cluster of one member from a data directory (recovery.h).
 #pragma once
 
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/recovery.h"

@@ -192,8 +192,8 @@ raft::Result<raft::EntryId> fetch_from_any(const Config& config, std::uint64_t c
       progress("replacing a diverged state: requesting a snapshot from " + url);
       auto last = fetch(config, cluster, env, path, url, order.token, progress);
       if (last && last->index >= base) {
-        log(raft::LogLevel::kInfo,
-            "event=state-snapshot-fetched from=" + url + " index=" + std::to_string(last->index.value()));
+        log_event(log, raft::LogLevel::kInfo, "state-snapshot-fetched",
+                  {{"from", url}, {"index", std::to_string(last->index.value())}});
         return last;
       }
       errors +=
@@ -275,8 +275,8 @@ bool StateRecovery::must_restart(kv::ReplicaServer& server, const std::string& d
   }
   const auto ordered = order_resync(data_dir, status.applied, from, *token);
   if (!ordered) {
-    log(raft::LogLevel::kError, "event=state-recovery-failed error=\"" + ordered.error().text() +
-                                    "\" action=\"this member continues to reject requests\"");
+    log_event(log, raft::LogLevel::kError, "state-recovery-failed",
+              {{"error", ordered.error().text()}, {"action", "this member continues to reject requests"}});
   }
   return ordered.has_value();
 }
@@ -288,9 +288,9 @@ raft::Result<bool> resync_if_ordered(const Config& config, std::uint64_t cluster
   ASSIGN_OR_RETURN(const auto order, read_order(data_dir));
   if (!order) return false;
   RETURN_IF_ERROR(move_diverged_state(data_dir, *order));
-  log(raft::LogLevel::kWarning, "event=state-recovery-started diverged_state=" + data_dir + "/" +
-                                    order->diverged_state +
-                                    " action=\"fetching a snapshot from another member\"");
+  log_event(log, raft::LogLevel::kWarning, "state-recovery-started",
+            {{"diverged_state", data_dir + "/" + order->diverged_state},
+             {"action", "fetching a snapshot from another member"}});
   ASSIGN_OR_RETURN(const raft::EntryId last, fetch_from_any(config, cluster, env, *order,
                                                             wal.initial_state().base.index, log, progress));
   const std::string states = data_dir + "/snap";

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "libkv/server/replica_server.h"
-#include "libraft/base/log_sink.h"
+#include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
 #include "libraft/log/log_store.h"
 #include "tools/kvd/config.h"

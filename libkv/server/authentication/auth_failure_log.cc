@@ -37,9 +37,11 @@ void AuthFailureLog::failed(std::string_view user, std::string_view client, std:
     logged_at_ = now;
     logged_count_ = count;
   }
-  context_.log(raft::LogLevel::kWarning, "event=authentication-failed user=\"" + printable(user) +
-                                             "\" client=" + printable(client) + " reason=\"" +
-                                             std::string(reason) + "\" failures=" + std::to_string(since));
+  context_.report(raft::LogLevel::kWarning, "authentication-failed",
+                  {{"user", printable(user), true},
+                   {"client", printable(client)},
+                   {"reason", std::string(reason)},
+                   {"failures", std::to_string(since)}});
 }
 
 }  // namespace kv

@@ -21,9 +21,12 @@ std::string names(const std::vector<raft::NodeId>& members) {
   return text;
 }
 
-std::string fields(const Comparison& found) {
-  return " index=" + std::to_string(found.index.value()) + " own_hash=" + hash_text(found.own_hash) +
-         " other_hash=" + hash_text(found.other_hash) + " other_members=" + names(found.others);
+raft::LogFields fields(const Comparison& found, std::string action) {
+  return {{"index", std::to_string(found.index.value())},
+          {"own_hash", hash_text(found.own_hash)},
+          {"other_hash", hash_text(found.other_hash)},
+          {"other_members", names(found.others)},
+          {"action", std::move(action)}};
 }
 
 }  // namespace
@@ -102,18 +105,19 @@ void DivergenceDetector::disarm_own_alarm(Clock::time_point now) {
       (next_proposal_at_ && now < *next_proposal_at_))
     return;
   next_proposal_at_ = now + kAlarmPause;
-  context_.log(raft::LogLevel::kInfo,
-               "event=alarm-disarmed alarm=CORRUPT index=" + std::to_string(agreed_index().value()) +
-                   " reason=\"the state of this member matches that of a majority\"");
+  context_.report(raft::LogLevel::kInfo, "alarm-disarmed",
+                  {{"alarm", "CORRUPT"},
+                   {"index", std::to_string(agreed_index().value())},
+                   {"reason", "the state of this member matches that of a majority"}});
   context_.propose(AlarmOp{.deactivate = true, .alarm = *alarm}, [](const auto&) {});
 }
 
 void DivergenceDetector::report_divergence(const Comparison& found) {
   has_diverged_.store(true, std::memory_order_relaxed);
-  context_.log(raft::LogLevel::kError,
-               "event=state-diverged" + fields(found) +
-                   " action=\"this member rejects requests, raises the alarm CORRUPT, and replaces its state "
-                   "with a snapshot from another member\"");
+  context_.report(raft::LogLevel::kError, "state-diverged",
+                  fields(found,
+                         "this member rejects requests, raises the alarm CORRUPT, and replaces its state "
+                         "with a snapshot from another member"));
   const Alarm alarm{.member = context_.self(), .type = AlarmType::kCorrupt, .automatic = true};
   context_.propose(AlarmOp{.alarm = alarm}, [this, found](const auto&) {
     if (!options_.diverged) return;
@@ -133,10 +137,11 @@ void DivergenceDetector::report_missing_majority(Clock::time_point now, const Co
   for (const raft::NodeId other : found.others) {
     if (context_.find_alarm(other, AlarmType::kCorrupt)) continue;
     next_proposal_at_ = now + kAlarmPause;
-    context_.log(raft::LogLevel::kError,
-                 "event=state-diverged-without-majority" + fields(found) +
-                     " action=\"alarm CORRUPT raised for member " + raft::describe(other) +
-                     "; no majority has the same state: find out which member is wrong, and replace it\"");
+    context_.report(
+        raft::LogLevel::kError, "state-diverged-without-majority",
+        fields(found,
+               "alarm CORRUPT raised for member " + raft::describe(other) +
+                   "; no majority has the same state: find out which member is wrong, and replace it"));
     const Alarm alarm{.member = other, .type = AlarmType::kCorrupt, .automatic = true};
     context_.propose(AlarmOp{.alarm = alarm}, [](const auto&) {});
   }

@@ -132,11 +132,11 @@ std::string MembershipManager::replace_lost(raft::NodeId lost, std::uint64_t non
   if (has_vote && check_change(*op))
     return "the leader is waiting until a majority has been connected for some seconds";
   if (is_replacing_.exchange(true)) return "the leader is changing the members";
-  context_.log(raft::LogLevel::kWarning,
-               "event=member-lost member=" + raft::describe(lost) +
-                   (add == nullptr ? "" : " replaced_by=" + raft::describe(add->member.id)) +
-                   " peer_urls=" + raft::comma_list(peer_urls) +
-                   " msg=\"it runs with an empty data directory, and joins again as a new member\"");
+  raft::LogFields lost_member{{"member", raft::describe(lost)}};
+  if (add != nullptr) lost_member.push_back({"replaced_by", raft::describe(add->member.id)});
+  lost_member.push_back({"peer_urls", raft::comma_list(peer_urls)});
+  lost_member.push_back({"msg", "it runs with an empty data directory, and joins again as a new member"});
+  context_.report(raft::LogLevel::kWarning, "member-lost", lost_member);
   context_.propose(*op, [this](const auto&) { is_replacing_ = false; });
   return add == nullptr ? "the leader is removing the learner whose data was lost"
                         : "the leader is adding the new member";

@@ -79,21 +79,22 @@ void PeerUrlAnnouncer::propose_unless_changed() {
   const Urls known = sorted(self->peer_urls);
   if (known == own_.urls) return finish_update();
   if (std::ranges::find(own_.replaces, known) == own_.replaces.end()) {
-    context_.log(raft::LogLevel::kWarning, "event=peer-urls-ignored urls=" + comma_list(own_.urls) +
-                                               " current=" + comma_list(known) +
-                                               " reason=\"the cluster has newer peer URLs for this member\"");
+    context_.report(raft::LogLevel::kWarning, "peer-urls-ignored",
+                    {{"urls", comma_list(own_.urls)},
+                     {"current", comma_list(known)},
+                     {"reason", "the cluster has newer peer URLs for this member"}});
     return finish_update();
   }
   if (const MemberInfo* const owner = find_owner(members, self->id, own_.urls)) {
     if (has_warned_.exchange(true)) return;
-    return context_.log(raft::LogLevel::kWarning,
-                        "event=peer-urls-in-use urls=" + comma_list(own_.urls) +
-                            " member=" + raft::describe(owner->id) +
-                            " action=\"announcing them once that member has other URLs\"");
+    return context_.report(raft::LogLevel::kWarning, "peer-urls-in-use",
+                           {{"urls", comma_list(own_.urls)},
+                            {"member", raft::describe(owner->id)},
+                            {"action", "announcing them once that member has other URLs"}});
   }
   // The next tick checks whether the member table has changed.
-  context_.log(raft::LogLevel::kInfo,
-               "event=peer-urls-announced urls=" + comma_list(own_.urls) + " replaces=" + comma_list(known));
+  context_.report(raft::LogLevel::kInfo, "peer-urls-announced",
+                  {{"urls", comma_list(own_.urls)}, {"replaces", comma_list(known)}});
   context_.propose(UpdateMemberOp{self->id, own_.urls}, [](const auto&) {});
 }
 

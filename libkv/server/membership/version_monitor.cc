@@ -13,8 +13,8 @@ void VersionMonitor::on_applied(AppliedBatch& batch) {
     if (!one.outcome.result) continue;
     const auto* const raised = std::get_if<RaiseVersionResult>(&*one.outcome.result);
     if (raised == nullptr) continue;
-    context_.log(raft::LogLevel::kInfo,
-                 "event=command-version-changed version=" + std::to_string(raised->version));
+    context_.report(raft::LogLevel::kInfo, "command-version-changed",
+                    {{"version", std::to_string(raised->version)}});
   }
 }
 

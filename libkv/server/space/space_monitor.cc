@@ -90,15 +90,15 @@ void SpaceMonitor::warn_if_low(const std::optional<raft::DiskSpace>& disk, Clock
   if (now < next_warning_ || !((disk && disk->is_low()) || is_quota_near)) return;
   next_warning_ = now + kWarningInterval;
   const auto megabytes = [](std::uint64_t bytes) { return std::to_string(bytes / 1'000'000) + " MB"; };
-  context_.log(raft::LogLevel::kWarning,
-               is_quota_near
-                   ? "event=space-low reason=\"the database has " + megabytes(bytes_on_disk()) + " of " +
-                         megabytes(*quota_) +
-                         ", its maximum\" action=\"compact the history, delete keys, or raise "
-                         "--quota-backend-bytes\""
-                   : "event=space-low reason=\"only " + megabytes(disk->free) +
-                         " are free on the disk; with less than " + megabytes(disk->required) +
-                         ", clients cannot add data\" action=\"free space on the disk, or enlarge it\"");
+  const std::string reason =
+      is_quota_near
+          ? "the database has " + megabytes(bytes_on_disk()) + " of " + megabytes(*quota_) + ", its maximum"
+          : "only " + megabytes(disk->free) + " are free on the disk; with less than " +
+                megabytes(disk->required) + ", clients cannot add data";
+  const char* const action = is_quota_near
+                                 ? "compact the history, delete keys, or raise --quota-backend-bytes"
+                                 : "free space on the disk, or enlarge it";
+  context_.report(raft::LogLevel::kWarning, "space-low", {{"reason", reason}, {"action", action}});
 }
 
 void SpaceMonitor::check_disks(bool is_own_full, Clock::time_point now) {
@@ -119,13 +119,13 @@ void SpaceMonitor::check_disks(bool is_own_full, Clock::time_point now) {
   }
   const bool are_full = voters > 0 && 2 * with_space <= voters;
   if (disks_are_full_.exchange(are_full, std::memory_order_relaxed) == are_full) return;
-  context_.log(
-      are_full ? raft::LogLevel::kError : raft::LogLevel::kInfo,
-      are_full
-          ? "event=disks-full error=\"No space left: the disks of " + std::to_string(voters - with_space) +
-                " of " + std::to_string(voters) +
-                " voting members are nearly full\" action=\"clients can read and delete, but not add data\""
-          : std::string("event=disks-have-space action=\"clients can add data again\""));
+  if (!are_full)
+    return context_.report(raft::LogLevel::kInfo, "disks-have-space",
+                           {{"action", "clients can add data again"}});
+  context_.report(raft::LogLevel::kError, "disks-full",
+                  {{"error", "No space left: the disks of " + std::to_string(voters - with_space) + " of " +
+                                 std::to_string(voters) + " voting members are nearly full"},
+                   {"action", "clients can read and delete, but not add data"}});
 }
 
 bool SpaceMonitor::check_disk_space(Clock::time_point now) {
@@ -168,8 +168,7 @@ void SpaceMonitor::reclaim_now(const std::function<bool()>& should_continue) {
   const bool is_deleted = !machine_.compacting();
   if (!policy_.reclaimable(compacted)) return;
   if (const auto reclaimed = machine_.reclaim(should_continue); !reclaimed) {
-    context_.log(raft::LogLevel::kError,
-                 "event=disk-space-not-released error=\"" + reclaimed.error().text() + "\"");
+    context_.report(raft::LogLevel::kError, "disk-space-not-released", {{"error", reclaimed.error().text()}});
   }
   if (is_deleted) policy_.reclaimed(compacted);
 }

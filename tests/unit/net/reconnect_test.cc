@@ -46,29 +46,29 @@ class DeduplicatedLogTest : public ::testing::Test {
 };
 
 TEST_F(DeduplicatedLogTest, LogsARepeatedEventOnce) {
-  for (int i = 0; i < 3; ++i) log_.report(LogLevel::kInfo, "a", "down");
-  log_.report(LogLevel::kInfo, "b", "down");
-  log_.report(LogLevel::kInfo, "a", "up");
-  log_.report(LogLevel::kInfo, "a", "down");
-  EXPECT_EQ(lines_, (std::vector<std::string>{"down", "down", "up", "down"}));
+  for (int i = 0; i < 3; ++i) log_.report(LogLevel::kInfo, "a", "down", "down");
+  log_.report(LogLevel::kInfo, "b", "down", "down");
+  log_.report(LogLevel::kInfo, "a", "up", "up");
+  log_.report(LogLevel::kInfo, "a", "down", "down");
+  EXPECT_EQ(lines_, (std::vector<std::string>{"event=down", "event=down", "event=up", "event=down"}));
 }
 
 TEST_F(DeduplicatedLogTest, ComparesOnlyTheGivenPartOfTheLine) {
-  log_.report(LogLevel::kInfo, "a", "refused", "refused port 1");
-  log_.report(LogLevel::kInfo, "a", "refused", "refused port 2");
-  EXPECT_EQ(lines_, (std::vector<std::string>{"refused port 1"}));
+  log_.report(LogLevel::kInfo, "a", "refused", "refused", {{"port", "1"}});
+  log_.report(LogLevel::kInfo, "a", "refused", "refused", {{"port", "2"}});
+  EXPECT_EQ(lines_, (std::vector<std::string>{"event=refused port=1"}));
 }
 
 TEST_F(DeduplicatedLogTest, LogsTheEventAgainAfterClear) {
-  log_.report(LogLevel::kInfo, "a", "down");
+  log_.report(LogLevel::kInfo, "a", "down", "down");
   log_.clear("a");
-  log_.report(LogLevel::kInfo, "a", "down");
+  log_.report(LogLevel::kInfo, "a", "down", "down");
   EXPECT_EQ(lines_.size(), 2U);
 }
 
 TEST(DeduplicatedLog, LogsNothingWithoutASink) {
   DeduplicatedLog log{LogSink()};
-  log.report(LogLevel::kInfo, "a", "down");
+  log.report(LogLevel::kInfo, "a", "down", "down");
 }
 
 }  // namespace

@@ -9,14 +9,14 @@
 namespace tools::kvd {
 namespace {
 
-std::string written(const LogOptions& options, std::string_view line) {
+std::string written(const LogOptions& options, std::string_view event, const raft::LogFields& given = {}) {
   ::testing::internal::CaptureStderr();
-  Log(options).sink()(raft::LogLevel::kInfo, line);
+  log_event(Log(options).sink(), raft::LogLevel::kInfo, event, given);
   return ::testing::internal::GetCapturedStderr();
 }
 
-boost::json::object fields(std::string_view line) {
-  boost::json::object found = boost::json::parse(written({.json = true}, line)).as_object();
+boost::json::object fields(std::string_view event, const raft::LogFields& given = {}) {
+  boost::json::object found = boost::json::parse(written({.json = true}, event, given)).as_object();
   EXPECT_EQ(found.at("level"), "info");
   EXPECT_EQ(found.at("ts").as_string().size(), 24U);
   found.erase("level");
@@ -27,24 +27,31 @@ boost::json::object fields(std::string_view line) {
 // Scripts written for etcd wait for this message.
 TEST(KvdLog, TheMsgFieldIsTheMessageInJson) {
   EXPECT_EQ(
-      fields(R"(event=serving msg="ready to serve client requests" name=a)"),
+      fields("serving", {{"msg", "ready to serve client requests"}, {"name", "a"}}),
       (boost::json::object{{"msg", "ready to serve client requests"}, {"event", "serving"}, {"name", "a"}}));
-  EXPECT_EQ(fields(R"(event=peer-disconnected peer= reason="no route to host")"),
+  EXPECT_EQ(fields("peer-disconnected", {{"peer", ""}, {"reason", "no route to host"}}),
             (boost::json::object{{"msg", "peer-disconnected"},
                                  {"event", "peer-disconnected"},
                                  {"peer", ""},
                                  {"reason", "no route to host"}}));
 }
 
-TEST(KvdLog, ALineWithOtherTextIsTheMessageInJson) {
-  for (const char* line : {"event=x --max-wals is no field", "", "words", "a=\"b", "=b",
-                           R"(event=x reason="it said "no" and left")"}) {
-    EXPECT_EQ(fields(line), (boost::json::object{{"msg", line}})) << line;
+TEST(KvdLog, AnyValueIsOneFieldInJson) {
+  for (const char* value : {"/my data", "", "a=\"b", "=b", "two\nlines", R"(it said "no" event=y \)"}) {
+    EXPECT_EQ(fields("x", {{"path", value}, {"next", "1"}}),
+              (boost::json::object{{"msg", "x"}, {"event", "x"}, {"path", value}, {"next", "1"}}));
   }
 }
 
+TEST(KvdLog, ASinkOfLinesReceivesEachEventAsOneLine) {
+  std::string line;
+  const raft::LogSink sink = [&](raft::LogLevel, std::string_view text) { line = text; };
+  log_event(sink, raft::LogLevel::kInfo, "x", {{"a", "1"}, {"path", "/my data"}, {"reason", "\"no\"\n"}});
+  EXPECT_EQ(line, R"(event=x a=1 path="/my data" reason="\x22no\x22\x0a")");
+}
+
 TEST(KvdLog, LinesForTheJournalBeginWithThePriority) {
-  EXPECT_EQ(written({.journal = true}, "event=x"), "<6>event=x\n");
+  EXPECT_EQ(written({.journal = true}, "x"), "<6>event=x\n");
 }
 
 std::vector<std::string> sent;
@@ -58,24 +65,24 @@ int record(const iovec* fields, int count) {
 
 TEST(KvdLog, JournalEntriesHaveTheFieldsOfTheLine) {
   const std::string line = R"(event=peer-refused peer=a leader-changes=2 error="no route to host")";
-  EXPECT_EQ(written({.journal = true, .send_to_journal = record}, line), "");
+  EXPECT_EQ(written({.journal = true, .send_to_journal = record}, "peer-refused",
+                    {{"peer", "a"}, {"leader-changes", "2"}, {"error", "no route to host"}}),
+            "");
   EXPECT_EQ(sent, (std::vector<std::string>{"MESSAGE=" + line, "PRIORITY=6", "SYSLOG_IDENTIFIER=kvd",
                                             "KVD_EVENT=peer-refused", "KVD_PEER=a", "KVD_LEADER_CHANGES=2",
                                             "KVD_ERROR=no route to host"}));
 }
 
-TEST(KvdLog, ALineWithOtherTextHasOnlyTheEventFieldInTheJournal) {
-  for (const std::string line : {"event=setting --max-wals is ignored", "event=x a=1 and more"}) {
-    written({.journal = true, .send_to_journal = record}, line);
-    ASSERT_EQ(sent.size(), 4U) << line;
-    EXPECT_EQ(sent.front(), "MESSAGE=" + line);
-    EXPECT_TRUE(sent.back().starts_with("KVD_EVENT=")) << sent.back();
-  }
+TEST(KvdLog, APlainLineIsTheMessageOfAnEvent) {
+  Log({.journal = true, .send_to_journal = record}).sink()(raft::LogLevel::kInfo, "a=1 and more");
+  ASSERT_EQ(sent.size(), 5U);
+  EXPECT_EQ(sent[3], "KVD_EVENT=message");
+  EXPECT_EQ(sent[4], "KVD_MSG=a=1 and more");
 }
 
 TEST(KvdLog, EntriesThatTheJournalRejectsAreWrittenAsLines) {
   const auto refuse = [](const iovec*, int) { return -1; };
-  EXPECT_EQ(written({.journal = true, .send_to_journal = refuse}, "event=x"), "<6>event=x\n");
+  EXPECT_EQ(written({.journal = true, .send_to_journal = refuse}, "x"), "<6>event=x\n");
 }
 
 TEST(KvdLog, TheLogLevelCanBeChanged) {

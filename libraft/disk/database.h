@@ -32,8 +32,8 @@ RAFT_EXPORT Error database_error(const leveldb::Status& status, const std::strin
 
 /// Replaces a file atomically: writes and syncs `content` to the file `temporary`, and renames that to
 /// `path`.
-Result<void> replace_file(leveldb::Env& env, const std::string& path, const std::string& temporary,
-                          std::string_view content);
+RAFT_EXPORT Result<void> replace_file(leveldb::Env& env, const std::string& path,
+                                      const std::string& temporary, std::string_view content);
 
 /// Repairs the log files in `path` as `mode` allows (repair.h), then opens the database, or creates it if
 /// there is none. `options` must come from database_options, but sizes may be changed. If `truncated_files`

@@ -77,9 +77,9 @@ class RecordReader {
   std::uint64_t next_sequence_ = 1;
 };
 
-/// A member can replace its state by one that ends in a later term than it has seen (tools/kvd/resync.cc). It
-/// then enters this term without a vote. This is safe: it cannot have voted in it, because a vote is stored
-/// together with its term.
+/// A member can replace its state by one that ends in a later term than it has seen (libkv/member/resync.cc).
+/// It then enters this term without a vote. This is safe: it cannot have voted in it, because a vote is
+/// stored together with its term.
 void enter_term_of_base(StateRecord& record) {
   if (record.hard_state.term < record.base.term) record.hard_state = {record.base.term, std::nullopt};
 }

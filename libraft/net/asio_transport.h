@@ -14,6 +14,17 @@
 
 namespace raft {
 
+/// What a whole member needs of its connections. AsioTransport documents the functions.
+class RAFT_EXPORT PeerTransport : public Transport, public Waiter {
+ public:
+  virtual Result<void> start(ReceiveHandler receive, DisconnectHandler disconnected = nullptr) = 0;
+  virtual Result<void> start_without_thread(ReceiveHandler, DisconnectHandler disconnected = nullptr) = 0;
+  virtual void stop() = 0;
+  virtual Result<void> set_peer(PeerAddress address) = 0;
+  virtual void remove_peer(NodeId peer) = 0;
+  [[nodiscard]] virtual TransportCounters counters() const = 0;
+};
+
 /// Two members are connected in both directions: each connects to the other, and sends only on the connection
 /// that it opened itself. Snapshots (SnapshotChunk) have a separate connection, so that they do not delay
 /// other messages. Messages on one connection arrive in the order in which they were sent. If a connection
@@ -22,7 +33,7 @@ namespace raft {
 /// To use it, call create, then start or start_without_thread, and finally stop. Peers can be set at any
 /// time. Threads: wait() is called by the I/O thread only, and stop() by other threads only. All other
 /// methods may be called by any thread.
-class RAFT_EXPORT AsioTransport final : public Transport, public Waiter {
+class RAFT_EXPORT AsioTransport final : public PeerTransport {
  public:
   /// Creates a transport and binds the listening sockets. Connections are not accepted before start(), and
   /// not opened before there is an I/O thread. Errors: kInvalidArgument (options or certificates);
@@ -35,10 +46,11 @@ class RAFT_EXPORT AsioTransport final : public Transport, public Waiter {
   /// Starts the I/O thread, which passes incoming messages to `receive`, and calls `disconnected` if it is
   /// not null. May be called only once. kUnavailable if the transport was stopped before, or if the thread
   /// cannot be created.
-  Result<void> start(ReceiveHandler receive, DisconnectHandler disconnected = nullptr);
+  Result<void> start(ReceiveHandler receive, DisconnectHandler disconnected = nullptr) override;
   /// Like start(), but the thread that calls wait() is the I/O thread. This is usually the raft thread of a
   /// driver (DriverParts::waiter).
-  Result<void> start_without_thread(ReceiveHandler receive, DisconnectHandler disconnected = nullptr);
+  Result<void> start_without_thread(ReceiveHandler receive,
+                                    DisconnectHandler disconnected = nullptr) override;
   /// Waits for network I/O or wake(), but not longer than `limit`. Then handles the events that are ready,
   /// but at most 64. The calling thread is the I/O thread.
   void wait(std::chrono::nanoseconds limit) override;
@@ -47,7 +59,7 @@ class RAFT_EXPORT AsioTransport final : public Transport, public Waiter {
   /// Closes all connections and ends the I/O thread. After start_without_thread(), the caller's thread must
   /// have returned from its last wait(). Afterwards, `receive` and the log are not called any more. May be
   /// called repeatedly.
-  void stop();
+  void stop() override;
 
   /// On the I/O thread, encodes the messages and passes them to the kernel. Other threads queue them for the
   /// I/O thread: they only add up the sizes of the payloads, take two locks for a short time, and wake the
@@ -57,15 +69,15 @@ class RAFT_EXPORT AsioTransport final : public Transport, public Waiter {
 
   /// Adds a peer, or changes its address. kInvalidArgument if the peer is this member itself, has the ID 0,
   /// or has no endpoint.
-  Result<void> set_peer(PeerAddress address);
+  Result<void> set_peer(PeerAddress address) override;
   /// Closes the connections to and from a peer. The peer may connect again, and its messages are then
   /// delivered, because Raft itself decides which members count. But if options.is_removed says that it was
   /// removed from the cluster permanently, its connections are refused with this reason.
-  void remove_peer(NodeId peer);
+  void remove_peer(NodeId peer) override;
 
   /// Returns the ports on which the transport listens, in the order of options.listen.
   [[nodiscard]] std::vector<std::uint16_t> bound_ports() const;
-  [[nodiscard]] TransportCounters counters() const;
+  [[nodiscard]] TransportCounters counters() const override;
 
  private:
   std::unique_ptr<Impl> impl_;

@@ -154,12 +154,13 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
 
 }  // namespace
 
-class MemberListClient::Impl {
+class AsioMemberListClient final : public MemberListClient {
  public:
-  explicit Impl(std::optional<TlsContext> tls) : tls_(std::move(tls)), work_(io_.get_executor()) {}
+  explicit AsioMemberListClient(std::optional<TlsContext> tls)
+      : tls_(std::move(tls)), work_(io_.get_executor()) {}
 
   void request(const Endpoint& endpoint, const std::string& body, std::chrono::milliseconds timeout,
-               Done done) {
+               Done done) override {
     RAFT_CHECK(body.size() <= kMemberListRequestBytesMax);
     std::make_shared<MemberListRequest>(io_, endpoint, tls_, body,
                                         [this, done = std::move(done)](Result<std::string> response) {
@@ -168,12 +169,12 @@ class MemberListClient::Impl {
                                         })
         ->start(timeout);
   }
-  void run_until(Clock::time_point time) {
+  void run_until(Clock::time_point time) override {
     while (!woken_ && io_.run_one_until(time) > 0) {
     }
     woken_ = false;
   }
-  void wake() {
+  void wake() override {
     asio::post(io_, [this] { woken_ = true; });
   }
 
@@ -184,28 +185,14 @@ class MemberListClient::Impl {
   asio::executor_work_guard<asio::io_context::executor_type> work_;
 };
 
-MemberListClient::MemberListClient(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-MemberListClient::~MemberListClient() = default;
-
 Result<std::unique_ptr<MemberListClient>> MemberListClient::create(const std::optional<TlsOptions>& tls) try {
   std::optional<TlsContext> context;
   if (tls) {
     ASSIGN_OR_RETURN(context, TlsContext::for_client(*tls));
   }
-  return std::make_unique<MemberListClient>(std::make_unique<Impl>(std::move(context)));
+  return std::make_unique<AsioMemberListClient>(std::move(context));
 } catch (const std::system_error& error) {
   return fail(ErrorCode::kUnavailable, "requests to other members", error.what());
-}
-
-void MemberListClient::request(const Endpoint& endpoint, const std::string& body,
-                               std::chrono::milliseconds timeout, Done done) {
-  impl_->request(endpoint, body, timeout, std::move(done));
-}
-void MemberListClient::run_until(Clock::time_point time) {
-  impl_->run_until(time);
-}
-void MemberListClient::wake() {
-  impl_->wake();
 }
 
 Result<std::string> request_member_list(const Endpoint& endpoint, const std::optional<TlsOptions>& tls,

@@ -28,21 +28,16 @@ class RAFT_EXPORT MemberListClient {
 
   /// Errors: kInvalidArgument (certificates), kUnavailable (too many open files).
   static Result<std::unique_ptr<MemberListClient>> create(const std::optional<TlsOptions>& tls);
-  class Impl;
-  explicit MemberListClient(std::unique_ptr<Impl> impl);  ///< used by create()
-  ~MemberListClient();  ///< gives up all requests, and waits for a DNS lookup in progress
+  virtual ~MemberListClient() = default;  ///< gives up all requests, and waits for a DNS lookup in progress
 
   /// Sends `body`, which has at most kMemberListRequestBytesMax bytes. run_until() calls `done` once, at most
   /// `timeout` after the DNS lookup. Only one host name is looked up at a time.
-  void request(const Endpoint& endpoint, const std::string& body, std::chrono::milliseconds timeout,
-               Done done);
+  virtual void request(const Endpoint& endpoint, const std::string& body, std::chrono::milliseconds timeout,
+                       Done done) = 0;
   /// Works on the requests until one of them is done, wake() is called, or the time has come.
-  void run_until(std::chrono::steady_clock::time_point time);
+  virtual void run_until(std::chrono::steady_clock::time_point time) = 0;
   /// Ends run_until(). May be called by any thread.
-  void wake();
-
- private:
-  std::unique_ptr<Impl> impl_;
+  virtual void wake() = 0;
 };
 
 /// Sends one request without a body, and waits for the response. Takes at most `timeout`, plus the time of a

@@ -1,7 +1,7 @@
+#include "libkv/member/founding_message.h"
+#include "libkv/member/member_list.h"
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"
-#include "tools/kvd/founding_message.h"
-#include "tools/kvd/member_list.h"
 
 namespace fuzz {
 
@@ -10,7 +10,7 @@ const Target kFoundingMessages{
     .name = "founding_messages",
     .parse =
         [](std::string_view input) {
-          using namespace tools::kvd;
+          using namespace kv::member;
           static_cast<void>(decode_member_list(input));
           if (const auto request = decode_founding_request(input))
             RAFT_CHECK(decode_founding_request(encode_founding_request(*request)) == *request);
@@ -20,14 +20,14 @@ const Target kFoundingMessages{
     .corpus =
         [] {
           const raft::Founder founder{.member = raft::NodeId(10), .nonce = 11};
-          const std::string members = tools::kvd::encode_member_list(
+          const std::string members = kv::member::encode_member_list(
               7, {{.id = founder.member, .name = "a", .peer_urls = {"http://a:1"}}});
           return std::vector<std::string>{
               members,
-              tools::kvd::encode_founding_request(
+              kv::member::encode_founding_request(
                   {.sender = founder, .ready = 5, .replaces = raft::NodeId(12)}),
-              tools::kvd::encode_founding_response({.token = "t", .initial_cluster = "a=http://a:1"}),
-              tools::kvd::encode_founding_response({.member_list = members, .replacement = "in progress"})};
+              kv::member::encode_founding_response({.token = "t", .initial_cluster = "a=http://a:1"}),
+              kv::member::encode_founding_response({.member_list = members, .replacement = "in progress"})};
         },
 };
 

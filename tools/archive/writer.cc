@@ -9,7 +9,7 @@
 #include <cstring>
 #include <utility>
 
-#include "tools/common/durable_file.h"
+#include "libraft/base/durable_file.h"
 
 namespace tools {
 namespace {
@@ -53,7 +53,7 @@ raft::Result<void> ArchiveWriter::open_segment(raft::Index first) {
   }
   size_ = 0;
   auto begun = ::ftruncate(fd_, 0) == 0 ? append(encode_segment_header(segment_)) : errno_error(path);
-  if (begun) begun = sync_path(directory_);
+  if (begun) begun = raft::sync_path(directory_);
   if (!begun) close();
   return begun;
 }

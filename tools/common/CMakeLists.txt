@@ -4,20 +4,17 @@ kvd_module(tools_common
     atomic_file.cc
     completion.cc
     completion_script.cc
-    durable_file.cc
     error_exit.cc
     escape.cc
     format.cc
     help.cc
     histogram.cc
-    identity.cc
     initial_cluster.cc
     join_token.cc
     json_writer.cc
     key_diff.cc
     key_usage.cc
     line_reader.cc
-    link_tree.cc
     option_tables.cc
     options.cc
     program.cc

@@ -166,8 +166,7 @@ void read_member(SettingsReader& reader, Config& config) {
   config.name = reader.text("name");
   config.data_dir = reader.text("data-dir");
   if (config.data_dir.empty()) config.data_dir = config.name + ".etcd";
-  config.wal_dir = reader.text("wal-dir");
-  if (config.wal_dir.empty()) config.wal_dir = config.data_dir + "/wal";
+  config.wal_dir = kv::DataDirectory(config.data_dir, reader.text("wal-dir")).log();
   config.listen_client_urls = reader.addresses("listen-client-urls", UrlUse::kClients);
   config.listen_peer_urls = reader.addresses("listen-peer-urls", UrlUse::kPeers);
   config.listen_metrics_urls = reader.addresses("listen-metrics-urls", UrlUse::kClients);
@@ -177,6 +176,30 @@ void read_member(SettingsReader& reader, Config& config) {
   config.snapshot_count = static_cast<std::uint64_t>(reader.options.number("snapshot-count"));
   if (config.listen_client_urls.empty()) reader.add_error("listen-client-urls", "must name at least one URL");
   if (config.listen_peer_urls.empty()) reader.add_error("listen-peer-urls", "must name at least one URL");
+}
+
+/// Reads the options that need no further checks.
+void read_plain(const ParsedOptions& options, Config& config) {
+  config.initial_cluster_token = options.text("initial-cluster-token");
+  config.force_new_cluster = options.is_on("force-new-cluster");
+  config.replace_lost_members = options.is_on("replace-lost-members");
+  config.strict_reconfig_check = options.is_on("strict-reconfig-check");
+  config.pre_vote = options.is_on("pre-vote");
+  config.lease_reads = options.is_on("lease-reads");
+  config.enable_grpc_gateway = options.is_on("enable-grpc-gateway");
+  config.member_list_without_login = options.is_on("member-list-without-login");
+  config.max_learners = static_cast<std::uint32_t>(options.number("max-learners"));
+  config.snapshot_catchup_entries = static_cast<std::uint64_t>(options.number("snapshot-catchup-entries"));
+  config.max_request_bytes = static_cast<std::size_t>(options.number("max-request-bytes"));
+  config.max_txn_ops = static_cast<std::size_t>(options.number("max-txn-ops"));
+  config.max_client_connections = static_cast<std::size_t>(options.number("max-client-connections"));
+  config.max_connections_per_address =
+      static_cast<std::size_t>(options.number("max-connections-per-address"));
+  config.max_concurrent_streams = static_cast<std::uint32_t>(options.number("max-concurrent-streams"));
+  config.io_threads = static_cast<int>(options.number("io-threads"));
+  config.self_signed_cert_validity = static_cast<int>(options.number("self-signed-cert-validity"));
+  config.grpc_keepalive_min_time = options.milliseconds("grpc-keepalive-min-time");
+  config.grpc_keepalive_timeout = options.milliseconds("grpc-keepalive-timeout");
 }
 
 /// Reads the quota as etcd does: 0 means the default (ETCD_API.md#limits).
@@ -200,6 +223,7 @@ void read_auto_compaction(SettingsReader& reader, Config& config) {
   const std::string text = unset ? "0" : reader.text(kRetention);
   const std::int64_t number = parse_integer(text).value_or(-1);
   kv::AutoCompactionOptions& options = config.auto_compaction;
+  options = {};
   if (by_revision) {
     if (number < 0)
       reader.add_error(kRetention, "must be a number of revisions with --auto-compaction-mode=revision");
@@ -474,7 +498,9 @@ void read_logging(SettingsReader& reader, Config& config) {
     config.log_level = level == "warn" ? raft::LogLevel::kWarning : raft::LogLevel::kError;
   }
   config.log_json = reader.text("log-format") == "json";
-  if (reader.text("audit-log") != "off" && config.log_level > raft::LogLevel::kInfo)
+  if (const std::string scope = reader.text("audit-log"); scope != "off")
+    config.audit_log = scope == "keys" ? kv::api::AuditScope::kKeys : kv::api::AuditScope::kAdministration;
+  if (config.audit_log && config.log_level > raft::LogLevel::kInfo)
     reader.add_error("audit-log", "needs --log-level=info or debug");
 }
 
@@ -487,12 +513,12 @@ CheckedConfig check_settings(const Settings& given) {
   reader.errors = std::move(join.errors);
   reader.first_start_errors = std::move(join.first_start_errors);
   CheckedConfig checked;
-  checked.config.join_token = std::move(join.token);
+  if (join.token) checked.config.join_token = kv::Identity{join.token->cluster, join.token->member};
   checked.config.sets_peer_urls = given.contains("initial-advertise-peer-urls");
   checked.config.join_peers = texts(reader.urls("peer"));
-  checked.config.options = reader.options;
   for (const auto& [name, setting] : settings) reader.check(*option_tables().find(name), setting);
   read_member(reader, checked.config);
+  read_plain(reader.options, checked.config);
   read_quota(reader, checked.config);
   read_auto_compaction(reader, checked.config);
   read_timing(reader, checked.config);

@@ -7,21 +7,20 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <future>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "libkv/api/context.h"
+#include "libkv/member/certificates.h"
+#include "libkv/member/member.h"
 #include "libraft/base/log_event.h"
 #include "libraft/disk/open_files.h"
-#include "tools/common/exit_codes.h"
-#include "tools/kvd/certificates.h"
+#include "tools/common/error_exit.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/config_file.h"
 #include "tools/kvd/join.h"
 #include "tools/kvd/log.h"
-#include "tools/kvd/node.h"
 #include "tools/kvd/notify.h"
 #include "tools/kvd/preflight.h"
 #include "tools/kvd/recover.h"
@@ -31,6 +30,7 @@
 namespace tools::kvd {
 namespace {
 
+using kv::member::Member;
 using std::chrono::milliseconds;
 
 using Clock = ServiceNotifier::Clock;
@@ -40,6 +40,14 @@ constexpr milliseconds kStopTimeout{5000};
 /// Interval at which the main thread checks the state of the node. It is shorter until this member is ready.
 constexpr milliseconds kPollInterval{200};
 constexpr milliseconds kPollIntervalAtStart{20};
+
+/// Returns the exit code for an error of a member. systemd and scripts depend on it.
+int exit_code(const raft::Error& error) {
+  using enum raft::ErrorCode;
+  if (error.code == kInvalidArgument || error.code == kMismatch || error.code == kLimit) return kExitConfig;
+  if (error.code == kTimeout || error.code == kCancelled) return kExitTemporary;
+  return failure_of(error).exit;
+}
 
 int print_error(const std::string& text, int code) {
   std::fprintf(stderr, "%skvd: %s\n", stderr_is_journal() ? "<3>" : "", text.c_str());
@@ -116,7 +124,7 @@ std::expected<Settings, StartError> collect_settings(const std::vector<std::stri
 /// use yet, and warns of unknown environment variables.
 CheckedConfig check_settings_and_environment(const Settings& settings) {
   CheckedConfig checked = check_settings(settings);
-  if (!is_in_use(checked.config.data_dir)) {
+  if (!checked.config.directory().is_in_use()) {
     checked.errors.insert(checked.errors.end(), checked.first_start_errors.begin(),
                           checked.first_start_errors.end());
   }
@@ -146,7 +154,7 @@ ExitOnSignal exit_on_signal(Process& process) {
           [&process] { process.notifier.still_starting(Clock::now()); }};
 }
 
-[[noreturn]] void stop_and_exit(std::unique_ptr<Node> node, int signal, const Process& process) {
+[[noreturn]] void stop_and_exit(std::unique_ptr<Member> node, int signal, const Process& process) {
   const raft::LogSink log = process.log.sink();
   exit_on_next_signal();
   announce_stop(signal, process);
@@ -157,17 +165,10 @@ ExitOnSignal exit_on_signal(Process& process) {
   exit_by_signal(signal);
 }
 
-raft::Result<void> prepare_data_directory(const Config& config, Process& process) {
+raft::Result<std::unique_ptr<Member>> start_node(const Config& config, Process& process) {
   const ExitOnSignal guard = exit_on_signal(process);
-  return recover_before_start(config, process.log.sink(),
-                              [&process](const std::string& step) { process.notifier.status(step); });
-}
-
-raft::Result<std::unique_ptr<Node>> start_node(const Config& config, Process& process,
-                                               std::promise<raft::Error>& failure) {
-  const ExitOnSignal guard = exit_on_signal(process);
-  return Node::start(
-      config, process.log.sink(), [&failure](const raft::Error& error) { failure.set_value(error); },
+  return Member::start(
+      config, process.log.sink(),
       {.step = [&process](const std::string& text) { process.notifier.start_step(text); },
        .waiting = [&process](const std::string& text) { process.notifier.start_waits(text); }});
 }
@@ -218,21 +219,12 @@ void reload(Process& process) {
 
 /// Runs until a signal ends the process. Returns an exit code if the disk fails or the member is removed, and
 /// nothing if the node must be started again.
-std::optional<int> run_until_stopped(std::unique_ptr<Node> node, std::future<raft::Error> failed,
-                                     Process& process) {
+std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& process) {
   for (;;) {
     const auto signal = wait_for_signal(process.notifier.ready() ? kPollInterval : kPollIntervalAtStart);
-    if (failed.wait_for(milliseconds(0)) == std::future_status::ready) {
-      const raft::Error error = failed.get();
+    if (const auto running = node->tick(); !running) {
       node->stop(milliseconds(0));
-      return print_error(error, "; this member has stopped");
-    }
-    if (node->removed()) {
-      node->stop(milliseconds(0));
-      return print_error(
-          "this member was removed from the cluster; to add it again, run kvctl member add and use an empty "
-          "--data-dir",
-          kExitConfig);
+      return print_error(running.error(), "; this member has stopped");
     }
     if (signal == SIGHUP) {
       reload(process);
@@ -246,7 +238,6 @@ std::optional<int> run_until_stopped(std::unique_ptr<Node> node, std::future<raf
       node.reset();
       return std::nullopt;
     }
-    node->tick();
     process.notifier.report(*node, Clock::now());
   }
 }
@@ -265,14 +256,10 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
   for (const std::string& warning : checked.warnings)
     log_event(log, raft::LogLevel::kWarning, "configuration-warning", {{"msg", warning}});
   if (const auto start_error = find_start_error(checked.config)) return print_error(*start_error);
-  if (const auto prepared = prepare_data_directory(checked.config, process); !prepared)
-    return print_error(prepared.error());
-  for (;;) {
-    std::promise<raft::Error> failure;
-    auto failed = failure.get_future();
-    auto node = start_node(checked.config, process, failure);
+  for (Config config = checked.config;; config.force_new_cluster = false) {
+    auto node = start_node(config, process);
     if (!node) return print_error(node.error());
-    if (const auto code = run_until_stopped(std::move(*node), std::move(failed), process)) return *code;
+    if (const auto code = run_until_stopped(std::move(*node), process)) return *code;
   }
 }
 
@@ -285,7 +272,7 @@ int run_recover(const Config& config) {
 int report_check(const CheckedConfig& checked) {
   std::vector<std::string> warnings = checked.warnings;
   const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
-  for (const CertificateExpiry& expiry : read_expiries(checked.config)) {
+  for (const auto& expiry : read_expiries(checked.config)) {
     if (const auto warning = expiry_warning(expiry, now))
       warnings.push_back("--" + expiry.file.option + ": " + expiry.file.path + " " + *warning);
   }

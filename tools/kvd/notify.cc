@@ -5,8 +5,6 @@
 #include <cstdint>
 #include <utility>
 
-#include "tools/kvd/node.h"
-
 namespace tools::kvd {
 namespace {
 
@@ -56,7 +54,7 @@ void ServiceNotifier::still_starting(Clock::time_point now) {
   if (watchdog_ && watchdog_->due(now)) send_("WATCHDOG=1");
 }
 
-void ServiceNotifier::report(Node& node, Clock::time_point now) {
+void ServiceNotifier::report(kv::member::Member& node, Clock::time_point now) {
   if (!ready_) {
     report_start(node, now);
   } else if (status_.due(now)) {
@@ -65,7 +63,7 @@ void ServiceNotifier::report(Node& node, Clock::time_point now) {
   if (watchdog_ && watchdog_->due(now) && node.alive()) send_("WATCHDOG=1");
 }
 
-void ServiceNotifier::report_start(Node& node, Clock::time_point now) {
+void ServiceNotifier::report_start(kv::member::Member& node, Clock::time_point now) {
   if (node.ready() || has_waited_for_members(node.lacks_leader(), now)) return set_ready(node.status_line());
   if (status_.due(now)) {
     std::string line = node.status_line();

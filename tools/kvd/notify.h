@@ -7,9 +7,9 @@
 #include <optional>
 #include <string>
 
-namespace tools::kvd {
+#include "libkv/member/member.h"
 
-class Node;
+namespace tools::kvd {
 
 /// Tells when a periodic task is due.
 class PeriodicTimer {
@@ -46,13 +46,13 @@ class ServiceNotifier {
   ServiceNotifier(Send send, std::optional<std::chrono::microseconds> watchdog);
 
   void status(const std::string& text) const { send_("STATUS=" + text); }
-  /// What Node::start is doing (StartProgress). May be called by any thread.
+  /// What Member::start is doing (StartProgress). May be called by any thread.
   void start_step(const std::string& text);
   void start_waits(const std::string& text);
-  /// Must be called about once a second while Node::start runs, which may wait long for peers and disks.
+  /// Must be called about once a second while Member::start runs, which may wait long for peers and disks.
   void still_starting(Clock::time_point now);
   /// Must be called a few times a second while the node runs.
-  void report(Node& node, Clock::time_point now);
+  void report(kv::member::Member& node, Clock::time_point now);
   /// Must be called before and after the settings are reloaded.
   void reloading() const;
   void reloaded() const { send_("READY=1"); }
@@ -62,7 +62,7 @@ class ServiceNotifier {
   [[nodiscard]] bool ready() const { return ready_; }
 
  private:
-  void report_start(Node& node, Clock::time_point now);
+  void report_start(kv::member::Member& node, Clock::time_point now);
   void set_ready(const std::string& text);
   [[nodiscard]] bool has_waited_for_members(bool waits, Clock::time_point now);
   void extend_timeout(Clock::time_point now);
@@ -75,7 +75,7 @@ class ServiceNotifier {
   std::string progress_;  // the last status that was sent during the start
   Clock::time_point progressed_;
   std::optional<Clock::time_point> waits_since_;
-  std::mutex mutex_;  // guards start_waits_for_, which is empty if Node::start waits for no members
+  std::mutex mutex_;  // guards start_waits_for_, which is empty if Member::start waits for no members
   std::string start_waits_for_;
 };
 

@@ -10,11 +10,11 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/member/certificates.h"
+#include "libkv/member/open_files.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/tls_context.h"
 #include "tools/common/exit_codes.h"
-#include "tools/kvd/certificates.h"
-#include "tools/kvd/open_files.h"
 
 namespace tools::kvd {
 namespace {
@@ -85,10 +85,7 @@ std::optional<StartError> check_directory(const std::string& option, const std::
 /// Returns an error if the directory has the data of an etcd server. kvd would start there with an empty
 /// store, which users could mistake for etcd's.
 std::optional<StartError> check_for_etcd(const std::string& data_dir) {
-  std::error_code error;
-  const bool has_etcd_data =
-      fs::exists(data_dir + "/member/snap", error) || fs::exists(data_dir + "/member/wal", error);
-  if (!has_etcd_data || fs::exists(data_dir + "/identity", error)) return std::nullopt;
+  if (kv::DataDirectory(data_dir).state() != kv::DataDirectory::State::kOfEtcd) return std::nullopt;
   return StartError{data_dir +
                         ": contains data of etcd; create a data directory for kvd from it, and start kvd "
                         "there: kvsnap restore " +
@@ -98,19 +95,14 @@ std::optional<StartError> check_for_etcd(const std::string& data_dir) {
 
 }  // namespace
 
-bool is_in_use(const std::string& data_dir) {
-  std::error_code error;
-  return fs::exists(data_dir + "/identity", error) && fs::exists(data_dir + "/snap", error);
-}
-
 std::optional<StartError> find_start_error(const Config& config) {
-  if (const std::size_t files = raft::open_files_limit().highest; files < kOpenFilesMin) {
+  if (const std::size_t files = raft::open_files_limit().highest; files < kv::member::kOpenFilesMin) {
     return StartError{"this process may open only " + std::to_string(files) +
-                          " files, but kvd needs at least " + std::to_string(kOpenFilesMin) +
+                          " files, but kvd needs at least " + std::to_string(kv::member::kOpenFilesMin) +
                           "; raise the limit with ulimit -n, or with LimitNOFILE= in a unit of systemd",
                       kExitOs};
   }
-  for (const CertificateFile& file : certificate_files(config)) {
+  for (const auto& file : certificate_files(config)) {
     if (auto start_error = check_file(file.option, file.path)) return start_error;
   }
   if (auto start_error = check_certificates(config)) return start_error;

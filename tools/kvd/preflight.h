@@ -13,9 +13,6 @@ struct StartError {
   int exit_code = 0;
 };
 
-/// Returns whether the directory has the state of a member that was started before.
-bool is_in_use(const std::string& data_dir);
-
 /// Returns the first problem found: the process may open too few files; a file that an option names is
 /// missing, cannot be read or used; the data directory is not a directory, cannot be written, or belongs to
 /// etcd.

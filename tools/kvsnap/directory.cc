@@ -6,13 +6,13 @@
 #include <optional>
 #include <utility>
 
+#include "libkv/directory/data_directory.h"
 #include "libkv/machine/complete_state.h"
 #include "libkv/salvage/member_salvager.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/disk/read_only.h"
 #include "tools/common/error_exit.h"
-#include "tools/common/identity.h"
 #include "tools/kvsnap/new_directory.h"
 
 namespace tools::kvsnap {
@@ -25,8 +25,8 @@ constexpr int kAttempts = 3;
 /// The files of a member and its complete state. The fields are in the order of creation, as each needs those
 /// before it.
 struct OpenState {
-  explicit OpenState(const std::string& directory)
-      : paths{.states = directory + "/snap", .log = directory + "/wal"} {}
+  explicit OpenState(const kv::DataDirectory& directory)
+      : paths{.states = directory.states(), .log = directory.log()} {}
 
   kv::MemberPaths paths;
   std::unique_ptr<leveldb::Env> disk = raft::make_posix_env({});
@@ -46,7 +46,7 @@ std::string describe_rest(const kv::CompleteState& state) {
          "if all other members are lost, kvd recover includes them";
 }
 
-raft::Result<void> open_machine(OpenState& state, const Identity& identity) {
+raft::Result<void> open_machine(OpenState& state, const kv::Identity& identity) {
   RETURN_IF_ERROR(kv::pin_member(state.files, state.paths));
   const kv::CompleteStateOptions options{.env = &state.applied,
                                          .paths = state.paths,
@@ -68,9 +68,10 @@ raft::Result<void> open_machine(OpenState& state, const Identity& identity) {
   return {};
 }
 
-raft::Result<std::unique_ptr<OpenState>> open_state(const std::string& directory, const Identity& identity) {
+raft::Result<std::unique_ptr<OpenState>> open_state(const std::string& directory,
+                                                    const kv::Identity& identity) {
   for (int attempt = 1;; ++attempt) {
-    auto state = std::make_unique<OpenState>(directory);
+    auto state = std::make_unique<OpenState>(kv::DataDirectory::find(directory));
     const auto opened = open_machine(*state, identity);
     const auto fault = opened ? state->log_fault : std::optional(opened.error());
     if (fault && fault->code == raft::ErrorCode::kCorruption && attempt < kAttempts) continue;
@@ -128,7 +129,7 @@ class DirectoryInput final : public Input {
 };
 
 /// Builds a new state in `state.work`.
-Outcome<void> rebuild(OpenState& state, const Identity& identity, SalvagedDirectory& salvaged) {
+Outcome<void> rebuild(OpenState& state, const kv::Identity& identity, SalvagedDirectory& salvaged) {
   if (auto pinned = kv::pin_member(state.files, state.paths); !pinned)
     return refuse(failure_of(pinned.error()));
   auto rebuilt =
@@ -143,7 +144,7 @@ Outcome<void> rebuild(OpenState& state, const Identity& identity, SalvagedDirect
 
 Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory) {
   TRY(check_readable(directory));
-  const auto identity = read_identity(directory);
+  const auto identity = kv::DataDirectory(directory).identity();
   if (!identity) return refuse(damage_in(directory, identity.error()));
   auto state = open_state(directory, *identity);
   if (!state) return refuse(damage_in(directory, state.error()));
@@ -157,14 +158,14 @@ Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory) {
 Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, const std::string& work) {
   TRY(check_readable(directory));
   SalvagedDirectory salvaged;
-  const auto identity = read_identity(directory);
+  const auto identity = kv::DataDirectory(directory).identity();
   if (!identity) salvaged.damage.push_back(identity.error().text());
-  const Identity known = identity ? *identity : Identity();
+  const kv::Identity known = identity ? *identity : kv::Identity();
   auto state = open_state(directory, known);
   if (!state) {
     salvaged.damage.push_back(state.error().text());
     TRY_ASSIGN(NewDirectory created, NewDirectory::make(work));
-    state = std::make_unique<OpenState>(directory);
+    state = std::make_unique<OpenState>(kv::DataDirectory::find(directory));
     (*state)->work.emplace(std::move(created));
     TRY(rebuild(**state, known, salvaged));
   } else if ((*state)->log_fault) {

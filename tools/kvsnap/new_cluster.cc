@@ -5,10 +5,10 @@
 #include <iostream>
 #include <sstream>
 
+#include "libkv/directory/data_directory.h"
 #include "libkv/machine/ids.h"
 #include "tools/common/completion.h"
 #include "tools/common/escape.h"
-#include "tools/common/identity.h"
 #include "tools/common/url.h"
 
 namespace tools::kvsnap {
@@ -86,7 +86,7 @@ Outcome<std::uint64_t> read_cluster_id(const ParsedOptions& parsed, const Initia
                                        const ReadHeader& read_header) {
   const std::string text = parsed.text("cluster-id");
   if (text.empty()) {
-    if (members.size() == 1 || restores_all(parsed)) return draw_cluster_id();
+    if (members.size() == 1 || restores_all(parsed)) return kv::draw_id();
     TRY_ASSIGN(const kv::SnapshotHeader backup, read_header());
     return derive_cluster_id(parsed, members, backup);
   }

@@ -10,7 +10,7 @@
 #include <filesystem>
 #include <utility>
 
-#include "tools/common/durable_file.h"
+#include "libraft/base/durable_file.h"
 #include "tools/common/error_exit.h"
 
 namespace tools::kvsnap {
@@ -22,12 +22,12 @@ namespace fs = std::filesystem;
 constexpr const char* kUnfinished = "/unfinished-restore";
 
 Outcome<void> sync_directory(const std::string& path) {
-  if (auto synced = sync_path(path); !synced) return refuse(failure_of(synced.error()));
+  if (auto synced = raft::sync_path(path); !synced) return refuse(failure_of(synced.error()));
   return {};
 }
 
 Outcome<void> create_private_directory(const std::string& path) {
-  if (auto created = create_directories_durably(fs::path(path).parent_path().string()); !created)
+  if (auto created = raft::create_directories_durably(fs::path(path).parent_path().string()); !created)
     return refuse(kExitCantCreate, created.error().text());
   if (::mkdir(path.c_str(), S_IRWXU) != 0) return refuse(kExitCantCreate, path + ": " + std::strerror(errno));
   const std::string marker = path + kUnfinished;

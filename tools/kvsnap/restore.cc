@@ -7,6 +7,8 @@
 #include <filesystem>
 #include <iostream>
 
+#include "libkv/directory/data_directory.h"
+#include "libkv/directory/link_tree.h"
 #include "libkv/machine/member_rows.h"
 #include "libkv/machine/state_directory.h"
 #include "libkv/snapshot/snapshot_rewriter.h"
@@ -15,8 +17,6 @@
 #include "libraft/log/log_store.h"
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
-#include "tools/common/identity.h"
-#include "tools/common/link_tree.h"
 #include "tools/common/progress.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/input.h"
@@ -95,16 +95,16 @@ Outcome<kv::SnapshotHeader> convert(Input& input, std::uint64_t cluster, kv::Sna
 
 Outcome<void> create_member(const NewCluster& cluster, const std::string& name,
                             const std::string& directory) {
-  if (auto claimed = claim_directory(directory, {cluster.id, cluster.member_id(name)}); !claimed)
+  if (auto claimed = kv::DataDirectory(directory).claim({cluster.id, cluster.member_id(name)}); !claimed)
     return refuse(failure_of(claimed.error()));
   return {};
 }
 
 /// Writes the state and the log, which are the same for all members.
 Outcome<kv::SnapshotHeader> write_databases(Input& input, const ParsedOptions& parsed,
-                                            const NewCluster& cluster, const std::string& directory) {
+                                            const NewCluster& cluster, const kv::DataDirectory& directory) {
   const auto env = raft::make_disk_env({});
-  const std::string snap = directory + "/snap";
+  const std::string snap = directory.states();
   env->CreateDir(snap);  // if it fails, creating the state in it fails as well
   kv::StateSink sink(
       {.env = env.get(), .path = kv::state_path(snap, kBootstrapEntry.index), .cluster_id = cluster.id});
@@ -112,7 +112,7 @@ Outcome<kv::SnapshotHeader> write_databases(Input& input, const ParsedOptions& p
   TRY_ASSIGN(kv::SnapshotHeader header, convert(input, cluster.id, rewriter, sink));
   sink.take().reset();
   const auto log =
-      raft::open_log_store({.env = env.get(), .path = directory + "/wal", .first_base = kBootstrapEntry});
+      raft::open_log_store({.env = env.get(), .path = directory.log(), .first_base = kBootstrapEntry});
   if (!log) return refuse(failure_of(log.error()));
   return header;
 }
@@ -121,15 +121,15 @@ Outcome<kv::SnapshotHeader> write_databases(Input& input, const ParsedOptions& p
 Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& parsed,
                                            const NewCluster& cluster,
                                            const std::vector<std::string>& directories) {
-  const std::string& first = directories.front();
-  TRY(create_member(cluster, cluster.restored.front(), first));
+  const kv::DataDirectory first(directories.front());
+  TRY(create_member(cluster, cluster.restored.front(), first.root()));
   TRY_ASSIGN(kv::SnapshotHeader header, write_databases(input, parsed, cluster, first));
   for (std::size_t i = 1; i < directories.size(); ++i) {
     TRY(create_member(cluster, cluster.restored[i], directories[i]));
-    for (const char* const database : {"/snap", "/wal"}) {
-      if (auto linked = link_tree(first + database, directories[i] + database); !linked)
-        return refuse(failure_of(linked.error()));
-    }
+    const kv::DataDirectory other(directories[i]);
+    auto linked = kv::link_tree(first.states(), other.states());
+    if (linked) linked = kv::link_tree(first.log(), other.log());
+    if (!linked) return refuse(failure_of(linked.error()));
   }
   return header;
 }

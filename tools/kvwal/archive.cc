@@ -9,13 +9,13 @@
 #include <thread>
 #include <vector>
 
+#include "libkv/directory/data_directory.h"
+#include "libraft/base/durable_file.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/follower.h"
 #include "tools/archive/writer.h"
-#include "tools/common/durable_file.h"
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
-#include "tools/common/identity.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/source.h"
 
@@ -32,9 +32,9 @@ std::string describe_gaps(const std::vector<raft::EntryRange>& gaps) {
 }
 
 /// The identity is in the data directory. The log may be given as well, if it is in it.
-Outcome<Identity> identity_of(const std::string& given, const std::string& wal) {
-  auto identity = read_identity(given);
-  if (!identity && wal == given) identity = read_identity((std::filesystem::path(given) / "..").string());
+Outcome<kv::Identity> identity_of(const std::string& given, const std::string& wal) {
+  auto identity = kv::DataDirectory(given).identity();
+  if (!identity && wal == given) identity = kv::DataDirectory(given + "/..").identity();
   if (!identity) return refuse(failure_of(identity.error()));
   return std::move(*identity);
 }
@@ -43,7 +43,7 @@ Outcome<Identity> identity_of(const std::string& given, const std::string& wal) 
 class RunCollector {
  public:
   /// `check` is called before each write.
-  RunCollector(const std::string& directory, const Identity& identity, raft::Index last,
+  RunCollector(const std::string& directory, const kv::Identity& identity, raft::Index last,
                std::function<Outcome<void>()> check)
       : writer_(directory, identity.cluster, identity.member), check_(std::move(check)), last_(last) {}
 
@@ -123,15 +123,16 @@ Outcome<void> archive(const ParsedOptions& parsed) {
   const std::string to = parsed.text("to");
   if (to.empty()) return refuse_usage("--to is missing: the directory of the archive");
   TRY_ASSIGN(const std::string wal, wal_directory(given));
-  TRY_ASSIGN(const Identity identity, identity_of(given, wal));
+  TRY_ASSIGN(const kv::Identity identity, identity_of(given, wal));
   TRY(check_commit_index(wal));
-  if (auto created = create_directories_durably(to); !created) return refuse(failure_of(created.error()));
+  if (auto created = raft::create_directories_durably(to); !created)
+    return refuse(failure_of(created.error()));
   TRY_ASSIGN(const raft::Index before, archived_before(to, identity.cluster));
   const auto env = raft::make_posix_env({});
   raft::LogFollower log(*env, wal, before);
   // A recovery or a restore can put a new cluster in the place of this one.
   const auto check_identity = [&]() -> Outcome<void> {
-    TRY_ASSIGN(const Identity now, identity_of(given, wal));
+    TRY_ASSIGN(const kv::Identity now, identity_of(given, wal));
     if (now == identity) return {};
     return refuse(kExitTemporary, given + ": belongs to another cluster now; start the command again");
   };

@@ -38,8 +38,8 @@ std::unique_ptr<RevisionFinder> open_revisions(const std::string& given) {
   if (!wal) return nullptr;
   const auto log = inspect(*wal);
   if (!log || log->log.record.sequence == 0) return nullptr;
-  const auto states = std::filesystem::path(*wal) / "../snap";
-  return RevisionFinder::open(states.lexically_normal().string(), log->log.state.base.index);
+  const auto root = *wal == given ? (std::filesystem::path(given) / "..").lexically_normal().string() : given;
+  return RevisionFinder::open(kv::DataDirectory(root).states(), log->log.state.base.index);
 }
 
 /// Prints the selected entries, and returns how many there are.

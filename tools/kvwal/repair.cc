@@ -12,15 +12,15 @@
 #include <memory>
 #include <utility>
 
+#include "libkv/directory/data_directory.h"
 #include "libkv/machine/complete_state.h"
 #include "libkv/machine/state_machine.h"
+#include "libraft/base/durable_file.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/log/log_store.h"
-#include "tools/common/durable_file.h"
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
-#include "tools/common/identity.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/source.h"
 
@@ -52,9 +52,9 @@ struct StoredPosition {
 };
 
 /// Opens the database as a member would, but changes no file.
-Outcome<StoredPosition> read_database(const std::string& data_dir, const Identity& identity,
+Outcome<StoredPosition> read_database(const std::string& data_dir, const kv::Identity& identity,
                                       raft::Index log_base) {
-  const std::string states = data_dir + "/snap";
+  const std::string states = kv::DataDirectory(data_dir).states();
   const auto disk = raft::make_posix_env({});
   raft::OverlayEnv env(disk.get(), raft::BackgroundWork::kRun);
   if (auto pinned = kv::pin_member(env, {.states = states, .log = states}); !pinned)
@@ -79,13 +79,14 @@ Outcome<StoredPosition> read_database(const std::string& data_dir, const Identit
 /// The directory of the newest state, for a log that does not say where it begins.
 Outcome<raft::Index> newest_state(const std::string& data_dir) {
   const auto env = raft::make_posix_env({});
-  const auto states = kv::stored_states(*env, data_dir + "/snap");
+  const auto states = kv::stored_states(*env, kv::DataDirectory(data_dir).states());
   if (!states) return refuse(failure_of(states.error()));
-  if (states->empty()) return refuse(kExitNoInput, data_dir + "/snap: contains no database");
+  if (states->empty()) return refuse(kExitNoInput, data_dir + ": contains no database");
   return states->back().installed_at;
 }
 
-Outcome<RepairPlan> make_plan(const std::string& data_dir, const std::string& wal, const Identity& identity) {
+Outcome<RepairPlan> make_plan(const std::string& data_dir, const std::string& wal,
+                              const kv::Identity& identity) {
   RepairPlan plan;
   TRY_ASSIGN(const raft::InspectedLog log, inspect(wal));
   const raft::StateRecord& record = log.log.record;
@@ -130,7 +131,7 @@ void print_plan(const RepairPlan& plan) {
 
 /// A member must not forget what it has confirmed to others, and a damaged log may have lost more than is
 /// known.
-Outcome<void> check_only_voter(const RepairPlan& plan, const Identity& identity) {
+Outcome<void> check_only_voter(const RepairPlan& plan, const kv::Identity& identity) {
   if (plan.is_only_voter()) return {};
   return refuse(
       kExitData,
@@ -199,44 +200,23 @@ Outcome<void> swap_logs(const std::string& wal, const std::string& repaired, con
                                  : std::rename(wal.c_str(), copy.c_str()) == 0 &&
                                        std::rename(repaired.c_str(), wal.c_str()) == 0;
   if (!renamed) return refuse(kExitIo, wal + ": " + std::strerror(errno));
-  if (auto synced = sync_path(fs::path(wal).parent_path().string()); !synced)
+  if (auto synced = raft::sync_path(fs::path(wal).parent_path().string()); !synced)
     return refuse(failure_of(synced.error()));
   return {};
 }
-
-/// Keeps members from opening the log.
-class LockedLog {
- public:
-  explicit LockedLog(const std::string& wal) { env_->LockFile(wal + "/LOCK", &lock_); }
-  ~LockedLog() {
-    if (lock_ != nullptr) env_->UnlockFile(lock_);
-  }
-  LockedLog(const LockedLog&) = delete;
-  LockedLog& operator=(const LockedLog&) = delete;
-
-  [[nodiscard]] bool is_locked() const { return lock_ != nullptr; }
-
- private:
-  const std::unique_ptr<leveldb::Env> env_ = raft::make_posix_env({});
-  leveldb::FileLock* lock_ = nullptr;
-};
 
 }  // namespace
 
 Outcome<void> repair(const ParsedOptions& parsed) {
   std::string data_dir = parsed.arguments().front();
   while (data_dir.size() > 1 && data_dir.ends_with('/')) data_dir.pop_back();
-  const std::string wal = parsed.text("wal-dir").empty() ? data_dir + "/wal" : parsed.text("wal-dir");
+  const std::string wal =
+      parsed.text("wal-dir").empty() ? kv::DataDirectory::find(data_dir).log() : parsed.text("wal-dir");
   TRY(check_readable(wal));
-  const auto identity = read_identity(data_dir);
+  const auto identity = kv::DataDirectory(data_dir).identity();
   if (!identity) return refuse(failure_of(identity.error()));
-  std::unique_ptr<LockedLog> lock;
-  if (parsed.is_on("yes")) {
-    lock = std::make_unique<LockedLog>(wal);
-    if (!lock->is_locked())
-      return refuse(kExitUnavailable,
-                    wal + ": is in use by a running kvd, or cannot be written; stop kvd first");
-  }
+  const auto lock = parsed.is_on("yes") ? kv::DataDirectory(data_dir, wal).lock_log() : nullptr;
+  if (!lock) return refuse(kExitUnavailable, lock.error().text());
   TRY_ASSIGN(const RepairPlan plan, make_plan(data_dir, wal, *identity));
   if (plan.problem.empty()) {
     std::printf("%s: not damaged, so there is nothing to repair\n", wal.c_str());
@@ -245,7 +225,7 @@ Outcome<void> repair(const ParsedOptions& parsed) {
   print_plan(plan);
   std::fflush(stdout);
   TRY(check_only_voter(plan, *identity));
-  if (lock == nullptr) {
+  if (*lock == nullptr) {
     return refuse(
         kExitData,
         "nothing was changed; to repair the log, and keep a copy of the old one, stop kvd and run: kvwal "

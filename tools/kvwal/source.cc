@@ -37,7 +37,7 @@ Outcome<void> read_archive(const Archive& archive, raft::Index from, const raft:
 Outcome<std::string> wal_directory(const std::string& given) {
   TRY(check_readable(given));
   std::error_code error;
-  const std::string inside = given + "/wal";
+  const std::string inside = kv::DataDirectory::find(given).log();
   if (!std::filesystem::is_directory(inside, error)) return given;
   TRY(check_readable(inside));
   return inside;

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "libkv/directory/data_directory.h"
 #include "libraft/log/inspect.h"
 #include "tools/common/outcome.h"
 

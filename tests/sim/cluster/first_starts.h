@@ -1,5 +1,5 @@
-// Servers whose disks belong to no cluster yet, as in tools/kvd/first_start.cc. The initial members found the
-// cluster together (libraft/founding). A server whose disk was emptied later joins again as a new member.
+// Servers whose disks belong to no cluster yet, as in libkv/member/first_start.cc. The initial members found
+// the cluster together (libraft/founding). A server whose disk was emptied later joins again as a new member.
 #pragma once
 
 #include <cstdint>

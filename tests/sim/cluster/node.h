@@ -85,8 +85,8 @@ class Node final : private raft::StateMachine {
   /// Stops the member, and replaces the content of its disk: it forgets everything that it has written since
   /// the copy.
   void crash_and_restore(const DiskCopy& copy);
-  /// Replaces the state by that of `other`, as tools/kvd/resync.cc does. This member must be down, the other
-  /// one running.
+  /// Replaces the state by that of `other`, as libkv/member/resync.cc does. This member must be down, the
+  /// other one running.
   void take_state_of(const Node& other);
   /// Lets the power fail during a disk call, after `steps` more calls.
   void crash_in_disk_call(std::uint64_t steps) { disk_.cut_power(steps); }

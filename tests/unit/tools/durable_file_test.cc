@@ -1,4 +1,4 @@
-#include "tools/common/durable_file.h"
+#include "libraft/base/durable_file.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -19,7 +19,7 @@ TEST(DurableFile, OnlyTheOwnerCanReadIt) {
     std::ofstream(existing) << "a longer text than the new one";
     ASSERT_EQ(::chmod(existing.c_str(), 0644), 0);
   }
-  ASSERT_TRUE(write_durably(path, "new"));
+  ASSERT_TRUE(raft::write_durably(path, "new"));
   ::umask(mask);
   struct stat found{};
   ASSERT_EQ(::stat(path.c_str(), &found), 0);

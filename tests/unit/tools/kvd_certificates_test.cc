@@ -2,15 +2,17 @@
 
 #include <filesystem>
 
+#include "libkv/member/certificates.h"
 #include "tests/support/certificates.h"
 #include "tests/support/temporary_directory.h"
 #include "tools/common/exit_codes.h"
-#include "tools/kvd/certificates.h"
 #include "tools/kvd/preflight.h"
 
 namespace tools::kvd {
 namespace {
 
+using kv::member::CertificateExpiry;
+using kv::member::ExpiryLog;
 using raft::testing::certificate_file;
 using std::chrono::days;
 using std::chrono::hours;

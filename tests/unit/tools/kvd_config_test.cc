@@ -8,7 +8,7 @@
 #include <fstream>
 #include <map>
 
-#include "tools/common/identity.h"
+#include "libkv/directory/data_directory.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/config_file.h"
 #include "tools/kvd/options.h"
@@ -584,9 +584,9 @@ class IdentityTest : public ::testing::Test {
 
 TEST_F(IdentityTest, ADirectoryBelongsToItsFirstMember) {
   const std::string fresh = directory_ + "/new/data";
-  ASSERT_TRUE(claim_directory(fresh, {1, 2}));
-  EXPECT_TRUE(claim_directory(fresh, {1, 2}));
-  const auto other = claim_directory(fresh, {1, 3});
+  ASSERT_TRUE(kv::DataDirectory(fresh).claim({1, 2}));
+  EXPECT_TRUE(kv::DataDirectory(fresh).claim({1, 2}));
+  const auto other = kv::DataDirectory(fresh).claim({1, 3});
   ASSERT_FALSE(other);
   EXPECT_EQ(other.error().code, ErrorCode::kMismatch);
   EXPECT_NE(other.error().text().find("belongs to member 2 of cluster 1"), std::string::npos);
@@ -595,7 +595,7 @@ TEST_F(IdentityTest, ADirectoryBelongsToItsFirstMember) {
 
 TEST_F(IdentityTest, ANewDirectoryIsDurable) {
   synced_paths.clear();
-  ASSERT_TRUE(claim_directory(directory_ + "/new/data", {1, 2}));
+  ASSERT_TRUE(kv::DataDirectory(directory_ + "/new/data").claim({1, 2}));
   for (const std::string& changed : {directory_, directory_ + "/new", directory_ + "/new/data"})
     EXPECT_EQ(std::ranges::count(synced_paths, std::filesystem::canonical(changed).string()), 1) << changed;
 }
@@ -603,7 +603,7 @@ TEST_F(IdentityTest, ANewDirectoryIsDurable) {
 TEST_F(IdentityTest, AnUnknownFormatIsRejectedAndNotChanged) {
   const std::string path = directory_ + "/identity";
   std::ofstream(path) << "kvd data directory, format 2\n";
-  const auto refused = claim_directory(directory_, {1, 2});
+  const auto refused = kv::DataDirectory(directory_).claim({1, 2});
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::kMismatch);
   std::ifstream in(path);
@@ -614,14 +614,14 @@ TEST_F(IdentityTest, AnUnknownFormatIsRejectedAndNotChanged) {
 
 TEST_F(IdentityTest, AFlippedBitIsReportedWithThePath) {
   const std::string path = directory_ + "/identity";
-  ASSERT_TRUE(claim_directory(directory_, {0x1f, 0x2e}));
+  ASSERT_TRUE(kv::DataDirectory(directory_).claim({0x1f, 0x2e}));
   std::string whole(std::filesystem::file_size(path), ' ');
   std::ifstream(path).read(whole.data(), static_cast<std::streamsize>(whole.size()));
   for (std::size_t bit = 0; bit < whole.size() * 8; ++bit) {
     std::string flipped = whole;
     flipped[bit / 8] = static_cast<char>(flipped[bit / 8] ^ (1 << (bit % 8)));
     std::ofstream(path, std::ios::binary) << flipped;
-    const auto refused = claim_directory(directory_, {0x1f, 0x2e});
+    const auto refused = kv::DataDirectory(directory_).claim({0x1f, 0x2e});
     ASSERT_FALSE(refused) << "bit " << bit;
     EXPECT_NE(refused.error().text().find(path), std::string::npos) << "bit " << bit;
   }
@@ -629,7 +629,7 @@ TEST_F(IdentityTest, AFlippedBitIsReportedWithThePath) {
 
 TEST_F(IdentityTest, DataWithoutAnIdentityFileIsRejected) {
   std::filesystem::create_directory(directory_ + "/wal");
-  EXPECT_FALSE(claim_directory(directory_, {1, 2}));
+  EXPECT_FALSE(kv::DataDirectory(directory_).claim({1, 2}));
 }
 
 }  // namespace

@@ -1,14 +1,14 @@
-// The file and the messages with which the initial members found a cluster (tools/kvd/FORMAT.md).
+// The file and the messages with which the initial members found a cluster (libkv/member/FORMAT.md).
 #include <gtest/gtest.h>
 
 #include <fstream>
 #include <iterator>
 
+#include "libkv/member/founding_file.h"
+#include "libkv/member/founding_message.h"
 #include "tests/support/temporary_directory.h"
-#include "tools/kvd/founding_file.h"
-#include "tools/kvd/founding_message.h"
 
-namespace tools::kvd {
+namespace kv::member {
 namespace {
 
 using raft::NodeId;
@@ -17,7 +17,7 @@ using raft::testing::TemporaryDirectory;
 const raft::Founder kFirst{.member = NodeId(0xa), .nonce = 0x11};
 const raft::Founder kSecond{.member = NodeId(0xb), .nonce = 0x22};
 
-/// The example in tools/kvd/FORMAT.md.
+/// The example in libkv/member/FORMAT.md.
 FoundingFile sample_file() {
   return {.options = 0x33,
           .members = {{.id = kFirst.member, .peer_urls = {"http://a:1"}}},
@@ -109,4 +109,4 @@ TEST(FoundingMessage, AnOlderVersionRespondsWithItsListOfMembers) {
 }
 
 }  // namespace
-}  // namespace tools::kvd
+}  // namespace kv::member

@@ -38,7 +38,8 @@ TEST(KvdJoin, TheTokenSetsTheOptionsOfAnAddedMember) {
   EXPECT_EQ(texts(checked.config.initial_advertise_peer_urls),
             std::vector<std::string>{"http://10.0.0.4:2380"});
   EXPECT_EQ(checked.config.listen_peer_urls, checked.config.initial_advertise_peer_urls);
-  EXPECT_EQ(checked.config.join_token, token_for("http://10.0.0.4:2380"));
+  const JoinToken token = token_for("http://10.0.0.4:2380");
+  EXPECT_EQ(checked.config.join_token, (kv::Identity{token.cluster, token.member}));
   EXPECT_EQ(checked.config.join_peers, std::vector<std::string>{"http://10.0.0.1:2380"});
 }
 

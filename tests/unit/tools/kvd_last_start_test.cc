@@ -6,9 +6,9 @@
 #include <fstream>
 #include <iterator>
 
-#include "tools/kvd/last_start.h"
+#include "libkv/member/last_start.h"
 
-namespace tools::kvd {
+namespace kv::member {
 namespace {
 
 using UrlLists = std::vector<std::vector<std::string>>;
@@ -16,7 +16,7 @@ using UrlLists = std::vector<std::vector<std::string>>;
 Config options(const std::string& name, const std::string& urls) {
   Config config;
   config.name = name;
-  config.initial_advertise_peer_urls = *parse_urls(urls);
+  config.initial_advertise_peer_urls = *raft::parse_urls(urls);
   config.sets_peer_urls = true;
   return config;
 }
@@ -105,4 +105,4 @@ TEST_F(LastStartFile, AFlippedBitIsReportedWithThePath) {
 }
 
 }  // namespace
-}  // namespace tools::kvd
+}  // namespace kv::member

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/kvd/node.h"
+#include "libkv/member/member.h"
 #include "tools/kvd/notify.h"
 
 namespace tools::kvd {
@@ -13,15 +13,16 @@ namespace {
 using std::chrono::seconds;
 using Clock = ServiceNotifier::Clock;
 
-class FakeNode final : public Node {
+class FakeNode final : public kv::member::Member {
  public:
   bool ready() const override { return is_ready; }
   bool lacks_leader() const override { return is_leaderless; }
   std::string status_line() const override { return line; }
   bool alive() override { return is_alive; }
-  bool removed() const override { return false; }
+  kv::KvServer& server() override { std::abort(); }
+  raft::Result<void> run_until(const std::function<bool()>&) override { return {}; }
   bool must_restart() override { return false; }
-  void tick() override {}
+  raft::Result<void> tick() override { return {}; }
   void stop(std::chrono::milliseconds) override {}
 
   bool is_ready = false;

@@ -2,10 +2,10 @@
 
 #include <limits>
 
+#include "libkv/member/open_files.h"
 #include "libraft/disk/open_files.h"
-#include "tools/kvd/open_files.h"
 
-namespace tools::kvd {
+namespace kv::member {
 namespace {
 
 TEST(DescriptorLimits, LeaveRoomForTheDiskForMembersAndForMonitoring) {
@@ -28,4 +28,4 @@ TEST(DescriptorLimits, CanBeUnlimited) {
 }
 
 }  // namespace
-}  // namespace tools::kvd
+}  // namespace kv::member

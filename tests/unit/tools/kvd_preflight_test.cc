@@ -52,7 +52,7 @@ TEST_F(PreflightTest, AFileInsteadOfTheDirectoryIsReported) {
 TEST_F(PreflightTest, TheDataOfAnEtcdServerIsDetected) {
   std::filesystem::create_directories(config_.data_dir + "/member/snap");
   expect_start_error(kExitConfig, config_.data_dir + ": contains data of etcd");
-  EXPECT_FALSE(is_in_use(config_.data_dir));
+  EXPECT_FALSE(config_.directory().is_in_use());
   std::ofstream(config_.data_dir + "/identity") << "x";
   EXPECT_FALSE(find_start_error(config_)) << "kvd has used it before";
 }

@@ -4,14 +4,14 @@
 #include <filesystem>
 #include <span>
 
+#include "libkv/directory/data_directory.h"
 #include "libkv/machine/state_machine.h"
+#include "libkv/member/recovery.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "tests/support/temporary_directory.h"
-#include "tools/common/identity.h"
-#include "tools/kvd/recovery.h"
 
-namespace tools::kvd {
+namespace kv::member {
 namespace {
 
 namespace fs = std::filesystem;
@@ -24,7 +24,7 @@ constexpr std::uint64_t kApplied = 25;  // entries that the state contains; the 
 class RecoveryTest : public ::testing::Test {
  protected:
   RecoveryTest() {
-    EXPECT_TRUE(claim_directory(data_dir_, kOld));
+    EXPECT_TRUE(DataDirectory(data_dir_).claim(kOld));
     const auto log =
         raft::open_log_store({.env = env_.get(), .path = data_dir_ + "/wal", .first_base = kFirstEntry});
     std::vector<raft::Entry> entries;
@@ -63,7 +63,7 @@ class RecoveryTest : public ::testing::Test {
 
   /// Opens the directory as kvd does.
   void expect_recovered(const std::string& data_dir) {
-    const auto identity = read_identity(data_dir);
+    const auto identity = DataDirectory(data_dir).identity();
     ASSERT_TRUE(identity) << identity.error().text();
     EXPECT_NE(identity->cluster, kOld.cluster);
     EXPECT_EQ(identity->member, kOld.member);
@@ -121,7 +121,7 @@ TEST_F(RecoveryTest, ACrashAtAnyStepIsHarmless) {
     images.push_back(directory_.path() + "/" + std::to_string(images.size()));
     fs::copy(data_dir_, images.back(), fs::copy_options::recursive);
     SCOPED_TRACE(step);
-    const auto identity = read_identity(images.back());
+    const auto identity = DataDirectory(images.back()).identity();
     const bool decided = fs::exists(images.back() + "/recovery");
     EXPECT_TRUE(decided || (identity && *identity == kOld));
   };
@@ -187,4 +187,4 @@ TEST(RecoveryText, SaysWhatIsLostAndWhatToDo) {
 }
 
 }  // namespace
-}  // namespace tools::kvd
+}  // namespace kv::member

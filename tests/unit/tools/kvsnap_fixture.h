@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
+#include "libkv/directory/data_directory.h"
 #include "libkv/machine/state_machine.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "tests/support/temporary_directory.h"
-#include "tools/common/identity.h"
 #include "tools/kvsnap/keys.h"
 
 namespace tools::kvsnap {
@@ -23,7 +23,7 @@ namespace tools::kvsnap {
 class DataDirectory {
  public:
   explicit DataDirectory(std::string path) : path_(std::move(path)) {
-    EXPECT_TRUE(claim_directory(path_, kIdentity));
+    EXPECT_TRUE(kv::DataDirectory(path_).claim(kIdentity));
     log_ =
         std::move(*raft::open_log_store({.env = env_.get(), .path = path_ + "/wal", .first_base = kFirst}));
     open();
@@ -71,7 +71,7 @@ class DataDirectory {
   }
 
  private:
-  static constexpr Identity kIdentity{.cluster = 0xc1, .member = 1};
+  static constexpr kv::Identity kIdentity{.cluster = 0xc1, .member = 1};
   static constexpr raft::EntryId kFirst{raft::Index(1), raft::Term(1)};
 
   void open() {

@@ -1,0 +1,85 @@
+// The data directory of a member: its parts, whose they are, and the state that it is in (FILES in kvd(8)).
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "libkv/export.h"
+#include "libraft/base/result.h"
+
+namespace leveldb {
+class Env;
+}
+
+namespace kv {
+
+struct Identity {
+  std::uint64_t cluster = 0;
+  std::uint64_t member = 0;
+
+  bool operator==(const Identity&) const = default;
+};
+
+/// Returns a random number other than 0, such as the ID for a new cluster.
+KV_EXPORT std::uint64_t draw_id();
+
+/// Holds only paths, so it can be copied and used by any thread. All changes are durable on return.
+class KV_EXPORT DataDirectory {
+ public:
+  enum class State : std::uint8_t {
+    kEmpty,    ///< belongs to no member
+    kOfEtcd,   ///< has the data of etcd, and none of kvd
+    kClaimed,  ///< belongs to a member, but has no state
+    kInUse,
+  };
+
+  /// An empty `log` is in the directory. `disk` must outlive this object; null means the machine's files.
+  DataDirectory(std::string root, const std::string& log = "", leveldb::Env* disk = nullptr);
+  /// Returns the directory `root`, with its log where the member last had it.
+  static DataDirectory find(const std::string& root);
+
+  [[nodiscard]] const std::string& root() const { return root_; }
+  [[nodiscard]] const std::string& log() const { return log_; }
+  [[nodiscard]] std::string states() const { return root_ + "/snap"; }
+  [[nodiscard]] std::string identity_file() const { return root_ + "/identity"; }
+  [[nodiscard]] std::string founding_file() const { return root_ + "/founding"; }
+  [[nodiscard]] std::string last_start_file() const { return root_ + "/last-start"; }
+  [[nodiscard]] std::string resync_file() const { return root_ + "/resync"; }
+  [[nodiscard]] std::string recovery_file() const { return root_ + "/recovery"; }
+  [[nodiscard]] std::string last_recovery_file() const { return root_ + "/last-recovery"; }
+
+  [[nodiscard]] State state() const;
+  [[nodiscard]] bool is_in_use() const { return state() == State::kInUse; }
+  [[nodiscard]] bool has_log() const;
+  /// Returns kNotFound if the identity file cannot be opened, and kMismatch if its format is not supported.
+  raft::Result<Identity> identity() const;
+
+  /// Creates the directory (mode 0700) if it does not exist. Returns kMismatch if it contains data without an
+  /// identity file.
+  raft::Result<void> prepare() const;
+  /// Also creates the identity file. Returns kMismatch, and changes nothing, if the directory belongs to
+  /// another member, or has a format that this version does not support.
+  raft::Result<void> claim(const Identity& identity) const;
+  /// Replaces the identity file when the directory gets the data of another cluster.
+  raft::Result<void> replace_identity(const Identity& identity) const;
+  /// Records where the log is, for find().
+  raft::Result<void> record_log() const;
+  /// Keeps members from opening the log as long as the result exists. Errors: kUnavailable.
+  raft::Result<std::shared_ptr<void>> lock_log() const;
+
+  /// Returns one of the small files, or nothing if it does not exist. One that cannot be read seems empty.
+  [[nodiscard]] std::optional<std::string> read(const std::string& path) const;
+  /// Replaces one of them atomically.
+  raft::Result<void> write(const std::string& path, std::string_view text) const;
+
+ private:
+  [[nodiscard]] leveldb::Env& files() const;
+
+  std::string root_;
+  std::string log_;
+  leveldb::Env* disk_;
+};
+
+}  // namespace kv

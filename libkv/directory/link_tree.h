@@ -1,0 +1,18 @@
+// Copies databases without copying their data.
+#pragma once
+
+#include <string>
+
+#include "libkv/export.h"
+#include "libraft/base/result.h"
+
+namespace kv {
+
+/// Creates `to` with the content of `from`, which is a file, or a directory with databases that are not open.
+/// The new files are hard links. That is as good as a copy, because a database only creates, renames and
+/// removes files, and never changes an existing one. Files are copied if the file system has no links, or if
+/// `to` is on another one. Locks and temporary files are left out. The result is durable when the function
+/// returns. Errors: kNoSpace, kIo.
+KV_EXPORT raft::Result<void> link_tree(const std::string& from, const std::string& to);
+
+}  // namespace kv

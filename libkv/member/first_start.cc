@@ -1,0 +1,339 @@
+#include "libkv/member/first_start.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "libkv/machine/ids.h"
+#include "libkv/member/node_options.h"
+#include "libkv/server/membership/reconfiguration.h"
+#include "libraft/base/checksum.h"
+#include "libraft/core/describe.h"
+#include "libraft/core/membership.h"
+
+namespace kv::member {
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr milliseconds kResponseTimeout{2000};
+/// The interval between requests to a member: at first, when several members are being started, and later.
+constexpr milliseconds kIntervalAtFirst{100};
+constexpr milliseconds kInterval{1000};
+constexpr std::chrono::seconds kAtFirst{10};
+/// A member that has changed is asked at once, but not more often than this.
+constexpr milliseconds kIntervalMin{10};
+/// Maximum number of requests to a member that are not done, including those that were given up.
+constexpr std::size_t kPendingMax = 4;
+/// With --bootstrap-expect, the other initial members get this time to start, so that they do not have to be
+/// added later.
+constexpr std::chrono::seconds kWaitForAll{3};
+constexpr std::chrono::seconds kLogInterval{10};
+constexpr std::chrono::seconds kLogIntervalMin{1};
+
+/// Returns text that can be part of a line of status. Names and text from other members may contain
+/// any characters.
+std::string printable(std::string text) {
+  std::ranges::replace_if(text, [](unsigned char c) { return c < 0x20 || c == 0x7f || c == '"'; }, '?');
+  return text;
+}
+
+std::string describe_cluster(const Config& config) {
+  std::vector<std::string> items;
+  for (const auto& [name, urls] : config.initial_cluster) {
+    for (const std::string& url : raft::sorted(urls)) items.push_back(name + "=" + url);
+  }
+  return raft::comma_list(items);
+}
+
+/// The founded_cluster() of those for which a member is ready; 0 if it is not ready.
+std::uint64_t ready_for(const raft::Founders& founders) {
+  return founders.empty() ? 0 : raft::founded_cluster(founders);
+}
+
+}  // namespace
+
+bool FirstStart::is_due(const Config& config) {
+  const auto identity = config.directory().identity();
+  return !config.joins && !identity && identity.error().code == raft::ErrorCode::kNotFound;
+}
+
+FirstStart::FirstStart(const Config& config, raft::LogSink log, Progress waiting)
+    : config_(config),
+      log_(std::move(log)),
+      waiting_(std::move(waiting)),
+      initial_(initial_member_list(config)) {}
+
+raft::Result<void> FirstStart::open() {
+  ASSIGN_OR_RETURN(auto options, transport_options(config_, {.self = initial_.self}, log_));
+  options.member_list = [this](std::string_view request) { return respond(request); };
+  // This port only says what this member waits for. Its own requests go to the hosts in --initial-cluster,
+  // whose certificates are verified.
+  options.verify_peer_hosts = false;
+  auto transport = config_.environment.transport(std::move(options));
+  if (!transport) return raft::fail(with_option_name("listen-peer-urls", std::move(transport.error())));
+  RETURN_IF_ERROR(config_.directory().prepare());
+  ASSIGN_OR_RETURN(client_, config_.environment.member_list_client(peer_tls_of(config_)));
+
+  const std::uint64_t options_hash =
+      raft::checksum(config_.initial_cluster_token + " " + describe_cluster(config_));
+  auto stored = read_founding_file(config_.directory());
+  if (stored && stored->options == options_hash && stored->state.self.member == initial_.self) {
+    file_ = std::move(*stored);
+  } else {
+    file_ = {
+        .options = options_hash,
+        .members = initial_.members,
+        .state = {.self = {.member = initial_.self, .nonce = config_.environment.random()}, .founders = {}}};
+  }
+  std::vector<raft::NodeId> members;
+  for (const kv::MemberInfo& member : initial_.members) members.push_back(member.id);
+  founding_.emplace(members, file_.state);
+  file_.state = founding_->state();
+  RETURN_IF_ERROR(write_founding_file(config_.directory(), file_));
+  for (const auto& [name, urls] : config_.initial_cluster) {
+    if (name != config_.name)
+      add_peer(name, urls, raft::NodeId(kv::member_id(urls, config_.initial_cluster_token)));
+  }
+  publish_state();
+  transport_ = std::move(*transport);
+  return transport_->start([](raft::NodeId, const std::vector<raft::Message>&) {});
+}
+
+void FirstStart::add_peer(const std::string& name, const std::vector<std::string>& urls,
+                          std::optional<raft::NodeId> member) {
+  Peer peer{.name = name, .urls = raft::sorted(urls), .endpoints = {}, .member = member};
+  for (const std::string& text : peer.urls) {
+    if (const auto url = raft::parse_url(text)) peer.endpoints.push_back({url->host, url->port});
+  }
+  const bool known = std::ranges::find(peers_, peer.urls, &Peer::urls) != peers_.end();
+  if (!known && !peer.endpoints.empty() && peers_.size() < raft::kMembersMax)
+    peers_.push_back(std::move(peer));
+}
+
+raft::Result<MemberList> FirstStart::wait(const std::stop_token& stop) {
+  while (!founding_->cluster() && !joined_) {
+    if (stop.stop_requested()) return raft::fail(raft::ErrorCode::kCancelled, config_.data_dir, waits_for());
+    if (config_.bootstrap_expect > 0 && config_.environment.now() - started_ >= kWaitForAll)
+      founding_->accept(config_.bootstrap_expect);
+    ask_peers();
+    report();
+    client_->run_until(next_event());
+    RETURN_IF_ERROR(store());
+  }
+  MemberList member_list = joined_ ? std::move(*joined_) : initial_;
+  if (!joined_) member_list.cluster = *founding_->cluster();
+  RETURN_IF_ERROR(config_.directory().claim({member_list.cluster, member_list.self.value()}));
+  if (joined_) {
+    file_.state.founders = founders_;  // so that this member can tell others
+    RETURN_IF_ERROR(write_founding_file(config_.directory(), file_));
+  }
+  publish({.report = {.cluster = member_list.cluster, .sender = {}, .founders = file_.state.founders},
+           .token = {},
+           .initial_cluster = {},
+           .member_list = encode_member_list(member_list.cluster, member_list.members)});
+  const bool founded = member_list.is_initial_member;
+  log_event(log_, raft::LogLevel::kInfo, founded ? "cluster-founded" : "member-replaced",
+            {{"cluster", raft::describe(raft::NodeId(member_list.cluster))},
+             {"member", raft::describe(member_list.self)},
+             founded ? raft::LogField{"members", std::to_string(file_.state.founders.size())}
+                     : raft::LogField{"msg", "joins with a new ID, because the data directory was empty"}});
+  return member_list;
+}
+
+/// If the state has changed, makes it durable, and then tells the other members.
+raft::Result<void> FirstStart::store() {
+  if (file_.state == founding_->state()) return {};
+  file_.state = founding_->state();
+  RETURN_IF_ERROR(write_founding_file(config_.directory(), file_));
+  publish_state();
+  for (Peer& peer : peers_) peer.ask_at = {};
+  return {};
+}
+
+void FirstStart::publish_state() {
+  publish({.report = {.sender = file_.state.self, .founders = file_.state.founders},
+           .token = config_.initial_cluster_token,
+           .initial_cluster = describe_cluster(config_)});
+}
+
+void FirstStart::publish(const FoundingResponse& response) {
+  const std::lock_guard lock(mutex_);
+  response_ = response;
+}
+
+/// Called on the thread of the transport.
+std::string FirstStart::respond(std::string_view bytes) {
+  const auto request = decode_founding_request(bytes);
+  const std::lock_guard lock(mutex_);
+  if (!request) return response_.member_list;
+  if (std::ranges::find(initial_.members, request->sender.member, &kv::MemberInfo::id) !=
+      initial_.members.end()) {
+    requests_[request->sender.member] = *request;
+    client_->wake();
+  }
+  return encode_founding_response(response_);
+}
+
+void FirstStart::ask_peers() {
+  std::map<raft::NodeId, FoundingRequest> requests;
+  {
+    const std::lock_guard lock(mutex_);
+    requests.swap(requests_);
+  }
+  const auto now = config_.environment.now();
+  for (Peer& peer : peers_) {
+    const auto request = peer.member ? requests.find(*peer.member) : requests.end();
+    const bool has_changed =
+        request != requests.end() && (request->second.sender != peer.report.sender ||
+                                      request->second.ready != ready_for(peer.report.founders));
+    if (has_changed) peer.ask_at = std::min(peer.ask_at, peer.asked_at + kIntervalMin);
+    if (peer.ask_at <= now && peer.pending < kPendingMax) ask(peer);
+  }
+}
+
+FoundingRequest FirstStart::request() const {
+  return {.sender = file_.state.self,
+          .ready = ready_for(file_.state.founders),
+          // One of the founders may still find out that this member is one as well.
+          .replaces = cluster_ && std::ranges::all_of(peers_, &Peer::was_asked) ? replaces_ : std::nullopt};
+}
+
+void FirstStart::ask(Peer& peer) {
+  peer.asked_at = config_.environment.now();
+  peer.ask_at = Clock::time_point::max();
+  ++peer.pending;
+  const std::uint64_t number = ++peer.requests;
+  client_->request(peer.endpoints[number % peer.endpoints.size()], encode_founding_request(request()),
+                   kResponseTimeout, [this, &peer, number](const raft::Result<std::string>& response) {
+                     --peer.pending;
+                     if (number != peer.requests) return;
+                     const auto now = config_.environment.now();
+                     peer.ask_at = now + (now - started_ < kAtFirst ? kIntervalAtFirst : kInterval);
+                     on_response(peer, response);
+                   });
+}
+
+void FirstStart::on_response(Peer& peer, const raft::Result<std::string>& bytes) {
+  peer.was_asked = true;
+  const auto response = bytes ? decode_founding_response(*bytes) : raft::fail(bytes.error());
+  const auto ignore = [&](std::string problem) {
+    peer.problem = std::move(problem);
+    if (peer.member) founding_->on_silence(*peer.member);
+  };
+  if (!response) return ignore(response.error().what);
+  const raft::FoundingReport& report = response->report;
+  if (!report.cluster) {
+    if (const std::string difference = find_difference(*response); !difference.empty())
+      return ignore(difference);
+    if (report.sender.member != peer.member) return ignore("another member responds at this address");
+  }
+  peer.problem = report.founders.empty() ? "it waits as well" : "";
+  peer.report = report;
+  peer.replacement = response->replacement;
+  if (peer.member) founding_->on_report(*peer.member, report);
+  if (!founding_->excluded()) {
+    cluster_.reset();
+  } else if (report.cluster) {
+    peer.problem = on_cluster(report, response->member_list);
+  }
+}
+
+/// Returns how the options of another member differ from those of this one; empty if they do not.
+std::string FirstStart::find_difference(const FoundingResponse& response) const {
+  const std::string own_token = config_.initial_cluster_token;
+  if (response.token != own_token)
+    return "its --initial-cluster-token is " + response.token + ", but here it is " + own_token;
+  const std::string own_cluster = describe_cluster(config_);
+  if (response.initial_cluster == own_cluster) return "";
+  const auto own = raft::split_list(own_cluster);
+  const auto others = raft::split_list(response.initial_cluster);
+  const auto missing_in = [](const auto& list, const auto& other) {
+    std::vector<std::string> items;
+    for (const std::string_view item : other) {
+      if (std::ranges::find(list, item) == list.end()) items.emplace_back(item);
+    }
+    return items.empty() ? "nothing else" : raft::comma_list(items);
+  };
+  return "its --initial-cluster has " + missing_in(own, others) + ", but here it has " +
+         missing_in(others, own);
+}
+
+/// A cluster exists without this member. Returns why this member cannot belong to it, or an empty string.
+std::string FirstStart::on_cluster(const raft::FoundingReport& report, const std::string& bytes) {
+  const std::uint64_t cluster = *report.cluster;
+  const auto member_list = decode_member_list(bytes);
+  if (!member_list) return member_list.error().text();
+  // The ID of an initial member depends on its URLs and the token. The members of a restored cluster have
+  // other IDs, and no founders.
+  const auto is_known = [&](const kv::MemberInfo& initial) {
+    return std::ranges::find(report.founders, initial.id, &raft::Founder::member) != report.founders.end() ||
+           std::ranges::find(member_list->members, initial.id, &kv::MemberInfo::id) !=
+               member_list->members.end();
+  };
+  if (!report.founders.empty() && std::ranges::none_of(initial_.members, is_known)) {
+    return "it belongs to cluster " + raft::describe(raft::NodeId(cluster)) +
+           ", which has another --initial-cluster-token or --initial-cluster";
+  }
+  cluster_ = cluster;
+  founders_ = report.founders;
+  replaces_.reset();
+  const std::vector<std::string> own = raft::sorted(texts(config_.initial_advertise_peer_urls));
+  const raft::NodeId successor(kv::successor_id(own, file_.state.self.nonce));
+  const std::vector<kv::MemberInfo>& members = member_list->members;
+  for (const kv::MemberInfo& member : members) {
+    if (member.id == successor) {
+      joined_ = MemberList{.cluster = cluster, .self = successor, .members = members};
+      break;
+    }
+    if (raft::sorted(member.peer_urls) != own)
+      add_peer(member.name, member.peer_urls, std::nullopt);  // it may be the leader
+  }
+  if (const auto* const lost = kv::find_lost_member(members, own)) replaces_ = lost->id;
+  return "";
+}
+
+/// Says what this member waits for: always to the service manager, and from time to time in the log.
+void FirstStart::report() {
+  const auto now = config_.environment.now();
+  const std::string text = printable(waits_for());
+  waiting_(text);
+  const auto since = now - std::max(logged_at_, started_);
+  if (since < kLogIntervalMin || (text == logged_ && since < kLogInterval)) return;
+  log_event(log_, raft::LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
+  logged_ = text;
+  logged_at_ = now;
+}
+
+std::string FirstStart::waits_for() const {
+  if (cluster_) {
+    const std::string urls = raft::comma_list(texts(config_.initial_advertise_peer_urls));
+    const std::string text =
+        "the data directory is empty, but cluster " + raft::describe(raft::NodeId(*cluster_)) + " exists";
+    if (!replaces_) {
+      return text + " and has no member with the peer URLs " + urls + "; add it: kvctl member add " +
+             config_.name + " --peer-urls=" + urls;
+    }
+    const auto said =
+        std::ranges::find_if(peers_, [](const Peer& peer) { return !peer.replacement.empty(); });
+    return text + "; waiting to replace member " + raft::describe(*replaces_) + " there" +
+           (said == peers_.end() ? "" : ": " + said->replacement);
+  }
+  std::string list;
+  const std::vector<raft::NodeId> awaited = founding_->awaited();
+  for (const Peer& peer : peers_) {
+    if (!peer.member || std::ranges::find(awaited, *peer.member) == awaited.end()) continue;
+    list += (list.empty() ? "" : ", ") + peer.name + " at " + raft::comma_list(peer.urls) +
+            (peer.problem.empty() ? "" : " (" + peer.problem + ")");
+  }
+  return "waiting for " + list + " to found the cluster";
+}
+
+FirstStart::Clock::time_point FirstStart::next_event() const {
+  auto next = config_.environment.now() + kLogIntervalMin;
+  for (const Peer& peer : peers_) {
+    if (peer.pending < kPendingMax) next = std::min(next, peer.ask_at);
+  }
+  return next;
+}
+
+}  // namespace kv::member

@@ -1,0 +1,110 @@
+// The first start of an initial member. It founds the cluster together with the others (libraft/founding). If
+// they have done so without it, because its data is lost or it comes late, it asks the cluster to replace it,
+// and joins with another ID. README.md describes all situations.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "libkv/member/config.h"
+#include "libkv/member/founding_file.h"
+#include "libkv/member/founding_message.h"
+#include "libkv/member/member_list.h"
+#include "libraft/base/log_event.h"
+#include "libraft/base/result.h"
+#include "libraft/founding/founding.h"
+#include "libraft/net/asio_transport.h"
+#include "libraft/net/member_list.h"
+
+namespace kv::member {
+
+/// As long as this object exists, it listens on the peer port and answers the other members.
+class FirstStart {
+ public:
+  using Progress = std::function<void(const std::string&)>;
+
+  /// Whether this is an initial member whose data directory does not belong to a cluster yet.
+  static bool is_due(const Config& config);
+
+  /// `waiting` is called with a description of what this member waits for. `config` must exist longer than
+  /// this object.
+  FirstStart(const Config& config, raft::LogSink log, Progress waiting);
+  /// Opens the peer port. Errors: kUnavailable (the port is in use), kMismatch (the data directory is not
+  /// empty), kInvalidArgument (certificates).
+  raft::Result<void> open();
+
+  /// Returns the member that the data directory belongs to from now on. Waits for the other members as long
+  /// as necessary. Fails only if the disk does, or `stop` is requested.
+  raft::Result<MemberList> wait(const std::stop_token& stop);
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  /// Another member that is asked regularly.
+  struct Peer {
+    std::string name;
+    std::vector<std::string> urls;  // sorted
+    std::vector<raft::Endpoint> endpoints;
+    std::optional<raft::NodeId> member = {};  // its ID, if it is an initial member
+    std::uint64_t requests = 0;               // number sent; only the response to the last one counts
+    std::size_t pending = 0;                  // requests that are not done
+    Clock::time_point asked_at = {};
+    Clock::time_point ask_at = {};
+    bool was_asked = false;            // it has responded, or failed to do so
+    raft::FoundingReport report = {};  // its last response
+    std::string problem = {};          // why it has not responded as expected
+    std::string replacement = {};      // what it said about the replacement of this member
+  };
+
+  void add_peer(const std::string& name, const std::vector<std::string>& urls,
+                std::optional<raft::NodeId> member);
+  void ask_peers();
+  void ask(Peer& peer);
+  void on_response(Peer& peer, const raft::Result<std::string>& bytes);
+  std::string on_cluster(const raft::FoundingReport& report, const std::string& member_list);
+  [[nodiscard]] std::string find_difference(const FoundingResponse& response) const;
+  raft::Result<void> store();
+  void publish_state();
+  void publish(const FoundingResponse& response);
+  std::string respond(std::string_view request);
+  void report();
+  [[nodiscard]] std::string waits_for() const;
+  [[nodiscard]] FoundingRequest request() const;
+  [[nodiscard]] Clock::time_point next_event() const;
+
+  const Config& config_;
+  const raft::LogSink log_;
+  const Progress waiting_;
+  const MemberList initial_;
+  const Clock::time_point started_ = config_.environment.now();
+  FoundingFile file_;
+  std::optional<raft::Founding> founding_;
+  std::list<Peer> peers_;  // requests refer to them
+  /// The cluster that exists without this member, its founders as far as they are known, and the member in it
+  /// that has the peer URLs of this one.
+  std::optional<std::uint64_t> cluster_;
+  raft::Founders founders_;
+  std::optional<raft::NodeId> replaces_;
+  std::optional<MemberList> joined_;  // the replacement is complete
+  std::string logged_;                // what report() has logged last, and when
+  Clock::time_point logged_at_;
+
+  std::mutex mutex_;  // guards the following members
+  FoundingResponse response_;
+  std::map<raft::NodeId, FoundingRequest>
+      requests_;  // of initial members, since the last call of ask_peers()
+
+  std::unique_ptr<raft::MemberListClient> client_;
+  std::unique_ptr<raft::PeerTransport> transport_;  // last, because its thread uses the other members
+};
+
+}  // namespace kv::member

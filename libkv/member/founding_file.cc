@@ -1,0 +1,82 @@
+#include "libkv/member/founding_file.h"
+
+#include <charconv>
+#include <cstdio>
+#include <string_view>
+
+#include "libraft/base/checksum.h"
+#include "libraft/base/url.h"
+
+namespace kv::member {
+namespace {
+
+// Each line begins with one of these words. All numbers have 16 hexadecimal digits.
+constexpr std::string_view kFoundingFormat = "kvd founding, format 1\n";
+constexpr std::string_view kOptionsWord = "options";
+constexpr std::string_view kSelfWord = "self";
+constexpr std::string_view kMemberWord = "member";
+constexpr std::string_view kFounderWord = "founder";
+constexpr std::string_view kChecksumWord = "checksum";
+
+std::string padded_hex(std::uint64_t number) {
+  char digits[17];
+  std::snprintf(digits, sizeof digits, "%016llx", static_cast<unsigned long long>(number));
+  return digits;
+}
+
+std::uint64_t number(std::string_view digits) {
+  std::uint64_t value = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), value, 16);
+  return value;
+}
+
+void append(std::string& text, std::string_view word, std::uint64_t first, const std::string& second) {
+  text.append(word)
+      .append(" ")
+      .append(padded_hex(first))
+      .append(second.empty() ? "" : " " + second)
+      .append("\n");
+}
+
+std::string render(const FoundingFile& file) {
+  std::string text(kFoundingFormat);
+  append(text, kOptionsWord, file.options, "");
+  append(text, kSelfWord, file.state.self.member.value(), padded_hex(file.state.self.nonce));
+  for (const kv::MemberInfo& member : file.members)
+    append(text, kMemberWord, member.id.value(), raft::comma_list(member.peer_urls));
+  for (const raft::Founder& founder : file.state.founders)
+    append(text, kFounderWord, founder.member.value(), padded_hex(founder.nonce));
+  append(text, kChecksumWord, raft::checksum(text), "");
+  return text;
+}
+
+/// Does not check the format. The caller compares the file with what render() writes for the result.
+FoundingFile parse_founding(std::string_view text) {
+  FoundingFile file;
+  for (const std::string_view line : raft::split_list(text, '\n')) {
+    auto words = raft::split_list(line, ' ');
+    words.resize(3);
+    const raft::NodeId id(number(words[1]));
+    if (words[0] == kOptionsWord) file.options = number(words[1]);
+    if (words[0] == kSelfWord) file.state.self = {id, number(words[2])};
+    if (words[0] == kFounderWord) file.state.founders.push_back({id, number(words[2])});
+    if (words[0] != kMemberWord) continue;
+    const auto urls = raft::split_list(words[2]);
+    file.members.push_back({.id = id, .peer_urls = {urls.begin(), urls.end()}});
+  }
+  return file;
+}
+
+}  // namespace
+
+std::optional<FoundingFile> read_founding_file(const DataDirectory& directory) {
+  const std::string text = directory.read(directory.founding_file()).value_or("");
+  FoundingFile file = parse_founding(text);
+  return text == render(file) ? std::optional(std::move(file)) : std::nullopt;
+}
+
+raft::Result<void> write_founding_file(const DataDirectory& directory, const FoundingFile& file) {
+  return directory.write(directory.founding_file(), render(file));
+}
+
+}  // namespace kv::member

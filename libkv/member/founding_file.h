@@ -1,0 +1,32 @@
+// The file `founding` in the data directory of an initial member: what it must remember while the cluster is
+// being founded (libraft/founding), and later who has founded it (FORMAT.md).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "libkv/directory/data_directory.h"
+#include "libkv/machine/member_info.h"
+#include "libraft/base/result.h"
+#include "libraft/founding/founding.h"
+
+namespace kv::member {
+
+struct FoundingFile {
+  /// A hash of the options that describe the initial cluster. With other options, the founding begins again.
+  std::uint64_t options = 0;
+  /// The initial members, with their IDs and peer URLs.
+  std::vector<kv::MemberInfo> members;
+  raft::FoundingState state;
+
+  bool operator==(const FoundingFile&) const = default;
+};
+
+/// Returns nothing if the file does not exist, is damaged, or was written by a newer version. It is then as
+/// if the data directory had been lost before the cluster was founded, which is safe.
+std::optional<FoundingFile> read_founding_file(const DataDirectory& directory);
+raft::Result<void> write_founding_file(const DataDirectory& directory, const FoundingFile& file);
+
+}  // namespace kv::member

@@ -1,0 +1,117 @@
+#include "libkv/member/last_start.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+#include "libraft/base/checksum.h"
+
+namespace kv::member {
+namespace {
+
+using raft::ErrorCode;
+using raft::fail;
+
+// The file consists of these lines. `replaces` may be missing or occur several times.
+constexpr std::string_view kFormat = "kvd last start, format 1\n";
+constexpr std::string_view kName = "name ";
+constexpr std::string_view kPeerUrls = "peer-urls ";
+constexpr std::string_view kReplaces = "replaces ";
+constexpr std::string_view kChecksum = "checksum ";
+
+/// Maximum number of replaced lists of URLs. There is one for each change that has not been announced to the
+/// cluster yet.
+constexpr std::size_t kReplacedMax = 8;
+
+using Urls = std::vector<std::string>;
+
+/// Replaces control characters. A name may contain any characters, but must fit on one line of the file.
+std::string one_line(std::string text) {
+  std::ranges::replace_if(text, [](unsigned char c) { return c < 0x20; }, '?');
+  return text;
+}
+
+Urls urls_of(std::string_view list) {
+  if (list.empty()) return {};
+  const auto urls = raft::split_list(list);
+  return {urls.begin(), urls.end()};
+}
+
+std::string render(const LastStart& start) {
+  std::string text(kFormat);
+  text.append(kName).append(start.name).append("\n");
+  text.append(kPeerUrls).append(raft::comma_list(start.peer_urls.urls)).append("\n");
+  for (const Urls& urls : start.peer_urls.replaces)
+    text.append(kReplaces).append(raft::comma_list(urls)).append("\n");
+  char checksum[17];
+  std::snprintf(checksum, sizeof(checksum), "%016llx", static_cast<unsigned long long>(raft::checksum(text)));
+  return text.append(kChecksum).append(checksum).append("\n");
+}
+
+/// Does not check the format. The caller compares the file with what render() writes for the result.
+LastStart parse(std::string_view text) {
+  LastStart start;
+  while (!text.empty()) {
+    const auto end = std::min(text.find('\n'), text.size() - 1);
+    const std::string_view line = text.substr(0, end);
+    text.remove_prefix(end + 1);
+    if (line.starts_with(kName)) start.name = line.substr(kName.size());
+    if (line.starts_with(kPeerUrls)) start.peer_urls.urls = urls_of(line.substr(kPeerUrls.size()));
+    if (line.starts_with(kReplaces))
+      start.peer_urls.replaces.push_back(urls_of(line.substr(kReplaces.size())));
+  }
+  return start;
+}
+
+}  // namespace
+
+raft::Result<std::optional<LastStart>> read_last_start(const DataDirectory& directory) {
+  const std::string path = directory.last_start_file();
+  const auto text = directory.read(path);
+  if (!text) return std::optional<LastStart>();
+  LastStart start = parse(*text);
+  if (text != render(start)) {
+    return fail(ErrorCode::kMismatch, path,
+                "is corrupt or was written by a newer version; if kvctl member list shows the current peer "
+                "URLs of this member, remove the file and start kvd again");
+  }
+  return std::optional(std::move(start));
+}
+
+raft::Result<void> write_last_start(const DataDirectory& directory, const LastStart& start) {
+  return directory.write(directory.last_start_file(), render(start));
+}
+
+LastStart make_last_start(const std::optional<LastStart>& last, const Config& config, const Urls& known) {
+  LastStart start{.name = one_line(config.name), .peer_urls = {}};
+  const Urls configured = raft::sorted(texts(config.initial_advertise_peer_urls));
+  if (!last) {
+    start.peer_urls.urls = configured;
+    return start;
+  }
+  start.peer_urls = last->peer_urls;
+  // Without the option, the URLs are not announced. The option is only needed for the first start, and may
+  // have been removed since.
+  if (!config.sets_peer_urls || configured == last->peer_urls.urls) return start;
+  auto& replaces = start.peer_urls.replaces;
+  for (const Urls& urls : {raft::sorted(known), last->peer_urls.urls}) {
+    if (std::ranges::find(replaces, urls) == replaces.end()) replaces.push_back(urls);
+  }
+  std::erase(replaces, configured);
+  if (replaces.size() > kReplacedMax) replaces.erase(replaces.begin(), replaces.end() - kReplacedMax);
+  start.peer_urls.urls = configured;
+  return start;
+}
+
+raft::Result<void> check_owner(const std::string& name, const Urls& peer_urls, const Config& config) {
+  const Urls configured = raft::sorted(texts(config.initial_advertise_peer_urls));
+  if (one_line(name) == one_line(config.name) || raft::sorted(peer_urls) == configured) return {};
+  return fail(
+      ErrorCode::kMismatch, config.data_dir,
+      "belongs to member '" + name + "' with the peer URLs " + raft::comma_list(peer_urls) +
+          ", but the options are those of '" + config.name + "' with " + raft::comma_list(configured) +
+          "; use another --data-dir; to change both the name and the peer URLs of this member, restart it "
+          "after each change");
+}
+
+}  // namespace kv::member

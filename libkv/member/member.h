@@ -1,0 +1,59 @@
+// A complete member of a cluster: disk, log, state machine, connections to peers, replica, and the servers
+// for clients. They are started in this order and stopped in reverse order.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "libkv/member/config.h"
+#include "libraft/base/log_event.h"
+#include "libraft/base/result.h"
+
+namespace kv::member {
+
+/// What a start is doing. Called on the caller's thread and others. Both may be null.
+struct StartProgress {
+  std::function<void(const std::string&)> step;     ///< the current step
+  std::function<void(const std::string&)> waiting;  ///< the start waits for other members, maybe for long
+};
+
+/// Used by one thread at a time, except for server(). libkv/example/member.cc shows how to embed one.
+class KV_EXPORT Member {
+ public:
+  /// Starts a member. It serves clients once the cluster knows its name and addresses, or after a few
+  /// seconds; tick() checks this. The first start of an initial member waits until the cluster has been
+  /// founded, or `stop` is requested (kCancelled). Other errors: kInvalidArgument (`config`), kMismatch (the
+  /// data belongs to another member), kUnavailable (a port is in use), and those of the disk.
+  static raft::Result<std::unique_ptr<Member>> start(Config config, raft::LogSink log = {},
+                                                     StartProgress progress = {},
+                                                     const std::stop_token& stop = {});
+  virtual ~Member() = default;
+
+  /// Calls tick() until `done` returns true. Returns the error of tick(), or kUnavailable if must_restart().
+  virtual raft::Result<void> run_until(const std::function<bool()>& done) = 0;
+  /// Reads, writes and watches in this process, from any thread. It and its views are valid until stop().
+  [[nodiscard]] virtual KvServer& server() = 0;
+
+  /// Returns true once this member serves clients, knows a leader, and the cluster knows its name and
+  /// addresses.
+  [[nodiscard]] virtual bool ready() const = 0;
+  /// Returns true while this member serves clients, but knows no leader.
+  [[nodiscard]] virtual bool lacks_leader() const = 0;
+  /// Returns one line for systemd and users: the member's role, or what it is waiting for.
+  [[nodiscard]] virtual std::string status_line() const = 0;
+  /// Returns false if a thread of the replica has made no progress since the last call.
+  [[nodiscard]] virtual bool alive() = 0;
+  /// Returns true if this member must be stopped and started again. Its state has diverged from that of the
+  /// majority, and the next start replaces it by the state of another member.
+  [[nodiscard]] virtual bool must_restart() = 0;
+  /// Must be called a few times a second. Informs the cluster of this member's name and addresses, and
+  /// updates metrics. After an error the member must be stopped: its disk has failed, or it was removed from
+  /// the cluster (kMismatch).
+  virtual raft::Result<void> tick() = 0;
+  /// Completes open requests, transfers leadership and closes everything. Takes at most about `limit`.
+  virtual void stop(std::chrono::milliseconds limit) = 0;
+};
+
+}  // namespace kv::member

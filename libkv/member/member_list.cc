@@ -1,0 +1,220 @@
+#include "libkv/member/member_list.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "libkv/machine/ids.h"
+#include "libkv/machine/member_rows.h"
+#include "libkv/member/founding_file.h"
+#include "libkv/member/last_start.h"
+#include "libkv/member/node_options.h"
+#include "libraft/base/bytes.h"
+#include "libraft/core/describe.h"
+#include "libraft/net/member_list.h"
+
+namespace kv::member {
+namespace {
+
+using raft::ErrorCode;
+using raft::fail;
+
+/// How long it may take until all members know that a member was added, and how often to ask them.
+constexpr std::chrono::milliseconds kPropagationTimeout{3000};
+constexpr std::chrono::milliseconds kRequestInterval{200};
+
+raft::Error already_started_error(const kv::MemberInfo& member, const Config& config) {
+  return {ErrorCode::kMismatch, config.data_dir,
+          "is empty, but member " + raft::describe(member.id) + " (" + member.name +
+              ") has already been started with another data directory; use that directory, or, if its data "
+              "is lost, replace the member: kvctl member replace " +
+              raft::describe(member.id) + " NAME --peer-urls=URL"};
+}
+
+raft::Result<MemberList> member_list_for_joining(const Config& config) {
+  ASSIGN_OR_RETURN(MemberList member_list, fetch_member_list(config));
+  const std::vector<std::string> own = raft::sorted(texts(config.initial_advertise_peer_urls));
+  const kv::MemberInfo* started = nullptr;
+  for (const kv::MemberInfo& member : member_list.members) {
+    if (raft::sorted(member.peer_urls) != own) continue;
+    if (member.name.empty()) {
+      member_list.self = member.id;
+      return member_list;
+    }
+    started = &member;  // A member that is being replaced may have the same URLs.
+  }
+  if (started != nullptr) return fail(already_started_error(*started, config));
+  return fail(ErrorCode::kInvalidArgument, "--initial-advertise-peer-urls",
+              "cluster " + raft::describe(raft::NodeId(member_list.cluster)) +
+                  " has no member with the peer URLs " + raft::comma_list(own) +
+                  "; add it first: kvctl member add " + config.name +
+                  " --peer-urls=" + raft::comma_list(own));
+}
+
+/// Returns the addresses of other members in the settings.
+std::vector<std::string> peer_urls_in_settings(const Config& config) {
+  if (config.join_token) return config.join_peers;
+  std::vector<std::string> all;
+  for (const auto& [name, urls] : config.initial_cluster) {
+    if (name != config.name) all.insert(all.end(), urls.begin(), urls.end());
+  }
+  return all;
+}
+
+const kv::MemberInfo* find(const MemberList& member_list, std::uint64_t id) {
+  const auto found = std::ranges::find(member_list.members, raft::NodeId(id), &kv::MemberInfo::id);
+  return found == member_list.members.end() ? nullptr : &*found;
+}
+
+std::string hex(std::uint64_t id) {
+  return raft::describe(raft::NodeId(id));
+}
+
+raft::Error unknown_member_error(const Identity& token, const Config& config) {
+  return {ErrorCode::kMismatch, "--token",
+          "is for member " + hex(token.member) + ", which is no longer in cluster " + hex(token.cluster) +
+              "; add it again: kvctl member add " + config.name +
+              " --promote --peer-urls=" + raft::comma_list(texts(config.initial_advertise_peer_urls))};
+}
+
+/// Asks the other members about the member that the token is for. Some of them may not have applied its
+/// addition yet, so all are asked repeatedly for a while.
+raft::Result<MemberList> member_list_for_token(const Config& config) {
+  const Identity& token = *config.join_token;
+  const auto until = config.environment.now() + kPropagationTimeout;
+  for (;;) {
+    raft::Error error = unknown_member_error(token, config);
+    for (const std::string& url : config.join_peers) {
+      auto member_list = fetch_member_list_from(config, url);
+      if (!member_list) {
+        error = std::move(member_list.error());
+        continue;
+      }
+      if (member_list->cluster != token.cluster) {
+        return fail(ErrorCode::kMismatch, "--token",
+                    "is for cluster " + hex(token.cluster) + ", but " + url + " belongs to cluster " +
+                        hex(member_list->cluster));
+      }
+      const kv::MemberInfo* const self = find(*member_list, token.member);
+      if (self != nullptr && !self->name.empty()) return fail(already_started_error(*self, config));
+      member_list->self = raft::NodeId(token.member);
+      if (self != nullptr) return member_list;
+    }
+    if (config.environment.now() >= until) return fail(std::move(error));
+    config.environment.sleep(kRequestInterval);
+  }
+}
+
+/// Returns the member that a data directory in use belongs to, even if the options for the first start have
+/// changed since.
+raft::Result<MemberList> member_list_for_identity(const Config& config, const Identity& identity) {
+  const auto& token = config.join_token;
+  if (token && (token->cluster != identity.cluster || token->member != identity.member)) {
+    return fail(ErrorCode::kMismatch, config.data_dir,
+                "belongs to member " + hex(identity.member) + " of cluster " + hex(identity.cluster) +
+                    ", but --token is for member " + hex(token->member) + " of cluster " +
+                    hex(token->cluster) + "; use another --data-dir");
+  }
+  ASSIGN_OR_RETURN(const auto last, read_last_start(config.directory()));
+  if (last) RETURN_IF_ERROR(check_owner(last->name, last->peer_urls.urls, config));
+  const MemberList known{.cluster = identity.cluster, .self = raft::NodeId(identity.member)};
+  if (config.joins) return known;
+  // The first start may have failed before the initial state was written.
+  if (auto founding = read_founding_file(config.directory())) {
+    const bool is_founder = founding->state.self.member == known.self &&
+                            raft::founded_cluster(founding->state.founders) == known.cluster;
+    if (!is_founder) return known;
+    return MemberList{.cluster = known.cluster,
+                      .self = known.self,
+                      .members = std::move(founding->members),
+                      .is_initial_member = true};
+  }
+  // Versions that did not write this file computed the ID of the cluster from those of its members.
+  MemberList initial = initial_member_list(config);
+  std::vector<std::uint64_t> ids;
+  for (const kv::MemberInfo& member : initial.members) ids.push_back(member.id.value());
+  initial.cluster = kv::cluster_id(ids);
+  const bool same = initial.cluster == known.cluster && initial.self == known.self;
+  return same || !config.directory().is_in_use() ? initial : known;
+}
+
+}  // namespace
+
+MemberList initial_member_list(const Config& config) {
+  MemberList member_list{.is_initial_member = true};
+  for (const auto& [name, urls] : config.initial_cluster) {
+    const raft::NodeId id(kv::member_id(urls, config.initial_cluster_token));
+    // A member announces its name through the log once it has started (ETCD_API.md#cluster).
+    member_list.members.push_back({.id = id, .peer_urls = urls});
+    if (name == config.name) member_list.self = id;
+  }
+  std::ranges::sort(member_list.members, {}, &kv::MemberInfo::id);
+  return member_list;
+}
+
+raft::Result<MemberList> fetch_member_list_from(const Config& config, const std::string& peer_url,
+                                                std::chrono::milliseconds timeout) {
+  ASSIGN_OR_RETURN(const Url url, raft::parse_url(peer_url));
+  ASSIGN_OR_RETURN(const auto client, config.environment.member_list_client(peer_tls_of(config)));
+  std::optional<raft::Result<std::string>> bytes;
+  client->request({url.host, url.port}, "", timeout,
+                  [&bytes](auto response) { bytes = std::move(response); });
+  while (!bytes) client->run_until(config.environment.now() + timeout);
+  return *bytes ? decode_member_list(**bytes) : fail(bytes->error());
+}
+
+std::string encode_member_list(std::uint64_t cluster, const std::vector<kv::MemberInfo>& members) {
+  std::string bytes;
+  raft::ByteWriter writer(bytes);
+  writer.u8(kMemberListFormat);
+  writer.u64(cluster);
+  writer.varint(members.size());
+  for (const kv::MemberInfo& member : members) {
+    const auto [key, value] = kv::member_row(member);
+    writer.bytes(key);
+    writer.bytes(value);
+  }
+  return bytes;
+}
+
+raft::Result<MemberList> decode_member_list(std::string_view bytes) {
+  raft::ByteReader reader(bytes);
+  if (const std::uint8_t format = reader.u8(); reader.ok() && format != kMemberListFormat) {
+    return fail(ErrorCode::kMismatch, "member list", "unknown format " + std::to_string(format));
+  }
+  MemberList member_list;
+  member_list.cluster = reader.u64();
+  const std::uint64_t count = reader.varint();
+  if (count > raft::kMembersMax) reader.reject();
+  for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
+    const std::string_view key = reader.bytes();
+    const std::string_view value = reader.bytes();
+    if (!reader.ok()) break;
+    ASSIGN_OR_RETURN(kv::DecodedMember member, kv::decode_member(key, value));
+    member_list.members.push_back(std::move(member.member));
+  }
+  if (!reader.done()) return fail(ErrorCode::kCorruption, "member list", "malformed");
+  return member_list;
+}
+
+raft::Result<MemberList> fetch_member_list(const Config& config) {
+  std::string connection_errors;
+  for (const std::string& url : peer_urls_in_settings(config)) {
+    auto member_list = fetch_member_list_from(config, url);
+    if (member_list) return member_list;
+    if (member_list.error().code != ErrorCode::kUnavailable) return fail(std::move(member_list.error()));
+    connection_errors += (connection_errors.empty() ? "" : "; ") + member_list.error().text();
+  }
+  const std::string source = config.join_token ? "--peer" : "--initial-cluster";
+  return fail(ErrorCode::kUnavailable, "no member listed in " + source + " responded",
+              connection_errors.empty() ? "it lists only this member" : connection_errors);
+}
+
+raft::Result<MemberList> find_member_list(const Config& config) {
+  const auto identity = config.directory().identity();
+  if (!identity && identity.error().code != ErrorCode::kNotFound) return fail(identity.error());
+  if (identity) return member_list_for_identity(config, *identity);
+  if (config.join_token) return member_list_for_token(config);
+  return member_list_for_joining(config);
+}
+
+}  // namespace kv::member

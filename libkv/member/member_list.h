@@ -1,0 +1,56 @@
+// Finds out which members the cluster has, and which of them this is, before anything is opened
+// (ETCD_API.md#ids).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "libkv/machine/member_info.h"
+#include "libkv/member/config.h"
+#include "libraft/base/result.h"
+#include "libraft/core/types.h"
+
+namespace kv::member {
+
+inline constexpr std::uint8_t kMemberListFormat = 1;
+
+/// Maximum time to wait for the response of one address. When several members are started for the first time,
+/// some may not be running yet.
+inline constexpr std::chrono::milliseconds kRequestTimeout{2000};
+
+struct MemberList {
+  std::uint64_t cluster = 0;
+  raft::NodeId self;
+  /// The known members, for their addresses. For an initial member, these are the initial members of the
+  /// cluster.
+  std::vector<kv::MemberInfo> members;
+  /// Whether this is one of the initial members, and creates the state from `members`. Other members have no
+  /// state until they receive a snapshot.
+  bool is_initial_member = false;
+};
+
+/// Encodes the response to request_member_list (libraft/net/member_list.h): the cluster and its members.
+std::string encode_member_list(std::uint64_t cluster, const std::vector<kv::MemberInfo>& members);
+/// Returns kCorruption for invalid data, and kMismatch for a newer format. `self` and `is_initial_member` are
+/// not part of the encoding.
+raft::Result<MemberList> decode_member_list(std::string_view bytes);
+
+/// Asks the other members in the settings, one after the other, and returns the first response. Returns
+/// kUnavailable if none responds.
+raft::Result<MemberList> fetch_member_list(const Config& config);
+/// The same for the member at one peer URL.
+raft::Result<MemberList> fetch_member_list_from(const Config& config, const std::string& peer_url,
+                                                std::chrono::milliseconds timeout = kRequestTimeout);
+
+/// Returns the members of a new cluster according to the settings. The cluster has no ID yet.
+MemberList initial_member_list(const Config& config);
+
+/// Returns which member this is, except at the first start of an initial member (first_start.h). If the data
+/// directory is in use, it belongs to that member. Otherwise, the other members are asked for the member that
+/// was added with this one's peer URLs, which takes up to a few seconds. Returns kMismatch if this member has
+/// already been started with another data directory: without its data, it could vote twice in the same term.
+raft::Result<MemberList> find_member_list(const Config& config);
+
+}  // namespace kv::member

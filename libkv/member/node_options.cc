@@ -1,0 +1,125 @@
+#include "libkv/member/node_options.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "libkv/member/open_files.h"
+#include "libkv/server/space/space_policy.h"
+
+namespace kv::member {
+namespace {
+
+using std::chrono::milliseconds;
+
+/// A tick is a tenth of a heartbeat interval, so that it is unlikely that two followers start an election in
+/// the same tick.
+constexpr int kTicksPerHeartbeat = 10;
+
+raft::ReplicaOptions replica_options(const Config& config, const MemberList& member_list) {
+  raft::ReplicaOptions options;
+  options.self = member_list.self;
+  options.tick = std::max(milliseconds(1), config.heartbeat_interval / kTicksPerHeartbeat);
+  const auto ticks = [&](milliseconds time) { return static_cast<std::uint32_t>(time / options.tick); };
+  options.core.heartbeat_ticks = ticks(config.heartbeat_interval);
+  options.core.election_ticks = ticks(config.election_timeout);
+  options.core.election_jitter_ticks = std::max(1U, options.core.election_ticks / 2);
+  options.core.pre_vote = config.pre_vote;
+  options.core.lease_reads = config.lease_reads;
+  options.core.election_priority = config.election_priority;
+  options.held_ticks_max = ticks(milliseconds(5000));
+  options.read_retry_ticks = ticks(milliseconds(500));
+  options.seed = config.environment.random();
+  options.compaction.entries = config.snapshot_count;
+  options.compaction.keep_entries = config.snapshot_catchup_entries;
+  options.snapshots.transit_ticks = ticks(milliseconds(1000));
+  options.snapshots.probe_ticks = ticks(milliseconds(500));
+  options.snapshots.give_up_ticks = ticks(milliseconds(300000));
+  return options;
+}
+
+}  // namespace
+
+raft::Result<void> complete_config(Config& config) {
+  config.wal_dir = config.directory().log();
+  config.joins |= config.join_token.has_value();
+  config.uses_peer_tls = std::ranges::any_of(config.listen_peer_urls, &Url::has_tls);
+  if (config.advertise_client_urls.empty()) config.advertise_client_urls = config.listen_client_urls;
+  auto& own = config.initial_advertise_peer_urls;
+  if (own.empty()) own = config.listen_peer_urls;
+  if (config.initial_cluster.empty()) config.initial_cluster[config.name] = texts(own);
+  const auto invalid = [](const char* field, const char* what) {
+    return raft::fail(raft::ErrorCode::kInvalidArgument, field, what);
+  };
+  if (config.data_dir.empty()) return invalid("data_dir", "must be set");
+  if (config.listen_peer_urls.empty()) return invalid("listen_peer_urls", "must name at least one URL");
+  if (config.heartbeat_interval.count() < 1 || config.election_timeout < 5 * config.heartbeat_interval)
+    return invalid("heartbeat_interval", "must be from 1 ms to a fifth of election_timeout");
+  if (config.joins || config.directory().is_in_use()) return {};
+  if (!config.initial_cluster.contains(config.name)) return invalid("initial_cluster", "must contain name");
+  const std::size_t members = config.initial_cluster.size();
+  if (config.bootstrap_expect > members ||
+      (config.bootstrap_expect > 0 && config.bootstrap_expect <= members / 2))
+    return invalid("bootstrap_expect", "must be 0, or a majority of initial_cluster");
+  return {};
+}
+
+std::optional<raft::TlsOptions> peer_tls_of(const Config& config) {
+  if (!config.uses_peer_tls) return std::nullopt;
+  return config.peer_tls;
+}
+
+raft::Result<raft::PeerAddress> address_of(const kv::MemberInfo& member) {
+  raft::PeerAddress address{.id = member.id, .endpoints = {}};
+  for (const std::string& text : member.peer_urls) {
+    ASSIGN_OR_RETURN(const Url url, raft::parse_url(text));
+    address.endpoints.push_back({url.host, url.port});
+  }
+  return address;
+}
+
+raft::Result<raft::AsioTransportOptions> transport_options(const Config& config,
+                                                           const MemberList& member_list, raft::LogSink log) {
+  raft::AsioTransportOptions options;
+  options.self = member_list.self;
+  options.cluster_id = member_list.cluster;
+  for (const Url& url : config.listen_peer_urls) options.listen.push_back({url.host, url.port});
+  for (const kv::MemberInfo& member : member_list.members) {
+    if (member.id == member_list.self) continue;
+    ASSIGN_OR_RETURN(auto peer, address_of(member));
+    options.peers.push_back(std::move(peer));
+  }
+  options.limits.descriptors_max = descriptor_limits().peers;
+  options.tls = peer_tls_of(config);
+  options.verify_peer_hosts = config.verify_peer_hosts;
+  options.random_seed = config.environment.random();
+  options.log = std::move(log);
+  return options;
+}
+
+kv::ReplicaServerOptions server_options(const Config& config, const MemberList& member_list,
+                                        const kv::OwnPeerUrls& peer_urls) {
+  kv::ReplicaServerOptions options;
+  options.cluster_id = member_list.cluster;
+  options.replica = replica_options(config, member_list);
+  options.request_timeout = milliseconds(5000) + 2 * config.election_timeout;
+  options.request_bytes_max = config.max_request_bytes;
+  options.strict_reconfig_check = config.strict_reconfig_check;
+  options.replace_lost_members = config.replace_lost_members;
+  options.quota_bytes = kv::quota_of(config.quota_bytes);
+  options.auto_compaction = config.auto_compaction;
+  options.watch_progress_interval = config.watch_progress_interval;
+  options.auth.tokens.ttl = config.auth_token_ttl;
+  options.auth.bcrypt_cost = config.bcrypt_cost;
+  options.peer_urls = peer_urls;
+  options.first_sequence =
+      static_cast<std::uint64_t>(config.environment.wall_time().time_since_epoch().count());
+  return options;
+}
+
+raft::Error with_option_name(std::string_view option, raft::Error error) {
+  if (error.code == raft::ErrorCode::kUnavailable)
+    error.where = "--" + std::string(option) + ": " + error.where;
+  return error;
+}
+
+}  // namespace kv::member

@@ -1,0 +1,34 @@
+// Converts the configuration to the options of libraft and libkv.
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+#include "libkv/member/config.h"
+#include "libkv/member/member_list.h"
+#include "libkv/server/replica_server.h"
+#include "libraft/net/asio_transport.h"
+
+namespace kv::member {
+
+/// Fills in what follows from other fields. Returns kInvalidArgument if a member cannot run with `config`.
+raft::Result<void> complete_config(Config& config);
+
+/// Returns nothing if the members do not use TLS between each other.
+std::optional<raft::TlsOptions> peer_tls_of(const Config& config);
+
+/// Returns the address on which a member listens for its peers, or kInvalidArgument if one of its URLs is
+/// invalid.
+raft::Result<raft::PeerAddress> address_of(const kv::MemberInfo& member);
+
+/// The options for the connections to peers. Returns kInvalidArgument if a peer URL is invalid.
+raft::Result<raft::AsioTransportOptions> transport_options(const Config& config,
+                                                           const MemberList& member_list, raft::LogSink log);
+
+kv::ReplicaServerOptions server_options(const Config& config, const MemberList& member_list,
+                                        const kv::OwnPeerUrls& peer_urls);
+
+/// Adds the name of the option to an error about an address that cannot be used.
+raft::Error with_option_name(std::string_view option, raft::Error error);
+
+}  // namespace kv::member

@@ -1,0 +1,386 @@
+#include "libkv/member/recovery.h"
+
+#include <leveldb/env.h>
+
+#include <algorithm>
+#include <cinttypes>
+#include <cstdio>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <memory>
+#include <utility>
+
+#include "libkv/directory/link_tree.h"
+#include "libkv/machine/complete_state.h"
+#include "libkv/machine/member_rows.h"
+#include "libkv/machine/state_directory.h"
+#include "libkv/machine/state_machine.h"
+#include "libkv/member/member_list.h"
+#include "libkv/snapshot/snapshot_rewriter.h"
+#include "libkv/snapshot/state_sink.h"
+#include "libraft/base/durable_file.h"
+#include "libraft/base/units.h"
+#include "libraft/core/describe.h"
+#include "libraft/disk/disk_env.h"
+#include "libraft/log/log_store.h"
+
+namespace kv::member {
+namespace {
+
+using raft::ErrorCode;
+using raft::fail;
+
+namespace fs = std::filesystem;
+
+constexpr std::chrono::milliseconds kProbeTimeout{1000};
+
+/// How much of the log and of the state is read at once.
+constexpr std::size_t kBatchBytes = 4U << 20U;
+
+/// Clients may have seen revisions that this member does not have. As after kvsnap restore, the new cluster
+/// must not use them again.
+constexpr std::int64_t kRevisionBump = 1'000'000'000;
+
+/// The file `recovery` in the data directory: what remains to be done from the point of no return on. When it
+/// is done, the file is renamed to `last-recovery`.
+struct RecoveryOrder {
+  Identity identity;
+  raft::EntryId base;  // the entry after which the new log begins
+  std::string copy;    // the name of a directory in the data directory
+};
+
+constexpr const char* kOrderFormat = "kvd recovery, format 1\ncluster %016" PRIx64 "\nmember %016" PRIx64
+                                     "\nindex %" PRIu64 "\nterm %" PRIu64 "\ncopy ";
+constexpr std::string_view kCopyPrefix = "before-recovery-";
+
+/// Everything that is needed only until the recovery is complete.
+std::string work_directory(const std::string& data_dir) {
+  return data_dir + "/recovery.partial";
+}
+std::string unfinished_copy(const std::string& data_dir) {
+  return work_directory(data_dir) + "/copy";
+}
+
+std::string render(const RecoveryOrder& order) {
+  char text[256];
+  std::snprintf(text, sizeof(text), kOrderFormat, order.identity.cluster, order.identity.member,
+                order.base.index.value(), order.base.term.value());
+  return text + order.copy + "\n";
+}
+
+raft::Result<std::optional<RecoveryOrder>> read_recovery_order(const std::string& path) {
+  std::ifstream in(path, std::ios::binary);
+  std::error_code error;
+  if (!in && !fs::exists(path, error)) return std::optional<RecoveryOrder>();
+  const std::string text{std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
+  RecoveryOrder order;
+  std::uint64_t index = 0;
+  std::uint64_t term = 0;
+  const int read =
+      std::sscanf(text.c_str(), kOrderFormat, &order.identity.cluster, &order.identity.member, &index, &term);
+  order.base = {raft::Index(index), raft::Term(term)};
+  const std::size_t copy = text.find(kCopyPrefix);
+  if (copy != std::string::npos) order.copy = text.substr(copy, text.size() - copy - 1);
+  if (read != 4 || order.copy.find('/') != std::string::npos || text != render(order)) {
+    return fail(ErrorCode::kMismatch, path, "has a format that this version does not support");
+  }
+  return std::optional(std::move(order));
+}
+
+/// Removes the work directory in the destructor.
+class WorkDirectory {
+ public:
+  explicit WorkDirectory(std::string path) : path_(std::move(path)) {}
+  ~WorkDirectory() {
+    std::error_code ignored;
+    fs::remove_all(path_, ignored);
+  }
+  WorkDirectory(const WorkDirectory&) = delete;
+  WorkDirectory& operator=(const WorkDirectory&) = delete;
+
+  raft::Result<void> create() const {
+    std::error_code error;
+    fs::remove_all(path_, error);
+    if (!error) fs::create_directory(path_, error);
+    if (error) return fail(ErrorCode::kIo, path_, error.message());
+    return {};
+  }
+
+ private:
+  const std::string path_;
+};
+
+/// Keeps members and other recoveries from opening the log. A database allows only one process at a time.
+raft::Result<std::shared_ptr<void>> lock_log(const DataDirectory& directory) {
+  if (directory.has_log()) return directory.lock_log();
+  return fail(ErrorCode::kNotFound, directory.log(), "contains no Raft log; check --data-dir and --wal-dir");
+}
+
+/// Applies all entries of the log in `directory` to the state beside it.
+raft::Result<kv::CompleteState> apply_log(const RecoveryOptions& options, leveldb::Env& env,
+                                          const DataDirectory& directory, const Identity& identity) {
+  options.progress("reading the log and the database");
+  return kv::open_complete_state({.env = &env,
+                                  .paths = {.states = directory.states(), .log = directory.log()},
+                                  .cluster_id = identity.cluster,
+                                  .self = raft::NodeId(identity.member),
+                                  .uncommitted = true,
+                                  .progress = [&options](raft::Index applied, raft::Index last) {
+                                    options.progress("applying the log: entry " +
+                                                     std::to_string(applied.value()) + " of " +
+                                                     std::to_string(last.value()));
+                                  }});
+}
+
+/// Writes the state to `path` as that of a new cluster with one member.
+raft::Result<kv::SnapshotHeader> write_new_state(const RecoveryOptions& options, leveldb::Env& env,
+                                                 const kv::KvStateMachine& machine, raft::EntryId base,
+                                                 std::uint64_t cluster, const kv::MemberInfo& self,
+                                                 const std::string& path) {
+  ASSIGN_OR_RETURN(const auto source, machine.open_snapshot());
+  kv::StateSink sink({.env = &env, .path = path, .cluster_id = cluster});
+  kv::SnapshotRewriter rewriter(
+      {.cluster_id = cluster,
+       .first = base,
+       .configuration = {.index = base.index,
+                         .members = {.voters = {self.id}, .outgoing = {}, .learners = {}}},
+       .members = {kv::member_row(self)},
+       .bump = kRevisionBump});
+  std::uint64_t done = 0;
+  for (;;) {
+    ASSIGN_OR_RETURN(const std::string bytes, source->read(kBatchBytes));
+    if (bytes.empty()) break;
+    RETURN_IF_ERROR(rewriter.push(bytes));
+    RETURN_IF_ERROR(sink.write(rewriter.take()));
+    done += bytes.size();
+    options.progress("writing the database of the new cluster: " + raft::format_bytes(done));
+  }
+  if (auto whole = rewriter.finish(); !whole) return fail(std::move(whole.error()));
+  RETURN_IF_ERROR(sink.write(rewriter.take()));
+  ASSIGN_OR_RETURN(kv::SnapshotHeader header, sink.finish());
+  sink.take().reset();
+  return header;
+}
+
+/// Links everything that the recovery changes.
+raft::Result<void> copy_old_data(const RecoveryOptions& options) {
+  options.progress("copying the old data");
+  const std::string copy = unfinished_copy(options.data_dir);
+  std::error_code error;
+  fs::create_directory(copy, error);
+  if (error) return fail(ErrorCode::kIo, copy, error.message());
+  const DataDirectory old(options.data_dir);
+  for (const std::string& part : {old.identity_file(), old.last_start_file(), old.states()}) {
+    if (fs::exists(part, error)) RETURN_IF_ERROR(link_tree(part, copy + part.substr(old.root().size())));
+  }
+  RETURN_IF_ERROR(link_tree(options.wal_dir, DataDirectory(copy).log()));
+  return raft::sync_path(copy);
+}
+
+/// Returns a name that does not exist yet. The old cluster can have been recovered before, from this copy.
+std::string name_of_copy(const std::string& data_dir, std::uint64_t cluster) {
+  const std::string name = std::string(kCopyPrefix) + raft::describe(raft::NodeId(cluster));
+  std::string unused = name;
+  std::error_code error;
+  for (int i = 2; fs::exists(data_dir + "/" + unused, error); ++i) unused = name + "-" + std::to_string(i);
+  return unused;
+}
+
+bool is_only_member(const kv::KvStateMachine& machine, raft::NodeId self) {
+  const raft::Membership alone{.voters = {self}, .outgoing = {}, .learners = {}};
+  return machine.members().size() == 1 && machine.configuration().members == alone;
+}
+
+/// Returns this member as the new cluster will know it, and removes it from `members`.
+raft::Result<kv::MemberInfo> take_self(std::vector<kv::MemberInfo>& members, const Identity& identity,
+                                       const std::string& data_dir) {
+  const auto found = std::ranges::find(members, raft::NodeId(identity.member), &kv::MemberInfo::id);
+  if (found == members.end()) {
+    return fail(ErrorCode::kMismatch, data_dir,
+                members.empty() ? "contains no data: this member was still joining its cluster"
+                                : "belongs to a member that was removed from its cluster; kvsnap restore can "
+                                  "create a new cluster from its data");
+  }
+  kv::MemberInfo self = std::move(*found);
+  members.erase(found);
+  self.learner = false;
+  self.promote_when_caught_up = false;
+  self.replaces.reset();
+  return self;
+}
+
+raft::Result<void> check_others_stopped(const RecoveryOptions& options, std::uint64_t cluster,
+                                        const std::vector<kv::MemberInfo>& others) {
+  for (const kv::MemberInfo& member : others) {
+    options.progress("checking that member " + raft::describe(member.id) + " is not running");
+    if (!options.is_running(cluster, member)) continue;
+    return fail(ErrorCode::kUnavailable, options.data_dir,
+                "was not recovered, because member " + raft::describe(member.id) + " (" + member.name +
+                    ") is running at " + raft::comma_list(member.peer_urls) +
+                    "; if a majority of the members can run, start this one as well; otherwise stop that "
+                    "one first");
+  }
+  return {};
+}
+
+/// A diverged state must not become the only one.
+raft::Result<void> check_not_diverged(const std::string& data_dir) {
+  std::error_code error;
+  const std::string order = DataDirectory(data_dir).resync_file();
+  if (!fs::exists(order, error)) return {};
+  return fail(ErrorCode::kMismatch, order,
+              "exists, because the data of this member had diverged from that of the majority; recover "
+              "another member, or restore a backup with kvsnap restore");
+}
+
+raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& options) {
+  const std::string& data_dir = options.data_dir;
+  ASSIGN_OR_RETURN(const Identity old, DataDirectory(data_dir).identity());
+  RETURN_IF_ERROR(check_not_diverged(data_dir));
+  ASSIGN_OR_RETURN(auto lock, lock_log({data_dir, options.wal_dir}));
+  const WorkDirectory work(work_directory(data_dir));
+  RETURN_IF_ERROR(work.create());
+  RETURN_IF_ERROR(copy_old_data(options));
+  // The log is applied to a second copy, because entries that are not committed must not get into the old
+  // state: the other members may come back before the recovery is complete.
+  const std::string applied = work_directory(data_dir) + "/applied";
+  RETURN_IF_ERROR(link_tree(unfinished_copy(data_dir), applied));
+
+  const auto env = raft::make_disk_env({});
+  ASSIGN_OR_RETURN(kv::CompleteState state, apply_log(options, *env, applied, old));
+  if (is_only_member(*state.machine, raft::NodeId(old.member))) return std::optional<Recovery>();
+  Recovery recovery{.identity = {draw_id(), old.member}, .others = state.machine->members()};
+  ASSIGN_OR_RETURN(const kv::MemberInfo self, take_self(recovery.others, old, data_dir));
+  RETURN_IF_ERROR(check_others_stopped(options, old.cluster, recovery.others));
+  recovery.name = self.name;
+  recovery.last = state.machine->applied().index;
+  recovery.uncertain = state.uncertain;
+  recovery.old_revision = state.machine->view().revision();
+  // The new log begins behind all old entries, in the current term.
+  const raft::EntryId base{recovery.last.next(), state.log.hard_state.term};
+  // Like a snapshot from a leader, the new state is not used before the log accepts it
+  // (libkv/machine/FORMAT.md).
+  ASSIGN_OR_RETURN(const kv::SnapshotHeader header,
+                   write_new_state(options, *env, *state.machine, base, recovery.identity.cluster, self,
+                                   kv::state_path(DataDirectory(data_dir).states(), base.index)));
+  recovery.revision = header.revision;
+  state.machine.reset();
+
+  const RecoveryOrder order{
+      .identity = recovery.identity, .base = base, .copy = name_of_copy(data_dir, old.cluster)};
+  recovery.copy = data_dir + "/" + order.copy;
+  RETURN_IF_ERROR(raft::write_durably(DataDirectory(data_dir).recovery_file(), render(order)));
+  lock.reset();
+  RETURN_IF_ERROR(finish_recovery(data_dir, options.wal_dir, options.progress));
+  return std::optional(std::move(recovery));
+}
+
+void log_recovery(const Recovery& recovery, const raft::LogSink& log) {
+  std::string others;
+  for (const kv::MemberInfo& member : recovery.others) {
+    others += (others.empty() ? "" : ",") + (member.name.empty() ? raft::describe(member.id) : member.name);
+  }
+  log_event(log, raft::LogLevel::kWarning, "cluster-recovered",
+            {{"cluster", raft::describe(raft::NodeId(recovery.identity.cluster))},
+             {"revision", std::to_string(recovery.revision)},
+             {"uncertain_commands", std::to_string(recovery.uncertain)},
+             {"removed_members", others},
+             {"old_data", recovery.copy},
+             {"action",
+              "remove --force-new-cluster, delete the data directories of the removed members, and add them "
+              "again with kvctl member add"}});
+}
+
+}  // namespace
+
+RecoveryOptions recovery_options(const Config& config, RecoveryProgress progress) {
+  const auto is_running = [&config](std::uint64_t cluster, const kv::MemberInfo& member) {
+    return std::ranges::any_of(member.peer_urls, [&](const std::string& url) {
+      const auto list = fetch_member_list_from(config, url, kProbeTimeout);
+      return list && list->cluster == cluster;
+    });
+  };
+  return {config.data_dir, config.directory().log(), is_running, std::move(progress)};
+}
+
+raft::Result<void> recover_before_start(const Config& config, const raft::LogSink& log,
+                                        const RecoveryProgress& progress) {
+  ASSIGN_OR_RETURN(const bool finished, finish_recovery(config.data_dir, config.wal_dir, progress));
+  if (finished)
+    log_event(log, raft::LogLevel::kWarning, "recovery-completed", {{"data_dir", config.data_dir}});
+  if (!config.force_new_cluster || !config.directory().is_in_use()) return {};
+  if (!was_recovered(config.data_dir)) {
+    ASSIGN_OR_RETURN(const auto recovery, recover_member(recovery_options(config, progress)));
+    if (recovery) {
+      log_recovery(*recovery, log);
+      return {};
+    }
+  }
+  log_event(log, raft::LogLevel::kWarning, "configuration-warning",
+            {{"msg",
+              "--force-new-cluster has no effect, as this cluster was created by a recovery or has no other "
+              "member; remove the option; to recover this member again, run kvd recover"}});
+  return {};
+}
+
+raft::Result<std::optional<Recovery>> recover_member(const RecoveryOptions& options) {
+  auto recovery = replace_cluster(options);
+  if (!recovery && recovery.error().code == ErrorCode::kNoSpace)
+    recovery.error().what += "; a recovery needs as much free space as the database takes";
+  return recovery;
+}
+
+raft::Result<bool> finish_recovery(const std::string& data_dir, const std::string& wal_dir,
+                                   const RecoveryProgress& progress) {
+  ASSIGN_OR_RETURN(const auto order, read_recovery_order(DataDirectory(data_dir).recovery_file()));
+  if (!order) return false;
+  progress("replacing the old data by that of the new cluster");
+  const WorkDirectory work(work_directory(data_dir));
+  std::error_code error;
+  const std::string copy = unfinished_copy(data_dir);
+  if (fs::exists(copy, error)) RETURN_IF_ERROR(raft::rename_durably(copy, data_dir + "/" + order->copy));
+  RETURN_IF_ERROR(lock_log({data_dir, wal_dir}));
+  progress("replacing the log");
+  const auto env = raft::make_disk_env({});
+  ASSIGN_OR_RETURN(const auto log, raft::open_log_store({.env = env.get(), .path = wal_dir}));
+  RETURN_IF_ERROR(log->truncate_prefix(order->base));
+  progress("replacing the identity");
+  RETURN_IF_ERROR(DataDirectory(data_dir, wal_dir).replace_identity(order->identity));
+  progress("completing the recovery");
+  RETURN_IF_ERROR(raft::rename_durably(DataDirectory(data_dir).recovery_file(),
+                                       DataDirectory(data_dir).last_recovery_file()));
+  return true;
+}
+
+bool was_recovered(const std::string& data_dir) {
+  const auto order = read_recovery_order(DataDirectory(data_dir).last_recovery_file());
+  const auto identity = DataDirectory(data_dir).identity();
+  return order && *order && identity && (*order)->identity == *identity;
+}
+
+std::string describe(const Recovery& recovery) {
+  std::string text = "Member " + raft::describe(raft::NodeId(recovery.identity.member)) + " (" +
+                     recovery.name + ") is now the only member of the new cluster " +
+                     raft::describe(raft::NodeId(recovery.identity.cluster)) +
+                     ".\nIt has everything that its log held, up to revision " +
+                     std::to_string(recovery.old_revision) + ". Revisions continue from " +
+                     std::to_string(recovery.revision) +
+                     ".\nWrites that had reached only the other members are lost.\n";
+  if (recovery.uncertain > 0) {
+    text += "The last " + std::to_string(recovery.uncertain) + " commands, up to entry " +
+            std::to_string(recovery.last.value()) +
+            " of the log, are included, but were not known to be committed: clients may have\nreceived an "
+            "error for them.\n";
+  }
+  text += "The old data is in " + recovery.copy + ". Delete it when you no longer need it.\n\nNext:\n" +
+          "- Delete the data directories of the other members. They must not be started with their old "
+          "data.\n- Start kvd on this machine with its usual settings.\n- Add the other members again:\n";
+  for (const kv::MemberInfo& member : recovery.others) {
+    text += "    kvctl member add " + (member.name.empty() ? raft::describe(member.id) : member.name) +
+            " --peer-urls=" + raft::comma_list(member.peer_urls) + "\n";
+  }
+  return text;
+}
+
+}  // namespace kv::member

@@ -1,0 +1,71 @@
+// Turns the data directory of a member into a new cluster, of which it is the only member. This is for the
+// case that a majority of the members is lost for good.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "libkv/machine/member_info.h"
+#include "libkv/member/config.h"
+#include "libraft/base/result.h"
+#include "libraft/core/types.h"
+
+namespace kv::member {
+
+/// Called with a description of each step before it begins.
+using RecoveryProgress = std::function<void(const std::string&)>;
+
+struct RecoveryOptions {
+  std::string data_dir;
+  std::string wal_dir;
+  /// Returns whether another member of this cluster is running. It must then not be recovered from this one.
+  std::function<bool(std::uint64_t cluster, const kv::MemberInfo& member)> is_running;
+  RecoveryProgress progress;
+};
+
+/// `config` must exist longer than the result.
+KV_EXPORT RecoveryOptions recovery_options(const Config& config, RecoveryProgress progress);
+
+struct Recovery {
+  Identity identity;  ///< the new one
+  std::string name;
+  std::vector<kv::MemberInfo> others;  ///< the members of the old cluster that are not in the new one
+  std::int64_t old_revision = 0;       ///< after the last entry of the log
+  std::int64_t revision = 0;           ///< of the new cluster
+  raft::Index last;                    ///< the last entry of the old log
+  /// The number of commands at the end of the log that were not known to be committed.
+  std::uint64_t uncertain = 0;
+  std::string copy;  ///< the directory with the old data
+};
+
+/// Applies the whole log, writes the result as the state of a new cluster with a random ID, and keeps a copy
+/// of the old data in <data_dir>/before-recovery-<old cluster ID>. Returns nothing, and changes nothing, if
+/// this member is already the only one.
+///
+/// Until the new state is complete and durable, the old data is not changed. After that,
+/// finish_recovery() completes the recovery if the process has crashed.
+///
+/// Errors: kUnavailable if this member or another one is running, kNotFound if there is no data, kMismatch if
+/// the data cannot be used, and those of the databases.
+KV_EXPORT raft::Result<std::optional<Recovery>> recover_member(const RecoveryOptions& options);
+
+/// Completes a recovery that was interrupted after the point of no return. Returns false if there is none.
+/// Must be called before anything opens the data directory.
+KV_EXPORT raft::Result<bool> finish_recovery(const std::string& data_dir, const std::string& wal_dir,
+                                             const RecoveryProgress& progress);
+
+/// Prepares the data directory for a start: completes a recovery that was interrupted, and carries out
+/// --force-new-cluster, but only once.
+raft::Result<void> recover_before_start(const Config& config, const raft::LogSink& log,
+                                        const RecoveryProgress& progress);
+
+/// Returns whether the cluster of this data directory was created by a recovery.
+bool was_recovered(const std::string& data_dir);
+
+/// Returns the text that tells a user the result of a recovery, and what to do next.
+KV_EXPORT std::string describe(const Recovery& recovery);
+
+}  // namespace kv::member

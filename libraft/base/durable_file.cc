@@ -1,0 +1,74 @@
+#include "libraft/base/durable_file.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+
+namespace raft {
+namespace {
+
+Result<void> system_error(const std::string& path, int error) {
+  const auto code = error == ENOSPC ? ErrorCode::kNoSpace : ErrorCode::kIo;
+  return fail(code, path, std::strerror(error));
+}
+
+/// Makes the entry of `path` in its directory durable.
+Result<void> sync_parent(const std::string& path) {
+  const std::string directory = std::filesystem::path(path).parent_path().string();
+  return sync_path(directory.empty() ? "." : directory);
+}
+
+/// Returns 0 or the number of the error.
+int write_and_sync(int fd, std::string_view text) {
+  if (::fchmod(fd, S_IRUSR | S_IWUSR) != 0) return errno;  // the file may have existed
+  while (!text.empty()) {
+    const ssize_t count = ::write(fd, text.data(), text.size());
+    if (count < 0 && errno == EINTR) continue;
+    if (count < 0) return errno;
+    text.remove_prefix(static_cast<std::size_t>(count));
+  }
+  return ::fsync(fd) == 0 ? 0 : errno;
+}
+
+}  // namespace
+
+Result<void> sync_path(const std::string& path) {
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return system_error(path, errno);
+  const int failed = ::fsync(fd) != 0 ? errno : 0;
+  ::close(fd);
+  if (failed != 0) return system_error(path, failed);
+  return {};
+}
+
+Result<void> write_durably(const std::string& path, std::string_view text) {
+  const std::string temporary = path + ".new";
+  const int fd =
+      ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  if (fd < 0) return system_error(temporary, errno);
+  const int failed = write_and_sync(fd, text);
+  ::close(fd);
+  if (failed != 0) return system_error(temporary, failed);
+  return rename_durably(temporary, path);
+}
+
+Result<void> rename_durably(const std::string& from, const std::string& to) {
+  if (::rename(from.c_str(), to.c_str()) != 0) return system_error(to, errno);
+  return sync_parent(to);
+}
+
+Result<void> create_directories_durably(const std::string& path) {
+  std::error_code error;
+  if (path.empty() || std::filesystem::exists(path, error)) return {};
+  RETURN_IF_ERROR(create_directories_durably(std::filesystem::path(path).parent_path().string()));
+  std::filesystem::create_directory(path, error);
+  if (error) return system_error(path, error.value());
+  return sync_parent(path);
+}
+
+}  // namespace raft

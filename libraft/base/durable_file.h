@@ -1,0 +1,25 @@
+// Files and directories that must survive a power failure.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "libraft/base/result.h"
+
+namespace raft {
+
+/// Replaces the file `path` atomically by one with this text, which only the user who runs the program can
+/// read. The new file is durable when the function returns. Errors: kNoSpace, kIo.
+RAFT_EXPORT Result<void> write_durably(const std::string& path, std::string_view text);
+
+/// Creates a directory and those above it if they do not exist. They are durable when the function returns.
+/// Errors: kNoSpace, kIo.
+RAFT_EXPORT Result<void> create_directories_durably(const std::string& path);
+
+/// Renames a file or directory, and syncs the directory of `to`. Errors: kNoSpace, kIo.
+RAFT_EXPORT Result<void> rename_durably(const std::string& from, const std::string& to);
+
+/// Calls fsync on a file, or on a directory whose entries have changed. Errors: kNoSpace, kIo.
+RAFT_EXPORT Result<void> sync_path(const std::string& path);
+
+}  // namespace raft

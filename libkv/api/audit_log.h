@@ -20,9 +20,9 @@ enum class AuditScope : std::uint8_t {
 
 /// Writes one line to the log for each write of a client, with its outcome. A line contains names and keys,
 /// but never values, passwords or tokens. The number and the length of lines are limited. Thread-safe.
-class AuditLog {
+class KV_EXPORT AuditLog {
  public:
-  KV_EXPORT AuditLog(AuditScope scope, raft::LogSink log);
+  AuditLog(AuditScope scope, raft::LogSink log);
 
   /// Returns `done`, or if the operation is to be recorded, a function that also does that.
   [[nodiscard]] WriteDone record(const rpc::ServerCall& call, const std::optional<Principal>& user,
@@ -49,10 +49,10 @@ class AuditLog {
 
 /// Passes a client's write to the server. Every write of the API does this here, so that the audit log has
 /// all of them.
-void write_for(const Context& context, const rpc::ServerCall& call, Operation operation, WriteDone done,
-               const WriteOptions& options);
+KV_EXPORT void write_for(const Context& context, const rpc::ServerCall& call, Operation operation,
+                         WriteDone done, const WriteOptions& options);
 /// The same for a change of members.
-void change_members_for(const Context& context, const rpc::ServerCall& call, Operation operation,
-                        WriteDone done, const WriteOptions& options);
+KV_EXPORT void change_members_for(const Context& context, const rpc::ServerCall& call, Operation operation,
+                                  WriteDone done, const WriteOptions& options);
 
 }  // namespace kv::api

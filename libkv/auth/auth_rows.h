@@ -21,15 +21,15 @@ struct AuthState {
   bool operator==(const AuthState&) const = default;
 };
 
-std::string user_key(std::string_view name);
-std::string role_key(std::string_view name);
-TableRow user_row(const User& user);
-TableRow role_row(const Role& role);
-TableRow auth_state_row(const AuthState& state);
+KV_EXPORT std::string user_key(std::string_view name);
+KV_EXPORT std::string role_key(std::string_view name);
+KV_EXPORT TableRow user_row(const User& user);
+KV_EXPORT TableRow role_row(const Role& role);
+KV_EXPORT TableRow auth_state_row(const AuthState& state);
 
 /// Return kCorruption, or kMismatch if the version of the row is unknown.
-raft::Result<User> decode_user(std::string_view key, std::string_view value);
-raft::Result<Role> decode_role(std::string_view key, std::string_view value);
+KV_EXPORT raft::Result<User> decode_user(std::string_view key, std::string_view value);
+KV_EXPORT raft::Result<Role> decode_role(std::string_view key, std::string_view value);
 KV_EXPORT raft::Result<AuthState> decode_auth_state(std::string_view value);
 
 }  // namespace kv

@@ -28,7 +28,7 @@ namespace kv {
 /// The table is changed by commands. The checks and their order are etcd's, so the result is the same on
 /// every member. A change that is rejected has no effect. Readers get copies of the table, which share
 /// everything that has not changed. Thread: one at a time.
-class AuthTable {
+class KV_EXPORT AuthTable {
  public:
   using ChangeResult = std::expected<void, KvError>;
 
@@ -118,10 +118,10 @@ class AuthTable {
 
 /// Returns the size of a user or role for AuthLimits: the size of all its strings, and 16 bytes for each of
 /// them.
-std::size_t auth_bytes(const User& user);
-std::size_t auth_bytes(const Role& role);
+KV_EXPORT std::size_t auth_bytes(const User& user);
+KV_EXPORT std::size_t auth_bytes(const Role& role);
 
 /// Returns whether a permission may have this key and range_end: neither the key nor the range may be empty.
-bool is_valid_permission_range(std::string_view key, std::string_view range_end);
+KV_EXPORT bool is_valid_permission_range(std::string_view key, std::string_view range_end);
 
 }  // namespace kv

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "libkv/auth/permission.h"
+#include "libkv/export.h"
 
 namespace kv {
 
@@ -14,7 +15,7 @@ namespace kv {
 using KeyEnd = std::optional<std::string_view>;
 
 /// Overlapping and adjacent ranges are merged. Thread: one at a time.
-class KeyRangeSet {
+class KV_EXPORT KeyRangeSet {
  public:
   KeyRangeSet() = default;
   /// Uses the permissions that include `need`, which is kRead or kWrite. They must be sorted by key.

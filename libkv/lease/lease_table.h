@@ -12,6 +12,8 @@
 #include <string_view>
 #include <vector>
 
+#include "libkv/export.h"
+
 namespace kv {
 
 /// A lease without its keys.
@@ -25,7 +27,7 @@ struct LeaseInfo {
 };
 
 /// The same on every member that has applied the same entries. Thread: one at a time.
-class LeaseTable {
+class KV_EXPORT LeaseTable {
  public:
   [[nodiscard]] bool exists(std::int64_t id) const { return leases_.contains(id); }
   /// Whether a key can be attached to this lease. Always true for 0, which means no lease (ETCD_API.md#put).

@@ -68,7 +68,7 @@ struct Compare {
 
 struct Op;
 
-struct TxnOp {
+struct KV_EXPORT TxnOp {
   static constexpr std::uint8_t kKind = 3;
   std::vector<Compare> compares;
   std::vector<Op> success;
@@ -78,7 +78,7 @@ struct TxnOp {
 };
 
 /// An operation in a branch of a Txn.
-struct Op {
+struct KV_EXPORT Op {
   std::variant<RangeOp, PutOp, DeleteRangeOp, TxnOp> value;
 
   bool operator==(const Op&) const;
@@ -229,16 +229,16 @@ struct Command {
 };
 
 /// Encodes the payload of an EntryType::kCommand entry. Takes the operation by reference to avoid a copy.
-std::string encode_command(raft::NodeId origin, std::uint64_t sequence, const Operation& operation,
-                           const std::optional<SessionTag>& session = std::nullopt,
-                           const std::optional<Principal>& principal = std::nullopt,
-                           const std::optional<raft::Term>& term = std::nullopt);
+KV_EXPORT std::string encode_command(raft::NodeId origin, std::uint64_t sequence, const Operation& operation,
+                                     const std::optional<SessionTag>& session = std::nullopt,
+                                     const std::optional<Principal>& principal = std::nullopt,
+                                     const std::optional<raft::Term>& term = std::nullopt);
 /// Replaces the term of an encoded command, which must have one.
-void set_term(std::string& command, raft::Term term);
+KV_EXPORT void set_term(std::string& command, raft::Term term);
 
 /// Whether an operation can be part of a session: writes of keys, leases and compactions, but not changes of
 /// members, users or roles.
-bool is_allowed_in_session(const Operation& operation);
+KV_EXPORT bool is_allowed_in_session(const Operation& operation);
 
 /// Fails with ErrorCode::kMismatch for an unknown version or kind, with kCorruption for truncated or trailing
 /// bytes, and with kLimit if kTxnDepthMax or kCommandElementsMax is exceeded.
@@ -251,7 +251,7 @@ struct CommandHeader {
 };
 
 /// Decodes the header only. This also works for commands of a newer version, which decode_command rejects.
-std::optional<CommandHeader> peek_header(std::string_view payload);
+KV_EXPORT std::optional<CommandHeader> peek_header(std::string_view payload);
 
 /// A description in one line, for logs and kvwal: the name of the command and its keys, with unprintable
 /// bytes escaped. Never contains values, password hashes or token digests.

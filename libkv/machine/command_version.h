@@ -75,14 +75,14 @@ inline std::uint32_t required_version(const Operation& operation) {
 }
 
 /// The row that stores the version of the cluster in the database (libkv/mvcc/FORMAT.md).
-TableRow command_version_row(std::uint32_t version);
+KV_EXPORT TableRow command_version_row(std::uint32_t version);
 /// Fails with kCorruption for a damaged row, and with kMismatch for a row in a newer format.
-raft::Result<std::uint32_t> decode_command_version(std::string_view value);
+KV_EXPORT raft::Result<std::uint32_t> decode_command_version(std::string_view value);
 
 /// Returns kBaseVersion for states without such a row.
-raft::Result<std::uint32_t> load_command_version(const Store& store);
+KV_EXPORT raft::Result<std::uint32_t> load_command_version(const Store& store);
 
 /// Fails with kMismatch if the cluster uses `version`, but this program only supports versions up to `known`.
-raft::Result<void> check_supported(std::uint32_t version, std::uint32_t known);
+KV_EXPORT raft::Result<void> check_supported(std::uint32_t version, std::uint32_t known);
 
 }  // namespace kv

@@ -210,11 +210,11 @@ class KV_EXPORT KvStateMachine {
 };
 
 /// Evaluates a read-only Txn on a view, without a log entry (ETCD_API.md#txn). Requires is_read_only(txn).
-std::expected<TxnResult, ReadFault> read_txn(const ReadView& view, const TxnOp& txn);
+KV_EXPORT std::expected<TxnResult, ReadFault> read_txn(const ReadView& view, const TxnOp& txn);
 
 /// Like ReadView::fits(), for a read-only transaction. Both of its branches count.
-bool fits(const ReadView& view, const TxnOp& txn, ReadBudget& budget);
+KV_EXPORT bool fits(const ReadView& view, const TxnOp& txn, ReadBudget& budget);
 /// Whether both branches contain only ranges.
-bool is_read_only(const TxnOp& txn);
+KV_EXPORT bool is_read_only(const TxnOp& txn);
 
 }  // namespace kv

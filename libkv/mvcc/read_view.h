@@ -65,13 +65,13 @@ struct WriteCounts {
 
 /// Cheap to copy. A view keeps all versions that it can read in memory and on disk, so it should not be held
 /// for long. Thread: any.
-class ReadView {
+class KV_EXPORT ReadView {
  public:
   class Impl;
   explicit ReadView(std::shared_ptr<const Impl> impl) : impl_(std::move(impl)) {}
 
   /// The newest revision in this view; 1 if the store is empty.
-  [[nodiscard]] KV_EXPORT std::int64_t revision() const;
+  [[nodiscard]] std::int64_t revision() const;
   /// -1 if the store was never compacted.
   [[nodiscard]] std::int64_t compacted_revision() const;
   /// Number of keys at the newest revision.
@@ -101,8 +101,7 @@ class ReadView {
 
   /// Finds the revision that was the newest one at `time`, in milliseconds since 1970. Reads O(log n) records
   /// from disk.
-  [[nodiscard]] KV_EXPORT std::expected<RevisionsAround, ReadFault> revisions_around(
-      std::uint64_t time) const;
+  [[nodiscard]] std::expected<RevisionsAround, ReadFault> revisions_around(std::uint64_t time) const;
 
  private:
   std::shared_ptr<const Impl> impl_;  // shared by all copies of the view

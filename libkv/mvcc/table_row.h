@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/export.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/result.h"
 
@@ -24,30 +25,30 @@ struct RowChanges {
 
 /// Completes a row with the checksum. `seed` depends on the key, so that a row that is stored under another
 /// key is detected.
-TableRow close_row(std::string key, std::string value, std::uint64_t seed);
+KV_EXPORT TableRow close_row(std::string key, std::string value, std::uint64_t seed);
 /// The same with the checksum of the key as seed.
-TableRow close_row(std::string key, std::string value);
+KV_EXPORT TableRow close_row(std::string key, std::string value);
 
 /// Verifies a row and returns a reader for the fields after the version. Returns kCorruption if the checksum
 /// is wrong, and kMismatch if the version is unknown. `where` is the location for the error.
-raft::Result<raft::ByteReader> open_row(std::string_view value, std::uint64_t seed,
-                                        std::uint8_t newest_version, const std::string& where);
+KV_EXPORT raft::Result<raft::ByteReader> open_row(std::string_view value, std::uint64_t seed,
+                                                  std::uint8_t newest_version, const std::string& where);
 
 /// Whether the checksum of a row of any table is correct, including records and end marks.
-bool is_intact_row(std::string_view key, std::string_view value);
+KV_EXPORT bool is_intact_row(std::string_view key, std::string_view value);
 
 /// A key that consists of the prefix of a table and a number, which is the seed of the checksum.
-std::string numbered_key(std::string_view prefix, std::uint64_t number);
+KV_EXPORT std::string numbered_key(std::string_view prefix, std::uint64_t number);
 
 struct NumberedRow {
   std::uint64_t number = 0;
   std::string where;
   raft::ByteReader fields;
 };
-raft::Result<NumberedRow> open_numbered_row(std::string_view prefix, std::string_view key,
-                                            std::string_view value, std::uint8_t newest_version);
+KV_EXPORT raft::Result<NumberedRow> open_numbered_row(std::string_view prefix, std::string_view key,
+                                                      std::string_view value, std::uint8_t newest_version);
 
 /// The error for a row whose fields cannot be decoded.
-std::unexpected<raft::Error> malformed_row(const std::string& where);
+KV_EXPORT std::unexpected<raft::Error> malformed_row(const std::string& where);
 
 }  // namespace kv

@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/export.h"
+
 namespace kv::rpc {
 
 /// Names are in lower case, in the order of the headers. Values are raw bytes; those of names that end in
@@ -18,6 +20,6 @@ using Metadata = std::vector<std::pair<std::string, std::string>>;
 inline constexpr std::string_view kOwnUserAgent = "kvd-client/";
 
 /// Returns the first value with this name.
-std::optional<std::string_view> find(const Metadata& metadata, std::string_view name);
+KV_EXPORT std::optional<std::string_view> find(const Metadata& metadata, std::string_view name);
 
 }  // namespace kv::rpc

@@ -3,10 +3,12 @@
 
 #include <chrono>
 
+#include "libkv/export.h"
+
 namespace kv::rpc {
 
 /// A token bucket: permits `burst` events at once, and `per_second` on average.
-class RateLimiter {
+class KV_EXPORT RateLimiter {
  public:
   using Clock = std::chrono::steady_clock;
 

@@ -34,9 +34,9 @@ struct ComponentMessage {
   std::string_view body;
 };
 
-std::string encode_component_message(const ComponentMessage& message);
+KV_EXPORT std::string encode_component_message(const ComponentMessage& message);
 /// Returns nullopt for messages of other versions. The body refers to `bytes` and is not checked.
-std::optional<ComponentMessage> decode_component_message(std::string_view bytes);
+KV_EXPORT std::optional<ComponentMessage> decode_component_message(std::string_view bytes);
 
 // The bodies. Each encode function returns the body, and each decode function returns nullopt if it is
 // malformed. Lease and promotion messages are requests to the leader (forwarded_requests.h); the others have
@@ -56,8 +56,8 @@ struct LeaseMessage {
 
   bool operator==(const LeaseMessage&) const = default;
 };
-std::string encode_lease_message(const LeaseMessage& message);
-std::optional<LeaseMessage> decode_lease_message(const ComponentMessage& received);
+KV_EXPORT std::string encode_lease_message(const LeaseMessage& message);
+KV_EXPORT std::optional<LeaseMessage> decode_lease_message(const ComponentMessage& received);
 
 /// Reports the command versions that a member supports.
 struct VersionMessage {
@@ -66,8 +66,8 @@ struct VersionMessage {
 
   bool operator==(const VersionMessage&) const = default;
 };
-std::string encode_version_message(const VersionMessage& message);
-std::optional<VersionMessage> decode_version_message(const ComponentMessage& received);
+KV_EXPORT std::string encode_version_message(const VersionMessage& message);
+KV_EXPORT std::optional<VersionMessage> decode_version_message(const ComponentMessage& received);
 
 /// The numbers are part of the protocol and never change.
 enum class PromotionVerdict : std::uint8_t { kAllowed = 0, kNotInSync = 1, kNotEnoughStarted = 2 };
@@ -81,8 +81,8 @@ struct PromotionMessage {
 
   bool operator==(const PromotionMessage&) const = default;
 };
-std::string encode_promotion_message(const PromotionMessage& message);
-std::optional<PromotionMessage> decode_promotion_message(const ComponentMessage& received);
+KV_EXPORT std::string encode_promotion_message(const PromotionMessage& message);
+KV_EXPORT std::optional<PromotionMessage> decode_promotion_message(const ComponentMessage& received);
 
 /// Messages with more hashes are rejected.
 inline constexpr std::size_t kMessageStateHashesMax = 64;
@@ -97,14 +97,14 @@ struct StateHashMessage {
 
   bool operator==(const StateHashMessage&) const = default;
 };
-std::string encode_state_hash_message(const StateHashMessage& message);
-std::optional<StateHashMessage> decode_state_hash_message(const ComponentMessage& received);
+KV_EXPORT std::string encode_state_hash_message(const StateHashMessage& message);
+KV_EXPORT std::optional<StateHashMessage> decode_state_hash_message(const ComponentMessage& received);
 
 inline constexpr std::size_t kPeerUrlsMax = 16;
 inline constexpr std::size_t kPeerUrlBytesMax = 512;
 
 /// Reports the peer URLs of a member. Only the first kPeerUrlsMax URLs are included.
-std::string encode_peer_urls_message(const std::vector<std::string>& urls);
-std::optional<std::vector<std::string>> decode_peer_urls_message(const ComponentMessage& received);
+KV_EXPORT std::string encode_peer_urls_message(const std::vector<std::string>& urls);
+KV_EXPORT std::optional<std::vector<std::string>> decode_peer_urls_message(const ComponentMessage& received);
 
 }  // namespace kv

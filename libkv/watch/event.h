@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "libkv/export.h"
 #include "libkv/mvcc/change.h"
 #include "libkv/mvcc/revision.h"
 
@@ -37,6 +38,6 @@ struct RevisionEvents {
 };
 
 /// Encodes changes and groups them by revision. They must be in ascending order.
-std::vector<RevisionEvents> to_events(std::vector<Change> changes);
+KV_EXPORT std::vector<RevisionEvents> to_events(std::vector<Change> changes);
 
 }  // namespace kv

@@ -14,7 +14,7 @@ namespace raft {
 
 /// Returns a member ID as etcd prints it: in lower-case hexadecimal, without padding.
 RAFT_EXPORT std::string describe(NodeId id);
-std::string_view name(RoleName role);
+RAFT_EXPORT std::string_view name(RoleName role);
 /// Returns one line of `key=value` pairs. Of payloads it contains only the sizes.
 RAFT_EXPORT std::string describe(const Message& message);
 RAFT_EXPORT std::string describe(const CoreStatus& status);

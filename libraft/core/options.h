@@ -6,10 +6,12 @@
 #include <string>
 #include <vector>
 
+#include "libraft/export.h"
+
 namespace raft {
 
 /// Times are measured in ticks. ReplicaOptions::tick is the length of a tick.
-struct CoreOptions {
+struct RAFT_EXPORT CoreOptions {
   /// Minimum time without a heartbeat after which a follower starts an election. A leader that has not heard
   /// from a quorum for this time steps down.
   std::uint32_t election_ticks = 100;

@@ -12,7 +12,7 @@
 namespace kv {
 
 /// Writes at most one line per second, with the number of failures since the previous line. Thread-safe.
-class AuthFailureLog {
+class KV_EXPORT AuthFailureLog {
  public:
   using Clock = std::chrono::steady_clock;
 

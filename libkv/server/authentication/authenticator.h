@@ -41,7 +41,7 @@ struct AuthenticatorOptions {
 };
 
 /// Thread-safe, except where noted. Callbacks run on other threads and without a lock.
-class Authenticator final : public MemberComponent {
+class KV_EXPORT Authenticator final : public MemberComponent {
  public:
   Authenticator(const AuthenticatorOptions& options, MemberContext& context);
 

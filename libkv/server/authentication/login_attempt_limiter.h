@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "libkv/export.h"
 #include "libkv/machine/auth_command.h"
 
 namespace kv {
@@ -24,7 +25,7 @@ struct LoginAttemptOptions {
 
 /// Counts failures, and forgets them at a constant rate. The number of entries is limited: those with the
 /// fewest failures are removed first.
-class FailureCounts {
+class KV_EXPORT FailureCounts {
  public:
   using Clock = std::chrono::steady_clock;
 
@@ -52,7 +53,7 @@ class FailureCounts {
 
 /// Counts failed attempts by user name, whether or not the user exists, and by the client's address. Failures
 /// from one address never keep a user from logging in from another one. Thread-safe.
-class LoginAttemptLimiter {
+class KV_EXPORT LoginAttemptLimiter {
  public:
   using Clock = FailureCounts::Clock;
 

@@ -17,7 +17,7 @@ namespace kv {
 inline constexpr std::size_t kPasswordsMax = 256;
 
 /// Serves the sources of work in turn, so that one of them does not delay the others for long. Thread-safe.
-class PasswordThread {
+class KV_EXPORT PasswordThread {
  public:
   struct Work {
     std::function<void()> run;  ///< called on the thread

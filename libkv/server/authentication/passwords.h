@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "libkv/export.h"
+
 namespace kv {
 
 /// The cost is the logarithm of the number of rounds. With a cost of 10, hashing takes about 50 ms.
@@ -18,13 +20,13 @@ inline constexpr std::size_t kPasswordBytesMax = 72;
 
 /// Whether bcrypt uses the whole password. It would ignore everything after a zero byte or after
 /// kPasswordBytesMax bytes.
-bool is_hashable(std::string_view password);
+KV_EXPORT bool is_hashable(std::string_view password);
 
 /// Returns "$2a$10$..." with a random salt. Requires is_hashable(password) and a permitted cost. Returns
 /// nullopt if the system provides no random bytes.
-std::optional<std::string> hash_password(std::string_view password, int cost);
+KV_EXPORT std::optional<std::string> hash_password(std::string_view password, int cost);
 
 /// Whether the password matches the hash. Returns false for a hash whose format crypt(5) does not know.
-bool verify_password(std::string_view password, const std::string& hash);
+KV_EXPORT bool verify_password(std::string_view password, const std::string& hash);
 
 }  // namespace kv

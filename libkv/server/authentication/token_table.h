@@ -14,6 +14,7 @@
 #include <string_view>
 #include <unordered_map>
 
+#include "libkv/export.h"
 #include "libkv/machine/auth_command.h"
 #include "libraft/base/boot_clock.h"
 #include "libraft/core/types.h"
@@ -22,7 +23,7 @@ namespace kv {
 
 /// A token has the form "<letters>.<index>". The letters are random and secret. The index is that of the log
 /// entry that made the token valid.
-struct Token {
+struct KV_EXPORT Token {
   std::string_view secret;
   raft::Index index;
 
@@ -32,9 +33,9 @@ struct Token {
 };
 
 /// Generates the random letters of a new token. Returns nullopt if the system provides no random numbers.
-std::optional<std::string> new_token_secret();
+KV_EXPORT std::optional<std::string> new_token_secret();
 /// Returns the digest of a token with these letters.
-TokenDigest digest_of_secret(std::string_view secret);
+KV_EXPORT TokenDigest digest_of_secret(std::string_view secret);
 
 struct TokenOptions {
   std::chrono::seconds ttl{300};  ///< since the token was last used
@@ -43,7 +44,7 @@ struct TokenOptions {
 
 /// Filled by applied commands, so every member knows every token. Empty after a restart. Thread-safe: lookups
 /// take a shared lock.
-class TokenTable {
+class KV_EXPORT TokenTable {
  public:
   using Clock = raft::BootClock;
 

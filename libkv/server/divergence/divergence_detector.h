@@ -47,7 +47,7 @@ struct DivergenceDetectorOptions {
 };
 
 /// Thread-safe.
-class DivergenceDetector final : public MemberComponent {
+class KV_EXPORT DivergenceDetector final : public MemberComponent {
  public:
   /// `incarnation` must be different each time the member starts.
   DivergenceDetector(std::uint64_t incarnation, MemberContext& context, DivergenceDetectorOptions options)

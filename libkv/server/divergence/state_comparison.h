@@ -29,7 +29,7 @@ struct Comparison {
 };
 
 /// Not thread-safe.
-class StateComparison {
+class KV_EXPORT StateComparison {
  public:
   explicit StateComparison(raft::NodeId self) : self_(self) {}
 

@@ -45,7 +45,7 @@ enum class Renewal : std::uint8_t {
 
 /// Leases never expire early: not because of a new leader, a suspended process or a clock that jumps. They
 /// may expire late. Uses no clock: the caller passes the time of a monotonic clock. Not thread-safe.
-class LeaseTimers {
+class KV_EXPORT LeaseTimers {
  public:
   using Time = std::chrono::steady_clock::time_point;
 

@@ -7,6 +7,8 @@
 #include <deque>
 #include <optional>
 
+#include "libkv/export.h"
+
 namespace kv {
 
 struct AutoCompactionOptions {
@@ -18,7 +20,7 @@ struct AutoCompactionOptions {
 
 /// Runs on every member, so that a new leader knows immediately which revisions are old enough. Only the
 /// leader proposes compactions. Not thread-safe.
-class AutoCompaction {
+class KV_EXPORT AutoCompaction {
  public:
   using Time = std::chrono::steady_clock::time_point;
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "libraft/core/types.h"
+#include "libraft/export.h"
 
 namespace raft {
 
@@ -62,7 +63,7 @@ struct TransportCounters : TransportTotals {
 };
 
 /// The counters that the transport updates.
-class TransportStats : public TransportTotals {
+class RAFT_EXPORT TransportStats : public TransportTotals {
  public:
   /// Returns the counters of `peer`, which are created by the first call. Connections can claim any ID, so
   /// the number of peers is limited. All further peers share one set of counters.

@@ -26,7 +26,7 @@ struct PeerAddress {
   bool operator==(const PeerAddress&) const = default;
 };
 
-struct TransportLimits {
+struct RAFT_EXPORT TransportLimits {
   /// Maximum size of the encoded messages that wait for one peer or are being written to it. A larger message
   /// is sent if no other is waiting.
   std::size_t queue_bytes_max = 32U << 20U;

@@ -8,7 +8,7 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/outcome.h"
 #include "tools/kvctl/client.h"
-#include "tools/kvctl/requests.h"
+#include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {
 

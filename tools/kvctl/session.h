@@ -11,7 +11,7 @@
 #include "tools/common/outcome.h"
 #include "tools/kvctl/client.h"
 #include "tools/kvctl/lease_renewer.h"
-#include "tools/kvctl/notifier.h"
+#include "tools/kvctl/process/notifier.h"
 
 namespace tools::kvctl {
 

@@ -1,7 +1,7 @@
 #include "tools/kvctl/wait_queue.h"
 
 #include "tools/common/escape.h"
-#include "tools/kvctl/requests.h"
+#include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/watcher.h"
 
 namespace tools::kvctl {

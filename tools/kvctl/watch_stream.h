@@ -9,7 +9,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/rpc/client.h"
-#include "tools/kvctl/notifier.h"
+#include "tools/kvctl/process/notifier.h"
 
 namespace tools::kvctl {
 

@@ -14,8 +14,8 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/outcome.h"
 #include "tools/kvctl/client.h"
-#include "tools/kvctl/notifier.h"
-#include "tools/kvctl/requests.h"
+#include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/process/notifier.h"
 #include "tools/kvctl/stream_connection.h"
 #include "tools/kvctl/watch_stream.h"
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "tools/kvctl/cluster_report.h"
+#include "tools/kvctl/diagnosis/cluster_report.h"
 
 namespace tools::kvctl::testing {
 

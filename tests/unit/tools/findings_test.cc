@@ -1,4 +1,4 @@
-#include "tools/kvctl/findings.h"
+#include "tools/kvctl/diagnosis/findings.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "tools/kvctl/importer.h"
+#include "tools/kvctl/transfer/importer.h"
 
 #include <gtest/gtest.h>
 

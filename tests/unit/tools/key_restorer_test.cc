@@ -1,5 +1,5 @@
 // How restore-keys treats keys that change while it runs.
-#include "tools/kvctl/key_restorer.h"
+#include "tools/kvctl/transfer/key_restorer.h"
 
 #include <gtest/gtest.h>
 

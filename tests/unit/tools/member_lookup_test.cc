@@ -1,4 +1,4 @@
-#include "tools/kvctl/member_lookup.h"
+#include "tools/kvctl/cluster/member_lookup.h"
 
 #include <gtest/gtest.h>
 

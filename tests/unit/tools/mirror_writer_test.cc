@@ -1,10 +1,10 @@
 // The transactions that a mirror writes.
-#include "tools/kvctl/mirror_writer.h"
+#include "tools/kvctl/transfer/mirror_writer.h"
 
 #include <gtest/gtest.h>
 
 #include "tests/unit/tools/kvctl_fixture.h"
-#include "tools/kvctl/event_command.h"
+#include "tools/kvctl/watch/event_command.h"
 
 namespace tools::kvctl {
 namespace {

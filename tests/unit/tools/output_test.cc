@@ -1,12 +1,12 @@
 // The output formats, byte by byte, because scripts depend on them.
-#include "tools/kvctl/output.h"
+#include "tools/kvctl/output/output.h"
 
 #include <gtest/gtest.h>
 
 #include <sstream>
 
-#include "tools/kvctl/endpoint_output.h"
-#include "tools/kvctl/message_json.h"
+#include "tools/kvctl/output/endpoint_output.h"
+#include "tools/kvctl/output/message_json.h"
 
 namespace tools::kvctl {
 namespace {

@@ -1,13 +1,13 @@
 // Requests, endpoints, lines of an import, and the requests of benchmarks.
-#include "tools/kvctl/requests.h"
+#include "tools/kvctl/keys/requests.h"
 
 #include <gtest/gtest.h>
 
-#include "tools/kvctl/bench_plan.h"
+#include "tools/kvctl/bench/bench_plan.h"
 #include "tools/kvctl/endpoint.h"
-#include "tools/kvctl/import_line.h"
-#include "tools/kvctl/request_options.h"
+#include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/settings.h"
+#include "tools/kvctl/transfer/import_line.h"
 
 namespace tools::kvctl {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/kvctl/top_view.h"
+#include "tools/kvctl/diagnosis/top_view.h"
 
 #include <gtest/gtest.h>
 

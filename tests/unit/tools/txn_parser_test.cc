@@ -1,4 +1,4 @@
-#include "tools/kvctl/txn_parser.h"
+#include "tools/kvctl/keys/txn_parser.h"
 
 #include <gtest/gtest.h>
 

@@ -1,0 +1,37 @@
+#include "tools/kvctl/bench/bench_driver.h"
+
+#include <string>
+#include <thread>
+#include <utility>
+
+namespace tools::kvctl {
+
+BenchDriver::BenchDriver(const Settings& settings, std::size_t threads) : settings_(settings) {
+  for (std::size_t i = 0; i < threads; ++i) dialers_.push_back(make_dialer(settings));
+}
+
+Outcome<std::shared_ptr<kv::rpc::Channel>> BenchDriver::connect(std::size_t number, std::size_t thread) {
+  const Endpoint& endpoint = settings_.endpoints[number % settings_.endpoints.size()];
+  auto channel = dialers_[thread]->dial(endpoint, settings_.dial_timeout);
+  if (channel) return std::move(*channel);
+  return refuse(kExitUnavailable, endpoint.text + ": could not connect: " + channel.error().what);
+}
+
+Outcome<void> BenchDriver::wait_until(const std::function<bool()>& done,
+                                      const std::function<Outcome<std::uint64_t>()>& step) const {
+  using Clock = std::chrono::steady_clock;
+  const auto timeout = settings_.timeout.count() == 0 ? std::chrono::hours(24) : settings_.timeout;
+  std::uint64_t responses = 0;
+  Clock::time_point last_response_at = Clock::now();
+  while (!done()) {
+    TRY_ASSIGN(const std::uint64_t now_responses, step());
+    if (std::exchange(responses, now_responses) != now_responses) last_response_at = Clock::now();
+    if (Clock::now() - last_response_at > timeout) {
+      return refuse(kExitTimeout, "no response for " + std::to_string(timeout.count()) + " ms");
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  return {};
+}
+
+}  // namespace tools::kvctl

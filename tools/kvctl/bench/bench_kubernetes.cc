@@ -1,0 +1,485 @@
+#include "tools/kvctl/bench/bench_kubernetes.h"
+
+#include <algorithm>
+#include <cstring>
+#include <memory>
+#include <mutex>
+#include <queue>
+#include <thread>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "libkv/api/proto/rpc.pb.h"
+#include "libkv/rpc/client.h"
+#include "tools/common/json_writer.h"
+#include "tools/common/table.h"
+#include "tools/kvctl/bench/bench_driver.h"
+#include "tools/kvctl/bench/bench_token.h"
+#include "tools/kvctl/client.h"
+#include "tools/kvctl/keys/requests.h"
+
+namespace tools::kvctl {
+namespace {
+
+using enum ControlPlaneCall;
+using std::chrono::milliseconds;
+using PlaneClock = std::chrono::steady_clock;
+
+constexpr std::chrono::seconds kLeaseInterval{10};
+/// One pod is created in every second for this many nodes, as in Google's cluster of 130,000 nodes.
+constexpr std::uint64_t kNodesPerNewPod = 130;
+constexpr std::uint64_t kPodsPerNode = 8;
+constexpr milliseconds kSchedulingTime{50};
+constexpr milliseconds kPodStartTime{500};
+constexpr std::chrono::seconds kListInterval{10};
+constexpr std::int64_t kListPage = 500;
+constexpr std::int64_t kEventTtl = 3600;  // seconds
+constexpr std::size_t kLeaseBytes = 300;
+constexpr std::size_t kPodBytes = 2000;
+constexpr std::size_t kEventBytes = 700;
+
+constexpr milliseconds kLatencyMax{100};
+constexpr std::size_t kFillWindow = 512;  // objects that are being created at the same time
+constexpr std::size_t kUnansweredMax =
+    1 << 15;  // calls without a response, after which the server is overloaded
+constexpr std::chrono::microseconds kStep{500};  // calls that are due in this time are sent together
+constexpr double kSearchPrecision = 1.05;
+
+/// A call that becomes due at some time.
+struct DueCall {
+  PlaneClock::time_point due;
+  ControlPlaneCall call = kRenewLease;
+  std::uint64_t object = 0;  // the number of the node, the pod or the event
+
+  bool operator>(const DueCall& other) const { return due > other.due; }
+};
+
+/// The API servers, with everything that they know. Callbacks run on the event loops, everything else on the
+/// main thread.
+class ControlPlane {
+ public:
+  ControlPlane(const BenchPlan& plan, Client& client)
+      : plan_(plan), token_(client), driver_(client.settings(), plan.threads) {}
+
+  Outcome<void> connect();
+  /// Creates the objects that a cluster with this number of nodes has.
+  Outcome<void> fill(std::uint64_t nodes);
+  Outcome<std::unique_ptr<ControlPlaneResult>> run(std::uint64_t nodes);
+
+ private:
+  void watch(kv::rpc::Channel& channel, const std::string& prefix);
+  Outcome<void> grant_event_lease();
+  Outcome<void> await_responses(std::size_t unanswered_max);
+  void schedule_start(std::uint64_t nodes);
+  std::vector<DueCall> take_due(PlaneClock::time_point now);
+  void send(const DueCall& due);
+  std::string request_for(const DueCall& due);
+  std::string list_request();
+  void on_response(const DueCall& due, const kv::rpc::UnaryResult& result);
+  std::string parse_response(const DueCall& due, const std::string& response);
+  std::string parse_update(const DueCall& due, const std::string& response);
+  void schedule_next(const DueCall& due);
+  void on_events(const std::string& bytes);
+  void record(ControlPlaneCall call, PlaneClock::time_point due, const std::string& failure);
+
+  [[nodiscard]] std::string key_of(const DueCall& due) const;
+  [[nodiscard]] std::string prefix_of(std::string_view resource) const {
+    return plan_.prefix + std::string(resource) + "/";
+  }
+  std::unordered_map<std::uint64_t, std::int64_t>& revisions_of(const DueCall& due) {
+    return due.call == kRenewLease ? leases_ : pods_;
+  }
+
+  const BenchPlan& plan_;
+  BenchToken token_;
+  std::size_t next_channel_ = 0;
+  std::int64_t event_lease_ = 0;
+
+  std::mutex mutex_;  // guards everything up to driver_
+  std::priority_queue<DueCall, std::vector<DueCall>, std::greater<>> due_;
+  std::unordered_map<std::uint64_t, std::int64_t> leases_;  // the revisions of the nodes' leases
+  std::unordered_map<std::uint64_t, std::int64_t> pods_;    // and of the pods
+  std::uint64_t oldest_pod_ = 0;
+  std::uint64_t next_pod_ = 0;
+  std::uint64_t next_event_ = 0;
+  std::chrono::nanoseconds pod_interval_{};
+  std::string list_from_;  // where the next page of the list begins
+  std::int64_t list_revision_ = 0;
+  std::size_t unanswered_ = 0;
+  std::unique_ptr<ControlPlaneResult> result_;  // null while objects are created
+  PlaneClock::time_point measure_from_;
+
+  BenchDriver driver_;  // its destructor cancels calls, which use the members above
+  std::vector<std::shared_ptr<kv::rpc::Channel>> channels_;  // shared with their calls
+  std::vector<std::shared_ptr<kv::rpc::ClientStream>> watches_;
+};
+
+Outcome<void> ControlPlane::connect() {
+  TRY(token_.renew());
+  for (std::size_t i = 0; i < plan_.connections; ++i) {
+    TRY_ASSIGN(auto channel, driver_.connect(i, i % plan_.threads));
+    channels_.push_back(std::move(channel));
+  }
+  for (const std::string_view resource : {"leases", "pods", "events"}) {
+    watch(*channels_[watches_.size() % channels_.size()], prefix_of(resource));
+  }
+  return grant_event_lease();
+}
+
+void ControlPlane::watch(kv::rpc::Channel& channel, const std::string& prefix) {
+  etcdserverpb::WatchRequest request;
+  request.mutable_create_request()->set_key(prefix);
+  request.mutable_create_request()->set_range_end(prefix_end(prefix));
+  watches_.push_back(channel.stream(etcdserverpb::Watch::Watch, token_.options(),
+                                    {.on_message = [this](const std::string& bytes) { on_events(bytes); },
+                                     .on_done =
+                                         [this](const kv::rpc::Status& status) {
+                                           const std::lock_guard lock(mutex_);
+                                           record(kWatch, PlaneClock::now(),
+                                                  "a watch ended: " + status.message);
+                                         }}));
+  watches_.back()->send(request.SerializeAsString());
+}
+
+/// Returns whether the calls in progress are answered within the time limit.
+Outcome<void> ControlPlane::await_responses(std::size_t unanswered_max) {
+  std::size_t before = 0;
+  const auto unanswered = [this] {
+    const std::lock_guard lock(mutex_);
+    return unanswered_;
+  };
+  std::uint64_t changes = 0;
+  return driver_.wait_until([&] { return unanswered() <= unanswered_max; },
+                            [&]() -> Outcome<std::uint64_t> {
+                              if (std::exchange(before, unanswered()) != before) ++changes;
+                              return changes;
+                            });
+}
+
+Outcome<void> ControlPlane::grant_event_lease() {
+  etcdserverpb::LeaseGrantRequest request;
+  request.set_ttl(kEventTtl);
+  std::string failure;
+  unanswered_ = 1;
+  channels_[0]->unary(etcdserverpb::Lease::LeaseGrant, request.SerializeAsString(), token_.options(),
+                      [&](const kv::rpc::UnaryResult& result) {
+                        etcdserverpb::LeaseGrantResponse response;
+                        const std::lock_guard lock(mutex_);
+                        if (!result.status.ok()) failure = result.status.message;
+                        if (response.ParseFromString(result.response)) event_lease_ = response.id();
+                        unanswered_ = 0;
+                      });
+  TRY(await_responses(0));
+  if (!failure.empty()) return refuse(kExitNo, "could not grant a lease: " + failure);
+  return {};
+}
+
+Outcome<void> ControlPlane::fill(std::uint64_t nodes) {
+  std::vector<DueCall> missing;
+  for (std::uint64_t node = leases_.size(); node < nodes; ++node)
+    missing.push_back({.call = kRenewLease, .object = node});
+  while (next_pod_ - oldest_pod_ < kPodsPerNode * nodes)
+    missing.push_back({.call = kUpdatePod, .object = next_pod_++});
+  for (std::size_t i = 0; i < missing.size(); ++i) {
+    if (i % kFillWindow == 0) TRY(await_responses(kFillWindow));
+    send(missing[i]);
+  }
+  return await_responses(0);
+}
+
+/// Spreads the leases evenly over their interval.
+void ControlPlane::schedule_start(std::uint64_t nodes) {
+  const auto now = PlaneClock::now();
+  due_ = {};
+  for (std::uint64_t node = 0; node < nodes; ++node) {
+    due_.push({now + std::chrono::nanoseconds(kLeaseInterval) * node / nodes, kRenewLease, node});
+  }
+  pod_interval_ = std::chrono::nanoseconds(std::chrono::seconds(kNodesPerNewPod)) / nodes;
+  due_.push({now, kCreatePod, next_pod_++});
+  due_.push({now + plan_.warm_up, kListPods, 0});
+  list_from_ = prefix_of("pods");
+  list_revision_ = 0;
+  measure_from_ = now + plan_.warm_up;
+}
+
+std::vector<DueCall> ControlPlane::take_due(PlaneClock::time_point now) {
+  std::vector<DueCall> taken;
+  const std::lock_guard lock(mutex_);
+  while (!due_.empty() && due_.top().due <= now) {
+    const DueCall next = due_.top();
+    due_.pop();
+    taken.push_back(next);
+    if (next.call != kCreatePod) continue;
+    // The number of pods stays the same.
+    due_.push({next.due + pod_interval_, kCreatePod, next_pod_++});
+    taken.push_back({next.due, kDeletePod, oldest_pod_++});
+  }
+  return taken;
+}
+
+Outcome<std::unique_ptr<ControlPlaneResult>> ControlPlane::run(std::uint64_t nodes) {
+  {
+    const std::lock_guard lock(mutex_);
+    result_ = std::make_unique<ControlPlaneResult>();
+    result_->nodes = nodes;
+    schedule_start(nodes);
+  }
+  const auto end = measure_from_ + plan_.duration;
+  bool is_overloaded = false;
+  for (auto now = PlaneClock::now(); now < end && !is_overloaded; now = PlaneClock::now()) {
+    for (const DueCall& due : take_due(now)) send(due);
+    std::this_thread::sleep_for(kStep);
+    const std::lock_guard lock(mutex_);
+    is_overloaded = unanswered_ > kUnansweredMax;
+  }
+  TRY(await_responses(0));
+  const std::lock_guard lock(mutex_);
+  if (is_overloaded) record(kRenewLease, end, "the server is overloaded");
+  for (BenchResult& calls : result_->calls) calls.elapsed = plan_.duration;
+  return std::move(result_);
+}
+
+void ControlPlane::send(const DueCall& due) {
+  std::string request;
+  {
+    const std::lock_guard lock(mutex_);
+    request = request_for(due);
+    ++unanswered_;
+  }
+  const std::string_view path = due.call == kListPods      ? kRange.path
+                                : due.call == kRecordEvent ? kPut.path
+                                                           : kTxn.path;
+  channels_[next_channel_++ % channels_.size()]->unary(
+      path, std::move(request), token_.options(),
+      [this, due](const kv::rpc::UnaryResult& result) { on_response(due, result); });
+}
+
+std::string ControlPlane::key_of(const DueCall& due) const {
+  const std::string_view resource = due.call == kRenewLease    ? "leases"
+                                    : due.call == kRecordEvent ? "events"
+                                                               : "pods";
+  std::string number = std::to_string(due.object);
+  return prefix_of(resource) + std::string(12 - std::min<std::size_t>(12, number.size()), '0') + number;
+}
+
+/// Every value begins with the time at which it was written, so that a watch can tell how old an event is.
+std::string make_object(std::size_t size) {
+  const std::int64_t now = PlaneClock::now().time_since_epoch().count();
+  std::string value(size, 'x');
+  std::memcpy(value.data(), &now, sizeof(now));
+  return value;
+}
+
+std::string ControlPlane::list_request() {
+  etcdserverpb::RangeRequest request;
+  request.set_key(list_from_);
+  request.set_range_end(prefix_end(prefix_of("pods")));
+  request.set_limit(kListPage);
+  request.set_revision(list_revision_);
+  return request.SerializeAsString();
+}
+
+/// An API server replaces and deletes an object only if nobody has changed it since it was read.
+std::string ControlPlane::request_for(const DueCall& due) {
+  if (due.call == kListPods) return list_request();
+  if (due.call == kRecordEvent) {
+    etcdserverpb::PutRequest request;
+    request.set_key(key_of(due));
+    request.set_value(make_object(kEventBytes));
+    request.set_lease(event_lease_);
+    return request.SerializeAsString();
+  }
+  etcdserverpb::TxnRequest request;
+  const std::string key = key_of(due);
+  auto& compare = *request.add_compare();
+  compare.set_key(key);
+  compare.set_target(etcdserverpb::Compare::MOD);
+  compare.set_result(etcdserverpb::Compare::EQUAL);
+  const auto& revisions = revisions_of(due);
+  const auto known = revisions.find(due.object);
+  compare.set_mod_revision(known == revisions.end() ? 0 : known->second);
+  if (due.call == kDeletePod) {
+    request.add_success()->mutable_request_delete_range()->set_key(key);
+  } else {
+    auto& put = *request.add_success()->mutable_request_put();
+    put.set_key(key);
+    put.set_value(make_object(due.call == kRenewLease ? kLeaseBytes : kPodBytes));
+  }
+  request.add_failure()->mutable_request_range()->set_key(key);
+  return request.SerializeAsString();
+}
+
+void ControlPlane::on_response(const DueCall& due, const kv::rpc::UnaryResult& result) {
+  const std::lock_guard lock(mutex_);
+  --unanswered_;
+  const std::string failure =
+      result.status.ok() ? parse_response(due, result.response)
+                         : std::string(kv::rpc::name(result.status.code)) + ": " + result.status.message;
+  if (!result_) return;  // objects are being created; the run reports what is missing
+  record(due.call, due.due, failure);
+  schedule_next(due);
+}
+
+/// Returns the reason if the call had no success.
+std::string ControlPlane::parse_response(const DueCall& due, const std::string& response) {
+  if (due.call == kRecordEvent) return {};
+  if (due.call != kListPods) return parse_update(due, response);
+  etcdserverpb::RangeResponse page;
+  if (!page.ParseFromString(response)) return std::string(kInvalidResponse);
+  const bool is_last = !page.more() || page.kvs().empty();
+  list_from_ = is_last ? prefix_of("pods") : page.kvs().rbegin()->key() + '\0';
+  list_revision_ = is_last ? 0 : page.header().revision();
+  return {};
+}
+
+std::string ControlPlane::parse_update(const DueCall& due, const std::string& response) {
+  etcdserverpb::TxnResponse txn;
+  if (!txn.ParseFromString(response)) return std::string(kInvalidResponse);
+  auto& revisions = revisions_of(due);
+  if (txn.succeeded()) {
+    revisions[due.object] = txn.header().revision();
+    if (due.call == kDeletePod) revisions.erase(due.object);
+    return {};
+  }
+  const auto& found =
+      txn.responses().empty() ? etcdserverpb::RangeResponse() : txn.responses(0).response_range();
+  revisions[due.object] = found.kvs().empty() ? 0 : found.kvs(0).mod_revision();
+  return "the object was changed by somebody else";
+}
+
+void ControlPlane::schedule_next(const DueCall& due) {
+  const auto now = PlaneClock::now();
+  const auto add_event = [&] { due_.push({now, kRecordEvent, next_event_++}); };
+  switch (due.call) {
+    case kRenewLease:
+      return due_.push({std::max(now, due.due + kLeaseInterval), kRenewLease, due.object});
+    case kCreatePod:
+      add_event();
+      return due_.push({now + kSchedulingTime, kBindPod, due.object});
+    case kBindPod:
+      add_event();
+      return due_.push({now + kPodStartTime, kUpdatePod, due.object});
+    case kUpdatePod:
+      return add_event();
+    case kListPods:
+      return due_.push({list_revision_ == 0 ? now + kListInterval : now, kListPods, 0});
+    case kDeletePod:
+    case kRecordEvent:
+    case kWatch:
+      return;
+  }
+}
+
+void ControlPlane::on_events(const std::string& bytes) {
+  etcdserverpb::WatchResponse response;
+  const std::lock_guard lock(mutex_);
+  if (!response.ParseFromString(bytes))
+    return record(kWatch, PlaneClock::now(), std::string(kInvalidResponse));
+  for (const auto& event : response.events()) {
+    std::int64_t written = 0;
+    if (event.kv().value().size() < sizeof(written)) continue;  // deleted
+    std::memcpy(&written, event.kv().value().data(), sizeof(written));
+    record(kWatch, PlaneClock::time_point(PlaneClock::duration(written)), "");
+  }
+}
+
+/// Requires the lock.
+void ControlPlane::record(ControlPlaneCall call, PlaneClock::time_point due, const std::string& failure) {
+  if (!result_ || due < measure_from_) return;
+  BenchResult& result = result_->calls[static_cast<std::size_t>(call)];
+  if (failure.empty()) {
+    result.latency_ns.record(static_cast<std::uint64_t>((PlaneClock::now() - due).count()));
+  } else {
+    ++result.failures;
+    ++result.failure_texts[failure];
+  }
+}
+
+std::string in_ms(std::uint64_t nanoseconds) {
+  const std::string tenths = std::to_string(nanoseconds / 100000);
+  return tenths.size() == 1 ? "0." + tenths : tenths.substr(0, tenths.size() - 1) + "." + tenths.back();
+}
+
+void print_table(std::ostream& out, const ControlPlaneResult& result) {
+  std::vector<std::vector<std::string>> rows;
+  std::string failures;
+  for (std::size_t i = 0; i < result.calls.size(); ++i) {
+    const BenchResult& calls = result.calls[i];
+    const Histogram& latency = calls.latency_ns;
+    rows.push_back({std::string(kControlPlaneCallNames[i]), std::to_string(std::llround(calls.per_second())),
+                    in_ms(latency.quantile(0.5)), in_ms(latency.quantile(0.99)), in_ms(latency.maximum()),
+                    std::to_string(calls.failures)});
+    for (const auto& [text, count] : calls.failure_texts)
+      failures += std::string(kControlPlaneCallNames[i]) + " failed " + std::to_string(count) +
+                  " times: " + text + "\n";
+  }
+  out << draw_table({"call", "per second", "p50 ms", "p99 ms", "max ms", "failed"}, rows) << failures
+      << result.nodes << " nodes: "
+      << (result.is_served_well() ? "no call failed, and each p99 is at most 100 ms\n"
+                                  : "too many: a call failed, or a p99 is over 100 ms\n");
+}
+
+void print_json(std::ostream& out, const ControlPlaneResult& result) {
+  JsonWriter json;
+  json.begin_object().key("nodes").unsigned_number(result.nodes);
+  json.key("served_well").boolean(result.is_served_well()).key("calls").begin_object();
+  for (std::size_t i = 0; i < result.calls.size(); ++i) {
+    const BenchResult& calls = result.calls[i];
+    json.key(kControlPlaneCallNames[i]).begin_object().key("per_second").real(calls.per_second(), 1);
+    json.key("p50_ms").real(static_cast<double>(calls.latency_ns.quantile(0.5)) / 1e6, 3);
+    json.key("p99_ms").real(static_cast<double>(calls.latency_ns.quantile(0.99)) / 1e6, 3);
+    json.key("max_ms").real(static_cast<double>(calls.latency_ns.maximum()) / 1e6, 3);
+    json.key("failures").unsigned_number(calls.failures).key("errors").begin_object();
+    for (const auto& [text, count] : calls.failure_texts) json.key(text).unsigned_number(count);
+    json.end_object().end_object();
+  }
+  out << json.end_object().end_object().text() << '\n';
+}
+
+}  // namespace
+
+bool ControlPlaneResult::is_served_well() const {
+  return std::ranges::all_of(calls, [](const BenchResult& one) {
+    return one.failures == 0 && std::chrono::nanoseconds(one.latency_ns.quantile(0.99)) <= kLatencyMax;
+  });
+}
+
+Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(
+    const BenchPlan& plan, Client& client, const std::function<void(std::uint64_t)>& progress) {
+  ControlPlane plane(plan, client);
+  TRY(plane.connect());
+  const auto try_nodes = [&](std::uint64_t nodes) -> Outcome<std::unique_ptr<ControlPlaneResult>> {
+    progress(nodes);
+    TRY(plane.fill(nodes));
+    return plane.run(nodes);
+  };
+  TRY_ASSIGN(auto best, try_nodes(plan.nodes));
+  if (!plan.find_max || !best->is_served_well()) return best;
+  // The maximum is at least best->nodes and, once one number was too large, below `too_many`.
+  std::optional<std::uint64_t> too_many;
+  while (!too_many || static_cast<double>(*too_many) > kSearchPrecision * static_cast<double>(best->nodes)) {
+    const std::uint64_t next = too_many ? (best->nodes + *too_many) / 2 : 2 * best->nodes;
+    TRY_ASSIGN(auto result, try_nodes(next));
+    if (result->is_served_well()) {
+      best = std::move(result);
+    } else {
+      too_many = next;
+    }
+  }
+  return best;
+}
+
+Outcome<void> print(std::ostream& out, const Settings& settings, const ControlPlaneResult& result) {
+  if (settings.format == Format::kSimple || settings.format == Format::kTable) {
+    print_table(out, result);
+    return {};
+  }
+  if (settings.format == Format::kJson || settings.format == Format::kJsonl) {
+    print_json(out, result);
+    return {};
+  }
+  return refuse_usage("kvctl bench kubernetes supports the output formats simple and json");
+}
+
+}  // namespace tools::kvctl

@@ -1,0 +1,53 @@
+// The Kubernetes benchmark: the load of the control plane of a cluster with a given number of nodes.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <ostream>
+#include <string>
+#include <string_view>
+
+#include "tools/kvctl/bench/bench_load.h"
+#include "tools/kvctl/bench/bench_plan.h"
+
+namespace tools::kvctl {
+
+/// What is measured: the calls of the API servers and, last, how long after a write its event arrives.
+enum class ControlPlaneCall : std::uint8_t {
+  kRenewLease,  ///< a node renews its lease
+  kCreatePod,
+  kBindPod,    ///< the scheduler assigns a pod to a node
+  kUpdatePod,  ///< a node reports the state of a pod
+  kDeletePod,
+  kRecordEvent,
+  kListPods,  ///< one page of a list of all pods
+  kWatch,
+};
+inline constexpr std::array<std::string_view, 8> kControlPlaneCallNames = {
+    "renew lease", "create pod",   "bind pod",  "update pod",
+    "delete pod",  "record event", "list pods", "watch"};
+
+struct ControlPlaneResult {
+  std::uint64_t nodes = 0;
+  /// By ControlPlaneCall. Latencies are measured from the time at which a call was due, so they include the
+  /// time for which an overloaded server delays the following calls.
+  std::array<BenchResult, kControlPlaneCallNames.size()> calls;
+
+  /// Whether no call has failed, and the 99th percentile of each kind is at most 100 ms.
+  [[nodiscard]] bool is_served_well() const;
+};
+
+/// Plays the control plane of `plan.nodes` nodes for `plan.duration`. With `plan.find_max`, looks for the
+/// largest number of nodes, from `plan.nodes` on, that is served well, and returns its result, or that of the
+/// first number if not even this is. Calls `progress` with each number of nodes before it is tried. The keys
+/// remain in the store. Fails like run_bench.
+Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(
+    const BenchPlan& plan, Client& client, const std::function<void(std::uint64_t nodes)>& progress);
+
+/// Fails with kExitUsage if the output format is not supported.
+Outcome<void> print(std::ostream& out, const Settings& settings, const ControlPlaneResult& result);
+
+}  // namespace tools::kvctl

@@ -1,0 +1,33 @@
+// Runs a benchmark: a closed loop of calls on many streams.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "tools/common/histogram.h"
+#include "tools/common/outcome.h"
+#include "tools/kvctl/bench/bench_plan.h"
+#include "tools/kvctl/client.h"
+
+namespace tools::kvctl {
+
+struct BenchResult {
+  Histogram latency_ns;  ///< of successful calls, or of received events
+  std::uint64_t failures = 0;
+  std::map<std::string, std::uint64_t> failure_texts;
+  std::chrono::duration<double> elapsed{};  ///< without the warm-up
+
+  [[nodiscard]] double per_second() const;
+};
+
+/// Runs the benchmark on its own connections, with the endpoints, TLS settings and user of `client`. Calls
+/// `progress` regularly with the number of calls made so far. Fails if a connection cannot be established, or
+/// if no response arrives within the timeout of `client`.
+Outcome<std::unique_ptr<BenchResult>> run_bench(const BenchPlan& plan, Client& client,
+                                                const std::function<void(std::uint64_t)>& progress);
+
+}  // namespace tools::kvctl

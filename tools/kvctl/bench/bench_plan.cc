@@ -1,0 +1,333 @@
+#include "tools/kvctl/bench/bench_plan.h"
+
+#include <algorithm>
+#include <array>
+
+#include "libkv/api/proto/rpc.pb.h"
+#include "libraft/base/random.h"
+#include "tools/kvctl/client.h"
+#include "tools/kvctl/keys/requests.h"
+
+namespace tools::kvctl {
+namespace {
+
+using enum ValueKind;
+
+constexpr std::string_view kLeaseGrantPath = etcdserverpb::Lease::LeaseGrant;
+
+constexpr std::array kBenchPlanOptions = {
+    OptionSpec{.name = "connections",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "number of connections",
+               .default_value = "8"},
+    OptionSpec{.name = "streams",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "number of concurrent requests per connection",
+               .default_value = "16"},
+    OptionSpec{.name = "threads",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "number of client threads",
+               .default_value = "1"},
+    OptionSpec{.name = "duration",
+               .kind = kDuration,
+               .placeholder = "TIME",
+               .help = "duration of the measurement",
+               .default_value = "10s"},
+    OptionSpec{.name = "total",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "number of requests, instead of --duration"},
+    OptionSpec{.name = "rate",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "number of requests per second (0: as many as possible)"},
+    OptionSpec{.name = "warm-up",
+               .kind = kDuration,
+               .placeholder = "TIME",
+               .help = "time before the measurement starts",
+               .default_value = "500ms"},
+    OptionSpec{.name = "key-size",
+               .kind = kCount,
+               .placeholder = "BYTES",
+               .help = "size of a key, including the prefix",
+               .default_value = "16"},
+    OptionSpec{.name = "val-size",
+               .kind = kCount,
+               .placeholder = "BYTES",
+               .help = "size of a value",
+               .default_value = "256"},
+    OptionSpec{.name = "key-space",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "number of different keys",
+               .default_value = "100000"},
+    OptionSpec{.name = "sequential", .help = "use keys in order instead of at random"},
+    OptionSpec{.name = "limit",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "maximum number of keys in a range",
+               .default_value = "100"},
+    OptionSpec{.name = "span",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "end a range after N numbers of keys (0: at the last key)"},
+    OptionSpec{.name = "rev",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "read keys and ranges at this revision (0: latest)"},
+    OptionSpec{.name = "prefix",
+               .kind = kText,
+               .placeholder = "PREFIX",
+               .help = "prefix of all keys",
+               .default_value = "bench/"},
+    OptionSpec{.name = "ttl",
+               .kind = kCount,
+               .placeholder = "SECONDS",
+               .help = "time to live of leases",
+               .default_value = "60"},
+    OptionSpec{.name = "writers",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "number of concurrent puts for the watch benchmark",
+               .default_value = "1"},
+    OptionSpec{.name = "nodes",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "number of nodes for the kubernetes benchmark",
+               .default_value = "1000"},
+    OptionSpec{.name = "find-max",
+               .help = "find the largest number of nodes, from --nodes on, that is served well"},
+};
+
+struct OptionLimit {
+  std::string_view option;
+  std::int64_t least;
+  std::int64_t most;
+};
+constexpr std::array kLimits = {
+    OptionLimit{"connections", 1, 10000}, OptionLimit{"streams", 1, 10000},
+    OptionLimit{"threads", 1, 256},       OptionLimit{"key-size", 1, 65536},
+    OptionLimit{"val-size", 0, 64 << 20}, OptionLimit{"key-space", 1, 1000000000000},
+    OptionLimit{"ttl", 1, 9000000000},    OptionLimit{"writers", 1, 10000},
+    OptionLimit{"nodes", 1, 10000000},    OptionLimit{"rate", 0, 10000000},
+};
+
+Outcome<void> check_limits(const ParsedOptions& options) {
+  for (const OptionLimit& limit : kLimits) {
+    const std::int64_t value = options.number(limit.option);
+    if (value >= limit.least && value <= limit.most) continue;
+    return refuse_usage("invalid value " + std::to_string(value) + " for --" + std::string(limit.option) +
+                        ": must be between " + std::to_string(limit.least) + " and " +
+                        std::to_string(limit.most));
+  }
+  return {};
+}
+
+Outcome<BenchOperation> parse_operation_name(const std::string& text) {
+  using enum BenchOperation;
+  for (const auto operation : {kPuts, kGets, kTxns, kCreates, kUpdates, kRanges, kLeaseGrants,
+                               kLeaseKeepAlives, kWatches, kKubernetes}) {
+    if (text == name(operation)) return operation;
+  }
+  return refuse_usage(
+      "unknown benchmark \"" + text +
+      "\"; must be put, get, txn, create, update, range, lease-grant, lease-keep-alive, watch or kubernetes");
+}
+
+std::size_t digits_of(std::uint64_t number) {
+  return std::to_string(number).size();
+}
+
+/// Returns data that cannot be compressed and is the same in every run.
+std::string make_value(std::size_t size) {
+  constexpr std::uint64_t kSeed = 20240229;
+  raft::Random random(kSeed);
+  std::string value(size, '\0');
+  for (char& c : value) c = static_cast<char>(random.next() & 0xff);
+  return value;
+}
+
+/// Returns the transaction with which the API server of Kubernetes creates or updates an object: it writes
+/// the key if it has a certain modification revision, 0 for a new one, and reads it otherwise.
+std::string conditional_put(const BenchPlan& plan, const std::string& key) {
+  etcdserverpb::TxnRequest request;
+  auto& compare = *request.add_compare();
+  compare.set_key(key);
+  compare.set_target(etcdserverpb::Compare::MOD);
+  compare.set_result(etcdserverpb::Compare::EQUAL);
+  compare.set_mod_revision(0);
+  auto& put = *request.add_success()->mutable_request_put();
+  put.set_key(key);
+  put.set_value(make_value(plan.value_bytes));
+  request.add_failure()->mutable_request_range()->set_key(key);
+  return request.SerializeAsString();
+}
+
+std::string serialize(const BenchPlan& plan, const std::string& key) {
+  if (plan.operation == BenchOperation::kLeaseGrants || plan.operation == BenchOperation::kLeaseKeepAlives) {
+    etcdserverpb::LeaseGrantRequest request;
+    request.set_ttl(plan.ttl);
+    return request.SerializeAsString();
+  }
+  if (plan.operation == BenchOperation::kPuts || plan.operation == BenchOperation::kWatches) {
+    etcdserverpb::PutRequest request;
+    request.set_key(key);
+    request.set_value(make_value(plan.value_bytes));
+    return request.SerializeAsString();
+  }
+  if (plan.operation == BenchOperation::kTxns) {
+    etcdserverpb::TxnRequest request;
+    auto& compare = *request.add_compare();
+    compare.set_key(key);
+    compare.set_target(etcdserverpb::Compare::VERSION);
+    compare.set_result(etcdserverpb::Compare::GREATER);
+    compare.set_version(-1);  // always true: only the cost of the comparison is measured
+    auto& put = *request.add_success()->mutable_request_put();
+    put.set_key(key);
+    put.set_value(make_value(plan.value_bytes));
+    return request.SerializeAsString();
+  }
+  if (plan.operation == BenchOperation::kCreates || plan.operation == BenchOperation::kUpdates) {
+    return conditional_put(plan, key);
+  }
+  etcdserverpb::RangeRequest request;
+  request.set_key(key);
+  request.set_revision(plan.revision);
+  request.set_serializable(plan.serializable);
+  if (plan.operation == BenchOperation::kRanges) {
+    request.set_range_end(plan.span == 0 ? prefix_end(plan.prefix) : key);
+    request.set_limit(plan.range_limit);
+  }
+  return request.SerializeAsString();
+}
+
+std::string_view path_of(BenchOperation operation) {
+  switch (operation) {
+    case BenchOperation::kPuts:
+    case BenchOperation::kWatches:
+      return kPut.path;
+    case BenchOperation::kTxns:
+    case BenchOperation::kCreates:
+    case BenchOperation::kUpdates:
+      return kTxn.path;
+    case BenchOperation::kGets:
+    case BenchOperation::kRanges:
+      return kRange.path;
+    case BenchOperation::kLeaseGrants:
+    case BenchOperation::kLeaseKeepAlives:
+      return kLeaseGrantPath;
+    case BenchOperation::kKubernetes:
+      break;
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string_view name(BenchOperation operation) {
+  switch (operation) {
+    case BenchOperation::kPuts:
+      return "put";
+    case BenchOperation::kGets:
+      return "get";
+    case BenchOperation::kTxns:
+      return "txn";
+    case BenchOperation::kCreates:
+      return "create";
+    case BenchOperation::kUpdates:
+      return "update";
+    case BenchOperation::kRanges:
+      return "range";
+    case BenchOperation::kLeaseGrants:
+      return "lease-grant";
+    case BenchOperation::kLeaseKeepAlives:
+      return "lease-keep-alive";
+    case BenchOperation::kWatches:
+      return "watch";
+    case BenchOperation::kKubernetes:
+      return "kubernetes";
+  }
+  return {};
+}
+
+std::string_view unit_name(BenchOperation operation) {
+  return operation == BenchOperation::kWatches ? "events" : "calls";
+}
+
+std::span<const OptionSpec> bench_options() {
+  return kBenchPlanOptions;
+}
+
+Outcome<BenchPlan> read_bench_plan(const ParsedOptions& options) {
+  TRY(check_limits(options));
+  BenchPlan plan;
+  TRY_ASSIGN(plan.operation, parse_operation_name(options.arguments().at(0)));
+  const auto count = [&options](std::string_view option) {
+    return static_cast<std::size_t>(options.number(option));
+  };
+  plan.connections = count("connections");
+  plan.streams = count("streams");
+  plan.threads = std::min(count("threads"), plan.connections);
+  plan.key_bytes = count("key-size");
+  plan.value_bytes = count("val-size");
+  plan.key_space = count("key-space");
+  plan.range_limit = options.number("limit");
+  plan.span = count("span");
+  plan.revision = options.number("rev");
+  plan.rate = count("rate");
+  plan.ttl = options.number("ttl");
+  plan.writers = count("writers");
+  plan.nodes = count("nodes");
+  plan.find_max = options.is_on("find-max");
+  plan.sequential = options.is_on("sequential");
+  plan.serializable = options.text("consistency") == "s";
+  plan.prefix = options.text("prefix");
+  plan.total = count("total");
+  plan.duration = options.duration("duration");
+  plan.warm_up = options.duration("warm-up");
+  if (plan.total > 0 && options.is_set("duration"))
+    return refuse_usage("--total and --duration cannot be used together");
+  if (plan.prefix.size() + digits_of(plan.key_space - 1) > plan.key_bytes) {
+    return refuse_usage("--key-size " + std::to_string(plan.key_bytes) +
+                        " is too small for the prefix and the " +
+                        std::to_string(digits_of(plan.key_space - 1)) + " digits of --key-space");
+  }
+  return plan;
+}
+
+RequestTemplate::RequestTemplate(const BenchPlan& plan)
+    : path_(path_of(plan.operation)),
+      prefix_(plan.prefix),
+      digits_(plan.key_bytes - plan.prefix.size()),
+      serialized_(serialize(plan, key(0))) {
+  const std::string with_nines = serialize(plan, prefix_ + std::string(digits_, '9'));
+  for (std::size_t i = 0; i < serialized_.size(); ++i) {
+    if (serialized_[i] == with_nines[i]) continue;
+    const bool ends_range =
+        plan.operation == BenchOperation::kRanges && plan.span != 0 && !key_digits_.empty();
+    key_digits_.push_back({.offset = i, .added = ends_range ? plan.span : 0});
+    i += digits_ - 1;
+  }
+}
+
+void RequestTemplate::write_digits(char* end, std::uint64_t number) const {
+  for (std::size_t i = 0; i < digits_; ++i, number /= 10) *--end = static_cast<char>('0' + number % 10);
+}
+
+std::string RequestTemplate::make(std::uint64_t number) const {
+  std::string request = serialized_;
+  for (const Digits& key : key_digits_)
+    write_digits(request.data() + key.offset + digits_, number + key.added);
+  return request;
+}
+
+std::string RequestTemplate::key(std::uint64_t number) const {
+  std::string text = prefix_ + std::string(digits_, '0');
+  write_digits(text.data() + text.size(), number);
+  return text;
+}
+
+}  // namespace tools::kvctl

@@ -1,0 +1,146 @@
+// status, endpoint status, endpoint health, endpoint hashkv: the request is sent to each endpoint separately.
+#include <thread>
+
+#include "tools/kvctl/cluster/endpoint_query.h"
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/output/endpoint_output.h"
+
+namespace tools::kvctl {
+namespace {
+
+using etcdserverpb::AlarmResponse;
+using etcdserverpb::HashKVResponse;
+using etcdserverpb::RangeResponse;
+using etcdserverpb::StatusResponse;
+
+Outcome<StatusResponse> query_status(Client& client, const Endpoint&) {
+  return client.call<StatusResponse>(kStatus, etcdserverpb::StatusRequest());
+}
+
+/// Returns why the endpoint is not healthy, or an empty string if it is. As for etcdctl, an endpoint is
+/// healthy if it serves a linearizable read and no alarm is active.
+std::string find_health_problem(Client& client) {
+  etcdserverpb::RangeRequest request;
+  request.set_key("health");
+  const auto response = client.call<RangeResponse>(kRange, request);
+  if (!response && response.error().text != "etcdserver: permission denied") return response.error().text;
+  const auto alarms = client.call<AlarmResponse>(kAlarm, etcdserverpb::AlarmRequest());
+  if (!alarms) return "unable to fetch the alarm list: " + alarms.error().text;
+  std::string text;
+  for (const auto& alarm : alarms->alarms()) text += " " + etcdserverpb::AlarmType_Name(alarm.alarm());
+  return text.empty() ? text : "active alarms:" + text;
+}
+
+EndpointHealth query_health(Client& client, const Endpoint& endpoint) {
+  const auto began = std::chrono::steady_clock::now();
+  EndpointHealth health{.endpoint = endpoint.text, .error = find_health_problem(client)};
+  health.took = std::chrono::steady_clock::now() - began;
+  health.healthy = health.error.empty();
+  return health;
+}
+
+Outcome<ExitCode> print_endpoint_status(Context& context) {
+  return query_and_print<EndpointStatus, StatusResponse>(context, "status", query_status);
+}
+
+/// Prints the status once, or repeatedly with --watch. The last status then determines the exit code.
+Outcome<ExitCode> run_endpoint_status(Context& context) {
+  if (!context.options.is_set("watch")) return print_endpoint_status(context);
+  const std::int64_t times = context.options.number("times");
+  for (std::int64_t printed = 1;; ++printed) {
+    TRY_ASSIGN(const ExitCode exit, print_endpoint_status(context));
+    context.io.out << std::flush;
+    if (printed == times) return exit;
+    std::this_thread::sleep_for(context.options.duration("watch"));
+    if (context.settings.format != Format::kJsonl) context.io.out << '\n';
+  }
+}
+
+Outcome<ExitCode> run_health(Context& context) {
+  TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
+  const auto results = query_all<EndpointHealth>(context, endpoints, query_health);
+  TRY(print(context.io.out, context.io.err, style_of(context.settings), results));
+  for (const EndpointHealth& health : results) {
+    if (!health.healthy) return refuse(kExitNo, "unhealthy cluster");
+  }
+  return kExitOk;
+}
+
+Outcome<ExitCode> run_hashkv(Context& context) {
+  etcdserverpb::HashKVRequest request;
+  request.set_revision(context.options.number("rev"));
+  return query_and_print<EndpointHash, HashKVResponse>(
+      context, "hash",
+      [&request](Client& client, const Endpoint&) { return client.call<HashKVResponse>(kHashKv, request); });
+}
+
+constexpr auto kHashOptions =
+    concat(kEndpointOptions, std::array{
+                                 OptionSpec{.name = "rev",
+                                            .kind = ValueKind::kNumber,
+                                            .placeholder = "N",
+                                            .help = "hash the history up to revision N (0: latest)",
+                                            .default_value = "0"},
+                             });
+
+constexpr auto kStatusOptions =
+    concat(kEndpointOptions, std::array{
+                                 OptionSpec{.name = "watch",
+                                            .kind = ValueKind::kDuration,
+                                            .placeholder = "TIME",
+                                            .help = "print the status again every TIME"},
+                                 OptionSpec{.name = "times",
+                                            .kind = ValueKind::kCount,
+                                            .placeholder = "N",
+                                            .help = "with --watch: exit after N times (0: never)"},
+                             });
+
+constexpr CommandSpec status_spec(std::string_view name, std::string_view examples) {
+  return {.name = name,
+          .summary = name == "status" ? "Short for endpoint status" : "Print the status of each endpoint",
+          .details =
+              "Prints version, database size, leader, Raft term and Raft index of each server.\n"
+              "kvctl status is short for kvctl endpoint status.\n"
+              "\n"
+              "Exits with code 1 if some endpoints do not respond. If none does, the exit code is\n"
+              "that of the failed request, such as 69.",
+          .options = kStatusOptions,
+          .examples = examples};
+}
+
+}  // namespace
+
+Command status_command() {
+  return {.spec = status_spec("status", "kvctl status -w table --cluster"), .run = run_endpoint_status};
+}
+
+Command endpoint_status_command() {
+  return {.spec = status_spec("endpoint status", "kvctl endpoint status --endpoints a:2379,b:2379 -w table"),
+          .run = run_endpoint_status};
+}
+
+Command endpoint_health_command() {
+  return {
+      .spec = {.name = "endpoint health",
+               .summary = "Check the health of each endpoint",
+               .details = "An endpoint is healthy if it serves a linearizable read and no alarm is active.\n"
+                          "Exits with code 1 if an endpoint is not healthy.",
+               .options = kEndpointOptions,
+               .examples = "kvctl endpoint health --cluster"},
+      .run = run_health};
+}
+
+Command endpoint_hashkv_command() {
+  return {.spec = {.name = "endpoint hashkv",
+                   .summary = "Print a hash of the data of each endpoint",
+                   .details =
+                       "Members that have the same data print the same hash for the same revision.\n"
+                       "\n"
+                       "Exits with code 1 if some endpoints do not respond. If none does, the exit code is\n"
+                       "that of the failed request, such as 69.",
+                   .options = kHashOptions,
+                   .examples = "kvctl endpoint hashkv --cluster --rev 1000"},
+          .run = run_hashkv};
+}
+
+}  // namespace tools::kvctl

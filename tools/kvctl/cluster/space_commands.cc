@@ -1,0 +1,156 @@
+// alarm list, alarm disarm, compaction, defrag.
+#include <array>
+#include <charconv>
+#include <optional>
+
+#include "libkv/api/proto/rpc.pb.h"
+#include "tools/kvctl/cluster/endpoint_query.h"
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/output/message_json.h"
+#include "tools/kvctl/output/output.h"
+#include "tools/kvctl/single_endpoint_client.h"
+
+namespace tools::kvctl {
+namespace {
+
+using etcdserverpb::AlarmResponse;
+using etcdserverpb::CompactionResponse;
+
+constexpr std::array kCompactionOptions = {
+    OptionSpec{.name = "physical", .help = "wait until the server has removed the data from disk"},
+};
+
+Outcome<void> print_alarms(std::ostream& out, const Style& style, const AlarmResponse& response) {
+  switch (style.format) {
+    case Format::kSimple:
+      for (const auto& alarm : response.alarms()) {
+        out << "memberID:" << alarm.memberid() << " alarm:" << AlarmType_Name(alarm.alarm()) << " \n";
+      }
+      return {};
+    case Format::kJson:
+      out << to_json(response, style.hex) << '\n';
+      return {};
+    case Format::kJsonl:
+      for (const auto& alarm : response.alarms()) out << to_json(alarm, style.hex) << '\n';
+      return {};
+    case Format::kFields:
+      fields::print_header(out, response.header());
+      for (const auto& alarm : response.alarms()) {
+        out << "\"MemberID\" : " << alarm.memberid() << "\n\"AlarmType\" : " << AlarmType_Name(alarm.alarm())
+            << "\n\n";
+      }
+      return {};
+    case Format::kTable:
+      return unsupported_format("table");
+    case Format::kRaw:
+      break;
+  }
+  return unsupported_format("raw");
+}
+
+Outcome<ExitCode> run_alarm_list(Context& context) {
+  etcdserverpb::AlarmRequest request;  // by default GET, for all members
+  TRY_ASSIGN(const auto response, context.client.call<AlarmResponse>(kAlarm, request));
+  TRY(print_alarms(context.io.out, style_of(context.settings), response));
+  return kExitOk;
+}
+
+/// Disarms each active alarm separately, like etcdctl.
+Outcome<ExitCode> run_alarm_disarm(Context& context) {
+  TRY_ASSIGN(const auto raised, context.client.call<AlarmResponse>(kAlarm, etcdserverpb::AlarmRequest()));
+  AlarmResponse disarmed;
+  *disarmed.mutable_header() = raised.header();
+  for (const auto& alarm : raised.alarms()) {
+    etcdserverpb::AlarmRequest request;
+    request.set_action(etcdserverpb::AlarmRequest::DEACTIVATE);
+    request.set_memberid(alarm.memberid());
+    request.set_alarm(alarm.alarm());
+    TRY_ASSIGN(const auto response, context.client.call<AlarmResponse>(kAlarm, request));
+    *disarmed.mutable_header() = response.header();
+    disarmed.mutable_alarms()->MergeFrom(response.alarms());
+  }
+  TRY(print_alarms(context.io.out, style_of(context.settings), disarmed));
+  return kExitOk;
+}
+
+/// Each member has its own database files, so the request is sent to each endpoint.
+Outcome<ExitCode> run_defrag(Context& context) {
+  TRY_ASSIGN(const auto endpoints, endpoints_to_query(context));
+  std::optional<Failure> first;
+  for (const Endpoint& endpoint : endpoints) {
+    SingleEndpointClient client(context.client, endpoint);
+    const auto answer =
+        client->call<etcdserverpb::DefragmentResponse>(kDefragment, etcdserverpb::DefragmentRequest());
+    if (answer) {
+      context.io.out << "Finished defragmenting etcd member[" << endpoint.text << "]\n";
+    } else {
+      context.io.err << "Failed to defragment etcd member[" << endpoint.text << "] (" << answer.error().text
+                     << ")\n";
+      if (!first) first = answer.error();
+    }
+  }
+  if (first) return refuse(std::move(*first));
+  return kExitOk;
+}
+
+Outcome<ExitCode> run_compaction(Context& context) {
+  const std::string& text = context.options.arguments()[0];
+  std::int64_t revision = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), revision);
+  if (error != std::errc() || end != text.data() + text.size()) {
+    return refuse_usage("invalid REVISION \"" + text + "\": must be an integer");
+  }
+  etcdserverpb::CompactionRequest request;
+  request.set_revision(revision);
+  request.set_physical(context.options.is_on("physical"));
+  TRY_ASSIGN(const auto response, context.client.call<CompactionResponse>(kCompact, request));
+  static_cast<void>(response);
+  context.io.out << "compacted revision " << revision << '\n';
+  return kExitOk;
+}
+
+}  // namespace
+
+Command alarm_list_command() {
+  return {.spec = {.name = "alarm list", .summary = "List the active alarms", .examples = "kvctl alarm list"},
+          .run = run_alarm_list};
+}
+
+Command alarm_disarm_command() {
+  return {
+      .spec = {.name = "alarm disarm",
+               .summary = "Disarm all alarms",
+               .details = "Prints the alarms that were active. kvd disarms the alarms NOSPACE and CORRUPT\n"
+                          "automatically once their cause is gone.",
+               .examples = "kvctl alarm disarm"},
+      .run = run_alarm_disarm};
+}
+
+Command defrag_command() {
+  return {.spec = {.name = "defrag",
+                   .summary = "Release unused disk space",
+                   .details =
+                       "Returns the space of deleted data to the file system, on each endpoint. kvd also\n"
+                       "does this automatically, and serves requests in the meantime. If --timeout expires,\n"
+                       "the server continues in the background.",
+                   .options = kEndpointOptions,
+                   .examples = "kvctl defrag --cluster"},
+          .run = run_defrag};
+}
+
+Command compaction_command() {
+  return {.spec = {.name = "compaction",
+                   .arguments = "REVISION",
+                   .summary = "Discard old revisions of all keys",
+                   .details =
+                       "Compacts the history: data that is needed only to read revisions before REVISION is\n"
+                       "discarded, and reading these revisions fails from then on. Current values are not\n"
+                       "affected.",
+                   .options = kCompactionOptions,
+                   .examples = "kvctl compaction 12345",
+                   .arguments_min = 1,
+                   .arguments_max = 1},
+          .run = run_compaction};
+}
+
+}  // namespace tools::kvctl

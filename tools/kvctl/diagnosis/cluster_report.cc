@@ -1,0 +1,141 @@
+#include "tools/kvctl/diagnosis/cluster_report.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "libkv/rpc/http_get.h"
+#include "tools/kvctl/cluster/endpoint_query.h"
+#include "tools/kvctl/output/message_json.h"
+
+namespace tools::kvctl {
+namespace {
+
+using etcdserverpb::Member;
+using etcdserverpb::StatusResponse;
+
+constexpr std::string_view kNoneReached = "no endpoint could be reached: ";
+
+struct EndpointReport {
+  Outcome<StatusResponse> status;
+  MetricValues metrics;
+  std::optional<ClockOffset> clock;
+};
+
+EndpointReport read_endpoint(Client& client, const Endpoint& endpoint) {
+  EndpointReport report{.status = client.call<StatusResponse>(kStatus, etcdserverpb::StatusRequest()),
+                        .metrics = {},
+                        .clock = {}};
+  if (!report.status) return report;
+  const auto now = [] {
+    return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch());
+  };
+  const auto sent = now();
+  const auto page =
+      kv::rpc::http_get(channel_options(client.settings(), endpoint,
+                                        std::max(client.settings().dial_timeout, client.settings().timeout)),
+                        "/metrics");
+  const auto received = now();
+  if (!page) return report;
+  if (page->status == 200) report.metrics = MetricValues(page->body);
+  if (page->date) {
+    const std::chrono::duration<double> date = page->date->time_since_epoch();
+    report.clock = ClockOffset{.min = (date - received).count(), .max = (date - sent).count() + 1};
+  }
+  return report;
+}
+
+bool same_address(const Endpoint& a, const Endpoint& b) {
+  return a.host == b.host && a.port == b.port && a.unix_path == b.unix_path;
+}
+
+/// Returns --endpoints and the client URLs of all members, without duplicates. URLs that kvctl cannot use are
+/// left out.
+std::vector<Endpoint> all_endpoints(const Context& context, const etcdserverpb::MemberListResponse& members) {
+  std::vector<Endpoint> all = context.settings.endpoints;
+  for (const Member& member : members.members()) {
+    for (const std::string& url : member.clienturls()) {
+      const auto endpoint = parse_endpoint(url);
+      const auto is_same = [&](const Endpoint& other) { return same_address(*endpoint, other); };
+      if (endpoint && std::ranges::none_of(all, is_same)) all.push_back(*endpoint);
+    }
+  }
+  return all;
+}
+
+/// Returns why a member was not reached at its client URLs. Each of them was tried on its own, so the error
+/// need not say that no endpoint could be reached.
+std::string describe_problem(const Member& member, const std::vector<Endpoint>& endpoints,
+                             const std::vector<EndpointReport>& reports) {
+  for (const std::string& url : member.clienturls()) {
+    const auto own = parse_endpoint(url);
+    for (std::size_t i = 0; own && i < endpoints.size(); ++i) {
+      if (!same_address(endpoints[i], *own)) continue;
+      if (reports[i].status) return url + ": another member responds at this address";
+      const std::string& text = reports[i].status.error().text;
+      return text.starts_with(kNoneReached) ? text.substr(kNoneReached.size()) : text;
+    }
+  }
+  return "it has not published a client URL";
+}
+
+/// Whether it is worth requesting the list of alarms. etcd replicates this request, so it needs a quorum.
+bool reports_alarm(const MemberReport& member) {
+  return member.status && std::ranges::any_of(member.status->errors(), [](const std::string& error) {
+           return error.contains("alarm:");
+         });
+}
+
+}  // namespace
+
+std::string MemberReport::name() const {
+  return member.name().empty() ? id_text(member.id()) : member.name();
+}
+
+const MemberReport* ClusterReport::leader() const {
+  const auto found = std::ranges::find_if(members, &MemberReport::leads);
+  return found == members.end() ? nullptr : &*found;
+}
+
+std::int64_t ClusterReport::revision() const {
+  std::int64_t latest = 0;
+  for (const MemberReport& member : members) {
+    if (member.status) latest = std::max(latest, member.status->header().revision());
+  }
+  return latest;
+}
+
+Outcome<ClusterReport> read_cluster(const Context& context) {
+  TRY_ASSIGN(const auto members, context.client.call<etcdserverpb::MemberListResponse>(
+                                     kMemberList, etcdserverpb::MemberListRequest()));
+  const std::vector<Endpoint> endpoints = all_endpoints(context, members);
+  const auto reports = query_all<EndpointReport>(context, endpoints, read_endpoint);
+  ClusterReport cluster{
+      .members = {}, .alarms = {}, .foreign_endpoints = {}, .time = std::chrono::steady_clock::now()};
+  for (const Member& member : members.members()) {
+    MemberReport& one = cluster.members.emplace_back();
+    one.member = member;
+    if (member.clienturls_size() > 0) one.endpoint = member.clienturls(0);
+    const auto own = std::ranges::find_if(reports, [&](const EndpointReport& report) {
+      return report.status && report.status->header().member_id() == member.id();
+    });
+    if (own == reports.end()) {
+      one.problem = describe_problem(member, endpoints, reports);
+      continue;
+    }
+    one.endpoint = endpoints[static_cast<std::size_t>(own - reports.begin())].text;
+    one.status = *own->status;
+    one.metrics = own->metrics;
+    one.clock = own->clock;
+  }
+  for (std::size_t i = 0; i < endpoints.size(); ++i) {
+    if (reports[i].status && reports[i].status->header().cluster_id() != members.header().cluster_id())
+      cluster.foreign_endpoints.push_back(endpoints[i].text);
+  }
+  if (!std::ranges::any_of(cluster.members, reports_alarm)) return cluster;
+  TRY_ASSIGN(const auto alarms,
+             context.client.call<etcdserverpb::AlarmResponse>(kAlarm, etcdserverpb::AlarmRequest()));
+  cluster.alarms.assign(alarms.alarms().begin(), alarms.alarms().end());
+  return cluster;
+}
+
+}  // namespace tools::kvctl

@@ -1,0 +1,54 @@
+// What the members of a cluster report about themselves, for doctor and top.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "libkv/api/proto/rpc.pb.h"
+#include "tools/common/outcome.h"
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/diagnosis/metric_values.h"
+
+namespace tools::kvctl {
+
+/// How far a member's clock is ahead of the clock of this machine, in seconds: between `min` and `max`, as
+/// members report their time in whole seconds.
+struct ClockOffset {
+  double min = 0;
+  double max = 0;
+};
+
+struct MemberReport {
+  etcdserverpb::Member member;
+  std::string endpoint;  ///< at which it was reached, or its first client URL
+  /// Not set if the member could not be reached; `problem` then says why.
+  std::optional<etcdserverpb::StatusResponse> status;
+  std::string problem;
+  MetricValues metrics;  ///< empty if the member does not serve them to this client
+  std::optional<ClockOffset> clock;
+
+  /// The name; the ID if the member has not started yet, so that its name is not known.
+  [[nodiscard]] std::string name() const;
+  [[nodiscard]] bool leads() const { return status && status->leader() == member.id(); }
+};
+
+struct ClusterReport {
+  std::vector<MemberReport> members;
+  std::vector<etcdserverpb::AlarmMember> alarms;
+  std::vector<std::string> foreign_endpoints;  ///< in --endpoints, but they belong to another cluster
+  std::chrono::steady_clock::time_point time;
+
+  /// Null if no member that was reached knows a leader that was reached.
+  [[nodiscard]] const MemberReport* leader() const;
+  /// The latest revision of the store that a member has reported; 0 if none has.
+  [[nodiscard]] std::int64_t revision() const;
+};
+
+/// Asks all members of the cluster at the same time, at the endpoints in --endpoints and at their client
+/// URLs. Members that cannot be reached are part of the report. Fails if the list of members cannot be read.
+Outcome<ClusterReport> read_cluster(const Context& context);
+
+}  // namespace tools::kvctl

@@ -1,0 +1,119 @@
+// doctor: reports what is wrong in the cluster, or soon will be.
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
+#include "tools/common/table.h"
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/diagnosis/findings.h"
+#include "tools/kvctl/output/output.h"
+
+namespace tools::kvctl {
+namespace {
+
+constexpr std::chrono::seconds kTimeToCatchUp{1};
+
+std::string severity_name(Severity severity) {
+  switch (severity) {
+    case Severity::kNote:
+      return "note";
+    case Severity::kWarning:
+      return "warning";
+    case Severity::kError:
+      return "error";
+  }
+  return "";
+}
+
+/// Reads the report again after a second if there are members that have not applied all committed entries. It
+/// is then certain that they are behind.
+Outcome<std::vector<Finding>> examine(const Context& context, const ClusterReport& report) {
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  const auto is_behind = [&](const MemberReport& member) { return missing_entries(report, member) > 0; };
+  if (std::ranges::none_of(report.members, is_behind)) return find_problems(report, report, now);
+  std::this_thread::sleep_for(kTimeToCatchUp);
+  TRY_ASSIGN(const ClusterReport later, read_cluster(context));
+  return find_problems(report, later, now);
+}
+
+void write_finding(JsonWriter& json, const Finding& finding) {
+  json.begin_object().key("severity").string(severity_name(finding.severity));
+  if (!finding.member.empty()) json.key("member").string(finding.member);
+  json.key("text").string(finding.text).key("next").string(finding.next).end_object();
+}
+
+std::string count_text(const std::vector<Finding>& findings, Severity severity) {
+  const auto count = std::ranges::count(findings, severity, &Finding::severity);
+  return std::to_string(count) + " " + severity_name(severity) + (count == 1 ? "" : "s");
+}
+
+void print_text(std::ostream& out, const std::vector<Finding>& findings, std::size_t members) {
+  for (const Finding& finding : findings) {
+    const std::string severity = severity_name(finding.severity) + ": ";
+    out << severity << (finding.member.empty() ? "" : finding.member + ": ") << finding.text << '\n'
+        << "  next: " << finding.next << '\n';
+  }
+  out << members << (members == 1 ? " member" : " members")
+      << " checked: " << count_text(findings, Severity::kError) << ", "
+      << count_text(findings, Severity::kWarning) << '\n';
+}
+
+Outcome<void> print_findings(const Context& context, const std::vector<Finding>& findings,
+                             std::size_t members) {
+  std::ostream& out = context.io.out;
+  JsonWriter json;
+  std::vector<std::vector<std::string>> rows;
+  switch (context.settings.format) {
+    case Format::kSimple:
+      print_text(out, findings, members);
+      return {};
+    case Format::kTable:
+      for (const auto& [severity, member, text, next] : findings)
+        rows.push_back({severity_name(severity), member, text, next});
+      out << draw_table({"severity", "member", "finding", "next"}, rows);
+      return {};
+    case Format::kJson:
+      json.begin_object().key("members").unsigned_number(members).key("findings").begin_array();
+      for (const Finding& finding : findings) write_finding(json, finding);
+      out << json.end_array().end_object().text() << '\n';
+      return {};
+    case Format::kJsonl:
+      for (const Finding& finding : findings) {
+        JsonWriter line;
+        write_finding(line, finding);
+        out << line.text() << '\n';
+      }
+      return {};
+    case Format::kFields:
+    case Format::kRaw:
+      break;
+  }
+  return unsupported_format(context.settings.format == Format::kRaw ? "raw" : "fields");
+}
+
+Outcome<ExitCode> run_doctor(Context& context) {
+  TRY_ASSIGN(const ClusterReport report, read_cluster(context));
+  TRY_ASSIGN(const std::vector<Finding> findings, examine(context, report));
+  TRY(print_findings(context, findings, report.members.size()));
+  const auto is_problem = [](const Finding& finding) { return finding.severity != Severity::kNote; };
+  return std::ranges::any_of(findings, is_problem) ? kExitNo : kExitOk;
+}
+
+}  // namespace
+
+Command doctor_command() {
+  return {
+      .spec =
+          {.name = "doctor",
+           .summary = "Report what is wrong in the cluster, or soon will be",
+           .details =
+               "Checks all members: whether they respond and keep up, the quorum, alarms, disks,\n"
+               "certificates, clocks, versions and settings. Each finding comes with the next command.\n"
+               "\n"
+               "Exits with code 1 if there are errors or warnings. Notes do not matter for the exit code.",
+           .examples = "kvctl doctor\n"
+                       "kvctl doctor -w json | jq -r '.findings[].text'"},
+      .run = run_doctor};
+}
+
+}  // namespace tools::kvctl

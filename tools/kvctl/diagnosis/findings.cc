@@ -1,0 +1,395 @@
+#include "tools/kvctl/diagnosis/findings.h"
+
+#include <algorithm>
+#include <cmath>
+#include <functional>
+#include <set>
+#include <utility>
+
+#include "tools/common/escape.h"
+#include "tools/common/units.h"
+
+namespace tools::kvctl {
+namespace {
+
+using std::chrono::sys_seconds;
+
+/// A difference between clocks is reported if it is certainly greater, in seconds.
+constexpr double kClockDifferenceReported = 1;
+/// Writes to the log are slow if more than kSlowShare of them take longer, in seconds.
+constexpr double kLogWriteMax = 0.25;
+constexpr double kSlowShare = 0.01;
+/// A member that has measured fewer durations is not judged by them.
+constexpr double kDurationsMin = 100;
+/// Share of a limit from which on its use is reported.
+constexpr double kNearLimit = 0.8;
+/// The leader changes too often if it has changed this many times, at least every kLeaderTimeMin seconds.
+constexpr double kLeaderChangesMin = 5;
+constexpr double kLeaderTimeMin = 900;
+/// The default of --election-timeout, in seconds.
+constexpr double kElectionTimeout = 1;
+
+std::string percent(double share) {
+  return std::to_string(std::lround(share * 100)) + "%";
+}
+
+std::string bytes_text(double bytes) {
+  return format_bytes(static_cast<std::uint64_t>(std::max(0.0, bytes)));
+}
+
+std::string seconds_text(double seconds) {
+  return format_duration(std::chrono::milliseconds(std::llround(seconds * 1000)));
+}
+
+bool is_loopback(const std::string& url) {
+  const auto endpoint = parse_endpoint(url);
+  return endpoint && (!endpoint->unix_path.empty() || endpoint->host == "localhost" ||
+                      endpoint->host == "::1" || endpoint->host.starts_with("127."));
+}
+
+/// Returns the share of the durations that exceed `bound`, or 0 if there are too few to tell.
+double share_above(const DurationCounts& durations, double bound) {
+  const auto bucket = durations.buckets.lower_bound(bound);
+  if (durations.count < kDurationsMin || bucket == durations.buckets.end()) return 0;
+  return 1 - bucket->second / durations.count;
+}
+
+class Examination {
+ public:
+  Examination(const ClusterReport& earlier, const ClusterReport& now, sys_seconds time)
+      : earlier_(earlier), cluster_(now), time_(static_cast<double>(time.time_since_epoch().count())) {}
+
+  std::vector<Finding> run() {
+    check_quorum();
+    check_alarms();
+    check_clocks();
+    check_settings();
+    check_addresses();
+    for (const MemberReport& member : cluster_.members) {
+      if (!member.status) {
+        check_unreachable(member);
+        continue;
+      }
+      check_state(member);
+      check_space(member);
+      check_certificates(member);
+      check_durations(member);
+      check_limits(member);
+    }
+    std::ranges::stable_sort(findings_, std::ranges::greater(), &Finding::severity);
+    return std::move(findings_);
+  }
+
+ private:
+  void add(Severity severity, const std::string& member, std::string text, std::string next) {
+    findings_.push_back({severity, member, std::move(text), std::move(next)});
+  }
+
+  /// Whether the leader is connected to a member that kvctl cannot reach.
+  [[nodiscard]] bool leader_reaches(const MemberReport& member) const {
+    const MemberReport* leader = cluster_.leader();
+    if (leader == nullptr) return false;
+    const auto connected = [&](const MetricSeries& series) {
+      return series.label("Remote") == id_text(member.member.id());
+    };
+    return leader->metrics.sum("etcd_network_active_peers", connected).value_or(0) > 0;
+  }
+
+  void check_quorum() {
+    std::size_t voters = 0;
+    std::size_t alive = 0;
+    for (const MemberReport& member : cluster_.members) {
+      if (member.member.islearner()) continue;
+      ++voters;
+      if (member.status || leader_reaches(member)) ++alive;
+    }
+    const std::size_t quorum = voters / 2 + 1;
+    if (alive < quorum) {
+      add(Severity::kError, "",
+          "the cluster has no quorum: " + std::to_string(alive) + " of " + std::to_string(voters) +
+              " voting members respond, and " + std::to_string(quorum) +
+              " are needed for writes and linearizable reads",
+          "start the others: systemctl start kvd; if their data is lost, see MAJORITY LOST in "
+          "kvd-recovery(7)");
+    } else if (cluster_.leader() == nullptr &&
+               std::ranges::none_of(cluster_.members, [](const MemberReport& member) {
+                 return member.status && member.status->leader() != 0;
+               })) {
+      add(Severity::kError, "", "the cluster has no leader", "kvctl wait leader --timeout 60s");
+    } else if (alive < voters && alive == quorum) {
+      add(Severity::kError, "",
+          "if one more voting member fails, the cluster has no quorum: only " + std::to_string(alive) +
+              " of " + std::to_string(voters) + " respond",
+          "start the member that does not respond; if its disk is lost, see ONE DISK LOST in "
+          "kvd-recovery(7)");
+    }
+    if (voters == 1) {
+      add(Severity::kNote, "",
+          "the cluster has one voting member: it is unavailable while this member is stopped, and the data "
+          "is "
+          "lost with its disk",
+          "kvctl snapshot save FILE, or add two members: kvctl member add NAME --peer-urls URL");
+    } else if (voters % 2 == 0) {
+      add(voters == 2 ? Severity::kWarning : Severity::kNote, "",
+          "with " + std::to_string(voters) +
+              " voting members, the cluster tolerates no more failures than with " +
+              std::to_string(voters - 1),
+          "kvctl member add NAME --peer-urls URL");
+    }
+  }
+
+  void check_alarms() {
+    std::set<std::string> names;
+    for (const auto& alarm : cluster_.alarms) {
+      const auto member = std::ranges::find(cluster_.members, alarm.memberid(),
+                                            [](const MemberReport& one) { return one.member.id(); });
+      const std::string name = member == cluster_.members.end() ? id_text(alarm.memberid()) : member->name();
+      if (alarm.alarm() == etcdserverpb::NOSPACE) {
+        const std::int64_t revision =
+            member != cluster_.members.end() && member->status ? member->status->header().revision() : 0;
+        add(Severity::kError, name,
+            "the alarm NOSPACE is active: the database has reached its quota, and clients cannot add data",
+            "kvctl compaction " + std::to_string(revision) +
+                " && kvctl defrag --cluster && kvctl alarm disarm; or raise --quota-backend-bytes");
+      } else {
+        add(Severity::kError, name,
+            "the alarm " + etcdserverpb::AlarmType_Name(alarm.alarm()) +
+                " is active: the data of the members differs, and clients cannot write",
+            "kvctl endpoint hashkv --cluster");
+      }
+    }
+  }
+
+  /// Compares the clocks with the one in the middle, so that a single wrong clock is the one that is named.
+  void check_clocks() {
+    std::vector<const MemberReport*> members;
+    for (const MemberReport& member : cluster_.members) {
+      if (member.clock) members.push_back(&member);
+    }
+    if (members.size() < 2) return;
+    std::ranges::sort(members, {}, [](const MemberReport* member) { return member->clock->min; });
+    const MemberReport& middle = *members[members.size() / 2];
+    for (const MemberReport* member : members) {
+      const double ahead = member->clock->min - middle.clock->max;
+      const double behind = middle.clock->min - member->clock->max;
+      if (std::max(ahead, behind) <= kClockDifferenceReported) continue;
+      add(Severity::kWarning, member->name(),
+          "its clock is at least " + seconds_text(std::floor(std::max(ahead, behind))) +
+              (ahead > behind ? " ahead of" : " behind") + " that of " + middle.name(),
+          "on the machine of " + member->name() + ": timedatectl timesync-status");
+    }
+  }
+
+  /// Reports settings that should be the same on all members, but are not.
+  void check_settings() {
+    struct Setting {
+      std::string_view metric;
+      std::string_view option;
+    };
+    for (const auto& [metric, option] : {Setting{"etcd_server_quota_backend_bytes", "--quota-backend-bytes"},
+                                         Setting{"kvd_election_timeout_seconds", "--election-timeout"}}) {
+      compare_members("the members have different values of " + std::string(option),
+                      "choose one value, and restart the other members one at a time: systemctl restart kvd",
+                      [metric](const MemberReport& member) -> std::string {
+                        const auto value = member.metrics.sum(metric);
+                        if (!value) return "";
+                        return metric.ends_with("bytes") ? bytes_text(*value) : seconds_text(*value);
+                      });
+    }
+    compare_members("the members run different versions",
+                    "install the same version on all members, one at a time; see UPGRADES in kvd(8)",
+                    [](const MemberReport& member) {
+                      const auto& builds = member.metrics.series("kvd_build_info");
+                      if (!builds.empty()) return builds.front().label("version");
+                      return member.status ? member.status->version() : "";
+                    });
+    const auto unconfirmed = std::ranges::find_if(cluster_.members, [](const MemberReport& member) {
+      return member.status && member.status->downgradeinfo().enabled();
+    });
+    if (unconfirmed != cluster_.members.end()) {
+      add(Severity::kNote, "",
+          "the members can still be downgraded, and do not use all functions of the new version",
+          "kvctl downgrade cancel");
+    }
+  }
+
+  /// `value_of` returns an empty string if a member does not report the value.
+  void compare_members(const std::string& text, const std::string& next,
+                       const std::function<std::string(const MemberReport&)>& value_of) {
+    std::set<std::string> values;
+    std::string list;
+    for (const MemberReport& member : cluster_.members) {
+      const std::string value = value_of(member);
+      if (value.empty()) continue;
+      values.insert(value);
+      list += (list.empty() ? "" : ", ") + member.name() + " " + value;
+    }
+    if (values.size() > 1) add(Severity::kWarning, "", text + ": " + list, next);
+  }
+
+  void check_addresses() {
+    for (const std::string& endpoint : cluster_.foreign_endpoints) {
+      add(Severity::kError, "", "the endpoint " + endpoint + " belongs to another cluster",
+          "kvctl member list --endpoints " + endpoint + "; see TWO CLUSTERS in kvd-recovery(7)");
+    }
+    std::string unencrypted;
+    for (const MemberReport& member : cluster_.members) {
+      const auto& urls = member.member.clienturls();
+      const bool has_remote_peers = std::ranges::none_of(member.member.peerurls(), is_loopback);
+      if (!urls.empty() && cluster_.members.size() > 1 && has_remote_peers &&
+          std::ranges::all_of(urls, is_loopback)) {
+        add(Severity::kWarning, member.name(),
+            "it tells clients to connect to " + urls[0] + ", which works only on its own machine",
+            "set --advertise-client-urls, then run: systemctl restart kvd");
+      }
+      for (const std::string& url : urls) {
+        if (unencrypted.empty() && url.starts_with("http://") && !is_loopback(url)) unencrypted = url;
+      }
+    }
+    if (unencrypted.empty()) return;
+    add(Severity::kNote, "", "connections of clients are not encrypted, for example to " + unencrypted,
+        "kvctl help cert create");
+  }
+
+  void check_unreachable(const MemberReport& member) {
+    const std::string on_machine = "on the machine of " + member.name() + ": systemctl status kvd";
+    if (member.member.name().empty()) {
+      add(Severity::kWarning, member.name(), "it was added to the cluster, but has not started yet",
+          "start it, or run: kvctl member remove " + member.name());
+    } else if (leader_reaches(member)) {
+      add(Severity::kWarning, member.name(),
+          "this machine cannot reach it, although the leader can: " + member.problem, on_machine);
+    } else {
+      add(Severity::kError, member.name(), "it does not respond: " + member.problem, on_machine);
+    }
+  }
+
+  void check_state(const MemberReport& member) {
+    const MetricValues& metrics = member.metrics;
+    if (metrics.sum("kvd_state_diverged").value_or(0) > 0) {
+      add(Severity::kError, member.name(),
+          "its data has diverged from that of a majority, and it serves no requests until it has recovered",
+          "see DIVERGED MEMBERS in kvd(8); on its machine: journalctl -u kvd -g state-diverged");
+    }
+    if (metrics.sum("kvd_peer_lost_entries_total").value_or(0) > 0) {
+      add(Severity::kError, member.name(),
+          "as leader, it noticed that the disk of another member had lost acknowledged writes",
+          "see OLD DATA DIRECTORY STARTED in kvd-recovery(7); on the machine of " + member.name() +
+              ": journalctl -u kvd -g peer-lost-entries");
+    }
+    if (const std::uint64_t missing = missing_entries(earlier_, member); missing > 0) {
+      add(Severity::kWarning, member.name(),
+          "it does not keep up: it has not applied " + std::to_string(missing) +
+              " log entries that had been committed a second before",
+          "kvctl top");
+    }
+    const double uptime = time_ - metrics.sum("process_start_time_seconds").value_or(0);
+    const double changes = metrics.sum("etcd_server_leader_changes_seen_total").value_or(0);
+    if (changes >= kLeaderChangesMin && uptime < changes * kLeaderTimeMin) {
+      add(Severity::kWarning, member.name(),
+          "it has seen " + std::to_string(std::llround(changes)) + " changes of the leader in " +
+              seconds_text(std::floor(uptime)),
+          "on the machine of " + member.name() + ": journalctl -u kvd -g leader");
+    }
+    if (member.member.islearner()) {
+      add(Severity::kNote, member.name(), "it is a learner, and does not count for the quorum",
+          "kvctl member promote " + member.name());
+    }
+  }
+
+  void check_space(const MemberReport& member) {
+    const MetricValues& metrics = member.metrics;
+    const double size = metrics.sum("etcd_mvcc_db_total_size_in_bytes").value_or(0);
+    const double quota = metrics.sum("etcd_server_quota_backend_bytes").value_or(0);
+    if (quota > 0 && size > kNearLimit * quota) {
+      add(Severity::kWarning, member.name(),
+          "its database has used " + percent(size / quota) + " of the quota of " + bytes_text(quota) +
+              "; when the quota is reached, clients cannot add data",
+          "kvctl compaction " + std::to_string(member.status->header().revision()) +
+              " && kvctl defrag --cluster; or raise --quota-backend-bytes");
+    }
+    const double free = metrics.sum("kvd_disk_free_bytes").value_or(0);
+    const double required = metrics.sum("kvd_disk_required_bytes").value_or(0);
+    if (free >= metrics.sum("kvd_disk_low_bytes").value_or(0)) return;
+    add(free < required ? Severity::kError : Severity::kWarning, member.name(),
+        "its disk is nearly full: " + bytes_text(free) + " are free, and with less than " +
+            bytes_text(required) + " on a majority of the members, clients cannot add data",
+        "free space on the machine of " + member.name() + ", or enlarge the disk: df -h");
+  }
+
+  void check_certificates(const MemberReport& member) {
+    for (const MetricSeries& series : member.metrics.series("kvd_certificate_renewal_timestamp_seconds")) {
+      if (time_ < series.value) continue;
+      const auto is_same = [&](const MetricSeries& other) { return other.labels == series.labels; };
+      const double left =
+          member.metrics.sum("kvd_certificate_expiry_timestamp_seconds", is_same).value_or(time_) - time_;
+      add(left <= 0 ? Severity::kError : Severity::kWarning, member.name(),
+          "its certificate file " + series.label("file") + " (--" + series.label("option") + ") " +
+              (left <= 0 ? "has expired" : "expires in " + seconds_text(std::floor(left))),
+          "replace the file, for example with kvctl cert create; a restart is not necessary");
+    }
+  }
+
+  void check_durations(const MemberReport& member) {
+    const MetricValues& metrics = member.metrics;
+    const double slow = share_above(metrics.durations("etcd_disk_wal_fsync_duration_seconds"), kLogWriteMax);
+    if (slow > kSlowShare) {
+      add(Severity::kWarning, member.name(),
+          "its disk is slow: since it started, " + percent(slow) +
+              " of the writes to its log took more than " + seconds_text(kLogWriteMax),
+          "on the machine of " + member.name() + ": iostat -x 1; use a faster disk, at least for --wal-dir");
+    }
+    const double far_above = metrics.sum("kvd_election_timeout_seconds").value_or(kElectionTimeout) / 10;
+    const double far = share_above(metrics.durations("etcd_network_peer_round_trip_time_seconds"), far_above);
+    if (far > kSlowShare * 10) {
+      add(Severity::kWarning, member.name(),
+          "the network is slow for its --election-timeout: since it started, " + percent(far) +
+              " of the messages to other members took more than a tenth of it",
+          "raise --heartbeat-interval and --election-timeout on all members; see kvd(8)");
+    }
+  }
+
+  void check_limits(const MemberReport& member) {
+    struct Limit {
+      std::string_view used;
+      std::string_view limit;
+      std::string_view what;
+      std::string_view next;
+    };
+    for (const Limit& limit :
+         {Limit{"process_open_fds", "process_max_fds", "file descriptors",
+                "raise LimitNOFILE in the unit: systemctl edit kvd"},
+          Limit{"kvd_client_connections", "kvd_client_connections_max", "connections of clients",
+                "raise --max-client-connections, and LimitNOFILE in the unit: systemctl edit kvd"}}) {
+      const double used = member.metrics.sum(limit.used).value_or(0);
+      const double most = member.metrics.sum(limit.limit).value_or(0);
+      if (most <= 0 || used <= kNearLimit * most) continue;
+      add(Severity::kWarning, member.name(),
+          "it uses " + percent(used / most) + " of its " + std::to_string(std::llround(most)) + " " +
+              std::string(limit.what),
+          std::string(limit.next));
+    }
+  }
+
+  const ClusterReport& earlier_;
+  const ClusterReport& cluster_;
+  const double time_;  // in seconds since 1970
+  std::vector<Finding> findings_;
+};
+
+}  // namespace
+
+std::uint64_t missing_entries(const ClusterReport& earlier, const MemberReport& member) {
+  std::uint64_t committed = 0;
+  for (const MemberReport& one : earlier.members) {
+    if (one.status) committed = std::max<std::uint64_t>(committed, one.status->raftindex());
+  }
+  const std::uint64_t applied = member.status ? member.status->raftappliedindex() : committed;
+  return committed > applied ? committed - applied : 0;
+}
+
+std::vector<Finding> find_problems(const ClusterReport& earlier, const ClusterReport& now, sys_seconds time) {
+  return Examination(earlier, now, time).run();
+}
+
+}  // namespace tools::kvctl

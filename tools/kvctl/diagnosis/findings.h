@@ -1,0 +1,38 @@
+// Finds what is wrong in a cluster, or soon will be, from what its members report.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "tools/kvctl/diagnosis/cluster_report.h"
+
+namespace tools::kvctl {
+
+enum class Severity : std::uint8_t {
+  kNote,     ///< nothing is wrong, but it is good to know
+  kWarning,  ///< will cause problems, or reduces the safety of the cluster
+  kError,    ///< clients are affected, or one more failure would affect them
+};
+
+struct Finding {
+  Severity severity = Severity::kNote;
+  std::string member;  ///< its name; empty: the whole cluster
+  std::string text;    ///< a sentence without a period
+  std::string next;    ///< the next command, or what else to do
+
+  bool operator==(const Finding&) const = default;
+};
+
+/// Returns the findings, the most severe first. `earlier` is a report that was read at least a second before
+/// `now`, and shows which members do not keep up; without one, pass `now` twice. What a member does not
+/// report is not checked: etcd reports less than kvd. `time` is the current time.
+std::vector<Finding> find_problems(const ClusterReport& earlier, const ClusterReport& now,
+                                   std::chrono::sys_seconds time);
+
+/// Returns how many entries a member has not applied although they had been committed in the report
+/// `earlier`.
+std::uint64_t missing_entries(const ClusterReport& earlier, const MemberReport& member);
+
+}  // namespace tools::kvctl

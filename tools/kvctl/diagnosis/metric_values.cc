@@ -1,0 +1,128 @@
+#include "tools/kvctl/diagnosis/metric_values.h"
+
+#include <charconv>
+#include <limits>
+
+namespace tools::kvctl {
+namespace {
+
+/// Takes everything up to one of `ends` from the beginning of `line`. The end itself remains.
+std::string_view take_until(std::string_view& line, std::string_view ends) {
+  const std::string_view taken = line.substr(0, line.find_first_of(ends));
+  line.remove_prefix(taken.size());
+  return taken;
+}
+
+bool take(std::string_view& line, char expected) {
+  if (!line.starts_with(expected)) return false;
+  line.remove_prefix(1);
+  return true;
+}
+
+/// Takes the value of a label, in which \n, \" and \\ stand for other characters, with its closing quote.
+std::optional<std::string> take_quoted(std::string_view& line) {
+  std::string text;
+  for (std::size_t i = 0; i < line.size(); ++i) {
+    if (line[i] == '"') {
+      line.remove_prefix(i + 1);
+      return text;
+    }
+    const bool is_escaped = line[i] == '\\';
+    if (is_escaped && ++i == line.size()) break;
+    text += is_escaped && line[i] == 'n' ? '\n' : line[i];
+  }
+  return std::nullopt;
+}
+
+bool take_labels(std::string_view& line, MetricSeries& series) {
+  while (!take(line, '}')) {
+    const std::string name(take_until(line, "=,}"));
+    if (!take(line, '=') || !take(line, '"')) return false;
+    auto value = take_quoted(line);
+    if (!value) return false;
+    series.labels.emplace(name, std::move(*value));
+    static_cast<void>(take(line, ','));
+  }
+  return true;
+}
+
+std::optional<double> parse_value(std::string_view text) {
+  if (text == "+Inf") return std::numeric_limits<double>::infinity();
+  double value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return value;
+}
+
+}  // namespace
+
+std::string MetricSeries::label(std::string_view name) const {
+  const auto found = labels.find(name);
+  return found == labels.end() ? "" : found->second;
+}
+
+DurationCounts DurationCounts::since(const DurationCounts& before) const {
+  if (count < before.count) return *this;
+  DurationCounts difference = *this;
+  for (const auto& [bound, counted] : before.buckets) difference.buckets[bound] -= counted;
+  difference.count -= before.count;
+  difference.sum -= before.sum;
+  return difference;
+}
+
+void DurationCounts::add(const DurationCounts& other) {
+  for (const auto& [bound, counted] : other.buckets) buckets[bound] += counted;
+  count += other.count;
+  sum += other.sum;
+}
+
+std::optional<double> DurationCounts::quantile(double fraction) const {
+  if (count <= 0) return std::nullopt;
+  for (const auto& [bound, counted] : buckets) {
+    if (counted >= fraction * count) return bound;
+  }
+  return std::numeric_limits<double>::infinity();
+}
+
+MetricValues::MetricValues(std::string_view page) {
+  while (!page.empty()) {
+    std::string_view line = take_until(page, "\n");
+    take(page, '\n');
+    if (line.empty() || line.starts_with('#')) continue;
+    const std::string_view name = take_until(line, "{ ");
+    MetricSeries series;
+    if (take(line, '{') && !take_labels(line, series)) continue;
+    if (!take(line, ' ')) continue;
+    const auto value = parse_value(take_until(line, " "));  // a timestamp may follow
+    if (!value) continue;
+    series.value = *value;
+    series_[std::string(name)].push_back(std::move(series));
+  }
+}
+
+const std::vector<MetricSeries>& MetricValues::series(std::string_view name) const {
+  static const std::vector<MetricSeries> kNone;
+  const auto found = series_.find(name);
+  return found == series_.end() ? kNone : found->second;
+}
+
+std::optional<double> MetricValues::sum(std::string_view name, const SeriesFilter& filter) const {
+  std::optional<double> total;
+  for (const MetricSeries& one : series(name)) {
+    if (!filter || filter(one)) total = total.value_or(0) + one.value;
+  }
+  return total;
+}
+
+DurationCounts MetricValues::durations(const std::string& name, const SeriesFilter& filter) const {
+  DurationCounts counts{.buckets = {},
+                        .count = sum(name + "_count", filter).value_or(0),
+                        .sum = sum(name + "_sum", filter).value_or(0)};
+  for (const MetricSeries& one : series(name + "_bucket")) {
+    if (filter && !filter(one)) continue;
+    if (const auto bound = parse_value(one.label("le"))) counts.buckets[*bound] += one.value;
+  }
+  return counts;
+}
+
+}  // namespace tools::kvctl

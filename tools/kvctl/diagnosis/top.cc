@@ -1,0 +1,152 @@
+// top: shows the load of the cluster, in place on a terminal, else as lines.
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <future>
+#include <optional>
+#include <thread>
+#include <utility>
+
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/diagnosis/terminal_screen.h"
+#include "tools/kvctl/diagnosis/top_view.h"
+#include "tools/kvctl/diagnosis/write_sample.h"
+
+namespace tools::kvctl {
+namespace {
+
+constexpr std::size_t kPrefixesShown = 10;
+/// How often keys and signals are checked while the members respond.
+constexpr std::chrono::milliseconds kKeyInterval{50};
+constexpr std::chrono::milliseconds kDialTimeoutMax{1000};
+
+/// Returns settings with which members that do not respond hardly delay an update.
+Settings settings_for_updates(Settings settings) {
+  settings.dial_timeout = std::min(settings.dial_timeout, kDialTimeoutMax);
+  return settings;
+}
+
+/// Reads a report at a time, and compares it with the previous one.
+class Observer {
+ public:
+  explicit Observer(const Context& context)
+      : client_(context.client, settings_for_updates(context.settings), context.client.dialer()),
+        context_{.settings = client_.settings(),
+                 .options = context.options,
+                 .command = context.command,
+                 .client = client_,
+                 .io = context.io} {}
+
+  /// Returns the lines to show. The first ones have no rates. Fails if no member can be reached.
+  Outcome<std::vector<std::string>> observe() {
+    TRY_ASSIGN(ClusterReport now, read_cluster(context_));
+    const ClusterReport before = std::exchange(last_, now).value_or(now);
+    std::vector<std::string> lines = top_lines(before, now);
+    if (context_.options.is_on("prefixes")) {
+      const auto more = prefix_lines(prefixes(before, now));
+      lines.insert(lines.end(), more.begin(), more.end());
+    }
+    return lines;
+  }
+
+ private:
+  Outcome<std::vector<PrefixShare>> prefixes(const ClusterReport& before, const ClusterReport& now) {
+    TRY_ASSIGN(const auto keys, sample_written_keys(context_.client, before.revision(), now.revision()));
+    return busiest_prefixes(keys, kPrefixesShown);
+  }
+
+  Client client_;
+  const Context context_;
+  std::optional<ClusterReport> last_;
+};
+
+/// Prints the lines after each interval.
+Outcome<ExitCode> print_lines(Context& context, std::int64_t count) {
+  Observer observer(context);
+  auto next = std::chrono::steady_clock::now();
+  TRY(observer.observe());
+  for (std::int64_t printed = 0; count == 0 || printed < count; ++printed) {
+    next = std::max(next + context.options.milliseconds("interval"), std::chrono::steady_clock::now());
+    std::this_thread::sleep_until(next);
+    TRY_ASSIGN(const auto lines, observer.observe());
+    if (printed > 0) context.io.out << '\n';
+    for (const std::string& line : lines) context.io.out << line << '\n';
+    if (!context.io.out.flush()) return refuse(kExitIo, "cannot write to standard output");
+  }
+  return kExitOk;
+}
+
+/// The lines for the screen. If the members cannot be reached, they contain the error.
+std::vector<std::string> observe_or_explain(Observer& observer) {
+  auto lines = observer.observe();
+  return lines ? std::move(*lines) : std::vector<std::string>{"Error: " + lines.error().text};
+}
+
+/// Shows the lines until the user quits. The members are asked on another thread, so that this is possible at
+/// any time.
+Outcome<ExitCode> show_screen(Context& context, std::int64_t count) {
+  using Event = TerminalScreen::Event;
+  Observer observer(context);
+  std::future<std::vector<std::string>> pending;  // before the screen, which is then closed first
+  TerminalScreen screen(context.io.out);
+  const auto exit = [&screen] {
+    return static_cast<ExitCode>(screen.signal() == 0 ? 0 : 128 + screen.signal());
+  };
+  screen.show({"Asking the members ..."});
+  for (std::int64_t shown = 0; count == 0 || shown <= count; ++shown) {
+    const auto next = std::chrono::steady_clock::now() + context.options.milliseconds("interval");
+    pending = std::async(std::launch::async, [&observer] { return observe_or_explain(observer); });
+    while (pending.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
+      if (screen.wait_until(std::chrono::steady_clock::now() + kKeyInterval) == Event::kQuit) return exit();
+    }
+    const std::vector<std::string> lines = pending.get();
+    for (auto event = Event::kResized; event == Event::kResized;) {
+      screen.show(lines);
+      event = screen.wait_until(next);
+      if (event == Event::kQuit) return exit();
+    }
+  }
+  return kExitOk;
+}
+
+Outcome<ExitCode> run_top(Context& context) {
+  if (context.settings.format != Format::kSimple)
+    return refuse_usage("top has no other output format; programs can read the page /metrics of each member");
+  if (context.options.duration("interval") < std::chrono::milliseconds(100))
+    return refuse_usage("--interval must be at least 100ms");
+  const std::int64_t count = context.options.number("count");
+  return context.io.out_is_terminal ? show_screen(context, count) : print_lines(context, count);
+}
+
+constexpr std::array kTopOptions = {
+    OptionSpec{.name = "interval",
+               .kind = ValueKind::kDuration,
+               .placeholder = "TIME",
+               .help = "time between two updates",
+               .default_value = "2s"},
+    OptionSpec{.name = "count",
+               .kind = ValueKind::kCount,
+               .placeholder = "N",
+               .help = "exit after N updates (0: never)"},
+    OptionSpec{.name = "prefixes",
+               .help = "also show which prefixes are written most; needs permission to read all keys"},
+};
+
+}  // namespace
+
+Command top_command() {
+  return {
+      .spec =
+          {.name = "top",
+           .summary = "Show the load of the cluster and its members",
+           .details =
+               "Shows roles, lag, requests, latencies, clients and watchers of all members. On a terminal,\n"
+               "the display is updated in place, and q quits. Otherwise, lines are printed after each\n"
+               "interval.",
+           .options = kTopOptions,
+           .examples = "kvctl top\n"
+                       "kvctl top --prefixes --interval 10s --count 1 | cat"},
+      .run = run_top};
+}
+
+}  // namespace tools::kvctl

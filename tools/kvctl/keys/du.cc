@@ -1,0 +1,47 @@
+// du: prints the size and number of the keys below a prefix, by directory.
+#include "tools/common/key_usage.h"
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/tree_options.h"
+#include "tools/kvctl/pages.h"
+
+namespace tools::kvctl {
+namespace {
+
+constexpr auto kDuOptions = concat(kTreeOptions, kDepthOptions);
+
+Outcome<ExitCode> run_du(Context& context) {
+  TRY_ASSIGN(const TreeOptions options, tree_options(context));
+  KeyUsage usage({.prefix = options.prefix,
+                  .delimiter = options.delimiter,
+                  .depth = static_cast<std::uint64_t>(context.options.number("depth"))});
+  const auto visit = [&](const mvccpb::KeyValue& kv) -> Outcome<void> {
+    usage.add(kv.key(), kv.value().size(), kv.version());
+    return {};
+  };
+  TRY(for_each_key(context.client,
+                   {.range = prefix_range(options.prefix),
+                    .revision = options.revision,
+                    .serializable = context.settings.serializable},
+                   visit));
+  TRY(usage.print(context.io.out, "kvctl du", context.settings.format));
+  return usage.empty() ? kExitNo : kExitOk;
+}
+
+}  // namespace
+
+Command du_command() {
+  return {.spec = {.name = "du",
+                   .arguments = "[PREFIX]",
+                   .summary = "Print the size and number of keys, by directory",
+                   .details =
+                       "Prints for each directory the size of its keys and values in bytes, the number of\n"
+                       "keys, and how often these keys have been written since they were created. The size\n"
+                       "does not include older revisions. Exits with code 1 if no key was found.",
+                   .options = kDuOptions,
+                   .examples = "kvctl du --depth 1 | sort -n\n"
+                               "kvctl du app/ -w table",
+                   .arguments_max = 1},
+          .run = run_du};
+}
+
+}  // namespace tools::kvctl

@@ -1,0 +1,159 @@
+// edit: opens a value in a text editor, and writes it back if no other client has changed it.
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/conditions.h"
+#include "tools/kvctl/keys/request_options.h"
+#include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/process/child.h"
+
+namespace tools::kvctl {
+namespace {
+
+/// A temporary file in a directory of its own. Both are deleted at the end, unless keep() was called.
+class TemporaryFile {
+ public:
+  TemporaryFile() = default;
+  TemporaryFile(const TemporaryFile&) = delete;
+  TemporaryFile& operator=(const TemporaryFile&) = delete;
+  ~TemporaryFile() {
+    std::error_code ignored;
+    if (!keep_ && !directory_.empty()) std::filesystem::remove_all(directory_, ignored);
+  }
+
+  Outcome<void> create(const std::string& value) {
+    const char* const base = std::getenv("TMPDIR");
+    std::string pattern =
+        std::string(base != nullptr && *base != '\0' ? base : "/tmp") + "/kvctl-edit-XXXXXX";
+    if (::mkdtemp(pattern.data()) == nullptr) {
+      return refuse(kExitCantCreate, pattern + ": " + std::generic_category().message(errno));
+    }
+    directory_ = pattern;
+    std::ofstream out(path(), std::ios::binary);
+    out << value;
+    out.close();
+    if (!out) return refuse(kExitIo, path() + ": cannot be written");
+    return {};
+  }
+  Outcome<std::string> read() const {
+    std::ifstream in(path(), std::ios::binary);
+    std::ostringstream text;
+    text << in.rdbuf();
+    if (!in) return refuse(kExitNoInput, path() + ": cannot be read");
+    return std::move(text).str();
+  }
+  [[nodiscard]] std::string path() const { return directory_ + "/value"; }
+  void keep() { keep_ = true; }
+
+ private:
+  std::string directory_;
+  bool keep_ = false;
+};
+
+std::string editor() {
+  for (const char* const name : {"KVCTL_EDITOR", "VISUAL", "EDITOR"}) {
+    const char* const value = std::getenv(name);
+    if (value != nullptr && *value != '\0') return value;
+  }
+  return "vi";
+}
+
+/// The editor is run by a shell, because its setting may contain options.
+Outcome<void> run_editor(const std::string& path) {
+  // Ctrl-C is meant for the editor, which receives the signal as well. A handler is used because, unlike
+  // SIG_IGN, it is not inherited by the editor.
+  const auto before = std::signal(SIGINT, [](int) {});
+  const auto exit = run_child({.words = {"/bin/sh", "-c", editor() + " \"$0\"", path}});
+  std::signal(SIGINT, before);
+  if (!exit) return refuse(exit.error());
+  if (*exit == 0) return {};
+  return refuse(kExitNo, "the editor (" + editor() + ") failed with exit code " + std::to_string(*exit) +
+                             "; nothing was written" +
+                             (*exit == kExitNotFound ? "; set EDITOR to an editor that is installed" : ""));
+}
+
+/// Returns the edited value. Text editors end a file with a newline, which is removed if the old value
+/// `before` did not end with one.
+std::string edited_value(std::string text, const std::string& before) {
+  if (text.ends_with('\n') && !before.ends_with('\n')) text.pop_back();
+  return text;
+}
+
+Outcome<ExitCode> write_back(Context& context, const std::string& key, std::int64_t mod_revision,
+                             std::string value) {
+  etcdserverpb::Compare unchanged;
+  unchanged.set_key(key);
+  unchanged.set_target(etcdserverpb::Compare::MOD);
+  unchanged.set_mod_revision(mod_revision);
+  etcdserverpb::RequestOp write;
+  auto& put = *write.mutable_request_put();
+  put.set_key(key);
+  put.set_value(std::move(value));
+  put.set_ignore_lease(mod_revision != 0);
+  TRY(write_if(context.client, key, {unchanged}, std::move(write)));
+  context.io.out << "OK\n";
+  return kExitOk;
+}
+
+Outcome<ExitCode> run_edit(Context& context) {
+  const std::string& name = context.options.arguments()[0];
+  TRY_ASSIGN(const std::string key, read_key(context.options, name));
+  etcdserverpb::RangeRequest request;
+  request.set_key(key);
+  TRY_ASSIGN(const auto found, context.client.call<etcdserverpb::RangeResponse>(kRange, request));
+  const mvccpb::KeyValue kv = found.kvs_size() > 0 ? found.kvs(0) : mvccpb::KeyValue();
+  TemporaryFile file;
+  TRY(file.create(kv.value()));
+  const auto editor_result = run_editor(file.path());
+  TRY_ASSIGN(const std::string text, file.read());
+  const std::string value = edited_value(text, kv.value());
+  const bool changed = value != kv.value();
+  if (editor_result && !changed) {
+    if (auto* notices = context.notices()) *notices << "no changes were made\n";
+    return kExitOk;
+  }
+  // An empty file is more often the result of a failed save than intended.
+  if (editor_result && value.empty()) {
+    return refuse(
+        kExitNo,
+        "the file is empty; nothing was written. To store an empty value, run: kvctl put " + name + " \"\"");
+  }
+  auto written =
+      editor_result ? write_back(context, key, kv.mod_revision(), value) : refuse(editor_result.error());
+  if (written || !changed) return written;
+  // The user's changes must not be lost.
+  file.keep();
+  Failure failure = std::move(written.error());
+  failure.text += "; your changes were saved in " + file.path();
+  return refuse(std::move(failure));
+}
+
+}  // namespace
+
+Command edit_command() {
+  return {.spec = {.name = "edit",
+                   .arguments = "KEY",
+                   .summary = "Edit the value of a key in a text editor",
+                   .details =
+                       "Opens the value in $KVCTL_EDITOR, $VISUAL, $EDITOR or vi, and writes it back when\n"
+                       "the editor exits. Nothing is written if the editor fails, if the value was not\n"
+                       "changed, or if the file is empty. If another client has changed the key in the\n"
+                       "meantime, kvctl exits with code 2 and keeps the edited file.\n"
+                       "\n"
+                       "Text editors end a file with a newline. It is removed if the original value did\n"
+                       "not end with one.",
+                   .options = kKeyOptions,
+                   .examples = "EDITOR=nano kvctl edit cfg/x",
+                   .arguments_min = 1,
+                   .arguments_max = 1},
+          .run = run_edit};
+}
+
+}  // namespace tools::kvctl

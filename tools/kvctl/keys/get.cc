@@ -1,0 +1,80 @@
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/past_state.h"
+#include "tools/kvctl/keys/request_options.h"
+#include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/output/output.h"
+
+namespace tools::kvctl {
+namespace {
+
+using etcdserverpb::RangeRequest;
+using etcdserverpb::RangeResponse;
+
+constexpr std::array kOutputOptions = {
+    OptionSpec{.name = "print-value-only", .help = "simple format: print values without keys"},
+    OptionSpec{.name = "print0", .help = "simple format: end keys and values with a NUL byte, not a newline"},
+    OptionSpec{.name = "allow-missing", .help = "exit with code 0 even if no key was found"},
+    OptionSpec{.name = "default",
+               .kind = ValueKind::kText,
+               .placeholder = "VALUE",
+               .help = "print VALUE if KEY does not exist, and exit with code 0"},
+};
+constexpr auto kGetOptions = concat(kGetRequestOptions, kTimeOption, kOutputOptions);
+
+Outcome<Style> read_style(const Context& context) {
+  const ParsedOptions& options = context.options;
+  Style style = style_of(context.settings);
+  style.keys_only = options.is_on("keys-only");
+  style.values_only = options.is_on("print-value-only");
+  style.nul_terminated = options.is_on("print0");
+  style.count_only = options.is_on("count-only");
+  if (style.keys_only && style.values_only) {
+    return refuse_usage("--keys-only and --print-value-only cannot be used together");
+  }
+  if (style.nul_terminated && style.format != Format::kSimple) {
+    return refuse_usage("--print0 can only be used with the output format simple");
+  }
+  return style;
+}
+
+Outcome<ExitCode> run_get(Context& context) {
+  TRY_ASSIGN(const Style style, read_style(context));
+  TRY_ASSIGN(RangeRequest request, range_request(context.options));
+  TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
+  request.set_revision(state.revision);
+  const bool with_default = context.options.is_set("default");
+  if (with_default && !request.range_end().empty())
+    return refuse_usage("--default can only be used with a single key");
+  TRY_ASSIGN(RangeResponse response, context.client.call<RangeResponse>(kRange, request));
+  const bool missing = response.kvs_size() == 0 && !style.count_only;
+  if (missing && with_default) {
+    auto& kv = *response.add_kvs();
+    kv.set_key(request.key());
+    kv.set_value(context.options.text("default"));
+  }
+  TRY(print(context.io.out, style, response));
+  const bool excused = with_default || context.options.is_on("allow-missing");
+  return missing && !excused ? kExitNo : kExitOk;
+}
+
+}  // namespace
+
+Command get_command() {
+  return {.spec = {.name = "get",
+                   .arguments = "KEY [RANGE_END]",
+                   .summary = "Print a key, or the keys in a range",
+                   .details =
+                       "With RANGE_END, all keys from KEY up to, but not including, RANGE_END are printed.\n"
+                       "Exits with code 1 if no key was found.",
+                   .options = kGetOptions,
+                   .examples = "kvctl get cfg/x\n"
+                               "kvctl get bin/blob -w raw | sha256sum\n"
+                               "kvctl get app/ --prefix --print0 | xargs -0 -n2 printf '%s=%s\\n'\n"
+                               "kvctl get cfg/x --default none --print-value-only\n"
+                               "kvctl get app/ --prefix --at '5 minutes ago'",
+                   .arguments_min = 1,
+                   .arguments_max = 2},
+          .run = run_get};
+}
+
+}  // namespace tools::kvctl

@@ -1,0 +1,96 @@
+// incr: atomically adds a number to the integer that a key contains.
+#include <charconv>
+#include <limits>
+#include <optional>
+
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/conditions.h"
+#include "tools/kvctl/keys/request_options.h"
+#include "tools/kvctl/keys/requests.h"
+
+namespace tools::kvctl {
+namespace {
+
+/// Maximum number of attempts if other clients change the key at the same time.
+constexpr int kIncrAttempts = 100;
+
+std::optional<std::int64_t> parse_integer(std::string_view text) {
+  if (text.ends_with('\n')) text.remove_suffix(1);
+  std::int64_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return number;
+}
+
+struct Counter {
+  std::int64_t value = 0;
+  std::int64_t mod_revision = 0;  ///< the key's mod revision; 0 if it does not exist
+};
+
+Outcome<Counter> read_counter(Client& client, const std::string& key) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(key);
+  const auto response = client.call<etcdserverpb::RangeResponse>(kRange, request);
+  if (!response) return refuse(mark_not_applied(response.error()));
+  if (response->kvs().empty()) return Counter{};
+  const auto number = parse_integer(response->kvs(0).value());
+  if (!number) return refuse(kExitData, "the value of \"" + key + "\" is not a 64-bit integer");
+  return Counter{*number, response->kvs(0).mod_revision()};
+}
+
+/// Makes one attempt. Returns nothing if another client has changed the key in the meantime. The key keeps
+/// its lease.
+Outcome<std::optional<std::int64_t>> add_once(Client& client, const std::string& key,
+                                              std::int64_t increment) {
+  TRY_ASSIGN(const Counter before, read_counter(client, key));
+  std::int64_t after = 0;
+  if (__builtin_add_overflow(before.value, increment, &after)) {
+    return refuse(kExitData, "the new value of \"" + key + "\" would not fit in 64 bits");
+  }
+  etcdserverpb::TxnRequest request;
+  auto& unchanged = *request.add_compare();
+  unchanged.set_key(key);
+  unchanged.set_target(etcdserverpb::Compare::MOD);
+  unchanged.set_mod_revision(before.mod_revision);
+  auto& put = *request.add_success()->mutable_request_put();
+  put.set_key(key);
+  put.set_value(std::to_string(after));
+  put.set_ignore_lease(before.mod_revision != 0);
+  TRY_ASSIGN(const auto response, client.call<etcdserverpb::TxnResponse>(kTxn, request));
+  return response.succeeded() ? std::optional(after) : std::nullopt;
+}
+
+Outcome<ExitCode> run_incr(Context& context) {
+  const auto& arguments = context.options.arguments();
+  TRY_ASSIGN(const std::string key, read_key(context.options, arguments[0]));
+  const auto increment = arguments.size() > 1 ? parse_integer(arguments[1]) : std::optional<std::int64_t>(1);
+  if (!increment) return refuse_usage("invalid N \"" + arguments[1] + "\": must be an integer");
+  for (int attempt = 0; attempt < kIncrAttempts; ++attempt) {
+    TRY_ASSIGN(const auto after, add_once(context.client, key, *increment));
+    if (!after) continue;
+    context.io.out << *after << '\n';
+    return kExitOk;
+  }
+  return refuse(kExitConflict, "gave up after " + std::to_string(kIncrAttempts) +
+                                   " attempts: other clients keep changing \"" + key + "\"");
+}
+
+}  // namespace
+
+Command incr_command() {
+  return {
+      .spec = {.name = "incr",
+               .arguments = "KEY [N]",
+               .summary = "Increment an integer and print the result",
+               .details = "Adds N (default: 1) to the integer stored in KEY, in one atomic step. A key that\n"
+                          "does not exist counts as 0. Write -- before a negative N.\n"
+                          "Exits with code 65 if the value is not an integer.",
+               .options = kKeyOptions,
+               .examples = "id=$(kvctl incr next-id)\n"
+                           "kvctl incr stock -- -3",
+               .arguments_min = 1,
+               .arguments_max = 2},
+      .run = run_incr};
+}
+
+}  // namespace tools::kvctl

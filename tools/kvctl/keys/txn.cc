@@ -1,0 +1,61 @@
+#include <algorithm>
+
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/txn_parser.h"
+#include "tools/kvctl/output/output.h"
+
+namespace tools::kvctl {
+namespace {
+
+using etcdserverpb::RequestOp;
+using etcdserverpb::TxnRequest;
+using etcdserverpb::TxnResponse;
+
+constexpr std::array kTxnOptions = {
+    OptionSpec{.name = "interactive", .letter = 'i', .help = "print a prompt before each section"},
+    OptionSpec{.name = "require", .help = "exit with code 2 if a comparison is false"},
+};
+
+bool is_read_only(const TxnRequest& request) {
+  const auto reads = [](const RequestOp& op) { return op.has_request_range(); };
+  return std::ranges::all_of(request.success(), reads) && std::ranges::all_of(request.failure(), reads);
+}
+
+Outcome<ExitCode> run_txn(Context& context) {
+  const bool interactive = context.options.is_on("interactive");
+  const auto prompt = [&](std::string_view text) {
+    if (interactive) context.io.out << text << '\n' << std::flush;
+  };
+  TRY_ASSIGN(const TxnRequest request,
+             parse_transaction(interactive ? context.io.in : context.input(), prompt));
+  const Method& method = is_read_only(request) ? kReadOnlyTxn : kTxn;
+  TRY_ASSIGN(const TxnResponse response, context.client.call<TxnResponse>(method, request));
+  TRY(print(context.io.out, style_of(context.settings), response));
+  return context.options.is_on("require") && !response.succeeded() ? kExitConflict : kExitOk;
+}
+
+}  // namespace
+
+Command txn_command() {
+  return {
+      .spec = {.name = "txn",
+               .arguments = "",
+               .summary = "Run a transaction",
+               .details =
+                   "Reads a transaction from standard input and runs it atomically. It has three\n"
+                   "sections, each of which ends with an empty line:\n"
+                   "\n"
+                   "  1. Comparisons, such as version(\"KEY\") = \"3\". The target is version, create,\n"
+                   "     mod, value or lease, and the operator =, !=, < or >.\n"
+                   "  2. Requests to run if all comparisons are true: get, put and del, with their\n"
+                   "     options.\n"
+                   "  3. Requests to run otherwise.\n"
+                   "\n"
+                   "Text in double quotes may contain escapes such as \\n; text in single quotes may\n"
+                   "not.",
+               .options = kTxnOptions,
+               .examples = "printf '%s\\n' 'version(\"a\") = \"0\"' '' 'put a 1' '' 'get a' '' | kvctl txn"},
+      .run = run_txn};
+}
+
+}  // namespace tools::kvctl

@@ -1,0 +1,195 @@
+// lease grant, revoke, timetolive, list and keep-alive.
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <chrono>
+#include <thread>
+
+#include "libkv/api/proto/rpc.pb.h"
+#include "tools/common/units.h"
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/lease_renewer.h"
+#include "tools/kvctl/output/message_json.h"
+
+namespace tools::kvctl {
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr Method kLeaseGrant{etcdserverpb::Lease::LeaseGrant, Idempotency::kDeduplicated};
+constexpr Method kLeaseRevoke{etcdserverpb::Lease::LeaseRevoke, Idempotency::kDeduplicated};
+constexpr Method kLeaseTimeToLive{etcdserverpb::Lease::LeaseTimeToLive, Idempotency::kIdempotent};
+constexpr Method kLeaseLeases{etcdserverpb::Lease::LeaseLeases, Idempotency::kIdempotent};
+
+constexpr std::array kLeaseGrantOptions = {
+    OptionSpec{.name = "id",
+               .kind = ValueKind::kText,
+               .placeholder = "ID",
+               .help = "ID of the lease, in hexadecimal (default: chosen by the server)"},
+};
+constexpr std::array kLeaseTimeOptions = {
+    OptionSpec{.name = "keys", .help = "also print the keys attached to the lease"}};
+constexpr std::array kLeaseKeepOptions = {
+    OptionSpec{.name = "once", .help = "renew the lease once and exit"}};
+
+/// Prints the response as JSON, or `text` in the simple format.
+Outcome<ExitCode> print_lease_response(Context& context, const google::protobuf::Message& message,
+                                       const std::string& text) {
+  switch (context.settings.format) {
+    case Format::kJson:
+    case Format::kJsonl:
+      context.io.out << to_json(message, context.settings.hex) << '\n' << std::flush;
+      return kExitOk;
+    case Format::kSimple:
+      context.io.out << text << std::flush;
+      return kExitOk;
+    default:
+      return refuse_usage("kvctl lease supports the output formats simple and json");
+  }
+}
+
+Outcome<std::int64_t> parse_ttl(const std::string& text) {
+  std::int64_t ttl = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), ttl);
+  if (error != std::errc() || end != text.data() + text.size()) {
+    return refuse_usage("invalid TTL \"" + text + "\": must be a number of seconds");
+  }
+  return ttl;
+}
+
+Outcome<ExitCode> run_lease_grant(Context& context) {
+  etcdserverpb::LeaseGrantRequest request;
+  TRY_ASSIGN(const std::int64_t ttl, parse_ttl(context.options.arguments()[0]));
+  request.set_ttl(ttl);
+  if (context.options.is_set("id")) {
+    TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.text("id")));
+    request.set_id(id);
+  }
+  TRY_ASSIGN(const auto response,
+             context.client.call<etcdserverpb::LeaseGrantResponse>(kLeaseGrant, request));
+  return print_lease_response(
+      context, response,
+      "lease " + lease_text(response.id()) + " granted with TTL(" + std::to_string(response.ttl()) + "s)\n");
+}
+
+Outcome<ExitCode> run_lease_revoke(Context& context) {
+  etcdserverpb::LeaseRevokeRequest request;
+  TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.arguments()[0]));
+  request.set_id(id);
+  TRY_ASSIGN(const auto response,
+             context.client.call<etcdserverpb::LeaseRevokeResponse>(kLeaseRevoke, request));
+  return print_lease_response(context, response, "lease " + lease_text(id) + " revoked\n");
+}
+
+Outcome<ExitCode> run_lease_time(Context& context) {
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.arguments()[0]));
+  request.set_id(id);
+  request.set_keys(context.options.is_on("keys"));
+  TRY_ASSIGN(const auto response,
+             context.client.call<etcdserverpb::LeaseTimeToLiveResponse>(kLeaseTimeToLive, request));
+  std::string text = "lease " + lease_text(id);
+  if (response.grantedttl() == 0 && response.ttl() <= 0) {
+    text += " already expired";
+  } else {
+    text += " granted with TTL(" + std::to_string(response.grantedttl()) + "s), remaining(" +
+            std::to_string(response.ttl()) + "s)";
+    if (context.options.is_on("keys")) {
+      text += ", attached keys([";
+      for (int i = 0; i < response.keys_size(); ++i) text += (i == 0 ? "" : " ") + response.keys(i);
+      text += "])";
+    }
+  }
+  return print_lease_response(context, response, text + "\n");
+}
+
+Outcome<ExitCode> run_lease_list(Context& context) {
+  TRY_ASSIGN(const auto response, context.client.call<etcdserverpb::LeaseLeasesResponse>(
+                                      kLeaseLeases, etcdserverpb::LeaseLeasesRequest()));
+  std::string text = "found " + std::to_string(response.leases_size()) + " leases\n";
+  for (const auto& lease : response.leases()) text += lease_text(lease.id()) + "\n";
+  return print_lease_response(context, response, text);
+}
+
+/// The time between renewals: a third of the TTL, so that two renewals in a row may fail.
+milliseconds renew_interval(std::int64_t ttl) {
+  return std::max(milliseconds(ttl * 1000 / 3), milliseconds(250));
+}
+
+Outcome<ExitCode> run_lease_keep(Context& context) {
+  TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.arguments()[0]));
+  const milliseconds timeout =
+      context.settings.timeout.count() == 0 ? milliseconds(60000) : context.settings.timeout;
+  LeaseRenewer renewer(context.client);
+  for (;;) {
+    TRY_ASSIGN(const auto response, renewer.renew(id, timeout));
+    if (response.ttl() <= 0) {
+      TRY(print_lease_response(context, response, "lease " + lease_text(id) + " expired or revoked.\n"));
+      return kExitNo;
+    }
+    TRY(print_lease_response(
+        context, response,
+        "lease " + lease_text(id) + " keepalived with TTL(" + std::to_string(response.ttl()) + ")\n"));
+    if (context.options.is_on("once")) return kExitOk;
+    std::this_thread::sleep_for(renew_interval(response.ttl()));
+  }
+}
+
+}  // namespace
+
+Command lease_grant_command() {
+  return {.spec = {.name = "lease grant",
+                   .arguments = "TTL",
+                   .summary = "Create a lease",
+                   .details =
+                       "TTL is the time to live in seconds; the server may choose a longer one. Attach keys\n"
+                       "to the lease with kvctl put --lease. They are deleted when the lease expires.",
+                   .options = kLeaseGrantOptions,
+                   .examples = "kvctl lease grant 60",
+                   .arguments_min = 1,
+                   .arguments_max = 1},
+          .run = run_lease_grant};
+}
+
+Command lease_revoke_command() {
+  return {.spec = {.name = "lease revoke",
+                   .arguments = "ID",
+                   .summary = "Revoke a lease and delete the keys attached to it",
+                   .examples = "kvctl lease revoke 694d5765fc71500b",
+                   .arguments_min = 1,
+                   .arguments_max = 1},
+          .run = run_lease_revoke};
+}
+
+Command lease_timetolive_command() {
+  return {.spec = {.name = "lease timetolive",
+                   .arguments = "ID",
+                   .summary = "Print the remaining time of a lease",
+                   .options = kLeaseTimeOptions,
+                   .examples = "kvctl lease timetolive 694d5765fc71500b --keys",
+                   .arguments_min = 1,
+                   .arguments_max = 1},
+          .run = run_lease_time};
+}
+
+Command lease_list_command() {
+  return {.spec = {.name = "lease list", .summary = "List all leases", .examples = "kvctl lease list"},
+          .run = run_lease_list};
+}
+
+Command lease_keep_alive_command() {
+  return {
+      .spec = {.name = "lease keep-alive",
+               .arguments = "ID",
+               .summary = "Keep a lease from expiring",
+               .details = "Renews the lease regularly until kvctl is interrupted. Exits with code 1 if the\n"
+                          "lease does not exist, has expired or was revoked.",
+               .options = kLeaseKeepOptions,
+               .examples = "kvctl lease keep-alive 694d5765fc71500b --once",
+               .arguments_min = 1,
+               .arguments_max = 1},
+      .run = run_lease_keep};
+}
+
+}  // namespace tools::kvctl

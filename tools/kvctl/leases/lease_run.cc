@@ -1,0 +1,49 @@
+// lease run: runs a command with a lease, which is revoked when the command ends.
+#include "tools/kvctl/leases/run_while_held.h"
+
+namespace tools::kvctl {
+namespace {
+
+constexpr std::array kLeaseRunOptions = {
+    OptionSpec{.name = "ttl",
+               .kind = ValueKind::kText,
+               .placeholder = "TIME",
+               .help = "expire the lease this long after kvctl dies (seconds, or 1m30s)",
+               .default_value = "10"},
+};
+
+Outcome<ExitCode> run_lease_run(Context& context) {
+  std::vector<std::string> words = context.options.arguments();
+  words.insert(words.end(), context.command.begin(), context.command.end());
+  if (words.empty()) return refuse_usage("COMMAND is missing; usage: kvctl lease run -- COMMAND [ARG...]");
+  return run_in_session(
+      context, [&words](Context& in, Notifier& notifier, SignalCatcher& signals, Session& session) {
+        return run_while_held(in, notifier, signals, {.what = "lease", .session = session}, std::move(words),
+                              {{"KV_LEASE", lease_text(session.lease())}});
+      });
+}
+
+}  // namespace
+
+Command lease_run_command() {
+  return {
+      .spec =
+          {.name = "lease run",
+           .arguments = "-- COMMAND [ARG...]",
+           .summary = "Run a command with a lease of its own",
+           .details =
+               "Creates a lease, renews it while COMMAND runs, and revokes it at the end. COMMAND\n"
+               "finds the ID of the lease in the environment variable KV_LEASE.\n"
+               "\n"
+               "If the lease is lost, COMMAND is terminated with SIGTERM, and later with SIGKILL, and\n"
+               "kvctl exits with code 122. Otherwise the exit code is that of COMMAND.",
+           .options = kLeaseRunOptions,
+           .examples =
+               "kvctl lease run -- sh -c 'kvctl put here \"$HOSTNAME\" --lease \"$KV_LEASE\"; exec ./serve'",
+           .arguments_min = 0,
+           .arguments_max = 1000,
+           .runs_command = true},
+      .run = run_lease_run};
+}
+
+}  // namespace tools::kvctl

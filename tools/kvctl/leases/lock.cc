@@ -1,0 +1,102 @@
+// lock: runs a command while holding a lock.
+#include "tools/kvctl/leases/run_while_held.h"
+#include "tools/kvctl/output/output.h"
+
+namespace tools::kvctl {
+namespace {
+
+constexpr std::array kLockOptions = {
+    OptionSpec{.name = "ttl",
+               .kind = ValueKind::kText,
+               .placeholder = "TIME",
+               .help = "release the lock this long after kvctl dies (seconds, or 1m30s)",
+               .default_value = "10"},
+    OptionSpec{.name = "no-wait", .help = "exit with code 1 if another client holds the lock"},
+    OptionSpec{.name = "wait",
+               .kind = ValueKind::kDuration,
+               .placeholder = "TIME",
+               .help = "exit with code 124 if the lock is not acquired in time"},
+};
+
+std::vector<std::string> command_words(const Context& context) {
+  const auto& arguments = context.options.arguments();
+  std::vector<std::string> words(arguments.begin() + 1, arguments.end());
+  words.insert(words.end(), context.command.begin(), context.command.end());
+  return words;
+}
+
+SteadyTime lock_deadline(const ParsedOptions& options) {
+  const auto now = std::chrono::steady_clock::now();
+  if (options.is_on("no-wait")) return now;
+  return options.is_set("wait") ? now + options.duration("wait") : SteadyTime::max();
+}
+
+/// Returns why the lock was not acquired.
+Outcome<ExitCode> why_not_acquired(const Context& context, Notifier& notifier, SignalCatcher& signals,
+                                   const Session& session) {
+  const std::lock_guard lock(notifier.mutex);
+  if (session.lost()) return refuse(kExitLost, "lock not acquired: " + session.loss_reason());
+  if (const auto number = signals.take()) return exit_code_of_signal(*number);
+  if (context.options.is_on("no-wait")) return refuse(kExitNo, "another client holds the lock");
+  return refuse(kExitTimeout, "lock not acquired in time: another client holds it");
+}
+
+Outcome<ExitCode> hold_lock(Context& context, Notifier& notifier, SignalCatcher& signals, Session& session) {
+  TRY_ASSIGN(QueueEntry entry,
+             join_queue(context.client, context.options.arguments()[0], session.lease(), ""));
+  const auto stop = [&] { return session.lost() || signals.pending(); };
+  TRY_ASSIGN(const bool acquired,
+             wait_for_turn(context.client, notifier, entry, lock_deadline(context.options), stop));
+  if (!acquired) return why_not_acquired(context, notifier, signals, session);
+  TRY_ASSIGN(const auto found, read_entry(context.client, entry));
+  if (found.kvs_size() == 0) return refuse(kExitLost, "lock lost: its key was deleted");
+  std::vector<std::string> words = command_words(context);
+  if (words.empty()) {
+    TRY(print(context.io.out, style_of(context.settings), found));
+    context.io.out.flush();
+  }
+  const KeyDeletionWatch key_watch(context.client, notifier, entry);
+  return run_while_held(context, notifier, signals,
+                        {.what = "lock", .session = session, .key_watch = &key_watch}, std::move(words),
+                        {{"ETCD_LOCK_KEY", entry.key},
+                         {"ETCD_LOCK_REV", std::to_string(entry.acquired_revision)},
+                         {"KV_LOCK_KEY", entry.key},
+                         {"KV_LOCK_REV", std::to_string(entry.revision)},
+                         {"KV_LEASE", lease_text(session.lease())}});
+}
+
+Outcome<ExitCode> run_lock(Context& context) {
+  if (context.options.is_on("no-wait") && context.options.is_set("wait")) {
+    return refuse_usage("--no-wait and --wait cannot be used together");
+  }
+  return run_in_session(context, hold_lock);
+}
+
+}  // namespace
+
+Command lock_command() {
+  return {
+      .spec = {.name = "lock",
+               .arguments = "NAME [-- COMMAND [ARG...]]",
+               .summary = "Run a command while holding a lock",
+               .details =
+                   "Waits until the lock NAME is acquired, runs COMMAND, and releases the lock.\n"
+                   "Without COMMAND, prints the key of the lock and holds it until interrupted.\n"
+                   "etcdctl lock and other etcd clients use the same locks.\n"
+                   "\n"
+                   "If the lock is lost, COMMAND is terminated with SIGTERM, and later with SIGKILL, and\n"
+                   "kvctl exits with code 122. Otherwise the exit code is that of COMMAND.\n"
+                   "\n"
+                   "COMMAND has these variables in its environment: KV_LOCK_KEY, the key of the lock;\n"
+                   "KV_LOCK_REV, a fencing token that is greater for every later holder; KV_LEASE, the\n"
+                   "lease; and ETCD_LOCK_KEY and ETCD_LOCK_REV as set by etcdctl.",
+               .options = kLockOptions,
+               .examples = "kvctl lock deploy --ttl 15s --wait 60s -- ./deploy.sh\n"
+                           "kvctl lock deploy",
+               .arguments_min = 1,
+               .arguments_max = 1000,
+               .runs_command = true},
+      .run = run_lock};
+}
+
+}  // namespace tools::kvctl

@@ -1,0 +1,98 @@
+#include "tools/kvctl/output/output.h"
+
+#include "tools/kvctl/output/message_json.h"
+
+namespace tools::kvctl {
+namespace {
+
+template <class Response>
+Outcome<void> print_as(std::ostream& out, const Style& style, const Response& response) {
+  switch (style.format) {
+    case Format::kSimple:
+      simple::show(out, style, response);
+      return {};
+    case Format::kJson:
+      out << to_json(response, style.hex) << '\n';
+      return {};
+    case Format::kJsonl:
+    case Format::kRaw:
+      lines::show(out, style, response);
+      return {};
+    case Format::kFields:
+      fields::show(out, response);
+      return {};
+    case Format::kTable:
+      break;
+  }
+  return unsupported_format("table");
+}
+
+/// Like Go's JSON encoding of clientv3.WatchResponse, whose fields have no JSON names of their own.
+std::string watch_json(const etcdserverpb::WatchResponse& response, bool hex_ids) {
+  JsonWriter json(JsonEscapes::kGo, hex_ids);
+  json.begin_object().key("Header");
+  write_json(json, response.header());
+  json.key("Events");
+  if (response.events().empty()) {
+    json.null();
+  } else {
+    json.begin_array();
+    for (const auto& event : response.events()) write_json(json, event);
+    json.end_array();
+  }
+  json.key("CompactRevision").number(response.compact_revision());
+  json.key("Canceled").boolean(response.canceled());
+  json.key("Created").boolean(response.created());
+  json.end_object();
+  return json.take();
+}
+
+}  // namespace
+
+std::unexpected<Failure> unsupported_format(std::string_view name) {
+  return refuse_usage("this command does not support the output format " + std::string(name));
+}
+
+Outcome<void> check_response_format(const Settings& settings) {
+  switch (settings.format) {
+    case Format::kTable:
+      return unsupported_format("table");
+    case Format::kRaw:
+      return unsupported_format("raw");
+    default:
+      return {};
+  }
+}
+
+Style style_of(const Settings& settings) {
+  return {.format = settings.format, .hex = settings.hex};
+}
+
+Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::RangeResponse& response) {
+  return print_as(out, style, response);
+}
+
+Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::PutResponse& response) {
+  return print_as(out, style, response);
+}
+
+Outcome<void> print(std::ostream& out, const Style& style,
+                    const etcdserverpb::DeleteRangeResponse& response) {
+  return print_as(out, style, response);
+}
+
+Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse& response) {
+  return print_as(out, style, response);
+}
+
+Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::WatchResponse& response) {
+  if (style.format != Format::kJson) return print_as(out, style, response);
+  out << watch_json(response, style.hex) << '\n';
+  return {};
+}
+
+std::string_view event_type(const mvccpb::Event& event) {
+  return event.type() == mvccpb::Event::DELETE ? "DELETE" : "PUT";
+}
+
+}  // namespace tools::kvctl

@@ -1,0 +1,124 @@
+// diff: compares two prefixes, two revisions, two clusters, or a snapshot with a cluster.
+#include <algorithm>
+#include <array>
+
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/past_state.h"
+#include "tools/kvctl/transfer/diff_side.h"
+
+namespace tools::kvctl {
+namespace {
+
+constexpr std::array kDiffOptions = {
+    OptionSpec{.name = "from-rev",
+               .kind = ValueKind::kCount,
+               .placeholder = "N",
+               .help = "read the first side as of revision N (0: latest)"},
+    OptionSpec{.name = "rev", .placeholder = "N", .alias_of = "from-rev"},
+    OptionSpec{.name = "from-at",
+               .kind = ValueKind::kText,
+               .placeholder = "TIME",
+               .help = "read the first side as of TIME, e.g. \"5 minutes ago\""},
+    OptionSpec{.name = "at", .placeholder = "TIME", .alias_of = "from-at"},
+    OptionSpec{.name = "to-rev",
+               .kind = ValueKind::kCount,
+               .placeholder = "N",
+               .help = "read the second side as of revision N (0: latest)"},
+    OptionSpec{.name = "to-at",
+               .kind = ValueKind::kText,
+               .placeholder = "TIME",
+               .help = "read the second side as of TIME"},
+    OptionSpec{.name = "to-endpoints",
+               .kind = ValueKind::kText,
+               .placeholder = "LIST",
+               .help = "read the second side from the cluster at these endpoints"},
+    OptionSpec{.name = "snapshot",
+               .kind = ValueKind::kText,
+               .placeholder = "FILE",
+               .help = "read the first side from this snapshot"},
+    OptionSpec{.name = "values", .help = "simple format: also print the values"},
+};
+
+struct DiffPlan {
+  std::string first_prefix;
+  std::string second_prefix;
+};
+
+Outcome<DiffPlan> diff_plan(const Context& context) {
+  const ParsedOptions& options = context.options;
+  TRY(require_format("kvctl diff", context.settings.format, {Format::kSimple, Format::kJsonl}));
+  DiffPlan plan;
+  const auto& arguments = options.arguments();
+  if (!arguments.empty()) plan.first_prefix = plan.second_prefix = arguments[0];
+  if (arguments.size() > 1) plan.second_prefix = arguments[1];
+  const auto is_set = [&options](std::string_view name) { return options.is_set(name); };
+  constexpr std::array<std::string_view, 6> kOtherSide = {"from-rev", "from-at",      "to-rev",
+                                                          "to-at",    "to-endpoints", "snapshot"};
+  if (arguments.size() < 2 && std::ranges::none_of(kOtherSide, is_set)) {
+    return refuse_usage(
+        "specify what to compare with: PREFIX2, --at, --rev, --to-at, --to-rev, --to-endpoints or "
+        "--snapshot");
+  }
+  if (is_set("snapshot") && (is_set("from-rev") || is_set("from-at"))) {
+    return refuse_usage("--snapshot cannot be used together with --from-rev or --from-at");
+  }
+  return plan;
+}
+
+/// Returns the keys below `prefix` in the cluster of `client`, in the state that the options select.
+Outcome<std::unique_ptr<KeySequence>> side_of(const Context& context, Client& client,
+                                              const std::string& prefix, std::string_view revision,
+                                              std::string_view time) {
+  TRY_ASSIGN(const PastState state, past_state(client, context.options, revision, time));
+  return cluster_side(client, prefix,
+                      {.range = prefix_range(prefix),
+                       .revision = state.revision,
+                       .serializable = context.settings.serializable});
+}
+
+Outcome<ExitCode> run_diff(Context& context) {
+  TRY_ASSIGN(const DiffPlan plan, diff_plan(context));
+  std::unique_ptr<KeySequence> first;
+  if (context.options.is_set("snapshot")) {
+    TRY_ASSIGN(first, snapshot_side(context.options.text("snapshot"), plan.first_prefix));
+  } else {
+    TRY_ASSIGN(first, side_of(context, context.client, plan.first_prefix, "from-rev", "from-at"));
+  }
+  Settings second_settings = context.settings;
+  if (context.options.is_set("to-endpoints")) {
+    TRY_ASSIGN(second_settings.endpoints, parse_endpoints(context.options.text("to-endpoints")));
+  }
+  Client other(second_settings, context.client.dialer(), nullptr);
+  TRY_ASSIGN(const auto second, side_of(context, other, plan.second_prefix, "to-rev", "to-at"));
+  const KeyDiffOptions options{.format = context.settings.format, .values = context.options.is_on("values")};
+  TRY_ASSIGN(const bool differs, print_key_diff(context.io.out, options, *first, *second));
+  return differs ? kExitNo : kExitOk;
+}
+
+}  // namespace
+
+Command diff_command() {
+  return {.spec = {.name = "diff",
+                   .arguments = "[PREFIX [PREFIX2]]",
+                   .summary = "Compare prefixes, revisions or clusters",
+                   .details =
+                       "Compares the keys below PREFIX with those below PREFIX2, or with the same keys at\n"
+                       "another revision, in another cluster or in a snapshot. Keys are printed without\n"
+                       "the prefix:\n"
+                       "\n"
+                       "  - KEY   exists only on the first side\n"
+                       "  + KEY   exists only on the second side\n"
+                       "  ~ KEY   has different values\n"
+                       "\n"
+                       "Exits with code 1 if there are differences.",
+                   .options = kDiffOptions,
+                   .examples = "kvctl diff app/ --at '5 minutes ago'\n"
+                               "kvctl diff app/ --from-rev 1200 --to-rev 1300\n"
+                               "kvctl diff staging/ production/ --values\n"
+                               "kvctl diff --to-endpoints 10.0.0.9:2379 -w jsonl\n"
+                               "kvctl diff --snapshot backup.kvsnap",
+                   .arguments_max = 2},
+          .run = run_diff};
+}
+
+}  // namespace tools::kvctl

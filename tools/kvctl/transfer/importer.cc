@@ -1,0 +1,194 @@
+#include "tools/kvctl/transfer/importer.h"
+
+#include <utility>
+
+#include "tools/kvctl/client.h"
+
+namespace tools::kvctl {
+namespace {
+
+using etcdserverpb::Compare;
+using etcdserverpb::TxnRequest;
+using etcdserverpb::TxnResponse;
+
+void add_put(TxnRequest& request, const ImportLine& line) {
+  auto& put = *request.add_success()->mutable_request_put();
+  put.set_key(line.key);
+  put.set_value(line.value);
+}
+
+/// Returns a transaction that writes all `lines` if none of their keys exist, and otherwise reads all of
+/// these keys.
+TxnRequest create_request(const std::vector<const ImportLine*>& lines) {
+  TxnRequest request;
+  for (const ImportLine* line : lines) {
+    Compare& absent = *request.add_compare();
+    absent.set_key(line->key);
+    absent.set_target(Compare::VERSION);
+    absent.set_result(Compare::EQUAL);
+    absent.set_version(0);
+    add_put(request, *line);
+    request.add_failure()->mutable_request_range()->set_key(line->key);
+  }
+  return request;
+}
+
+void add_counts(ImportCounts& sum, const ImportCounts& more) {
+  sum.written += more.written;
+  sum.unchanged += more.unchanged;
+  sum.skipped += more.skipped;
+  if (sum.first_skipped.empty()) sum.first_skipped = more.first_skipped;
+}
+
+/// Counts the lines whose keys exist, and removes them from `lines`.
+void remove_existing(const TxnResponse& response, std::vector<const ImportLine*>& lines,
+                     ImportCounts& counts) {
+  std::vector<const ImportLine*> absent;
+  for (std::size_t i = 0; i < lines.size(); ++i) {
+    const auto& found = response.responses(static_cast<int>(i)).response_range();
+    if (found.kvs_size() == 0) {
+      absent.push_back(lines[i]);
+    } else if (found.kvs(0).value() == lines[i]->value) {
+      ++counts.unchanged;
+    } else {
+      if (counts.skipped++ == 0) counts.first_skipped = lines[i]->key;
+    }
+  }
+  lines = std::move(absent);
+}
+
+}  // namespace
+
+Importer::Importer(ImportMode mode, Send send) : mode_(mode), send_(std::move(send)) {
+  for (std::size_t i = 0; i < kBatchesInFlightMax; ++i) workers_.emplace_back([this] { run_worker(); });
+}
+
+Importer::~Importer() {
+  {
+    const std::lock_guard lock(mutex_);
+    stopping_ = true;
+    queue_.clear();
+  }
+  changed_.notify_all();
+  for (std::thread& worker : workers_) worker.join();
+}
+
+Outcome<void> Importer::add(ImportLine line, std::size_t line_number) {
+  if (unwritten_keys_.contains(line.key)) {
+    // Batches are written in any order, so the earlier value of this key must be written first.
+    TRY(enqueue_batch());
+    TRY(wait_until_idle());
+  }
+  const std::size_t bytes = line.key.size() + line.value.size();
+  const bool full =
+      current_batch_.lines.size() == kBatchKeysMax || current_batch_.bytes + bytes > kBatchBytesMax;
+  if (full && !current_batch_.lines.empty()) TRY(enqueue_batch());
+  if (current_batch_.lines.empty()) current_batch_.first_line = line_number;
+  current_batch_.last_line = line_number;
+  current_batch_.bytes += bytes;
+  unwritten_keys_.insert(line.key);
+  current_batch_.lines.push_back(std::move(line));
+  return {};
+}
+
+Outcome<void> Importer::enqueue_batch() {
+  if (current_batch_.lines.empty()) return {};
+  std::unique_lock lock(mutex_);
+  changed_.wait(lock, [this] { return failure_ || batches_in_flight_ < kBatchesInFlightMax; });
+  if (failure_) return refuse(*failure_);
+  // The set can be cleared only when no batch is in progress. Wait for that here before the set becomes too
+  // large.
+  constexpr std::size_t kUnwrittenKeysMax = 100 * kBatchesInFlightMax * kBatchKeysMax;
+  if (unwritten_keys_.size() >= kUnwrittenKeysMax) {
+    changed_.wait(lock, [this] { return failure_ || batches_in_flight_ == 0; });
+    unwritten_keys_.clear();
+    for (const ImportLine& line : current_batch_.lines) unwritten_keys_.insert(line.key);
+  }
+  ++batches_in_flight_;
+  queue_.push_back(std::exchange(current_batch_, {}));
+  lock.unlock();
+  changed_.notify_all();
+  return {};
+}
+
+Outcome<void> Importer::wait_until_idle() {
+  std::unique_lock lock(mutex_);
+  changed_.wait(lock, [this] { return failure_ || batches_in_flight_ == 0; });
+  if (failure_) return refuse(*failure_);
+  unwritten_keys_.clear();
+  return {};
+}
+
+Outcome<ImportCounts> Importer::finish() {
+  TRY(enqueue_batch());
+  TRY(wait_until_idle());
+  return counts();
+}
+
+ImportCounts Importer::counts() const {
+  const std::lock_guard lock(mutex_);
+  return counts_;
+}
+
+void Importer::run_worker() {
+  std::unique_lock lock(mutex_);
+  for (;;) {
+    changed_.wait(lock, [this] { return stopping_ || !queue_.empty(); });
+    if (queue_.empty()) return;
+    const Batch batch = std::move(queue_.front());
+    queue_.pop_front();
+    const bool wanted = !failure_;
+    lock.unlock();
+    if (wanted) record_outcome(batch, send(batch));
+    lock.lock();
+    --batches_in_flight_;
+    changed_.notify_all();
+  }
+}
+
+void Importer::record_outcome(const Batch& batch, Outcome<ImportCounts> outcome) {
+  const std::lock_guard lock(mutex_);
+  if (outcome) {
+    add_counts(counts_, *outcome);
+  } else if (!failure_) {
+    failure_ = std::move(outcome.error());
+    failure_->text = "lines " + std::to_string(batch.first_line) + " to " + std::to_string(batch.last_line) +
+                     ": " + failure_->text;
+  }
+}
+
+Outcome<ImportCounts> Importer::send(const Batch& batch) const {
+  return mode_ == ImportMode::kCreate ? create(batch) : overwrite(batch);
+}
+
+Outcome<ImportCounts> Importer::overwrite(const Batch& batch) const {
+  TxnRequest request;
+  for (const ImportLine& line : batch.lines) add_put(request, line);
+  TRY(send_(request));
+  return ImportCounts{.written = batch.lines.size()};
+}
+
+Outcome<ImportCounts> Importer::create(const Batch& batch) const {
+  ImportCounts counts;
+  std::vector<const ImportLine*> lines;
+  lines.reserve(batch.lines.size());
+  for (const ImportLine& line : batch.lines) lines.push_back(&line);
+  // Each attempt has fewer keys than the previous one, unless other clients create and delete the same keys.
+  constexpr int kCreateAttemptsMax = 100;
+  for (int attempt = 0; attempt < kCreateAttemptsMax && !lines.empty(); ++attempt) {
+    TRY_ASSIGN(const TxnResponse response, send_(create_request(lines)));
+    if (response.succeeded()) {
+      counts.written += lines.size();
+      return counts;
+    }
+    if (response.responses_size() != static_cast<int>(lines.size())) {
+      return refuse(kExitProtocol, kInvalidResponse);
+    }
+    remove_existing(response, lines, counts);
+  }
+  if (!lines.empty())
+    return refuse(kExitTemporary, "other clients keep creating and deleting the same keys; try again");
+  return counts;
+}
+
+}  // namespace tools::kvctl

@@ -1,0 +1,89 @@
+// Writes many keys in batches, several of them at the same time.
+#pragma once
+
+#include <condition_variable>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <unordered_set>
+#include <vector>
+
+#include "libkv/api/proto/rpc.pb.h"
+#include "tools/common/outcome.h"
+#include "tools/kvctl/transfer/import_line.h"
+
+namespace tools::kvctl {
+
+enum class ImportMode {
+  kOverwrite,
+  kCreate,  ///< keys that exist are not changed
+};
+
+struct ImportCounts {
+  std::uint64_t written = 0;
+  std::uint64_t unchanged = 0;  ///< kCreate: keys that already had the same value
+  std::uint64_t skipped = 0;    ///< kCreate: keys that had a different value, which was kept
+  std::string first_skipped;    ///< one of these keys
+};
+
+/// Writes keys in transactions. If a key is added more than once, its last value is written last. add() and
+/// finish() are called from one thread; `send` is called from several threads at the same time.
+class Importer {
+ public:
+  using Send = std::function<Outcome<etcdserverpb::TxnResponse>(const etcdserverpb::TxnRequest&)>;
+
+  static constexpr std::size_t kBatchKeysMax = 100;           // etcd accepts 128 operations in a transaction
+  static constexpr std::size_t kBatchBytesMax = 512U * 1024;  // etcd accepts requests of 1.5 MiB
+  static constexpr std::size_t kBatchesInFlightMax = 16;
+
+  Importer(ImportMode mode, Send send);
+  ~Importer();  ///< waits for the batches in progress; discards the others
+  Importer(const Importer&) = delete;
+  Importer& operator=(const Importer&) = delete;
+
+  /// Blocks while too many batches are in progress. After a batch has failed, returns its failure, and
+  /// nothing more is sent.
+  Outcome<void> add(ImportLine line, std::size_t line_number);
+  /// Sends the last batch and waits for all batches.
+  Outcome<ImportCounts> finish();
+  /// The counts so far. Thread-safe.
+  [[nodiscard]] ImportCounts counts() const;
+
+ private:
+  struct Batch {
+    std::vector<ImportLine> lines;
+    std::size_t bytes = 0;
+    std::size_t first_line = 0;
+    std::size_t last_line = 0;
+  };
+
+  Outcome<void> enqueue_batch();
+  Outcome<void> wait_until_idle();
+  void run_worker();
+  Outcome<ImportCounts> send(const Batch& batch) const;
+  Outcome<ImportCounts> overwrite(const Batch& batch) const;
+  Outcome<ImportCounts> create(const Batch& batch) const;
+  void record_outcome(const Batch& batch, Outcome<ImportCounts> outcome);
+
+  const ImportMode mode_;
+  const Send send_;
+  Batch current_batch_;  // used only by the thread that calls add()
+  std::unordered_set<std::string>
+      unwritten_keys_;  // keys in current_batch_ and in all batches in progress; used only by that thread
+
+  mutable std::mutex mutex_;  // guards the members below
+  std::condition_variable changed_;
+  std::deque<Batch> queue_;
+  std::size_t batches_in_flight_ = 0;  // includes the batches in queue_
+  bool stopping_ = false;
+  std::optional<Failure> failure_;
+  ImportCounts counts_;
+
+  std::vector<std::thread> workers_;
+};
+
+}  // namespace tools::kvctl

@@ -1,0 +1,68 @@
+// Gives keys the values that they had at an earlier revision.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "libkv/api/proto/rpc.pb.h"
+#include "tools/common/outcome.h"
+#include "tools/kvctl/client.h"
+#include "tools/kvctl/transfer/diff_side.h"
+
+namespace tools::kvctl {
+
+struct RestoreCounts {
+  std::uint64_t created = 0;        ///< keys that had been deleted
+  std::uint64_t changed = 0;        ///< keys that had another value
+  std::uint64_t deleted = 0;        ///< keys that did not exist then
+  std::uint64_t without_lease = 0;  ///< restored keys whose leases do not exist any more
+  std::uint64_t conflicts =
+      0;                       ///< keys that another client has changed meanwhile, and that were not restored
+  std::string first_conflict;  ///< one of these keys
+
+  [[nodiscard]] std::uint64_t total() const { return created + changed + deleted; }
+};
+
+/// Writes keys in transactions of limited size. A key is only written if it has not changed since it was
+/// read. Not thread-safe.
+class KeyRestorer {
+ public:
+  static constexpr std::size_t kBatchKeysMax = 100;           // etcd accepts 128 operations in a transaction
+  static constexpr std::size_t kBatchBytesMax = 512U * 1024;  // etcd accepts requests of 1.5 MiB
+
+  /// `dry_run`: only counts what would be written.
+  KeyRestorer(Client& client, bool dry_run) : client_(client), dry_run_(dry_run) {}
+
+  /// Restores a key: `past` is what it was, and `current` what it is now; empty: it did not or does not
+  /// exist.
+  Outcome<void> add(const MaybeKey& past, const MaybeKey& current);
+  /// Writes the keys that were added and are not written yet.
+  Outcome<void> flush();
+  [[nodiscard]] const RestoreCounts& counts() const { return counts_; }
+
+ private:
+  struct Change {
+    KeyState past;
+    bool existed = false;               // at that revision
+    std::int64_t current_revision = 0;  // at which the key was last modified; 0: it does not exist
+  };
+
+  Outcome<void> write(std::span<const Change> changes);
+  [[nodiscard]] etcdserverpb::TxnRequest transaction(std::span<const Change> changes) const;
+  [[nodiscard]] bool has_lost_lease(const Change& change) const;
+  /// Finds out which leases of the keys still exist.
+  Outcome<void> look_up_leases(std::span<const Change> changes);
+  void count(const Change& change);
+
+  Client& client_;
+  const bool dry_run_;
+  std::vector<Change> pending_;
+  std::size_t bytes_ = 0;                // of the keys and values in pending_
+  std::map<std::int64_t, bool> leases_;  // whether they exist, as far as this is known
+  RestoreCounts counts_;
+};
+
+}  // namespace tools::kvctl

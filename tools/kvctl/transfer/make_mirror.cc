@@ -1,0 +1,246 @@
+// make-mirror: copies all keys to another cluster, and then every change.
+#include <algorithm>
+#include <memory>
+
+#include "tools/common/progress.h"
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/leases/run_while_held.h"
+#include "tools/kvctl/pages.h"
+#include "tools/kvctl/process/signals.h"
+#include "tools/kvctl/transfer/mirror_writer.h"
+#include "tools/kvctl/watcher.h"
+
+namespace tools::kvctl {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+using etcdserverpb::RangeResponse;
+
+constexpr std::array kMirrorOptions = {
+    OptionSpec{.name = "prefix",
+               .kind = ValueKind::kText,
+               .placeholder = "PREFIX",
+               .help = "only keys that start with PREFIX"},
+    OptionSpec{.name = "dest-prefix",
+               .kind = ValueKind::kText,
+               .placeholder = "PREFIX",
+               .help = "replace the prefix with this one in the other cluster"},
+    OptionSpec{.name = "no-dest-prefix", .help = "remove the prefix in the other cluster"},
+    OptionSpec{.name = "rev",
+               .kind = ValueKind::kCount,
+               .placeholder = "N",
+               .help = "do not copy all keys first; start with the changes of revision N"},
+    OptionSpec{.name = "max-txn-ops",
+               .kind = ValueKind::kCount,
+               .placeholder = "N",
+               .help = "maximum number of changes in a transaction",
+               .default_value = "128"},
+    OptionSpec{.name = "dest-cacert",
+               .kind = ValueKind::kText,
+               .placeholder = "FILE",
+               .help = "verify the certificates of DEST with these CA certificates"},
+    OptionSpec{.name = "dest-cert",
+               .kind = ValueKind::kText,
+               .placeholder = "FILE",
+               .help = "TLS certificate of the client for DEST"},
+    OptionSpec{.name = "dest-key",
+               .kind = ValueKind::kText,
+               .placeholder = "FILE",
+               .help = "private key of --dest-cert"},
+    OptionSpec{.name = "dest-insecure-transport",
+               .help = "accepted for compatibility with etcdctl; has no effect"},
+    OptionSpec{.name = "dest-user",
+               .kind = ValueKind::kText,
+               .placeholder = "NAME[:PASSWORD]",
+               .help = "user name for DEST"},
+    OptionSpec{.name = "dest-password",
+               .kind = ValueKind::kText,
+               .placeholder = "TEXT",
+               .help = "password of --dest-user"},
+};
+
+constexpr std::chrono::seconds kRetryPause{1};
+constexpr std::chrono::seconds kReportInterval{30};
+
+Outcome<Settings> destination_settings(const Context& context) {
+  const ParsedOptions& options = context.options;
+  Settings settings = context.settings;
+  TRY_ASSIGN(settings.endpoints, parse_endpoints(options.arguments()[0]));
+  settings.tls = {.cacert = options.text("dest-cacert"),
+                  .cert = options.text("dest-cert"),
+                  .key = options.text("dest-key"),
+                  .skip_verify = settings.tls.skip_verify};
+  if (settings.tls.cert.empty() != settings.tls.key.empty()) {
+    return refuse_usage("--dest-cert and --dest-key must be used together");
+  }
+  TRY_ASSIGN(Credentials credentials,
+             read_credentials(options, "dest-user", "dest-password", context.io.ask_secret));
+  settings.user = std::move(credentials.user);
+  settings.password = std::move(credentials.password);
+  return settings;
+}
+
+Outcome<PrefixMapping> prefix_mapping(const ParsedOptions& options) {
+  PrefixMapping mapping{.prefix = options.text("prefix"), .destination = options.text("prefix")};
+  if (options.is_on("no-dest-prefix") && options.is_set("dest-prefix")) {
+    return refuse_usage("--dest-prefix and --no-dest-prefix cannot be used together");
+  }
+  if (options.is_on("no-dest-prefix")) mapping.destination.clear();
+  if (options.is_set("dest-prefix")) mapping.destination = options.text("dest-prefix");
+  return mapping;
+}
+
+/// Returns the header of a linearizable read of the key `prefix`, for which every user who can read the
+/// prefix has permission.
+Outcome<etcdserverpb::ResponseHeader> read_header(Client& client, const std::string& prefix) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(prefix.empty() ? std::string(1, '\0') : prefix);
+  TRY_ASSIGN(const auto response, client.call<RangeResponse>(kRange, request));
+  return response.header();
+}
+
+/// One run of make-mirror.
+class Mirror {
+ public:
+  Mirror(Context& context, Notifier& notifier, SignalCatcher& signals, Client& destination,
+         PrefixMapping mapping, std::int64_t destination_revision)
+      : context_(context),
+        notifier_(notifier),
+        signals_(signals),
+        prefix_(mapping.prefix),
+        writer_(destination,
+                {.mapping = std::move(mapping),
+                 .operations_max = std::max<std::size_t>(
+                     1, static_cast<std::size_t>(context.options.number("max-txn-ops"))),
+                 .revision = destination_revision,
+                 .should_retry = [this](const Failure& failure) { return wait_before_retry(failure); }}),
+        next_(context.options.number("rev")) {}
+
+  /// Runs until a signal or a failure. Prints the revision from which to resume.
+  Outcome<ExitCode> run() {
+    auto outcome = mirror();
+    if (next_ > 0) print_notice("stopped; to resume, use --rev " + std::to_string(next_));
+    if (outcome) return *outcome;
+    const std::lock_guard lock(notifier_.mutex);
+    if (const auto number = signals_.take()) return exit_code_of_signal(*number);
+    return refuse(outcome.error());
+  }
+
+ private:
+  Outcome<ExitCode> mirror() {
+    if (next_ == 0) {
+      TRY_ASSIGN(const std::int64_t revision, copy());
+      next_ = revision + 1;
+      print_notice("copied " + std::to_string(writer_.written()) + " keys as of revision " +
+                   std::to_string(revision));
+    }
+    Watcher watcher(context_.client, notifier_, context_.notices(),
+                    {.range = prefix_range(prefix_), .revision = next_, .progress = true});
+    for (;;) {
+      TRY_ASSIGN(const auto response, watcher.next(SteadyTime::max(), [this] { return signals_.pending(); }));
+      if (!response) {
+        const std::lock_guard lock(notifier_.mutex);
+        return exit_code_of_signal(*signals_.take());
+      }
+      TRY(apply_response(*response));
+      next_ = watcher.next_revision();
+      report();
+    }
+  }
+
+  Outcome<std::int64_t> copy() {
+    Progress progress(context_.progress(), "copying", "keys");
+    Pages pages(context_.client, {.range = prefix_range(prefix_)});
+    while (pages.more()) {
+      TRY_ASSIGN(const auto page, pages.next());
+      for (const auto& kv : page.kvs()) TRY(writer_.put(kv));
+      progress.update(writer_.written(), pages.total());
+      if (interrupted()) return refuse(kExitTemporary, "interrupted");
+    }
+    TRY(writer_.flush());
+    return pages.revision();
+  }
+
+  /// Leaves the signal pending, because run() returns its exit code.
+  bool interrupted() {
+    const std::lock_guard lock(notifier_.mutex);
+    return signals_.pending();
+  }
+
+  Outcome<void> apply_response(const etcdserverpb::WatchResponse& response) {
+    const auto& events = response.events();
+    for (int i = 0; i < events.size(); ++i) {
+      TRY(writer_.apply(events[i]));
+      const bool last = i + 1 == events.size();
+      if (last || events[i + 1].kv().mod_revision() != events[i].kv().mod_revision()) writer_.end_revision();
+    }
+    return writer_.flush();
+  }
+
+  bool wait_before_retry(const Failure& failure) {
+    print_notice("cannot write to the destination, retrying: " + failure.text);
+    std::unique_lock lock(notifier_.mutex);
+    return !wait_for(notifier_, lock, Clock::now() + kRetryPause, [this] { return signals_.pending(); });
+  }
+
+  void report() {
+    if (Clock::now() < last_report_ + kReportInterval) return;
+    last_report_ = Clock::now();
+    print_notice("copied " + std::to_string(writer_.written()) + " changes, up to revision " +
+                 std::to_string(next_ - 1));
+  }
+
+  void print_notice(const std::string& text) {
+    if (context_.notices() != nullptr) *context_.notices() << "make-mirror: " << text << std::endl;
+  }
+
+  Context& context_;
+  Notifier& notifier_;
+  SignalCatcher& signals_;
+  const std::string prefix_;
+  MirrorWriter writer_;
+  std::int64_t next_;  // the next revision to copy; 0: the existing keys have not been copied yet
+  Clock::time_point last_report_ = Clock::now();
+};
+
+Outcome<ExitCode> run_make_mirror(Context& context) {
+  TRY_ASSIGN(PrefixMapping mapping, prefix_mapping(context.options));
+  TRY_ASSIGN(const Settings settings, destination_settings(context));
+  Notifier notifier;
+  SignalCatcher signals(notifier);
+  const auto dialer = make_dialer(settings);
+  Client destination(settings, *dialer, nullptr);
+  TRY_ASSIGN(const auto source_header, read_header(context.client, mapping.prefix));
+  TRY_ASSIGN(const auto destination_header, read_header(destination, mapping.destination));
+  if (source_header.cluster_id() == destination_header.cluster_id() && source_header.cluster_id() != 0 &&
+      (mapping.destination.starts_with(mapping.prefix) || mapping.prefix.starts_with(mapping.destination))) {
+    return refuse_usage(
+        "source and destination are the same cluster, and the prefixes overlap; use another --dest-prefix");
+  }
+  Mirror mirror(context, notifier, signals, destination, std::move(mapping), destination_header.revision());
+  return mirror.run();
+}
+
+}  // namespace
+
+Command make_mirror_command() {
+  return {
+      .spec = {.name = "make-mirror",
+               .arguments = "DEST",
+               .summary = "Copy keys to another cluster and keep them up to date",
+               .details =
+                   "DEST is a list of endpoints of the other cluster, separated by commas. First copies\n"
+                   "all keys, and then every change, until it is interrupted. Changes of one revision\n"
+                   "are written in one transaction if --max-txn-ops allows it. Leases are not copied,\n"
+                   "and keys that exist only in DEST are not deleted.\n"
+                   "\n"
+                   "At the end, prints the revision from which to resume with --rev.",
+               .options = kMirrorOptions,
+               .examples = "kvctl make-mirror 10.0.0.9:2379\n"
+                           "kvctl make-mirror 10.0.0.9:2379 --prefix cfg/ --dest-prefix copy/cfg/ --rev 1234",
+               .arguments_min = 1,
+               .arguments_max = 1},
+      .run = run_make_mirror};
+}
+
+}  // namespace tools::kvctl

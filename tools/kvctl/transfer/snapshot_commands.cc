@@ -1,0 +1,187 @@
+// snapshot save, snapshot status: backups of a cluster. libkv/snapshot/FORMAT.md describes the format.
+#include <filesystem>
+#include <fstream>
+
+#include "libkv/api/proto/rpc.pb.h"
+#include "libkv/etcd/status.h"
+#include "tools/common/atomic_file.h"
+#include "tools/common/error_exit.h"
+#include "tools/common/json_writer.h"
+#include "tools/common/progress.h"
+#include "tools/common/table.h"
+#include "tools/common/units.h"
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/download.h"
+#include "tools/kvctl/transfer/snapshot_verifier.h"
+
+namespace tools::kvctl {
+namespace {
+
+constexpr std::string_view kSnapshotPath = etcdserverpb::Maintenance::Snapshot;
+constexpr std::size_t kSnapshotChunkBytes = 1U << 20U;
+
+constexpr std::array kSaveOptions = {
+    OptionSpec{.name = "format",
+               .kind = ValueKind::kChoice,
+               .placeholder = "FORMAT",
+               .help = "kvd, or etcd for a file that etcd's tools can read",
+               .default_value = "kvd",
+               .choices = "kvd|etcd"},
+};
+
+Outcome<ExitCode> run_save(Context& context) {
+  const std::string& path = context.options.arguments()[0];
+  // A container image has kvctl under the name etcdctl, for existing backup jobs.
+  const bool is_chosen = context.options.is_set("format") || !context.io.is_called_etcdctl;
+  const std::string format = is_chosen ? context.options.text("format") : "etcd";
+  AtomicFile file(path);
+  TRY(file.open());
+  SnapshotVerifier verifier;
+  std::string version;
+  {
+    Progress progress(context.progress(), "saving", "bytes");
+    const auto on_message = [&](const std::string& bytes) -> Outcome<void> {
+      etcdserverpb::SnapshotResponse message;
+      if (!message.ParseFromString(bytes)) return refuse(kExitProtocol, kInvalidResponse);
+      TRY(verifier.push(message.blob()));
+      version = message.version();
+      progress.update(verifier.bytes(), verifier.bytes() + message.remaining_bytes());
+      return file.write(message.blob());
+    };
+    TRY(download(context, kSnapshotPath, etcdserverpb::SnapshotRequest().SerializeAsString(),
+                 {{"snapshot-format", format}}, on_message));
+  }
+  TRY(verifier.finish());
+  if (format == "etcd" && verifier.format() != SnapshotFormat::kEtcd) {
+    return refuse(kExitProtocol,
+                  "this server does not support --format etcd; save the snapshot without it, and "
+                  "convert it: kvsnap convert --format etcd");
+  }
+  TRY(file.finish());
+  std::ostream* const notices = file.is_stream() ? context.notices() : &context.io.out;
+  if (notices != nullptr) {
+    *notices << "Snapshot saved at " << (path == "-" ? "standard output" : path) << "\nServer version "
+             << version << '\n';
+  }
+  return kExitOk;
+}
+
+/// The same information as etcdutl prints.
+struct SnapshotStatus {
+  std::uint32_t hash = 0;  ///< of the history
+  std::int64_t revision = 0;
+  std::uint64_t keys = 0;
+  std::uint64_t bytes = 0;
+};
+
+Outcome<void> print_snapshot_status(Context& context, const SnapshotStatus& status) {
+  char hex[16];
+  std::snprintf(hex, sizeof(hex), "%08x", status.hash);
+  std::ostream& out = context.io.out;
+  switch (context.settings.format) {
+    case Format::kSimple:
+      out << hex << ", " << status.revision << ", " << status.keys << ", " << format_bytes(status.bytes)
+          << '\n';
+      return {};
+    case Format::kTable:
+      out << draw_table(
+          {"hash", "revision", "total keys", "total size"},
+          {{hex, std::to_string(status.revision), std::to_string(status.keys), format_bytes(status.bytes)}});
+      return {};
+    case Format::kFields:
+      out << "\"Hash\" : " << status.hash << "\n\"Revision\" : " << status.revision
+          << "\n\"Keys\" : " << status.keys << "\n\"Size\" : " << status.bytes << '\n';
+      return {};
+    case Format::kJson:
+    case Format::kJsonl: {
+      JsonWriter json;
+      json.begin_object().key("hash").unsigned_number(status.hash).key("revision").number(status.revision);
+      json.key("totalKey").unsigned_number(status.keys).key("totalSize").unsigned_number(status.bytes);
+      out << json.end_object().text() << '\n';
+      return {};
+    }
+    case Format::kRaw:
+      break;
+  }
+  return refuse_usage("kvctl snapshot status does not support the output format raw");
+}
+
+/// Reads and verifies a whole snapshot.
+Outcome<void> read_snapshot(std::istream& in, SnapshotVerifier& verifier) {
+  std::string chunk(kSnapshotChunkBytes, '\0');
+  while (in) {
+    in.read(chunk.data(), static_cast<std::streamsize>(chunk.size()));
+    TRY(verifier.push(std::string_view(chunk).substr(0, static_cast<std::size_t>(in.gcount()))));
+  }
+  return verifier.finish();
+}
+
+Outcome<ExitCode> run_snapshot_status(Context& context) {
+  const std::string& path = context.options.arguments()[0];
+  std::ifstream file;
+  if (path != "-") {
+    std::error_code ignored;
+    if (std::filesystem::is_directory(path, ignored)) {
+      return refuse(
+          kExitNoInput,
+          path + " is a directory; to inspect the data directory of a stopped member, run: kvsnap info " +
+              path);
+    }
+    file.open(path, std::ios::binary);
+    if (!file) return refuse(kExitNoInput, path + ": cannot be read");
+  }
+  SnapshotVerifier verifier;
+  const std::string name = path == "-" ? "standard input" : path;
+  if (auto read = read_snapshot(path == "-" ? context.io.in : file, verifier); !read) {
+    return refuse(read.error().exit, name + ": " + read.error().text);
+  }
+  const kv::EndMark& mark = verifier.mark();
+  SnapshotStatus status{.hash = static_cast<std::uint32_t>(mark.chain),
+                        .revision = mark.revision,
+                        .keys = mark.live_keys,
+                        .bytes = verifier.bytes()};
+  if (verifier.format() == SnapshotFormat::kEtcd) {
+    const auto found = kv::read_etcd_status(path);
+    if (!found) return refuse(failure_of(found.error()));
+    status = {.hash = found->hash, .revision = found->revision, .keys = found->keys, .bytes = found->bytes};
+  }
+  TRY(print_snapshot_status(context, status));
+  return kExitOk;
+}
+
+}  // namespace
+
+Command snapshot_save_command() {
+  return {.spec = {.name = "snapshot save",
+                   .arguments = "FILE",
+                   .summary = "Save a backup of the cluster to a file",
+                   .details =
+                       "The snapshot is consistent, and writes continue while it is taken. It is verified\n"
+                       "while it is received, and FILE is created or replaced only when it is complete.\n"
+                       "If FILE is -, the snapshot is written to standard output.\n"
+                       "\n"
+                       "Use kvsnap to read a snapshot and to restore a cluster from it. Snapshots with\n"
+                       "--format etcd can also be restored with etcd's tools.",
+                   .options = kSaveOptions,
+                   .examples = "kvctl snapshot save backup.snap\n"
+                               "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"
+                               "kvctl snapshot save - | kvsnap verify -",
+                   .arguments_min = 1,
+                   .arguments_max = 1},
+          .run = run_save};
+}
+
+Command snapshot_status_command() {
+  return {.spec = {.name = "snapshot status",
+                   .arguments = "FILE",
+                   .summary = "Verify a snapshot and print its status",
+                   .details = "Prints its hash, revision, number of keys and size.",
+                   .examples = "kvctl snapshot status backup.snap -w table\n"
+                               "kvsnap restore backup.snap --data-dir /var/lib/kvd",
+                   .arguments_min = 1,
+                   .arguments_max = 1},
+          .run = run_snapshot_status,
+          .offline = true};
+}
+
+}  // namespace tools::kvctl

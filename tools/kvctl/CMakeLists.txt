@@ -1,5 +1,5 @@
 # Everything except main(), so that the tests can link to it. A new command needs no change here.
-file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc ../../libkv/client/*.cc)
 list(FILTER sources EXCLUDE REGEX "/main.cc$")
 kvd_module(kvctl_lib
   SOURCES ${sources}

@@ -4,9 +4,9 @@
 #include <memory>
 #include <span>
 
+#include "libkv/client/client.h"
 #include "tools/common/options.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
 #include "tools/kvctl/io.h"
 #include "tools/kvctl/settings.h"
 

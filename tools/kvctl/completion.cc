@@ -1,8 +1,8 @@
 #include "tools/kvctl/completion.h"
 
+#include "libkv/client/pages.h"
 #include "tools/common/option_tables.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/pages.h"
 
 namespace tools::kvctl {
 namespace {

@@ -9,9 +9,9 @@
 #include <string_view>
 #include <vector>
 
+#include "libkv/client/endpoint.h"
 #include "tools/common/format.h"
 #include "tools/common/options.h"
-#include "tools/kvctl/endpoint.h"
 #include "tools/kvctl/io.h"
 
 namespace tools::kvctl {

@@ -3,8 +3,8 @@
 
 #include <memory>
 
-#include "tools/kvctl/client.h"
-#include "tools/kvctl/dialer.h"
+#include "libkv/client/client.h"
+#include "libkv/client/settings.h"
 
 namespace tools::kvctl {
 

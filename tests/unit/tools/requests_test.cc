@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "libkv/client/endpoint.h"
 #include "tools/kvctl/bench/bench_plan.h"
-#include "tools/kvctl/endpoint.h"
 #include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/settings.h"
 #include "tools/kvctl/transfer/import_line.h"

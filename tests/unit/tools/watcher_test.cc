@@ -1,5 +1,5 @@
 // Continuing a watch: from which revision, at which endpoint, and when it fails.
-#include "tools/kvctl/watcher.h"
+#include "libkv/client/watcher.h"
 
 #include <gtest/gtest.h>
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "tools/kvctl/client.h"
+#include "libkv/client/client.h"
 
 namespace tools::kvctl {
 namespace {

@@ -8,8 +8,8 @@
 #include <memory>
 #include <vector>
 
+#include "libkv/client/settings.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/dialer.h"
 
 namespace tools::kvctl {
 

@@ -11,12 +11,12 @@
 #include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/client.h"
 #include "libkv/rpc/client.h"
 #include "tools/common/json_writer.h"
 #include "tools/common/table.h"
 #include "tools/kvctl/bench/bench_driver.h"
 #include "tools/kvctl/bench/bench_token.h"
-#include "tools/kvctl/client.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {

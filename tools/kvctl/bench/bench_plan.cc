@@ -4,8 +4,8 @@
 #include <array>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/client.h"
 #include "libraft/base/random.h"
-#include "tools/kvctl/client.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {

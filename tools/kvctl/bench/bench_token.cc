@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "tools/kvctl/error_class.h"
+#include "libkv/client/error_class.h"
 
 namespace tools::kvctl {
 

@@ -5,9 +5,9 @@
 #include <mutex>
 #include <string>
 
+#include "libkv/client/client.h"
 #include "libkv/rpc/client.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
 
 namespace tools::kvctl {
 

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/client.h"
 #include "libkv/rpc/client.h"
 #include "tools/kvctl/bench/bench_driver.h"
 #include "tools/kvctl/bench/bench_token.h"
-#include "tools/kvctl/client.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {

@@ -5,8 +5,8 @@
 #include <string_view>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/client.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
 
 namespace tools::kvctl {
 

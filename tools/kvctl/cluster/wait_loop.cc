@@ -4,8 +4,8 @@
 #include <chrono>
 #include <thread>
 
+#include "libkv/client/error_class.h"
 #include "tools/common/units.h"
-#include "tools/kvctl/error_class.h"
 
 namespace tools::kvctl {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <chrono>
 
-#include "tools/kvctl/pages.h"
+#include "libkv/client/pages.h"
+#include "libkv/client/watcher.h"
 #include "tools/kvctl/process/notifier.h"
-#include "tools/kvctl/watcher.h"
 
 namespace tools::kvctl {
 namespace {

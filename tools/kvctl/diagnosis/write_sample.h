@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "libkv/client/client.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
 
 namespace tools::kvctl {
 

@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/client.h"
 #include "tools/common/options.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
 
 namespace tools::kvctl {
 

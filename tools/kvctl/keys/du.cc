@@ -1,8 +1,8 @@
 // du: prints the size and number of the keys below a prefix, by directory.
+#include "libkv/client/pages.h"
 #include "tools/common/key_usage.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/tree_options.h"
-#include "tools/kvctl/pages.h"
 
 namespace tools::kvctl {
 namespace {

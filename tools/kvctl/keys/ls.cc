@@ -1,8 +1,8 @@
 // ls: lists the names directly below a prefix, like the files in a directory.
+#include "libkv/client/pages.h"
 #include "tools/common/json_writer.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/tree_options.h"
-#include "tools/kvctl/pages.h"
 
 namespace tools::kvctl {
 namespace {

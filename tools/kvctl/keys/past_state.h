@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <string_view>
 
+#include "libkv/client/client.h"
 #include "tools/common/options.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
 
 namespace tools::kvctl {
 

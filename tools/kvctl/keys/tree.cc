@@ -2,10 +2,10 @@
 #include <map>
 #include <memory>
 
+#include "libkv/client/pages.h"
 #include "tools/common/escape.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/tree_options.h"
-#include "tools/kvctl/pages.h"
 
 namespace tools::kvctl {
 namespace {

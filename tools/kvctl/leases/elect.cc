@@ -1,7 +1,7 @@
 // elect: takes part in an election, or prints its leaders.
+#include "libkv/client/watcher.h"
 #include "tools/kvctl/leases/run_while_held.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/watcher.h"
 
 namespace tools::kvctl {
 namespace {

@@ -6,10 +6,10 @@
 #include <thread>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/lease_renewer.h"
 #include "tools/common/units.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
-#include "tools/kvctl/lease_renewer.h"
 #include "tools/kvctl/output/message_json.h"
 
 namespace tools::kvctl {

@@ -2,7 +2,7 @@
 
 #include <unistd.h>
 
-#include "tools/kvctl/watcher.h"
+#include "libkv/client/watcher.h"
 
 namespace tools::kvctl {
 namespace {

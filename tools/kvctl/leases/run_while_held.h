@@ -6,11 +6,11 @@
 #include <string>
 #include <thread>
 
+#include "libkv/client/lease.h"
+#include "libkv/client/lock.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/process/child.h"
 #include "tools/kvctl/process/signals.h"
-#include "tools/kvctl/session.h"
-#include "tools/kvctl/wait_queue.h"
 
 namespace tools::kvctl {
 

@@ -4,9 +4,9 @@
 #include <memory>
 #include <string>
 
+#include "libkv/client/pages.h"
 #include "tools/common/key_diff.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/pages.h"
 
 namespace tools::kvctl {
 

@@ -1,11 +1,11 @@
 #include <chrono>
 
+#include "libkv/client/pages.h"
 #include "tools/common/progress.h"
 #include "tools/common/units.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/past_state.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/pages.h"
 
 namespace tools::kvctl {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "tools/kvctl/client.h"
+#include "libkv/client/client.h"
 
 namespace tools::kvctl {
 namespace {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/client.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
 #include "tools/kvctl/transfer/diff_side.h"
 
 namespace tools::kvctl {

@@ -2,13 +2,13 @@
 #include <algorithm>
 #include <memory>
 
+#include "libkv/client/pages.h"
+#include "libkv/client/watcher.h"
 #include "tools/common/progress.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/leases/run_while_held.h"
-#include "tools/kvctl/pages.h"
 #include "tools/kvctl/process/signals.h"
 #include "tools/kvctl/transfer/mirror_writer.h"
-#include "tools/kvctl/watcher.h"
 
 namespace tools::kvctl {
 namespace {

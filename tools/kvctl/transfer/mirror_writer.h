@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/client.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
 
 namespace tools::kvctl {
 

@@ -3,6 +3,7 @@
 #include <fstream>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/snapshot.h"
 #include "libkv/etcd/status.h"
 #include "tools/common/atomic_file.h"
 #include "tools/common/error_exit.h"
@@ -11,7 +12,6 @@
 #include "tools/common/table.h"
 #include "tools/common/units.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/download.h"
 #include "tools/kvctl/transfer/snapshot_verifier.h"
 
 namespace tools::kvctl {

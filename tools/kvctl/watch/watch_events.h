@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "libkv/client/watcher.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/watcher.h"
 
 namespace tools::kvctl {
 

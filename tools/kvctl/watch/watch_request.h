@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "libkv/client/watcher.h"
 #include "tools/common/options.h"
 #include "tools/kvctl/keys/request_options.h"
-#include "tools/kvctl/watcher.h"
 
 namespace tools::kvctl {
 

@@ -1,4 +1,4 @@
-#include "tools/kvctl/dialer.h"
+#include "libkv/client/settings.h"
 
 #include <mutex>
 

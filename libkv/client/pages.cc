@@ -1,4 +1,4 @@
-#include "tools/kvctl/pages.h"
+#include "libkv/client/pages.h"
 
 #include <algorithm>
 

@@ -1,8 +1,8 @@
-#include "tools/kvctl/stream_connection.h"
+#include "libkv/client/stream_connection.h"
 
 #include <algorithm>
 
-#include "tools/kvctl/error_class.h"
+#include "libkv/client/error_class.h"
 
 namespace tools::kvctl {
 

@@ -1,11 +1,11 @@
-#include "tools/kvctl/lease_renewer.h"
+#include "libkv/client/lease_renewer.h"
 
 #include <condition_variable>
 #include <cstdio>
 #include <mutex>
 #include <optional>
 
-#include "tools/kvctl/error_class.h"
+#include "libkv/client/error_class.h"
 
 namespace tools::kvctl {
 namespace {

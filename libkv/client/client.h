@@ -13,13 +13,13 @@
 #include <vector>
 
 #include "libkv/api/proto/methods.pb.h"
+#include "libkv/client/error_class.h"
+#include "libkv/client/settings.h"
+#include "libkv/client/token_cache.h"
+#include "libkv/client/write_session.h"
 #include "libkv/rpc/client.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/dialer.h"
-#include "tools/kvctl/error_class.h"
 #include "tools/kvctl/settings.h"
-#include "tools/kvctl/token_cache.h"
-#include "tools/kvctl/write_session.h"
 
 namespace tools::kvctl {
 

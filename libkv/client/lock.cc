@@ -1,8 +1,8 @@
-#include "tools/kvctl/wait_queue.h"
+#include "libkv/client/lock.h"
 
+#include "libkv/client/watcher.h"
 #include "tools/common/escape.h"
 #include "tools/kvctl/keys/requests.h"
-#include "tools/kvctl/watcher.h"
 
 namespace tools::kvctl {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/kvctl/client.h"
+#include "libkv/client/client.h"
 
 #include <algorithm>
 #include <thread>

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/client.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
 #include "tools/kvctl/process/notifier.h"
 
 namespace tools::kvctl {

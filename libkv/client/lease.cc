@@ -1,4 +1,4 @@
-#include "tools/kvctl/session.h"
+#include "libkv/client/lease.h"
 
 #include <algorithm>
 #include <charconv>

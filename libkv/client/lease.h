@@ -7,10 +7,10 @@
 #include <string>
 #include <thread>
 
+#include "libkv/client/client.h"
+#include "libkv/client/lease_renewer.h"
 #include "libraft/base/boot_clock.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
-#include "tools/kvctl/lease_renewer.h"
 #include "tools/kvctl/process/notifier.h"
 
 namespace tools::kvctl {

@@ -1,4 +1,4 @@
-#include "tools/kvctl/error_class.h"
+#include "libkv/client/error_class.h"
 
 #include <algorithm>
 #include <array>

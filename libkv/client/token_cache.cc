@@ -1,4 +1,4 @@
-#include "tools/kvctl/token_cache.h"
+#include "libkv/client/token_cache.h"
 
 #include <utility>
 

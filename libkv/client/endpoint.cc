@@ -1,4 +1,4 @@
-#include "tools/kvctl/endpoint.h"
+#include "libkv/client/endpoint.h"
 
 #include <charconv>
 #include <utility>

@@ -1,12 +1,12 @@
-#include "tools/kvctl/download.h"
+#include "libkv/client/snapshot.h"
 
 #include <condition_variable>
 #include <mutex>
 #include <optional>
 
+#include "libkv/client/error_class.h"
+#include "libkv/client/stream_connection.h"
 #include "tools/common/units.h"
-#include "tools/kvctl/error_class.h"
-#include "tools/kvctl/stream_connection.h"
 
 namespace tools::kvctl {
 namespace {

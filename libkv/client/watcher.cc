@@ -1,10 +1,10 @@
-#include "tools/kvctl/watcher.h"
+#include "libkv/client/watcher.h"
 
 #include <algorithm>
 #include <utility>
 
+#include "libkv/client/error_class.h"
 #include "tools/common/units.h"
-#include "tools/kvctl/error_class.h"
 
 namespace tools::kvctl {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/kvctl/write_session.h"
+#include "libkv/client/write_session.h"
 
 #include <utility>
 

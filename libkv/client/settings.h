@@ -4,9 +4,9 @@
 #include <chrono>
 #include <memory>
 
+#include "libkv/client/endpoint.h"
 #include "libkv/rpc/client.h"
 #include "libraft/base/result.h"
-#include "tools/kvctl/endpoint.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {

@@ -12,12 +12,12 @@
 #include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/client.h"
+#include "libkv/client/stream_connection.h"
+#include "libkv/client/watch_stream.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/process/notifier.h"
-#include "tools/kvctl/stream_connection.h"
-#include "tools/kvctl/watch_stream.h"
 
 namespace tools::kvctl {
 

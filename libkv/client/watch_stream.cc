@@ -1,4 +1,4 @@
-#include "tools/kvctl/watch_stream.h"
+#include "libkv/client/watch_stream.h"
 
 #include <utility>
 

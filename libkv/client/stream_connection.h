@@ -8,10 +8,10 @@
 #include <string>
 #include <string_view>
 
+#include "libkv/client/client.h"
 #include "libkv/rpc/client.h"
 #include "libraft/base/result.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
 
 namespace tools::kvctl {
 

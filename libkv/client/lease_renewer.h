@@ -6,9 +6,9 @@
 #include <string>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/client.h"
+#include "libkv/client/stream_connection.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/client.h"
-#include "tools/kvctl/stream_connection.h"
 
 namespace tools::kvctl {
 

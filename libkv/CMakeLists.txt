@@ -12,18 +12,20 @@ add_subdirectory(api/proto)
 add_subdirectory(etcd)
 add_subdirectory(server)
 add_subdirectory(rpc)
+add_subdirectory(client)
 add_subdirectory(api)
 add_subdirectory(gateway)
 add_subdirectory(directory)
 add_subdirectory(member)
 
 kvd_library(kv
-  LINKS kv_api kv_gateway kv_member kv_salvage
+  LINKS kv_api kv_client kv_gateway kv_member kv_salvage
   ON raft
   DESCRIPTION "kvd's key-value store, server and client, for embedding"
   HEADERS libkv/api/context.h libkv/api/http_pages.h libkv/gateway/gateway.h libkv/rpc/client.h libkv/rpc/server.h
           libkv/server/replica_server.h libkv/api/proto/election.pb.h libkv/api/proto/health.pb.h
           libkv/api/proto/lock.pb.h libkv/api/proto/rpc.pb.h libkv/api/proto/sessions.pb.h libkv/member/member.h
+          libkv/client/lock.h libkv/client/pages.h libkv/client/snapshot.h libkv/client/watcher.h
   PKGCONFIG protobuf
   PACKAGES Protobuf)
 target_include_directories(kv SYSTEM INTERFACE $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/proto>)

@@ -1,17 +1,20 @@
 #include "libkv/client/client.h"
 
 #include <algorithm>
-#include <thread>
+#include <map>
 #include <utility>
 
-#include "libkv/api/proto/rpc.pb.h"
 #include "libkv/api/proto/sessions.pb.h"
-#include "tools/common/units.h"
+#include "libkv/client/error_class.h"
+#include "libkv/client/pause.h"
+#include "libkv/client/token_cache.h"
+#include "libkv/client/write_session.h"
+#include "libraft/base/units.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 namespace {
 
-using kv::rpc::Code;
+using rpc::Code;
 using std::chrono::milliseconds;
 
 constexpr milliseconds kFirstPause{25};
@@ -31,10 +34,6 @@ constexpr int kRefreshesMax = 3;
 constexpr std::string_view kUnknownText =
     "outcome unknown: the request was sent, and may or may not have been applied; ";
 
-void sleep_for(milliseconds time) {
-  std::this_thread::sleep_for(time);
-}
-
 /// Removes the address from the text of a connection error, because the error message already names the
 /// endpoint.
 std::string without_address(const std::string& fault, const Endpoint& endpoint) {
@@ -42,29 +41,19 @@ std::string without_address(const std::string& fault, const Endpoint& endpoint) 
   return fault.starts_with(address) ? fault.substr(address.size()) : fault;
 }
 
-/// Returns a hint for common reasons why a server cannot be used: a wrong scheme, a wrong port, an expired
-/// certificate, or an unknown CA.
+/// Returns a hint for common reasons why a server cannot be used: a wrong scheme, a wrong port, or an expired
+/// certificate.
 std::string_view advice(bool tls, std::string_view fault) {
   const auto is = [fault](std::string_view text) { return fault.find(text) != std::string_view::npos; };
   if (tls && is("wrong version number")) return " (the server does not use TLS; use http://)";
   if (tls && is("certificate has expired")) return " (see CERTIFICATES EXPIRED in kvd-recovery(7))";
-  if (tls && is("certificate verify failed"))
-    return " (use --cacert to specify the CA certificate of the server)";
   if (!tls && is("closed by the peer"))
     return " (if the server uses TLS, use https://; also check that this is its client port)";
   return {};
 }
 
-/// Explains errors of etcd that do not say what to do.
-std::string_view advice(std::string_view refusals) {
-  if (!refusals.contains("etcdserver: unhealthy cluster")) return {};
-  return " (a member is healthy once it has been connected to the others for 5s; to find members that "
-         "do not respond, run: kvctl endpoint health --cluster)";
-}
-
-ClientClock with_defaults(ClientClock time) {
-  if (!time.pause) time.pause = sleep_for;
-  return time;
+std::string advice(const Settings& settings, std::string_view fault) {
+  return settings.advice ? std::string(settings.advice(fault)) : "";
 }
 
 std::string join(const std::map<std::size_t, std::string>& descriptions) {
@@ -75,133 +64,146 @@ std::string join(const std::map<std::size_t, std::string>& descriptions) {
 
 }  // namespace
 
-Client::Client(Settings settings, Dialer& dialer, std::ostream* log, ClientClock time)
+struct Client::Attempt {
+  rpc::Status status;
+  std::string response;
+  bool sent = false;
+  bool uncertain = false;  // the request may have been applied
+  ErrorClass error_class{};
+  std::string description;  // what happened, as text for the user
+};
+/// The state of one call and its attempts.
+struct Client::CallState {
+  std::string_view path;
+  const std::string& request;
+  Idempotency idempotency;
+  SteadyTime began;
+  Until until;
+  std::optional<WriteSession::WriteId> write_id;    // for writes in a session
+  std::map<std::size_t, std::string> descriptions;  // the last result of each endpoint
+  bool reached = false;                             // an endpoint has received the request
+  bool uncertain = false;                           // an attempt may have been applied
+  bool expired = false;    // the session expired and no attempt was applied: a new session can be used
+  int refreshes = 0;       // number of new tokens requested
+  std::string token = {};  // empty: none
+  ErrorClass last{ErrorCode::kUnreachable};
+};
+
+Client::Client(Settings settings, std::ostream* log, ClientHooks hooks)
     : settings_(std::move(settings)),
-      dialer_(dialer),
       log_(log),
-      time_(with_defaults(std::move(time))),
+      hooks_(std::move(hooks)),
       token_(std::make_shared<TokenCache>()),
+      session_id_(std::make_unique<TokenCache>()),
+      session_(std::make_unique<WriteSession>()),
       channels_(settings_.endpoints.size()) {}
 
-Client::Client(const Client& other, Settings settings, Dialer& dialer)
-    : settings_(std::move(settings)),
-      dialer_(dialer),
-      log_(nullptr),
-      time_(other.time_),
-      token_(other.token_),
-      channels_(settings_.endpoints.size()) {}
-
-Outcome<std::string> Client::call(const Method& method, const std::string& request) {
-  auto outcome = call_with_token(method, request);
-  if (outcome || method.idempotency == Idempotency::kIdempotent) return outcome;
-  // A timeout means here that the write was not sent: otherwise the failure would be kExitUnknown.
-  return refuse(mark_not_applied(std::move(outcome.error())));
+Client::Client(const Client& other, Settings settings) : Client(std::move(settings), nullptr, other.hooks_) {
+  token_ = other.token_;
 }
 
-Outcome<std::string> Client::call_with_token(const Method& method, const std::string& request) {
-  const TimePoint now = time_.now();
-  CallState state{.method = method,
-                  .request = request,
-                  .idempotency = method.idempotency,
-                  .began = now,
-                  .deadline = deadline_of(now)};
-  TRY_ASSIGN(state.token, token_until(state.began, state.deadline));
-  return state.idempotency == Idempotency::kDeduplicated ? write_once(state) : retry_until_deadline(state);
+Client::~Client() = default;
+
+Client Client::at(const Endpoint& endpoint) const {
+  Settings settings = settings_;
+  settings.endpoints = {endpoint};
+  return {*this, std::move(settings)};
+}
+
+Result<std::string> Client::call_serialized(std::string_view path, Idempotency idempotency,
+                                            const std::string& request, const Until& until) {
+  const SteadyTime now = hooks_.now();
+  CallState state{path, request, idempotency, now, with_timeout(now, until)};
+  auto outcome = token_until(now, state.until);
+  if (outcome) {
+    state.token = std::move(*outcome);
+    outcome = idempotency == Idempotency::kDeduplicated ? write_once(state) : retry_until_deadline(state);
+  }
+  if (outcome || idempotency == Idempotency::kIdempotent || outcome.error().code != ErrorCode::kTimeout)
+    return outcome;
+  // A timeout means here that the write was not sent: otherwise the error would be kOutcomeUnknown.
+  return fail(ErrorCode::kTemporary, "the request was not applied: " + outcome.error().text);
 }
 
 /// Returns the token, or an empty string if authentication is not enabled.
-Outcome<std::string> Client::authenticate(TimePoint began, TimePoint deadline) {
+Result<std::string> Client::authenticate(SteadyTime began, const Until& until) {
   etcdserverpb::AuthenticateRequest request;
   request.set_name(settings_.user);
   request.set_password(settings_.password);
   const std::string bytes = request.SerializeAsString();
-  CallState state{.method = kAuthenticate,
-                  .request = bytes,
-                  .idempotency = kAuthenticate.idempotency,
-                  .began = began,
-                  .deadline = deadline};
+  CallState state{method_of(request), bytes, method_of(request).idempotency, began, until};
   auto answer = retry_until_deadline(state);
   if (!answer && answer.error().text == "etcdserver: authentication is not enabled") return std::string();
-  if (!answer) return refuse(std::move(answer.error()));
+  if (!answer) return std::unexpected(std::move(answer.error()));
   etcdserverpb::AuthenticateResponse response;
-  if (!response.ParseFromString(*answer)) return refuse(kExitProtocol, kInvalidResponse);
+  if (!response.ParseFromString(*answer)) return fail(ErrorCode::kProtocol, kInvalidResponse);
   return response.token();
 }
 
-Outcome<std::string> Client::token() {
-  const TimePoint now = time_.now();
-  return token_until(now, deadline_of(now));
+Result<std::string> Client::token(const Until& until) {
+  const SteadyTime now = hooks_.now();
+  return token_until(now, with_timeout(now, until));
 }
 
-Outcome<std::string> Client::token(milliseconds timeout) {
-  const TimePoint now = time_.now();
-  return token_until(now, now + timeout);
-}
-
-Outcome<std::string> Client::token_until(TimePoint began, TimePoint deadline) {
-  if (settings_.user.empty()) return std::string();
-  return token_->get(deadline, [&] { return authenticate(began, deadline); });
+Result<std::string> Client::token_until(SteadyTime began, const Until& until) {
+  if (settings_.user.empty()) return settings_.token;
+  return token_->get(until, [&] { return authenticate(began, until); });
 }
 
 void Client::forget_token(std::string_view refused) {
   token_->forget(refused);
 }
 
-Client::TimePoint Client::deadline_of(TimePoint began) const {
-  return settings_.timeout.count() == 0 ? TimePoint::max() : began + settings_.timeout;
+Until Client::with_timeout(SteadyTime began, Until until) const {
+  if (settings_.timeout.count() != 0) until.deadline = std::min(until.deadline, began + settings_.timeout);
+  return until;
 }
 
-Outcome<std::string> Client::write_once(CallState& state) {
+Result<std::string> Client::write_once(CallState& state) {
   for (int sessions = 1;; ++sessions) {
-    TRY(open_session(state));
-    state.write_id = session_.begin();
+    RETURN_IF_ERROR(session_id_->get(state.until, [&] { return open_session(state); }));
+    state.write_id = session_->begin();
     state.idempotency = state.write_id ? Idempotency::kDeduplicated : Idempotency::kNotIdempotent;
     state.expired = false;
     auto outcome = retry_until_deadline(state);
-    if (state.write_id) session_.end(*state.write_id);
-    if (!state.expired || sessions == kSessionsMax || time_.now() >= state.deadline) return outcome;
-    const std::lock_guard lock(session_mutex_);
-    session_checked_ = false;
+    if (state.write_id) session_->end(*state.write_id);
+    if (!state.expired || sessions == kSessionsMax || hooks_.now() >= state.until.deadline) return outcome;
+    session_id_->forget(state.write_id->id);
   }
 }
 
-Outcome<void> Client::open_session(CallState& state) {
-  const std::lock_guard lock(session_mutex_);
-  if (session_checked_) return {};
+Result<std::string> Client::open_session(CallState& state) {
   const std::string nothing;
-  CallState opening{.method = kOpenSession,
-                    .request = nothing,
-                    .idempotency = kOpenSession.idempotency,
-                    .began = state.began,
-                    .deadline = state.deadline,
-                    .token = state.token};
-  const auto answer = retry_until_deadline(opening);
+  CallState opening{kvd::Sessions::Open, nothing, kvd::Sessions::Open.idempotency, state.began, state.until};
+  opening.token = state.token;
+  auto answer = retry_until_deadline(opening);
   state.token = opening.token;
   kvd::OpenSessionResponse response;
   if (answer && !response.ParseFromString(*answer)) {
-    return refuse(kExitProtocol, "invalid response from the server: not a message of kvd.Sessions");
+    return fail(ErrorCode::kProtocol, "invalid response from the server: not a message of kvd.Sessions");
   }
   // All other errors mean that there are no sessions: the server is etcd or an older version of kvd, and each
   // write is sent only once. If the user has no permission, the write itself fails with a more helpful error.
-  if (!answer && is_temporary(answer.error())) return refuse(answer.error());
-  session_.open(response.session());
-  session_checked_ = true;
-  return {};
+  if (!answer && (answer.error().is_temporary() || answer.error().code == ErrorCode::kCancelled))
+    return answer;
+  session_->open(response.session());
+  return response.session();
 }
 
-Outcome<std::string> Client::retry_until_deadline(CallState& state) {
+Result<std::string> Client::retry_until_deadline(CallState& state) {
   milliseconds pause = kFirstPause;
   for (std::size_t round = 0;; ++round) {
     if (auto outcome = try_endpoints(state, round)) return std::move(*outcome);
-    const TimePoint limit =
-        state.reached ? state.deadline : std::min(state.deadline, state.began + settings_.dial_timeout);
-    if (time_.now() + pause >= limit) return refuse(describe(state));
-    time_.pause(pause);
+    const SteadyTime limit = state.reached
+                                 ? state.until.deadline
+                                 : std::min(state.until.deadline, state.began + settings_.dial_timeout);
+    if (hooks_.now() + pause >= limit) return std::unexpected(describe(state));
+    hooks_.pause ? hooks_.pause(pause) : pause_for(pause, state.until);
     pause = std::min(pause * 2, kPauseMax);
   }
 }
 
-std::optional<Outcome<std::string>> Client::try_endpoints(CallState& state, std::size_t round) {
+std::optional<Result<std::string>> Client::try_endpoints(CallState& state, std::size_t round) {
   const std::size_t count = settings_.endpoints.size();
   std::size_t first = 0;
   {
@@ -210,10 +212,12 @@ std::optional<Outcome<std::string>> Client::try_endpoints(CallState& state, std:
   }
   std::size_t final_refusals = 0;
   for (std::size_t i = 0; i < count; ++i) {
-    if ((round > 0 || i > 0) && time_.now() >= state.deadline) return refuse(describe(state));
+    const bool is_late =
+        round > 0 || i > 0 ? hooks_.now() >= state.until.deadline : state.began >= state.until.deadline;
+    if (is_late || state.until.stop.stop_requested()) return std::unexpected(describe(state));
     const std::size_t index = (first + i) % count;
     auto attempted = attempt_with_token(state, index, count - i);
-    if (!attempted) return refuse(std::move(attempted.error()));
+    if (!attempted) return std::unexpected(std::move(attempted.error()));
     Attempt outcome = std::move(*attempted);
     const Retry retry = outcome.error_class.retry;
     if (outcome.sent && (retry == Retry::kNever || retry == Retry::kLater)) {
@@ -224,45 +228,45 @@ std::optional<Outcome<std::string>> Client::try_endpoints(CallState& state, std:
     state.reached = state.reached || outcome.sent;
     state.descriptions[index] = outcome.description;
     state.expired = state.write_id && !state.uncertain && is_expired_session(outcome.status);
-    if (retry == Retry::kNever) return refuse(describe_refusal(state, outcome));
+    if (retry == Retry::kNever) return std::unexpected(describe_refusal(state, outcome));
     state.uncertain = state.uncertain || outcome.uncertain;
     if (outcome.sent || !state.reached) state.last = outcome.error_class;
     if (retry == Retry::kLater) return std::nullopt;
     if (retry == Retry::kElsewhere) ++final_refusals;
   }
-  if (final_refusals == count) return refuse(describe(state));
+  if (final_refusals == count) return std::unexpected(describe(state));
   return std::nullopt;
 }
 
 milliseconds Client::attempt_timeout(const CallState& state, std::size_t endpoints_left) const {
   const auto remaining =
-      std::max(milliseconds(1), std::chrono::ceil<milliseconds>(state.deadline - time_.now()));
+      std::max(milliseconds(1), std::chrono::ceil<milliseconds>(state.until.deadline - hooks_.now()));
   if (state.idempotency == Idempotency::kNotIdempotent) return remaining;
   return std::min(remaining,
                   std::max(kAttemptTimeoutMin, remaining / static_cast<std::int64_t>(endpoints_left)));
 }
 
-Outcome<Client::Attempt> Client::attempt_with_token(CallState& state, std::size_t index,
-                                                    std::size_t endpoints_left) {
+Result<Client::Attempt> Client::attempt_with_token(CallState& state, std::size_t index,
+                                                   std::size_t endpoints_left) {
   for (;;) {
     Attempt outcome = attempt(state, index, endpoints_left);
-    log_attempt(state.method, outcome.description);
-    const bool refused = !settings_.user.empty() && state.method.path != kAuthenticate.path &&
+    log_attempt(state.path, outcome.description);
+    const bool refused = !settings_.user.empty() && state.path != etcdserverpb::Auth::Authenticate.path &&
                          is_refused_token(outcome.status.message, state.token);
     if (!refused || state.refreshes == kRefreshesMax) return outcome;
     ++state.refreshes;
     forget_token(state.token);
-    auto again = token_until(state.began, state.deadline);
+    auto again = token_until(state.began, state.until);
     if (again) {
       state.token = std::move(*again);
       continue;
     }
     // An earlier attempt may still have been applied.
     if (state.uncertain) {
-      return refuse(kExitUnknown,
-                    std::string(kUnknownText) + join(state.descriptions) + "; " + again.error().text);
+      return fail(ErrorCode::kOutcomeUnknown,
+                  std::string(kUnknownText) + join(state.descriptions) + "; " + again.error().text);
     }
-    return refuse(std::move(again.error()));
+    return std::unexpected(std::move(again.error()));
   }
 }
 
@@ -271,14 +275,14 @@ Client::Attempt Client::attempt(CallState& state, std::size_t index, std::size_t
   auto channel = channel_to(index, state);
   if (!channel) {
     const raft::Error& error = channel.error();
+    const bool tls = channel_options(settings_, endpoint, {}).tls.has_value();
     // A certificate or key that cannot be used will not work at other endpoints either.
     const bool is_permanent = error.code != raft::ErrorCode::kUnavailable;
-    return {
-        .status = {Code::kUnavailable, error.text()},
-        .error_class =
-            is_permanent ? ErrorClass{kExitNoPermission} : ErrorClass{kExitUnavailable, Retry::kAnywhere},
-        .description = endpoint.text + ": could not connect: " + without_address(error.what, endpoint) +
-                       std::string(advice(endpoint.tls.value_or(settings_.tls.is_enabled()), error.what))};
+    return {.status = {Code::kUnavailable, error.text()},
+            .error_class = is_permanent ? ErrorClass{ErrorCode::kNoPermission}
+                                        : ErrorClass{ErrorCode::kUnreachable, Retry::kAnywhere},
+            .description = endpoint.text + ": could not connect: " + without_address(error.what, endpoint) +
+                           std::string(advice(tls, error.what)) + advice(settings_, error.what)};
   }
   Attempt outcome = send_to(**channel, state, endpoints_left);
   if (outcome.description.empty()) {
@@ -292,74 +296,84 @@ Client::Attempt Client::attempt(CallState& state, std::size_t index, std::size_t
 
 /// Sends the request and classifies the result. The description remains empty if the status message is
 /// sufficient.
-Client::Attempt Client::send_to(kv::rpc::Channel& channel, const CallState& state,
-                                std::size_t endpoints_left) {
-  kv::rpc::CallOptions options;
-  if (state.deadline != TimePoint::max()) options.timeout = attempt_timeout(state, endpoints_left);
+Client::Attempt Client::send_to(rpc::Channel& channel, const CallState& state, std::size_t endpoints_left) {
+  rpc::CallOptions options;
+  if (state.until.deadline != SteadyTime::max()) options.timeout = attempt_timeout(state, endpoints_left);
   if (state.write_id) options.metadata = state.write_id->metadata();
   if (!state.token.empty()) options.metadata.emplace_back("token", state.token);
   // Makes a member without a leader refuse the write immediately. Otherwise it would keep the write until
   // there is a leader, and the outcome would be unknown when the time limit is reached.
   if (state.idempotency != Idempotency::kIdempotent) options.metadata.emplace_back("hasleader", "true");
   const auto timeout = options.timeout;
-  kv::rpc::UnaryResult result = channel.call(state.method.path, state.request, std::move(options));
+  rpc::UnaryResult result =
+      channel.cancellable_call(state.path, state.request, std::move(options), state.until.stop);
   Attempt outcome{.status = std::move(result.status),
                   .response = std::move(result.response),
                   .sent = result.sent,
                   .description = {}};
   outcome.error_class = classify(outcome.status, outcome.sent, state.idempotency);
   outcome.uncertain =
-      state.idempotency != Idempotency::kIdempotent && outcome.error_class.exit == kExitUnknown;
+      state.idempotency != Idempotency::kIdempotent && outcome.error_class.code == ErrorCode::kOutcomeUnknown;
   if (outcome.status.ok()) {
     outcome.description = "OK";
   } else if (outcome.status.code == Code::kDeadlineExceeded && timeout) {
-    outcome.description = "no response within " + format_duration(*timeout);
+    outcome.description = "no response within " + raft::format_duration(*timeout);
   }
   return outcome;
 }
 
-raft::Result<std::shared_ptr<kv::rpc::Channel>> Client::channel_to(std::size_t index,
-                                                                   const CallState& state) {
-  const std::lock_guard lock(mutex_);
+raft::Result<std::shared_ptr<rpc::Channel>> Client::channel_to(std::size_t index, const CallState& state) {
+  std::unique_lock lock(mutex_);
   auto& channel = channels_[index];
   if (channel && channel->connected()) return channel;
+  if (!loop_) loop_ = rpc::ClientLoop::create();
+  lock.unlock();  // other calls do not wait for this endpoint
   milliseconds timeout = settings_.dial_timeout;
-  if (state.deadline != TimePoint::max()) {
-    const auto remaining = std::chrono::ceil<milliseconds>(state.deadline - time_.now());
+  if (state.until.deadline != SteadyTime::max()) {
+    const auto remaining = std::chrono::ceil<milliseconds>(state.until.deadline - hooks_.now());
     timeout = std::clamp(remaining, milliseconds(1), timeout);
   }
-  ASSIGN_OR_RETURN(channel, dialer_.dial(settings_.endpoints[index], timeout));
+  const Endpoint& endpoint = settings_.endpoints[index];
+  ASSIGN_OR_RETURN(auto dialed, hooks_.dial ? hooks_.dial(endpoint)
+                                            : rpc::Channel::connect(
+                                                  *loop_, channel_options(settings_, endpoint, timeout)));
+  lock.lock();
+  if (!channel || !channel->connected()) channel = std::move(dialed);
   return channel;
 }
 
-Failure Client::describe(const CallState& state) const {
+Error Client::describe(const CallState& state) const {
   const std::string descriptions = join(state.descriptions);
-  const std::string waited = format_duration(settings_.timeout);
-  if (state.uncertain) return {kExitUnknown, std::string(kUnknownText) + descriptions};
-  switch (state.last.exit) {
-    case kExitUnavailable:
-      return {kExitUnavailable, "no endpoint could be reached: " + descriptions};
-    case kExitTimeout:
-      return {kExitTimeout, "timed out after " + waited + ": " + descriptions};
+  const auto limit = std::chrono::ceil<milliseconds>(state.until.deadline - state.began);
+  const std::string waited =
+      raft::format_duration(state.until.deadline == SteadyTime::max() ? milliseconds(0) : limit);
+  if (state.uncertain) return {ErrorCode::kOutcomeUnknown, std::string(kUnknownText) + descriptions};
+  if (state.until.stop.stop_requested()) return {ErrorCode::kCancelled, "cancelled"};
+  if (limit.count() <= 0) return {ErrorCode::kTimeout, "the deadline has passed"};
+  switch (state.last.code) {
+    case ErrorCode::kUnreachable:
+      return {ErrorCode::kUnreachable, "no endpoint could be reached: " + descriptions};
+    case ErrorCode::kTimeout:
+      return {ErrorCode::kTimeout, "timed out after " + waited + ": " + descriptions};
     default:
-      return {state.last.exit, "gave up after " + waited + " (the request was not applied): " + descriptions +
-                                   std::string(advice(descriptions))};
+      return {state.last.code, "gave up after " + waited + " (the request was not applied): " + descriptions +
+                                   advice(settings_, descriptions)};
   }
 }
 
-Failure Client::describe_refusal(const CallState& state, const Attempt& attempt) const {
-  if (state.expired) return {kExitTemporary, "the request was not applied: " + attempt.status.message};
+Error Client::describe_refusal(const CallState& state, const Attempt& attempt) const {
+  if (state.expired) return {ErrorCode::kTemporary, "the request was not applied: " + attempt.status.message};
   const bool lost = state.uncertain && !determines_outcome(attempt.status, attempt.error_class);
-  if (lost || attempt.error_class.exit == kExitUnknown) {
-    return {kExitUnknown, std::string(kUnknownText) + join(state.descriptions)};
+  if (lost || attempt.error_class.code == ErrorCode::kOutcomeUnknown) {
+    return {ErrorCode::kOutcomeUnknown, std::string(kUnknownText) + join(state.descriptions)};
   }
-  return {attempt.error_class.exit, attempt.status.message};
+  return {attempt.error_class.code, attempt.status.message};
 }
 
-void Client::log_attempt(const Method& method, const std::string& description) {
+void Client::log_attempt(std::string_view path, const std::string& description) {
   if (log_ == nullptr) return;
   const std::lock_guard lock(mutex_);
-  *log_ << "debug: " << method.path << " to " << description << '\n' << std::flush;
+  *log_ << "debug: " << path << " to " << description << '\n' << std::flush;
 }
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

@@ -1,9 +1,8 @@
-// Calls to a cluster: selection of endpoints, retries, authentication and errors.
+// The client for clusters of kvd and etcd: requests, with failover, retries and authentication.
 #pragma once
 
 #include <chrono>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -13,49 +12,35 @@
 #include <vector>
 
 #include "libkv/api/proto/methods.pb.h"
-#include "libkv/client/error_class.h"
+#include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/settings.h"
-#include "libkv/client/token_cache.h"
-#include "libkv/client/write_session.h"
-#include "libkv/rpc/client.h"
-#include "tools/common/outcome.h"
-#include "tools/kvctl/settings.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 
-/// A method of a gRPC service, and whether a call of it can be repeated.
-struct Method {
-  std::string_view path;
-  Idempotency idempotency = Idempotency::kIdempotent;
+class TokenCache;
+class WriteSession;
+
+struct KeyRange {
+  std::string key;
+  std::string range_end = {};  ///< the first key after the range; empty: only `key`; a zero byte: no end
 };
 
-inline constexpr Method kRange{etcdserverpb::KV::Range, Idempotency::kIdempotent};
-inline constexpr Method kPut{etcdserverpb::KV::Put, Idempotency::kDeduplicated};
-inline constexpr Method kDeleteRange{etcdserverpb::KV::DeleteRange, Idempotency::kDeduplicated};
-inline constexpr Method kTxn{etcdserverpb::KV::Txn, Idempotency::kDeduplicated};
-inline constexpr Method kReadOnlyTxn{etcdserverpb::KV::Txn, Idempotency::kIdempotent};
-inline constexpr Method kCompact{etcdserverpb::KV::Compact, Idempotency::kDeduplicated};
-inline constexpr Method kMemberList{etcdserverpb::Cluster::MemberList, Idempotency::kIdempotent};
-inline constexpr Method kMemberAdd{etcdserverpb::Cluster::MemberAdd, Idempotency::kNotIdempotent};
-inline constexpr Method kMemberRemove{etcdserverpb::Cluster::MemberRemove, Idempotency::kNotIdempotent};
-inline constexpr Method kMemberUpdate{etcdserverpb::Cluster::MemberUpdate, Idempotency::kNotIdempotent};
-inline constexpr Method kMemberPromote{etcdserverpb::Cluster::MemberPromote, Idempotency::kNotIdempotent};
-inline constexpr Method kMoveLeader{etcdserverpb::Maintenance::MoveLeader, Idempotency::kIdempotent};
-inline constexpr Method kAlarm{etcdserverpb::Maintenance::Alarm, Idempotency::kIdempotent};
-inline constexpr Method kDefragment{etcdserverpb::Maintenance::Defragment, Idempotency::kIdempotent};
-inline constexpr Method kStatus{etcdserverpb::Maintenance::Status, Idempotency::kIdempotent};
-inline constexpr Method kHashKv{etcdserverpb::Maintenance::HashKV, Idempotency::kIdempotent};
-inline constexpr Method kOpenSession{::kvd::Sessions::Open, Idempotency::kIdempotent};
-inline constexpr Method kAuthenticate{etcdserverpb::Auth::Authenticate, Idempotency::kIdempotent};
+/// Returns the range of all keys that start with `prefix`, which may be empty.
+KV_EXPORT KeyRange prefix_range(const std::string& prefix);
+
+/// The response that belongs to a request of the API.
+template <class Request>
+using ResponseTo = typename decltype(method_of(std::declval<Request>()))::ResponseType;
 
 /// The error message for a response that cannot be parsed.
 inline constexpr const char* kInvalidResponse =
     "invalid response from the server: not a message of the etcd v3 API";
 
-/// The clock of the client. Tests use a virtual one.
-struct ClientClock {
-  std::function<std::chrono::steady_clock::time_point()> now = std::chrono::steady_clock::now;
-  std::function<void(std::chrono::milliseconds)> pause;  ///< default: sleeps
+/// Replaces the clock and the network of Client::call() in tests.
+struct ClientHooks {
+  std::function<SteadyTime()> now = std::chrono::steady_clock::now;
+  std::function<void(std::chrono::milliseconds)> pause = {};
+  std::function<raft::Result<std::shared_ptr<rpc::Channel>>(const Endpoint&)> dial = {};
 };
 
 /// Makes calls to a cluster. A call goes first to the endpoint that responded last.
@@ -63,105 +48,96 @@ struct ClientClock {
 /// A call that certainly had no effect is retried, also at the other endpoints, until settings.timeout has
 /// passed, or settings.dial_timeout if no endpoint can be reached. A write whose outcome is unknown is sent
 /// again only in a session, where the server recognizes it by its sequence number. Without sessions, as with
-/// etcd, it fails with kExitUnknown.
+/// etcd, it fails with kOutcomeUnknown.
 ///
 /// If settings.user is set, the client authenticates before the first call, and again when a server refuses
-/// the token. call() is thread-safe.
-class Client {
+/// the token.
+///
+/// Thread-safe. A call blocks its thread; concurrent calls share one connection to each endpoint, and one
+/// internal thread, which starts with the first call. The client must outlive all objects that it is passed
+/// to.
+class KV_EXPORT Client {
  public:
-  /// `log` receives a line for each attempt (--debug), and may be null. `dialer` must outlive the client.
-  Client(Settings settings, Dialer& dialer, std::ostream* log, ClientClock time = {});
+  /// Does not connect yet. `log` receives a line for each attempt, and may be null.
+  explicit Client(Settings settings, std::ostream* log = nullptr, ClientHooks hooks = {});
   /// Creates a client with other settings for the same cluster and user. Both clients share the token.
-  Client(const Client& other, Settings settings, Dialer& dialer);
+  Client(const Client& other, Settings settings);
+  ~Client();
+  /// Returns a client for requests that must be sent to a particular member.
+  [[nodiscard]] Client at(const Endpoint& endpoint) const;
 
-  /// Sends a serialized request and returns the serialized response. The text of a failure says what happened
-  /// at each endpoint. A write that was certainly not applied never fails with kExitUnknown or kExitTimeout.
-  Outcome<std::string> call(const Method& method, const std::string& request);
+  /// A linearizable read. Returns nothing if the key does not exist.
+  Result<std::optional<mvccpb::KeyValue>> get(std::string key, const Until& until = {});
+  /// Returns the revision of the write.
+  Result<std::int64_t> put(std::string key, std::string value, const Until& until = {});
+  /// Returns the number of deleted keys.
+  Result<std::int64_t> remove(KeyRange range, const Until& until = {});
+  /// Writes the key if it still has `mod_revision`, which is 0 if it does not exist. Returns whether it did.
+  Result<bool> compare_and_swap(std::string key, std::int64_t mod_revision, std::string value,
+                                const Until& until = {});
 
-  /// The same for protobuf messages. Also fails with kExitProtocol if the response cannot be parsed.
-  template <class Response, class Request>
-  Outcome<Response> call(const Method& method, const Request& request) {
-    TRY_ASSIGN(const std::string bytes, call(method, request.SerializeAsString()));
-    Response response;
-    if (!response.ParseFromString(bytes)) return refuse(kExitProtocol, kInvalidResponse);
+  /// Sends any request of the API that has a single response, such as an etcdserverpb::TxnRequest. `until`
+  /// can shorten settings.timeout. `idempotency` overrides that of the method, for a write that can be
+  /// repeated.
+  template <class Request>
+  Result<ResponseTo<Request>> call(const Request& request, const Until& until = {},
+                                   std::optional<Idempotency> idempotency = {}) {
+    const auto method = method_of(request);
+    ASSIGN_OR_RETURN(const std::string bytes,
+                     call_serialized(method, idempotency.value_or(method.idempotency),
+                                     request.SerializeAsString(), until));
+    ResponseTo<Request> response;
+    if (!response.ParseFromString(bytes)) return fail(ErrorCode::kProtocol, kInvalidResponse);
     return response;
   }
+  /// The same with serialized messages, for the method "/package.Service/Method".
+  Result<std::string> call_serialized(std::string_view path, Idempotency idempotency,
+                                      const std::string& request, const Until& until = {});
 
   /// Returns the token for calls that are made without this class. They must send it as "token" in their
-  /// metadata, unless it is empty. If there is no token, one is requested, which takes at most
-  /// settings.timeout, or `timeout`.
-  Outcome<std::string> token();
-  Outcome<std::string> token(std::chrono::milliseconds timeout);
-  /// Discards a token that a server has refused (see is_refused_token). The next call of token() requests a
-  /// new one.
+  /// metadata, unless it is empty. If there is no token, one is requested.
+  Result<std::string> token(const Until& until = {});
+  /// Discards a token that a server has refused. The next call of token() requests a new one.
   void forget_token(std::string_view refused);
 
   [[nodiscard]] const Settings& settings() const { return settings_; }
-  [[nodiscard]] Dialer& dialer() const { return dialer_; }
 
  private:
-  using TimePoint = std::chrono::steady_clock::time_point;
+  struct Attempt;
+  struct CallState;
 
-  struct Attempt {
-    kv::rpc::Status status;
-    std::string response;
-    bool sent = false;
-    bool uncertain = false;  // the request may have been applied
-    ErrorClass error_class{};
-    std::string description;  // what happened, as text for the user
-  };
-  /// The state of one call and its attempts.
-  struct CallState {
-    const Method& method;
-    const std::string& request;
-    Idempotency idempotency;
-    TimePoint began;
-    TimePoint deadline;
-    std::optional<WriteSession::WriteId> write_id;    // for writes in a session
-    std::map<std::size_t, std::string> descriptions;  // the last result of each endpoint
-    bool reached = false;                             // an endpoint has received the request
-    bool uncertain = false;                           // an attempt may have been applied
-    bool expired = false;    // the session expired and no attempt was applied: a new session can be used
-    int refreshes = 0;       // number of new tokens requested
-    std::string token = {};  // empty: none
-    ErrorClass last{};
-  };
-
-  Outcome<std::string> call_with_token(const Method& method, const std::string& request);
-  Outcome<std::string> token_until(TimePoint began, TimePoint deadline);
-  Outcome<std::string> authenticate(TimePoint began, TimePoint deadline);
-  [[nodiscard]] TimePoint deadline_of(TimePoint began) const;
-  Outcome<std::string> retry_until_deadline(CallState& state);
-  Outcome<std::string> write_once(CallState& state);
-  /// Opens a session for writes, unless there is one or the cluster does not support sessions.
-  Outcome<void> open_session(CallState& state);
-  Attempt send_to(kv::rpc::Channel& channel, const CallState& state, std::size_t endpoints_left);
+  Result<std::string> token_until(SteadyTime began, const Until& until);
+  Result<std::string> authenticate(SteadyTime began, const Until& until);
+  [[nodiscard]] Until with_timeout(SteadyTime began, Until until) const;
+  Result<std::string> retry_until_deadline(CallState& state);
+  Result<std::string> write_once(CallState& state);
+  /// Opens a session for writes and returns its ID, which is empty if the cluster does not support sessions.
+  Result<std::string> open_session(CallState& state);
+  Attempt send_to(rpc::Channel& channel, const CallState& state, std::size_t endpoints_left);
   /// Makes one attempt at each endpoint, but stops when the other endpoints would respond in the same way.
   /// Returns nothing if the call can be retried.
-  std::optional<Outcome<std::string>> try_endpoints(CallState& state, std::size_t round);
+  std::optional<Result<std::string>> try_endpoints(CallState& state, std::size_t round);
   Attempt attempt(CallState& state, std::size_t index, std::size_t endpoints_left);
   /// Makes one attempt. If the token is refused, requests a new one and repeats the attempt, at most
   /// kRefreshesMax times.
-  Outcome<Attempt> attempt_with_token(CallState& state, std::size_t index, std::size_t endpoints_left);
+  Result<Attempt> attempt_with_token(CallState& state, std::size_t index, std::size_t endpoints_left);
   std::chrono::milliseconds attempt_timeout(const CallState& state, std::size_t endpoints_left) const;
-  raft::Result<std::shared_ptr<kv::rpc::Channel>> channel_to(std::size_t index, const CallState& state);
-  Failure describe(const CallState& state) const;
-  Failure describe_refusal(const CallState& state, const Attempt& attempt) const;
-  void log_attempt(const Method& method, const std::string& description);
+  raft::Result<std::shared_ptr<rpc::Channel>> channel_to(std::size_t index, const CallState& state);
+  Error describe(const CallState& state) const;
+  Error describe_refusal(const CallState& state, const Attempt& attempt) const;
+  void log_attempt(std::string_view path, const std::string& description);
 
   const Settings settings_;
-  Dialer& dialer_;
   std::ostream* const log_;
-  const ClientClock time_;
-  const std::shared_ptr<TokenCache> token_;  // shared with clients of the same cluster and user
-  WriteSession session_;
+  const ClientHooks hooks_;
+  std::shared_ptr<TokenCache> token_;  // shared with clients of the same cluster and user
+  const std::unique_ptr<TokenCache> session_id_;
+  const std::unique_ptr<WriteSession> session_;
 
-  std::mutex session_mutex_;  // guards session_checked_; held while a session is opened
-  bool session_checked_ = false;
-
-  std::mutex mutex_;                                         // guards the members below
-  std::vector<std::shared_ptr<kv::rpc::Channel>> channels_;  // shared with calls on other threads
+  std::mutex mutex_;  // guards the members below
+  std::unique_ptr<rpc::ClientLoop> loop_;
+  std::vector<std::shared_ptr<rpc::Channel>> channels_;  // shared with calls on other threads
   std::size_t preferred_ = 0;
 };
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

@@ -3,15 +3,16 @@
 #include <charconv>
 #include <utility>
 
-#include "tools/common/url.h"
+#include "libraft/base/url.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 namespace {
 
 constexpr std::uint16_t kDefaultPort = 2379;
 
-std::unexpected<Failure> invalid_endpoint(std::string_view text, std::string_view why) {
-  return refuse_usage("invalid endpoint \"" + std::string(text) + "\": " + std::string(why));
+std::unexpected<Error> invalid_endpoint(std::string_view text, std::string_view why) {
+  return fail(ErrorCode::kInvalidArgument,
+              "invalid endpoint \"" + std::string(text) + "\": " + std::string(why));
 }
 
 std::optional<std::uint16_t> parse_port(std::string_view text) {
@@ -39,7 +40,7 @@ bool take_scheme(std::string_view& rest, Endpoint& endpoint) {
 
 }  // namespace
 
-Outcome<Endpoint> parse_endpoint(std::string_view text) {
+Result<Endpoint> parse_endpoint(std::string_view text) {
   Endpoint endpoint{.text = std::string(text), .port = kDefaultPort};
   std::string_view rest = text;
   if (!take_scheme(rest, endpoint))
@@ -66,15 +67,15 @@ Outcome<Endpoint> parse_endpoint(std::string_view text) {
   return endpoint;
 }
 
-Outcome<std::vector<Endpoint>> parse_endpoints(std::string_view list) {
+Result<std::vector<Endpoint>> parse_endpoints(std::string_view list, std::string_view name) {
   std::vector<Endpoint> endpoints;
-  for (const std::string_view item : split_list(list)) {
+  for (const std::string_view item : raft::split_list(list)) {
     if (item.empty()) continue;
-    TRY_ASSIGN(Endpoint endpoint, parse_endpoint(item));
+    ASSIGN_OR_RETURN(Endpoint endpoint, parse_endpoint(item));
     endpoints.push_back(std::move(endpoint));
   }
-  if (endpoints.empty()) return refuse_usage("--endpoints: the list is empty");
+  if (endpoints.empty()) return fail(ErrorCode::kInvalidArgument, std::string(name) + ": the list is empty");
   return endpoints;
 }
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

@@ -7,9 +7,10 @@
 #include <string_view>
 #include <vector>
 
-#include "tools/common/outcome.h"
+#include "libkv/client/error.h"
+#include "libkv/export.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 
 struct Endpoint {
   std::string text;  ///< as given by the user; used in messages and tables
@@ -22,10 +23,12 @@ struct Endpoint {
 };
 
 /// Parses host:port, http://host:port or https://host:port, where the default port is 2379, or unix://path or
-/// unixs://path. Fails with kExitUsage.
-Outcome<Endpoint> parse_endpoint(std::string_view text);
+/// unixs://path. Fails with kInvalidArgument.
+KV_EXPORT Result<Endpoint> parse_endpoint(std::string_view text);
 
 /// Parses a comma-separated list of at least one endpoint. Whitespace around the endpoints is ignored.
-Outcome<std::vector<Endpoint>> parse_endpoints(std::string_view list);
+/// `name` is what an error calls the list.
+KV_EXPORT Result<std::vector<Endpoint>> parse_endpoints(std::string_view list,
+                                                        std::string_view name = "endpoints");
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

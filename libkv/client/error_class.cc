@@ -6,11 +6,12 @@
 #include <string_view>
 #include <utility>
 
-namespace tools::kvctl {
+namespace kv::client {
 namespace {
 
-using kv::rpc::Code;
-using kv::rpc::Status;
+using enum ErrorCode;
+using rpc::Code;
+using rpc::Status;
 
 struct KnownError {
   std::string_view text;
@@ -19,29 +20,30 @@ struct KnownError {
 
 /// Error messages that say more than their status code. All of them mean that the request was not applied.
 constexpr std::array kKnownErrors = {
-    KnownError{"etcdserver: no leader", {kExitTemporary, Retry::kAnywhere}},
-    KnownError{"etcdserver: leader changed", {kExitTemporary, Retry::kAnywhere}},
-    KnownError{"etcdserver: too many requests", {kExitTemporary, Retry::kAnywhere}},
-    KnownError{"raft proposal dropped", {kExitTemporary, Retry::kAnywhere}},
-    KnownError{"etcdserver: rpc not supported for learner", {kExitTemporary, Retry::kElsewhere}},
-    KnownError{"etcdserver: unhealthy cluster", {kExitTemporary, Retry::kLater}},
-    KnownError{"etcdserver: re-configuration failed due to not enough started members", {kExitConflict}},
-    KnownError{"etcdserver: not capable", {kExitProtocol}},
-    KnownError{"etcdserver: invalid client api version", {kExitProtocol}},
-    KnownError{"etcdserver: key not found", {kExitNo}},
-    KnownError{"etcdserver: request is too large", {kExitLimit}},
-    KnownError{"etcdserver: too many operations in txn request", {kExitLimit}},
-    KnownError{"etcdserver: mvcc: database space exceeded", {kExitLimit}},
-    KnownError{"etcdserver: user name is empty", {kExitNoPermission}},
-    KnownError{"etcdserver: authentication failed, invalid user ID or password", {kExitNoPermission}},
-    KnownError{"etcdserver: revision of auth store is old", {kExitNoPermission}},
-    KnownError{"auth: authentication failed, password was given for no password user", {kExitNoPermission}},
-    KnownError{"bcrypt: password length exceeds 72 bytes", {kExitLimit}},
-    KnownError{"auth: permission denied", {kExitNoPermission}},
-    KnownError{"etcdserver: user name not found", {kExitNo}},
-    KnownError{"etcdserver: role name not found", {kExitNo}},
-    KnownError{"etcdserver: role is not granted to the user", {kExitNo}},
-    KnownError{"etcdserver: permission is not granted to the role", {kExitNo}},
+    KnownError{"etcdserver: no leader", {kTemporary, Retry::kAnywhere}},
+    KnownError{"etcdserver: leader changed", {kTemporary, Retry::kAnywhere}},
+    KnownError{"etcdserver: too many requests", {kTemporary, Retry::kAnywhere}},
+    KnownError{"raft proposal dropped", {kTemporary, Retry::kAnywhere}},
+    KnownError{"etcdserver: rpc not supported for learner", {kTemporary, Retry::kElsewhere}},
+    KnownError{"etcdserver: unhealthy cluster", {kTemporary, Retry::kLater}},
+    KnownError{"etcdserver: re-configuration failed due to not enough started members", {kConflict}},
+    KnownError{"etcdserver: not capable", {kProtocol}},
+    KnownError{"etcdserver: invalid client api version", {kProtocol}},
+    KnownError{"etcdserver: key not found", {kNotFound}},
+    KnownError{"etcdserver: request is too large", {kLimit}},
+    KnownError{"etcdserver: too many operations in txn request", {kLimit}},
+    KnownError{"etcdserver: mvcc: database space exceeded", {kLimit}},
+    KnownError{"etcdserver: mvcc: required revision has been compacted", {kCompacted}},
+    KnownError{"etcdserver: user name is empty", {kNoPermission}},
+    KnownError{"etcdserver: authentication failed, invalid user ID or password", {kNoPermission}},
+    KnownError{"etcdserver: revision of auth store is old", {kNoPermission}},
+    KnownError{"auth: authentication failed, password was given for no password user", {kNoPermission}},
+    KnownError{"bcrypt: password length exceeds 72 bytes", {kLimit}},
+    KnownError{"auth: permission denied", {kNoPermission}},
+    KnownError{"etcdserver: user name not found", {kNotFound}},
+    KnownError{"etcdserver: role name not found", {kNotFound}},
+    KnownError{"etcdserver: role is not granted to the user", {kNotFound}},
+    KnownError{"etcdserver: permission is not granted to the role", {kNotFound}},
 };
 
 /// In a new cluster, the members are about to enable a feature that all of them support.
@@ -50,7 +52,7 @@ bool is_feature_pending(std::string_view message) {
 }
 
 std::optional<ErrorClass> find_known_error(std::string_view message) {
-  if (is_feature_pending(message)) return ErrorClass{kExitTemporary, Retry::kAnywhere};
+  if (is_feature_pending(message)) return ErrorClass{kTemporary, Retry::kAnywhere};
   const auto found = std::ranges::find(kKnownErrors, message, &KnownError::text);
   if (found == kKnownErrors.end()) return std::nullopt;
   return found->error_class;
@@ -60,7 +62,7 @@ std::optional<ErrorClass> find_known_error(std::string_view message) {
 /// a read, the result is `for_read`.
 ErrorClass classify_uncertain(Idempotency idempotency, ErrorClass for_read) {
   if (idempotency == Idempotency::kIdempotent) return for_read;
-  return {kExitUnknown, idempotency == Idempotency::kDeduplicated ? Retry::kAnywhere : Retry::kNever};
+  return {kOutcomeUnknown, idempotency == Idempotency::kDeduplicated ? Retry::kAnywhere : Retry::kNever};
 }
 
 constexpr std::string_view kSessionExpired = "kvd: session expired";
@@ -87,58 +89,59 @@ Code code_of(const Status& status) {
 ErrorClass classify_by_code(const Status& status, Idempotency idempotency) {
   switch (code_of(status)) {
     case Code::kOk:
-      return {kExitOk};
+      return {};
     case Code::kInvalidArgument:
-      return {kExitUsage};
+      return {kInvalidArgument};
     case Code::kNotFound:
-      return {kExitNo};
+      return {kNotFound};
     case Code::kAlreadyExists:
     case Code::kFailedPrecondition:
-      return {kExitConflict};
+      return {kConflict};
     case Code::kOutOfRange:
-      return {kExitLimit};
+      return {kLimit};
     case Code::kPermissionDenied:
     case Code::kUnauthenticated:
-      return {kExitNoPermission};
+      return {kNoPermission};
     case Code::kUnimplemented:
-      return {kExitProtocol};
+      return {kProtocol};
     case Code::kDataLoss:  // the data of this member is damaged; other members can respond
-      return {kExitData, Retry::kElsewhere};
+      return {kCorruption, Retry::kElsewhere};
     case Code::kResourceExhausted:
-      if (said_by_server(status.message)) return {kExitLimit};
-      return classify_uncertain(idempotency, {kExitTemporary});
+      if (said_by_server(status.message)) return {kLimit};
+      return classify_uncertain(idempotency, {kTemporary});
     case Code::kUnavailable:
-      return classify_uncertain(idempotency, {kExitTemporary, Retry::kAnywhere});
+      return classify_uncertain(idempotency, {kTemporary, Retry::kAnywhere});
     case Code::kDeadlineExceeded:
-      return classify_uncertain(idempotency, {kExitTimeout, Retry::kAnywhere});
+      return classify_uncertain(idempotency, {kTimeout, Retry::kAnywhere});
     case Code::kCancelled:
     case Code::kAborted:
-      return classify_uncertain(idempotency, {kExitTemporary, Retry::kAnywhere});
+      return classify_uncertain(idempotency, {kTemporary, Retry::kAnywhere});
     case Code::kUnknown:
     case Code::kInternal:
-      return classify_uncertain(idempotency, {kExitSoftware});
+      return classify_uncertain(idempotency, {kInternal});
   }
-  return {kExitSoftware};
+  return {kInternal};
 }
 
 }  // namespace
 
 ErrorClass classify(const Status& status, bool sent, Idempotency idempotency) {
   if (const auto known = find_known_error(status.message)) return *known;
-  if (is_outcome_lost(status.message)) return {kExitUnknown};
+  if (is_outcome_lost(status.message)) return {kOutcomeUnknown};
   if (sent || status.ok()) return classify_by_code(status, idempotency);
-  if (status.code == Code::kDeadlineExceeded) return {kExitTimeout, Retry::kAnywhere};
-  return {kExitUnavailable, Retry::kAnywhere};
+  if (status.code == Code::kDeadlineExceeded) return {kTimeout, Retry::kAnywhere};
+  return {kUnreachable, Retry::kAnywhere};
 }
 
 bool determines_outcome(const Status& status, const ErrorClass& error_class) {
   if (error_class.retry != Retry::kNever) return false;
-  switch (error_class.exit) {
-    case kExitNo:
-    case kExitConflict:
-    case kExitUsage:
+  switch (error_class.code) {
+    case kNotFound:
+    case kConflict:
+    case kCompacted:
+    case kInvalidArgument:
       return true;
-    case kExitLimit:
+    case kLimit:
       return status.code !=
              Code::kInvalidArgument;  // InvalidArgument: the request is too large for this member
     default:
@@ -150,19 +153,10 @@ bool is_expired_session(const Status& status) {
   return status.message.starts_with(kSessionExpired);
 }
 
-bool is_temporary(const Failure& failure) {
-  return failure.exit == kExitUnavailable || failure.exit == kExitTemporary || failure.exit == kExitTimeout;
-}
-
-Failure mark_not_applied(Failure failure) {
-  if (failure.exit != kExitTimeout) return failure;
-  return {kExitTemporary, "the request was not applied: " + failure.text};
-}
-
 bool is_refused_token(std::string_view message, std::string_view token) {
   return message.ends_with("etcdserver: invalid auth token") ||
          message.ends_with("etcdserver: revision of auth store is old") ||
          (token.empty() && message.ends_with("etcdserver: user name is empty"));
 }
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

@@ -1,20 +1,13 @@
-// Classifies failed calls: whether they can be retried, and with which exit code the command ends.
+// Classifies failed calls: whether they can be retried, and which error the caller gets.
 #pragma once
 
 #include <string_view>
 
+#include "libkv/api/proto/methods.pb.h"
+#include "libkv/client/error.h"
 #include "libkv/rpc/status.h"
-#include "tools/common/exit_codes.h"
-#include "tools/common/outcome.h"
 
-namespace tools::kvctl {
-
-/// Whether a call can be sent again if its outcome is unknown.
-enum class Idempotency {
-  kIdempotent,
-  kNotIdempotent,
-  kDeduplicated,  ///< in a session: the server applies it once, however often it is sent
-};
+namespace kv::client {
 
 /// Whether and where a failed call can be sent again.
 enum class Retry {
@@ -25,35 +18,28 @@ enum class Retry {
 };
 
 struct ErrorClass {
-  /// The exit code if the call is not retried, or if the retries fail as well.
-  ExitCode exit = kExitSoftware;
+  /// The error code if the call is not retried, or if the retries fail as well.
+  ErrorCode code = ErrorCode::kInternal;
   Retry retry = Retry::kNever;
 
   bool operator==(const ErrorClass&) const = default;
 };
 
 /// Classifies the status of a call. `sent` says whether the server may have received the call (see
-/// rpc::UnaryResult). If a write was sent and the server did not report its outcome, the exit code is
-/// kExitUnknown; in a session, the write can be sent again. Source: ETCD_API.md#errors and #retries.
-ErrorClass classify(const kv::rpc::Status& status, bool sent, Idempotency idempotency);
+/// rpc::UnaryResult). If a write was sent and the server did not report its outcome, the error code is
+/// kOutcomeUnknown; in a session, the write can be sent again. Source: ETCD_API.md#errors and #retries.
+ErrorClass classify(const rpc::Status& status, bool sent, Idempotency idempotency);
 
 /// Whether an error also tells the outcome of earlier attempts of the same write. This is the case if the
 /// error is the result of applying the write, but not if a single member has refused the attempt.
-bool determines_outcome(const kv::rpc::Status& status, const ErrorClass& error_class);
+bool determines_outcome(const rpc::Status& status, const ErrorClass& error_class);
 
 /// Whether a member refused a write because it does not know the session.
-bool is_expired_session(const kv::rpc::Status& status);
-
-/// Whether the failure is temporary: no server could be reached, or the server was not ready.
-bool is_temporary(const Failure& failure);
-
-/// Converts the failure of a write that was not sent: kExitTimeout becomes kExitTemporary, which means that
-/// nothing was applied.
-Failure mark_not_applied(Failure failure);
+bool is_expired_session(const rpc::Status& status);
 
 /// Whether a call failed because of its `token`, so that it may succeed with a new one. `message` is the
 /// message of the status, or the reason why a watch was cancelled. An empty token means that the call was
 /// sent without one, before authentication was enabled.
-bool is_refused_token(std::string_view message, std::string_view token);
+KV_EXPORT bool is_refused_token(std::string_view message, std::string_view token);
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

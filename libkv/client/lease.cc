@@ -1,22 +1,18 @@
 #include "libkv/client/lease.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
-#include "libkv/api/proto/rpc.pb.h"
-#include "tools/common/units.h"
+#include "libkv/client/lease_renewer.h"
+#include "libkv/client/pause.h"
+#include "libraft/base/thread_name.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 namespace {
 
 using raft::BootClock;  // the lease also expires while this system is suspended
 using std::chrono::milliseconds;
 
-// Granting or revoking a lease twice does no harm, so both can be retried even if the outcome of the first
-// attempt is unknown.
-constexpr Method kGrantSession{etcdserverpb::Lease::LeaseGrant, Idempotency::kIdempotent};
-constexpr Method kEndSession{etcdserverpb::Lease::LeaseRevoke, Idempotency::kIdempotent};
 constexpr milliseconds kMarginMax{5000};
 /// The pause after a failed renewal.
 constexpr milliseconds kRenewPause{200};
@@ -24,106 +20,78 @@ constexpr milliseconds kRenewMin{100};
 /// The longest wait without looking at the clock, which may have advanced while the system was suspended.
 constexpr milliseconds kWaitMax{250};
 
-/// Waits until `deadline`. Returns true as soon as `condition` does. Call this with the mutex of the Notifier
-/// held.
-bool wait_until(Notifier& notifier, std::unique_lock<std::mutex>& lock, BootClock::time_point deadline,
-                const Predicate& condition) {
-  while (!condition()) {
-    const auto left = deadline - BootClock::now();
-    if (left <= BootClock::duration::zero()) return false;
-    notifier.changed.wait_for(lock, std::min<BootClock::duration>(left, kWaitMax));
-  }
-  return true;
-}
-
 }  // namespace
 
-Outcome<std::chrono::seconds> read_ttl(const std::string& text) {
-  std::int64_t count = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
-  if (error == std::errc() && end == text.data() + text.size() && count > 0 && count <= 9000000000) {
-    return std::chrono::seconds(count);
-  }
-  const auto duration = parse_duration(text);
-  if (!duration || *duration < std::chrono::seconds(1)) {
-    return refuse_usage(
-        "invalid value \"" + text +
-        "\" for --ttl: must be at least 1s, as a number of seconds or a duration such as 1m30s");
-  }
-  return std::chrono::ceil<std::chrono::seconds>(*duration);
+Lease::~Lease() {
+  [[maybe_unused]] const auto revoked = revoke();
 }
 
-Outcome<std::unique_ptr<Session>> Session::open(Client& client, Notifier& notifier,
-                                                std::chrono::seconds ttl) {
+// Granting or revoking a lease twice does no harm, so both can be retried even if the outcome of the first
+// attempt is unknown.
+Result<void> Lease::grant(std::chrono::seconds ttl, const Until& until) {
+  if (lost_.stop_requested()) return fail(ErrorCode::kLost, loss_reason());
+  if (keep_alive_thread_.joinable()) return {};
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(ttl.count());
   const BootClock::time_point sent = BootClock::now();
-  TRY_ASSIGN(const auto response, client.call<etcdserverpb::LeaseGrantResponse>(kGrantSession, request));
-  return std::make_unique<Session>(client, notifier,
-                                   GrantedLease{response.id(), std::chrono::seconds(response.ttl()), sent});
+  ASSIGN_OR_RETURN(const auto response, client_.call(request, until, Idempotency::kIdempotent));
+  id_ = response.id();
+  ttl_ = std::chrono::seconds(response.ttl());
+  keep_alive_thread_ = std::thread([this, sent] { keep_alive(sent); });
+  return {};
 }
 
-Session::Session(Client& client, Notifier& notifier, GrantedLease granted)
-    : client_(client),
-      notifier_(notifier),
-      lease_(granted.lease),
-      ttl_(granted.ttl),
-      keep_alive_thread_([this, requested_at = granted.requested_at] { keep_alive(requested_at); }) {}
-
-Session::~Session() {
-  stop();
+void Lease::abandon(std::string reason) {
+  if (const std::lock_guard lock(mutex_); loss_reason_.empty()) loss_reason_ = std::move(reason);
+  lost_.request_stop();
 }
 
-void Session::stop() {
-  {
-    const std::lock_guard lock(notifier_.mutex);
-    closing_ = true;
-    notifier_.changed.notify_all();
-  }
-  if (keep_alive_thread_.joinable()) keep_alive_thread_.join();
+std::string Lease::loss_reason() const {
+  const std::lock_guard lock(mutex_);
+  return loss_reason_;
 }
 
-milliseconds Session::margin() const {
+milliseconds Lease::margin() const {
   return std::min(ttl_ / 4, kMarginMax);
 }
 
-void Session::keep_alive(BootClock::time_point renewed) {
+void Lease::keep_alive(BootClock::time_point renewed) {
+  raft::set_thread_name("kv-lease");
   LeaseRenewer renewer(client_);
   BootClock::time_point next = renewed + ttl_ / 3;
   std::string last_error = "no response";
-  std::unique_lock lock(notifier_.mutex);
-  while (!wait_until(notifier_, lock, next, [this] { return closing_; })) {
+  while (!lost_.stop_requested()) {
     const BootClock::time_point lost_at = renewed + ttl_ - margin();
     const BootClock::time_point now = BootClock::now();
-    if (now >= lost_at) {
-      loss_reason_ = "the lease could not be renewed in time: " + last_error;
-      break;
+    if (now >= lost_at) return abandon("the lease could not be renewed in time: " + last_error);
+    if (now < next) {
+      pause_for(std::min<BootClock::duration>(next - now, kWaitMax), {.stop = lost()});
+      continue;
     }
     const auto left = std::chrono::ceil<milliseconds>(lost_at - now);
-    lock.unlock();
-    auto response = renewer.renew(lease_, std::max(kRenewMin, std::min(left, ttl_ / 3)));
-    lock.lock();
+    const Until until{SteadyTime::clock::now() + left, lost()};
+    auto response = renewer.renew(id_, std::max(kRenewMin, std::min(left, ttl_ / 3)), until);
     if (!response) {
       last_error = response.error().text;
       next = std::min(lost_at, BootClock::now() + kRenewPause);
     } else if (response->ttl() <= 0) {
-      loss_reason_ = "the lease has expired or was revoked";
-      break;
+      abandon("the lease has expired or was revoked");
     } else {
       renewed = now;
       next = now + ttl_ / 3;
     }
   }
-  notifier_.changed.notify_all();
 }
 
-Outcome<void> Session::revoke() {
-  stop();
+Result<void> Lease::revoke(const Until& until) {
+  if (!keep_alive_thread_.joinable()) return {};
+  abandon("the lease was revoked");
+  keep_alive_thread_.join();
   etcdserverpb::LeaseRevokeRequest request;
-  request.set_id(lease_);
-  const auto response = client_.call<etcdserverpb::LeaseRevokeResponse>(kEndSession, request);
+  request.set_id(id_);
+  const auto response = client_.call(request, until, Idempotency::kIdempotent);
   if (response || response.error().text == "etcdserver: requested lease not found") return {};
-  return refuse(response.error());
+  return std::unexpected(response.error());
 }
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

@@ -3,67 +3,56 @@
 
 #include <chrono>
 #include <cstdint>
-#include <memory>
+#include <mutex>
 #include <string>
 #include <thread>
 
 #include "libkv/client/client.h"
-#include "libkv/client/lease_renewer.h"
 #include "libraft/base/boot_clock.h"
-#include "tools/common/outcome.h"
-#include "tools/kvctl/process/notifier.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 
-/// Keeps a lease alive with an internal thread. Used by one thread.
+/// Keeps a lease alive with an internal thread. One thread calls grant() and revoke(); the other methods are
+/// thread-safe.
 ///
 /// The lease counts as lost when a server reports that it does not exist, or when it has not been renewed and
 /// may expire after margin(). If the caller stops its work within margin() after the loss, it has stopped
 /// before another client can acquire the lock or become the leader.
-class Session {
+class KV_EXPORT Lease {
  public:
-  struct GrantedLease {
-    std::int64_t lease = 0;
-    std::chrono::seconds ttl{0};
-    raft::BootClock::time_point requested_at;  ///< time before the request was sent
-  };
+  explicit Lease(Client& client) : client_(client) {}
+  /// Calls revoke(), and ignores its result.
+  ~Lease();
 
-  /// Grants a lease. All arguments must outlive the session.
-  static Outcome<std::unique_ptr<Session>> open(Client& client, Notifier& notifier, std::chrono::seconds ttl);
-  /// Keeps a lease alive that has already been granted.
-  Session(Client& client, Notifier& notifier, GrantedLease granted);
-  /// Stops renewing the lease. It remains until it expires, unless it was revoked.
-  ~Session();
-  Session(const Session&) = delete;
-  Session& operator=(const Session&) = delete;
+  /// Creates the lease, unless this object has done so before. The server may choose a longer time to live.
+  Result<void> grant(std::chrono::seconds ttl, const Until& until = {});
+  /// Revokes the lease, which deletes all keys attached to it. If that fails, it expires by itself. Further
+  /// calls do nothing.
+  Result<void> revoke(const Until& until = {});
+  /// Stops renewing the lease, which counts as lost from now on.
+  void abandon(std::string reason);
 
-  [[nodiscard]] std::int64_t lease() const { return lease_; }
+  /// For PutRequest::set_lease(), after grant().
+  [[nodiscard]] std::int64_t id() const { return id_; }
   /// How long before its possible expiry the lease counts as lost: a quarter of the TTL, and at most 5
   /// seconds.
   [[nodiscard]] std::chrono::milliseconds margin() const;
-  /// Revokes the lease, which deletes all keys attached to it.
-  Outcome<void> revoke();
-
-  // Call these with the mutex of the Notifier held:
-
-  [[nodiscard]] bool lost() const { return !loss_reason_.empty(); }
-  [[nodiscard]] const std::string& loss_reason() const { return loss_reason_; }
+  /// A stop is requested when the lease is lost or revoked. Pass it to the work that depends on the lease.
+  /// Its callbacks may run on an internal thread, and must not revoke or destroy the lease.
+  [[nodiscard]] std::stop_token lost() const { return lost_.get_token(); }
+  /// Empty until the lease is lost.
+  [[nodiscard]] std::string loss_reason() const;
 
  private:
   void keep_alive(raft::BootClock::time_point renewed);
-  void stop();
 
   Client& client_;
-  Notifier& notifier_;
-  const std::int64_t lease_;
-  const std::chrono::milliseconds ttl_;
-  bool closing_ = false;
+  std::int64_t id_ = 0;
+  std::chrono::milliseconds ttl_{0};
+  std::stop_source lost_;
+  mutable std::mutex mutex_;  // guards loss_reason_
   std::string loss_reason_;
-  std::thread keep_alive_thread_;  // last, because the thread uses the other members
+  std::thread keep_alive_thread_;
 };
 
-/// Parses the value of --ttl: a number of seconds, as in etcdctl, or a duration such as 1m30s. It must be at
-/// least one second. Fails with kExitUsage.
-Outcome<std::chrono::seconds> read_ttl(const std::string& text);
-
-}  // namespace tools::kvctl
+}  // namespace kv::client

@@ -1,103 +1,175 @@
 #include "libkv/client/lock.h"
 
-#include "libkv/client/watcher.h"
-#include "tools/common/escape.h"
-#include "tools/kvctl/keys/requests.h"
+#include <array>
+#include <charconv>
 
-namespace tools::kvctl {
+#include "libkv/client/watcher.h"
+#include "libraft/base/thread_name.h"
+
+namespace kv::client {
 namespace {
 
 using etcdserverpb::RangeRequest;
 using etcdserverpb::RangeResponse;
 using etcdserverpb::TxnRequest;
-using etcdserverpb::TxnResponse;
-
-// The key is written only if it does not exist. The transaction is therefore idempotent, and can be retried.
-constexpr Method kJoinQueue{etcdserverpb::KV::Txn, Idempotency::kIdempotent};
+using etcdserverpb::WatchCreateRequest;
 
 RangeRequest oldest_key_request(const std::string& prefix) {
   RangeRequest request;
   request.set_key(prefix);
-  request.set_range_end(prefix_end(prefix));
+  request.set_range_end(prefix_range(prefix).range_end);
   request.set_limit(1);
   request.set_sort_target(RangeRequest::CREATE);
   request.set_sort_order(RangeRequest::ASCEND);
   return request;
 }
 
-/// Reads the entry immediately before ours. Each client waits only for its predecessor, so that a released
-/// lock wakes one client and not all of them.
-Outcome<RangeResponse> read_predecessor(Client& client, const QueueEntry& entry) {
-  RangeRequest request = oldest_key_request(entry.name + "/");
-  request.set_sort_order(RangeRequest::DESCEND);
-  request.set_max_create_revision(entry.revision - 1);
-  return client.call<RangeResponse>(kRange, request);
+/// Returns a transaction that writes a key if it was created at `revision` (0: if it does not exist).
+TxnRequest put_if_created_at(std::int64_t revision, const std::string& key, std::string value,
+                             std::int64_t lease) {
+  TxnRequest request;
+  auto& created = *request.add_compare();
+  created.set_key(key);
+  created.set_target(etcdserverpb::Compare::CREATE);
+  created.set_create_revision(revision);
+  auto& put = *request.add_success()->mutable_request_put();
+  put.set_key(key);
+  put.set_value(std::move(value));
+  put.set_lease(lease);
+  return request;
 }
 
-/// Waits for the deletion of `key`, which existed at `revision`. Returns true if the key may have been
-/// deleted, and false if `stop` returned true or `deadline` has passed.
-Outcome<bool> await_deletion(Client& client, Notifier& notifier, const std::string& key,
-                             std::int64_t revision, SteadyTime deadline, const Predicate& stop) {
-  WatchOptions options{.range = {.key = key, .range_end = {}}, .revision = revision + 1};
-  options.filters = {etcdserverpb::WatchCreateRequest::NOPUT};
-  Watcher watcher(client, notifier, nullptr, std::move(options));
-  const auto response = watcher.next(deadline, stop);
-  if (response) return response->has_value();
-  if (response.error().exit == kExitLimit) return true;  // compacted: the caller reads the key again
-  return refuse(response.error());
+/// Waits for the deletion of `key`, which existed at `revision`. Returns false if `until` ends the wait.
+Result<bool> await_deletion(Client& client, const std::string& key, std::int64_t revision,
+                            const Until& until) {
+  if (until.is_over()) return false;
+  Watcher watcher(client, {.range = {key}, .revision = revision + 1, .filters = {WatchCreateRequest::NOPUT}});
+  ASSIGN_OR_RETURN(const auto response, watcher.next(until));
+  return response.has_value();
+}
+
+/// Reports the values of the leader until its key is deleted. Without a leader, waits until a client
+/// campaigns. Returns whether to go on.
+Result<bool> follow_leader(Client& client, const std::string& name, const LeaderHandler& handler,
+                           const Until& until, std::ostream* notices) {
+  ASSIGN_OR_RETURN(const auto first, read_holder(client, name, until));
+  const bool vacant = first.kvs().empty();
+  if (!vacant && !handler(first.header(), first.kvs(0))) return false;
+  Watcher watcher(client, {.range = vacant ? prefix_range(name + "/") : KeyRange{first.kvs(0).key()},
+                           .revision = first.header().revision() + 1,
+                           .notices = notices});
+  for (;;) {
+    ASSIGN_OR_RETURN(const auto response, watcher.next(until));
+    if (!response) return false;
+    for (const auto& event : response->events()) {
+      if (vacant || event.type() == mvccpb::Event::DELETE) return true;
+      if (!handler(response->header(), event.kv())) return false;
+    }
+  }
 }
 
 }  // namespace
 
-Outcome<QueueEntry> join_queue(Client& client, const std::string& name, std::int64_t lease,
-                               const std::string& value) {
-  QueueEntry entry{.name = name, .key = name + "/" + id_text(static_cast<std::uint64_t>(lease))};
-  TxnRequest request;
-  auto& absent = *request.add_compare();
-  absent.set_key(entry.key);
-  absent.set_target(etcdserverpb::Compare::CREATE);
-  absent.set_create_revision(0);
-  auto& put = *request.add_success()->mutable_request_put();
-  put.set_key(entry.key);
-  put.set_value(value);
-  put.set_lease(lease);
-  request.add_failure()->mutable_request_range()->set_key(entry.key);
-  TRY_ASSIGN(const auto response, client.call<TxnResponse>(kJoinQueue, request));
-  if (response.succeeded()) {
-    entry.revision = response.header().revision();
-    return entry;
+Lock::~Lock() {
+  [[maybe_unused]] const auto released = release();
+}
+
+Result<RangeResponse> Lock::acquire(const Until& until) {
+  RETURN_IF_ERROR(lease_.grant(options_.ttl, {.stop = until.stop}));
+  std::stop_source either;
+  const std::stop_callback on_stop(until.stop, [&either] { either.request_stop(); });
+  const std::stop_callback on_loss(lease_.lost(), [&either] { either.request_stop(); });
+  auto entry = wait_for_turn({until.deadline, either.get_token()});
+  if (lease_.lost().stop_requested()) return fail(ErrorCode::kLost, lease_.loss_reason());
+  if (entry && !watch_thread_.joinable()) {
+    watch_thread_ = std::jthread([this, revision = entry->header().revision()] { watch_entry(revision); });
   }
-  if (response.responses_size() == 0 || response.responses(0).response_range().kvs_size() == 0) {
-    return refuse(kExitProtocol, kInvalidResponse);
-  }
-  entry.revision = response.responses(0).response_range().kvs(0).create_revision();
   return entry;
 }
 
-Outcome<bool> wait_for_turn(Client& client, Notifier& notifier, QueueEntry& entry, SteadyTime deadline,
-                            const Predicate& stop) {
+Result<void> Lock::join_queue(const Until& until) {
+  std::array<char, 17> id{};
+  std::to_chars(id.begin(), id.end(), static_cast<std::uint64_t>(lease_.id()), 16);
+  key_ = options_.name + "/" + id.data();
+  TxnRequest request = put_if_created_at(0, key_, options_.value, lease_.id());
+  request.add_failure()->mutable_request_range()->set_key(key_);
+  // The key is written only if it does not exist, so the transaction can be retried.
+  ASSIGN_OR_RETURN(const auto response, client_.call(request, until, Idempotency::kIdempotent));
+  if (response.succeeded()) {
+    revision_ = response.header().revision();
+    return {};
+  }
+  if (response.responses_size() == 0 || response.responses(0).response_range().kvs_size() == 0) {
+    return fail(ErrorCode::kProtocol, kInvalidResponse);
+  }
+  revision_ = response.responses(0).response_range().kvs(0).create_revision();
+  return {};
+}
+
+Result<RangeResponse> Lock::wait_for_turn(const Until& until) {
+  const Until stopped{.stop = until.stop};
+  if (revision_ == 0) RETURN_IF_ERROR(join_queue(stopped));
+  // Each client waits only for its predecessor, so that a released lock wakes one client and not all of them.
+  RangeRequest request = oldest_key_request(options_.name + "/");
+  request.set_sort_order(RangeRequest::DESCEND);
+  request.set_max_create_revision(revision_ - 1);
   for (;;) {
-    TRY_ASSIGN(const RangeResponse predecessor, read_predecessor(client, entry));
-    if (predecessor.kvs_size() == 0) {
-      entry.acquired_revision = predecessor.header().revision();
-      return true;
-    }
-    TRY_ASSIGN(const bool gone, await_deletion(client, notifier, predecessor.kvs(0).key(),
-                                               predecessor.header().revision(), deadline, stop));
-    if (!gone) return false;
+    ASSIGN_OR_RETURN(const RangeResponse predecessor, client_.call(request, stopped));
+    if (predecessor.kvs_size() == 0) return read_entry(stopped);
+    const auto gone =
+        await_deletion(client_, predecessor.kvs(0).key(), predecessor.header().revision(), until);
+    if (!gone && gone.error().code != ErrorCode::kCompacted) return std::unexpected(gone.error());
+    if (until.stop.stop_requested()) return fail(ErrorCode::kCancelled, "cancelled");
+    if (gone && !*gone) return fail(ErrorCode::kConflict, "another client holds the lock");
   }
 }
 
-Outcome<RangeResponse> read_entry(Client& client, const QueueEntry& entry) {
+Result<RangeResponse> Lock::read_entry(const Until& until) {
   RangeRequest request;
-  request.set_key(entry.key);
-  request.set_min_create_revision(entry.revision);
-  request.set_max_create_revision(entry.revision);
-  return client.call<RangeResponse>(kRange, request);
+  request.set_key(key_);
+  request.set_min_create_revision(revision_);
+  request.set_max_create_revision(revision_);
+  auto found = client_.call(request, until);
+  if (found && found->kvs_size() == 0) return fail(ErrorCode::kLost, "its key was deleted");
+  return found;
 }
 
-Outcome<RangeResponse> read_holder(Client& client, const std::string& name) {
-  return client.call<RangeResponse>(kRange, oldest_key_request(name + "/"));
+void Lock::watch_entry(std::int64_t revision) {
+  raft::set_thread_name("kv-lock");
+  const Until until{.stop = lease_.lost()};
+  while (!until.is_over()) {
+    const auto gone = await_deletion(client_, key_, revision, until);
+    if (gone) break;
+    if (gone.error().is_temporary()) continue;
+    if (gone.error().code != ErrorCode::kCompacted) return;  // the loss of the lease is still detected
+    const auto found = read_entry(until);
+    if (!found) break;
+    revision = found->header().revision();
+  }
+  lease_.abandon("its key was deleted");
 }
 
-}  // namespace tools::kvctl
+Result<void> Lock::proclaim(std::string value, const Until& until) {
+  if (watch_thread_.joinable() && !lease_.lost().stop_requested()) {
+    const TxnRequest request = put_if_created_at(revision_, key_, std::move(value), lease_.id());
+    ASSIGN_OR_RETURN(const auto response, client_.call(request, until));
+    if (response.succeeded()) return {};
+  }
+  return fail(ErrorCode::kLost, "the lock is not held");
+}
+
+Result<void> observe_leaders(Client& client, const std::string& name, const LeaderHandler& handler,
+                             const Until& until, std::ostream* notices) {
+  for (;;) {
+    const auto go_on = follow_leader(client, name, handler, until, notices);
+    if (until.is_over() || (go_on && !*go_on)) return {};
+    // If the history was compacted, the current leader is read again.
+    if (!go_on && go_on.error().code != ErrorCode::kCompacted) return std::unexpected(go_on.error());
+  }
+}
+
+Result<RangeResponse> read_holder(Client& client, const std::string& name, const Until& until) {
+  return client.call(oldest_key_request(name + "/"), until);
+}
+
+}  // namespace kv::client

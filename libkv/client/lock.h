@@ -1,40 +1,72 @@
-// The queue of the clients that wait for a lock, or campaign in an election. It has the same keys as in
-// etcd's client library, so that kvctl and other clients use the same locks and elections.
+// Locks and elections. They have the same keys as in etcd's client library, so all clients take part in the
+// same ones. An election is a lock with a value, and its holder is the leader.
 #pragma once
 
-#include <cstdint>
+#include <functional>
 #include <string>
+#include <thread>
 
-#include "libkv/api/proto/rpc.pb.h"
-#include "libkv/client/client.h"
-#include "tools/common/outcome.h"
-#include "tools/kvctl/process/notifier.h"
+#include "libkv/client/lease.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 
-/// An entry in the queue: a key below NAME/ that is attached to our lease. The client with the oldest key
-/// holds the lock NAME.
-struct QueueEntry {
+struct LockOptions {
   std::string name;
-  std::string key;            ///< NAME/ followed by the lease ID in hexadecimal
-  std::int64_t revision = 0;  ///< create revision of the key; increases with every new holder
-  std::int64_t acquired_revision =
-      0;  ///< revision of the store when this entry became the first; 0 before that
+  std::string value = {};        ///< what observers see while the lock is held
+  std::chrono::seconds ttl{10};  ///< the lock is released this long after its holder has died
 };
 
-/// Adds an entry at the end of the queue. Fails like Client::call.
-Outcome<QueueEntry> join_queue(Client& client, const std::string& name, std::int64_t lease,
-                               const std::string& value);
+/// A place in the queue of a lock: a key below NAME/ with a lease of its own. The oldest key holds the lock.
+/// Used by one thread. After a release or a loss, the lock is acquired with a new object.
+class KV_EXPORT Lock {
+ public:
+  Lock(Client& client, LockOptions options) : client_(client), options_(std::move(options)), lease_(client) {}
+  /// Calls release(), and ignores its result.
+  ~Lock();
 
-/// Waits until the entry is the first in the queue, and returns true. Returns false if `stop` returns true or
-/// `deadline` has passed.
-Outcome<bool> wait_for_turn(Client& client, Notifier& notifier, QueueEntry& entry, SteadyTime deadline,
-                            const Predicate& stop);
+  /// Waits until the lock is held, and returns the result of reading its key. Fails with kConflict if another
+  /// client holds it at the deadline, with kLost, and like Client::call. The deadline limits only the wait
+  /// for other clients, so one in the past means to try once. After an error, the place in the queue is kept:
+  /// call this again, or release().
+  Result<etcdserverpb::RangeResponse> acquire(const Until& until = {});
+  /// Changes the value without giving up the lock. Fails with kLost if it is not held.
+  Result<void> proclaim(std::string value, const Until& until = {});
+  /// Releases the lock, or leaves the queue. If that fails, the same happens when the lease expires.
+  Result<void> release(const Until& until = {}) { return lease_.revoke(until); }
 
-/// Reads the key of our entry. The response is empty if the key was deleted, and our entry with it.
-Outcome<etcdserverpb::RangeResponse> read_entry(Client& client, const QueueEntry& entry);
+  /// lease().lost() reports the loss of the lock, also if its key is deleted.
+  [[nodiscard]] Lease& lease() { return lease_; }
+  /// NAME/ followed by the lease ID in hexadecimal.
+  [[nodiscard]] const std::string& key() const { return key_; }
+  /// The create revision of key(), which is greater for every later holder. A transaction that compares it
+  /// is applied only while the lock is held.
+  [[nodiscard]] std::int64_t fencing_token() const { return revision_; }
 
-/// Reads the oldest key below NAME/, which is that of the current holder.
-Outcome<etcdserverpb::RangeResponse> read_holder(Client& client, const std::string& name);
+ private:
+  Result<void> join_queue(const Until& until);
+  Result<etcdserverpb::RangeResponse> wait_for_turn(const Until& until);
+  /// Fails with kLost if the key was deleted.
+  Result<etcdserverpb::RangeResponse> read_entry(const Until& until);
+  void watch_entry(std::int64_t revision);
 
-}  // namespace tools::kvctl
+  Client& client_;
+  const LockOptions options_;
+  Lease lease_;
+  std::string key_;
+  std::int64_t revision_ = 0;
+  std::jthread watch_thread_;  // runs while the lock is held; last, because it uses the other members
+};
+
+/// Reads the key and value of the current holder of a lock. The response has no key if there is none.
+KV_EXPORT Result<etcdserverpb::RangeResponse> read_holder(Client& client, const std::string& name,
+                                                          const Until& until = {});
+
+/// Returns whether to go on.
+using LeaderHandler = std::function<bool(const etcdserverpb::ResponseHeader&, const mvccpb::KeyValue&)>;
+
+/// Calls `handler` on this thread for the current leader, for later ones, and for each value that they
+/// proclaim, until it returns false or `until` is over. For `notices`, see WatchOptions.
+KV_EXPORT Result<void> observe_leaders(Client& client, const std::string& name, const LeaderHandler& handler,
+                                       const Until& until = {}, std::ostream* notices = nullptr);
+
+}  // namespace kv::client

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace tools::kvctl {
+namespace kv::client {
 namespace {
 
 constexpr std::int64_t kPageKeysFirst = 32;
@@ -19,10 +19,6 @@ std::int64_t next_limit(std::int64_t limit, std::size_t bytes) {
 
 }  // namespace
 
-KeyRange prefix_range(const std::string& prefix) {
-  return {prefix.empty() ? std::string(1, '\0') : prefix, prefix_end(prefix)};
-}
-
 Pages::Pages(Client& client, PagesOptions options) : client_(client) {
   request_.set_key(std::move(options.range.key));
   request_.set_range_end(std::move(options.range.range_end));
@@ -32,14 +28,14 @@ Pages::Pages(Client& client, PagesOptions options) : client_(client) {
   request_.set_serializable(options.serializable);
 }
 
-Outcome<etcdserverpb::RangeResponse> Pages::next() {
-  auto page = client_.call<etcdserverpb::RangeResponse>(kRange, request_);
+Result<etcdserverpb::RangeResponse> Pages::next(const Until& until) {
+  auto page = client_.call(request_, until);
   if (!page) {
-    Failure failure = std::move(page.error());
-    if (begun_ && failure.exit == kExitLimit) {
+    Error failure = std::move(page.error());
+    if (begun_ && failure.code == ErrorCode::kCompacted) {
       failure.text += " (the history was compacted while it was read; run it again)";
     }
-    return refuse(std::move(failure));
+    return std::unexpected(std::move(failure));
   }
   // All pages are read at the revision of the first response.
   if (request_.revision() == 0) request_.set_revision(page->header().revision());
@@ -52,7 +48,7 @@ Outcome<etcdserverpb::RangeResponse> Pages::next() {
 }
 
 void Pages::skip_prefix(const std::string& prefix) {
-  const std::string end = prefix_end(prefix);
+  const std::string end = prefix_range(prefix).range_end;
   const bool to_the_end = end == std::string(1, '\0');
   const std::string& range_end = request_.range_end();
   if (to_the_end || (range_end != std::string(1, '\0') && end >= range_end)) {
@@ -62,14 +58,15 @@ void Pages::skip_prefix(const std::string& prefix) {
   }
 }
 
-Outcome<std::int64_t> for_each_key(Client& client, PagesOptions options,
-                                   const std::function<Outcome<void>(const mvccpb::KeyValue&)>& visit) {
+Result<std::int64_t> for_each_key(Client& client, PagesOptions options,
+                                  const std::function<void(const mvccpb::KeyValue&)>& visit,
+                                  const Until& until) {
   Pages pages(client, std::move(options));
   while (pages.more()) {
-    TRY_ASSIGN(const auto page, pages.next());
-    for (const auto& kv : page.kvs()) TRY(visit(kv));
+    ASSIGN_OR_RETURN(const auto page, pages.next(until));
+    for (const auto& kv : page.kvs()) visit(kv);
   }
   return pages.revision();
 }
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

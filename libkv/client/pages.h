@@ -5,12 +5,9 @@
 #include <functional>
 #include <string>
 
-#include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/client.h"
-#include "tools/common/outcome.h"
-#include "tools/kvctl/keys/requests.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 
 struct PagesOptions {
   KeyRange range;
@@ -20,15 +17,15 @@ struct PagesOptions {
 };
 
 /// Reads a range page by page. The number of keys in a page depends on their size. Not thread-safe.
-class Pages {
+class KV_EXPORT Pages {
  public:
   Pages(Client& client, PagesOptions options);
 
   /// Whether there may be another page.
   [[nodiscard]] bool more() const { return more_; }
-  /// Reads the next page. Fails like Client::call; kExitLimit can mean that the history was compacted in the
+  /// Reads the next page. Fails like Client::call; kCompacted can mean that the history was compacted in the
   /// meantime.
-  Outcome<etcdserverpb::RangeResponse> next();
+  Result<etcdserverpb::RangeResponse> next(const Until& until = {});
   /// Continues after all keys that start with `prefix`.
   void skip_prefix(const std::string& prefix);
 
@@ -46,11 +43,9 @@ class Pages {
   std::uint64_t total_ = 0;
 };
 
-/// Returns the range of all keys that start with `prefix`, which may be empty.
-KeyRange prefix_range(const std::string& prefix);
+/// Calls `visit` for each key of the range, in order. Returns the revision that was read.
+KV_EXPORT Result<std::int64_t> for_each_key(Client& client, PagesOptions options,
+                                            const std::function<void(const mvccpb::KeyValue&)>& visit,
+                                            const Until& until = {});
 
-/// Calls `visit` for each key of the range, in order, until it fails. Returns the revision that was read.
-Outcome<std::int64_t> for_each_key(Client& client, PagesOptions options,
-                                   const std::function<Outcome<void>(const mvccpb::KeyValue&)>& visit);
-
-}  // namespace tools::kvctl
+}  // namespace kv::client

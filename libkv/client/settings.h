@@ -1,31 +1,43 @@
-// Connections to endpoints.
+// How a client connects to a cluster, and how long it waits.
 #pragma once
 
 #include <chrono>
-#include <memory>
+#include <functional>
+#include <stop_token>
 
 #include "libkv/client/endpoint.h"
 #include "libkv/rpc/client.h"
-#include "libraft/base/result.h"
-#include "tools/kvctl/settings.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 
-/// Returns the options for a connection to `endpoint`, which must be established within `timeout`.
-kv::rpc::ChannelOptions channel_options(const Settings& settings, const Endpoint& endpoint,
-                                        std::chrono::milliseconds timeout);
+using SteadyTime = std::chrono::steady_clock::time_point;
 
-/// Opens connections. Tests replace it, so that the client can be tested without a network.
-class Dialer {
- public:
-  virtual ~Dialer() = default;
-  /// Blocks for at most `timeout`.
-  virtual raft::Result<std::shared_ptr<kv::rpc::Channel>> dial(const Endpoint& endpoint,
-                                                               std::chrono::milliseconds timeout) = 0;
+/// Ends an operation at a deadline, or when any thread requests a stop. Neither interrupts the lookup of a
+/// host name, and a stop does not interrupt an attempt to connect, which takes at most
+/// Settings::dial_timeout.
+struct Until {
+  SteadyTime deadline = SteadyTime::max();
+  std::stop_token stop = {};
+
+  [[nodiscard]] bool is_over() const {
+    return stop.stop_requested() || std::chrono::steady_clock::now() >= deadline;
+  }
 };
 
-/// Returns a dialer for real connections, which share one thread. The thread starts with the first
-/// connection. Thread-safe.
-std::unique_ptr<Dialer> make_dialer(const Settings& settings);
+struct Settings {
+  std::vector<Endpoint> endpoints;               ///< see parse_endpoints()
+  std::chrono::milliseconds dial_timeout{2000};  ///< for connecting to one endpoint
+  std::chrono::milliseconds timeout{5000};       ///< for each request, including retries; 0: no limit
+  rpc::ClientTlsOptions tls = {};  ///< if any of these is set, endpoints without a scheme use TLS
+  std::string user = {};           ///< empty: none, or the user that the client certificate names
+  std::string password = {};
+  std::string token = {};  ///< sent if there is no user; the client cannot replace it when it expires
+  /// Optional. Returns a text to append to the description of a fault, such as the option that helps.
+  std::function<std::string_view(std::string_view fault)> advice = {};
+};
 
-}  // namespace tools::kvctl
+/// Returns the options for a connection to `endpoint`, which must be established within `timeout`.
+KV_EXPORT rpc::ChannelOptions channel_options(const Settings& settings, const Endpoint& endpoint,
+                                              std::chrono::milliseconds timeout);
+
+}  // namespace kv::client

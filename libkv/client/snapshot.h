@@ -1,22 +1,37 @@
-// Calls with a stream of response messages.
+// Downloads a snapshot of a member.
 #pragma once
 
-#include <functional>
+#include <memory>
+#include <optional>
 #include <string>
-#include <string_view>
 
-#include "tools/kvctl/command.h"
+#include "libkv/client/client.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 
-/// Calls the method `path` at the first endpoint that can be reached, and passes each response message to
-/// `on_message`. `on_message` is called on another thread, for one message at a time; if it fails, the call
-/// is cancelled. The total time is not limited, but the call fails if no data arrives for kIdleTimeMax. Fails
-/// like Client::call.
-Outcome<void> download(Context& context, std::string_view path, std::string request,
-                       const kv::rpc::Metadata& metadata,
-                       const std::function<Outcome<void>(std::string message)>& on_message);
+class StreamConnection;
 
-inline constexpr std::chrono::seconds kIdleTimeMax{60};
+struct SnapshotOptions {
+  std::string format = "kvd";             ///< or "etcd", which is what etcd sends in any case
+  std::chrono::seconds idle_timeout{60};  ///< the longest time without data; the total time is not limited
+};
 
-}  // namespace tools::kvctl
+/// Reads a snapshot from the first endpoint that can be reached, without verifying it. Used by one thread.
+class KV_EXPORT SnapshotDownload {
+ public:
+  explicit SnapshotDownload(Client& client, SnapshotOptions options = {});
+  ~SnapshotDownload();
+
+  /// Returns the next part, whose bytes are in blob(), or nothing at the end. An error ends the download.
+  Result<std::optional<etcdserverpb::SnapshotResponse>> next(const Until& until = {});
+
+ private:
+  Result<void> open(const Until& until);
+
+  const Settings& settings_;
+  const SnapshotOptions options_;
+  const std::unique_ptr<StreamConnection> connection_;
+  bool may_restart_ = true;  // with a new token: only once, and only before the first part
+};
+
+}  // namespace kv::client

@@ -1,47 +1,76 @@
 // The connection for a streaming call. Client makes only unary calls.
 #pragma once
 
-#include <chrono>
-#include <cstddef>
+#include <atomic>
+#include <condition_variable>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "libkv/client/client.h"
-#include "libkv/rpc/client.h"
-#include "libraft/base/result.h"
-#include "tools/common/outcome.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 
-/// Connects to one endpoint at a time, and authenticates the calls. Not thread-safe.
+/// The limits of the queue of received messages. While the queue is full, nothing is read from the
+/// connection, and flow control makes the server wait.
+inline constexpr std::size_t kStreamQueueMax = 256;
+inline constexpr std::size_t kStreamQueueBytesMax = 64 << 20;
+
+/// Connects to one endpoint at a time, and makes one call at a time. It has an event loop of its own, because
+/// a full queue blocks the loop, which must not delay other calls. Only send() is thread-safe.
 class StreamConnection {
  public:
-  /// `client` provides the settings, the dialer and the token, and must outlive this object.
+  /// `client` provides the settings and the token, and must outlive this object.
   explicit StreamConnection(Client& client) : client_(client) {}
+  KV_EXPORT ~StreamConnection();
 
   /// The endpoint that connect() uses.
   [[nodiscard]] const Endpoint& endpoint() const;
   /// Closes the connection. The next one is made to the next endpoint, and after the last one to the first.
   void next_endpoint();
-  /// Returns the connection to endpoint(). If there is none, connects within `timeout` and
-  /// settings.dial_timeout.
-  raft::Result<std::shared_ptr<kv::rpc::Channel>> connect(
-      std::chrono::milliseconds timeout = std::chrono::milliseconds::max());
+  /// Connects to endpoint() within `timeout` and settings.dial_timeout, unless it is connected.
+  raft::Result<void> connect(std::chrono::milliseconds timeout = std::chrono::milliseconds::max());
+  /// Starts a call after connect(), and sends its first message. `until` limits the request for a token.
+  Result<void> open(std::string_view path, std::string request, rpc::CallOptions options, const Until& until);
+  [[nodiscard]] bool is_open() const { return stream_ != nullptr; }
+  /// Does nothing if no call is open.
+  void send(std::string message);
+  void half_close() { stream_->half_close(); }
 
-  /// Returns options with the token of the user, if there is one. `timeout` applies to the call, and also to
-  /// the request for a new token, for which the default is settings.timeout.
-  Outcome<kv::rpc::CallOptions> call_options(std::optional<std::chrono::milliseconds> timeout = {});
-  /// Whether a call with the last call_options() failed because of its token (see is_refused_token). The next
-  /// call_options() then have a new token.
+  /// Both are empty if `until` has ended the wait.
+  struct Received {
+    std::optional<std::string> message;
+    std::optional<rpc::Status> end;  ///< after the last message
+  };
+  Received receive(const Until& until);
+
+  /// Finds out in the background whether the server of the open call is kvd.
+  void identify_server();
+  [[nodiscard]] bool is_kvd() const { return *is_kvd_; }
+
+  /// Whether the last call failed because of its token (see is_refused_token). The next one has a new token.
   bool discard_refused_token(std::string_view message);
 
  private:
+  /// Cancels the call and waits until it has ended.
+  void close();
+  void on_message(std::string bytes);
+
   Client& client_;
   std::size_t endpoint_ = 0;
   std::string token_;
-  std::shared_ptr<kv::rpc::Channel> channel_;  // shared with its calls
+  std::shared_ptr<std::atomic<bool>> is_kvd_;  // shared with a callback
+  std::mutex mutex_;                           // guards the members down to stream_
+  std::condition_variable_any changed_;
+  std::deque<std::string> queue_;
+  std::size_t queue_bytes_ = 0;
+  bool closing_ = false;
+  std::optional<rpc::Status> status_;
+  std::shared_ptr<rpc::ClientStream> stream_;  // shared with its channel
+  std::unique_ptr<rpc::ClientLoop> loop_;
+  std::shared_ptr<rpc::Channel> channel_;  // shared with its calls
 };
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

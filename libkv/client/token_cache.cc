@@ -2,21 +2,23 @@
 
 #include <utility>
 
-namespace tools::kvctl {
+namespace kv::client {
 
-Outcome<std::string> TokenCache::get(TimePoint deadline,
-                                     const std::function<Outcome<std::string>()>& request_token) {
-  if (auto token = cached()) return std::move(*token);
-  std::unique_lock lock(request_mutex_, std::defer_lock);
-  if (deadline == TimePoint::max()) {
-    lock.lock();
-  } else if (!lock.try_lock_until(deadline)) {
-    return refuse(kExitTimeout, "authentication did not complete in time");
+Result<std::string> TokenCache::get(const Until& until,
+                                    const std::function<Result<std::string>()>& request_token) {
+  std::unique_lock lock(mutex_);
+  if (!changed_.wait_until(lock, until.stop, until.deadline, [this] { return !requesting_; })) {
+    if (until.stop.stop_requested()) return fail(ErrorCode::kCancelled, "cancelled");
+    return fail(ErrorCode::kTimeout, "authentication, or opening a session, did not complete in time");
   }
-  if (auto token = cached()) return std::move(*token);
-  TRY_ASSIGN(std::string token, request_token());
-  const std::lock_guard guard(mutex_);
-  token_ = token;
+  if (token_) return *token_;
+  requesting_ = true;
+  lock.unlock();
+  auto token = request_token();
+  lock.lock();
+  requesting_ = false;
+  if (token) token_ = *token;
+  changed_.notify_all();
   return token;
 }
 
@@ -25,9 +27,4 @@ void TokenCache::forget(std::string_view refused) {
   if (token_ == refused) token_.reset();
 }
 
-std::optional<std::string> TokenCache::cached() const {
-  const std::lock_guard lock(mutex_);
-  return token_;
-}
-
-}  // namespace tools::kvctl
+}  // namespace kv::client

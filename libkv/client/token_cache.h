@@ -1,36 +1,32 @@
-// The authentication token that all calls to a cluster share.
+// A token that all calls to a cluster share: that of the user, or the ID of the session.
 #pragma once
 
-#include <chrono>
+#include <condition_variable>
 #include <functional>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "tools/common/outcome.h"
+#include "libkv/client/settings.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 
 /// Thread-safe.
 class TokenCache {
  public:
-  using TimePoint = std::chrono::steady_clock::time_point;
-
   /// Returns the current token. If there is none, calls `request_token` to get one; other threads wait for
-  /// the result. Fails if `request_token` fails, or with kExitTimeout if another thread is still calling it
-  /// at `deadline`.
-  Outcome<std::string> get(TimePoint deadline, const std::function<Outcome<std::string>()>& request_token);
+  /// the result. Fails if `request_token` fails, or if `until` ends the wait.
+  Result<std::string> get(const Until& until, const std::function<Result<std::string>()>& request_token);
   /// Discards a token that a server has refused, unless it has already been replaced. The next get() requests
   /// a new one.
   void forget(std::string_view refused);
 
  private:
-  [[nodiscard]] std::optional<std::string> cached() const;
-
-  std::timed_mutex request_mutex_;  // held while a token is requested
-  mutable std::mutex mutex_;        // guards token_
+  std::mutex mutex_;  // guards the members below
+  std::condition_variable_any changed_;
+  bool requesting_ = false;
   std::optional<std::string> token_;
 };
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

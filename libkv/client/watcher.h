@@ -2,6 +2,7 @@
 // repeating an event.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <map>
@@ -11,39 +12,39 @@
 #include <string>
 #include <vector>
 
-#include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/client.h"
-#include "libkv/client/stream_connection.h"
-#include "libkv/client/watch_stream.h"
-#include "tools/common/outcome.h"
-#include "tools/kvctl/keys/requests.h"
-#include "tools/kvctl/process/notifier.h"
 
-namespace tools::kvctl {
+namespace kv::client {
+
+class StreamConnection;
 
 struct WatchOptions {
   KeyRange range;
   std::int64_t revision = 0;  ///< the first revision to watch; 0: the next one
   bool prev_kv = false;
   bool progress = false;  ///< also return progress notifications
-  std::vector<etcdserverpb::WatchCreateRequest::FilterType> filters;
+  std::vector<etcdserverpb::WatchCreateRequest::FilterType> filters = {};
+  std::ostream* notices = nullptr;  ///< receives a line when the connection is lost, and when it is back
+  /// How often a watch without events asks kvd for its revision, so that it can continue after a compaction.
+  /// etcd is not asked, because older versions answer ahead of their events. It reports every 10 minutes.
+  std::chrono::milliseconds progress_interval{5000};
 };
 
 /// One watch, with one stream at a time. If the stream ends, another one is opened at the next endpoint, from
 /// the first revision that was not received completely. This is repeated without a time limit once the watch
-/// has been created. Until then, the time limits of a request apply. Used by one thread.
-class Watcher {
+/// has been created. Until then, the time limits of a request apply. Used by one thread. Each watcher has its
+/// own connection and internal thread, so one that is not read delays nothing else.
+class KV_EXPORT Watcher {
  public:
-  /// `client` provides the settings and the token. `notices` receives a message when the endpoint changes,
-  /// and may be null. All arguments must outlive the watcher.
-  Watcher(Client& client, Notifier& notifier, std::ostream* notices, WatchOptions options);
+  Watcher(Client& client, WatchOptions options);
+  ~Watcher();
 
   /// Returns the next response with events or, if WatchOptions::progress is set, the next progress
-  /// notification. Returns nothing if `stop` returns true or `deadline` has passed. Fails with kExitLimit if
-  /// the revision from which to continue has been compacted, and like Client::call if the watch cannot be
-  /// created.
-  Outcome<std::optional<etcdserverpb::WatchResponse>> next(SteadyTime deadline = SteadyTime::max(),
-                                                           const Predicate& stop = {});
+  /// notification. Returns nothing if `until` ends the wait; the watch goes on. Connecting and authenticating
+  /// can exceed the deadline by their own time limits. Fails with kCompacted if the revision from which to
+  /// continue has been compacted, and like Client::call if the watch cannot be created. An error ends the
+  /// watch.
+  Result<std::optional<etcdserverpb::WatchResponse>> next(const Until& until = {});
 
   /// All events before this revision have been returned. Before the watch is created, this is
   /// WatchOptions::revision.
@@ -53,36 +54,34 @@ class Watcher {
   /// a response without events, unless the watch has not caught up. Thread-safe.
   void request_progress();
 
-  /// Creates the watch, so that all changes from now on are received. Returns false if `stop` returns true or
-  /// `deadline` has passed.
-  Outcome<bool> open(SteadyTime deadline = SteadyTime::max(), const Predicate& stop = {});
+  /// Creates the watch, so that all changes from now on are received. Returns false if `until` ends the wait.
+  Result<bool> open(const Until& until = {});
 
  private:
   /// The result of waiting for the stream: a response, a stop or timeout, or the end of the stream.
   enum class Received { kResponse, kStopped, kStreamEnded };
 
-  /// Returns false if `stop` returned true before `time`.
-  bool pause_until(SteadyTime time, const Predicate& stop);
-  Outcome<bool> try_endpoints(SteadyTime deadline, const Predicate& stop);
-  Outcome<bool> open_at_endpoint(SteadyTime deadline, const Predicate& stop);
-  Outcome<Received> receive(SteadyTime deadline, const Predicate& stop,
-                            etcdserverpb::WatchResponse& response);
-  Outcome<void> handle_stream_end(const kv::rpc::Status& status);
+  Result<bool> try_endpoints(const Until& until);
+  /// These two return false if the watch cannot be created at the current endpoint, or not yet.
+  Result<bool> request_creation(const Until& until);
+  Result<bool> await_creation(const Until& until);
+  Result<Received> receive(const Until& until, etcdserverpb::WatchResponse& response);
+  void send_progress_request();
+  Result<void> handle_stream_end(const rpc::Status& status);
   /// Whether the token was refused and the next stream will use a new one.
   bool replace_token(const std::string& refusal);
-  Outcome<void> check_response(const etcdserverpb::WatchResponse& response);
+  Result<void> check_response(const etcdserverpb::WatchResponse& response);
   /// Removes events that have already been returned. Returns whether the caller needs the rest of the
   /// response.
   bool remove_seen_events(etcdserverpb::WatchResponse& response);
-  [[nodiscard]] Failure make_failure() const;
+  [[nodiscard]] Error make_failure() const;
   void print_notice(const std::string& text);
 
   const Settings& settings_;
-  Notifier& notifier_;
-  std::ostream* const notices_;
   const WatchOptions options_;
-  bool progress_requested_ =
-      false;  // a progress notification was requested; guarded by the mutex of notifier_
+  std::atomic<int> progress_requests_ = 0;    // of the caller, without a response so far
+  SteadyTime ask_at_{};                       // when to ask for the revision
+  std::optional<SteadyTime> creating_until_;  // set until the server has confirmed the watch
 
   std::int64_t next_revision_;
   std::uint64_t cluster_ = 0;
@@ -90,10 +89,9 @@ class Watcher {
   bool reached_ = false;                       // a connection has been established
   SteadyTime not_before_{};                    // earliest time at which to open the next stream
   std::map<std::string, std::string> errors_;  // the last error of each endpoint
-  ExitCode last_exit_ = kExitUnavailable;
+  ErrorCode last_code_ = ErrorCode::kUnreachable;
   int tokens_refused_ = 0;  // number of refused tokens in a row
-  StreamConnection connection_;
-  std::unique_ptr<WatchStream> stream_;  // must not outlive connection_
+  const std::unique_ptr<StreamConnection> connection_;
 };
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace tools::kvctl {
+namespace kv::client {
 
 void WriteSession::open(std::string id) {
   const std::lock_guard lock(mutex_);
@@ -24,10 +24,10 @@ void WriteSession::end(const WriteId& write_id) {
   if (write_id.id == id_) in_flight_.erase(write_id.sequence);
 }
 
-kv::rpc::Metadata WriteSession::WriteId::metadata() const {
+rpc::Metadata WriteSession::WriteId::metadata() const {
   return {{"kvd-session", id},
           {"kvd-sequence", std::to_string(sequence)},
           {"kvd-acknowledged", std::to_string(acknowledged)}};
 }
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

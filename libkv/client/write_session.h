@@ -1,4 +1,4 @@
-// The session in which kvctl makes its writes. In a session, a write can be sent again if its response was
+// The session in which a client makes its writes. In a session, a write can be sent again if its response was
 // lost.
 #pragma once
 
@@ -10,7 +10,7 @@
 
 #include "libkv/rpc/metadata.h"
 
-namespace tools::kvctl {
+namespace kv::client {
 
 /// Assigns sequence numbers to the writes of a session. Thread-safe.
 class WriteSession {
@@ -25,7 +25,7 @@ class WriteSession {
     std::uint64_t sequence = 0;
     std::uint64_t acknowledged = 0;
 
-    [[nodiscard]] kv::rpc::Metadata metadata() const;
+    [[nodiscard]] rpc::Metadata metadata() const;
   };
   /// Returns the next sequence number, or nothing if there is no session.
   std::optional<WriteId> begin();
@@ -39,4 +39,4 @@ class WriteSession {
   std::set<std::uint64_t> in_flight_;
 };
 
-}  // namespace tools::kvctl
+}  // namespace kv::client

@@ -28,7 +28,11 @@ class ChannelImpl final : public Channel {
              std::function<void(UnaryResult)> done) override {
     start({std::string(path), std::move(options), std::move(request), std::move(done), std::nullopt});
   }
-  UnaryResult call(std::string_view path, std::string request, CallOptions options) override;
+  UnaryResult call(std::string_view path, std::string request, CallOptions options) override {
+    return cancellable_call(path, std::move(request), std::move(options), {});
+  }
+  UnaryResult cancellable_call(std::string_view path, std::string request, CallOptions options,
+                               const std::stop_token& stop) override;
   std::shared_ptr<ClientStream> stream(std::string_view path, CallOptions options,
                                        StreamEvents events) override {
     return start({std::string(path), std::move(options), {}, nullptr, std::move(events)});
@@ -46,11 +50,13 @@ class ChannelImpl final : public Channel {
   std::shared_ptr<ClientConnection> connection_;  // shared with the event loop and with calls
 };
 
-UnaryResult ChannelImpl::call(std::string_view path, std::string request, CallOptions options) {
+UnaryResult ChannelImpl::cancellable_call(std::string_view path, std::string request, CallOptions options,
+                                          const std::stop_token& stop) {
   std::promise<UnaryResult> promise;
   auto result = promise.get_future();
-  unary(path, std::move(request), std::move(options),
-        [&promise](UnaryResult outcome) { promise.set_value(std::move(outcome)); });
+  const auto done = [&promise](UnaryResult outcome) { promise.set_value(std::move(outcome)); };
+  const auto started = start({std::string(path), std::move(options), std::move(request), done, std::nullopt});
+  const std::stop_callback cancel(stop, [&started] { started->cancel(); });
   return result.get();
 }
 

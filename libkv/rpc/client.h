@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -91,6 +92,11 @@ class Channel {
                                                StreamEvents events) = 0;
   /// False after the connection was lost. Channels do not reconnect.
   [[nodiscard]] virtual bool connected() const = 0;
+  /// Like call(), but cancels the call when `stop` is requested.
+  virtual UnaryResult cancellable_call(std::string_view path, std::string request, CallOptions options,
+                                       const std::stop_token& /*stop*/) {
+    return call(path, std::move(request), std::move(options));
+  }
 };
 
 }  // namespace kv::rpc

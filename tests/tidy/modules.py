@@ -27,11 +27,12 @@ MODULES = {
     "libkv/server": ("kv_server", ["raft_base", "raft_core", "raft_node", "kv_mvcc", "kv_auth", "kv_lease", "kv_session", "kv_machine", "kv_watch"]),
     "libkv/rpc": ("kv_rpc", ["raft_base", "raft_socket"]),
     "libkv/api/proto": ("kv_proto", []),
+    "libkv/client": ("kv_client", ["raft_base", "kv_proto", "kv_rpc"]),
     "libkv/api": ("kv_api", ["raft_base", "kv_proto", "kv_rpc", "kv_server", "kv_machine", "kv_auth", "kv_etcd", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot", "kv_watch"]),
     "libkv/gateway": ("kv_gateway", ["kv_api"]),
     "libkv/directory": ("kv_directory", ["raft_disk"]),
     "libkv/member": ("kv_member", ["kv_directory", "kv_gateway", "raft_founding"]),
-    "tools/common": ("tools_common", ["raft_base"]),
+    "tools/common": ("tools_common", ["raft_base", "kv_client"]),
     "tools/archive": ("tools_archive", ["raft_base", "raft_core", "tools_common"]),
 }
 # These modules use the data types of core, but not the algorithm.

@@ -1,9 +1,10 @@
-# Code that the programs have in common. It uses neither the network nor the key-value store.
+# Code that the programs have in common.
 kvd_module(tools_common
   SOURCES
     atomic_file.cc
     completion.cc
     completion_script.cc
+    connection.cc
     error_exit.cc
     escape.cc
     format.cc
@@ -23,4 +24,4 @@ kvd_module(tools_common
     suggestion.cc
     table.cc
     timestamp.cc
-  LINKS raft_base Boost::program_options OpenSSL::Crypto)
+  LINKS raft_base kv_client Boost::program_options OpenSSL::Crypto)

@@ -2,11 +2,15 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <string>
 
 #include "tools/common/outcome.h"
 
 namespace tools {
+
+/// Shows `prompt` and reads a password without displaying it. Fails if there is no terminal.
+using AskSecret = std::function<Outcome<std::string>(const std::string& prompt)>;
 
 /// Maximum length of a password. Terminals deliver no longer lines.
 inline constexpr std::size_t kPasswordBytesMax = 4096;

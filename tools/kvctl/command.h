@@ -36,6 +36,13 @@ struct Context {
   }
 };
 
+/// For the failure of a read that precedes a write: kExitTimeout becomes kExitTemporary, which means that
+/// nothing was applied.
+inline Failure mark_not_applied(Failure failure) {
+  if (failure.exit != kExitTimeout) return failure;
+  return {kExitTemporary, "the request was not applied: " + failure.text};
+}
+
 struct Command {
   CommandSpec spec;
   /// Returns the exit code, or a failure, which is printed as "Error: …".

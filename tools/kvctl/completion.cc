@@ -45,8 +45,7 @@ std::vector<std::string> find_keys(Client& client, const std::string& begin) {
 }
 
 std::vector<std::string> find_members(Client& client) {
-  const auto members =
-      client.call<etcdserverpb::MemberListResponse>(kMemberList, etcdserverpb::MemberListRequest());
+  const auto members = client.call(etcdserverpb::MemberListRequest());
   std::vector<std::string> names;
   if (!members) return names;
   for (const auto& member : members->members()) names.push_back(member.name());
@@ -59,17 +58,13 @@ std::vector<std::string> find_values(const std::vector<std::string>& words, cons
                                      std::string_view placeholder, const std::string& begin) {
   const bool keys = placeholder == "KEY" || placeholder == "RANGE_END" || placeholder.starts_with("PREFIX");
   if (!keys && placeholder != "MEMBER") return {};
-  const auto parsed = OptionParser({}, common_options())
-                          .parse(connection_options(words), environment, environment_prefixes());
+  const auto parsed =
+      OptionParser({}, common_options()).parse(connection_options(words), environment, kClientPrefixes);
   if (!parsed) return {};
   auto settings = read_settings(*parsed);
-  auto credentials = read_credentials(*parsed, "user", "password", {});
-  if (!settings || !credentials) return {};
-  settings->user = std::move(credentials->user);
-  settings->password = std::move(credentials->password);
+  if (!settings || !read_credentials(*parsed, "user", "password", {}, *settings)) return {};
   settings->timeout = settings->dial_timeout = kTimeLimit;
-  const std::unique_ptr<Dialer> dialer = make_dialer(*settings);
-  Client client(*settings, *dialer, nullptr);
+  Client client(*settings);
   return keys ? find_keys(client, begin) : find_members(client);
 }
 

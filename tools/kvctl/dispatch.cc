@@ -159,16 +159,11 @@ Outcome<ExitCode> run_command(const Command& command, std::vector<std::string> w
   std::vector<std::string> to_run;
   if (command.spec.runs_command) to_run = split_off_command(words);
   const OptionParser parser(command.spec.options, common_options());
-  TRY_ASSIGN(const ParsedOptions parsed, parser.parse(words, environment, environment_prefixes()));
+  TRY_ASSIGN(const ParsedOptions parsed, parser.parse(words, environment, kClientPrefixes));
   TRY(check_arguments(command.spec, parsed.arguments().size()));
   TRY_ASSIGN(Settings settings, read_settings(parsed));
-  if (!command.offline) {
-    TRY_ASSIGN(Credentials credentials, read_credentials(parsed, "user", "password", io.ask_secret));
-    settings.user = std::move(credentials.user);
-    settings.password = std::move(credentials.password);
-  }
-  const std::unique_ptr<Dialer> dialer = make_dialer(settings);
-  Client client(settings, *dialer, settings.debug ? &io.err : nullptr);
+  if (!command.offline) TRY(read_credentials(parsed, "user", "password", io.ask_secret, settings));
+  Client client(settings, settings.debug ? &io.err : nullptr);
   Context context{.settings = settings, .options = parsed, .command = to_run, .client = client, .io = io};
   auto outcome = command.run(context);
   if (!outcome && outcome.error().text == "etcdserver: user name is empty") {

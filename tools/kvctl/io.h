@@ -1,17 +1,13 @@
 // The input and output streams of a command.
 #pragma once
 
-#include <functional>
 #include <istream>
 #include <ostream>
 #include <string>
 
-#include "tools/common/outcome.h"
+#include "tools/common/password.h"
 
 namespace tools::kvctl {
-
-/// Shows `prompt` and reads a password without displaying it. Fails if there is no terminal.
-using AskSecret = std::function<Outcome<std::string>(const std::string& prompt)>;
 
 struct Io {
   std::istream& in;

@@ -23,11 +23,18 @@ add_library(kv_proto STATIC ${generated})
 target_include_directories(kv_proto SYSTEM PUBLIC ${PROJECT_BINARY_DIR}/proto)
 target_link_libraries(kv_proto PUBLIC kvd_flags protobuf::libprotobuf)
 
-# protoc generates no C++ code for services. methods.pb.h has their methods, as constants.
+# protoc generates no C++ code for services. methods.pb.h has their methods, as constants. The comment behind a method
+# says whether a client may repeat it (kv::Idempotency).
 set(count 0)
 foreach(proto ${protos})
   file(STRINGS ${proto} lines REGEX "^(package|service|  rpc) ")
   foreach(line IN LISTS lines)
+    set(idempotency kNotIdempotent)
+    if(line MATCHES "// idempotent$")
+      set(idempotency kIdempotent)
+    elseif(line MATCHES "// deduplicated$")
+      set(idempotency kDeduplicated)
+    endif()
     if(line MATCHES "^package (.+);")
       set(package ${CMAKE_MATCH_1})
       string(REPLACE . :: namespace ${package})
@@ -40,10 +47,13 @@ namespace ${namespace} {
 class ${CMAKE_MATCH_3};
 class ${CMAKE_MATCH_5};
 namespace ${service} {
-inline constexpr ::kv::RpcMethod<${CMAKE_MATCH_3}, ${CMAKE_MATCH_5}> ${CMAKE_MATCH_1}{\"/${package}.${service}/${CMAKE_MATCH_1}\"};
+inline constexpr ::kv::RpcMethod<${CMAKE_MATCH_3}, ${CMAKE_MATCH_5}> ${CMAKE_MATCH_1}{\"/${package}.${service}/${CMAKE_MATCH_1}\", ::kv::Idempotency::${idempotency}};
 }
-}  // namespace ${namespace}
 ")
+      if(NOT CMAKE_MATCH_4)
+        string(APPEND methods "constexpr auto method_of(const ${CMAKE_MATCH_3}&) { return ${service}::${CMAKE_MATCH_1}; }\n")
+      endif()
+      string(APPEND methods "}  // namespace ${namespace}\n")
     endif()
   endforeach()
 endforeach()

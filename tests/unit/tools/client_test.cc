@@ -7,6 +7,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/api/proto/sessions.pb.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 namespace {
@@ -18,9 +19,6 @@ using std::chrono::milliseconds;
 /// A clock that advances only when the client waits.
 struct VirtualTime {
   std::chrono::steady_clock::time_point now{std::chrono::hours(1)};
-  ClientClock clock() {
-    return {.now = [this] { return now; }, .pause = [this](milliseconds time) { now += time; }};
-  }
 };
 
 /// The behavior of one endpoint. It returns these responses in turn, and repeats the last one. Without
@@ -40,7 +38,7 @@ class ScriptedChannel final : public kv::rpc::Channel {
   ScriptedChannel(EndpointScript& script, VirtualTime& time) : script_(script), time_(time) {}
   UnaryResult call(std::string_view path, std::string, kv::rpc::CallOptions options) override {
     const milliseconds timeout = options.timeout.value_or(milliseconds(0));
-    if (path == kOpenSession.path) return open(timeout);
+    if (path == ::kvd::Sessions::Open.path) return open(timeout);
     script_.timeouts.push_back(timeout);
     script_.metadata.push_back(options.metadata);
     UnaryResult answer = script_.answers.front();
@@ -77,10 +75,16 @@ class ScriptedChannel final : public kv::rpc::Channel {
   VirtualTime& time_;
 };
 
-class ScriptedDialer final : public Dialer {
+class ScriptedDialer {
  public:
   explicit ScriptedDialer(VirtualTime& time) : time_(time) {}
-  raft::Result<std::shared_ptr<kv::rpc::Channel>> dial(const Endpoint& endpoint, milliseconds) override {
+  ClientHooks hooks() {
+    return {.now = [this] { return time_.now; },
+            .pause = [this](milliseconds time) { time_.now += time; },
+            .dial = [this](const Endpoint& endpoint) { return dial(endpoint); }};
+  }
+
+  raft::Result<std::shared_ptr<kv::rpc::Channel>> dial(const Endpoint& endpoint) {
     EndpointScript& script = scripts[endpoint.text];
     ++script.dials;
     if (script.answers.empty()) return raft::fail(error_code, endpoint.text, error_text);
@@ -104,18 +108,29 @@ UnaryResult no_response() {
   return failure(Code::kDeadlineExceeded, "context deadline exceeded");
 }
 
+/// Returns the response, or the error as kvctl reports it.
+Outcome<std::string> call_method(Client& client, const auto& method, const Until& until = {}) {
+  return outcome_of(client.call_serialized(method, method.idempotency, "q", until));
+}
+
 class ClientTest : public ::testing::Test {
  protected:
+  ClientTest() {
+    const Environment nothing = [](const std::string&) { return std::nullopt; };
+    settings = read_settings(OptionParser({}, common_options()).parse({}, nothing, {}).value()).value();
+    settings.endpoints = {{.text = "a"}, {.text = "b"}};
+  }
+
   Client& client() {
-    if (!client_) client_.emplace(settings, dialer, &log, time.clock());
+    if (!client_) client_.emplace(settings, &log, dialer.hooks());
     return *client_;
   }
-  Outcome<std::string> read() { return client().call(kRange, std::string("q")); }
-  Outcome<std::string> write() { return client().call(kPut, std::string("q")); }
+  Outcome<std::string> read() { return call_method(client(), etcdserverpb::KV::Range); }
+  Outcome<std::string> write() { return call_method(client(), etcdserverpb::KV::Put); }
 
   VirtualTime time;
   ScriptedDialer dialer{time};
-  Settings settings{.endpoints = {{.text = "a"}, {.text = "b"}}};
+  Settings settings;
   std::ostringstream log;
 
  private:
@@ -219,7 +234,7 @@ TEST_F(ClientTest, AWriteWithoutALeaderFailsTemporarily) {
 // unknown.
 TEST_F(ClientTest, MembershipChangesAreRetriedWhileTheClusterIsUnhealthy) {
   dialer.scripts["b"].answers = {answer("never asked")};
-  const auto add = [this] { return client().call(kMemberAdd, std::string("q")); };
+  const auto add = [this] { return call_method(client(), etcdserverpb::Cluster::MemberAdd); };
   const UnaryResult refusal = failure(Code::kUnavailable, "etcdserver: unhealthy cluster");
   dialer.scripts["a"].answers = {refusal, refusal, refusal, answer("added")};
   EXPECT_EQ(add().value(), "added");
@@ -280,8 +295,27 @@ TEST_F(ClientTest, WithoutATimeoutCallsHaveNoDeadline) {
 
 TEST_F(ClientTest, AnInvalidResponseIsAProtocolError) {
   dialer.scripts["a"].answers = {answer("\xff\xff")};
-  const auto outcome = client().call<etcdserverpb::RangeResponse>(kRange, etcdserverpb::RangeRequest());
+  const auto outcome = outcome_of(client().call(etcdserverpb::RangeRequest()));
   EXPECT_EQ(outcome.error().exit, kExitProtocol);
+}
+
+TEST_F(ClientTest, ADeadlineShortensTheTimeout) {
+  dialer.scripts["a"].answers = {no_response()};
+  EXPECT_EQ(call_method(client(), etcdserverpb::KV::Range, {time.now + milliseconds(300)}).error(),
+            (Failure{kExitTimeout, "timed out after 300ms: a: no response within 300ms"}));
+}
+
+TEST_F(ClientTest, NothingIsSentAfterTheDeadlineOrAStop) {
+  dialer.scripts["a"].answers = {answer("")};
+  std::stop_source stop;
+  stop.request_stop();
+  EXPECT_EQ(client().get("k", {time.now}).error().code, ErrorCode::kTimeout);
+  EXPECT_EQ(client().put("k", "v", {time.now}).error().code, ErrorCode::kTemporary);
+  EXPECT_EQ(client().put("k", "v", {.stop = stop.get_token()}).error().code, ErrorCode::kCancelled);
+  EXPECT_EQ(dialer.scripts["a"].dials, 0);
+  dialer.scripts["a"].sessions = {"s"};  // the client has not concluded that there are no sessions
+  ASSERT_TRUE(write());
+  EXPECT_EQ(dialer.scripts["a"].metadata.at(0).at(0).second, "s");
 }
 
 class ClientAuthentication : public ClientTest {
@@ -342,8 +376,8 @@ TEST_F(ClientAuthentication, FailsWithTheWrongPassword) {
 TEST_F(ClientAuthentication, SharesTheTokenWithAnotherClient) {
   dialer.scripts["a"].answers = {token("t"), answer("yes")};
   ASSERT_TRUE(read());
-  Client other(client(), settings, dialer);
-  ASSERT_TRUE(other.call(kRange, std::string("q")));
+  Client other(client(), settings);
+  ASSERT_TRUE(call_method(other, etcdserverpb::KV::Range));
   EXPECT_EQ(dialer.scripts["a"].metadata.back(), (kv::rpc::Metadata{{"token", "t"}}));
 }
 
@@ -426,8 +460,8 @@ TEST_F(ClientInSession, ARefusalByOneMemberLeavesTheOutcomeUnknown) {
     a.sessions = {"s", "another"};
     a.answers = {connection_lost()};
     b.answers = {refusal};
-    Client fresh(settings, dialer, nullptr, time.clock());
-    EXPECT_EQ(fresh.call(kPut, std::string("q")).error().exit, kExitUnknown) << refusal.status.message;
+    Client fresh(settings, nullptr, dialer.hooks());
+    EXPECT_EQ(call_method(fresh, etcdserverpb::KV::Put).error().exit, kExitUnknown) << refusal.status.message;
     a.sessions.clear();
   }
 }

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
-namespace tools::kvctl {
+namespace kv::client {
 namespace {
 
-using kv::rpc::Code;
+using rpc::Code;
 
 struct Row {
   Code code;
@@ -18,8 +18,8 @@ struct Row {
   ErrorClass write;
 };
 
-constexpr ErrorClass kTryLater{kExitTemporary, Retry::kAnywhere};
-constexpr ErrorClass kOutcomeUnknown{kExitUnknown};
+constexpr ErrorClass kTryLater{ErrorCode::kTemporary, Retry::kAnywhere};
+constexpr ErrorClass kOutcomeUnknown{ErrorCode::kOutcomeUnknown};
 
 /// The same result for reads and writes.
 Row same(Code code, std::string text, ErrorClass error_class) {
@@ -32,21 +32,21 @@ const std::vector<Row>& table() {
       {Code::kUnavailable,
        "connection closed",
        false,
-       {kExitUnavailable, Retry::kAnywhere},
-       {kExitUnavailable, Retry::kAnywhere}},
+       {ErrorCode::kUnreachable, Retry::kAnywhere},
+       {ErrorCode::kUnreachable, Retry::kAnywhere}},
       {Code::kDeadlineExceeded,
        "context deadline exceeded",
        false,
-       {kExitTimeout, Retry::kAnywhere},
-       {kExitTimeout, Retry::kAnywhere}},
+       {ErrorCode::kTimeout, Retry::kAnywhere},
+       {ErrorCode::kTimeout, Retry::kAnywhere}},
       // Refused by the server and certainly not applied; may succeed later or at another member.
       same(Code::kUnavailable, "etcdserver: no leader", kTryLater),
       same(Code::kUnavailable, "etcdserver: leader changed", kTryLater),
       same(Code::kResourceExhausted, "etcdserver: too many requests", kTryLater),
       same(Code::kUnknown, "etcdserver: too many requests", kTryLater),
       same(Code::kFailedPrecondition, "etcdserver: rpc not supported for learner",
-           {kExitTemporary, Retry::kElsewhere}),
-      same(Code::kUnavailable, "etcdserver: unhealthy cluster", {kExitTemporary, Retry::kLater}),
+           {ErrorCode::kTemporary, Retry::kElsewhere}),
+      same(Code::kUnavailable, "etcdserver: unhealthy cluster", {ErrorCode::kTemporary, Retry::kLater}),
       // May have been applied.
       {Code::kUnavailable, "etcdserver: request timed out", true, kTryLater, kOutcomeUnknown},
       {Code::kUnavailable, "etcdserver: request timed out, possibly due to connection lost", true, kTryLater,
@@ -56,62 +56,68 @@ const std::vector<Row>& table() {
       {Code::kDeadlineExceeded,
        "context deadline exceeded",
        true,
-       {kExitTimeout, Retry::kAnywhere},
+       {ErrorCode::kTimeout, Retry::kAnywhere},
        kOutcomeUnknown},
-      {Code::kUnknown, "context deadline exceeded", true, {kExitTimeout, Retry::kAnywhere}, kOutcomeUnknown},
+      {Code::kUnknown,
+       "context deadline exceeded",
+       true,
+       {ErrorCode::kTimeout, Retry::kAnywhere},
+       kOutcomeUnknown},
       {Code::kInternal,
        "stream terminated by RST_STREAM with error code: INTERNAL_ERROR",
        true,
-       {kExitSoftware},
+       {ErrorCode::kInternal},
        kOutcomeUnknown},
       {Code::kResourceExhausted,
        "stream terminated by RST_STREAM with error code: ENHANCE_YOUR_CALM",
        true,
-       {kExitTemporary},
+       {ErrorCode::kTemporary},
        kOutcomeUnknown},
-      {Code::kUnknown, "etcdserver: request cancelled", true, {kExitSoftware}, kOutcomeUnknown},
+      {Code::kUnknown, "etcdserver: request cancelled", true, {ErrorCode::kInternal}, kOutcomeUnknown},
       // The response of the server is final.
-      same(Code::kInvalidArgument, "etcdserver: key is not provided", {kExitUsage}),
-      same(Code::kInvalidArgument, "etcdserver: request is too large", {kExitLimit}),
-      same(Code::kInvalidArgument, "etcdserver: too many operations in txn request", {kExitLimit}),
-      same(Code::kInvalidArgument, "etcdserver: key not found", {kExitNo}),
-      same(Code::kNotFound, "etcdserver: requested lease not found", {kExitNo}),
-      same(Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted", {kExitLimit}),
-      same(Code::kOutOfRange, "etcdserver: mvcc: required revision is a future revision", {kExitLimit}),
-      same(Code::kResourceExhausted, "etcdserver: mvcc: database space exceeded", {kExitLimit}),
-      same(Code::kResourceExhausted, "grpc: received message larger than max (3 vs. 2)", {kExitLimit}),
-      same(Code::kFailedPrecondition, "etcdserver: lease already exists", {kExitConflict}),
-      same(Code::kFailedPrecondition, "etcdserver: not capable", {kExitProtocol}),
+      same(Code::kInvalidArgument, "etcdserver: key is not provided", {ErrorCode::kInvalidArgument}),
+      same(Code::kInvalidArgument, "etcdserver: request is too large", {ErrorCode::kLimit}),
+      same(Code::kInvalidArgument, "etcdserver: too many operations in txn request", {ErrorCode::kLimit}),
+      same(Code::kInvalidArgument, "etcdserver: key not found", {ErrorCode::kNotFound}),
+      same(Code::kNotFound, "etcdserver: requested lease not found", {ErrorCode::kNotFound}),
+      same(Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted",
+           {ErrorCode::kCompacted}),
+      same(Code::kOutOfRange, "etcdserver: mvcc: required revision is a future revision",
+           {ErrorCode::kLimit}),
+      same(Code::kResourceExhausted, "etcdserver: mvcc: database space exceeded", {ErrorCode::kLimit}),
+      same(Code::kResourceExhausted, "grpc: received message larger than max (3 vs. 2)", {ErrorCode::kLimit}),
+      same(Code::kFailedPrecondition, "etcdserver: lease already exists", {ErrorCode::kConflict}),
+      same(Code::kFailedPrecondition, "etcdserver: not capable", {ErrorCode::kProtocol}),
       same(Code::kFailedPrecondition,
            "etcdserver: not capable: it needs version 3, the cluster has 1: all members know it, and are "
            "about "
            "to agree on it",
            kTryLater),
-      same(Code::kPermissionDenied, "etcdserver: permission denied", {kExitNoPermission}),
-      same(Code::kUnauthenticated, "etcdserver: invalid auth token", {kExitNoPermission}),
-      same(Code::kInvalidArgument, "etcdserver: user name is empty", {kExitNoPermission}),
+      same(Code::kPermissionDenied, "etcdserver: permission denied", {ErrorCode::kNoPermission}),
+      same(Code::kUnauthenticated, "etcdserver: invalid auth token", {ErrorCode::kNoPermission}),
+      same(Code::kInvalidArgument, "etcdserver: user name is empty", {ErrorCode::kNoPermission}),
       same(Code::kInvalidArgument, "etcdserver: authentication failed, invalid user ID or password",
-           {kExitNoPermission}),
+           {ErrorCode::kNoPermission}),
       same(Code::kUnknown, "auth: authentication failed, password was given for no password user",
-           {kExitNoPermission}),
-      same(Code::kFailedPrecondition, "etcdserver: user name not found", {kExitNo}),
-      same(Code::kFailedPrecondition, "etcdserver: user name already exists", {kExitConflict}),
-      same(Code::kUnknown, "bcrypt: password length exceeds 72 bytes", {kExitLimit}),
-      same(Code::kResourceExhausted, "kvd: too many users", {kExitLimit}),
-      same(Code::kUnimplemented, "unknown service", {kExitProtocol}),
+           {ErrorCode::kNoPermission}),
+      same(Code::kFailedPrecondition, "etcdserver: user name not found", {ErrorCode::kNotFound}),
+      same(Code::kFailedPrecondition, "etcdserver: user name already exists", {ErrorCode::kConflict}),
+      same(Code::kUnknown, "bcrypt: password length exceeds 72 bytes", {ErrorCode::kLimit}),
+      same(Code::kResourceExhausted, "kvd: too many users", {ErrorCode::kLimit}),
+      same(Code::kUnimplemented, "unknown service", {ErrorCode::kProtocol}),
       // The state of this member has diverged; the others can respond.
-      same(Code::kDataLoss, "etcdserver: corrupt cluster", {kExitData, Retry::kElsewhere}),
+      same(Code::kDataLoss, "etcdserver: corrupt cluster", {ErrorCode::kCorruption, Retry::kElsewhere}),
   };
   return rows;
 }
 
 TEST(ErrorClass, ClassifiesEveryError) {
   for (const Row& row : table()) {
-    const kv::rpc::Status status{row.code, row.text};
+    const rpc::Status status{row.code, row.text};
     EXPECT_EQ(classify(status, row.sent, Idempotency::kIdempotent), row.read) << row.text;
     EXPECT_EQ(classify(status, row.sent, Idempotency::kNotIdempotent), row.write) << row.text;
     const ErrorClass once =
-        row.write == kOutcomeUnknown ? ErrorClass{kExitUnknown, Retry::kAnywhere} : row.write;
+        row.write == kOutcomeUnknown ? ErrorClass{ErrorCode::kOutcomeUnknown, Retry::kAnywhere} : row.write;
     EXPECT_EQ(classify(status, row.sent, Idempotency::kDeduplicated), once) << row.text;
   }
 }
@@ -136,4 +142,4 @@ TEST(ErrorClass, AForgottenResultIsUnknownAndNotRetried) {
 }
 
 }  // namespace
-}  // namespace tools::kvctl
+}  // namespace kv::client

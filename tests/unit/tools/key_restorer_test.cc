@@ -15,8 +15,7 @@ KeyState key_value(const std::string& key, const std::string& value, std::int64_
 TEST_F(Kvctl, KeysThatChangeDuringARestoreAreNotOverwritten) {
   Settings settings;
   settings.endpoints = {parse_endpoint(etcd.endpoint()).value()};
-  const auto dialer = make_dialer(settings);
-  Client client(settings, *dialer, nullptr);
+  Client client(settings);
   KeyRestorer restorer(client, false);
   run({"put", "changed", "now"});    // revision 2
   run({"put", "created", "now"});    // revision 3

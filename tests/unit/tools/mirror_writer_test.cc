@@ -25,8 +25,7 @@ class MirrorWriterTest : public Kvctl {
  protected:
   MirrorWriterTest() {
     settings_.endpoints = {parse_endpoint(etcd.endpoint()).value()};
-    dialer_ = make_dialer(settings_);
-    client_ = std::make_unique<Client>(settings_, *dialer_, nullptr);
+    client_ = std::make_unique<Client>(settings_);
   }
 
   MirrorWriter writer(std::size_t operations_max = 128) {
@@ -39,7 +38,6 @@ class MirrorWriterTest : public Kvctl {
   std::string everything() { return run({"get", "", "--prefix"}).out; }
 
   Settings settings_;
-  std::unique_ptr<Dialer> dialer_;
   std::unique_ptr<Client> client_;
 };
 
@@ -100,7 +98,7 @@ TEST_F(MirrorWriterTest, ADelayedTransactionHasNoEffect) {
   compare.set_target(etcdserverpb::Compare::MOD);
   compare.set_result(etcdserverpb::Compare::LESS);
   compare.set_mod_revision(2);
-  EXPECT_FALSE(client_->call<etcdserverpb::TxnResponse>(kTxn, request).value().succeeded());
+  EXPECT_FALSE(client_->call(request).value().succeeded());
 }
 
 TEST(EventCommand, ReceivesTheEventInItsEnvironment) {

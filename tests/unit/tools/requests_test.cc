@@ -26,11 +26,11 @@ Outcome<KeyRange> range_of(const std::vector<std::string>& words) {
 }
 
 TEST(KeyRange, APrefixEndsAfterItsLastKey) {
-  EXPECT_EQ(prefix_end("a"), "b");
-  EXPECT_EQ(prefix_end("a\xff\xff"), "b");
-  EXPECT_EQ(prefix_end("a\x7f"), "a\x80");
-  EXPECT_EQ(prefix_end("\xff"), "\0"s);
-  EXPECT_EQ(prefix_end(""), "\0"s);
+  EXPECT_EQ(prefix_range("a").range_end, "b");
+  EXPECT_EQ(prefix_range("a\xff\xff").range_end, "b");
+  EXPECT_EQ(prefix_range("a\x7f").range_end, "a\x80");
+  EXPECT_EQ(prefix_range("\xff").range_end, "\0"s);
+  EXPECT_EQ(prefix_range("").range_end, "\0"s);
 }
 
 TEST(KeyRange, AcceptsKeysInEveryEncoding) {
@@ -46,10 +46,10 @@ TEST(KeyRange, AnEmptyPrefixMeansAllKeys) {
     const auto range = range_of({"", option});
     ASSERT_TRUE(range);
     EXPECT_EQ(range->key, "\0"s);
-    EXPECT_TRUE(range->covers_all_keys());
+    EXPECT_TRUE(covers_all_keys(*range));
   }
-  EXPECT_FALSE(range_of({"a", "--from-key"})->covers_all_keys());
-  EXPECT_FALSE(range_of({""})->covers_all_keys());
+  EXPECT_FALSE(covers_all_keys(*range_of({"a", "--from-key"})));
+  EXPECT_FALSE(covers_all_keys(*range_of({""})));
 }
 
 TEST(KeyRange, RefusesContradictoryOptions) {

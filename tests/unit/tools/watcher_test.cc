@@ -6,8 +6,10 @@
 #include <sstream>
 #include <thread>
 
+#include "libkv/client/stream_connection.h"
 #include "tests/support/wait_limit.h"
 #include "tests/unit/tools/fake_watch_server.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 namespace {
@@ -23,14 +25,11 @@ class TestWatcher {
  public:
   explicit TestWatcher(const std::vector<const FakeWatchServer*>& servers,
                        WatchOptions options = {.range = {"k", ""}})
-      : settings_(settings_for(servers)),
-        dialer_(make_dialer(settings_)),
-        client_(settings_, *dialer_, nullptr),
-        watcher_(client_, notifier_, &notices_, std::move(options)) {}
+      : client_(settings_for(servers)), watcher_(client_, with_notices(std::move(options), notices_)) {}
 
   /// Returns the revisions of the events in the next response, or the failure as text.
   std::string next(std::chrono::milliseconds timeout = raft::testing::kWaitLimit) {
-    const auto response = watcher_.next(std::chrono::steady_clock::now() + timeout);
+    const auto response = outcome_of(watcher_.next({std::chrono::steady_clock::now() + timeout}));
     if (!response) return std::to_string(response.error().exit) + " " + response.error().text;
     if (!*response) return "nothing";
     std::string text;
@@ -53,10 +52,12 @@ class TestWatcher {
     return settings;
   }
 
-  const Settings settings_;
-  const std::unique_ptr<Dialer> dialer_;
+  static WatchOptions with_notices(WatchOptions options, std::ostream& notices) {
+    options.notices = &notices;
+    return options;
+  }
+
   Client client_;
-  Notifier notifier_;
   std::ostringstream notices_;
   Watcher watcher_;
 };
@@ -87,6 +88,7 @@ TEST(Watcher, ContinuesAfterAHiddenProgressNotification) {
   TestWatcher watch({&server});
   EXPECT_EQ(watch.next(), "9");
   EXPECT_EQ(server.received()[1].request.start_revision(), 9);
+  EXPECT_TRUE(server.received()[0].request.progress_notify());
 }
 
 TEST(Watcher, RestartsAtTheStartRevisionIfNoEventWasReceived) {
@@ -174,28 +176,32 @@ TEST(Watcher, StopsOnRequest) {
   const FakeWatchServer server({{{created_at(5)}, {}}});
   Settings settings;
   settings.endpoints = {parse_endpoint(server.endpoint()).value()};
-  const auto dialer = make_dialer(settings);
-  Client client(settings, *dialer, nullptr);
-  Notifier notifier;
-  bool stop = false;
-  Watcher watcher(client, notifier, nullptr, {.range = {"k", ""}});
+  Client client(settings);
+  std::stop_source stop;
+  Watcher watcher(client, {.range = {"k", ""}});
   ASSERT_TRUE(watcher.open().value());
-  std::thread stopper([&] {
-    const std::lock_guard lock(notifier.mutex);
-    stop = true;
-    notifier.changed.notify_all();
-  });
-  const auto response = watcher.next(SteadyTime::max(), [&stop] { return stop; });
+  std::thread stopper([&] { stop.request_stop(); });
+  const auto response = watcher.next({.stop = stop.get_token()});
   stopper.join();
   ASSERT_TRUE(response);
   EXPECT_FALSE(response->has_value());
+}
+
+TEST(Watcher, ContinuesWhileItIsPolledWithoutWaiting) {
+  const FakeWatchServer server({{{created_at(5)}, kStopped}, {{created_at(9), puts_at({6})}, {}}});
+  TestWatcher watch({&server});
+  const Until limit{std::chrono::steady_clock::now() + raft::testing::kWaitLimit};
+  std::string seen = "nothing";
+  while (seen == "nothing" && !limit.is_over()) seen = watch.next(milliseconds(0));
+  EXPECT_EQ(seen, "6");
+  EXPECT_EQ(server.received().size(), 2U);
 }
 
 TEST(Watcher, LimitsTheQueueOfResponses) {
   // The server sends more responses than the queue can hold. The connection is not read until there is space,
   // and no response is lost.
   StreamScript script{{created_at(1)}, {}};
-  const std::int64_t count = 4 * static_cast<std::int64_t>(kWatchQueueMax);
+  const std::int64_t count = 4 * static_cast<std::int64_t>(kStreamQueueMax);
   for (std::int64_t i = 2; i < 2 + count; ++i) script.responses.push_back(puts_at({i}));
   const FakeWatchServer server({script});
   TestWatcher watch({&server});

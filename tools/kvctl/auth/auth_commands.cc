@@ -8,11 +8,6 @@ namespace tools::kvctl {
 namespace {
 
 // These calls are idempotent, so they can be retried.
-constexpr Method kAuthEnable{etcdserverpb::Auth::AuthEnable, Idempotency::kIdempotent};
-constexpr Method kAuthDisable{etcdserverpb::Auth::AuthDisable, Idempotency::kIdempotent};
-constexpr Method kAuthStatus{etcdserverpb::Auth::AuthStatus, Idempotency::kIdempotent};
-constexpr Method kAddRootRole{etcdserverpb::Auth::RoleAdd, Idempotency::kIdempotent};
-constexpr Method kGrantRootRole{etcdserverpb::Auth::UserGrantRole, Idempotency::kIdempotent};
 
 constexpr const char* kRoot = "root";
 
@@ -20,21 +15,21 @@ constexpr const char* kRoot = "root";
 Outcome<void> grant_root_role(Client& client) {
   etcdserverpb::AuthRoleAddRequest role;
   role.set_name(kRoot);
-  const auto added = client.call<etcdserverpb::AuthRoleAddResponse>(kAddRootRole, role);
+  const auto added = client.call(role, {}, kv::Idempotency::kIdempotent);
   if (!added && added.error().text != "etcdserver: role name already exists") return refuse(added.error());
   etcdserverpb::AuthUserGrantRoleRequest grant;
   grant.set_user(kRoot);
   grant.set_role(kRoot);
-  TRY(client.call<etcdserverpb::AuthUserGrantRoleResponse>(kGrantRootRole, grant));
+  TRY(client.call(grant, {}, kv::Idempotency::kIdempotent));
   return {};
 }
 
 Outcome<ExitCode> run_enable(Context& context) {
   const etcdserverpb::AuthEnableRequest request;
-  auto enabled = context.client.call<etcdserverpb::AuthEnableResponse>(kAuthEnable, request);
+  auto enabled = context.client.call(request);
   if (!enabled && enabled.error().text == "etcdserver: root user does not have root role") {
     TRY(grant_root_role(context.client));
-    enabled = context.client.call<etcdserverpb::AuthEnableResponse>(kAuthEnable, request);
+    enabled = context.client.call(request);
   }
   if (!enabled && enabled.error().text == "etcdserver: root user does not exist") {
     enabled.error().text += "; add it first: kvctl user add root";
@@ -45,16 +40,14 @@ Outcome<ExitCode> run_enable(Context& context) {
 }
 
 Outcome<ExitCode> run_disable(Context& context) {
-  TRY(context.client.call<etcdserverpb::AuthDisableResponse>(kAuthDisable,
-                                                             etcdserverpb::AuthDisableRequest()));
+  TRY(context.client.call(etcdserverpb::AuthDisableRequest()));
   context.io.out << "Authentication Disabled\n";
   return kExitOk;
 }
 
 Outcome<ExitCode> run_auth_status(Context& context) {
   TRY(check_response_format(context.settings));
-  TRY_ASSIGN(const auto status, context.client.call<etcdserverpb::AuthStatusResponse>(
-                                    kAuthStatus, etcdserverpb::AuthStatusRequest()));
+  TRY_ASSIGN(const auto status, context.client.call(etcdserverpb::AuthStatusRequest()));
   const std::string enabled = status.enabled() ? "true" : "false";
   const std::string revision = std::to_string(status.authrevision());
   show_response(context, status, "Authentication Status: " + enabled + "\nAuthRevision: " + revision + "\n",

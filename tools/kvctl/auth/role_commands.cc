@@ -10,13 +10,6 @@
 namespace tools::kvctl {
 namespace {
 
-constexpr Method kRoleAdd{etcdserverpb::Auth::RoleAdd, Idempotency::kNotIdempotent};
-constexpr Method kRoleDelete{etcdserverpb::Auth::RoleDelete, Idempotency::kNotIdempotent};
-constexpr Method kRoleGet{etcdserverpb::Auth::RoleGet, Idempotency::kIdempotent};
-constexpr Method kRoleList{etcdserverpb::Auth::RoleList, Idempotency::kIdempotent};
-constexpr Method kGrantPermission{etcdserverpb::Auth::RoleGrantPermission, Idempotency::kNotIdempotent};
-constexpr Method kRevokePermission{etcdserverpb::Auth::RoleRevokePermission, Idempotency::kNotIdempotent};
-
 constexpr std::array kPermissionOptions = {
     OptionSpec{.name = "prefix", .help = "all keys that start with KEY"},
     OptionSpec{.name = "from-key", .help = "all keys greater than or equal to KEY"},
@@ -38,7 +31,7 @@ Outcome<KeyRange> permission_range(const ParsedOptions& options, std::size_t fir
   } else if (from_key || (prefix && range.key.empty())) {
     range.range_end = std::string(1, '\0');
   } else if (prefix) {
-    range.range_end = prefix_end(range.key);
+    range.range_end = prefix_range(range.key).range_end;
   }
   if (range.key.empty()) range.key = std::string(1, '\0');
   return range;
@@ -56,7 +49,7 @@ Outcome<ExitCode> run_role_add(Context& context) {
   TRY(check_response_format(context.settings));
   etcdserverpb::AuthRoleAddRequest request;
   request.set_name(context.options.arguments()[0]);
-  TRY_ASSIGN(const auto response, context.client.call<etcdserverpb::AuthRoleAddResponse>(kRoleAdd, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   show_response(context, response, "Role " + request.name() + " created\n");
   return kExitOk;
 }
@@ -65,8 +58,7 @@ Outcome<ExitCode> run_role_delete(Context& context) {
   TRY(check_response_format(context.settings));
   etcdserverpb::AuthRoleDeleteRequest request;
   request.set_role(context.options.arguments()[0]);
-  TRY_ASSIGN(const auto response,
-             context.client.call<etcdserverpb::AuthRoleDeleteResponse>(kRoleDelete, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   show_response(context, response, "Role " + request.role() + " deleted\n");
   return kExitOk;
 }
@@ -75,15 +67,14 @@ Outcome<ExitCode> run_role_get(Context& context) {
   TRY(check_response_format(context.settings));
   etcdserverpb::AuthRoleGetRequest request;
   request.set_role(context.options.arguments()[0]);
-  TRY_ASSIGN(const auto response, context.client.call<etcdserverpb::AuthRoleGetResponse>(kRoleGet, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   show_role(context, request.role(), response);
   return kExitOk;
 }
 
 Outcome<ExitCode> run_role_list(Context& context) {
   TRY(check_response_format(context.settings));
-  TRY_ASSIGN(const auto response, context.client.call<etcdserverpb::AuthRoleListResponse>(
-                                      kRoleList, etcdserverpb::AuthRoleListRequest()));
+  TRY_ASSIGN(const auto response, context.client.call(etcdserverpb::AuthRoleListRequest()));
   show_response(context, response, names_text(response.roles()), names_field("Roles", response.roles()));
   return kExitOk;
 }
@@ -97,8 +88,7 @@ Outcome<ExitCode> run_grant_permission(Context& context) {
   request.mutable_perm()->set_permtype(type);
   request.mutable_perm()->set_key(std::move(range.key));
   request.mutable_perm()->set_range_end(std::move(range.range_end));
-  TRY_ASSIGN(const auto response,
-             context.client.call<etcdserverpb::AuthRoleGrantPermissionResponse>(kGrantPermission, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   show_response(context, response, "Role " + request.name() + " updated\n");
   return kExitOk;
 }
@@ -117,8 +107,7 @@ Outcome<ExitCode> run_revoke_permission(Context& context) {
   TRY_ASSIGN(const KeyRange range, permission_range(context.options, 1));
   request.set_key(range.key);
   request.set_range_end(range.range_end);
-  TRY_ASSIGN(const auto response,
-             context.client.call<etcdserverpb::AuthRoleRevokePermissionResponse>(kRevokePermission, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   show_response(context, response,
                 "Permission of " + revoked_text(context.options.arguments()[1], range) +
                     " is revoked from role " + request.role() + "\n");

@@ -11,15 +11,6 @@
 namespace tools::kvctl {
 namespace {
 
-constexpr Method kUserAdd{etcdserverpb::Auth::UserAdd, Idempotency::kNotIdempotent};
-constexpr Method kUserDelete{etcdserverpb::Auth::UserDelete, Idempotency::kNotIdempotent};
-constexpr Method kUserGet{etcdserverpb::Auth::UserGet, Idempotency::kIdempotent};
-constexpr Method kUserList{etcdserverpb::Auth::UserList, Idempotency::kIdempotent};
-constexpr Method kUserChangePassword{etcdserverpb::Auth::UserChangePassword, Idempotency::kNotIdempotent};
-constexpr Method kUserGrantRole{etcdserverpb::Auth::UserGrantRole, Idempotency::kNotIdempotent};
-constexpr Method kUserRevokeRole{etcdserverpb::Auth::UserRevokeRole, Idempotency::kNotIdempotent};
-constexpr Method kRoleOfUser{etcdserverpb::Auth::RoleGet, Idempotency::kIdempotent};
-
 constexpr OptionSpec kInteractive{.name = "interactive",
                                   .help = "prompt for the password; =false reads it from standard input",
                                   .default_value = "true"};
@@ -107,7 +98,7 @@ Outcome<etcdserverpb::AuthUserAddRequest> new_user_request(Context& context) {
 Outcome<ExitCode> run_user_add(Context& context) {
   TRY(check_response_format(context.settings));
   TRY_ASSIGN(const auto request, new_user_request(context));
-  TRY_ASSIGN(const auto response, context.client.call<etcdserverpb::AuthUserAddResponse>(kUserAdd, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   show_response(context, response, "User " + request.name() + " created\n");
   return kExitOk;
 }
@@ -116,8 +107,7 @@ Outcome<ExitCode> run_user_delete(Context& context) {
   TRY(check_response_format(context.settings));
   etcdserverpb::AuthUserDeleteRequest request;
   request.set_name(context.options.arguments()[0]);
-  TRY_ASSIGN(const auto response,
-             context.client.call<etcdserverpb::AuthUserDeleteResponse>(kUserDelete, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   show_response(context, response, "User " + request.name() + " deleted\n");
   return kExitOk;
 }
@@ -129,8 +119,7 @@ Outcome<ExitCode> show_details(Context& context, const std::string& user,
   for (const std::string& role : response.roles()) {
     etcdserverpb::AuthRoleGetRequest request;
     request.set_role(role);
-    TRY_ASSIGN(const auto details,
-               context.client.call<etcdserverpb::AuthRoleGetResponse>(kRoleOfUser, request));
+    TRY_ASSIGN(const auto details, context.client.call(request));
     context.io.out << '\n';
     show_role(context, role, details);
   }
@@ -141,7 +130,7 @@ Outcome<ExitCode> run_user_get(Context& context) {
   TRY(check_response_format(context.settings));
   etcdserverpb::AuthUserGetRequest request;
   request.set_name(context.options.arguments()[0]);
-  TRY_ASSIGN(const auto response, context.client.call<etcdserverpb::AuthUserGetResponse>(kUserGet, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   if (context.options.is_on("detail")) return show_details(context, request.name(), response);
   std::string roles;
   for (const std::string& role : response.roles()) roles += " " + role;
@@ -152,8 +141,7 @@ Outcome<ExitCode> run_user_get(Context& context) {
 
 Outcome<ExitCode> run_user_list(Context& context) {
   TRY(check_response_format(context.settings));
-  TRY_ASSIGN(const auto response, context.client.call<etcdserverpb::AuthUserListResponse>(
-                                      kUserList, etcdserverpb::AuthUserListRequest()));
+  TRY_ASSIGN(const auto response, context.client.call(etcdserverpb::AuthUserListRequest()));
   show_response(context, response, names_text(response.users()), names_field("Users", response.users()));
   return kExitOk;
 }
@@ -163,8 +151,7 @@ Outcome<ExitCode> run_user_passwd(Context& context) {
   etcdserverpb::AuthUserChangePasswordRequest request;
   request.set_name(context.options.arguments()[0]);
   TRY_ASSIGN(*request.mutable_password(), new_password(context, request.name()));
-  TRY_ASSIGN(const auto response,
-             context.client.call<etcdserverpb::AuthUserChangePasswordResponse>(kUserChangePassword, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   show_response(context, response, "Password updated\n");
   return kExitOk;
 }
@@ -174,8 +161,7 @@ Outcome<ExitCode> run_grant_role(Context& context) {
   etcdserverpb::AuthUserGrantRoleRequest request;
   request.set_user(context.options.arguments()[0]);
   request.set_role(context.options.arguments()[1]);
-  TRY_ASSIGN(const auto response,
-             context.client.call<etcdserverpb::AuthUserGrantRoleResponse>(kUserGrantRole, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   show_response(context, response, "Role " + request.role() + " is granted to user " + request.user() + "\n");
   return kExitOk;
 }
@@ -185,8 +171,7 @@ Outcome<ExitCode> run_revoke_role(Context& context) {
   etcdserverpb::AuthUserRevokeRoleRequest request;
   request.set_name(context.options.arguments()[0]);
   request.set_role(context.options.arguments()[1]);
-  TRY_ASSIGN(const auto response,
-             context.client.call<etcdserverpb::AuthUserRevokeRoleResponse>(kUserRevokeRole, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   show_response(context, response,
                 "Role " + request.role() + " is revoked from user " + request.name() + "\n");
   return kExitOk;

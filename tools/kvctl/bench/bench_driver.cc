@@ -6,13 +6,14 @@
 
 namespace tools::kvctl {
 
-BenchDriver::BenchDriver(const Settings& settings, std::size_t threads) : settings_(settings) {
-  for (std::size_t i = 0; i < threads; ++i) dialers_.push_back(make_dialer(settings));
+BenchDriver::BenchDriver(const kv::client::Settings& settings, std::size_t threads) : settings_(settings) {
+  for (std::size_t i = 0; i < threads; ++i) loops_.push_back(kv::rpc::ClientLoop::create());
 }
 
 Outcome<std::shared_ptr<kv::rpc::Channel>> BenchDriver::connect(std::size_t number, std::size_t thread) {
   const Endpoint& endpoint = settings_.endpoints[number % settings_.endpoints.size()];
-  auto channel = dialers_[thread]->dial(endpoint, settings_.dial_timeout);
+  auto channel = kv::rpc::Channel::connect(*loops_[thread],
+                                           channel_options(settings_, endpoint, settings_.dial_timeout));
   if (channel) return std::move(*channel);
   return refuse(kExitUnavailable, endpoint.text + ": could not connect: " + channel.error().what);
 }

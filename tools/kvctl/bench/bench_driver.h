@@ -9,14 +9,14 @@
 #include <vector>
 
 #include "libkv/client/settings.h"
-#include "tools/common/outcome.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 
 class BenchDriver {
  public:
   /// `threads` is the number of event loops. `settings` must outlive this object.
-  BenchDriver(const Settings& settings, std::size_t threads);
+  BenchDriver(const kv::client::Settings& settings, std::size_t threads);
 
   /// Opens a connection, which the event loop number `thread` serves. Consecutive numbers connect to the
   /// endpoints in turn.
@@ -26,11 +26,11 @@ class BenchDriver {
   Outcome<void> wait_until(const std::function<bool()>& done,
                            const std::function<Outcome<std::uint64_t>()>& step) const;
   /// Cancels all calls and ends the event loops.
-  void stop() { dialers_.clear(); }
+  void stop() { loops_.clear(); }
 
  private:
-  const Settings& settings_;
-  std::vector<std::unique_ptr<Dialer>> dialers_;  // each has an event loop
+  const kv::client::Settings& settings_;
+  std::vector<std::unique_ptr<kv::rpc::ClientLoop>> loops_;
 };
 
 }  // namespace tools::kvctl

@@ -130,7 +130,7 @@ Outcome<void> ControlPlane::connect() {
 void ControlPlane::watch(kv::rpc::Channel& channel, const std::string& prefix) {
   etcdserverpb::WatchRequest request;
   request.mutable_create_request()->set_key(prefix);
-  request.mutable_create_request()->set_range_end(prefix_end(prefix));
+  request.mutable_create_request()->set_range_end(prefix_range(prefix).range_end);
   watches_.push_back(channel.stream(etcdserverpb::Watch::Watch, token_.options(),
                                     {.on_message = [this](const std::string& bytes) { on_events(bytes); },
                                      .on_done =
@@ -247,9 +247,9 @@ void ControlPlane::send(const DueCall& due) {
     request = request_for(due);
     ++unanswered_;
   }
-  const std::string_view path = due.call == kListPods      ? kRange.path
-                                : due.call == kRecordEvent ? kPut.path
-                                                           : kTxn.path;
+  const std::string_view path = due.call == kListPods      ? etcdserverpb::KV::Range.path
+                                : due.call == kRecordEvent ? etcdserverpb::KV::Put.path
+                                                           : etcdserverpb::KV::Txn.path;
   channels_[next_channel_++ % channels_.size()]->unary(
       path, std::move(request), token_.options(),
       [this, due](const kv::rpc::UnaryResult& result) { on_response(due, result); });
@@ -274,7 +274,7 @@ std::string make_object(std::size_t size) {
 std::string ControlPlane::list_request() {
   etcdserverpb::RangeRequest request;
   request.set_key(list_from_);
-  request.set_range_end(prefix_end(prefix_of("pods")));
+  request.set_range_end(prefix_range(prefix_of("pods")).range_end);
   request.set_limit(kListPage);
   request.set_revision(list_revision_);
   return request.SerializeAsString();

@@ -10,8 +10,8 @@
 
 #include "libkv/client/client.h"
 #include "tools/common/histogram.h"
-#include "tools/common/outcome.h"
 #include "tools/kvctl/bench/bench_plan.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 

@@ -198,7 +198,7 @@ std::string serialize(const BenchPlan& plan, const std::string& key) {
   request.set_revision(plan.revision);
   request.set_serializable(plan.serializable);
   if (plan.operation == BenchOperation::kRanges) {
-    request.set_range_end(plan.span == 0 ? prefix_end(plan.prefix) : key);
+    request.set_range_end(plan.span == 0 ? prefix_range(plan.prefix).range_end : key);
     request.set_limit(plan.range_limit);
   }
   return request.SerializeAsString();
@@ -208,14 +208,14 @@ std::string_view path_of(BenchOperation operation) {
   switch (operation) {
     case BenchOperation::kPuts:
     case BenchOperation::kWatches:
-      return kPut.path;
+      return etcdserverpb::KV::Put.path;
     case BenchOperation::kTxns:
     case BenchOperation::kCreates:
     case BenchOperation::kUpdates:
-      return kTxn.path;
+      return etcdserverpb::KV::Txn.path;
     case BenchOperation::kGets:
     case BenchOperation::kRanges:
-      return kRange.path;
+      return etcdserverpb::KV::Range.path;
     case BenchOperation::kLeaseGrants:
     case BenchOperation::kLeaseKeepAlives:
       return kLeaseGrantPath;

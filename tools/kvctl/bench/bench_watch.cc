@@ -89,7 +89,7 @@ class BenchWatcher {
                                   }});
     etcdserverpb::WatchRequest request;
     request.mutable_create_request()->set_key(shared_.plan.prefix);
-    request.mutable_create_request()->set_range_end(prefix_end(shared_.plan.prefix));
+    request.mutable_create_request()->set_range_end(prefix_range(shared_.plan.prefix).range_end);
     stream_->send(request.SerializeAsString());
   }
   /// Creates the watch again if its token was refused and has been replaced. Called by the main thread.
@@ -178,7 +178,7 @@ class BenchWriter {
                                                  shared_.plan.key_space));
     request.mutable_value()->resize(shared_.plan.value_bytes);
     std::memcpy(request.mutable_value()->data(), &stamp, sizeof(stamp));
-    channel_.unary(kPut.path, request.SerializeAsString(), shared_.token.options(),
+    channel_.unary(etcdserverpb::KV::Put.path, request.SerializeAsString(), shared_.token.options(),
                    [this](const kv::rpc::UnaryResult& result) { on_response(result.status); });
   }
 

@@ -8,14 +8,11 @@ namespace tools::kvctl {
 namespace {
 
 using etcdserverpb::DowngradeRequest;
-using etcdserverpb::DowngradeResponse;
-
-constexpr Method kDowngrade{etcdserverpb::Maintenance::Downgrade, Idempotency::kNotIdempotent};
 
 Outcome<ExitCode> run_downgrade_cancel(Context& context) {
   DowngradeRequest request;
   request.set_action(DowngradeRequest::CANCEL);
-  TRY_ASSIGN(const auto response, context.client.call<DowngradeResponse>(kDowngrade, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   show_response(context, response, "Downgrade cancel success, cluster version " + response.version() + "\n",
                 "\"Version\" : " + quote(response.version()) + "\n");
   return kExitOk;

@@ -8,23 +8,19 @@
 namespace tools::kvctl {
 namespace {
 
-using etcdserverpb::AlarmResponse;
 using etcdserverpb::HashKVResponse;
-using etcdserverpb::RangeResponse;
 using etcdserverpb::StatusResponse;
 
 Outcome<StatusResponse> query_status(Client& client, const Endpoint&) {
-  return client.call<StatusResponse>(kStatus, etcdserverpb::StatusRequest());
+  return outcome_of(client.call(etcdserverpb::StatusRequest()));
 }
 
 /// Returns why the endpoint is not healthy, or an empty string if it is. As for etcdctl, an endpoint is
 /// healthy if it serves a linearizable read and no alarm is active.
 std::string find_health_problem(Client& client) {
-  etcdserverpb::RangeRequest request;
-  request.set_key("health");
-  const auto response = client.call<RangeResponse>(kRange, request);
+  const auto response = client.get("health");
   if (!response && response.error().text != "etcdserver: permission denied") return response.error().text;
-  const auto alarms = client.call<AlarmResponse>(kAlarm, etcdserverpb::AlarmRequest());
+  const auto alarms = client.call(etcdserverpb::AlarmRequest());
   if (!alarms) return "unable to fetch the alarm list: " + alarms.error().text;
   std::string text;
   for (const auto& alarm : alarms->alarms()) text += " " + etcdserverpb::AlarmType_Name(alarm.alarm());
@@ -71,7 +67,7 @@ Outcome<ExitCode> run_hashkv(Context& context) {
   request.set_revision(context.options.number("rev"));
   return query_and_print<EndpointHash, HashKVResponse>(
       context, "hash",
-      [&request](Client& client, const Endpoint&) { return client.call<HashKVResponse>(kHashKv, request); });
+      [&request](Client& client, const Endpoint&) { return outcome_of(client.call(request)); });
 }
 
 constexpr auto kHashOptions =

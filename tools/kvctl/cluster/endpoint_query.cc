@@ -5,7 +5,7 @@ namespace tools::kvctl {
 Outcome<std::vector<Endpoint>> endpoints_to_query(Context& context) {
   if (!context.options.is_on("cluster")) return context.settings.endpoints;
   etcdserverpb::MemberListRequest request;
-  TRY_ASSIGN(const auto members, context.client.call<etcdserverpb::MemberListResponse>(kMemberList, request));
+  TRY_ASSIGN(const auto members, context.client.call(request));
   std::vector<Endpoint> endpoints;
   for (const auto& member : members.members()) {
     for (const std::string& url : member.clienturls()) {

@@ -10,7 +10,6 @@
 
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/endpoint_output.h"
-#include "tools/kvctl/single_endpoint_client.h"
 
 namespace tools::kvctl {
 
@@ -30,8 +29,8 @@ std::vector<Result> query_all(const Context& context, const std::vector<Endpoint
   pending.reserve(endpoints.size());
   for (const Endpoint& endpoint : endpoints) {
     pending.push_back(std::async(std::launch::async, [&context, &endpoint, query] {
-      SingleEndpointClient client(context.client, endpoint);
-      return query(*client, endpoint);
+      Client client = context.client.at(endpoint);
+      return query(client, endpoint);
     }));
   }
   std::vector<Result> results;

@@ -89,8 +89,7 @@ Outcome<ExitCode> check_promotion(const MemberAddResponse& response) {
 Outcome<ExitCode> run_list(Context& context) {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(!context.settings.serializable);
-  TRY_ASSIGN(const auto response,
-             context.client.call<etcdserverpb::MemberListResponse>(kMemberList, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   TRY(print_members(context.io.out, style_of(context.settings), response));
   return kExitOk;
 }
@@ -103,7 +102,7 @@ Outcome<ExitCode> run_add(Context& context) {
   add_urls(urls, request);
   request.set_islearner(promote || context.options.is_on("learner"));
   request.set_promotewhencaughtup(promote);
-  TRY_ASSIGN(const auto response, context.client.call<MemberAddResponse>(kMemberAdd, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   TRY(print_added(context, response, context.options.arguments()[0]));
   return promote ? check_promotion(response) : kExitOk;
 }
@@ -126,7 +125,7 @@ Outcome<ExitCode> run_replace(Context& context) {
   request.set_islearner(true);
   request.set_promotewhencaughtup(true);
   request.set_replaces(outgoing);
-  TRY_ASSIGN(const auto response, context.client.call<MemberAddResponse>(kMemberAdd, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   TRY(print_added(context, response, context.options.arguments()[1]));
   if (is_replaced(response, outgoing)) return kExitOk;
   return refuse(kExitProtocol,
@@ -136,10 +135,9 @@ Outcome<ExitCode> run_replace(Context& context) {
 }
 
 /// Sends a request that changes one member, and prints the response.
-template <class Response, class Request>
-Outcome<ExitCode> change(Context& context, const Method& method, const Request& request,
-                         std::string_view what) {
-  TRY_ASSIGN(const auto response, context.client.call<Response>(method, request));
+template <class Request>
+Outcome<ExitCode> change(Context& context, const Request& request, std::string_view what) {
+  TRY_ASSIGN(const auto response, context.client.call(request));
   TRY(print(
       context.io.out, style_of(context.settings),
       MemberChange{.response = response, .header = response.header(), .member = request.id(), .what = what}));
@@ -150,7 +148,7 @@ Outcome<ExitCode> run_remove(Context& context) {
   etcdserverpb::MemberRemoveRequest request;
   TRY_ASSIGN(const std::uint64_t id, member_to_change(context));
   request.set_id(id);
-  return change<etcdserverpb::MemberRemoveResponse>(context, kMemberRemove, request, "removed from");
+  return change(context, request, "removed from");
 }
 
 Outcome<ExitCode> run_update(Context& context) {
@@ -159,14 +157,14 @@ Outcome<ExitCode> run_update(Context& context) {
   TRY_ASSIGN(const std::uint64_t id, member_to_change(context));
   request.set_id(id);
   add_urls(urls, request);
-  return change<etcdserverpb::MemberUpdateResponse>(context, kMemberUpdate, request, "updated in");
+  return change(context, request, "updated in");
 }
 
 Outcome<ExitCode> run_promote(Context& context) {
   etcdserverpb::MemberPromoteRequest request;
   TRY_ASSIGN(const std::uint64_t id, member_to_change(context));
   request.set_id(id);
-  return change<etcdserverpb::MemberPromoteResponse>(context, kMemberPromote, request, "promoted in");
+  return change(context, request, "promoted in");
 }
 
 }  // namespace

@@ -58,7 +58,7 @@ Outcome<Member> find_member(const etcdserverpb::MemberListResponse& members, con
 Outcome<Member> find_member(Client& client, const std::string& text) {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);
-  TRY_ASSIGN(const auto members, client.call<etcdserverpb::MemberListResponse>(kMemberList, request));
+  TRY_ASSIGN(const auto members, client.call(request));
   return find_member(members, text);
 }
 

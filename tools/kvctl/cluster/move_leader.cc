@@ -3,7 +3,6 @@
 #include "tools/common/escape.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/single_endpoint_client.h"
 
 namespace tools::kvctl {
 namespace {
@@ -15,8 +14,7 @@ struct Leader {
 
 /// Asks an endpoint which member is the leader, and gets the client URLs of this member from the member list.
 Outcome<Leader> find_leader(Context& context, const etcdserverpb::MemberListResponse& members) {
-  TRY_ASSIGN(const auto status,
-             context.client.call<etcdserverpb::StatusResponse>(kStatus, etcdserverpb::StatusRequest()));
+  TRY_ASSIGN(const auto status, context.client.call(etcdserverpb::StatusRequest()));
   if (status.leader() == 0) return refuse(kExitTemporary, "the cluster has no leader; try again later");
   Leader leader{.id = status.leader(), .endpoints = {}};
   for (const auto& member : members.members()) {
@@ -33,17 +31,16 @@ Outcome<Leader> find_leader(Context& context, const etcdserverpb::MemberListResp
 }
 
 Outcome<ExitCode> run_move_leader(Context& context) {
-  TRY_ASSIGN(const auto members, context.client.call<etcdserverpb::MemberListResponse>(
-                                     kMemberList, etcdserverpb::MemberListRequest()));
+  TRY_ASSIGN(const auto members, context.client.call(etcdserverpb::MemberListRequest()));
   TRY_ASSIGN(const auto target, find_member(members, context.options.arguments()[0]));
   TRY_ASSIGN(const Leader leader, find_leader(context, members));
   for (const Endpoint& endpoint : leader.endpoints) {
-    SingleEndpointClient client(context.client, endpoint);
-    const auto status = client->call<etcdserverpb::StatusResponse>(kStatus, etcdserverpb::StatusRequest());
+    Client client = context.client.at(endpoint);
+    const auto status = client.call(etcdserverpb::StatusRequest());
     if (!status || status->header().member_id() != leader.id) continue;
     etcdserverpb::MoveLeaderRequest request;
     request.set_targetid(target.id());
-    TRY(client->call<etcdserverpb::MoveLeaderResponse>(kMoveLeader, request));
+    TRY(client.call(request));
     context.io.out << "Leadership transferred from " << id_text(leader.id) << " to " << id_text(target.id())
                    << '\n';
     return kExitOk;

@@ -8,13 +8,11 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/message_json.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/single_endpoint_client.h"
 
 namespace tools::kvctl {
 namespace {
 
 using etcdserverpb::AlarmResponse;
-using etcdserverpb::CompactionResponse;
 
 constexpr std::array kCompactionOptions = {
     OptionSpec{.name = "physical", .help = "wait until the server has removed the data from disk"},
@@ -50,14 +48,14 @@ Outcome<void> print_alarms(std::ostream& out, const Style& style, const AlarmRes
 
 Outcome<ExitCode> run_alarm_list(Context& context) {
   etcdserverpb::AlarmRequest request;  // by default GET, for all members
-  TRY_ASSIGN(const auto response, context.client.call<AlarmResponse>(kAlarm, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   TRY(print_alarms(context.io.out, style_of(context.settings), response));
   return kExitOk;
 }
 
 /// Disarms each active alarm separately, like etcdctl.
 Outcome<ExitCode> run_alarm_disarm(Context& context) {
-  TRY_ASSIGN(const auto raised, context.client.call<AlarmResponse>(kAlarm, etcdserverpb::AlarmRequest()));
+  TRY_ASSIGN(const auto raised, context.client.call(etcdserverpb::AlarmRequest()));
   AlarmResponse disarmed;
   *disarmed.mutable_header() = raised.header();
   for (const auto& alarm : raised.alarms()) {
@@ -65,7 +63,7 @@ Outcome<ExitCode> run_alarm_disarm(Context& context) {
     request.set_action(etcdserverpb::AlarmRequest::DEACTIVATE);
     request.set_memberid(alarm.memberid());
     request.set_alarm(alarm.alarm());
-    TRY_ASSIGN(const auto response, context.client.call<AlarmResponse>(kAlarm, request));
+    TRY_ASSIGN(const auto response, context.client.call(request));
     *disarmed.mutable_header() = response.header();
     disarmed.mutable_alarms()->MergeFrom(response.alarms());
   }
@@ -78,15 +76,14 @@ Outcome<ExitCode> run_defrag(Context& context) {
   TRY_ASSIGN(const auto endpoints, endpoints_to_query(context));
   std::optional<Failure> first;
   for (const Endpoint& endpoint : endpoints) {
-    SingleEndpointClient client(context.client, endpoint);
-    const auto answer =
-        client->call<etcdserverpb::DefragmentResponse>(kDefragment, etcdserverpb::DefragmentRequest());
+    Client client = context.client.at(endpoint);
+    const auto answer = client.call(etcdserverpb::DefragmentRequest());
     if (answer) {
       context.io.out << "Finished defragmenting etcd member[" << endpoint.text << "]\n";
     } else {
       context.io.err << "Failed to defragment etcd member[" << endpoint.text << "] (" << answer.error().text
                      << ")\n";
-      if (!first) first = answer.error();
+      if (!first) first = failure_of(answer.error());
     }
   }
   if (first) return refuse(std::move(*first));
@@ -103,7 +100,7 @@ Outcome<ExitCode> run_compaction(Context& context) {
   etcdserverpb::CompactionRequest request;
   request.set_revision(revision);
   request.set_physical(context.options.is_on("physical"));
-  TRY_ASSIGN(const auto response, context.client.call<CompactionResponse>(kCompact, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   static_cast<void>(response);
   context.io.out << "compacted revision " << revision << '\n';
   return kExitOk;

@@ -7,7 +7,6 @@
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/cluster/wait_loop.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/single_endpoint_client.h"
 
 namespace tools::kvctl {
 namespace {
@@ -17,11 +16,11 @@ constexpr std::array kTimeoutOption = {kWaitTimeout};
 Outcome<etcdserverpb::MemberListResponse> members(Client& client) {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);
-  return client.call<etcdserverpb::MemberListResponse>(kMemberList, request);
+  return outcome_of(client.call(request));
 }
 
 Outcome<etcdserverpb::StatusResponse> status(Client& client) {
-  return client.call<etcdserverpb::StatusResponse>(kStatus, etcdserverpb::StatusRequest());
+  return outcome_of(client.call(etcdserverpb::StatusRequest()));
 }
 
 /// A linearizable request succeeds only if there is a quorum.
@@ -45,8 +44,8 @@ Outcome<std::optional<std::string>> check_synced(Client& client, const etcdserve
   if (member.clienturls().empty()) return "the member has not started";
   TRY_ASSIGN(const auto cluster_status, status(client));
   TRY_ASSIGN(const Endpoint endpoint, parse_endpoint(member.clienturls(0)));
-  SingleEndpointClient member_client(client, endpoint);
-  TRY_ASSIGN(const auto member_status, status(*member_client));
+  Client member_client = client.at(endpoint);
+  TRY_ASSIGN(const auto member_status, status(member_client));
   if (member_status.leader() == 0) return "the member has no leader";
   if (member_status.raftappliedindex() < cluster_status.raftindex()) {
     return "the member has applied " + std::to_string(member_status.raftappliedindex()) + " of " +

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <thread>
 
-#include "libkv/client/error_class.h"
 #include "tools/common/units.h"
 
 namespace tools::kvctl {
@@ -30,9 +29,11 @@ Outcome<ExitCode> wait_until(Context& context, const ConditionCheck& check) {
     Settings settings = context.settings;
     settings.timeout =
         limit.count() == 0 ? kCheckTimeout : std::clamp(limit - waited, milliseconds(1), kCheckTimeout);
-    Client client(context.client, settings, context.client.dialer());
+    Client client(context.client, settings);
     auto missing = check(client);
-    if (!missing && !is_temporary(missing.error())) return refuse(std::move(missing.error()));
+    const ExitCode exit = missing ? kExitTemporary : missing.error().exit;
+    if (exit != kExitUnavailable && exit != kExitTemporary && exit != kExitTimeout)
+      return refuse(std::move(missing.error()));
     if (missing && !*missing) return kExitOk;
     const std::string& reason = missing ? **missing : missing.error().text;
     if (limit.count() != 0 && Clock::now() - began + kCheckInterval >= limit) {

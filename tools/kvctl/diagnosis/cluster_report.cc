@@ -22,9 +22,8 @@ struct EndpointReport {
 };
 
 EndpointReport read_endpoint(Client& client, const Endpoint& endpoint) {
-  EndpointReport report{.status = client.call<StatusResponse>(kStatus, etcdserverpb::StatusRequest()),
-                        .metrics = {},
-                        .clock = {}};
+  EndpointReport report{
+      .status = outcome_of(client.call(etcdserverpb::StatusRequest())), .metrics = {}, .clock = {}};
   if (!report.status) return report;
   const auto now = [] {
     return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch());
@@ -105,8 +104,7 @@ std::int64_t ClusterReport::revision() const {
 }
 
 Outcome<ClusterReport> read_cluster(const Context& context) {
-  TRY_ASSIGN(const auto members, context.client.call<etcdserverpb::MemberListResponse>(
-                                     kMemberList, etcdserverpb::MemberListRequest()));
+  TRY_ASSIGN(const auto members, context.client.call(etcdserverpb::MemberListRequest()));
   const std::vector<Endpoint> endpoints = all_endpoints(context, members);
   const auto reports = query_all<EndpointReport>(context, endpoints, read_endpoint);
   ClusterReport cluster{
@@ -132,8 +130,7 @@ Outcome<ClusterReport> read_cluster(const Context& context) {
       cluster.foreign_endpoints.push_back(endpoints[i].text);
   }
   if (!std::ranges::any_of(cluster.members, reports_alarm)) return cluster;
-  TRY_ASSIGN(const auto alarms,
-             context.client.call<etcdserverpb::AlarmResponse>(kAlarm, etcdserverpb::AlarmRequest()));
+  TRY_ASSIGN(const auto alarms, context.client.call(etcdserverpb::AlarmRequest()));
   cluster.alarms.assign(alarms.alarms().begin(), alarms.alarms().end());
   return cluster;
 }

@@ -30,8 +30,9 @@ Settings settings_for_updates(Settings settings) {
 class Observer {
  public:
   explicit Observer(const Context& context)
-      : client_(context.client, settings_for_updates(context.settings), context.client.dialer()),
-        context_{.settings = client_.settings(),
+      : settings_(settings_for_updates(context.settings)),
+        client_(context.client, settings_),
+        context_{.settings = settings_,
                  .options = context.options,
                  .command = context.command,
                  .client = client_,
@@ -55,6 +56,7 @@ class Observer {
     return busiest_prefixes(keys, kPrefixesShown);
   }
 
+  const Settings settings_;
   Client client_;
   const Context context_;
   std::optional<ClusterReport> last_;

@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "libkv/client/pages.h"
 #include "libkv/client/watcher.h"
-#include "tools/kvctl/process/notifier.h"
 
 namespace tools::kvctl {
 namespace {
@@ -18,13 +16,11 @@ Outcome<std::vector<std::string>> sample_written_keys(Client& client, std::int64
                                                       std::int64_t latest) {
   std::vector<std::string> keys;
   if (latest <= after) return keys;
-  Notifier notifier;
   Watcher watcher(
-      client, notifier, nullptr,
-      {.range = prefix_range(""), .revision = std::max(after, latest - kSampledRevisionsMax) + 1});
+      client, {.range = prefix_range(""), .revision = std::max(after, latest - kSampledRevisionsMax) + 1});
   const SteadyTime deadline = std::chrono::steady_clock::now() + kSampleTimeMax;
   while (watcher.next_revision() <= latest && keys.size() < kSampledKeysMax) {
-    TRY_ASSIGN(const auto response, watcher.next(deadline));
+    TRY_ASSIGN(const auto response, watcher.next({deadline}));
     if (!response) break;
     for (const auto& event : response->events()) keys.push_back(event.kv().key());
   }

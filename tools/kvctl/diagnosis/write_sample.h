@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "libkv/client/client.h"
-#include "tools/common/outcome.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 

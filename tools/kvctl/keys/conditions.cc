@@ -72,7 +72,7 @@ Outcome<TxnResponse> write_if(Client& client, const std::string& key, std::vecto
   auto& read = *request.add_failure()->mutable_request_range();
   read.set_key(key);
   read.set_keys_only(true);
-  TRY_ASSIGN(TxnResponse response, client.call<TxnResponse>(kTxn, request));
+  TRY_ASSIGN(TxnResponse response, client.call(request));
   if (!response.succeeded()) return refuse(conflict(key, response));
   if (response.responses_size() != 1) return refuse(kExitProtocol, kInvalidResponse);
   return response;

@@ -31,7 +31,7 @@ Outcome<DeleteRangeResponse> delete_if(Context& context, DeleteRangeRequest requ
 Outcome<ExitCode> run_del(Context& context) {
   TRY_ASSIGN(DeleteRangeRequest request, delete_request(context.options));
   const KeyRange range{request.key(), request.range_end()};
-  if (range.covers_all_keys() && !context.options.is_on("all")) {
+  if (covers_all_keys(range) && !context.options.is_on("all")) {
     return refuse_usage("this would delete all keys in the store; add --all to confirm");
   }
   auto compares = conditions(context.options, range.key);
@@ -39,7 +39,7 @@ Outcome<ExitCode> run_del(Context& context) {
     return refuse_usage("the --if options can only be used with a single key");
   DeleteRangeResponse response;
   if (compares.empty()) {
-    TRY_ASSIGN(response, context.client.call<DeleteRangeResponse>(kDeleteRange, request));
+    TRY_ASSIGN(response, context.client.call(request));
   } else {
     TRY_ASSIGN(response, delete_if(context, std::move(request), std::move(compares)));
   }

@@ -14,9 +14,8 @@ Outcome<ExitCode> run_du(Context& context) {
   KeyUsage usage({.prefix = options.prefix,
                   .delimiter = options.delimiter,
                   .depth = static_cast<std::uint64_t>(context.options.number("depth"))});
-  const auto visit = [&](const mvccpb::KeyValue& kv) -> Outcome<void> {
+  const auto visit = [&](const mvccpb::KeyValue& kv) {
     usage.add(kv.key(), kv.value().size(), kv.version());
-    return {};
   };
   TRY(for_each_key(context.client,
                    {.range = prefix_range(options.prefix),

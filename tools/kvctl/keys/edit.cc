@@ -105,10 +105,8 @@ Outcome<ExitCode> write_back(Context& context, const std::string& key, std::int6
 Outcome<ExitCode> run_edit(Context& context) {
   const std::string& name = context.options.arguments()[0];
   TRY_ASSIGN(const std::string key, read_key(context.options, name));
-  etcdserverpb::RangeRequest request;
-  request.set_key(key);
-  TRY_ASSIGN(const auto found, context.client.call<etcdserverpb::RangeResponse>(kRange, request));
-  const mvccpb::KeyValue kv = found.kvs_size() > 0 ? found.kvs(0) : mvccpb::KeyValue();
+  TRY_ASSIGN(const auto found, context.client.get(key));
+  const mvccpb::KeyValue kv = found.value_or(mvccpb::KeyValue());
   TemporaryFile file;
   TRY(file.create(kv.value()));
   const auto editor_result = run_editor(file.path());

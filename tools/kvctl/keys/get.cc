@@ -45,7 +45,7 @@ Outcome<ExitCode> run_get(Context& context) {
   const bool with_default = context.options.is_set("default");
   if (with_default && !request.range_end().empty())
     return refuse_usage("--default can only be used with a single key");
-  TRY_ASSIGN(RangeResponse response, context.client.call<RangeResponse>(kRange, request));
+  TRY_ASSIGN(RangeResponse response, context.client.call(request));
   const bool missing = response.kvs_size() == 0 && !style.count_only;
   if (missing && with_default) {
     auto& kv = *response.add_kvs();

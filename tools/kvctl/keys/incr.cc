@@ -28,14 +28,12 @@ struct Counter {
 };
 
 Outcome<Counter> read_counter(Client& client, const std::string& key) {
-  etcdserverpb::RangeRequest request;
-  request.set_key(key);
-  const auto response = client.call<etcdserverpb::RangeResponse>(kRange, request);
-  if (!response) return refuse(mark_not_applied(response.error()));
-  if (response->kvs().empty()) return Counter{};
-  const auto number = parse_integer(response->kvs(0).value());
+  const auto found = client.get(key);
+  if (!found) return refuse(mark_not_applied(failure_of(found.error())));
+  if (!*found) return Counter{};
+  const auto number = parse_integer((*found)->value());
   if (!number) return refuse(kExitData, "the value of \"" + key + "\" is not a 64-bit integer");
-  return Counter{*number, response->kvs(0).mod_revision()};
+  return Counter{*number, (*found)->mod_revision()};
 }
 
 /// Makes one attempt. Returns nothing if another client has changed the key in the meantime. The key keeps
@@ -56,7 +54,7 @@ Outcome<std::optional<std::int64_t>> add_once(Client& client, const std::string&
   put.set_key(key);
   put.set_value(std::to_string(after));
   put.set_ignore_lease(before.mod_revision != 0);
-  TRY_ASSIGN(const auto response, client.call<etcdserverpb::TxnResponse>(kTxn, request));
+  TRY_ASSIGN(const auto response, client.call(request));
   return response.succeeded() ? std::optional(after) : std::nullopt;
 }
 

@@ -45,12 +45,12 @@ Outcome<ExitCode> print_versions(Context& context, const std::string& key) {
   std::uint64_t printed = 0;
   LogEnd end = LogEnd::kLimit;
   while (limit == 0 || printed < limit) {
-    const auto response = context.client.call<etcdserverpb::RangeResponse>(kRange, request);
-    if (!response && printed > 0 && response.error().exit == kExitLimit) {
+    const auto response = context.client.call(request);
+    if (!response && printed > 0 && response.error().code == ErrorCode::kCompacted) {
       end = LogEnd::kCompacted;
       break;
     }
-    if (!response) return refuse(Failure(response.error()));
+    if (!response) return refuse(response.error());
     if (response->kvs().empty()) return kExitNo;
     const auto& kv = response->kvs(0);
     print_version(context, kv);

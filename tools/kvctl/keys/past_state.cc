@@ -6,19 +6,19 @@
 namespace tools::kvctl {
 namespace {
 
-constexpr Method kRevisionAt{::kvd::History::RevisionAt, Idempotency::kIdempotent};
 /// Normal difference between the clocks of two machines, in milliseconds.
 constexpr std::int64_t kNormalClockDifference = 10'000;
 
 /// `advice` says how to select the state otherwise.
-Outcome<PastState> find_state(Client& client, const std::string& text, const std::string& advice) {
+Outcome<PastState> find_state(Client& client, const std::string& text, bool serializable,
+                              const std::string& advice) {
   const std::uint64_t now = raft::wall_clock_now();
   TRY_ASSIGN(const std::uint64_t time, parse_timestamp(text, now));
   kvd::RevisionAtRequest request;
   request.set_time(static_cast<std::int64_t>(time));
-  request.set_serializable(client.settings().serializable);
-  auto found = client.call<kvd::RevisionAtResponse>(kRevisionAt, request);
-  if (!found && found.error().exit == kExitProtocol) {
+  request.set_serializable(serializable);
+  auto found = client.call(request);
+  if (!found && found.error().code == ErrorCode::kProtocol) {
     return refuse(kExitProtocol, "only kvd can find the state of a certain time; with this server, " +
                                      advice + " (" + found.error().text + ")");
   }
@@ -49,7 +49,8 @@ Outcome<PastState> past_state(Client& client, const ParsedOptions& options, std:
     return refuse_usage("--" + std::string(revision) + " and --" + std::string(time) +
                         " cannot be used together");
   }
-  return find_state(client, options.text(time), "use --" + std::string(revision));
+  return find_state(client, options.text(time), options.text("consistency") == "s",
+                    "use --" + std::string(revision));
 }
 
 }  // namespace tools::kvctl

@@ -7,7 +7,7 @@
 
 #include "libkv/client/client.h"
 #include "tools/common/options.h"
-#include "tools/common/outcome.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 

@@ -38,7 +38,7 @@ Outcome<ExitCode> run_put(Context& context) {
   const std::string key = request.key();
   auto compares = conditions(context.options, key);
   if (compares.empty()) {
-    TRY_ASSIGN(const PutResponse response, context.client.call<PutResponse>(kPut, request));
+    TRY_ASSIGN(const PutResponse response, context.client.call(request));
     return print_put(context, response);
   }
   etcdserverpb::RequestOp write;

@@ -38,16 +38,13 @@ Outcome<std::int64_t> parse_lease_id(const std::string& text) {
                       "\": must be hexadecimal, as printed by kvctl lease list");
 }
 
-std::string prefix_end(std::string_view prefix) {
-  std::string end(prefix);
-  while (!end.empty() && end.back() == '\xff') end.pop_back();
-  if (end.empty()) return kZero;
-  ++end.back();
-  return end;
+std::string lease_text(std::int64_t lease) {
+  const std::string digits = id_text(static_cast<std::uint64_t>(lease));
+  return std::string(16 - digits.size(), '0') + digits;
 }
 
-bool KeyRange::covers_all_keys() const {
-  return range_end == kZero && (key.empty() || key == kZero);
+bool covers_all_keys(const KeyRange& range) {
+  return range.range_end == kZero && (range.key.empty() || range.key == kZero);
 }
 
 Outcome<std::string> read_key(const ParsedOptions& options, const std::string& argument) {
@@ -79,7 +76,7 @@ Outcome<KeyRange> key_range(const ParsedOptions& options, const std::vector<std:
   } else if (from_key) {
     range.range_end = kZero;
   } else if (prefix) {
-    range.range_end = prefix_end(range.key);
+    range.range_end = prefix_range(range.key).range_end;
   }
   if (range.key.empty() && (prefix || from_key)) range.key = kZero;
   return range;

@@ -6,25 +6,18 @@
 #include <string_view>
 #include <vector>
 
-#include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/client.h"
 #include "tools/common/options.h"
-#include "tools/common/outcome.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 
-/// Returns the first key after all keys that start with `prefix`, or "\0", which means that the range has no
-/// end.
-std::string prefix_end(std::string_view prefix);
-
+/// Formats a lease ID like etcd, with 16 hexadecimal digits.
+std::string lease_text(std::int64_t lease);
 /// Parses a hexadecimal lease ID. Fails with kExitUsage.
 Outcome<std::int64_t> parse_lease_id(const std::string& text);
 
-struct KeyRange {
-  std::string key;
-  std::string range_end;  ///< empty: only `key`
-
-  [[nodiscard]] bool covers_all_keys() const;
-};
+bool covers_all_keys(const KeyRange& range);
 
 /// Returns the range for the arguments KEY [RANGE_END] and the options --prefix, --from-key, --key-hex and
 /// --key-b64. With --prefix or --from-key, an empty KEY means all keys. Fails with kExitUsage.

@@ -55,9 +55,8 @@ Outcome<ExitCode> run_tree(Context& context) {
   TRY_ASSIGN(const TreeOptions options, tree_options(context));
   const auto depth = static_cast<std::uint64_t>(context.options.number("depth"));
   Branch root;
-  const auto visit = [&](const mvccpb::KeyValue& kv) -> Outcome<void> {
+  const auto visit = [&](const mvccpb::KeyValue& kv) {
     add_path(root, options, std::string_view(kv.key()).substr(options.prefix.size()), depth);
-    return {};
   };
   TRY(for_each_key(context.client,
                    {.range = prefix_range(options.prefix),

@@ -28,8 +28,9 @@ Outcome<ExitCode> run_txn(Context& context) {
   };
   TRY_ASSIGN(const TxnRequest request,
              parse_transaction(interactive ? context.io.in : context.input(), prompt));
-  const Method& method = is_read_only(request) ? kReadOnlyTxn : kTxn;
-  TRY_ASSIGN(const TxnResponse response, context.client.call<TxnResponse>(method, request));
+  const auto idempotency =
+      is_read_only(request) ? kv::Idempotency::kIdempotent : kv::Idempotency::kDeduplicated;
+  TRY_ASSIGN(const TxnResponse response, context.client.call(request, {}, idempotency));
   TRY(print(context.io.out, style_of(context.settings), response));
   return context.options.is_on("require") && !response.succeeded() ? kExitConflict : kExitOk;
 }

@@ -27,7 +27,7 @@ Outcome<ExitCode> run_wait_key(Context& context) {
   const auto check_key = [&](Client& client) -> Outcome<std::optional<std::string>> {
     etcdserverpb::RangeRequest request;
     request.set_key(key);
-    TRY_ASSIGN(found, client.call<etcdserverpb::RangeResponse>(kRange, request));
+    TRY_ASSIGN(found, client.call(request));
     if (absent) return found.kvs().empty() ? std::nullopt : std::optional<std::string>("the key exists");
     if (found.kvs().empty()) return "the key does not exist";
     if (by_value && found.kvs(0).value() != context.options.text("value")) {

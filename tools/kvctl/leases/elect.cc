@@ -1,5 +1,5 @@
 // elect: takes part in an election, or prints its leaders.
-#include "libkv/client/watcher.h"
+#include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/leases/run_while_held.h"
 #include "tools/kvctl/output/output.h"
 
@@ -28,68 +28,30 @@ Outcome<void> print_leader(Context& context, const etcdserverpb::ResponseHeader&
   return {};
 }
 
-/// Prints the values that a leader proclaims, until its key is deleted.
-Outcome<void> follow_leader(Context& context, Notifier& notifier, const std::string& key,
-                            std::int64_t revision) {
-  Watcher watcher(context.client, notifier, context.notices(),
-                  {.range = {.key = key, .range_end = {}}, .revision = revision});
-  for (;;) {
-    TRY_ASSIGN(const auto response, watcher.next());
-    for (const auto& event : response->events()) {
-      if (event.type() == mvccpb::Event::DELETE) return {};
-      TRY(print_leader(context, response->header(), event.kv()));
-    }
-  }
-}
-
-/// Waits until a client campaigns.
-Outcome<void> await_candidate(Context& context, Notifier& notifier, const std::string& name,
-                              std::int64_t revision) {
-  WatchOptions options{.range = {.key = name + "/", .range_end = prefix_end(name + "/")},
-                       .revision = revision};
-  options.filters = {etcdserverpb::WatchCreateRequest::NODELETE};
-  Watcher watcher(context.client, notifier, context.notices(), std::move(options));
-  TRY_ASSIGN(const auto candidate, watcher.next());
-  return {};
-}
-
-Outcome<void> listen_once(Context& context, Notifier& notifier, const std::string& name) {
-  TRY_ASSIGN(const auto first, read_holder(context.client, name));
-  const std::int64_t next = first.header().revision() + 1;
-  if (first.kvs_size() == 0) return await_candidate(context, notifier, name, next);
-  TRY(print_leader(context, first.header(), first.kvs(0)));
-  return follow_leader(context, notifier, first.kvs(0).key(), next);
-}
-
 Outcome<ExitCode> listen(Context& context, const std::string& name) {
-  Notifier notifier;
-  for (;;) {
-    auto outcome = listen_once(context, notifier, name);
-    // If the history was compacted, the current leader is read again.
-    if (!outcome && outcome.error().exit != kExitLimit) return refuse(outcome.error());
-  }
+  Outcome<void> printed;
+  const auto handler = [&](const etcdserverpb::ResponseHeader& header, const mvccpb::KeyValue& kv) {
+    printed = print_leader(context, header, kv);
+    return printed.has_value();
+  };
+  TRY(observe_leaders(context.client, name, handler, {}, context.notices()));
+  return refuse(printed.error());
 }
 
-Outcome<ExitCode> campaign(Context& context, Notifier& notifier, SignalCatcher& signals, Session& session) {
-  const auto& arguments = context.options.arguments();
-  TRY_ASSIGN(QueueEntry entry, join_queue(context.client, arguments[0], session.lease(), arguments[1]));
-  const auto stop = [&] { return session.lost() || signals.pending(); };
-  TRY_ASSIGN(const bool elected, wait_for_turn(context.client, notifier, entry, SteadyTime::max(), stop));
-  if (!elected) {
-    const std::lock_guard lock(notifier.mutex);
-    if (session.lost()) return refuse(kExitLost, "not elected: " + session.loss_reason());
-    return exit_code_of_signal(*signals.take());
+Outcome<ExitCode> campaign(Context& context, Lock& lock, Notifier& notifier, SignalCatcher& signals) {
+  const auto found = lock.acquire({.stop = signals.interrupted()});
+  if (!found && found.error().code != ErrorCode::kLost) return refuse(found.error());
+  if (!found) {
+    const bool expired = lock.lease().lost().stop_requested();
+    return refuse(kExitLost, (expired ? "not elected: " : "election lost: ") + found.error().text);
   }
-  TRY_ASSIGN(const auto found, read_entry(context.client, entry));
-  if (found.kvs_size() == 0) return refuse(kExitLost, "election lost: its key was deleted");
-  TRY(print(context.io.out, style_of(context.settings), found));
+  TRY(print(context.io.out, style_of(context.settings), *found));
   context.io.out.flush();
-  const KeyDeletionWatch key_watch(context.client, notifier, entry);
-  return run_while_held(context, notifier, signals,
-                        {.what = "election", .session = session, .key_watch = &key_watch}, context.command,
-                        {{"KV_ELECTION_KEY", entry.key},
-                         {"KV_ELECTION_REV", std::to_string(entry.revision)},
-                         {"KV_LEASE", lease_text(session.lease())}});
+  return run_while_held(context, notifier, signals, {.what = "election", .lease = lock.lease()},
+                        context.command,
+                        {{"KV_ELECTION_KEY", lock.key()},
+                         {"KV_ELECTION_REV", std::to_string(lock.fencing_token())},
+                         {"KV_LEASE", lease_text(lock.lease().id())}});
 }
 
 Outcome<ExitCode> run_elect(Context& context) {
@@ -101,7 +63,9 @@ Outcome<ExitCode> run_elect(Context& context) {
     return listen(context, arguments[0]);
   }
   if (arguments.size() < 2) return refuse_usage("VALUE is missing; to only watch the election, use --listen");
-  return run_in_session(context, campaign);
+  TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
+  Lock lock(context.client, {.name = arguments[0], .value = arguments[1], .ttl = ttl});
+  return run_with_lease(context, lock.lease(), std::bind_front(campaign, std::ref(context), std::ref(lock)));
 }
 
 }  // namespace

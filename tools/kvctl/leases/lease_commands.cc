@@ -17,11 +17,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr Method kLeaseGrant{etcdserverpb::Lease::LeaseGrant, Idempotency::kDeduplicated};
-constexpr Method kLeaseRevoke{etcdserverpb::Lease::LeaseRevoke, Idempotency::kDeduplicated};
-constexpr Method kLeaseTimeToLive{etcdserverpb::Lease::LeaseTimeToLive, Idempotency::kIdempotent};
-constexpr Method kLeaseLeases{etcdserverpb::Lease::LeaseLeases, Idempotency::kIdempotent};
-
 constexpr std::array kLeaseGrantOptions = {
     OptionSpec{.name = "id",
                .kind = ValueKind::kText,
@@ -66,8 +61,7 @@ Outcome<ExitCode> run_lease_grant(Context& context) {
     TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.text("id")));
     request.set_id(id);
   }
-  TRY_ASSIGN(const auto response,
-             context.client.call<etcdserverpb::LeaseGrantResponse>(kLeaseGrant, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   return print_lease_response(
       context, response,
       "lease " + lease_text(response.id()) + " granted with TTL(" + std::to_string(response.ttl()) + "s)\n");
@@ -77,8 +71,7 @@ Outcome<ExitCode> run_lease_revoke(Context& context) {
   etcdserverpb::LeaseRevokeRequest request;
   TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.arguments()[0]));
   request.set_id(id);
-  TRY_ASSIGN(const auto response,
-             context.client.call<etcdserverpb::LeaseRevokeResponse>(kLeaseRevoke, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   return print_lease_response(context, response, "lease " + lease_text(id) + " revoked\n");
 }
 
@@ -87,8 +80,7 @@ Outcome<ExitCode> run_lease_time(Context& context) {
   TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.arguments()[0]));
   request.set_id(id);
   request.set_keys(context.options.is_on("keys"));
-  TRY_ASSIGN(const auto response,
-             context.client.call<etcdserverpb::LeaseTimeToLiveResponse>(kLeaseTimeToLive, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   std::string text = "lease " + lease_text(id);
   if (response.grantedttl() == 0 && response.ttl() <= 0) {
     text += " already expired";
@@ -105,8 +97,7 @@ Outcome<ExitCode> run_lease_time(Context& context) {
 }
 
 Outcome<ExitCode> run_lease_list(Context& context) {
-  TRY_ASSIGN(const auto response, context.client.call<etcdserverpb::LeaseLeasesResponse>(
-                                      kLeaseLeases, etcdserverpb::LeaseLeasesRequest()));
+  TRY_ASSIGN(const auto response, context.client.call(etcdserverpb::LeaseLeasesRequest()));
   std::string text = "found " + std::to_string(response.leases_size()) + " leases\n";
   for (const auto& lease : response.leases()) text += lease_text(lease.id()) + "\n";
   return print_lease_response(context, response, text);
@@ -123,7 +114,7 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
       context.settings.timeout.count() == 0 ? milliseconds(60000) : context.settings.timeout;
   LeaseRenewer renewer(context.client);
   for (;;) {
-    TRY_ASSIGN(const auto response, renewer.renew(id, timeout));
+    TRY_ASSIGN(const auto response, renewer.renew(id, timeout, {}));
     if (response.ttl() <= 0) {
       TRY(print_lease_response(context, response, "lease " + lease_text(id) + " expired or revoked.\n"));
       return kExitNo;

@@ -1,4 +1,5 @@
 // lease run: runs a command with a lease, which is revoked when the command ends.
+#include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/leases/run_while_held.h"
 
 namespace tools::kvctl {
@@ -16,11 +17,13 @@ Outcome<ExitCode> run_lease_run(Context& context) {
   std::vector<std::string> words = context.options.arguments();
   words.insert(words.end(), context.command.begin(), context.command.end());
   if (words.empty()) return refuse_usage("COMMAND is missing; usage: kvctl lease run -- COMMAND [ARG...]");
-  return run_in_session(
-      context, [&words](Context& in, Notifier& notifier, SignalCatcher& signals, Session& session) {
-        return run_while_held(in, notifier, signals, {.what = "lease", .session = session}, std::move(words),
-                              {{"KV_LEASE", lease_text(session.lease())}});
-      });
+  TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
+  Lease lease(context.client);
+  return run_with_lease(context, lease, [&](Notifier& notifier, SignalCatcher& signals) -> Outcome<ExitCode> {
+    TRY(lease.grant(ttl, {.stop = signals.interrupted()}));
+    return run_while_held(context, notifier, signals, {"lease", lease}, std::move(words),
+                          {{"KV_LEASE", lease_text(lease.id())}});
+  });
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
 // lock: runs a command while holding a lock.
+#include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/leases/run_while_held.h"
 #include "tools/kvctl/output/output.h"
 
@@ -32,44 +33,37 @@ SteadyTime lock_deadline(const ParsedOptions& options) {
 }
 
 /// Returns why the lock was not acquired.
-Outcome<ExitCode> why_not_acquired(const Context& context, Notifier& notifier, SignalCatcher& signals,
-                                   const Session& session) {
-  const std::lock_guard lock(notifier.mutex);
-  if (session.lost()) return refuse(kExitLost, "lock not acquired: " + session.loss_reason());
-  if (const auto number = signals.take()) return exit_code_of_signal(*number);
+Outcome<ExitCode> why_not_acquired(const Context& context, const Lease& lease, const Error& error) {
+  if (lease.lost().stop_requested()) return refuse(kExitLost, "lock not acquired: " + lease.loss_reason());
+  if (error.code == ErrorCode::kLost) return refuse(kExitLost, "lock lost: " + error.text);
+  if (error.code != ErrorCode::kConflict) return refuse(error);
   if (context.options.is_on("no-wait")) return refuse(kExitNo, "another client holds the lock");
   return refuse(kExitTimeout, "lock not acquired in time: another client holds it");
 }
 
-Outcome<ExitCode> hold_lock(Context& context, Notifier& notifier, SignalCatcher& signals, Session& session) {
-  TRY_ASSIGN(QueueEntry entry,
-             join_queue(context.client, context.options.arguments()[0], session.lease(), ""));
-  const auto stop = [&] { return session.lost() || signals.pending(); };
-  TRY_ASSIGN(const bool acquired,
-             wait_for_turn(context.client, notifier, entry, lock_deadline(context.options), stop));
-  if (!acquired) return why_not_acquired(context, notifier, signals, session);
-  TRY_ASSIGN(const auto found, read_entry(context.client, entry));
-  if (found.kvs_size() == 0) return refuse(kExitLost, "lock lost: its key was deleted");
+Outcome<ExitCode> hold_lock(Context& context, Lock& lock, Notifier& notifier, SignalCatcher& signals) {
+  const auto found = lock.acquire({lock_deadline(context.options), signals.interrupted()});
+  if (!found) return why_not_acquired(context, lock.lease(), found.error());
   std::vector<std::string> words = command_words(context);
   if (words.empty()) {
-    TRY(print(context.io.out, style_of(context.settings), found));
+    TRY(print(context.io.out, style_of(context.settings), *found));
     context.io.out.flush();
   }
-  const KeyDeletionWatch key_watch(context.client, notifier, entry);
-  return run_while_held(context, notifier, signals,
-                        {.what = "lock", .session = session, .key_watch = &key_watch}, std::move(words),
-                        {{"ETCD_LOCK_KEY", entry.key},
-                         {"ETCD_LOCK_REV", std::to_string(entry.acquired_revision)},
-                         {"KV_LOCK_KEY", entry.key},
-                         {"KV_LOCK_REV", std::to_string(entry.revision)},
-                         {"KV_LEASE", lease_text(session.lease())}});
+  return run_while_held(context, notifier, signals, {.what = "lock", .lease = lock.lease()}, std::move(words),
+                        {{"ETCD_LOCK_KEY", lock.key()},
+                         {"ETCD_LOCK_REV", std::to_string(found->header().revision())},
+                         {"KV_LOCK_KEY", lock.key()},
+                         {"KV_LOCK_REV", std::to_string(lock.fencing_token())},
+                         {"KV_LEASE", lease_text(lock.lease().id())}});
 }
 
 Outcome<ExitCode> run_lock(Context& context) {
   if (context.options.is_on("no-wait") && context.options.is_set("wait")) {
     return refuse_usage("--no-wait and --wait cannot be used together");
   }
-  return run_in_session(context, hold_lock);
+  TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
+  Lock lock(context.client, {.name = context.options.arguments()[0], .ttl = ttl});
+  return run_with_lease(context, lock.lease(), std::bind_front(hold_lock, std::ref(context), std::ref(lock)));
 }
 
 }  // namespace

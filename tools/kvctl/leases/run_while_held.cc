@@ -2,21 +2,17 @@
 
 #include <unistd.h>
 
-#include "libkv/client/watcher.h"
+#include "tools/common/units.h"
 
 namespace tools::kvctl {
 namespace {
 
-using Clock = std::chrono::steady_clock;
-
 bool is_lost(const HeldResource& resource) {
-  return resource.session.lost() || (resource.key_watch != nullptr && resource.key_watch->lost());
+  return resource.lease.lost().stop_requested();
 }
 
-/// Call this with the mutex of the Notifier held.
 std::string loss_message(const HeldResource& resource) {
-  return resource.what +
-         " lost: " + (resource.session.lost() ? resource.session.loss_reason() : "its key was deleted");
+  return resource.what + " lost: " + resource.lease.loss_reason();
 }
 
 /// Whether the terminal has also sent the signal to the command, which is the case if both are in the same
@@ -29,7 +25,7 @@ void terminate_child(Notifier& notifier, Child& child, std::chrono::milliseconds
   child.kill_group_at_exit();
   child.signal(SIGTERM);
   std::unique_lock lock(notifier.mutex);
-  if (wait_for(notifier, lock, Clock::now() + grace, [&child] { return child.ended(); })) return;
+  if (notifier.changed.wait_for(lock, grace, [&child] { return child.ended(); })) return;
   lock.unlock();
   child.signal(SIGKILL);
   lock.lock();
@@ -45,46 +41,25 @@ Outcome<ExitCode> wait_for_signal(Notifier& notifier, SignalCatcher& signals, co
 
 }  // namespace
 
-KeyDeletionWatch::KeyDeletionWatch(Client& client, Notifier& notifier, QueueEntry entry)
-    : client_(client), notifier_(notifier), entry_(std::move(entry)), thread_([this] { watch(); }) {}
-
-KeyDeletionWatch::~KeyDeletionWatch() {
-  {
-    const std::lock_guard lock(notifier_.mutex);
-    closing_ = true;
-    notifier_.changed.notify_all();
+Outcome<std::chrono::seconds> read_ttl(const std::string& text) {
+  const std::int64_t count = parse_integer(text).value_or(0);
+  if (count > 0 && count <= 9000000000) return std::chrono::seconds(count);
+  const auto duration = parse_duration(text);
+  if (!duration || *duration < std::chrono::seconds(1)) {
+    return refuse_usage(
+        "invalid value \"" + text +
+        "\" for --ttl: must be at least 1s, as a number of seconds or a duration such as 1m30s");
   }
-  thread_.join();
-}
-
-void KeyDeletionWatch::watch() {
-  std::int64_t revision = entry_.revision + 1;
-  for (;;) {
-    WatchOptions options{.range = {.key = entry_.key, .range_end = {}}, .revision = revision};
-    options.filters = {etcdserverpb::WatchCreateRequest::NOPUT};
-    Watcher watcher(client_, notifier_, nullptr, std::move(options));
-    const auto response = watcher.next(SteadyTime::max(), [this] { return closing_; });
-    if (response && !*response) return;
-    if (!response && response.error().exit != kExitLimit)
-      return;  // the session still detects the loss of the lease
-    if (!response && read_again(revision)) continue;
-    const std::lock_guard lock(notifier_.mutex);
-    lost_ = true;
-    notifier_.changed.notify_all();
-    return;
-  }
-}
-
-bool KeyDeletionWatch::read_again(std::int64_t& revision) {
-  const auto found = read_entry(client_, entry_);
-  if (!found || found->kvs_size() == 0) return false;
-  revision = found->header().revision() + 1;
-  return true;
+  return std::chrono::ceil<std::chrono::seconds>(*duration);
 }
 
 Outcome<ExitCode> run_while_held(Context& context, Notifier& notifier, SignalCatcher& signals,
                                  const HeldResource& resource, std::vector<std::string> words,
                                  EnvironmentVariables variables) {
+  const std::stop_callback on_loss(resource.lease.lost(), [&notifier] {
+    const std::lock_guard lock(notifier.mutex);
+    notifier.changed.notify_all();
+  });
   if (words.empty()) return wait_for_signal(notifier, signals, resource);
   const bool own_group = isatty(STDIN_FILENO) == 0;
   context.io.out.flush();
@@ -98,7 +73,7 @@ Outcome<ExitCode> run_while_held(Context& context, Notifier& notifier, SignalCat
     if (is_lost(resource)) {
       const std::string text = loss_message(resource);
       lock.unlock();
-      terminate_child(notifier, *child, resource.session.margin());
+      terminate_child(notifier, *child, resource.lease.margin());
       return refuse(kExitLost, text + "; the command was terminated");
     }
     const int number = *signals.take();
@@ -107,15 +82,16 @@ Outcome<ExitCode> run_while_held(Context& context, Notifier& notifier, SignalCat
   }
 }
 
-Outcome<ExitCode> run_in_session(
-    Context& context,
-    const std::function<Outcome<ExitCode>(Context&, Notifier&, SignalCatcher&, Session&)>& action) {
-  TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
+Outcome<ExitCode> run_with_lease(Context& context, Lease& lease,
+                                 const std::function<Outcome<ExitCode>(Notifier&, SignalCatcher&)>& action) {
   Notifier notifier;
   SignalCatcher signals(notifier);
-  TRY_ASSIGN(const auto session, Session::open(context.client, notifier, ttl));
-  auto outcome = action(context, notifier, signals, *session);
-  const auto revoked = session->revoke();
+  auto outcome = action(notifier, signals);
+  if (!outcome && outcome.error().exit != kExitLost) {
+    const std::lock_guard lock(notifier.mutex);
+    if (const auto number = signals.take()) outcome = exit_code_of_signal(*number);
+  }
+  const auto revoked = lease.revoke();
   if (!revoked && context.notices() != nullptr) {
     *context.notices() << "could not revoke the lease, which will expire by itself: " << revoked.error().text
                        << std::endl;

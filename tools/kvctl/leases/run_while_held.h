@@ -2,11 +2,8 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <string>
-#include <thread>
 
-#include "libkv/client/lease.h"
 #include "libkv/client/lock.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/process/child.h"
@@ -14,36 +11,9 @@
 
 namespace tools::kvctl {
 
-/// Watches a key and detects its deletion immediately. The session detects only the loss of the lease, and
-/// does so later. Used by one thread; an internal thread watches the key.
-class KeyDeletionWatch {
- public:
-  KeyDeletionWatch(Client& client, Notifier& notifier, QueueEntry entry);
-  ~KeyDeletionWatch();
-  KeyDeletionWatch(const KeyDeletionWatch&) = delete;
-  KeyDeletionWatch& operator=(const KeyDeletionWatch&) = delete;
-
-  /// Call this with the mutex of the Notifier held.
-  [[nodiscard]] bool lost() const { return lost_; }
-
- private:
-  void watch();
-  /// Reads the key again after a compaction, and sets `revision` to the revision from which to continue.
-  /// Returns false if the key does not exist or cannot be read.
-  bool read_again(std::int64_t& revision);
-
-  Client& client_;
-  Notifier& notifier_;
-  const QueueEntry entry_;
-  bool closing_ = false;
-  bool lost_ = false;
-  std::thread thread_;  // last, because the thread uses the other members
-};
-
 struct HeldResource {
   std::string what;  ///< for messages, such as "lock"
-  Session& session;
-  const KeyDeletionWatch* key_watch = nullptr;  ///< null if there is no key
+  Lease& lease;
 };
 
 /// Without `words`, waits for a signal and returns 128 plus its number. With `words`, runs that command,
@@ -51,16 +21,19 @@ struct HeldResource {
 /// in a process group of its own, and signals are sent to the whole group.
 ///
 /// Fails with kExitLost if the lock, election or lease is lost. The command then receives SIGTERM and, after
-/// session.margin(), SIGKILL.
+/// lease.margin(), SIGKILL.
 Outcome<ExitCode> run_while_held(Context& context, Notifier& notifier, SignalCatcher& signals,
                                  const HeldResource& resource, std::vector<std::string> words,
                                  EnvironmentVariables variables);
 
-/// Calls `action` with a session that has the TTL of the option --ttl. Afterwards, revokes its lease. If that
+/// Calls `action`, which grants `lease`, while signals are caught. Afterwards, revokes the lease. If that
 /// fails, prints a notice, because the lease remains until it expires.
-Outcome<ExitCode> run_in_session(
-    Context& context,
-    const std::function<Outcome<ExitCode>(Context&, Notifier&, SignalCatcher&, Session&)>& action);
+Outcome<ExitCode> run_with_lease(Context& context, Lease& lease,
+                                 const std::function<Outcome<ExitCode>(Notifier&, SignalCatcher&)>& action);
+
+/// Parses the value of --ttl: a number of seconds, as in etcdctl, or a duration such as 1m30s. It must be at
+/// least one second. Fails with kExitUsage.
+Outcome<std::chrono::seconds> read_ttl(const std::string& text);
 
 /// The exit code of a command that was ended by a signal: 128 plus the signal number.
 ExitCode exit_code_of_signal(int number);

@@ -16,7 +16,7 @@ std::string permission_text(const authpb::Permission& permission) {
   if (end.empty()) return "\t" + key + "\n";
   std::string text = "\t[" + key + ", ";
   text += end == std::string(1, '\0') ? "<open ended>" : end + ")";
-  if (!key.empty() && prefix_end(key) == end) text += " (prefix " + key + ")";
+  if (!key.empty() && prefix_range(key).range_end == end) text += " (prefix " + key + ")";
   return text + "\n";
 }
 

@@ -38,6 +38,7 @@ void SignalCatcher::run(int signals, int end) {
     const std::lock_guard lock(notifier_.mutex);
     caught_.push_back(static_cast<int>(info.ssi_signo));
     notifier_.changed.notify_all();
+    interrupted_.request_stop();
   }
   close(signals);
 }

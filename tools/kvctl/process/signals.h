@@ -20,6 +20,9 @@ class SignalCatcher {
   SignalCatcher(const SignalCatcher&) = delete;
   SignalCatcher& operator=(const SignalCatcher&) = delete;
 
+  /// A stop is requested once the first signal is pending.
+  [[nodiscard]] std::stop_token interrupted() const { return interrupted_.get_token(); }
+
   // Call these with the mutex of the Notifier held:
 
   [[nodiscard]] bool pending() const { return !caught_.empty(); }
@@ -33,6 +36,7 @@ class SignalCatcher {
   sigset_t before_{};
   int end_ = -1;  // eventfd that stops the thread
   std::deque<int> caught_;
+  std::stop_source interrupted_;
   std::thread thread_;
 };
 

@@ -86,9 +86,10 @@ Outcome<ExitCode> run_diff(Context& context) {
   }
   Settings second_settings = context.settings;
   if (context.options.is_set("to-endpoints")) {
-    TRY_ASSIGN(second_settings.endpoints, parse_endpoints(context.options.text("to-endpoints")));
+    TRY_ASSIGN(second_settings.endpoints,
+               parse_endpoints(context.options.text("to-endpoints"), "--endpoints"));
   }
-  Client other(second_settings, context.client.dialer(), nullptr);
+  Client other(second_settings);
   TRY_ASSIGN(const auto second, side_of(context, other, plan.second_prefix, "to-rev", "to-at"));
   const KeyDiffOptions options{.format = context.settings.format, .values = context.options.is_on("values")};
   TRY_ASSIGN(const bool differs, print_key_diff(context.io.out, options, *first, *second));

@@ -6,7 +6,7 @@
 
 #include "libkv/client/pages.h"
 #include "tools/common/key_diff.h"
-#include "tools/common/outcome.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 

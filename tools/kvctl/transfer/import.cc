@@ -11,7 +11,6 @@ namespace tools::kvctl {
 namespace {
 
 using etcdserverpb::TxnRequest;
-using etcdserverpb::TxnResponse;
 
 constexpr std::array kImportOptions = {
     OptionSpec{.name = "mode",
@@ -87,7 +86,7 @@ Outcome<ExitCode> import_from(Context& context, std::istream& in) {
   const bool create = context.options.text("mode") == "create";
   Importer importer(
       create ? ImportMode::kCreate : ImportMode::kOverwrite,
-      [&context](const TxnRequest& request) { return context.client.call<TxnResponse>(kTxn, request); });
+      [&context](const TxnRequest& request) { return outcome_of(context.client.call(request)); });
   Outcome<Tally> tally;
   {
     Progress progress(context.progress(), "importing", "keys");

@@ -1,14 +1,7 @@
 #include "tools/kvctl/transfer/key_restorer.h"
 
 namespace tools::kvctl {
-namespace {
-
-using etcdserverpb::LeaseTimeToLiveResponse;
-using etcdserverpb::TxnResponse;
-
-constexpr Method kLookUpLease{etcdserverpb::Lease::LeaseTimeToLive, Idempotency::kIdempotent};
-
-}  // namespace
+namespace {}  // namespace
 
 Outcome<void> KeyRestorer::add(const MaybeKey& past, const MaybeKey& current) {
   Change change{.past = past ? *past : KeyState(),
@@ -37,7 +30,7 @@ Outcome<void> KeyRestorer::look_up_leases(std::span<const Change> changes) {
     if (lease == 0 || leases_.contains(lease)) continue;
     etcdserverpb::LeaseTimeToLiveRequest request;
     request.set_id(lease);
-    TRY_ASSIGN(const auto response, client_.call<LeaseTimeToLiveResponse>(kLookUpLease, request));
+    TRY_ASSIGN(const auto response, client_.call(request));
     leases_[lease] = response.ttl() >= 0;
   }
   return {};
@@ -73,11 +66,11 @@ Outcome<void> KeyRestorer::write(std::span<const Change> changes) {
     for (const Change& change : changes) count(change);
     return {};
   }
-  auto response = client_.call<TxnResponse>(kTxn, transaction(changes));
+  auto response = client_.call(transaction(changes));
   while (!response && response.error().text.contains("etcdserver: requested lease not found")) {
     leases_.clear();  // one of them has expired meanwhile
     TRY(look_up_leases(changes));
-    response = client_.call<TxnResponse>(kTxn, transaction(changes));
+    response = client_.call(transaction(changes));
   }
   if (!response) return refuse(std::move(response.error()));
   if (response->succeeded()) {

@@ -9,7 +9,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/client.h"
-#include "tools/common/outcome.h"
+#include "tools/kvctl/settings.h"
 #include "tools/kvctl/transfer/diff_side.h"
 
 namespace tools::kvctl {

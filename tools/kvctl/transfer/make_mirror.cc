@@ -14,7 +14,6 @@ namespace tools::kvctl {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-using etcdserverpb::RangeResponse;
 
 constexpr std::array kMirrorOptions = {
     OptionSpec{.name = "prefix",
@@ -65,18 +64,15 @@ constexpr std::chrono::seconds kReportInterval{30};
 Outcome<Settings> destination_settings(const Context& context) {
   const ParsedOptions& options = context.options;
   Settings settings = context.settings;
-  TRY_ASSIGN(settings.endpoints, parse_endpoints(options.arguments()[0]));
-  settings.tls = {.cacert = options.text("dest-cacert"),
-                  .cert = options.text("dest-cert"),
-                  .key = options.text("dest-key"),
+  TRY_ASSIGN(settings.endpoints, parse_endpoints(options.arguments()[0], "--endpoints"));
+  settings.tls = {.trusted_ca_file = options.text("dest-cacert"),
+                  .cert_file = options.text("dest-cert"),
+                  .key_file = options.text("dest-key"),
                   .skip_verify = settings.tls.skip_verify};
-  if (settings.tls.cert.empty() != settings.tls.key.empty()) {
+  if (settings.tls.cert_file.empty() != settings.tls.key_file.empty()) {
     return refuse_usage("--dest-cert and --dest-key must be used together");
   }
-  TRY_ASSIGN(Credentials credentials,
-             read_credentials(options, "dest-user", "dest-password", context.io.ask_secret));
-  settings.user = std::move(credentials.user);
-  settings.password = std::move(credentials.password);
+  TRY(read_credentials(options, "dest-user", "dest-password", context.io.ask_secret, settings));
   return settings;
 }
 
@@ -95,7 +91,7 @@ Outcome<PrefixMapping> prefix_mapping(const ParsedOptions& options) {
 Outcome<etcdserverpb::ResponseHeader> read_header(Client& client, const std::string& prefix) {
   etcdserverpb::RangeRequest request;
   request.set_key(prefix.empty() ? std::string(1, '\0') : prefix);
-  TRY_ASSIGN(const auto response, client.call<RangeResponse>(kRange, request));
+  TRY_ASSIGN(const auto response, client.call(request));
   return response.header();
 }
 
@@ -134,11 +130,13 @@ class Mirror {
       print_notice("copied " + std::to_string(writer_.written()) + " keys as of revision " +
                    std::to_string(revision));
     }
-    Watcher watcher(context_.client, notifier_, context_.notices(),
-                    {.range = prefix_range(prefix_), .revision = next_, .progress = true});
+    Watcher watcher(
+        context_.client,
+        {.range = prefix_range(prefix_), .revision = next_, .progress = true, .notices = context_.notices()});
     for (;;) {
-      TRY_ASSIGN(const auto response, watcher.next(SteadyTime::max(), [this] { return signals_.pending(); }));
+      TRY_ASSIGN(const auto response, watcher.next({.stop = signals_.interrupted()}));
       if (!response) {
+        next_ = watcher.next_revision();
         const std::lock_guard lock(notifier_.mutex);
         return exit_code_of_signal(*signals_.take());
       }
@@ -152,19 +150,12 @@ class Mirror {
     Progress progress(context_.progress(), "copying", "keys");
     Pages pages(context_.client, {.range = prefix_range(prefix_)});
     while (pages.more()) {
-      TRY_ASSIGN(const auto page, pages.next());
+      TRY_ASSIGN(const auto page, pages.next({.stop = signals_.interrupted()}));
       for (const auto& kv : page.kvs()) TRY(writer_.put(kv));
       progress.update(writer_.written(), pages.total());
-      if (interrupted()) return refuse(kExitTemporary, "interrupted");
     }
     TRY(writer_.flush());
     return pages.revision();
-  }
-
-  /// Leaves the signal pending, because run() returns its exit code.
-  bool interrupted() {
-    const std::lock_guard lock(notifier_.mutex);
-    return signals_.pending();
   }
 
   Outcome<void> apply_response(const etcdserverpb::WatchResponse& response) {
@@ -180,7 +171,7 @@ class Mirror {
   bool wait_before_retry(const Failure& failure) {
     print_notice("cannot write to the destination, retrying: " + failure.text);
     std::unique_lock lock(notifier_.mutex);
-    return !wait_for(notifier_, lock, Clock::now() + kRetryPause, [this] { return signals_.pending(); });
+    return !notifier_.changed.wait_for(lock, kRetryPause, [this] { return signals_.pending(); });
   }
 
   void report() {
@@ -208,8 +199,7 @@ Outcome<ExitCode> run_make_mirror(Context& context) {
   TRY_ASSIGN(const Settings settings, destination_settings(context));
   Notifier notifier;
   SignalCatcher signals(notifier);
-  const auto dialer = make_dialer(settings);
-  Client destination(settings, *dialer, nullptr);
+  Client destination(settings);
   TRY_ASSIGN(const auto source_header, read_header(context.client, mapping.prefix));
   TRY_ASSIGN(const auto destination_header, read_header(destination, mapping.destination));
   if (source_header.cluster_id() == destination_header.cluster_id() && source_header.cluster_id() != 0 &&

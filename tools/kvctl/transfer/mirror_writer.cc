@@ -5,8 +5,6 @@
 namespace tools::kvctl {
 namespace {
 
-using etcdserverpb::TxnResponse;
-
 /// Maximum size of a transaction. By default, a server accepts 1.5 MiB.
 constexpr std::size_t kTransactionBytesMax = 1 << 20;
 
@@ -71,7 +69,7 @@ etcdserverpb::TxnRequest MirrorWriter::transaction(std::size_t count) const {
 
 Outcome<void> MirrorWriter::write_first(std::size_t count) {
   for (bool done = false; !done;) {
-    const auto response = client_.call<TxnResponse>(kTxn, transaction(count));
+    const auto response = outcome_of(client_.call(transaction(count)));
     if (response) {
       // If the comparisons were false, the keys have been changed by another client or by an earlier attempt.
       // The next attempt takes these changes into account.

@@ -11,7 +11,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/client.h"
-#include "tools/common/outcome.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 

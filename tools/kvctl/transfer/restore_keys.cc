@@ -35,7 +35,7 @@ Outcome<std::int64_t> count_keys(Context& context, const KeyRange& range, std::i
   request.set_range_end(range.range_end);
   request.set_revision(revision);
   request.set_count_only(true);
-  TRY_ASSIGN(const auto response, context.client.call<etcdserverpb::RangeResponse>(kRange, request));
+  TRY_ASSIGN(const auto response, context.client.call(request));
   return response.count();
 }
 

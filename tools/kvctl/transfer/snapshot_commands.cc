@@ -17,7 +17,6 @@
 namespace tools::kvctl {
 namespace {
 
-constexpr std::string_view kSnapshotPath = etcdserverpb::Maintenance::Snapshot;
 constexpr std::size_t kSnapshotChunkBytes = 1U << 20U;
 
 constexpr std::array kSaveOptions = {
@@ -40,16 +39,15 @@ Outcome<ExitCode> run_save(Context& context) {
   std::string version;
   {
     Progress progress(context.progress(), "saving", "bytes");
-    const auto on_message = [&](const std::string& bytes) -> Outcome<void> {
-      etcdserverpb::SnapshotResponse message;
-      if (!message.ParseFromString(bytes)) return refuse(kExitProtocol, kInvalidResponse);
-      TRY(verifier.push(message.blob()));
-      version = message.version();
-      progress.update(verifier.bytes(), verifier.bytes() + message.remaining_bytes());
-      return file.write(message.blob());
-    };
-    TRY(download(context, kSnapshotPath, etcdserverpb::SnapshotRequest().SerializeAsString(),
-                 {{"snapshot-format", format}}, on_message));
+    SnapshotDownload download(context.client, {.format = format});
+    for (;;) {
+      TRY_ASSIGN(const auto part, download.next());
+      if (!part) break;
+      TRY(verifier.push(part->blob()));
+      version = part->version();
+      progress.update(verifier.bytes(), verifier.bytes() + part->remaining_bytes());
+      TRY(file.write(part->blob()));
+    }
   }
   TRY(verifier.finish());
   if (format == "etcd" && verifier.format() != SnapshotFormat::kEtcd) {

@@ -18,16 +18,15 @@ constexpr auto kCommandOptions = concat(kWatchOptions, kInteractiveOptions);
 Outcome<ExitCode> run_watch(Context& context) {
   if (context.settings.format == Format::kTable) return unsupported_format("table");
   if (context.options.is_on("interactive")) return run_interactive_watch(context);
-  TRY_ASSIGN(const WatchArguments arguments, parse_watch(context.options));
+  TRY_ASSIGN(const WatchArguments arguments, parse_watch(context.options, context.notices()));
   const std::int64_t limit = arguments.limit;
   // --timeout applies only if the watch ends after a number of events, and only if the option was given.
   const auto timeout = context.settings.timeout;
   const bool timed = limit != 0 && context.options.is_set("timeout") && timeout.count() != 0;
   const SteadyTime deadline = timed ? std::chrono::steady_clock::now() + timeout : SteadyTime::max();
-  Notifier notifier;
-  Watcher watcher(context.client, notifier, context.notices(), arguments.watch);
+  Watcher watcher(context.client, arguments.watch);
   TRY_ASSIGN(const WatchResult result,
-             run_watch_loop(watcher, limit, deadline, {}, [&context](const WatchResponse& response) {
+             run_watch_loop(watcher, limit, {deadline}, [&context](const WatchResponse& response) {
                return handle_events(context, context.command, response);
              }));
   if (result.exit != 0) return static_cast<ExitCode>(result.exit);

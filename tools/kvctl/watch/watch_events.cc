@@ -5,11 +5,11 @@
 
 namespace tools::kvctl {
 
-Outcome<WatchResult> run_watch_loop(Watcher& watcher, std::int64_t limit, SteadyTime deadline,
-                                    const Predicate& stop, const ResponseHandler& handler) {
+Outcome<WatchResult> run_watch_loop(Watcher& watcher, std::int64_t limit, const Until& until,
+                                    const ResponseHandler& handler) {
   WatchResult result;
   while (limit == 0 || result.event_count < limit) {
-    TRY_ASSIGN(auto response, watcher.next(deadline, stop));
+    TRY_ASSIGN(auto response, watcher.next(until));
     if (!response) break;
     auto& events = *response->mutable_events();
     while (limit != 0 && events.size() > limit - result.event_count) events.RemoveLast();

@@ -21,9 +21,9 @@ struct WatchResult {
 using ResponseHandler = std::function<Outcome<int>(const etcdserverpb::WatchResponse& response)>;
 
 /// Passes the responses of a watch to `handler`, until `limit` events have been received (0: no limit),
-/// `deadline` has passed, `stop` returns true, or a command fails. Fails if the watch or `handler` fails.
-Outcome<WatchResult> run_watch_loop(Watcher& watcher, std::int64_t limit, SteadyTime deadline,
-                                    const Predicate& stop, const ResponseHandler& handler);
+/// `until` is over, or a command fails. Fails if the watch or `handler` fails.
+Outcome<WatchResult> run_watch_loop(Watcher& watcher, std::int64_t limit, const Until& until,
+                                    const ResponseHandler& handler);
 
 /// Prints the response, and runs `command` for each event unless it is empty.
 Outcome<int> handle_events(const Context& context, const std::vector<std::string>& command,

@@ -53,31 +53,21 @@ class InteractiveWatch {
       : output_(output),
         limit_(words.limit),
         command_(std::move(command)),
-        watcher_(context.client, notifier_, context.notices(), std::move(words.watch)) {}
-  ~InteractiveWatch() {
-    {
-      const std::lock_guard lock(notifier_.mutex);
-      stopping_ = true;
-      notifier_.changed.notify_all();
-    }
-    if (thread_.joinable()) thread_.join();
-  }
-  InteractiveWatch(const InteractiveWatch&) = delete;
-  InteractiveWatch& operator=(const InteractiveWatch&) = delete;
+        watcher_(context.client, std::move(words.watch)) {}
 
   /// Creates the watch. All changes after the return are printed.
   Outcome<void> start() {
     TRY(watcher_.open());
-    thread_ = std::thread([this] { follow(); });
+    thread_ = std::jthread([this](const std::stop_token& stop) { follow(stop); });
     return {};
   }
   void request_progress() { watcher_.request_progress(); }
 
  private:
-  void follow() {
-    const auto result = run_watch_loop(
-        watcher_, limit_, SteadyTime::max(), [this] { return stopping_; },
-        [this](const WatchResponse& response) { return output_.handle(command_, response); });
+  void follow(const std::stop_token& stop) {
+    const auto result =
+        run_watch_loop(watcher_, limit_, {.stop = stop},
+                       [this](const WatchResponse& response) { return output_.handle(command_, response); });
     if (!result) {
       output_.print_error("Error: " + result.error().text);
       output_.set_exit(result.error().exit);
@@ -89,10 +79,8 @@ class InteractiveWatch {
   SharedOutput& output_;
   const std::int64_t limit_;
   const std::vector<std::string> command_;
-  Notifier notifier_;
-  bool stopping_ = false;  // guarded by the mutex of notifier_
   Watcher watcher_;
-  std::thread thread_;
+  std::jthread thread_;
 };
 
 class InteractiveSession {
@@ -126,7 +114,7 @@ class InteractiveSession {
     const OptionParser parser(kWatchOptions, {});
     TRY_ASSIGN(const ParsedOptions parsed, parser.parse(words, [](const auto&) { return std::nullopt; }, {}));
     if (parsed.arguments().size() > 2) return refuse_usage("too many arguments");
-    TRY_ASSIGN(WatchArguments wanted, parse_watch(parsed));
+    TRY_ASSIGN(WatchArguments wanted, parse_watch(parsed, context_.notices()));
     auto watch = std::make_unique<InteractiveWatch>(context_, output_, std::move(wanted), std::move(command));
     TRY(watch->start());
     watches_.push_back(std::move(watch));

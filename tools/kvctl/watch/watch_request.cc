@@ -48,9 +48,10 @@ Outcome<std::int64_t> event_limit(const ParsedOptions& options) {
 
 }  // namespace
 
-Outcome<WatchArguments> parse_watch(const ParsedOptions& options) {
+Outcome<WatchArguments> parse_watch(const ParsedOptions& options, std::ostream* notices) {
   WatchArguments arguments;
   TRY_ASSIGN(arguments.watch, watch_options(options));
+  arguments.watch.notices = notices;
   TRY_ASSIGN(arguments.limit, event_limit(options));
   return arguments;
 }

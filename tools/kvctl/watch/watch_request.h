@@ -8,6 +8,7 @@
 #include "libkv/client/watcher.h"
 #include "tools/common/options.h"
 #include "tools/kvctl/keys/request_options.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 
@@ -40,6 +41,6 @@ struct WatchArguments {
 
 /// If the arguments do not contain a key, it is taken from KVCTL_WATCH_KEY or ETCDCTL_WATCH_KEY in the
 /// environment, as with etcdctl.
-Outcome<WatchArguments> parse_watch(const ParsedOptions& options);
+Outcome<WatchArguments> parse_watch(const ParsedOptions& options, std::ostream* notices);
 
 }  // namespace tools::kvctl

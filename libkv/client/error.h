@@ -1,0 +1,50 @@
+// The results of the client: a value, or an error. The client reports no error as an exception.
+#pragma once
+
+#include <expected>
+#include <string>
+#include <utility>
+
+namespace kv::client {
+
+/// A write that fails with any code except kOutcomeUnknown and kProtocol was not applied. This does not hold
+/// for idempotent requests, which can simply be repeated.
+enum class ErrorCode {
+  kOutcomeUnknown,   ///< a write was sent, and may or may not have been applied
+  kUnreachable,      ///< no endpoint could be reached
+  kTemporary,        ///< the cluster cannot serve the request now, for example without a leader
+  kTimeout,          ///< a request that can safely be repeated got no response in time
+  kCancelled,        ///< the caller has requested a stop
+  kNotFound,         ///< there is no such key, lease, member, user or role
+  kConflict,         ///< the state of the cluster does not permit it, or another client holds the lock
+  kCompacted,        ///< the revision is no longer in the history
+  kLimit,            ///< too large, out of space, or a future revision
+  kLost,             ///< a lease or a lock was lost
+  kNoPermission,     ///< also a wrong password, and a certificate that cannot be read
+  kInvalidArgument,  ///< the same request fails again
+  kCorruption,       ///< the data of the members is damaged
+  kProtocol,         ///< the server does not support the request, or its response is invalid
+  kInternal,         ///< any other error of the server
+};
+
+struct Error {
+  ErrorCode code = ErrorCode::kInternal;
+  std::string text;  ///< one line: the message of the server, or what happened at each endpoint
+
+  /// Whether the same call may succeed later, and can safely be repeated.
+  [[nodiscard]] bool is_temporary() const {
+    return code == ErrorCode::kUnreachable || code == ErrorCode::kTemporary || code == ErrorCode::kTimeout;
+  }
+};
+
+template <class T>
+class [[nodiscard]] Result : public std::expected<T, Error> {
+ public:
+  using std::expected<T, Error>::expected;
+};
+
+inline std::unexpected<Error> fail(ErrorCode code, std::string text) {
+  return std::unexpected(Error{code, std::move(text)});
+}
+
+}  // namespace kv::client

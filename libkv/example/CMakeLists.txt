@@ -7,3 +7,6 @@ find_package(kvd-kv 0.1 REQUIRED)
 
 add_executable(member member.cc)
 target_link_libraries(member PRIVATE kvd::kv)
+
+add_executable(client client.cc)
+target_link_libraries(client PRIVATE kvd::kv)

@@ -7,6 +7,7 @@
 #include "libkv/snapshot/digest.h"
 #include "tools/common/atomic_file.h"
 #include "tools/kvsnap/commands.h"
+#include "tools/kvsnap/open_input.h"
 #include "tools/kvsnap/summary.h"
 
 namespace tools::kvsnap {

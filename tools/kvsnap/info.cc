@@ -7,6 +7,7 @@
 #include "tools/common/units.h"
 #include "tools/common/url.h"
 #include "tools/kvsnap/commands.h"
+#include "tools/kvsnap/open_input.h"
 #include "tools/kvsnap/summary.h"
 #include "tools/kvsnap/target_state.h"
 

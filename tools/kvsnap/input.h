@@ -1,4 +1,4 @@
-// Reads snapshots of kvd and etcd from a file, a pipe, the data directory of a member, or a running member.
+// The interface of all sources of snapshots.
 #pragma once
 
 #include <cstdint>
@@ -7,7 +7,7 @@
 
 #include "libraft/base/error.h"
 #include "libraft/node/snapshot.h"
-#include "tools/common/outcome.h"
+#include "tools/common/error_exit.h"
 
 namespace tools::kvsnap {
 
@@ -33,17 +33,20 @@ class Input {
   [[nodiscard]] virtual const std::string& name() const = 0;
 };
 
-/// Opens a file, standard input if `path` is "-", a data directory, or a running member if `path` is its URL.
-/// Snapshots and data directories of etcd are converted to snapshots of kvd while they are read. Exit codes
-/// of failures: 65 if the state is damaged, 66 if there is nothing, 69 if a member of etcd is running, 74 or
-/// 77 if the file cannot be opened.
-Outcome<std::unique_ptr<Input>> open_input(const std::string& path);
-
 /// Returns the failure for an error in the content of a snapshot. If it is damaged, the message says how to
 /// save the rest.
-Failure damage_in(const std::string& path, const raft::Error& error);
+inline Failure damage_in(const std::string& path, const raft::Error& error) {
+  Failure failure = failure_of(error);
+  if (error.code == raft::ErrorCode::kCorruption)
+    failure.text += "; to save what is readable, run: kvsnap salvage " + path + " NEW-FILE";
+  return failure;
+}
 
 /// Returns the failure for an error in the content of `input`, with its name.
-Failure failure_in(const Input& input, const raft::Error& error);
+inline Failure failure_in(const Input& input, const raft::Error& error) {
+  Failure failure = damage_in(input.name(), error);
+  failure.text = input.name() + ": " + failure.text;
+  return failure;
+}
 
 }  // namespace tools::kvsnap

@@ -8,6 +8,7 @@
 #include "tools/common/table.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/keys.h"
+#include "tools/kvsnap/open_input.h"
 
 namespace tools::kvsnap {
 namespace {

@@ -19,9 +19,9 @@
 #include "tools/common/escape.h"
 #include "tools/common/progress.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/input.h"
 #include "tools/kvsnap/new_cluster.h"
 #include "tools/kvsnap/new_directory.h"
+#include "tools/kvsnap/open_input.h"
 #include "tools/kvsnap/target_state.h"
 
 namespace tools::kvsnap {

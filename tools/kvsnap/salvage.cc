@@ -16,6 +16,7 @@
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/directory.h"
 #include "tools/kvsnap/etcd_input.h"
+#include "tools/kvsnap/open_input.h"
 #include "tools/kvsnap/verify.h"
 
 namespace tools::kvsnap {

@@ -11,6 +11,7 @@
 #include "tools/common/table.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/keys.h"
+#include "tools/kvsnap/open_input.h"
 #include "tools/kvsnap/target_state.h"
 
 namespace tools::kvsnap {

@@ -16,6 +16,7 @@
 #include "libraft/log/log_store.h"
 #include "tests/support/temporary_directory.h"
 #include "tools/kvsnap/keys.h"
+#include "tools/kvsnap/open_input.h"
 
 namespace tools::kvsnap {
 

@@ -8,6 +8,7 @@
 #include "libkv/snapshot/format.h"
 #include "libraft/base/bytes.h"
 #include "tests/unit/tools/kvsnap_fixture.h"
+#include "tools/kvsnap/open_input.h"
 #include "tools/kvsnap/salvage.h"
 #include "tools/kvsnap/verify.h"
 

@@ -1,4 +1,4 @@
-#include "tools/kvsnap/input.h"
+#include "tools/kvsnap/open_input.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "libkv/bbolt/format.h"
-#include "tools/common/error_exit.h"
 #include "tools/kvsnap/directory.h"
 #include "tools/kvsnap/etcd_input.h"
 #include "tools/kvsnap/member_input.h"
@@ -78,19 +77,6 @@ Outcome<std::unique_ptr<Input>> open_input(const std::string& path) {
     return refuse(code, path + ": " + std::strerror(errno));
   }
   return std::make_unique<FileInput>(fd, path);
-}
-
-Failure damage_in(const std::string& path, const raft::Error& error) {
-  Failure failure = failure_of(error);
-  if (error.code == raft::ErrorCode::kCorruption)
-    failure.text += "; to save what is readable, run: kvsnap salvage " + path + " NEW-FILE";
-  return failure;
-}
-
-Failure failure_in(const Input& input, const raft::Error& error) {
-  Failure failure = damage_in(input.name(), error);
-  failure.text = input.name() + ": " + failure.text;
-  return failure;
 }
 
 }  // namespace tools::kvsnap

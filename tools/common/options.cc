@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libraft/base/check.h"
 #include "tools/common/option_tables.h"
 #include "tools/common/suggestion.h"
 #include "tools/common/units.h"
@@ -92,15 +93,19 @@ ParsedOptions::ParsedOptions(Settings settings, const OptionTables& tables,
     : settings_(std::move(settings)), arguments_(std::move(arguments)) {
   for (const auto table : {tables.own(), tables.common()}) {
     for (const OptionSpec& spec : table) {
-      if (spec.default_value.empty() || !spec.alias_of.empty()) continue;
+      if (!spec.alias_of.empty()) continue;
       settings_.try_emplace(std::string(spec.name), Setting{std::string(spec.default_value), ""});
     }
   }
 }
 
+const Setting& ParsedOptions::find(std::string_view name) const {
+  if (!exists(name)) raft::check_failed("the option --" + std::string(name) + " exists", __FILE__, __LINE__);
+  return settings_.find(name)->second;
+}
+
 bool ParsedOptions::is_set(std::string_view name) const {
-  const auto setting = settings_.find(name);
-  return setting != settings_.end() && !setting->second.origin.empty();
+  return !find(name).origin.empty();
 }
 
 bool ParsedOptions::is_on(std::string_view name) const {
@@ -108,8 +113,7 @@ bool ParsedOptions::is_on(std::string_view name) const {
 }
 
 std::string ParsedOptions::text(std::string_view name) const {
-  const auto setting = settings_.find(name);
-  return setting == settings_.end() ? std::string() : setting->second.value;
+  return find(name).value;
 }
 
 std::int64_t ParsedOptions::number(std::string_view name) const {

@@ -103,13 +103,16 @@ std::optional<Setting> find_variable(const Environment& environment,
 class OptionTables;
 
 /// The options and arguments of one command line. Values have been checked against the kind of their option.
-/// Options that were not set and have no default are read as false, an empty string or 0.
+/// Options that were not set and have no default are read as false, an empty string or 0. Asking for an
+/// option that is not in the tables is a bug, and aborts the program.
 class ParsedOptions {
  public:
   ParsedOptions() = default;
   /// Adds the defaults in `tables` to `settings`.
   ParsedOptions(Settings settings, const OptionTables& tables, std::vector<std::string> arguments = {});
 
+  /// Returns whether the command has this option, for code that several commands share.
+  [[nodiscard]] bool exists(std::string_view name) const { return settings_.contains(name); }
   /// Returns whether the option was set, and does not just have its default.
   [[nodiscard]] bool is_set(std::string_view name) const;
   [[nodiscard]] bool is_on(std::string_view name) const;
@@ -122,6 +125,8 @@ class ParsedOptions {
   [[nodiscard]] const std::vector<std::string>& arguments() const { return arguments_; }
 
  private:
+  [[nodiscard]] const Setting& find(std::string_view name) const;
+
   Settings settings_;
   std::vector<std::string> arguments_;
 };

@@ -21,7 +21,9 @@ Format format_of(const ParsedOptions& parsed) {
 class KeyPrinter {
  public:
   KeyPrinter(const ParsedOptions& parsed, bool with_value)
-      : format_(format_of(parsed)), with_value_(with_value), only_value_(parsed.is_on("print-value-only")) {}
+      : format_(format_of(parsed)),
+        with_value_(with_value),
+        only_value_(with_value && parsed.is_on("print-value-only")) {}
 
   void print(const std::string& key, const kv::LiveKey& live) {
     switch (format_) {

@@ -44,6 +44,15 @@ std::string fault(const std::vector<std::string>& words, const Variables& variab
   return parsed.error().text;
 }
 
+TEST(OptionsDeathTest, AskingForAnOptionThatDoesNotExistAborts) {
+  const ParsedOptions parsed = parse({}).value();
+  EXPECT_TRUE(parsed.exists("limit"));
+  EXPECT_FALSE(parsed.exists("limits"));
+  EXPECT_DEATH(static_cast<void>(parsed.number("limits")), "--limits");
+  EXPECT_DEATH(static_cast<void>(parsed.is_on("prefx")), "--prefx");
+  EXPECT_DEATH(static_cast<void>(parsed.is_set("command-timeout")), "--command-timeout");  // only an alias
+}
+
 TEST(Options, MayStandBetweenArguments) {
   const auto parsed = parse({"-w", "json", "key", "--prefix", "end", "--limit=3"});
   ASSERT_TRUE(parsed);

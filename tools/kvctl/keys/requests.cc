@@ -91,7 +91,7 @@ Outcome<RangeRequest> range_request(const ParsedOptions& options) {
   request.set_revision(options.number("rev"));
   request.set_sort_order(sort_order(options));
   request.set_sort_target(sort_target(options.text("sort-by")));
-  request.set_serializable(options.text("consistency") == "s");
+  request.set_serializable(options.exists("consistency") && options.text("consistency") == "s");
   request.set_keys_only(options.is_on("keys-only"));
   request.set_count_only(options.is_on("count-only"));
   request.set_min_create_revision(options.number("min-create-rev"));
@@ -120,7 +120,7 @@ Outcome<etcdserverpb::PutRequest> put_request(const ParsedOptions& options, std:
     request.set_lease(lease);
   }
   request.set_prev_kv(options.is_on("prev-kv"));
-  request.set_ignore_value(options.is_on("ignore-value"));
+  request.set_ignore_value(options.exists("ignore-value") && options.is_on("ignore-value"));
   request.set_ignore_lease(options.is_on("ignore-lease"));
   return request;
 }

@@ -139,40 +139,42 @@ void Importer::run_worker() {
     queue_.pop_front();
     const bool wanted = !failure_;
     lock.unlock();
-    if (wanted) record_outcome(batch, send(batch));
+    if (wanted) write(batch);
     lock.lock();
     --batches_in_flight_;
     changed_.notify_all();
   }
 }
 
-void Importer::record_outcome(const Batch& batch, Outcome<ImportCounts> outcome) {
+void Importer::write(const Batch& batch) {
+  auto outcome = splitter_.write<ImportLine>(batch.lines, [this](auto part) { return send(part); });
   const std::lock_guard lock(mutex_);
-  if (outcome) {
-    add_counts(counts_, *outcome);
-  } else if (!failure_) {
+  if (!outcome && !failure_) {
     failure_ = std::move(outcome.error());
     failure_->text = "lines " + std::to_string(batch.first_line) + " to " + std::to_string(batch.last_line) +
                      ": " + failure_->text;
   }
 }
 
-Outcome<ImportCounts> Importer::send(const Batch& batch) const {
-  return mode_ == ImportMode::kCreate ? create(batch) : overwrite(batch);
+Outcome<void> Importer::send(std::span<const ImportLine> part) {
+  TRY_ASSIGN(const ImportCounts more, mode_ == ImportMode::kCreate ? create(part) : overwrite(part));
+  const std::lock_guard lock(mutex_);
+  add_counts(counts_, more);
+  return {};
 }
 
-Outcome<ImportCounts> Importer::overwrite(const Batch& batch) const {
+Outcome<ImportCounts> Importer::overwrite(std::span<const ImportLine> part) const {
   TxnRequest request;
-  for (const ImportLine& line : batch.lines) add_put(request, line);
+  for (const ImportLine& line : part) add_put(request, line);
   TRY(send_(request));
-  return ImportCounts{.written = batch.lines.size()};
+  return ImportCounts{.written = part.size()};
 }
 
-Outcome<ImportCounts> Importer::create(const Batch& batch) const {
+Outcome<ImportCounts> Importer::create(std::span<const ImportLine> part) const {
   ImportCounts counts;
   std::vector<const ImportLine*> lines;
-  lines.reserve(batch.lines.size());
-  for (const ImportLine& line : batch.lines) lines.push_back(&line);
+  lines.reserve(part.size());
+  for (const ImportLine& line : part) lines.push_back(&line);
   // Each attempt has fewer keys than the previous one, unless other clients create and delete the same keys.
   constexpr int kCreateAttemptsMax = 100;
   for (int attempt = 0; attempt < kCreateAttemptsMax && !lines.empty(); ++attempt) {

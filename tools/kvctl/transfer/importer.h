@@ -14,6 +14,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/outcome.h"
+#include "tools/kvctl/transfer/batch_splitter.h"
 #include "tools/kvctl/transfer/import_line.h"
 
 namespace tools::kvctl {
@@ -64,13 +65,14 @@ class Importer {
   Outcome<void> enqueue_batch();
   Outcome<void> wait_until_idle();
   void run_worker();
-  Outcome<ImportCounts> send(const Batch& batch) const;
-  Outcome<ImportCounts> overwrite(const Batch& batch) const;
-  Outcome<ImportCounts> create(const Batch& batch) const;
-  void record_outcome(const Batch& batch, Outcome<ImportCounts> outcome);
+  Outcome<void> send(std::span<const ImportLine> part);
+  Outcome<ImportCounts> overwrite(std::span<const ImportLine> part) const;
+  Outcome<ImportCounts> create(std::span<const ImportLine> part) const;
+  void write(const Batch& batch);
 
   const ImportMode mode_;
   const Send send_;
+  BatchSplitter splitter_;
   Batch current_batch_;  // used only by the thread that calls add()
   std::unordered_set<std::string>
       unwritten_keys_;  // keys in current_batch_ and in all batches in progress; used only by that thread

@@ -18,7 +18,7 @@ Outcome<void> KeyRestorer::add(const MaybeKey& past, const MaybeKey& current) {
 Outcome<void> KeyRestorer::flush() {
   if (pending_.empty()) return {};
   TRY(look_up_leases(pending_));
-  TRY(write(pending_));
+  TRY(splitter_.write<Change>(pending_, [this](auto part) { return write(part); }));
   pending_.clear();
   bytes_ = 0;
   return {};

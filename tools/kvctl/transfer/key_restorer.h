@@ -10,6 +10,7 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/client.h"
 #include "tools/kvctl/settings.h"
+#include "tools/kvctl/transfer/batch_splitter.h"
 #include "tools/kvctl/transfer/diff_side.h"
 
 namespace tools::kvctl {
@@ -59,6 +60,7 @@ class KeyRestorer {
 
   Client& client_;
   const bool dry_run_;
+  BatchSplitter splitter_;
   std::vector<Change> pending_;
   std::size_t bytes_ = 0;                // of the keys and values in pending_
   std::map<std::int64_t, bool> leases_;  // whether they exist, as far as this is known

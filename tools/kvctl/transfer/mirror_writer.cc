@@ -8,18 +8,6 @@ namespace {
 /// Maximum size of a transaction. By default, a server accepts 1.5 MiB.
 constexpr std::size_t kTransactionBytesMax = 1 << 20;
 
-bool is_retryable(const Failure& failure) {
-  switch (failure.exit) {
-    case kExitUnknown:
-    case kExitUnavailable:
-    case kExitTemporary:
-    case kExitTimeout:
-      return true;
-    default:
-      return false;
-  }
-}
-
 }  // namespace
 
 Outcome<void> MirrorWriter::put(const mvccpb::KeyValue& kv) {
@@ -54,31 +42,46 @@ Outcome<void> MirrorWriter::flush() {
   return write_first(pending_.size());
 }
 
-etcdserverpb::TxnRequest MirrorWriter::transaction(std::size_t count) const {
+etcdserverpb::TxnRequest MirrorWriter::transaction(std::span<const Operation> part) const {
   etcdserverpb::TxnRequest request;
-  for (std::size_t i = 0; i < count; ++i) {
+  for (const Operation& operation : part) {
     auto& not_newer = *request.add_compare();
-    not_newer.set_key(pending_[i].key);
+    not_newer.set_key(operation.key);
     not_newer.set_target(etcdserverpb::Compare::MOD);
     not_newer.set_result(etcdserverpb::Compare::LESS);
     not_newer.set_mod_revision(known_revision_ + 1);
-    *request.add_success() = pending_[i].request;
+    *request.add_success() = operation.request;
   }
   return request;
 }
 
-Outcome<void> MirrorWriter::write_first(std::size_t count) {
+Outcome<void> MirrorWriter::write(std::span<const Operation> part) {
   for (bool done = false; !done;) {
-    const auto response = outcome_of(client_.call(transaction(count)));
+    const auto response = client_.call(transaction(part));
     if (response) {
       // If the comparisons were false, the keys have been changed by another client or by an earlier attempt.
       // The next attempt takes these changes into account.
       known_revision_ = response->header().revision();
       done = response->succeeded();
-    } else if (!is_retryable(response.error()) || !options_.should_retry(response.error())) {
+    } else if ((!response.error().is_temporary() && response.error().code != ErrorCode::kOutcomeUnknown) ||
+               !options_.should_retry(failure_of(response.error()))) {
       return refuse(response.error());
     }
   }
+  return {};
+}
+
+std::size_t MirrorWriter::cut(std::span<const Operation> part) {
+  std::size_t first = 0;
+  for (std::size_t i = 1; i < part.size() && first < part.size() / 2; ++i) {
+    if (part[i - 1].ends_revision) first = i;
+  }
+  return first == 0 ? part.size() / 2 : first;
+}
+
+Outcome<void> MirrorWriter::write_first(std::size_t count) {
+  TRY(splitter_.write<Operation>(
+      std::span(pending_).first(count), [this](auto part) { return write(part); }, cut));
   written_ += count;
   complete_operations_ -= std::min(complete_operations_, count);
   pending_.erase(pending_.begin(), pending_.begin() + static_cast<std::ptrdiff_t>(count));

@@ -12,6 +12,7 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/client.h"
 #include "tools/kvctl/settings.h"
+#include "tools/kvctl/transfer/batch_splitter.h"
 
 namespace tools::kvctl {
 
@@ -26,7 +27,7 @@ struct PrefixMapping {
 
 struct MirrorOptions {
   PrefixMapping mapping;
-  std::size_t operations_max = 128;  ///< per transaction; at most the --max-txn-ops of the destination
+  std::size_t operations_max = 128;  ///< per transaction
   std::int64_t revision = 0;         ///< of the destination when the mirror was started
   /// Called when a write has failed with a temporary error. Waits for a while, and returns whether to try
   /// again.
@@ -34,7 +35,7 @@ struct MirrorOptions {
 };
 
 /// Collects changes and writes them in transactions. The changes of one revision of the source are written in
-/// one transaction if operations_max allows it. A transaction can contain several revisions if no key occurs
+/// one transaction if the limits allow it. A transaction can contain several revisions if no key occurs
 /// twice.
 ///
 /// A write that failed with a temporary error is repeated. Each transaction requires that its keys have not
@@ -49,7 +50,10 @@ class MirrorWriter {
   Outcome<void> put(const mvccpb::KeyValue& kv);
   Outcome<void> apply(const mvccpb::Event& event);
   /// Marks the end of a revision of the source.
-  void end_revision() { complete_operations_ = pending_.size(); }
+  void end_revision() {
+    complete_operations_ = pending_.size();
+    if (!pending_.empty()) pending_.back().ends_revision = true;
+  }
   /// Writes the collected changes. Fails like Client::call.
   Outcome<void> flush();
 
@@ -60,14 +64,19 @@ class MirrorWriter {
   struct Operation {
     std::string key;
     etcdserverpb::RequestOp request;
+    bool ends_revision = false;
   };
 
   Outcome<void> add(Operation operation);
   Outcome<void> write_first(std::size_t count);
-  [[nodiscard]] etcdserverpb::TxnRequest transaction(std::size_t count) const;
+  [[nodiscard]] etcdserverpb::TxnRequest transaction(std::span<const Operation> part) const;
+  Outcome<void> write(std::span<const Operation> part);
+  /// Returns where to split a transaction: near its middle, and between two revisions if possible.
+  static std::size_t cut(std::span<const Operation> part);
 
   Client& client_;
   const MirrorOptions options_;
+  BatchSplitter splitter_;
 
   std::vector<Operation> pending_;
   std::set<std::string> keys_;  // keys in pending_

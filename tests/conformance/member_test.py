@@ -156,6 +156,17 @@ class Members(unittest.TestCase):
             server.wait_healthy(WAIT_SECONDS)
             self.assertEqual(kvctl("move-leader", ident).split()[-1], ident)
 
+    def test_the_next_member_can_be_added_after_waiting_for_a_voter(self):
+        with started_cluster(1) as (cluster, kvctl):
+            first = cluster.servers[0].endpoint
+            for name in ("n2", "n3"):
+                server = add_server(cluster, name)
+                added = kvctl("member", "add", name, url(server), endpoints=first)
+                ident = added.split()[1]
+                self.assertEqual(kvctl.run("wait", "member", ident, "voter", "--timeout=500ms", endpoints=first).returncode, 124)
+                join(server, added)
+                kvctl("wait", "member", ident, "voter", endpoints=first)
+
     def test_a_learner_is_promoted_automatically(self):
         with started_cluster(1) as (cluster, kvctl):
             server = add_server(cluster, "n2")

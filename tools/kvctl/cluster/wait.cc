@@ -76,6 +76,7 @@ Outcome<std::optional<std::string>> check_member(Client& client, std::string& wa
   if (condition == "gone") return "the member has not been removed";
   if (condition == "synced") return check_synced(client, *found);
   if (found->islearner()) return "the member is a learner";
+  if (found->name().empty()) return "the member has not started";
   return std::nullopt;
 }
 

@@ -37,6 +37,17 @@ Outcome<Style> read_style(const Context& context) {
   return style;
 }
 
+Result<RangeResponse> read_range(Client& client, RangeRequest request) {
+  if (!counts_with_filter(request)) return client.call(request);
+  request.set_count_only(false);
+  request.set_keys_only(true);
+  request.set_limit(0);
+  ASSIGN_OR_RETURN(RangeResponse response, client.call(request));
+  response.set_count(response.kvs_size());
+  response.clear_kvs();
+  return response;
+}
+
 Outcome<ExitCode> run_get(Context& context) {
   TRY_ASSIGN(const Style style, read_style(context));
   TRY_ASSIGN(RangeRequest request, range_request(context.options));
@@ -45,7 +56,7 @@ Outcome<ExitCode> run_get(Context& context) {
   const bool with_default = context.options.is_set("default");
   if (with_default && !request.range_end().empty())
     return refuse_usage("--default can only be used with a single key");
-  TRY_ASSIGN(RangeResponse response, context.client.call(request));
+  TRY_ASSIGN(RangeResponse response, read_range(context.client, request));
   const bool missing = response.kvs_size() == 0 && !style.count_only;
   if (missing && with_default) {
     auto& kv = *response.add_kvs();

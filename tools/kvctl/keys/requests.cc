@@ -101,6 +101,11 @@ Outcome<RangeRequest> range_request(const ParsedOptions& options) {
   return request;
 }
 
+bool counts_with_filter(const RangeRequest& request) {
+  return request.count_only() && (request.min_create_revision() != 0 || request.max_create_revision() != 0 ||
+                                  request.min_mod_revision() != 0 || request.max_mod_revision() != 0);
+}
+
 Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& options) {
   TRY_ASSIGN(KeyRange range, key_range(options));
   etcdserverpb::DeleteRangeRequest request;

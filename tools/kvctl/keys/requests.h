@@ -32,6 +32,9 @@ Outcome<std::string> read_key(const ParsedOptions& options, const std::string& a
 Outcome<etcdserverpb::RangeRequest> range_request(const ParsedOptions& options);
 Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& options);
 
+/// Whether the request counts keys and has a filter on revisions, which servers ignore when they count.
+bool counts_with_filter(const etcdserverpb::RangeRequest& request);
+
 /// Creates a request that writes `value` to the key in the first argument. Fails with kExitUsage, for example
 /// if the lease ID is not hexadecimal.
 Outcome<etcdserverpb::PutRequest> put_request(const ParsedOptions& options, std::string value);

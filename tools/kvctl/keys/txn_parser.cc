@@ -105,6 +105,8 @@ Outcome<RequestOp> make_operation(const std::string& verb, const std::vector<std
   if (verb == "get") {
     TRY_ASSIGN(const ParsedOptions options, parse_line(kGetRequestOptions, words));
     TRY_ASSIGN(*operation.mutable_request_range(), range_request(options));
+    if (counts_with_filter(operation.request_range()))
+      return bad_txn("in a transaction, --count-only cannot be used with filters on revisions");
   } else if (verb == "del") {
     TRY_ASSIGN(const ParsedOptions options, parse_line(kDeleteRequestOptions, words));
     TRY_ASSIGN(*operation.mutable_request_delete_range(), delete_request(options));

@@ -1,7 +1,6 @@
 #include "libkv/member/resync.h"
 
 #include <algorithm>
-#include <atomic>
 #include <filesystem>
 #include <fstream>
 #include <future>
@@ -9,10 +8,8 @@
 #include <optional>
 #include <thread>
 
-#include "libkv/api/proto/methods.pb.h"
-#include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/snapshot.h"
 #include "libkv/machine/state_directory.h"
-#include "libkv/rpc/client.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
@@ -27,9 +24,7 @@ namespace fs = std::filesystem;
 
 constexpr const char* kResyncFormat = "kvd resync, format 1";
 constexpr std::string_view kDivergedStatePrefix = "snap-diverged-";
-constexpr std::string_view kSnapshotPath = etcdserverpb::Maintenance::Snapshot;
 
-constexpr std::chrono::milliseconds kConnectTimeout{2000};
 constexpr std::chrono::milliseconds kSnapshotRetryInterval{500};
 /// A snapshot is given up if no data arrives for this time.
 constexpr std::chrono::seconds kReceiveTimeout{20};
@@ -77,90 +72,40 @@ raft::Result<void> move_diverged_state(const std::string& data_dir, const Resync
   return raft::sync_path(data_dir);
 }
 
-/// Receives one snapshot. on_message() and on_done() are called on the thread of the client's event loop,
-/// wait() on another one.
-class SnapshotReceiver {
- public:
-  explicit SnapshotReceiver(kv::StateSink& sink) : sink_(sink) {}
-
-  void on_message(const std::string& bytes) {
-    ++messages_;
-    if (!result_) return;
-    etcdserverpb::SnapshotResponse response;
-    result_ = response.ParseFromString(bytes)
-                  ? sink_.write(response.blob())
-                  : fail(ErrorCode::kCorruption, "the response", "is not a valid SnapshotResponse");
-    received_ += response.blob().size();
-    expected_ = received_ + response.remaining_bytes();
-  }
-  void on_done(const kv::rpc::Status& status) {
-    if (result_ && !status.ok()) result_ = fail(ErrorCode::kUnavailable, "the snapshot", status.message);
-    done_.set_value();
-  }
-  raft::Result<void> wait(kv::rpc::ClientStream& stream, const std::string& from, const Progress& progress) {
-    const auto done = done_.get_future();
-    auto last_data_at = std::chrono::steady_clock::now();
-    bool timed_out = false;
-    while (done.wait_for(kProgressInterval) != std::future_status::ready) {
-      if (messages_.exchange(0) > 0) {
-        last_data_at = std::chrono::steady_clock::now();
-        progress("replacing a diverged state: received " + raft::format_bytes(received_) + " of " +
-                 raft::format_bytes(expected_) + " from " + from);
-      } else if (!timed_out && std::chrono::steady_clock::now() - last_data_at >= kReceiveTimeout) {
-        timed_out = true;
-        stream.cancel();
-      }
-    }
-    if (timed_out) return fail(ErrorCode::kTimeout, "the snapshot", "no data was received for 20 seconds");
-    return result_;
-  }
-
- private:
-  kv::StateSink& sink_;
-  std::atomic<std::uint64_t> messages_ = 0;
-  std::atomic<std::uint64_t> received_ = 0;  // bytes
-  std::atomic<std::uint64_t> expected_ = 0;  // bytes, approximately
-  raft::Result<void> result_;                // written by the event loop's thread until done_ is set
-  std::promise<void> done_;
-};
-
-raft::Result<std::shared_ptr<kv::rpc::Channel>> connect(const Config& config, kv::rpc::ClientLoop& loop,
-                                                        const std::string& text) {
+raft::Result<client::Settings> client_settings(const Config& config, const std::string& text,
+                                               const std::string& token) {
   ASSIGN_OR_RETURN(const Url url, raft::parse_url(text, raft::UrlUse::kClients));
-  kv::rpc::ChannelOptions options{.host = url.host,
-                                  .port = url.port,
-                                  .unix_path = url.unix_path,
-                                  .tls = {},
-                                  .connect_timeout = kConnectTimeout};
-  if (url.has_tls()) {
-    const raft::TlsOptions& tls = config.client_tls;
-    const bool own = !tls.client_cert_file.empty();
-    options.tls = kv::rpc::ClientTlsOptions{.trusted_ca_file = tls.trusted_ca_file,
-                                            .cert_file = own ? tls.client_cert_file : tls.cert_file,
-                                            .key_file = own ? tls.client_key_file : tls.key_file,
-                                            .skip_verify = config.creates_client_certificate};
-  }
-  return kv::rpc::Channel::connect(loop, std::move(options));
+  const raft::TlsOptions& tls = config.client_tls;
+  const bool own = !tls.client_cert_file.empty();
+  return client::Settings{.endpoints = {{text, url.host, url.port, url.has_tls(), url.unix_path}},
+                          .tls = {.trusted_ca_file = tls.trusted_ca_file,
+                                  .cert_file = own ? tls.client_cert_file : tls.cert_file,
+                                  .key_file = own ? tls.client_key_file : tls.key_file,
+                                  .skip_verify = config.creates_client_certificate},
+                          .token = token};
 }
 
 /// Receives a snapshot from `url` into a database at `path`, verifies it, and closes the database.
 raft::Result<raft::EntryId> fetch(const Config& config, std::uint64_t cluster, leveldb::Env& env,
                                   const std::string& path, const std::string& url, const std::string& token,
                                   const Progress& progress) {
-  const auto loop = kv::rpc::ClientLoop::create();
-  ASSIGN_OR_RETURN(const auto channel, connect(config, *loop, url));
+  ASSIGN_OR_RETURN(client::Settings settings, client_settings(config, url, token));
+  client::Client source(std::move(settings));
+  client::SnapshotDownload download(source, {.idle_timeout = kReceiveTimeout});
   kv::StateSink sink(
       {.env = &env, .path = path, .cluster_id = cluster, .file_checksum = kv::FileChecksum::kAllowed});
-  SnapshotReceiver receiver(sink);
-  kv::rpc::CallOptions call;
-  if (!token.empty()) call.metadata.emplace_back("token", token);
-  const auto stream =
-      channel->stream(kSnapshotPath, std::move(call),
-                      {.on_message = [&receiver](const std::string& bytes) { receiver.on_message(bytes); },
-                       .on_done = [&receiver](const kv::rpc::Status& status) { receiver.on_done(status); }});
-  stream->send(etcdserverpb::SnapshotRequest().SerializeAsString());
-  stream->half_close();
-  RETURN_IF_ERROR(receiver.wait(*stream, url, progress));
+  auto reported_at = std::chrono::steady_clock::now();
+  for (std::uint64_t received = 0;;) {
+    const auto part = download.next();
+    if (!part) return fail(ErrorCode::kUnavailable, "the snapshot", part.error().text);
+    if (!*part) break;
+    RETURN_IF_ERROR(sink.write((*part)->blob()));
+    received += (*part)->blob().size();
+    if (std::chrono::steady_clock::now() - reported_at < kProgressInterval) continue;
+    reported_at = std::chrono::steady_clock::now();
+    progress("replacing a diverged state: received " + raft::format_bytes(received) + " of " +
+             raft::format_bytes(received + (*part)->remaining_bytes()) + " from " + url);
+  }
   ASSIGN_OR_RETURN(const kv::SnapshotHeader header, sink.finish());
   sink.take().reset();
   return header.last;

@@ -40,6 +40,9 @@ raft::Result<Identity> parse(const std::string& path, const std::string& found) 
 
 /// The file has two lines: the data directory and its log. A copy of the directory must not use that log.
 constexpr const char* kLogPlace = "/wal-dir";
+/// In the directory of the log: a copy of the identity file.
+constexpr const char* kLogOwner = "/owner";
+constexpr const char* kFirstStart = "/first-start";
 
 std::string real_path(const std::string& path) {
   std::error_code ignored;
@@ -69,10 +72,13 @@ DataDirectory DataDirectory::find(const std::string& root) {
   const std::string own = real_path(root) + "\n";
   if (!place.starts_with(own)) return root;
   const DataDirectory recorded(root, place.substr(own.size(), place.size() - own.size() - 1));
-  return recorded.has_log() ? recorded : DataDirectory(root);
+  const auto owner = recorded.identity();
+  return (owner ? recorded.check_log(*owner).has_value() : recorded.has_log()) ? recorded
+                                                                               : DataDirectory(root);
 }
 
-raft::Result<void> DataDirectory::record_log() const {
+raft::Result<void> DataDirectory::record_log(const Identity& identity) const {
+  if (read(log_ + kLogOwner) != render(identity)) RETURN_IF_ERROR(write(log_ + kLogOwner, render(identity)));
   const bool inside = real_path(log_) == real_path(DataDirectory(root_).log());
   const std::string place = inside ? "" : real_path(root_) + "\n" + real_path(log_) + "\n";
   return read(root_ + kLogPlace).value_or("") == place ? raft::Result<void>()
@@ -83,11 +89,72 @@ leveldb::Env& DataDirectory::files() const {
   return disk_ != nullptr ? *disk_ : *leveldb::Env::Default();
 }
 
+/// A disk in memory may know a directory only by the files in it.
+bool DataDirectory::exists(const std::string& path, bool if_unknown) const {
+  if (files().FileExists(path)) return true;
+  std::vector<std::string> names;
+  return files().GetChildren(path, &names).IsIOError() ? if_unknown : !names.empty();
+}
+
+raft::Result<void> DataDirectory::remove(const std::string& path) const {
+  if (!exists(path)) return {};
+  RETURN_IF_ERROR(raft::to_result(files().RemoveFile(path), path));
+  return disk_ != nullptr ? raft::Result<void>() : raft::sync_path(root_);
+}
+
+raft::Result<void> DataDirectory::begin_first_start() const {
+  RETURN_IF_ERROR(prepare());
+  RETURN_IF_ERROR(remove(last_start_file()));
+  return write(root_ + kFirstStart, "");
+}
+
+/// An older version may have completed the start, without removing the file.
+bool DataDirectory::is_first_start() const {
+  return exists(root_ + kFirstStart) && !exists(last_start_file());
+}
+
+raft::Result<void> DataDirectory::end_first_start() const {
+  return remove(root_ + kFirstStart);
+}
+
+raft::Result<void> DataDirectory::check_log(const Identity& identity) const {
+  if (!has_log() && (!is_first_start() || exists(states()))) {
+    return fail(ErrorCode::kCorruption, log_,
+                "contains no Raft log, but " + root_ +
+                    " belongs to a member that had one; check --wal-dir, and that its disk is mounted; if "
+                    "the log is lost, empty the data directory, or run kvctl member replace");
+  }
+  // A log of an older version does not say whose it is.
+  const std::string inside = DataDirectory(root_).log();
+  if (exists(log_ + kLogOwner) || !exists(inside + kLogOwner)) return check_log_owner(identity);
+  return fail(ErrorCode::kMismatch, log_,
+              "is not the log of this member, which is " + inside + "; check --wal-dir");
+}
+
+raft::Result<void> DataDirectory::check_log_owner(const Identity& identity) const {
+  const std::string text = read(log_ + kLogOwner).value_or("");
+  if (text.empty()) return {};
+  ASSIGN_OR_RETURN(const Identity owner, parse(log_ + kLogOwner, text));
+  // A recovery changes the cluster, and keeps the log.
+  if (owner == identity || (owner.member == identity.member && exists(last_recovery_file()))) return {};
+  return fail(ErrorCode::kMismatch, log_,
+              "is the log of another member or cluster than " + root_ +
+                  "; check --wal-dir; after a restore, replace it by " + DataDirectory(root_).log());
+}
+
+raft::Result<void> DataDirectory::check_unchanged(const Identity& identity) const {
+  for (const std::string& part : {identity_file(), log_, states()}) {
+    if (!exists(part, true))
+      return fail(ErrorCode::kCorruption, part, "was removed while the member was running");
+  }
+  if (const auto found = this->identity()) RETURN_IF_ERROR(compare(identity_file(), *found, identity));
+  return check_log_owner(identity);
+}
+
 DataDirectory::State DataDirectory::state() const {
-  if (files().FileExists(identity_file()))
-    return files().FileExists(states()) ? State::kInUse : State::kClaimed;
+  if (exists(identity_file())) return exists(states()) ? State::kInUse : State::kClaimed;
   const DataDirectory etcd(root_ + "/member");
-  return files().FileExists(etcd.states()) || files().FileExists(etcd.log()) ? State::kOfEtcd : State::kEmpty;
+  return exists(etcd.states()) || exists(etcd.log()) ? State::kOfEtcd : State::kEmpty;
 }
 
 bool DataDirectory::has_log() const {
@@ -95,12 +162,17 @@ bool DataDirectory::has_log() const {
 }
 
 raft::Result<void> DataDirectory::prepare() const {
-  if (!files().FileExists(identity_file()) &&
-      (files().FileExists(DataDirectory(root_).log()) || files().FileExists(states()))) {
+  if (!exists(identity_file()) && (exists(DataDirectory(root_).log()) || exists(states()))) {
     return fail(ErrorCode::kMismatch, root_,
                 "contains a log or a state but no identity file, so it was not created by kvd");
   }
-  if (files().FileExists(root_)) return {};
+  if (!exists(identity_file()) && has_log()) {
+    return fail(
+        ErrorCode::kMismatch, log_,
+        "contains a log, but " + root_ +
+            " belongs to no member; check that its disk is mounted; if it is lost, delete the log too");
+  }
+  if (exists(root_)) return {};
   if (disk_ != nullptr) return raft::to_result(disk_->CreateDir(root_), root_);
   if (const auto created = raft::create_directories_durably(root_); !created)
     return fail(created.error().code, root_, "cannot be created: " + created.error().what);
@@ -110,7 +182,7 @@ raft::Result<void> DataDirectory::prepare() const {
 
 raft::Result<void> DataDirectory::claim(const Identity& identity) const {
   RETURN_IF_ERROR(prepare());
-  if (!files().FileExists(identity_file())) return replace_identity(identity);
+  if (!exists(identity_file())) return replace_identity(identity);
   const auto found = this->identity();
   if (found) return compare(identity_file(), *found, identity);
   if (found.error().code != ErrorCode::kNotFound) return fail(found.error());
@@ -144,7 +216,7 @@ raft::Result<std::shared_ptr<void>> DataDirectory::lock_log() const {
 }
 
 std::optional<std::string> DataDirectory::read(const std::string& path) const {
-  if (!files().FileExists(path)) return std::nullopt;
+  if (!exists(path)) return std::nullopt;
   std::string text;
   return leveldb::ReadFileToString(&files(), path, &text).ok() ? text : "";
 }

@@ -64,8 +64,17 @@ class KV_EXPORT DataDirectory {
   raft::Result<void> claim(const Identity& identity) const;
   /// Replaces the identity file when the directory gets the data of another cluster.
   raft::Result<void> replace_identity(const Identity& identity) const;
-  /// Records where the log is, for find().
-  raft::Result<void> record_log() const;
+  /// Records that the member has never voted, so that it may create a log. Only before claim().
+  raft::Result<void> begin_first_start() const;
+  [[nodiscard]] bool is_first_start() const;
+  /// Must be called before the member votes.
+  raft::Result<void> end_first_start() const;
+  /// Records in the log whose it is, and in the directory where the log is.
+  raft::Result<void> record_log(const Identity& identity) const;
+  /// Returns kCorruption if the log is missing, and kMismatch if it is that of another member.
+  raft::Result<void> check_log(const Identity& identity) const;
+  /// For a running member: returns an error if a part has vanished, or now belongs to another member.
+  raft::Result<void> check_unchanged(const Identity& identity) const;
   /// Keeps members from opening the log as long as the result exists. Errors: kUnavailable.
   raft::Result<std::shared_ptr<void>> lock_log() const;
 
@@ -76,6 +85,9 @@ class KV_EXPORT DataDirectory {
 
  private:
   [[nodiscard]] leveldb::Env& files() const;
+  [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
+  raft::Result<void> remove(const std::string& path) const;
+  raft::Result<void> check_log_owner(const Identity& identity) const;
 
   std::string root_;
   std::string log_;

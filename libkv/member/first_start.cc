@@ -53,8 +53,7 @@ std::uint64_t ready_for(const raft::Founders& founders) {
 }  // namespace
 
 bool FirstStart::is_due(const Config& config) {
-  const auto identity = config.directory().identity();
-  return !config.joins && !identity && identity.error().code == raft::ErrorCode::kNotFound;
+  return !config.joins && !config.directory().read(config.directory().identity_file());
 }
 
 FirstStart::FirstStart(const Config& config, raft::LogSink log, Progress waiting)
@@ -76,7 +75,8 @@ raft::Result<void> FirstStart::open() {
 
   const std::uint64_t options_hash =
       raft::checksum(config_.initial_cluster_token + " " + describe_cluster(config_));
-  auto stored = read_founding_file(config_.directory());
+  // If the file is all that is left of a member, its nonce would let that member vote again.
+  auto stored = config_.directory().is_first_start() ? read_founding_file(config_.directory()) : std::nullopt;
   if (stored && stored->options == options_hash && stored->state.self.member == initial_.self) {
     file_ = std::move(*stored);
   } else {
@@ -90,6 +90,7 @@ raft::Result<void> FirstStart::open() {
   founding_.emplace(members, file_.state);
   file_.state = founding_->state();
   RETURN_IF_ERROR(write_founding_file(config_.directory(), file_));
+  RETURN_IF_ERROR(config_.directory().begin_first_start());
   for (const auto& [name, urls] : config_.initial_cluster) {
     if (name != config_.name)
       add_peer(name, urls, raft::NodeId(kv::member_id(urls, config_.initial_cluster_token)));

@@ -11,7 +11,6 @@
 
 #include "libkv/api/metrics.h"
 #include "libkv/machine/command_version.h"
-#include "libkv/machine/state_directory.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/client_servers.h"
 #include "libkv/member/first_start.h"
@@ -53,18 +52,6 @@ constexpr std::chrono::seconds kCertificateCheckInterval{10};
 /// The first entry of a cluster, which consists of its initial members. It is not in any log. Members that
 /// join later receive a snapshot instead.
 constexpr raft::EntryId kBootstrapEntry{raft::Index(1), raft::Term(1)};
-
-/// Returns an error if there is a state but no log, which is always created first. A new log would not fit
-/// the state. The reason may be that the disk of the log is not mounted.
-raft::Result<void> check_log_exists(const Config& config, leveldb::Env& env) {
-  if (config.directory().has_log()) return {};
-  ASSIGN_OR_RETURN(const auto states, kv::state_directories(env, config.directory().states()));
-  if (states.empty()) return {};
-  return raft::fail(raft::ErrorCode::kCorruption, config.wal_dir,
-                    "contains no Raft log, but " + config.data_dir +
-                        " contains the state of a member; check --wal-dir, and that its disk is mounted; if "
-                        "the log is lost, replace this member with kvctl member replace");
-}
 
 /// Returns a different part of `bytes` for each member: 70, 100 and 130 % if there are three. All members
 /// store the same data, so with write buffers of equal size they would write their tables at the same time,
@@ -149,6 +136,7 @@ class RunningNode final : public Member {
   LastStart last_start_;                         // content of the file last-start
   std::atomic<bool> peer_urls_updated_ = false;  // the cluster has the new peer URLs
   raft::NodeId self_;
+  Identity identity_;
   raft::Founders founders_;                       // of the cluster; empty if they are not known
   std::vector<kv::MemberInfo> members_at_start_;  // the members that were known at the start
   ExpiryLog expiry_log_;
@@ -214,11 +202,13 @@ std::string RunningNode::respond_to_member_list_request(std::uint64_t cluster, s
 }
 
 raft::Result<void> RunningNode::open_state(const MemberList& member_list) {
-  RETURN_IF_ERROR(directory_.claim({member_list.cluster, member_list.self.value()}));
+  identity_ = {member_list.cluster, member_list.self.value()};
+  if (directory_.state() == DataDirectory::State::kEmpty) RETURN_IF_ERROR(directory_.begin_first_start());
+  RETURN_IF_ERROR(directory_.claim(identity_));
   leveldb::Env* const disk = config_.environment.disk;
   env_ = disk != nullptr ? std::make_unique<raft::FailStopEnv>(disk) : raft::make_disk_env(disk_options_);
   const raft::EntryId first = member_list.is_initial_member ? kBootstrapEntry : raft::EntryId();
-  RETURN_IF_ERROR(check_log_exists(config_, *env_));
+  RETURN_IF_ERROR(directory_.check_log(identity_));
   progress_.step("opening the log");
   raft::LogOptions log_options{
       .env = env_.get(),
@@ -234,7 +224,10 @@ raft::Result<void> RunningNode::open_state(const MemberList& member_list) {
     log_options.first_base = {};
     ASSIGN_OR_RETURN(wal_, raft::open_log_store(log_options));
   }
-  RETURN_IF_ERROR(directory_.record_log());
+  RETURN_IF_ERROR(directory_.end_first_start());
+  // A member must be able to start with a full disk.
+  const auto recorded = directory_.record_log(identity_);
+  if (!recorded && recorded.error().code != raft::ErrorCode::kNoSpace) return raft::fail(recorded.error());
   progress_.step("opening the database");
   kv::StateMachineObserver observer{
       .clock = [this] { return config_.environment.now().time_since_epoch(); },
@@ -455,6 +448,7 @@ raft::Result<void> RunningNode::tick() {
                       "this member was removed from the cluster; to add it again, run kvctl member add and "
                       "use an empty --data-dir");
   }
+  RETURN_IF_ERROR(directory_.check_unchanged(identity_));
   if (peer_urls_updated_.exchange(false)) clear_replaced_urls();
   const auto now = config_.environment.now();
   publish(now);

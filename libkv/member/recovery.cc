@@ -239,6 +239,7 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   ASSIGN_OR_RETURN(const Identity old, DataDirectory(data_dir).identity());
   RETURN_IF_ERROR(check_not_diverged(data_dir));
   ASSIGN_OR_RETURN(auto lock, lock_log({data_dir, options.wal_dir}));
+  RETURN_IF_ERROR(DataDirectory(data_dir, options.wal_dir).check_log(old));
   const WorkDirectory work(work_directory(data_dir));
   RETURN_IF_ERROR(work.create());
   RETURN_IF_ERROR(copy_old_data(options));

@@ -8,6 +8,7 @@ kvd_python_test(conformance_leases SCRIPT etcdctl_lease_test.py LABELS conforman
 kvd_python_test(conformance_watch SCRIPT watch_test.py LABELS conformance)
 kvd_python_test(members SCRIPT member_test.py LABELS conformance)
 kvd_python_test(join SCRIPT join_test.py LABELS conformance)
+kvd_python_test(lost_data SCRIPT lost_data_test.py LABELS conformance)
 kvd_python_test(first_start SCRIPT first_start_test.py LABELS conformance)
 kvd_python_test(conformance_python SCRIPT python_test.py LABELS conformance)
 kvd_python_test(conformance_python_watches SCRIPT python_watch_test.py LABELS conformance)

@@ -96,6 +96,10 @@ class DirectoryInput final : public Input {
         state_->log_fault ? raft::fail(*state_->log_fault) : verify_files(state_->paths.log);
     // The log can be elsewhere (--wal-dir of kvd). The warning says that it was not found.
     if (!log && log.error().code != raft::ErrorCode::kNotFound) return refuse(damage_in(name_, log.error()));
+    const auto directory = kv::DataDirectory::find(name_);
+    if (const auto identity = directory.identity(); identity && log) {
+      if (const auto own = directory.check_log(*identity); !own) return refuse(kExitData, own.error().text());
+    }
     const auto states = kv::stored_states(state_->files, state_->paths.states);
     if (!states) return refuse(failure_of(states.error()));
     for (const kv::StoredState& one : *states) {

@@ -131,6 +131,11 @@ Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& pa
     if (linked) linked = kv::link_tree(first.log(), other.log());
     if (!linked) return refuse(failure_of(linked.error()));
   }
+  for (std::size_t i = 0; i < directories.size(); ++i) {
+    const kv::Identity owner{cluster.id, cluster.member_id(cluster.restored[i])};
+    if (auto recorded = kv::DataDirectory(directories[i]).record_log(owner); !recorded)
+      return refuse(failure_of(recorded.error()));
+  }
   return header;
 }
 

@@ -1,0 +1,113 @@
+#!/usr/bin/env python3
+"""Missing is not new: members whose data is lost in part or in whole, or mixed with that of others."""
+
+import itertools
+import json
+import shutil
+import subprocess
+import unittest
+
+from first_start_test import CONFIG, identity, lose_disk, prepared_cluster, serve, testenv, wait_until
+
+DATA = 65
+
+
+def tool(name: str, *arguments) -> str:
+    return subprocess.run([testenv.binary(name), *map(str, arguments)], check=True, capture_output=True, text=True).stdout
+
+
+def remove(path) -> None:
+    if path.is_dir():
+        shutil.rmtree(path)
+    else:
+        path.unlink(missing_ok=True)
+
+
+def with_log_elsewhere(cluster):
+    server, log = cluster.servers[0], cluster.directory / "fast disk"
+    server.flags = (f"--wal-dir={log}",)
+    return server, log
+
+
+class LostData(unittest.TestCase):
+    def assert_refused(self, server, code: int, words: str) -> None:
+        self.assertEqual(server.start().wait_exit(), code, server.log_tail())
+        self.assertIn(words, server.log().rsplit("---- start", 1)[1])
+
+    def test_with_any_parts_missing_a_member_has_its_data_or_not_its_identity(self):
+        with prepared_cluster(1) as (cluster, kvctl):
+            server, log = with_log_elsewhere(cluster)
+            serve(server)
+            kvctl("put", "k", "v")
+            server.terminate()
+            before = identity(server)
+            saved = {path: shutil.copytree(path, f"{path}.saved") for path in (server.data_dir, log)}
+            parts = {name: server.data_dir / name for name in ("identity", "founding", "last-start", "snap")} | {"log": log}
+            for chosen in itertools.product((False, True), repeat=len(parts)):
+                lost = set(itertools.compress(parts, chosen))
+                server.kill()
+                for path, copy in saved.items():
+                    remove(path)
+                    shutil.copytree(copy, path)
+                for name in lost:
+                    remove(parts[name])
+                with self.subTest(lost=lost):
+                    if lost >= {"identity", "snap", "log"}:
+                        serve(server)
+                        self.assertNotEqual(identity(server), before)
+                    elif lost & {"identity", "log"} or lost >= {"founding", "snap"}:
+                        server.start()
+                        wait_until(lambda: not server.is_running() or server.is_healthy(), server.log_tail)
+                        self.assertIn(server.exit_status(), (DATA, CONFIG))
+                    else:
+                        serve(server)
+                        self.assertEqual((identity(server), kvctl("get", "k")), (before, "k\nv\n"))
+
+    def test_a_member_stops_when_a_part_is_taken_away(self):
+        with prepared_cluster(1) as (cluster, _):
+            server = cluster.servers[0]
+            for name in ("identity", "wal", "snap"):
+                serve(server)
+                moved = (server.data_dir / name).rename(cluster.directory / name)
+                self.assertEqual(server.wait_exit(), DATA)
+                self.assertIn(f"{name}: was removed while", server.log())
+                moved.rename(server.data_dir / name)
+
+    def test_a_restored_member_refuses_the_old_log(self):
+        with prepared_cluster(1) as (cluster, kvctl):
+            server, log = with_log_elsewhere(cluster)
+            serve(server)
+            kvctl("put", "k", "v")
+            backup = cluster.directory / "backup"
+            kvctl("snapshot", "save", str(backup))
+            kvctl("del", "k")
+            lose_disk(server)
+            tool("kvsnap", "restore", backup, f"--data-dir={server.data_dir}", "--name=n1",
+                 f"--initial-cluster={server.initial_cluster}")
+            self.assert_refused(server, CONFIG, f"{log}: is the log of another member or cluster")
+            remove(log / "owner")  # as older versions left it
+            self.assert_refused(server, CONFIG, f"{log}: is not the log of this member")
+            remove(log)
+            (server.data_dir / "wal").rename(log)
+            serve(server)
+            self.assertEqual(kvctl("get", "k"), "k\nv\n")
+
+    def test_the_tools_find_a_log_on_another_disk_but_not_for_a_copy(self):
+        with prepared_cluster(1) as (cluster, kvctl):
+            server, _ = with_log_elsewhere(cluster)
+            server.directory = cluster.directory / 'a "b" c=d'
+            server.flags += ("--log-format=json",)
+            serve(server)
+            kvctl("put", "written", "v")
+            server.terminate()
+            events = [json.loads(line) for line in server.log().splitlines()[1:]]
+            self.assertEqual([e["data_dir"] for e in events if e["event"] == "serving"], [str(server.data_dir)])
+            self.assertIn("written", tool("kvwal", "dump", server.data_dir))
+            copy = shutil.copytree(server.data_dir, cluster.directory / "copy")
+            for directory in (server.data_dir, copy):
+                done = subprocess.run([testenv.binary("kvsnap"), "info", directory], check=True, capture_output=True, text=True)
+                self.assertEqual("the log cannot be used" in done.stderr, directory == copy)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

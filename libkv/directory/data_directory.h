@@ -49,6 +49,7 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] std::string resync_file() const { return root_ + "/resync"; }
   [[nodiscard]] std::string recovery_file() const { return root_ + "/recovery"; }
   [[nodiscard]] std::string last_recovery_file() const { return root_ + "/last-recovery"; }
+  [[nodiscard]] std::string former_cluster_file() const { return root_ + "/former-cluster"; }
 
   [[nodiscard]] State state() const;
   [[nodiscard]] bool is_in_use() const { return state() == State::kInUse; }

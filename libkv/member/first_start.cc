@@ -52,6 +52,13 @@ std::uint64_t ready_for(const raft::Founders& founders) {
 
 }  // namespace
 
+std::string describe_former_cluster(std::uint64_t cluster) {
+  return "members of cluster " + raft::describe(raft::NodeId(cluster)) +
+         " expect one of theirs at this address, so it has probably lost its data; to join them again, start "
+         "it with an empty data directory and all members in --initial-cluster; to have a new cluster, stop "
+         "them";
+}
+
 bool FirstStart::is_due(const Config& config) {
   return !config.joins && !config.directory().read(config.directory().identity_file());
 }
@@ -65,6 +72,7 @@ FirstStart::FirstStart(const Config& config, raft::LogSink log, Progress waiting
 raft::Result<void> FirstStart::open() {
   ASSIGN_OR_RETURN(auto options, transport_options(config_, {.self = initial_.self}, log_));
   options.member_list = [this](std::string_view request) { return respond(request); };
+  options.on_other_cluster = [this](std::uint64_t cluster, raft::NodeId) { former_cluster_ = cluster; };
   // This port only says what this member waits for. Its own requests go to the hosts in --initial-cluster,
   // whose certificates are verified.
   options.verify_peer_hosts = false;
@@ -112,6 +120,17 @@ void FirstStart::add_peer(const std::string& name, const std::vector<std::string
 }
 
 raft::Result<MemberList> FirstStart::wait(const std::stop_token& stop) {
+  if (initial_.members.size() == 1 && !config_.joins) {
+    // Members on other machines cannot have had a peer with one of these addresses.
+    const auto is_local = [](const Url& url) {
+      return url.host == "localhost" || url.host == "127.0.0.1" || url.host == "::1";
+    };
+    if (!std::ranges::all_of(config_.initial_advertise_peer_urls, is_local))
+      config_.environment.sleep(2 * raft::TransportLimits().reconnect_delay_max);
+    if (former_cluster_ != 0)
+      return raft::fail(raft::ErrorCode::kMismatch, config_.data_dir,
+                        describe_former_cluster(former_cluster_));
+  }
   while (!founding_->cluster() && !joined_) {
     if (stop.stop_requested()) return raft::fail(raft::ErrorCode::kCancelled, config_.data_dir, waits_for());
     if (config_.bootstrap_expect > 0 && config_.environment.now() - started_ >= kWaitForAll)

@@ -27,6 +27,9 @@
 
 namespace kv::member {
 
+/// Says that members of `cluster` look for a peer at the address of a member that is alone, and what to do.
+std::string describe_former_cluster(std::uint64_t cluster);
+
 /// As long as this object exists, it listens on the peer port and answers the other members.
 class FirstStart {
  public:
@@ -97,6 +100,8 @@ class FirstStart {
   std::optional<MemberList> joined_;  // the replacement is complete
   std::string logged_;                // what report() has logged last, and when
   Clock::time_point logged_at_;
+
+  std::atomic<std::uint64_t> former_cluster_ = 0;  // whose members have connected
 
   std::mutex mutex_;  // guards the following members
   FoundingResponse response_;

@@ -46,12 +46,23 @@ constexpr milliseconds kSampleInterval{4000};
 
 constexpr milliseconds kTickInterval{20};
 
+/// How long a member that has founded a cluster alone also gives way to former peers that know it by another
+/// ID, as those of a restored cluster do. Later, a wrong URL in some other cluster must not stop it.
+constexpr std::chrono::minutes kProbation{10};
+
 /// Interval between checks when certificates expire.
 constexpr std::chrono::seconds kCertificateCheckInterval{10};
 
 /// The first entry of a cluster, which consists of its initial members. It is not in any log. Members that
 /// join later receive a snapshot instead.
 constexpr raft::EntryId kBootstrapEntry{raft::Index(1), raft::Term(1)};
+
+raft::Result<void> check_former_cluster(const DataDirectory& directory) {
+  const auto text = directory.read(directory.former_cluster_file());
+  if (!text) return {};
+  return raft::fail(raft::ErrorCode::kMismatch, directory.former_cluster_file(),
+                    *text + " and remove this file");
+}
 
 /// Returns a different part of `bytes` for each member: 70, 100 and 130 % if there are three. All members
 /// store the same data, so with write buffers of equal size they would write their tables at the same time,
@@ -137,8 +148,10 @@ class RunningNode final : public Member {
   std::atomic<bool> peer_urls_updated_ = false;  // the cluster has the new peer URLs
   raft::NodeId self_;
   Identity identity_;
-  raft::Founders founders_;                       // of the cluster; empty if they are not known
-  std::vector<kv::MemberInfo> members_at_start_;  // the members that were known at the start
+  std::chrono::steady_clock::time_point probation_end_;
+  std::atomic<std::uint64_t> former_cluster_ = 0;  // whose members look for this one, which is alone
+  raft::Founders founders_;                        // of the cluster; empty if they are not known
+  std::vector<kv::MemberInfo> members_at_start_;   // the members that were known at the start
   ExpiryLog expiry_log_;
   std::chrono::steady_clock::time_point next_certificate_check_;
   UnknownPeers unknown_peers_{config_};
@@ -164,6 +177,7 @@ raft::Result<void> RunningNode::start(const std::stop_token& stop) {
   RETURN_IF_ERROR(update_last_start());
   if (first_start) {
     first_start.reset();
+    probation_end_ = config_.environment.now() + kProbation;
     RETURN_IF_ERROR(bind_peer_port(member_list));
   }
   RETURN_IF_ERROR(start_replica(member_list));
@@ -179,6 +193,12 @@ raft::Result<void> RunningNode::bind_peer_port(const MemberList& member_list) {
     return respond_to_member_list_request(cluster, request);
   };
   options.is_removed = [this](raft::NodeId id) { return machine_->was_removed(id); };
+  options.on_other_cluster = [this](std::uint64_t cluster, raft::NodeId wanted) {
+    // A cluster that was restored or recovered has no founders.
+    const bool is_alone = founders_.size() == 1 && machine_->members().size() == 1;
+    if (is_alone && (wanted == self_ || config_.environment.now() < probation_end_))
+      former_cluster_ = cluster;
+  };
   options.on_unknown_peer = [this] { unknown_peers_.on_connected(); };
   options.on_removed = [this](const std::string&) { removed_.store(true, std::memory_order_relaxed); };
   auto transport = config_.environment.transport(std::move(options));
@@ -449,6 +469,11 @@ raft::Result<void> RunningNode::tick() {
                       "use an empty --data-dir");
   }
   RETURN_IF_ERROR(directory_.check_unchanged(identity_));
+  if (former_cluster_ != 0) {
+    RETURN_IF_ERROR(
+        directory_.write(directory_.former_cluster_file(), describe_former_cluster(former_cluster_)));
+    return check_former_cluster(directory_);
+  }
   if (peer_urls_updated_.exchange(false)) clear_replaced_urls();
   const auto now = config_.environment.now();
   publish(now);
@@ -490,6 +515,7 @@ void RunningNode::stop(milliseconds limit) {
 raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink log, StartProgress progress,
                                                     const std::stop_token& stop) {
   RETURN_IF_ERROR(complete_config(config));
+  RETURN_IF_ERROR(check_former_cluster(config.directory()));
   if (!log) log = [](raft::LogLevel, std::string_view) {};
   if (!progress.step) progress.step = [](const std::string&) {};
   if (!progress.waiting) progress.waiting = progress.step;

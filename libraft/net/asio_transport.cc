@@ -65,6 +65,7 @@ NetContext make_context(AsioTransportOptions& options, std::optional<TlsContext>
           .member_list = std::move(options.member_list),
           .is_removed = std::move(options.is_removed),
           .on_removed = std::move(options.on_removed),
+          .on_other_cluster = std::move(options.on_other_cluster),
           .is_member_certificate = {},
           .log = DeduplicatedLog(std::move(options.log)),
           .stats = {},

@@ -158,6 +158,8 @@ void IncomingConnection::refuse(const Hello& hello, const Refusal& refusal) {
   context_.stats.handshakes_refused += 1;
   // Members of other clusters can have any ID, so they are not counted for a peer.
   if (hello.cluster_id == context_.cluster_id) context_.stats.for_peer(hello.sender)->refusals += 1;
+  if (refusal.code == RefusalCode::kCluster && context_.on_other_cluster)
+    context_.on_other_cluster(hello.cluster_id, hello.receiver);
   if (context_.cluster_id == 0)
     return write(refusal_frame(refusal));  // this member has nothing to report yet
   context_.log.report(LogLevel::kWarning, "refusal " + host_of(remote_) + " " + describe(hello.sender),

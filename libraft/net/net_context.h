@@ -26,9 +26,10 @@ struct NetContext {
   std::optional<TlsContext> client_tls;  ///< for connections to peers; none: plain TCP
   ReceiveHandler receive;
   DisconnectHandler disconnected;
-  std::function<std::string(std::string_view)> member_list;   ///< see AsioTransportOptions
-  std::function<bool(NodeId)> is_removed;                     ///< see AsioTransportOptions
-  std::function<void(const std::string& reason)> on_removed;  ///< see AsioTransportOptions
+  std::function<std::string(std::string_view)> member_list;     ///< see AsioTransportOptions
+  std::function<bool(NodeId)> is_removed;                       ///< see AsioTransportOptions
+  std::function<void(const std::string& reason)> on_removed;    ///< see AsioTransportOptions
+  std::function<void(std::uint64_t, NodeId)> on_other_cluster;  ///< see AsioTransportOptions
   /// Returns whether the certificate of an incoming connection may be that of a member.
   std::function<bool(const Stream&)> is_member_certificate;
   DeduplicatedLog log;

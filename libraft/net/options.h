@@ -81,6 +81,8 @@ struct AsioTransportOptions {
   /// happens. Called on the I/O thread; must not block.
   std::function<void()> on_unknown_peer;
   LogSink log;  ///< called by create() and on the I/O thread; null: nothing is logged
+  /// Called when a member of another cluster has tried to reach its peer `wanted` here. Like on_unknown_peer.
+  std::function<void(std::uint64_t cluster, NodeId wanted)> on_other_cluster = {};
 };
 
 }  // namespace raft

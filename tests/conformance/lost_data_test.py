@@ -7,7 +7,7 @@ import shutil
 import subprocess
 import unittest
 
-from first_start_test import CONFIG, identity, lose_disk, prepared_cluster, serve, testenv, wait_until
+from first_start_test import CONFIG, identity, kill, lose_disk, prepared_cluster, serve, start, testenv, wait_until
 
 DATA = 65
 
@@ -27,6 +27,26 @@ def with_log_elsewhere(cluster):
     server, log = cluster.servers[0], cluster.directory / "fast disk"
     server.flags = (f"--wal-dir={log}",)
     return server, log
+
+
+def grow(cluster, kvctl) -> None:
+    """Starts the first server alone, and adds the others."""
+    first, *others = cluster.servers
+    first.initial_cluster = ""
+    members = f"n1=http://{first.ip_address}:{first.peer_port}"
+    serve(first)
+    for server in others:
+        url = f"http://127.0.0.1:{server.peer_port}"
+        kvctl("member", "add", server.name, f"--peer-urls={url}", endpoints=first.endpoint)
+        members += f",{server.name}={url}"
+        server.initial_cluster, server.flags = members, ("--initial-cluster-state=existing",)
+        serve(server)
+        wait_for_voters(kvctl, members.count("="))
+    kvctl("put", "k", "v")
+
+
+def wait_for_voters(kvctl, count: int) -> None:
+    wait_until(lambda: [m["learner"] for m in kvctl.members().values()] == [False] * count, kvctl.members)
 
 
 class LostData(unittest.TestCase):
@@ -91,6 +111,26 @@ class LostData(unittest.TestCase):
             (server.data_dir / "wal").rename(log)
             serve(server)
             self.assertEqual(kvctl("get", "k"), "k\nv\n")
+
+    def test_lost_disks_in_a_cluster_that_has_grown_from_one_member(self):
+        with prepared_cluster(3) as (cluster, kvctl):
+            first, *others = cluster.servers
+            first.ip_address = "127.0.0.2"  # for which it waits for former peers
+            grow(cluster, kvctl)
+            lose_disk(first)
+            self.assert_refused(first, CONFIG, "expect one of theirs at this address")
+            self.assertEqual(identity(first), {})
+            kill(*others)
+            serve(first)
+            start(*others)
+            self.assertEqual(first.wait_exit(), CONFIG)
+            kill(*others)
+            self.assert_refused(first, CONFIG, "former-cluster")
+            lose_disk(first)
+            first.initial_cluster = others[-1].initial_cluster
+            serve(*cluster.servers)
+            wait_for_voters(kvctl, 3)
+            self.assertEqual(kvctl("get", "k", endpoints=first.endpoint), "k\nv\n")
 
     def test_the_tools_find_a_log_on_another_disk_but_not_for_a_copy(self):
         with prepared_cluster(1) as (cluster, kvctl):

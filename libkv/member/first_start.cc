@@ -95,6 +95,7 @@ raft::Result<void> FirstStart::open() {
   }
   std::vector<raft::NodeId> members;
   for (const kv::MemberInfo& member : initial_.members) members.push_back(member.id);
+  if (config_.joins) members.emplace_back();  // never responds, so nothing is founded
   founding_.emplace(members, file_.state);
   file_.state = founding_->state();
   RETURN_IF_ERROR(write_founding_file(config_.directory(), file_));
@@ -103,6 +104,7 @@ raft::Result<void> FirstStart::open() {
     if (name != config_.name)
       add_peer(name, urls, raft::NodeId(kv::member_id(urls, config_.initial_cluster_token)));
   }
+  for (const std::string& url : config_.join_peers) add_peer("--peer", {url}, std::nullopt);
   publish_state();
   transport_ = std::move(*transport);
   return transport_->start([](raft::NodeId, const std::vector<raft::Message>&) {});
@@ -133,7 +135,7 @@ raft::Result<MemberList> FirstStart::wait(const std::stop_token& stop) {
   }
   while (!founding_->cluster() && !joined_) {
     if (stop.stop_requested()) return raft::fail(raft::ErrorCode::kCancelled, config_.data_dir, waits_for());
-    if (config_.bootstrap_expect > 0 && config_.environment.now() - started_ >= kWaitForAll)
+    if (!config_.joins && config_.bootstrap_expect > 0 && config_.environment.now() - started_ >= kWaitForAll)
       founding_->accept(config_.bootstrap_expect);
     ask_peers();
     report();
@@ -251,7 +253,7 @@ void FirstStart::on_response(Peer& peer, const raft::Result<std::string>& bytes)
   peer.report = report;
   peer.replacement = response->replacement;
   if (peer.member) founding_->on_report(*peer.member, report);
-  if (!founding_->excluded()) {
+  if (!config_.joins && !founding_->excluded()) {
     cluster_.reset();
   } else if (report.cluster) {
     peer.problem = on_cluster(report, response->member_list);
@@ -290,7 +292,8 @@ std::string FirstStart::on_cluster(const raft::FoundingReport& report, const std
            std::ranges::find(member_list->members, initial.id, &kv::MemberInfo::id) !=
                member_list->members.end();
   };
-  if (!report.founders.empty() && std::ranges::none_of(initial_.members, is_known)) {
+  if (config_.join_token && config_.join_token->cluster != cluster) return "it belongs to another cluster";
+  if (!config_.joins && !report.founders.empty() && std::ranges::none_of(initial_.members, is_known)) {
     return "it belongs to cluster " + raft::describe(raft::NodeId(cluster)) +
            ", which has another --initial-cluster-token or --initial-cluster";
   }
@@ -338,6 +341,7 @@ std::string FirstStart::waits_for() const {
     return text + "; waiting to replace member " + raft::describe(*replaces_) + " there" +
            (said == peers_.end() ? "" : ": " + said->replacement);
   }
+  if (config_.joins) return "the data directory is empty; waiting for the other members to respond";
   std::string list;
   const std::vector<raft::NodeId> awaited = founding_->awaited();
   for (const Peer& peer : peers_) {

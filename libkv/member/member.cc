@@ -160,14 +160,17 @@ class RunningNode final : public Member {
 raft::Result<void> RunningNode::start(const std::stop_token& stop) {
   RETURN_IF_ERROR(create_own_certificates(config_, utc_now(config_)));
   std::unique_ptr<FirstStart> first_start;
-  if (FirstStart::is_due(config_)) {
+  MemberList member_list;
+  const bool founds = FirstStart::is_due(config_);
+  if (!founds) {
+    if (!directory_.is_in_use()) progress_.step("contacting the other members of the cluster");
+    ASSIGN_OR_RETURN(member_list, find_member_list(config_));
+  }
+  if (founds || member_list.is_lost) {
     first_start = std::make_unique<FirstStart>(config_, log_, progress_.waiting);
     RETURN_IF_ERROR(first_start->open());
-  } else if (!directory_.is_in_use()) {
-    progress_.step("contacting the other members of the cluster");
+    ASSIGN_OR_RETURN(member_list, first_start->wait(stop));
   }
-  ASSIGN_OR_RETURN(const MemberList member_list,
-                   first_start ? first_start->wait(stop) : find_member_list(config_));
   self_ = member_list.self;
   members_at_start_ = member_list.members;
   // The peer port comes first. If it is in use, another process may be using the data directory as well. At

@@ -8,6 +8,7 @@
 #include "libkv/member/founding_file.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/node_options.h"
+#include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/bytes.h"
 #include "libraft/core/describe.h"
 #include "libraft/net/member_list.h"
@@ -22,14 +23,6 @@ using raft::fail;
 constexpr std::chrono::milliseconds kPropagationTimeout{3000};
 constexpr std::chrono::milliseconds kRequestInterval{200};
 
-raft::Error already_started_error(const kv::MemberInfo& member, const Config& config) {
-  return {ErrorCode::kMismatch, config.data_dir,
-          "is empty, but member " + raft::describe(member.id) + " (" + member.name +
-              ") has already been started with another data directory; use that directory, or, if its data "
-              "is lost, replace the member: kvctl member replace " +
-              raft::describe(member.id) + " NAME --peer-urls=URL"};
-}
-
 raft::Result<MemberList> member_list_for_joining(const Config& config) {
   ASSIGN_OR_RETURN(MemberList member_list, fetch_member_list(config));
   const std::vector<std::string> own = raft::sorted(texts(config.initial_advertise_peer_urls));
@@ -42,7 +35,7 @@ raft::Result<MemberList> member_list_for_joining(const Config& config) {
     }
     started = &member;  // A member that is being replaced may have the same URLs.
   }
-  if (started != nullptr) return fail(already_started_error(*started, config));
+  if (started != nullptr) return MemberList{.is_lost = true};
   return fail(ErrorCode::kInvalidArgument, "--initial-advertise-peer-urls",
               "cluster " + raft::describe(raft::NodeId(member_list.cluster)) +
                   " has no member with the peer URLs " + raft::comma_list(own) +
@@ -80,6 +73,7 @@ raft::Error unknown_member_error(const Identity& token, const Config& config) {
 /// addition yet, so all are asked repeatedly for a while.
 raft::Result<MemberList> member_list_for_token(const Config& config) {
   const Identity& token = *config.join_token;
+  bool has_successor = false;
   const auto until = config.environment.now() + kPropagationTimeout;
   for (;;) {
     raft::Error error = unknown_member_error(token, config);
@@ -95,11 +89,18 @@ raft::Result<MemberList> member_list_for_token(const Config& config) {
                         hex(member_list->cluster));
       }
       const kv::MemberInfo* const self = find(*member_list, token.member);
-      if (self != nullptr && !self->name.empty()) return fail(already_started_error(*self, config));
+      // After an earlier loss, another member has the place of the one in the token.
+      const auto* const current =
+          self != nullptr ? self
+                          : find_lost_member(member_list->members, texts(config.initial_advertise_peer_urls));
+      const bool started = current != nullptr && !current->name.empty();
+      if (started && self != nullptr) return MemberList{.is_lost = true};
+      has_successor |= started;
       member_list->self = raft::NodeId(token.member);
       if (self != nullptr) return member_list;
     }
-    if (config.environment.now() >= until) return fail(std::move(error));
+    if (config.environment.now() >= until)
+      return has_successor ? raft::Result<MemberList>(MemberList{.is_lost = true}) : fail(std::move(error));
     config.environment.sleep(kRequestInterval);
   }
 }
@@ -108,7 +109,9 @@ raft::Result<MemberList> member_list_for_token(const Config& config) {
 /// changed since.
 raft::Result<MemberList> member_list_for_identity(const Config& config, const Identity& identity) {
   const auto& token = config.join_token;
-  if (token && (token->cluster != identity.cluster || token->member != identity.member)) {
+  auto founding = read_founding_file(config.directory());
+  const bool replaces = token && founding && founding->state.self.member.value() == token->member;
+  if (token && (token->cluster != identity.cluster || (token->member != identity.member && !replaces))) {
     return fail(ErrorCode::kMismatch, config.data_dir,
                 "belongs to member " + hex(identity.member) + " of cluster " + hex(identity.cluster) +
                     ", but --token is for member " + hex(token->member) + " of cluster " +
@@ -119,7 +122,7 @@ raft::Result<MemberList> member_list_for_identity(const Config& config, const Id
   const MemberList known{.cluster = identity.cluster, .self = raft::NodeId(identity.member)};
   if (config.joins) return known;
   // The first start may have failed before the initial state was written.
-  if (auto founding = read_founding_file(config.directory())) {
+  if (founding) {
     const bool is_founder = founding->state.self.member == known.self &&
                             raft::founded_cluster(founding->state.founders) == known.cluster;
     if (!is_founder) return known;
@@ -147,6 +150,7 @@ MemberList initial_member_list(const Config& config) {
     member_list.members.push_back({.id = id, .peer_urls = urls});
     if (name == config.name) member_list.self = id;
   }
+  if (config.join_token) member_list.self = raft::NodeId(config.join_token->member);
   std::ranges::sort(member_list.members, {}, &kv::MemberInfo::id);
   return member_list;
 }

@@ -29,6 +29,9 @@ struct MemberList {
   /// Whether this is one of the initial members, and creates the state from `members`. Other members have no
   /// state until they receive a snapshot.
   bool is_initial_member = false;
+  /// This member has already been started with another data directory. Without its data, it could vote twice
+  /// in the same term, so it must be replaced (first_start.h). No other field is set.
+  bool is_lost = false;
 };
 
 /// Encodes the response to request_member_list (libraft/net/member_list.h): the cluster and its members.
@@ -49,8 +52,7 @@ MemberList initial_member_list(const Config& config);
 
 /// Returns which member this is, except at the first start of an initial member (first_start.h). If the data
 /// directory is in use, it belongs to that member. Otherwise, the other members are asked for the member that
-/// was added with this one's peer URLs, which takes up to a few seconds. Returns kMismatch if this member has
-/// already been started with another data directory: without its data, it could vote twice in the same term.
+/// was added with this one's peer URLs, which takes up to a few seconds.
 raft::Result<MemberList> find_member_list(const Config& config);
 
 }  // namespace kv::member

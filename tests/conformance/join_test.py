@@ -11,6 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from first_start_test import identity, lose_disk, serve, wait_for_log  # noqa: E402
 from member_test import WAIT_SECONDS, started_cluster  # noqa: E402
 from ports import free_port  # noqa: E402
 from server import Server  # noqa: E402
@@ -68,7 +69,26 @@ class Join(unittest.TestCase):
             self.assertEqual(kvctl("get", "before", "--print-value-only", endpoints=server.endpoint), "it came\n")
             server.kill()
             shutil.rmtree(server.data_dir)
-            self.refused(server, CONFIG, "has already been started", "member replace")
+            server.start()  # one of two members is too few to replace it
+            wait_for_log(server, f"waiting to replace member {ident}")
+            self.assertEqual(identity(server), {})
+
+    def test_a_lost_disk_heals_with_the_same_command(self):
+        with started_cluster(2) as (cluster, kvctl):
+            kvctl("put", "k", "v")
+            server = new_server(cluster, "n3")
+            ident = add(kvctl, server, "--promote")
+            serve(server)
+            kvctl("wait", "member", ident, "voter")
+            for _ in range(2):
+                lose_disk(server)
+                serve(server)
+                kvctl("wait", "member", ident, "gone")
+                ident = kvctl.members()["n3"]["id"]
+            server.kill()
+            serve(server)
+            self.assertEqual(int(identity(server)["member"], 16), int(ident, 16))
+            self.assertEqual(kvctl("get", "k", endpoints=server.endpoint), "k\nv\n")
 
     def test_it_replaces_another_member(self):
         with started_cluster(3) as (cluster, kvctl):

@@ -131,6 +131,12 @@ class LostData(unittest.TestCase):
             serve(*cluster.servers)
             wait_for_voters(kvctl, 3)
             self.assertEqual(kvctl("get", "k", endpoints=first.endpoint), "k\nv\n")
+            before = identity(others[0])
+            lose_disk(others[0])
+            serve(others[0])
+            wait_for_voters(kvctl, 3)
+            self.assertNotEqual(identity(others[0]), before)
+            self.assertEqual(kvctl("get", "k", endpoints=others[0].endpoint), "k\nv\n")
 
     def test_the_tools_find_a_log_on_another_disk_but_not_for_a_copy(self):
         with prepared_cluster(1) as (cluster, kvctl):

@@ -43,6 +43,8 @@ constexpr const char* kLogPlace = "/wal-dir";
 /// In the directory of the log: a copy of the identity file.
 constexpr const char* kLogOwner = "/owner";
 constexpr const char* kFirstStart = "/first-start";
+/// Contains what is appended to the names of the parts.
+constexpr const char* kSetAside = "/set-aside";
 
 std::string real_path(const std::string& path) {
   std::error_code ignored;
@@ -205,6 +207,21 @@ raft::Result<Identity> DataDirectory::identity() const {
   std::string text;
   if (leveldb::ReadFileToString(&files(), path, &text).ok()) return parse(path, text);
   return fail(ErrorCode::kNotFound, path, "cannot be read; is this the data directory of a kvd server?");
+}
+
+raft::Result<void> DataDirectory::order_set_aside() const {
+  int number = 1;
+  while (exists(identity_file() + ".replaced-" + std::to_string(number))) ++number;
+  return write(root_ + kSetAside, ".replaced-" + std::to_string(number));
+}
+
+raft::Result<void> DataDirectory::set_aside_if_ordered() const {
+  const auto suffix = read(root_ + kSetAside);
+  if (!suffix) return {};
+  for (const std::string& part : {real_path(log_), states(), resync_file(), identity_file()}) {
+    if (!part.empty() && exists(part)) RETURN_IF_ERROR(raft::rename_durably(part, part + *suffix));
+  }
+  return remove(root_ + kSetAside);
 }
 
 raft::Result<std::shared_ptr<void>> DataDirectory::lock_log() const {

@@ -76,6 +76,10 @@ class KV_EXPORT DataDirectory {
   raft::Result<void> check_log(const Identity& identity) const;
   /// For a running member: returns an error if a part has vanished, or now belongs to another member.
   raft::Result<void> check_unchanged(const Identity& identity) const;
+  /// Orders that the data is moved out of the way, because the member was replaced.
+  raft::Result<void> order_set_aside() const;
+  /// Carries out or continues that order, if there is one. The directory is then empty.
+  raft::Result<void> set_aside_if_ordered() const;
   /// Keeps members from opening the log as long as the result exists. Errors: kUnavailable.
   raft::Result<std::shared_ptr<void>> lock_log() const;
 

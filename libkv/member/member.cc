@@ -23,6 +23,7 @@
 #include "libkv/member/recovery.h"
 #include "libkv/member/resync.h"
 #include "libkv/member/unknown_peers.h"
+#include "libkv/server/membership/reconfiguration.h"
 #include "libkv/server/replica_server.h"
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
@@ -91,7 +92,7 @@ class RunningNode final : public Member {
   [[nodiscard]] KvServer& server() override { return *server_; }
   raft::Result<void> run_until(const std::function<bool()>& done) override;
   [[nodiscard]] bool must_restart() override {
-    return state_recovery_.must_restart(*server_, config_.data_dir, log_);
+    return is_replaced_ || state_recovery_.must_restart(*server_, config_.data_dir, log_);
   }
   raft::Result<void> tick() override;
   void stop(milliseconds limit) override;
@@ -105,6 +106,7 @@ class RunningNode final : public Member {
   raft::Result<void> start_client_servers();
 
   std::string respond_to_member_list_request(std::uint64_t cluster, std::string_view bytes);
+  raft::Result<void> on_removed();
   void clear_replaced_urls();
   void write_last_start_file();
   std::function<void(std::chrono::nanoseconds)> observe_duration(kv::api::Timed what) const {
@@ -136,6 +138,7 @@ class RunningNode final : public Member {
   std::unique_ptr<kv::ReplicaServer> server_;
   std::optional<ClientServers> client_servers_;
   bool serving_ = false;
+  bool is_replaced_ = false;  // the next start sets the data aside
   std::chrono::steady_clock::time_point serve_deadline_;
   std::chrono::steady_clock::time_point next_publish_;
   std::chrono::seconds publish_interval_ = kPublishIntervalMin;
@@ -454,23 +457,40 @@ std::string RunningNode::name_of(raft::NodeId id) const {
   return raft::describe(id);
 }
 
+/// If this server has run without its volume, a member with its name and URLs has taken its place. It then
+/// replaces that one in turn.
+raft::Result<void> RunningNode::on_removed() {
+  if (is_replaced_) return {};
+  const bool heals = config_.replace_lost_members && config_.environment.disk == nullptr;
+  const MemberList list = heals ? fetch_member_list(config_).value_or(MemberList()) : MemberList();
+  const MemberInfo* const successor =
+      find_lost_member(list.members, texts(config_.initial_advertise_peer_urls));
+  if (list.cluster != identity_.cluster || successor == nullptr || successor->id == self_ ||
+      successor->name != config_.name) {
+    return raft::fail(raft::ErrorCode::kMismatch, config_.data_dir,
+                      "this member was removed from the cluster; to add it again, run kvctl member add and "
+                      "use an empty --data-dir");
+  }
+  RETURN_IF_ERROR(directory_.order_set_aside());
+  log_event(log_, raft::LogLevel::kWarning, "old-data-set-aside",
+            {{"msg", "this member was replaced, and joins again"}, {"data_dir", config_.data_dir}});
+  is_replaced_ = true;
+  return {};
+}
+
 raft::Result<void> RunningNode::run_until(const std::function<bool()>& done) {
   for (;; config_.environment.sleep(kTickInterval)) {
     RETURN_IF_ERROR(tick());
     if (must_restart())
       return raft::fail(raft::ErrorCode::kUnavailable, config_.data_dir,
-                        "has diverged; start the member again");
+                        "must be replaced; start the member again");
     if (done()) return {};
   }
 }
 
 raft::Result<void> RunningNode::tick() {
   if (failed_.wait_for(milliseconds(0)) == std::future_status::ready) return raft::fail(failed_.get());
-  if (removed_.load(std::memory_order_relaxed) || server_->removed()) {
-    return raft::fail(raft::ErrorCode::kMismatch, config_.data_dir,
-                      "this member was removed from the cluster; to add it again, run kvctl member add and "
-                      "use an empty --data-dir");
-  }
+  if (removed_.load(std::memory_order_relaxed) || server_->removed()) return on_removed();
   RETURN_IF_ERROR(directory_.check_unchanged(identity_));
   if (former_cluster_ != 0) {
     RETURN_IF_ERROR(
@@ -517,6 +537,7 @@ void RunningNode::stop(milliseconds limit) {
 
 raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink log, StartProgress progress,
                                                     const std::stop_token& stop) {
+  RETURN_IF_ERROR(config.directory().set_aside_if_ordered());
   RETURN_IF_ERROR(complete_config(config));
   RETURN_IF_ERROR(check_former_cluster(config.directory()));
   if (!log) log = [](raft::LogLevel, std::string_view) {};

@@ -46,7 +46,8 @@ class KV_EXPORT Member {
   /// Returns false if a thread of the replica has made no progress since the last call.
   [[nodiscard]] virtual bool alive() = 0;
   /// Returns true if this member must be stopped and started again. Its state has diverged from that of the
-  /// majority, and the next start replaces it by the state of another member.
+  /// majority, or is that of a replaced member, and the next start replaces it by the state of another
+  /// member.
   [[nodiscard]] virtual bool must_restart() = 0;
   /// Must be called a few times a second. Informs the cluster of this member's name and addresses, and
   /// updates metrics. After an error the member must be stopped: its disk has failed, or it was removed from

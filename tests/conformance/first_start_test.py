@@ -133,8 +133,16 @@ class FirstStart(unittest.TestCase):
             serve(lost)  # with its new ID
             lose_disk(lost)
             shutil.copytree(copy, lost.data_dir)
+            lost.flags = ("--replace-lost-members=false",)
             self.assertEqual(lost.start().wait_exit(HEAL_SECONDS), CONFIG)
             self.assertIn("was removed from the cluster", lost.log())
+            lost.flags = ()
+            start(lost)
+            wait_for_log(lost, "event=old-data-set-aside")
+            kvctl("wait", "member", after[lost.name]["id"], "gone")
+            lost.wait_healthy(HEAL_SECONDS)
+            self.assertEqual(kvctl("get", "k", "--print-value-only", endpoints=lost.endpoint), "v\n")
+            self.assertEqual(sorted(path.stem for path in lost.data_dir.glob("*.replaced-1")), ["identity", "snap", "wal"])
 
     def test_a_member_with_a_lost_disk_does_not_vote(self):
         with prepared_cluster(3) as (cluster, kvctl):

@@ -233,7 +233,7 @@ std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& proc
     }
     if (node->must_restart()) {
       const ExitOnSignal guard = exit_on_signal(process);
-      process.notifier.status("stopping to replace a diverged state");
+      process.notifier.status("stopping to replace the state");
       node->stop(kStopTimeout);
       node.reset();
       return std::nullopt;

@@ -34,7 +34,7 @@ struct MemberList {
   bool is_lost = false;
 };
 
-/// Encodes the response to request_member_list (libraft/net/member_list.h): the cluster and its members.
+/// Encodes the response to a MemberListClient (libraft/net/member_list.h): the cluster and its members.
 std::string encode_member_list(std::uint64_t cluster, const std::vector<kv::MemberInfo>& members);
 /// Returns kCorruption for invalid data, and kMismatch for a newer format. `self` and `is_initial_member` are
 /// not part of the encoding.

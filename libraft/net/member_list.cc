@@ -195,13 +195,4 @@ Result<std::unique_ptr<MemberListClient>> MemberListClient::create(const std::op
   return fail(ErrorCode::kUnavailable, "requests to other members", error.what());
 }
 
-Result<std::string> request_member_list(const Endpoint& endpoint, const std::optional<TlsOptions>& tls,
-                                        std::chrono::milliseconds timeout) {
-  ASSIGN_OR_RETURN(const auto client, MemberListClient::create(tls));
-  std::optional<Result<std::string>> response;
-  client->request(endpoint, "", timeout, [&response](Result<std::string> got) { response = std::move(got); });
-  while (!response) client->run_until(Clock::now() + timeout);
-  return std::move(*response);
-}
-
 }  // namespace raft

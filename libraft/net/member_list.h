@@ -40,10 +40,4 @@ class RAFT_EXPORT MemberListClient {
   virtual void wake() = 0;
 };
 
-/// Sends one request without a body, and waits for the response. Takes at most `timeout`, plus the time of a
-/// DNS lookup. Errors: see MemberListClient.
-RAFT_EXPORT Result<std::string> request_member_list(const Endpoint& endpoint,
-                                                    const std::optional<TlsOptions>& tls,
-                                                    std::chrono::milliseconds timeout);
-
 }  // namespace raft

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "libraft/net/asio_transport.h"
+#include "libraft/net/member_list.h"
 
 namespace raft {
 
@@ -18,6 +19,16 @@ inline constexpr std::uint64_t kTestCluster = 0xc1;
 
 /// Options with short timeouts, so that tests of timeouts are fast.
 AsioTransportOptions member_options(std::uint64_t id, std::uint16_t port = 0);
+
+/// Sends one request without a body, and waits for the response.
+inline Result<std::string> request_member_list(const Endpoint& endpoint, const std::optional<TlsOptions>& tls,
+                                               std::chrono::milliseconds timeout) {
+  ASSIGN_OR_RETURN(const auto client, MemberListClient::create(tls));
+  std::optional<Result<std::string>> response;
+  client->request(endpoint, "", timeout, [&response](Result<std::string> got) { response = std::move(got); });
+  while (!response) client->run_until(std::chrono::steady_clock::now() + timeout);
+  return std::move(*response);
+}
 
 /// Used only by the test's thread. The wait_ methods return false after a generous timeout.
 class Member {

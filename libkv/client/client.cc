@@ -83,9 +83,9 @@ struct Client::CallState {
   std::map<std::size_t, std::string> descriptions;  // the last result of each endpoint
   bool reached = false;                             // an endpoint has received the request
   bool uncertain = false;                           // an attempt may have been applied
-  bool expired = false;    // the session expired and no attempt was applied: a new session can be used
-  int refreshes = 0;       // number of new tokens requested
-  std::string token = {};  // empty: none
+  bool expired = false;  // the session expired and no attempt was applied: a new session can be used
+  int refreshes = 0;     // number of new tokens requested
+  std::string token;     // empty: none
   ErrorClass last{ErrorCode::kUnreachable};
 };
 

@@ -22,7 +22,7 @@ class WriteSession;
 
 struct KeyRange {
   std::string key;
-  std::string range_end = {};  ///< the first key after the range; empty: only `key`; a zero byte: no end
+  std::string range_end;  ///< the first key after the range; empty: only `key`; a zero byte: no end
 };
 
 /// Returns the range of all keys that start with `prefix`, which may be empty.
@@ -39,8 +39,8 @@ inline constexpr const char* kInvalidResponse =
 /// Replaces the clock and the network of Client::call() in tests.
 struct ClientHooks {
   std::function<SteadyTime()> now = std::chrono::steady_clock::now;
-  std::function<void(std::chrono::milliseconds)> pause = {};
-  std::function<raft::Result<std::shared_ptr<rpc::Channel>>(const Endpoint&)> dial = {};
+  std::function<void(std::chrono::milliseconds)> pause;
+  std::function<raft::Result<std::shared_ptr<rpc::Channel>>(const Endpoint&)> dial;
 };
 
 /// Makes calls to a cluster. A call goes first to the endpoint that responded last.

@@ -12,7 +12,7 @@ namespace kv::client {
 
 struct LockOptions {
   std::string name;
-  std::string value = {};        ///< what observers see while the lock is held
+  std::string value;             ///< what observers see while the lock is held
   std::chrono::seconds ttl{10};  ///< the lock is released this long after its holder has died
 };
 

@@ -249,7 +249,8 @@ void Watcher::send_progress_request() {
 
 Error Watcher::make_failure() const {
   std::string text;
-  for (const auto& [endpoint, error] : errors_) text += (text.empty() ? "" : "; ") + endpoint + ": " + error;
+  for (const auto& [endpoint, error] : errors_)
+    text.append(text.empty() ? "" : "; ").append(endpoint).append(": ").append(error);
   if (!reached_ && last_code_ == ErrorCode::kUnreachable) {
     return {ErrorCode::kUnreachable, "no endpoint could be reached: " + text};
   }

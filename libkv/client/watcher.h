@@ -23,7 +23,7 @@ struct WatchOptions {
   std::int64_t revision = 0;  ///< the first revision to watch; 0: the next one
   bool prev_kv = false;
   bool progress = false;  ///< also return progress notifications
-  std::vector<etcdserverpb::WatchCreateRequest::FilterType> filters = {};
+  std::vector<etcdserverpb::WatchCreateRequest::FilterType> filters;
   std::ostream* notices = nullptr;  ///< receives a line when the connection is lost, and when it is back
   /// How often a watch without events asks kvd for its revision, so that it can continue after a compaction.
   /// etcd is not asked, because older versions answer ahead of their events. It reports every 10 minutes.

@@ -1,6 +1,7 @@
 #include "tools/kvctl/bench/bench_kubernetes.h"
 
 #include <algorithm>
+#include <cmath>
 #include <cstring>
 #include <memory>
 #include <mutex>

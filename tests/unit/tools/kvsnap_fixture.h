@@ -111,7 +111,8 @@ inline std::map<std::string, std::string> keys_of(const std::string& path) {
     ADD_FAILURE() << input.error().text;
     return {};
   }
-  const auto keys = read_keys(**input, {}, {});
+  const std::array options = {OptionSpec{.name = "rev"}};
+  const auto keys = read_keys(**input, OptionParser(options, {}).parse({}, {}, {}).value(), {});
   if (!keys) {
     ADD_FAILURE() << keys.error().text;
     return {};

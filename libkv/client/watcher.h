@@ -80,14 +80,14 @@ class KV_EXPORT Watcher {
   const Settings& settings_;
   const WatchOptions options_;
   std::atomic<int> progress_requests_ = 0;    // of the caller, without a response so far
-  SteadyTime ask_at_{};                       // when to ask for the revision
+  SteadyTime ask_at_;                         // when to ask for the revision
   std::optional<SteadyTime> creating_until_;  // set until the server has confirmed the watch
 
   std::int64_t next_revision_;
   std::uint64_t cluster_ = 0;
   bool was_created_ = false;                   // the watch has been created at least once
   bool reached_ = false;                       // a connection has been established
-  SteadyTime not_before_{};                    // earliest time at which to open the next stream
+  SteadyTime not_before_;                      // earliest time at which to open the next stream
   std::map<std::string, std::string> errors_;  // the last error of each endpoint
   ErrorCode last_code_ = ErrorCode::kUnreachable;
   int tokens_refused_ = 0;  // number of refused tokens in a row

@@ -1,14 +1,17 @@
-"""Intended differences between kvd and etcd 3.4, each with its reason. All other differences are faults."""
+"""Intended differences between kvd and etcd, each with its reason. All other differences are faults."""
 
+import re
+
+import testenv
 from transcript import Allowed
 
-VERSIONS = r"(3\.4\.23|3\.7\.1)"
-VERSION = "etcd 3.4.23 says who it is; kvd says which API it speaks, 3.7"
-NO_HEADER = "3.4 leaves the header out of Alarm's answer; 3.6 has it, as every answer"
+VERSIONS = rf"({re.escape(testenv.etcd_version())}|3\.7\.1)"
+VERSION = "etcd says who it is; kvd says which API it speaks, 3.7"
+NO_HEADER = "3.4 leaves the header out of Alarm's answer; 3.5 has it, as every answer"
 
 ETCDCTL = [
     Allowed("^etcdctl endpoint status", "stdout", VERSIONS, "VERSION", VERSION),
-    Allowed("^etcdctl alarm list -w json", "stdout", r'^\{("header":\{[^}]*\})?\}', "{HEADER?}", NO_HEADER),
+    Allowed("^etcdctl alarm list -w json", "stdout", r'^\{("header":\{[^}]*\})?\}', "{HEADER?}", NO_HEADER, etcd=("3.4",)),
 ]
 
 MEMBERS = [
@@ -44,11 +47,20 @@ NEWER_METHODS = "(etcdserverpb.KV/RangeStream|etcdserverpb.Auth/AuthStatus|etcds
 PYTHON = [
     *(Allowed("^metrics$", "answer", f"(?m)^({names}).*\n", "", reason) for names, reason in (OF_ETCD | OF_KVD).items()),
     Allowed(
+        "^metrics$", "answer",
+        r"(?m)^(etcd_disk_wal_write_duration_seconds|etcd_debugging_mvcc_db_compaction_last|process_network_\w+_bytes_total) .*\n", "",
+        "kvd lacks these metrics, which came after 3.4", etcd=("3.5",),
+    ),
+    Allowed(
+        "^metrics", "answer", r"(?m)^etcd_debugging_mvcc_((put|delete|txn)_total|db_total_size_in_bytes)\b.*\n", "",
+        "kvd keeps these older names for dashboards that were made for 3.4", etcd=("3.5",),
+    ),
+    Allowed(
         "^methods in metrics$", "answer", f"(?m)^{NEWER_METHODS}.*\n", "",
         "newer etcds have them; of locks and elections 3.4 tells once they are used",
     ),
     Allowed(r"^etcd3\.status", "answer", "version=" + VERSIONS, "VERSION", VERSION),
-    Allowed("^/etcdserverpb.Maintenance/Alarm", "answer", r"^(header \{.*\})?$", "HEADER?", NO_HEADER),
+    Allowed("^/etcdserverpb.Maintenance/Alarm", "answer", r"^(header \{.*\})?$", "HEADER?", NO_HEADER, etcd=("3.4",)),
     Allowed(
         r"^/etcdserverpb.KV/Put b'\\x0b\\x0c'", "answer", "^(INTERNAL|INVALID_ARGUMENT)$", "REFUSED",
         "the bytes are a group under a known number: an unknown field by protobuf's rules, so the key is missing;"
@@ -60,13 +72,26 @@ PYTHON = [
     ),
     Allowed(
         "^/nonsense", "answer", "^(RESOURCE_EXHAUSTED|UNIMPLEMENTED)$", "REFUSED",
-        "the Go library of 3.4 calls a path without a service a malformed name; newer ones call it unimplemented",
+        "the Go library of 3.4 calls a path without a service a malformed name; newer ones call it unimplemented", etcd=("3.4",),
+    ),
+]
+
+# kvd answers like version 1 of the library grpc-gateway. Debian builds etcd 3.5 with version 2.
+GATEWAY_ERRORS = [
+    Allowed(
+        "", "answer", r'\{"error":(".*"),"message":\1,"code":(\d+)\}$', r'{"code":\2,"message":\1}',
+        "kvd repeats the message as `error`, which Patroni reads", etcd=("3.5",),
+    ),
+    Allowed(
+        "", "answer", r'"(proto:\s|json: cannot unmarshal |illegal base64 ).*"', '"WORDS"',
+        "a value of a wrong type is refused in other words", etcd=("3.5",),
     ),
 ]
 
 MORE_STATUS = "newer etcds say more of themselves"
 GATEWAY_CLIENTS = [
     Allowed("^status", "answer", "'(dbSizeQuota|downgradeInfo|storageVersion)', ", "", MORE_STATUS),
+    *GATEWAY_ERRORS,
 ]
 
 NPM = []
@@ -79,5 +104,5 @@ AUTH = [
         r"(rpc error: code = \w+ desc = )?(auth|etcdserver): permission denied", "DENIED",
         "3.4's maintenance passes on what the store of users says; newer ones give it the API's code and text",
     ),
-    Allowed("^py, when it is off", "answer", r"(?s)^.*$", "", "3.4 asks whose a token is even while authentication is off"),
+    Allowed("^py, when it is off", "answer", r"(?s)^.*$", "", "3.4 asks whose a token is even while authentication is off", etcd=("3.4",)),
 ]

@@ -23,7 +23,7 @@ import testenv  # noqa: E402
 from api import grpc, rpc_pb2 as pb  # noqa: E402
 from certificates import Authority  # noqa: E402
 from ports import free_port  # noqa: E402
-from server import Server  # noqa: E402
+from server import Server, flags_for_users  # noqa: E402
 
 KIND = os.environ.get("KVD_TEST_SERVER", "kvd")
 NO_PERMISSION = 77
@@ -75,7 +75,8 @@ class Certificates(unittest.TestCase):
         cls.authority = TlsServer.authority = Authority(cls.directory)
         for name in ("server", "alice", "stranger"):
             cls.authority.issue(name)
-        cls.server = TlsServer(KIND, "n1", cls.directory / "n1", free_port(), free_port(), flags=("--bcrypt-cost=4", f"--cipher-suites={SUITE}"))
+        cls.server = TlsServer(KIND, "n1", cls.directory / "n1", free_port(), free_port(),
+                               flags=("--bcrypt-cost=4", f"--cipher-suites={SUITE}", *flags_for_users(KIND)))
         cls.server.start().wait_healthy(30)
         test = cls("kvctl")
         for words in ("user add root:rootpw", "user add alice --no-password", "user add bob:bobpw", "role add a",

@@ -8,8 +8,10 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import etcd3_clients  # noqa: E402
+import testenv  # noqa: E402
 from api import Api  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from server import flags_for_users  # noqa: E402
 from transcript import Transcript, report  # noqa: E402
 
 
@@ -54,8 +56,9 @@ class Run:
 def compare(size: int, script, allowed: list, flags: tuple, kinds=("etcd", "kvd"), environment: dict | None = None) -> bool:
     """Runs the script against both kinds of server at the same time. Returns whether they agree."""
     began = time.monotonic()
+    allowed = [rule for rule in allowed if not rule.etcd or testenv.etcd_is(*rule.etcd)]
     runs = [Run(kind, size, script) for kind in kinds]
-    first, second = (Cluster(kind, size, flags, environment) for kind in kinds)
+    first, second = (Cluster(kind, size, (*flags, *flags_for_users(kind)), environment) for kind in kinds)
     with first, second:
         threads = [threading.Thread(target=run.go, args=(c,)) for run, c in zip(runs, (first, second))]
         for thread in threads:

@@ -2,6 +2,7 @@
 """Completion in bash, zsh and fish, tested with typed commands and the Tab key in a terminal."""
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -17,6 +18,8 @@ from cluster import Cluster  # noqa: E402
 from terminal import Terminal  # noqa: E402
 
 PROMPT = "ready>"
+# fish 4 sets titles and modes of the keyboard even in a dumb terminal.
+INVISIBLE = re.compile(rb"\x1b(\][^\x07]*\x07|\[[?>=][0-9;]*[a-z]|[=>])")
 # For each shell: the command that starts it without the user's settings, and the one that loads the completion.
 SHELLS = {
     "bash": (["bash", "--norc", "--noprofile", "-i"], "source <({0} completion bash)"),
@@ -65,6 +68,10 @@ class Shell(Terminal):
     def __init__(self, command: list, directory: Path, environment: dict):
         super().__init__(command, cwd=directory, env=environment | {"PS1": PROMPT + " ", "TERM": "dumb", "HOME": str(directory)})
         self.wait_for(PROMPT.encode())
+
+    def read(self) -> None:
+        super().read()
+        self.shown = INVISIBLE.sub(b"", self.shown)
 
     def enter(self, line: str, expected: str = "") -> None:
         """Types a line, which must print what matches `expected`."""

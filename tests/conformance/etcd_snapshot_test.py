@@ -27,7 +27,7 @@ from cluster import Cluster  # noqa: E402
 from ports import free_port  # noqa: E402
 from random_clients import METHODS  # noqa: E402
 from random_requests import LEASES, RequestGenerator  # noqa: E402
-from server import Server  # noqa: E402
+from server import Server, flags_for_users  # noqa: E402
 
 OK, DATA, UNAVAILABLE = 0, 65, 69
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
@@ -163,7 +163,7 @@ class Moves(unittest.TestCase):
 
     def server(self, kind: str, name: str) -> Server:
         server = Server(kind=kind, name=name, directory=self.directory / name, client_port=free_port(),
-                        peer_port=free_port())
+                        peer_port=free_port(), flags=flags_for_users(kind))
         self.addCleanup(server.kill)
         return server
 
@@ -263,16 +263,18 @@ class Moves(unittest.TestCase):
         self.assertEqual(self.state(new), before)
 
     def test_a_database_that_is_behind_its_log_is_refused(self):
-        self.etcd.flags += ("--backend-batch-interval=1h",)  # how long after a put etcd writes its database
+        self.etcd.flags = ("--backend-batch-interval=1h",)  # how long after a put etcd writes its database
         self.start(self.etcd)
         random_requests(self.etcd.endpoint, 8, 50)
         for number in range(200):
             with Api(self.etcd.endpoint) as api:
                 api.put(b"last", b"%d" % number)
         self.etcd.kill()
+        self.assertFalse(b"last" in (self.etcd.data_dir / "member/snap/db").read_bytes(), "the database is behind")
         said = run("kvsnap", "info", self.etcd.data_dir, code=DATA)
         self.assertIn("etcdctl snapshot save", said)
         self.start(self.etcd)
+        self.save(self.etcd)  # makes etcd write its database, however it ends
         self.etcd.terminate()
         self.assertEqual(run("kvsnap", "get", self.etcd.data_dir, "last", "--print-value-only"), "199\n")
 
@@ -327,7 +329,7 @@ class Moves(unittest.TestCase):
                     subprocess.run(as_etcdctl, check=True, capture_output=True, env=testenv.environment(**environment))
                 else:
                     run("kvctl", "snapshot", "save", self.file, *arguments, **environment)
-                status = json.loads(run("etcdctl", "snapshot", "status", self.file, "-w", "json"))
+                status = json.loads(run("etcdctl", "snapshot", "status", self.file, "-w", "json").splitlines()[0])  # 3.5 adds a warning
                 ours = json.loads(run("kvctl", "snapshot", "status", self.file, "-w", "json"))
                 self.assertEqual((ours["hash"], ours["revision"]), (status["hash"], status["revision"]))
         converted, again = self.directory / "converted.snap", self.directory / "again.db"

@@ -2,6 +2,7 @@
 """python3-etcd3gw, python3-tooz and Patroni get the same responses and errors from kvd and from Debian's etcd."""
 
 import sys
+from importlib.util import find_spec
 
 import compare_with_etcd
 from allowed import GATEWAY_CLIENTS
@@ -16,7 +17,8 @@ ENVIRONMENT = {"KVD_MEMBER_LIST_WITHOUT_LOGIN": "true"}
 def script(transcript, server, _cluster) -> None:
     gateway_client_steps(transcript, server)
     tooz_steps(transcript, server, "etcd3+http", "api_version=v3")
-    tooz_steps(transcript, server, "etcd3", "")
+    if find_spec("tooz.drivers.etcd3"):  # newer versions of tooz have no driver for gRPC
+        tooz_steps(transcript, server, "etcd3", "")
     patroni_steps(transcript, server)  # last, because it enables authentication
 
 

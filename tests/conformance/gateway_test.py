@@ -12,6 +12,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import compare_with_etcd  # noqa: E402
+from allowed import GATEWAY_ERRORS  # noqa: E402
 from transcript import Allowed  # noqa: E402
 
 import testenv  # noqa: E402
@@ -21,6 +22,21 @@ HEADERS = ("Content-Type", "Access-Control-Allow-Origin", "Access-Control-Allow-
            "Grpc-Metadata-Content-Type", "X-Content-Type-Options")
 # Numbers that differ from run to run, in the form in which the gateway writes them.
 NUMBERS = re.compile(r'("(?:TTL|raft_term|raftTerm|raftIndex|raftAppliedIndex|dbSize|dbSizeInUse)":)"\d+"')
+# The space that Go's protojson puts after commas in some builds, and strings, in which spaces stay.
+SPACES = re.compile(r'("(?:[^"\\]|\\.)*")|(?<=,) ')
+
+# More differences of version 2 of grpc-gateway.
+GATEWAY_2 = [Allowed(title, "answer", pattern, instead, reason, etcd=("3.5",)) for title, pattern, instead, reason in (
+    ("", r'^412( .* \{"code":9,)', r"400\1", "FailedPrecondition has another status"),
+    ("body 'null'", "etcdserver: key is not provided", "WORDS", "kvd takes null for an empty request"),
+    ("^(GET|PUT|DELETE) /v3/kv/range", r"(?s)^(405|501) .*Method Not Allowed.*", "NOT ALLOWED", "kvd says it in plain text, with 405"),
+    ("^POST /v3/(|nonsense|kv|kv/range/|kv/Range) ", r"(?s)^404 .*Not Found.*", "NOT FOUND", "kvd says it in plain text"),
+    ('"version": "0", "lease": "0"', r'^(400 .*"WORDS"|200 .*"succeeded":true).*', "", "kvd accepts two fields of a oneof"),
+    (r'"range_end": \[\]', r'^(400 .*"WORDS"|200 .*"count":"1").*', "", "kvd takes an empty array for no bytes"),
+    ('"YmF"', r'^(200 |400 .*"WORDS").*', "", "kvd refuses base64 without padding"),
+    ("SIDEWAYS", r"^(200 |400 .*unknown value).*", "", "etcd takes no notice of names that an enum does not have"),
+    ('"ID":"x"', r'^(200 \{[^}]*\} |500 .*"WORDS"\})$', "", "etcd ends a stream without a word if its first request is invalid"),
+)]
 
 ALLOWED = [
     Allowed(
@@ -32,11 +48,13 @@ ALLOWED = [
         r'"version":"3\.[0-9.]*"|,"(storageVersion|dbSizeQuota|downgradeInfo)":("[^"]*"|\{\})', "",
         "newer etcds say more",
     ),
-    Allowed("/v3/maintenance/alarm", "answer", r'("header":\{[^}]*\},?)', "", "3.4 leaves the header out of Alarm's answer"),
+    Allowed("/v3/maintenance/alarm", "answer", r'("header":\{[^}]*\},?)', "", "3.4 leaves the header out of Alarm's answer", etcd=("3.4",)),
     Allowed("'Bearer TOKEN OF gw'", "answer", r"(?s)^.*$", "", "3.4 takes the whole header for the token; newer ones leave Bearer away"),
     Allowed("/v3alpha/", "answer", r"(?s)^.*$", "", "kvd knows the alias of older clients too"),
     Allowed('"sort_order": 9', "answer", r"(?s)^.*$", "", "3.4 takes no notice of orders that it does not know"),
-    Allowed("Zm-_", "answer", r"(?s)^.*$", "", "newer ones read the alphabet for URLs too, 3.4 does not"),
+    Allowed("Zm-_", "answer", r"(?s)^.*$", "", "newer ones read the alphabet for URLs too, 3.4 does not", etcd=("3.4",)),
+    *GATEWAY_ERRORS,
+    *GATEWAY_2,
 ]
 
 
@@ -47,11 +65,13 @@ def b64(text: str) -> str:
 class Client:
     """Sends each request on a new connection. Each is a step of the transcript."""
 
-    def __init__(self, transcript, port: int):
-        self.transcript, self.port = transcript, port
+    def __init__(self, transcript, server):
+        self.transcript, self.port, self.kind = transcript, server.client_port, server.kind
 
     def __call__(self, path: str, body, method: str = "POST", headers: dict | None = None) -> dict:
         status, said, read = self.ask(path, body, method, headers)
+        if self.kind == "etcd" and read.startswith("{"):
+            read = SPACES.sub(r"\1", read)
         # etcd sends errors in chunks, and kvd with a length. Clients do not notice the difference, so it is not recorded.
         seen = NUMBERS.sub(r"\1N", f"{status} {said} {read}")
         text = body if isinstance(body, str) else json.dumps(body)
@@ -146,12 +166,13 @@ def wrong_bodies(post) -> None:
     post("/v3/kv/put", '{"key":"Zm9v"} and what follows')
     post("/v3/kv/put", {"key": "Zm9v", "value": 5})
     post("/v3/kv/put", {"key": "Zm9v", "value": True})
-    post("/v3/kv/put", {"key": "Zm9v", "value": []})
     post("/v3/kv/put", {"key": "Zm9v", "value": {}})
-    post("/v3/kv/put", {"key": "Zm9v", "value": "YmF"})
     post("/v3/kv/put", {"key": "Zm9v", "value": "Ym=F"})
     post("/v3/kv/put", {"key": "Zm9v", "value": "Ym!F"})
     post("/v3/kv/put", {"key": "Zm9v", "value": "YmFy\n"})
+    # What only some servers accept is no write, so that the revisions stay the same.
+    post("/v3/kv/range", {"key": "Zm9v", "range_end": []})
+    post("/v3/kv/range", {"key": "YmF"})
     post("/v3/kv/range", {"key": "Zm-_"})
     post("/v3/kv/range", {"key": "AA==", "sort_order": "SIDEWAYS"})
     post("/v3/kv/range", {"key": "AA==", "sort_order": 9})
@@ -287,7 +308,7 @@ def users(post) -> None:
 
 
 def script(transcript, server, cluster_of_it) -> None:
-    post = Client(transcript, server.client_port)
+    post = Client(transcript, server)
     keys(post)
     transactions(post)
     wrong_bodies(post)
@@ -299,7 +320,7 @@ def script(transcript, server, cluster_of_it) -> None:
 
 
 def origins_and_hosts(transcript, server, _) -> None:
-    post = Client(transcript, server.client_port)
+    post = Client(transcript, server)
     everything = {"key": "AA==", "range_end": "AA=="}
     for origin in ("http://a.example:8080", "http://A.example:8080", "http://a.example", "https://b.example:443", "null", "*"):
         for method in ("POST", "OPTIONS"):

@@ -18,11 +18,12 @@ from long_running_test import LongRunningTestCase
 
 import testenv
 from cluster import Cluster
+from server import flags_for_users
 from terminal import Terminal
 from waiting import wait_until
 
 NO_PERMISSION = 77
-FLAGS = ("--bcrypt-cost=4",)
+FLAGS = ("--bcrypt-cost=4", *flags_for_users(SERVER_KIND))
 NO_USER = {"KVCTL_USER": "", "KVCTL_PASSWORD": ""}
 
 

@@ -5,8 +5,13 @@ import subprocess
 
 import testenv
 from patroni.dcs.etcd3 import Etcd3
+from patroni.version import __version__
 from steps import Steps
 from waiting import wait_until
+
+IS_PATRONI_4 = int(__version__.split(".")[0]) >= 4  # some methods have more arguments than in 3.0
+if IS_PATRONI_4:
+    from patroni.postgresql.mpp import Null
 
 SCOPE = "/service/main/"
 # Commands that enable authentication, in this order.
@@ -21,6 +26,10 @@ def enable_users(server) -> None:
                        env=testenv.environment(ETCDCTL_API="3"), check=True, capture_output=True, timeout=60 * testenv.time_scale())
 
 
+def position(cluster) -> int:
+    return (cluster.status if IS_PATRONI_4 else cluster).last_lsn
+
+
 class Node:
     """A node of Patroni. Each call is a step of the transcript."""
 
@@ -28,10 +37,14 @@ class Node:
         self.steps, self.name = steps, name
         # Patroni reads the list of members before it logs in, and retries forever if that is refused.
         self.dcs = Etcd3({"name": name, "scope": "main", "ttl": 30, "loop_wait": 10, "retry_timeout": 10 * testenv.time_scale(),
-                          "host": server.endpoint, "username": "patroni", "password": "patronipw"})
+                          "host": server.endpoint, "username": "patroni", "password": "patronipw"}, *([Null()] if IS_PATRONI_4 else []))
 
     def __call__(self, method: str, *arguments, **more):
-        return self.steps(f"patroni {self.name} {method}{arguments!r}", lambda: getattr(self.dcs, method)(*arguments, **more))
+        known = []
+        if IS_PATRONI_4 and method in ("update_leader", "delete_leader"):
+            self.wait_for("the leader", lambda cluster: cluster.leader)
+            known = [self.dcs.get_cluster() if method == "update_leader" else self.dcs.get_cluster().leader]
+        return self.steps(f"patroni {self.name} {method}{arguments!r}", lambda: getattr(self.dcs, method)(*known, *arguments, **more))
 
     def wait_for(self, what: str, holds) -> None:
         """Waits until `holds` is true for the cluster as the node sees it. The node learns of changes from its watch."""
@@ -40,7 +53,7 @@ class Node:
     def show(self) -> None:
         cluster = self.dcs.get_cluster()
         self.steps(f"patroni {self.name} get_cluster", lambda: (
-            cluster.initialize, cluster.config and cluster.config.data, cluster.leader and cluster.leader.name, cluster.last_lsn,
+            cluster.initialize, cluster.config and cluster.config.data, cluster.leader and cluster.leader.name, position(cluster),
             sorted((member.name, member.data) for member in cluster.members),
             cluster.failover is not None and (cluster.failover.leader, cluster.failover.candidate)))
 
@@ -65,7 +78,7 @@ def first_start(one: Node, two: Node) -> None:
     two("attempt_to_acquire_leader")
     one("update_leader", 100, {"slot": 90})
     for node in (one, two):
-        node.wait_for("the leader and its position", lambda cluster: cluster.leader and cluster.last_lsn == 100)
+        node.wait_for("the leader and its position", lambda cluster: cluster.leader and position(cluster) == 100)
         node.show()
 
 

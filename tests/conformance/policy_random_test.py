@@ -16,6 +16,7 @@ import testenv  # noqa: E402
 from api import grpc, rpc_pb2 as pb  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from raw_steps import delete, get, nested, put, txn  # noqa: E402
+from server import flags_for_users  # noqa: E402
 from user_api import UserApi  # noqa: E402
 
 # Few keys, so that ranges touch, overlap and leave gaps.
@@ -176,7 +177,7 @@ def run(seed: int, users: int, requests: int) -> list:
     chance, faults, counts = RequestGenerator(seed), [], {"allowed": 0, "denied": 0}
     roles = [chance.permissions() for _ in range(users)]
     given = [[*roles[n].items(), *(roles[n - 1].items() if n % 2 else ())] for n in range(users)]
-    with Cluster("kvd", 1, ("--bcrypt-cost=4",)) as first, Cluster("etcd", 1, ("--bcrypt-cost=4",)) as second:
+    with Cluster("kvd", 1, ("--bcrypt-cost=4",)) as first, Cluster("etcd", 1, ("--bcrypt-cost=4", *flags_for_users("etcd"))) as second:
         kvd, etcd = ClusterWithUsers(first), ClusterWithUsers(second)
         for asked in (kvd, etcd):
             asked.make(roles)

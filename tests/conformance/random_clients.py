@@ -132,7 +132,11 @@ class JsonClient:
         answer = self.connection.getresponse()
         read = json.loads(answer.read())
         if answer.status != 200:
-            return Response(f"{answer.status} {json.dumps(read, sort_keys=True)}")
+            status = answer.status
+            if self.server.kind == "etcd" and testenv.etcd_is("3.5"):  # see the allowed differences of gateway_test.py
+                read["error"] = read["message"]
+                status = 412 if (status, read["code"]) == (400, 9) else status
+            return Response(f"{status} {json.dumps(read, sort_keys=True)}")
         message = json_format.ParseDict(read, response(), ignore_unknown_fields=True)
         make_comparable(message)
         # The JSON itself is compared as well: names of fields, numbers as strings, and omitted fields.

@@ -15,6 +15,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 from etcd3.etcdrpc import rpc_pb2 as pb  # noqa: E402
 
+import testenv  # noqa: E402
 from api import Api  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from random_recipes import RandomRecipes  # noqa: E402
@@ -44,6 +45,7 @@ class SeedRun:
         self.channels = {kind: api.channel for kind, api in self.apis.items()}
         self.recipes = RandomRecipes(self.grpc, self.random)
         self.streams = []
+        self.earlier_compactions = set()
 
     def run(self, is_fresh: bool) -> None:
         try:
@@ -111,7 +113,7 @@ class SeedRun:
         elif kind < 0.79:
             self._lease()
         elif kind < 0.81:
-            self._send_to_both(requests.hash())
+            self._hash()
         elif kind < 0.94:
             self._watch()
         else:
@@ -124,6 +126,12 @@ class SeedRun:
     def _catch_up(self) -> None:
         """Reads the current revision, because locks and elections write keys, too."""
         self._send_to_both(pb.RangeRequest(key=b"~", range_end=b"\x7f", sort_order=1, sort_target=2))
+
+    def _hash(self) -> None:
+        request = self.requests.hash()
+        # Since 3.5, etcd remembers the hashes of its last compactions. kvd answers that their revisions are compacted.
+        if testenv.etcd_is("3.4") or request.revision <= 0 or request.revision not in self.earlier_compactions:
+            self._send_to_both(request)
 
     def _lease(self) -> None:
         kind, lease = self.random.random(), self.requests.any_lease()
@@ -158,7 +166,11 @@ class SeedRun:
         self._check()
         request = self.requests.compaction()
         request.revision = min(request.revision, *(streams.lowest_pending_start() for streams in self.streams))
+        # This etcd would lose the key, and crash when it is read.
+        if testenv.etcd_is("3.5.16") and self.log.recreates_a_key(request.revision):
+            return
         if self._send_to_both(request) is not None:
+            self.earlier_compactions.add(self.requests.compacted)
             self.requests.compacted = max(self.requests.compacted, request.revision)
 
     def _check(self) -> None:
@@ -213,6 +225,9 @@ def run_seed(seed: int, options, servers: dict, is_fresh: bool) -> bool:
     except Exception as error:  # any exception means that the seed has failed
         last = "\n".join(f"  {number:3} {title[:300]}" for number, title in list(enumerate(one.titles, 1))[-12:])
         print(f"seed {seed} over {options.over}: {type(error).__name__}: {error}\nthe last steps:\n{last}", flush=True)
+        for server in servers.values():
+            if not server.is_running():
+                print(f"{server.kind} has ended:\n{server.log_tail()}", flush=True)
         if not isinstance(error, Difference):
             import traceback
 

@@ -3,6 +3,7 @@
 import queue
 import time
 from dataclasses import dataclass
+from itertools import combinations
 
 import testenv
 from watch_stream import NODELETE, NOPUT, WatchStream
@@ -53,7 +54,7 @@ class Watch:
 
         It forgets a deletion at exactly the compacted revision. Newer versions and kvd keep it.
         """
-        return bool(change.event.type) and change.revision == self.first == self.compacted
+        return testenv.etcd_is("3.4") and bool(change.event.type) and change.revision == self.first == self.compacted
 
     def covers(self, change: Change) -> bool:
         key, end = change.event.kv.key, self.range_end
@@ -139,6 +140,11 @@ class ChangeLog:
         if texts["etcd"] != texts["kvd"]:
             raise Difference(f"the logs differ:\n  etcd {texts['etcd']}\n  kvd  {texts['kvd']}")
         self.changes += told["kvd"]
+
+    def recreates_a_key(self, revision: int) -> bool:
+        """Whether this revision deletes a key and then puts it."""
+        events = [change.event for change in self.changes if change.revision == revision]
+        return any(first.type and not second.type and first.kv.key == second.kv.key for first, second in combinations(events, 2))
 
     def newest(self) -> int:
         return self.changes[-1].revision if self.changes else 0

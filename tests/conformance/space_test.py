@@ -26,8 +26,8 @@ FLAGS = (f"--quota-backend-bytes={QUOTA}",)
 
 ALLOWED = [
     Allowed("^etcdctl endpoint status", "stdout", VERSIONS, "VERSION", VERSION),
-    Allowed("alarm|Alarm", "stdout", r'^\{("header":\{[^}]*\},?)?', "{", NO_HEADER),
-    Allowed("^GET /health", "answer", r',"reason":"[^"]*"', "", "3.4 gives no reason"),
+    Allowed("alarm|Alarm", "stdout", r'^\{("header":\{[^}]*\},?)?', "{", NO_HEADER, etcd=("3.4",)),
+    Allowed("^GET /health", "answer", r',"reason":"[^"]*"', "", "3.4 gives no reason", etcd=("3.4",)),
 ]
 
 
@@ -51,6 +51,8 @@ def alarm(api, transcript, **request) -> None:
 def over_quota(transcript, server, ctl, api) -> None:
     transcript.add("fill", refusal=fill(api))
     ctl("alarm", "list")
+    # The servers are full after different numbers of writes.
+    transcript.add_replacement(f'"revision":{api.status().header.revision}', '"revision":CURRENT')
     ctl("alarm", "list", "-w", "json")
     ctl("put", "small", "x")
     ctl("get", "fill/0", "--keys-only")

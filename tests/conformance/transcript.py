@@ -19,6 +19,8 @@ VARIABLE_TEXTS = [
     (re.compile(r"\b[0-9.]+ (?:k|M)?B\b"), "SIZE"),
     (re.compile(r"((?:true|false), )\d+, \d+, \d+, "), r"\1TERM, INDEX, APPLIED, "),
     (re.compile(r"\bn[1-3]\b"), "NAME"),
+    # Go's protojson writes this space in some builds.
+    (re.compile(r'(\{"code":\d+,) '), r"\1"),
     # etcdctl pads ids to 16 digits: one in sixteen begins with a zero.
     (re.compile(r"\b(Member|cluster) +"), r"\1 "),
     # The width of the columns depends on their content.
@@ -72,6 +74,7 @@ class Allowed:
     """An intended difference.
 
     In steps whose title matches `title`, texts that match `pattern` are replaced by `instead` before the comparison.
+    `etcd` lists the versions that differ in this way, unless all do.
     """
 
     title: str
@@ -79,6 +82,7 @@ class Allowed:
     pattern: str
     instead: str
     reason: str
+    etcd: tuple = ()
 
     def apply(self, step: Step, source: str, text: str) -> str:
         if self.source != source or not re.search(self.title, step.title):

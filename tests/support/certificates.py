@@ -55,7 +55,7 @@ class Authority:
         self.directory = directory
         directory.mkdir(parents=True, exist_ok=True)
         if not (directory / "ca.pem").exists():
-            self.create("ca")
+            self.create("ca", "-addext", "keyUsage=critical,keyCertSign,cRLSign")  # Python 3.13 insists on it
 
     def path(self, file: str) -> str:
         return str(self.directory / file)

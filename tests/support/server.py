@@ -18,6 +18,14 @@ SANITIZER_REPORT = re.compile(
 KINDS = ("kvd", "etcd")
 
 
+def flags_for_users(kind: str) -> tuple:
+    """Returns the options for a server whose users or roles a test changes.
+
+    Until its next commit, etcd 3.5 may read an older version of one that has changed twice, so it must commit each change.
+    """
+    return ("--backend-batch-limit=1",) if kind == "etcd" and testenv.etcd_is("3.5") else ()
+
+
 class ServerFailed(Exception):
     """A server did not behave as expected. The message contains the end of its log."""
 

@@ -1,7 +1,9 @@
 """The paths of the programs under test, and of the tools that tests need."""
 
+import functools
 import os
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
@@ -39,6 +41,17 @@ def tool(name: str, package: str) -> str:
     if path is None:
         raise MissingTool(f"{name} is not installed (Debian package {package})")
     return path
+
+
+@functools.cache
+def etcd_version() -> str:
+    """Returns the version of the etcd that tests start, like 3.5.16."""
+    return subprocess.check_output([tool("etcd", "etcd-server"), "--version"], env=environment(), text=True).split()[2]
+
+
+def etcd_is(*versions: str) -> bool:
+    """Whether etcd has one of these versions. 3.5 stands for all its releases."""
+    return any(f"{etcd_version()}.".startswith(f"{version}.") for version in versions)
 
 
 def npm_packages(package: str) -> Path:

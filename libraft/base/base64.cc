@@ -54,7 +54,7 @@ std::expected<std::string, std::size_t> decode(std::string_view text,
     bits = 0;
   }
   if (letters == 0) return out;
-  const bool unpadded = !lenient && letters >= 2 && padding == 0;
+  const bool unpadded = letters >= 2 && padding == 0;
   if (letters + padding != 4 && !unpadded) return std::unexpected(group);
   bits <<= 6 * (4 - letters);
   for (std::size_t k = 0; k + 1 < letters; ++k) out += static_cast<char>(bits >> (16 - 8 * k));

@@ -24,8 +24,8 @@ RAFT_EXPORT std::string base64_encode(std::string_view bytes, Base64 form = Base
 /// characters of another alphabet, misplaced padding, or non-zero bits after the last byte.
 RAFT_EXPORT std::optional<std::string> base64_decode(std::string_view text, Base64 form = Base64::kStandard);
 
-/// Decodes text like Go's encoding/json does: accepts both alphabets and non-zero bits after the last byte,
-/// ignores line ends, and requires padding. The error is the position of the first invalid byte.
+/// Decodes text like Go's protojson does: accepts both alphabets and non-zero bits after the last byte,
+/// ignores line ends, and needs no padding. The error is the position of the first invalid byte.
 RAFT_EXPORT std::expected<std::string, std::size_t> base64_decode_lenient(std::string_view text);
 
 }  // namespace raft

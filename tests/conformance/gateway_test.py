@@ -33,7 +33,6 @@ GATEWAY_2 = [Allowed(title, "answer", pattern, instead, reason, etcd=("3.5",)) f
     ("^POST /v3/(|nonsense|kv|kv/range/|kv/Range) ", r"(?s)^404 .*Not Found.*", "NOT FOUND", "kvd says it in plain text"),
     ('"version": "0", "lease": "0"', r'^(400 .*"WORDS"|200 .*"succeeded":true).*', "", "kvd accepts two fields of a oneof"),
     (r'"range_end": \[\]', r'^(400 .*"WORDS"|200 .*"count":"1").*', "", "kvd takes an empty array for no bytes"),
-    ('"YmF"', r'^(200 |400 .*"WORDS").*', "", "kvd refuses base64 without padding"),
     ("SIDEWAYS", r"^(200 |400 .*unknown value).*", "", "etcd takes no notice of names that an enum does not have"),
     ('"ID":"x"', r'^(200 \{[^}]*\} |500 .*"WORDS"\})$', "", "etcd ends a stream without a word if its first request is invalid"),
 )]
@@ -53,6 +52,7 @@ ALLOWED = [
     Allowed("/v3alpha/", "answer", r"(?s)^.*$", "", "kvd knows the alias of older clients too"),
     Allowed('"sort_order": 9', "answer", r"(?s)^.*$", "", "3.4 takes no notice of orders that it does not know"),
     Allowed("Zm-_", "answer", r"(?s)^.*$", "", "newer ones read the alphabet for URLs too, 3.4 does not", etcd=("3.4",)),
+    Allowed('"YmF"', "answer", r"^(200 |400 .*illegal base64).*", "", "3.4 refuses base64 without padding", etcd=("3.4",)),
     *GATEWAY_ERRORS,
     *GATEWAY_2,
 ]

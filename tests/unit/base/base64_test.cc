@@ -55,9 +55,14 @@ TEST(LenientBase64, AcceptsTheUrlSafeAlphabetAndLineEnds) {
   EXPECT_EQ(base64_decode_lenient("Zm\r\n9v\n"), std::string("foo"));
 }
 
+TEST(LenientBase64, NeedsNoPadding) {
+  EXPECT_EQ(base64_decode_lenient("YmF"), std::string("ba"));
+  EXPECT_EQ(base64_decode_lenient("YmFyYg"), std::string("barb"));
+}
+
 TEST(LenientBase64, ReturnsThePositionOfAnError) {
-  EXPECT_EQ(base64_decode_lenient("YmF").error(), 0U);
-  EXPECT_EQ(base64_decode_lenient("YmFyYg").error(), 4U);
+  EXPECT_EQ(base64_decode_lenient("Y").error(), 0U);
+  EXPECT_EQ(base64_decode_lenient("YmFyYg=").error(), 4U);
   EXPECT_EQ(base64_decode_lenient("Ym!F").error(), 2U);
   EXPECT_EQ(base64_decode_lenient("Ym=F").error(), 2U);
   EXPECT_EQ(base64_decode_lenient("=").error(), 0U);

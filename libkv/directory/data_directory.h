@@ -46,6 +46,7 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] std::string identity_file() const { return root_ + "/identity"; }
   [[nodiscard]] std::string founding_file() const { return root_ + "/founding"; }
   [[nodiscard]] std::string last_start_file() const { return root_ + "/last-start"; }
+  [[nodiscard]] std::string promise_file() const { return root_ + "/lease-reads"; }
   [[nodiscard]] std::string resync_file() const { return root_ + "/resync"; }
   [[nodiscard]] std::string recovery_file() const { return root_ + "/recovery"; }
   [[nodiscard]] std::string last_recovery_file() const { return root_ + "/last-recovery"; }

@@ -1,7 +1,9 @@
 #include "libkv/member/last_start.h"
 
 #include <algorithm>
+#include <charconv>
 #include <cstdio>
+#include <thread>
 #include <utility>
 
 #include "libraft/base/checksum.h"
@@ -22,6 +24,9 @@ constexpr std::string_view kChecksum = "checksum ";
 /// Maximum number of replaced lists of URLs. There is one for each change that has not been announced to the
 /// cluster yet.
 constexpr std::size_t kReplacedMax = 8;
+
+/// The longest election timeout that kvd accepts.
+constexpr std::chrono::milliseconds kPromiseMax{50000};
 
 using Urls = std::vector<std::string>;
 
@@ -112,6 +117,18 @@ raft::Result<void> check_owner(const std::string& name, const Urls& peer_urls, c
           ", but the options are those of '" + config.name + "' with " + raft::comma_list(configured) +
           "; use another --data-dir; to change both the name and the peer URLs of this member, restart it "
           "after each change");
+}
+
+raft::Result<void> keep_earlier_promise(const Config& config) {
+  const DataDirectory directory = config.directory();
+  const std::string text = directory.read(directory.promise_file()).value_or("");
+  std::uint32_t earlier_ms = 0;
+  std::from_chars(text.data(), text.data() + text.size(), earlier_ms);
+  const std::chrono::milliseconds earlier(earlier_ms);
+  const auto promise = config.lease_reads ? config.election_timeout : std::chrono::milliseconds(0);
+  if (promise == earlier) return {};
+  if (promise < earlier) std::this_thread::sleep_for(std::min(earlier, kPromiseMax));
+  return directory.write(directory.promise_file(), std::to_string(promise.count()) + "\n");
 }
 
 }  // namespace kv::member

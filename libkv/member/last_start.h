@@ -36,4 +36,8 @@ LastStart make_last_start(const std::optional<LastStart>& last, const Config& co
 raft::Result<void> check_owner(const std::string& name, const std::vector<std::string>& peer_urls,
                                const Config& config);
 
+/// With lease reads, a member promises the leader not to vote for an election timeout. If the last start
+/// promised more than this one does, waits until that has passed. Records the promise of this start.
+raft::Result<void> keep_earlier_promise(const Config& config);
+
 }  // namespace kv::member

@@ -181,6 +181,7 @@ raft::Result<void> RunningNode::start(const std::stop_token& stop) {
   if (!first_start) RETURN_IF_ERROR(bind_peer_port(member_list));
   RETURN_IF_ERROR(open_state(member_list));
   RETURN_IF_ERROR(update_last_start());
+  RETURN_IF_ERROR(keep_earlier_promise(config_));
   if (first_start) {
     first_start.reset();
     probation_end_ = config_.environment.now() + kProbation;

@@ -15,6 +15,14 @@ using std::chrono::milliseconds;
 /// the same tick.
 constexpr int kTicksPerHeartbeat = 10;
 
+/// A member that restarts within this time continues to receive a snapshot.
+constexpr std::chrono::minutes kRestartMax{5};
+
+/// As in etcd.
+milliseconds request_timeout(const Config& config) {
+  return milliseconds(5000) + 2 * config.election_timeout;
+}
+
 raft::ReplicaOptions replica_options(const Config& config, const MemberList& member_list) {
   raft::ReplicaOptions options;
   options.self = member_list.self;
@@ -26,14 +34,15 @@ raft::ReplicaOptions replica_options(const Config& config, const MemberList& mem
   options.core.pre_vote = config.pre_vote;
   options.core.lease_reads = config.lease_reads;
   options.core.election_priority = config.election_priority;
-  options.held_ticks_max = ticks(milliseconds(5000));
-  options.read_retry_ticks = ticks(milliseconds(500));
+  options.core.disk_stall_ticks = 2 * options.core.election_ticks;
+  options.held_ticks_max = ticks(request_timeout(config));
+  options.read_retry_ticks = options.core.election_ticks / 2;
   options.seed = config.environment.random();
   options.compaction.entries = config.snapshot_count;
   options.compaction.keep_entries = config.snapshot_catchup_entries;
-  options.snapshots.transit_ticks = ticks(milliseconds(1000));
-  options.snapshots.probe_ticks = ticks(milliseconds(500));
-  options.snapshots.give_up_ticks = ticks(milliseconds(300000));
+  options.snapshots.transit_ticks = options.core.election_ticks;
+  options.snapshots.probe_ticks = options.core.election_ticks / 2;
+  options.snapshots.give_up_ticks = ticks(kRestartMax + request_timeout(config));
   return options;
 }
 
@@ -101,7 +110,9 @@ kv::ReplicaServerOptions server_options(const Config& config, const MemberList& 
   kv::ReplicaServerOptions options;
   options.cluster_id = member_list.cluster;
   options.replica = replica_options(config, member_list);
-  options.request_timeout = milliseconds(5000) + 2 * config.election_timeout;
+  options.request_timeout = request_timeout(config);
+  options.leases.gap_max = config.election_timeout;
+  options.leases.retry_pause = 3 * config.election_timeout;
   options.request_bytes_max = config.max_request_bytes;
   options.strict_reconfig_check = config.strict_reconfig_check;
   options.replace_lost_members = config.replace_lost_members;

@@ -9,6 +9,7 @@ kvd_module(raft_core
     leader.cc
     leader_membership.cc
     leader_replies.cc
+    leader_transfer.cc
     log_view.cc
     membership.cc
     options.cc

@@ -58,6 +58,7 @@ RoleChange Core::handle(Event&& event) {
           [&](Tick) {
             if (shared_.granted_lease_ticks > 0) --shared_.granted_lease_ticks;
             tick_priorities(shared_);
+            shared_.measure_delays();
             return std::visit([&](auto& role) { return on_tick(role, shared_); }, role_);
           },
           [&](WallTime time) -> RoleChange {
@@ -83,12 +84,18 @@ RoleChange Core::handle(Event&& event) {
           },
           [&](Received& received) { return receive(received.from, std::move(received.message)); },
           [&](Disconnected disconnected) -> RoleChange {
+            if (auto* leader = std::get_if<Leader>(&role_))
+              return on_peer_disconnected(*leader, shared_, disconnected.peer);
             auto* follower = std::get_if<Follower>(&role_);
             if (follower == nullptr || follower->leader != disconnected.peer) return std::nullopt;
             return on_leader_disconnected(*follower, shared_);
           },
           [&](Persisted persisted) -> RoleChange {
             shared_.persisted(persisted.sequence);
+            return std::nullopt;
+          },
+          [&](Applied applied) -> RoleChange {
+            shared_.last_applied = applied.index;
             return std::nullopt;
           },
           [&](LogReadResult& read) -> RoleChange {
@@ -197,6 +204,7 @@ RoleChange Core::receive(NodeId from, Message&& message) {
 }
 
 RoleChange Core::receive_append(NodeId from, AppendEntries&& append) {
+  shared_.false_alarms.leader_is_alive(append.term, append.term < shared_.term(), shared_.tick);
   if (append.term < shared_.term()) {
     // The sender is no longer the leader. The response tells it the current term, even if this member could
     // not win an election itself (thesis 9.6).
@@ -249,6 +257,9 @@ void Core::change_role(Role next) {
   if (auto* leader = std::get_if<Leader>(&role_)) {
     fail_local_reads(leader->reads, failed);
     fail_local_reads(leader->early_reads, failed);
+    const Term led = shared_.log.last().term;
+    if (!leader->timeout_now_sent_in_term)
+      shared_.false_alarms.leader_is_alive(led, led < shared_.term(), shared_.tick);
   }
   role_ = std::move(next);
 }

@@ -50,14 +50,19 @@ struct Persisted {
   std::uint64_t sequence = 0;
 };
 
+/// The state machine has applied the entries up to `index`. Without this event, its speed is not measured.
+struct Applied {
+  Index index;
+};
+
 /// The result of LogReadRequest: contiguous entries, starting with the first one requested.
 struct LogReadResult {
   NodeId peer;
   std::vector<Entry> entries;
 };
 
-/// Transfers the leadership to `target`, or to the most up-to-date voter. Ignored by members that are not the
-/// leader.
+/// Transfers the leadership to `target`, or to the first voter that responds with a complete log. Ignored
+/// by members that are not the leader.
 struct TransferLeadership {
   std::optional<NodeId> target;
 };
@@ -93,8 +98,8 @@ struct SnapshotEnded {
   std::optional<Index> match;
 };
 
-using Event =
-    std::variant<Tick, WallTime, Propose, ReadIndex, Received, Disconnected, Persisted, LogReadResult,
-                 TransferLeadership, SetMembershipTarget, Paused, Compact, Restore, SnapshotEnded>;
+using Event = std::variant<Tick, WallTime, Propose, ReadIndex, Received, Disconnected, Persisted, Applied,
+                           LogReadResult, TransferLeadership, SetMembershipTarget, Paused, Compact, Restore,
+                           SnapshotEnded>;
 
 }  // namespace raft

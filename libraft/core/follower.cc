@@ -86,6 +86,8 @@ RoleChange on_tick(Follower& follower, SharedState& shared) {
 RoleChange on_leader_disconnected(Follower& follower, SharedState& shared) {
   // Only a pre-vote prevents that a leader is replaced because it has lost a single connection.
   if (!shared.options.pre_vote || !shared.options.check_quorum) return std::nullopt;
+  shared.false_alarms.disconnected(shared.term(), shared.tick);
+  if (!shared.false_alarms.trusts_disconnects(shared.tick)) return std::nullopt;
   shared.priorities.announced.erase(*follower.leader);
   shared.early_elections_from = shared.tick + shared.granted_lease_ticks;
   return make_follower(shared, std::nullopt);
@@ -132,6 +134,9 @@ RoleChange on_append(Follower& follower, SharedState& shared, NodeId from, Appen
   }
   AppendReply reply{
       .term = shared.term(), .success = true, .match = match, .hint = {}, .round = append.round};
+  reply.promise_ms = shared.to_ms(shared.granted_lease_ticks);
+  const bool is_suspended = shared.tick < shared.priorities.suspended_until;
+  reply.delay_ms = std::max(shared.delay_ms(), is_suspended ? shared.delay_as_leader_ms : 0);
   // The response to a heartbeat confirms the leadership, so it must not wait for the disk. Therefore it
   // acknowledges only entries that are durable already.
   if (heartbeat) reply.match = std::min(match, shared.durable);

@@ -43,10 +43,22 @@ RoleChange on_tick(Leader& leader, SharedState& shared);
 RoleChange on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> payloads);
 /// `from`: the follower that sent the request; empty for this member's own clients.
 RoleChange on_read(Leader& leader, SharedState& shared, std::uint64_t id, std::optional<NodeId> from);
-RoleChange on_transfer(Leader& leader, SharedState& shared, const TransferLeadership& request);
+RoleChange on_peer_disconnected(Leader& leader, SharedState& shared, NodeId peer);
 RoleChange on_snapshot_ended(Leader& leader, const SnapshotEnded& ended);
 /// Called at the end of each step: commits entries, answers confirmed reads, and sends messages to the peers.
 RoleChange flush(Leader& leader, SharedState& shared);
+
+// leader_transfer.cc
+RoleChange on_transfer(Leader& leader, SharedState& shared, const TransferLeadership& request);
+/// Counts a tick: continues or ends a transfer, and starts one if this leader is slow or another is
+/// preferred.
+void tick_transfer(Leader& leader, SharedState& shared);
+/// Tells the target of a transfer to start an election, once its log is complete.
+void send_timeout_now_if_caught_up(Leader& leader, SharedState& shared);
+/// Whether a member whose writes take `delay_ms` should not lead.
+bool is_slow(std::uint64_t delay_ms, const SharedState& shared);
+/// Whether the peer has responded within half an election timeout, and not closed its connection since.
+bool responds(const Progress& peer, const SharedState& shared);
 
 // leader_membership.cc: membership changes (§6)
 /// Appends the next configuration to the log, if one is needed and no change is in progress.
@@ -63,8 +75,6 @@ bool is_removed(const SharedState& shared);
 /// Called before a removed leader steps down: sends the commit index to all peers, and tells the most
 /// up-to-date voter to start an election.
 void hand_over_after_removal(Leader& leader, SharedState& shared);
-/// Returns the active voter with the most up-to-date log.
-std::optional<NodeId> best_successor(const Leader& leader, const SharedState& shared);
 
 // leader_replies.cc: responses from peers and from the disk
 RoleChange on_reply(Leader& leader, SharedState& shared, NodeId from, const AppendReply& reply);

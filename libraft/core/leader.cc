@@ -34,12 +34,16 @@ void queue_early_reads(Leader& leader, SharedState& shared) {
 
 void answer_confirmed_reads(Leader& leader, SharedState& shared) {
   if (leader.reads.empty() && !shared.options.lease_reads) return;
-  const std::uint64_t confirmed = quorum_value(shared.membership(), [&](NodeId id) {
-    if (id == shared.self) return leader.round;
-    const auto peer = leader.peers.find(id);
-    return peer == leader.peers.end() ? 0 : peer->second.round;
-  });
-  while (!leader.lease.rounds.empty() && leader.lease.rounds.front().first <= confirmed) {
+  const auto round_of_quorum = [&](std::uint64_t Progress::* round) {
+    return quorum_value(shared.membership(), [&](NodeId id) {
+      if (id == shared.self) return leader.round;
+      const auto peer = leader.peers.find(id);
+      return peer == leader.peers.end() ? 0 : peer->second.*round;
+    });
+  };
+  const std::uint64_t confirmed = round_of_quorum(&Progress::round);
+  const std::uint64_t promised = leader.lease.rounds.empty() ? 0 : round_of_quorum(&Progress::promised_round);
+  while (!leader.lease.rounds.empty() && leader.lease.rounds.front().first <= promised) {
     leader.lease.confirmed_tick = leader.lease.rounds.front().second;
     leader.lease.rounds.pop_front();
   }
@@ -57,7 +61,9 @@ void answer_confirmed_reads(Leader& leader, SharedState& shared) {
 /// Starts a read round: the voters' responses confirm that this member is still the leader.
 void begin_read_round(Leader& leader, SharedState& shared) {
   ++leader.round;
-  if (shared.options.lease_reads) leader.lease.rounds.emplace_back(leader.round, leader.lease.tick);
+  auto& rounds = leader.lease.rounds;
+  if (shared.options.lease_reads && (rounds.empty() || rounds.back().second != leader.lease.tick))
+    rounds.emplace_back(leader.round, leader.lease.tick);
   for (auto& [peer, progress] : leader.peers) {
     if (shared.membership().is_voter(peer)) send_heartbeat(progress, shared, peer, leader.round);
   }
@@ -75,15 +81,6 @@ bool holds_lease(const Leader& leader, const SharedState& shared) {
   return age * 10 < std::uint64_t{shared.options.election_ticks} * 9;
 }
 
-/// Counts a tick, and returns whether the oldest disk write has been in progress for too long.
-bool disk_stalls(DiskStallTimer& disk, const SharedState& shared) {
-  const auto oldest = shared.oldest_write();
-  const bool same = oldest && oldest == disk.write;
-  disk.write = oldest;
-  disk.ticks = same ? disk.ticks + 1 : 0;
-  return shared.options.disk_stall_ticks > 0 && disk.ticks >= shared.options.disk_stall_ticks;
-}
-
 /// Returns whether a quorum has responded since the last check (thesis 6.2).
 bool check_quorum(Leader& leader, SharedState& shared) {
   const bool alive = quorum_of(shared.membership(), [&](NodeId id) {
@@ -92,16 +89,6 @@ bool check_quorum(Leader& leader, SharedState& shared) {
   });
   for (auto& [id, progress] : leader.peers) progress.active = false;
   return alive;
-}
-
-/// Tells the target of a leadership transfer to start an election, once its log is complete (thesis 3.10).
-void send_timeout_now_if_caught_up(Leader& leader, SharedState& shared) {
-  if (!leader.transfer || leader.transfer->timeout_now_sent) return;
-  const auto target = leader.peers.find(leader.transfer->target);
-  if (target == leader.peers.end() || target->second.match() != shared.log.last().index) return;
-  leader.transfer->timeout_now_sent = true;
-  leader.timeout_now_sent_in_term = true;
-  shared.send(leader.transfer->target, TimeoutNow{shared.term()}, When::kNow);
 }
 
 }  // namespace
@@ -121,18 +108,15 @@ RoleChange on_tick(Leader& leader, SharedState& shared) {
     if (!check_quorum(leader, shared) && shared.options.check_quorum)
       return make_follower(shared, std::nullopt);
   }
-  if (leader.transfer && ++leader.transfer->elapsed_ticks >= shared.options.election_ticks)
-    leader.transfer.reset();
-  if (disk_stalls(leader.disk, shared)) {
-    suspend_priority(shared);
-    if (!leader.transfer) on_transfer(leader, shared, {});
-  }
-  if (const auto successor = preferred_successor(leader, shared)) leader.transfer = Transfer{*successor};
-  if (++leader.heartbeat_ticks >= shared.options.heartbeat_ticks) {
+  tick_transfer(leader, shared);
+  auto& rounds = leader.lease.rounds;
+  while (!rounds.empty() && leader.lease.tick - rounds.front().second >= shared.options.election_ticks)
+    rounds.pop_front();
+  const bool is_eager = leader.eager_ticks > 0;
+  if (is_eager) --leader.eager_ticks;
+  if (++leader.heartbeat_ticks >= shared.options.heartbeat_ticks || is_eager) {
     leader.heartbeat_ticks = 0;
-    if (shared.options.lease_reads && leader.lease.rounds.size() < shared.options.election_ticks) {
-      begin_read_round(leader, shared);
-    }
+    if (shared.options.lease_reads) begin_read_round(leader, shared);
     for (auto& [peer, progress] : leader.peers) {
       progress.loss_check_due = true;
       send_heartbeat(progress, shared, peer, leader.round);
@@ -170,11 +154,12 @@ RoleChange on_read(Leader& leader, SharedState& shared, std::uint64_t id, std::o
   return std::nullopt;
 }
 
-RoleChange on_transfer(Leader& leader, SharedState& shared, const TransferLeadership& request) {
-  const std::optional<NodeId> target = request.target ? request.target : best_successor(leader, shared);
-  if (!target || !leader.peers.contains(*target) || !shared.membership().is_voter(*target))
-    return std::nullopt;
-  leader.transfer = Transfer{*target};
+RoleChange on_peer_disconnected(Leader& leader, SharedState& shared, NodeId peer) {
+  const auto found = leader.peers.find(peer);
+  if (found == leader.peers.end()) return std::nullopt;
+  found->second.heard_at.reset();
+  leader.eager_ticks = shared.options.heartbeat_ticks;
+  shared.false_alarms.disconnected(shared.term(), shared.tick);
   return std::nullopt;
 }
 

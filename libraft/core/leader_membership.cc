@@ -19,6 +19,20 @@ bool is_target_current(const Leader& leader, const SharedState& shared) {
   return shared.target && shared.target_applied >= leader.first_of_term;
 }
 
+/// Returns the responding voter with the most up-to-date log; of several, the one that was heard from last.
+std::optional<NodeId> best_successor(const Leader& leader, const SharedState& shared) {
+  std::optional<NodeId> best;
+  std::pair<Index, std::uint64_t> best_rank;
+  for (const auto& [peer, progress] : leader.peers) {
+    if (!shared.membership().is_voter(peer) || !responds(progress, shared)) continue;
+    const std::pair rank(progress.match(), *progress.heard_at);
+    if (best && rank <= best_rank) continue;
+    best = peer;
+    best_rank = rank;
+  }
+  return best;
+}
+
 }  // namespace
 
 bool in_sync(const Leader& leader, const SharedState& shared, NodeId id) {
@@ -57,18 +71,6 @@ void update_peers(Leader& leader, SharedState& shared) {
 
 bool is_removed(const SharedState& shared) {
   return shared.configurations.newest().index <= shared.commit && !shared.membership().is_voter(shared.self);
-}
-
-std::optional<NodeId> best_successor(const Leader& leader, const SharedState& shared) {
-  std::optional<NodeId> best;
-  Index furthest;
-  for (const auto& [peer, progress] : leader.peers) {
-    if (!shared.membership().is_voter(peer) || !progress.active) continue;
-    if (best && progress.match() <= furthest) continue;
-    best = peer;
-    furthest = progress.match();
-  }
-  return best;
 }
 
 void hand_over_after_removal(Leader& leader, SharedState& shared) {

@@ -111,7 +111,13 @@ RoleChange on_reply(Leader& leader, SharedState& shared, NodeId from, const Appe
   if (found == leader.peers.end()) return std::nullopt;
   Progress& progress = found->second;
   progress.active = true;
-  if (reply.round <= leader.round) progress.round = std::max(progress.round, reply.round);
+  progress.heard_at = shared.tick;
+  if (reply.success) progress.delay_ms = reply.delay_ms;
+  if (reply.round <= leader.round) {
+    progress.round = std::max(progress.round, reply.round);
+    if (reply.promise_ms >= shared.to_ms(shared.options.election_ticks))
+      progress.promised_round = std::max(progress.promised_round, reply.round);
+  }
   if (reply.round < progress.first_valid_round) return std::nullopt;
   if (!reply.success) {
     const EntryId agree = shared.log.newest_at_most(std::min(reply.hint.index, reply.match), reply.hint.term);

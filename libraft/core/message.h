@@ -54,6 +54,10 @@ struct AppendReply {
   /// at or before previous.index whose term is at most previous.term. The leader continues there.
   EntryId hint;
   std::uint64_t round = 0;
+  /// On success: for so many milliseconds the sender votes for no other member (CoreOptions::lease_reads).
+  std::uint64_t promise_ms = 0;
+  /// On success: how long a write takes on the slower one of the sender's disks (DiskDelays).
+  std::uint64_t delay_ms = 0;
 
   bool operator==(const AppendReply&) const = default;
 };

@@ -1,6 +1,7 @@
 // The options of the Raft core, with their units.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -41,18 +42,21 @@ struct RAFT_EXPORT CoreOptions {
   /// A member whose log is at most this many entries behind the leader's has caught up. A learner may then
   /// become a voter.
   std::uint64_t caught_up_entries = 1024;
-  /// Time after which a leader whose disk has not completed a write transfers its leadership. 0 disables
-  /// this.
+  /// Time after which a leader whose log or state machine is slow transfers its leadership to a member that
+  /// is clearly faster (libraft/README.md). 0 disables this.
   std::uint32_t disk_stall_ticks = 200;
   /// The priority in elections. Members with a lower priority wait longer before they start an election, and
   /// a leader transfers its leadership to a caught-up voter with a higher priority (priority.h). If all
   /// members have the same, none is preferred.
   std::uint8_t election_priority = 0;
   /// Whether a leader answers reads without asking the other members if a quorum has confirmed it within the
-  /// last nine tenths of election_ticks (thesis 6.4.1). This requires check_quorum, clocks whose rates differ
-  /// by less than 10 %, and the same setting on every member. A member that restarts then does not vote for
-  /// others until election_ticks have passed.
+  /// last nine tenths of election_ticks (thesis 6.4.1). This requires check_quorum, and clocks whose rates
+  /// differ by less than 10 %. Only those members count that have promised not to vote for others within the
+  /// leader's election timeout, which they do if they have this setting too. They keep the promise across a
+  /// restart; one that restarts without the setting, or with a shorter timeout, must be started that late.
   bool lease_reads = false;
+  /// For times that are sent to other members, whose ticks may differ. A replica sets it to its own tick.
+  std::chrono::milliseconds tick{10};
 
   /// Returns a description of each invalid value. Empty if all values are valid.
   [[nodiscard]] std::vector<std::string> validate() const;

@@ -43,6 +43,7 @@ std::optional<NodeId> find_preferred_voter(const Leader& leader, const SharedSta
   for (const auto& [id, announced] : shared.priorities.announced) {
     const std::uint8_t priority = priority_of(shared, id);
     if (priority <= highest || !in_sync(leader, shared, id)) continue;
+    if (is_slow(leader.peers.at(id).delay_ms, shared)) continue;
     best = id;
     highest = priority;
   }
@@ -97,7 +98,7 @@ std::optional<NodeId> preferred_successor(Leader& leader, SharedState& shared) {
   leader.preferred_leader_ticks = same ? leader.preferred_leader_ticks + 1 : 0;
   // The successor must be responding now, because proposals are rejected during the transfer.
   if (!successor || leader.preferred_leader_ticks < transfer_wait_ticks(shared) ||
-      !leader.peers.at(*successor).active)
+      !responds(leader.peers.at(*successor), shared))
     return std::nullopt;
   Priorities& known = shared.priorities;
   known.transfers = shared.tick - known.last_transfer_at > kWaitReset * shared.options.election_ticks

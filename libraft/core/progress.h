@@ -55,6 +55,11 @@ class Progress {
   bool loss_check_due = false;
   /// The newest read round that this peer has confirmed.
   std::uint64_t round = 0;
+  /// The newest read round that it has confirmed with a promise on which a lease can rely.
+  std::uint64_t promised_round = 0;
+  /// The tick of its last response. Empty if there was none, or if it has closed its connection since.
+  std::optional<std::uint64_t> heard_at;
+  std::uint64_t delay_ms = 0;  ///< see AppendReply
   /// Responses from earlier read rounds are outdated: since then, the peer's disk has lost entries.
   std::uint64_t first_valid_round = 0;
   /// The peer had acknowledged the entries up to `match` before read round `round` was started. If it rejects

@@ -45,24 +45,22 @@ struct PendingRead {
 
 /// A transfer of the leadership that is in progress (thesis 3.10).
 struct Transfer {
-  NodeId target;
+  std::optional<NodeId> target;  ///< empty: the first suitable voter that confirms read round `round`
   std::uint32_t elapsed_ticks = 0;
-  bool timeout_now_sent = false;  ///< TimeoutNow was sent
+  std::uint64_t round = 0;
+  std::uint32_t round_began = 0;            ///< in elapsed_ticks
+  bool needs_faster_voter = false;          ///< the reason is that this leader is slow
+  std::vector<NodeId> tried = {};           ///< these were sent TimeoutNow
+  std::optional<std::uint32_t> next_try{};  ///< set while the last of them has time to start its election
 };
 
 /// The lease with which a leader answers reads without asking the other members (thesis 6.4.1). It is valid
 /// for some time after the start of the newest read round that a quorum has confirmed.
 struct Lease {
   std::uint64_t tick = 0;  ///< ticks since this member became the leader
-  /// Unconfirmed read rounds and the tick at which each started, ascending.
+  /// The first read round of each recent tick, with this tick, until it is confirmed. Ascending.
   std::deque<std::pair<std::uint64_t, std::uint64_t>> rounds;
   std::optional<std::uint64_t> confirmed_tick;  ///< the start of the newest confirmed round
-};
-
-/// Measures for how long the oldest disk write has been in progress.
-struct DiskStallTimer {
-  std::optional<std::uint64_t> write;
-  std::uint32_t ticks = 0;
 };
 
 struct Leader {
@@ -81,7 +79,10 @@ struct Leader {
   std::optional<NodeId> preferred_leader;    ///< a caught-up voter with a higher priority
   std::uint64_t preferred_leader_ticks = 0;  ///< for how long it has been the same voter
   Lease lease;
-  DiskStallTimer disk;
+  std::uint32_t slow_ticks = 0;  ///< spent in slow writes since the last fast one
+  /// For this time a heartbeat is sent at every tick, because a connection was closed: the followers should
+  /// learn that this leader is alive before they elect another one.
+  std::uint32_t eager_ticks = 0;
 };
 
 using Role = std::variant<Follower, Candidate, Leader>;

@@ -133,9 +133,14 @@ void SharedState::restore(EntryId last, Configuration configuration) {
   out.accepted_snapshot = last;
 }
 
-std::optional<std::uint64_t> SharedState::oldest_write() const {
-  if (pending_writes_.empty()) return std::nullopt;
-  return pending_writes_.front().sequence;
+void SharedState::measure_delays() {
+  const std::uint32_t forget_ticks = 5 * options.election_ticks;
+  log_delay.tick(persisted_sequence_, !pending_writes_.empty(), forget_ticks);
+  if (last_applied) state_delay.tick(last_applied->value(), *last_applied < out.apply, forget_ticks);
+}
+
+std::uint64_t SharedState::delay_ms() const {
+  return to_ms(std::max(log_delay.ticks(), state_delay.ticks()));
 }
 
 void SharedState::persisted(std::uint64_t sequence) {

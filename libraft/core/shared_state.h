@@ -8,7 +8,9 @@
 
 #include "libraft/base/random.h"
 #include "libraft/core/configuration_log.h"
+#include "libraft/core/delay_meter.h"
 #include "libraft/core/effects.h"
+#include "libraft/core/false_alarms.h"
 #include "libraft/core/log_view.h"
 #include "libraft/core/options.h"
 #include "libraft/core/priority.h"
@@ -45,6 +47,14 @@ struct SharedState {
   /// Set while there is no leader because the last one has closed its connection: the tick from which on this
   /// member may start an election, which is later than this event if the leader may rely on a lease.
   std::optional<std::uint64_t> early_elections_from;
+  FalseAlarms false_alarms{options.election_ticks};
+  std::optional<Index> last_applied;  ///< see Applied
+  DelayMeter log_delay;
+  DelayMeter state_delay;
+  /// The delay because of which this member has last handed over. It reports at least this one while its
+  /// priority is suspended, so that a load that slows down whoever leads does not move the leader in a
+  /// circle.
+  std::uint64_t delay_as_leader_ms = 0;
   std::optional<MembershipTarget> target;  ///< the membership that the state machine requests, if known
   Index target_applied;  ///< the last entry that the state machine had applied when it requested `target`
 
@@ -82,8 +92,13 @@ struct SharedState {
   [[nodiscard]] bool may_campaign() const {
     return membership().is_voter(self) || configurations.at(commit).members.is_voter(self);
   }
-  /// Returns the number of the oldest disk write in progress, if there is one.
-  [[nodiscard]] std::optional<std::uint64_t> oldest_write() const;
+  [[nodiscard]] std::uint64_t to_ms(std::uint64_t ticks) const {
+    return ticks * static_cast<std::uint64_t>(options.tick.count());
+  }
+  /// Counts a tick for log_delay and state_delay.
+  void measure_delays();
+  /// The longer one of the two.
+  [[nodiscard]] std::uint64_t delay_ms() const;
   /// Returns a random election timeout in ticks. With early_elections_from it is short, and grows with the
   /// time since then, so that on slow disks and networks an election is not disturbed by the next one.
   std::uint32_t random_election_timeout();

@@ -1,6 +1,7 @@
 // The status of a member, for its program and for log lines.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 
@@ -20,6 +21,13 @@ struct CoreStatus {
   EntryId last;
   Index base;  ///< the entry before the first one in the log
   bool operator==(const CoreStatus&) const = default;
+};
+
+/// How long the writes of a member take now: the one in progress or the last one, whichever is longer. They
+/// are measured in ticks, and return to 0 after five election timeouts without a write.
+struct DiskDelays {
+  std::chrono::milliseconds log{0};
+  std::chrono::milliseconds state{0};  ///< applying a batch of entries
 };
 
 }  // namespace raft

@@ -103,7 +103,12 @@ Fault read(ByteReader& from, AppendReply& m) {
   if (Fault fault = read_flags(from, 1, bits)) return fault;
   m.success = bits != 0;
   m.match = Index(from.u64());
-  m.hint = read_entry_id(from);
+  if (m.success) {
+    m.promise_ms = from.u64();
+    m.delay_ms = from.u64();
+  } else {
+    m.hint = read_entry_id(from);
+  }
   m.round = from.u64();
   return nullptr;
 }

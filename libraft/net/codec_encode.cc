@@ -124,7 +124,8 @@ void write(ByteWriter& to, const AppendReply& m) {
   begin(to, MessageKind::kAppendReply, m.term);
   to.u8(flags(m.success));
   to.u64(m.match.value());
-  write(to, m.hint);
+  to.u64(m.success ? m.promise_ms : m.hint.index.value());
+  to.u64(m.success ? m.delay_ms : m.hint.term.value());
   to.u64(m.round);
 }
 

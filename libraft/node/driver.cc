@@ -100,10 +100,11 @@ struct Driver::Impl {
                   {.reads_ready = events.reads_ready, .synced = [this](Index upto) { inbox->synced(upto); }},
                   log};
 
-  std::mutex status_mutex;  // guards the next three members
+  std::mutex status_mutex;  // guards the next four members
   CoreStatus status = replica.status();
   Membership membership = replica.membership();
   std::vector<NodeId> caught_up_peers;
+  DiskDelays disk_delays;
   std::atomic<std::uint64_t> committed = status.commit.value();
   std::atomic<std::uint64_t> raft_steps = 0;
   std::atomic<std::uint64_t> synced_batches = 0;
@@ -190,6 +191,11 @@ Membership Driver::membership() const {
 std::vector<NodeId> Driver::caught_up_peers() const {
   std::lock_guard lock(impl_->status_mutex);
   return impl_->caught_up_peers;
+}
+
+DiskDelays Driver::disk_delays() const {
+  std::lock_guard lock(impl_->status_mutex);
+  return impl_->disk_delays;
 }
 
 Index Driver::applied() const {
@@ -311,6 +317,7 @@ void Driver::Impl::publish_membership() {
   {
     std::lock_guard lock(status_mutex);
     caught_up_peers = std::move(caught_up);
+    disk_delays = replica.disk_delays();
     changed = membership != replica.membership();
     if (changed) membership = replica.membership();
   }

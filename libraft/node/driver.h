@@ -86,6 +86,8 @@ class RAFT_EXPORT Driver {
   [[nodiscard]] Membership membership() const;
   /// If this member is the leader, the peers whose logs have caught up, as of the last tick; otherwise empty.
   [[nodiscard]] std::vector<NodeId> caught_up_peers() const;
+  /// As of the last tick.
+  [[nodiscard]] DiskDelays disk_delays() const;
   [[nodiscard]] Index applied() const;
   /// The number of committed entries that this member has not applied yet. It is cheap enough to be checked
   /// on every write.

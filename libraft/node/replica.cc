@@ -48,6 +48,7 @@ Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& l
                   .commit = found.commit,
                   .newest_time = found.newest_time,
                   .seed = options.seed};
+  start.options.tick = options.tick;
   if (!start.log.matches(state.last)) {
     return fail(ErrorCode::kCorruption, "data directory",
                 "the state and the log contain different entries at index " +
@@ -76,6 +77,12 @@ Replica::Replica(const ReplicaOptions& options, const LogStore& log, Index appli
 bool Replica::is_caught_up(NodeId peer) const {
   const auto* leader = std::get_if<Leader>(&core_.role());
   return leader != nullptr && in_sync(*leader, core_.shared(), peer);
+}
+
+DiskDelays Replica::disk_delays() const {
+  const SharedState& shared = core_.shared();
+  return {.log = std::chrono::milliseconds(shared.to_ms(shared.log_delay.ticks())),
+          .state = std::chrono::milliseconds(shared.to_ms(shared.state_delay.ticks()))};
 }
 
 /// Processes and removes the messages of snapshot transfers. All others are for the core.
@@ -150,6 +157,7 @@ std::vector<Event> Replica::events_from(ReplicaInput& input) {
   events.emplace_back(WallTime{input.wall_time});
   if (input.paused) events.emplace_back(Paused{});
   if (input.persisted) events.emplace_back(Persisted{*input.persisted});
+  if (input.ticks > 0) events.emplace_back(Applied{applied_});
   if (input.target) events.emplace_back(std::move(*input.target));
   compact_log(input, events);
   process_snapshots(input, events);
@@ -177,9 +185,9 @@ std::vector<Event> Replica::events_from(ReplicaInput& input) {
     }
   }
   // Requests to the leader of an earlier term may never be answered.
-  if (std::exchange(reads_term_, status.term) != status.term) reads_.retry_all();
+  if (std::exchange(reads_term_, status.term) != status.term) reads_.retry();
   const bool has_new_reads = !input.read_tickets.empty();
-  reads_.add(std::move(input.read_tickets));
+  reads_.add(input.read_tickets);
   if (has_new_reads || input.ticks > 0) {
     if (const auto id = reads_.begin_request(leader_known)) events.emplace_back(ReadIndex{*id});
   }
@@ -247,7 +255,7 @@ void Replica::handle_effects(Effects effects, ReplicaWork& work) {
     auto tickets = reads_.complete(ready.id);
     if (!tickets.empty()) work.reads.push_back({ready.index, std::move(tickets)});
   }
-  for (std::uint64_t id : effects.reads_failed) reads_.retry(id);
+  if (!effects.reads_failed.empty()) reads_.retry();
   work.lost_entries.insert(work.lost_entries.end(), effects.lost_entries.begin(), effects.lost_entries.end());
   for (NodeId peer : effects.snapshot_peers) senders_.begin(peer, snapshot_output_);
   if (core_.status().role != RoleName::kLeader) log_reads_.clear();

@@ -84,6 +84,7 @@ class Replica {
   [[nodiscard]] const Membership& membership() const { return core_.membership(); }
   /// Whether this member is the leader and the log of `peer` has caught up.
   [[nodiscard]] bool is_caught_up(NodeId peer) const;
+  [[nodiscard]] DiskDelays disk_delays() const;
 
  private:
   Replica(const ReplicaOptions& options, const LogStore& log, Index applied, CoreStart start);

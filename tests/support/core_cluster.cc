@@ -50,7 +50,7 @@ CoreCluster::CoreCluster(std::size_t members, CoreOptions options, std::uint64_t
 void CoreCluster::start_core(NodeId id) {
   Node& self = nodes_[id];
   CoreStart start{.self = id,
-                  .options = options_,
+                  .options = own_options_.contains(id) ? own_options_.at(id) : options_,
                   .configurations = configurations_of(self.disk),
                   .hard_state = self.disk.hard_state,
                   .log = LogView(self.disk.base, self.disk.last(), runs_of(self.disk.entries)),

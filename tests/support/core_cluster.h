@@ -50,6 +50,10 @@ class CoreCluster {
   void set_membership_target(MembershipTarget target);
   /// Sets the election priority of a member, from its next start on.
   void set_priority(NodeId id, std::uint8_t priority) { priorities_[id] = priority; }
+  /// Gives a member other options than the cluster's, from its next start on.
+  void set_options(NodeId id, const CoreOptions& options) { own_options_[id] = options; }
+  /// Tells a member how far its state machine is. The cluster applies entries at once all the same.
+  void report_applied(NodeId id, Index index) { step(id, {Applied{index}}); }
   /// Starts a new member, which knows no other members until `set_membership_target` adds it to the cluster.
   void add(NodeId id);
   /// Removes the entries up to `upto` from a member's log, but only those that are applied.
@@ -156,6 +160,7 @@ class CoreCluster {
   std::size_t snapshots_delivered_ = 0;
   std::optional<MembershipTarget> target_;
   std::map<NodeId, std::uint8_t> priorities_;
+  std::map<NodeId, CoreOptions> own_options_;
   std::map<NodeId, Node> nodes_;
   std::map<std::pair<NodeId, NodeId>, std::deque<Message>> links_;
   std::set<std::pair<NodeId, NodeId>> cuts_;

@@ -164,6 +164,25 @@ TEST_F(LeaseReads, ANewTermDoesNotLetAVoterVoteDuringTheLease) {
   }
 }
 
+TEST_F(LeaseReads, ALeaderReliesOnlyOnMembersThatPromiseToWaitAsLongAsItself) {
+  CoreOptions without = with_leases();
+  without.lease_reads = false;
+  CoreOptions shorter_ticks = with_leases();
+  shorter_ticks.tick /= 2;
+  const auto restart_with = [&](NodeId id, const CoreOptions& options) {
+    cluster_.set_options(id, options);
+    cluster_.crash(id);
+    cluster_.restart(id);
+    for (std::uint32_t tick = 0; tick < kElectionTicks; ++tick) renew();
+  };
+  restart_with(kVoter, without);
+  EXPECT_TRUE(answers_at_once()) << "the other one completes a quorum";
+  restart_with(kOther, shorter_ticks);
+  EXPECT_FALSE(answers_at_once());
+  cluster_.settle();
+  EXPECT_TRUE(cluster_.reads_ready.contains(ticket_)) << "a read round confirms it";
+}
+
 TEST(LeaseReadsOption, NewMembersElectALeaderWithoutDelay) {
   CoreCluster cluster(3, with_leases(), 1);
   EXPECT_TRUE(cluster.await_leader(kElectionTicks));

@@ -55,12 +55,14 @@ std::vector<Message> sample_messages() {
   for (const bool flag : {false, true}) {
     all.push_back(RequestVote{Term(1), flag, !flag, {Index(2), Term(3)}});
     all.push_back(VoteReply{Term(1), flag, !flag});
-    all.push_back(AppendReply{Term(1), flag, Index(2), {Index(3), Term(4)}, 5});
   }
   all.push_back(RequestVote{kLastTerm, true, true, {Index(kLast), Term(kLast)}});
   all.push_back(RequestVote{});
   all.push_back(VoteReply{kLastTerm, true, true});
-  all.push_back(AppendReply{kLastTerm, true, Index(kLast), {Index(kLast), Term(kLast)}, kLast});
+  all.push_back(AppendReply{Term(1), false, Index(2), {Index(3), Term(4)}, 5});
+  all.push_back(AppendReply{Term(1), true, Index(2), {}, 5, 6, 7});
+  all.push_back(AppendReply{kLastTerm, false, Index(kLast), {Index(kLast), Term(kLast)}, kLast});
+  all.push_back(AppendReply{kLastTerm, true, Index(kLast), {}, kLast, kLast, kLast});
   add_appends(all);
   all.push_back(TimeoutNow{Term(7)});
   all.push_back(ForwardProposals{Term(7), {}});
@@ -91,6 +93,7 @@ std::string dump(const Message& message) {
   if (const auto* reply = std::get_if<AppendReply>(&message)) {
     text +=
         " hint " + std::to_string(reply->hint.index.value()) + "/" + std::to_string(reply->hint.term.value());
+    text += " promise " + std::to_string(reply->promise_ms) + " delay " + std::to_string(reply->delay_ms);
   }
   if (const auto* append = std::get_if<AppendEntries>(&message)) {
     for (const Entry& entry : append->entries) {

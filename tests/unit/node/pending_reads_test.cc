@@ -28,12 +28,31 @@ TEST(PendingReads, RepeatsARequestWithANewIdWhenTheLeaderWasLost) {
   PendingReads reads(10, 100, 1);
   reads.add({1});
   const auto first = reads.begin_request(true);
-  reads.retry(*first);
+  reads.retry();
   const auto second = reads.begin_request(true);
   ASSERT_TRUE(second);
   EXPECT_NE(*first, *second);
-  EXPECT_EQ(reads.complete(*first), Tickets{});
   EXPECT_EQ(reads.complete(*second), Tickets{1});
+  EXPECT_EQ(reads.complete(*first), Tickets{});
+}
+
+TEST(PendingReads, ALateResponseServesTheReadsThatArrivedBeforeItsRequest) {
+  PendingReads reads(1, 100, 1);
+  reads.add({1});
+  const auto first = reads.begin_request(true);
+  reads.tick();
+  reads.add({2});
+  const auto second = reads.begin_request(true);
+  EXPECT_EQ(reads.complete(*first), Tickets{1});
+  EXPECT_EQ(reads.complete(*second), Tickets{2});
+}
+
+TEST(PendingReads, IgnoresResponsesToRequestsOfAnotherStart) {
+  PendingReads reads(10, 100, 50);
+  reads.add({1});
+  ASSERT_EQ(reads.begin_request(true), 50U);
+  EXPECT_EQ(reads.complete(49), Tickets{});
+  EXPECT_EQ(reads.complete(51), Tickets{});
 }
 
 TEST(PendingReads, RepeatsARequestThatWasNotAnswered) {
@@ -53,11 +72,11 @@ TEST(PendingReads, RepeatsAllRequestsWhenTheLeaderHasChangedOldestReadsFirst) {
   reads.add({2});
   const auto second = reads.begin_request(true);
   reads.add({3});
-  reads.retry_all();
+  reads.retry();
   const auto third = reads.begin_request(true);
+  EXPECT_EQ(reads.complete(*third), (Tickets{1, 2, 3}));
   EXPECT_EQ(reads.complete(*first), Tickets{});
   EXPECT_EQ(reads.complete(*second), Tickets{});
-  EXPECT_EQ(reads.complete(*third), (Tickets{1, 2, 3}));
 }
 
 TEST(PendingReads, WithoutALeaderOnlyTheNewestReadsAreKept) {

@@ -152,7 +152,8 @@ TEST(Replica, AFollowerServesReadsAfterAnyNumberOfLostResponses) {
       {NodeId(2), {ReadIndexReply{.term = Term(9), .id = *newest, .index = Index()}}});
   const ReplicaWork work = harness.step(std::move(response));
   ASSERT_EQ(work.reads.size(), 1U);
-  EXPECT_EQ(work.reads[0].tickets, std::vector<std::uint64_t>{20});
+  ASSERT_EQ(work.reads[0].tickets.size(), 20U) << "the response also serves the earlier reads";
+  EXPECT_EQ(work.reads[0].tickets.back(), 20U);
 }
 
 TEST(Replica, AppliesTheRemainingEntriesFromDiskAfterARestart) {

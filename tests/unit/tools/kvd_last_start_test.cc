@@ -76,6 +76,19 @@ class LastStartFile : public ::testing::Test {
   std::string directory_;
 };
 
+TEST_F(LastStartFile, AStartWithoutLeaseReadsWaitsForThePromiseOfTheLastOne) {
+  Config config;
+  config.data_dir = directory_;
+  config.election_timeout = std::chrono::milliseconds(50);
+  config.lease_reads = true;
+  ASSERT_TRUE(keep_earlier_promise(config));
+  config.lease_reads = false;
+  const auto began = std::chrono::steady_clock::now();
+  ASSERT_TRUE(keep_earlier_promise(config));
+  EXPECT_GE(std::chrono::steady_clock::now() - began, config.election_timeout);
+  EXPECT_EQ(config.directory().read(config.directory().promise_file()), "0\n");
+}
+
 TEST_F(LastStartFile, IsReadAsItWasWritten) {
   const auto none = read_last_start(directory_);
   ASSERT_TRUE(none);

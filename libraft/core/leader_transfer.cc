@@ -1,0 +1,110 @@
+// Transfers of the leadership (thesis 3.10): on request, to a preferred member, and away from a slow leader.
+#include <algorithm>
+#include <utility>
+
+#include "libraft/core/handlers.h"
+
+namespace raft {
+namespace {
+
+/// A slow leader hands over to a member whose writes take at most this part of the time of its own.
+constexpr std::uint64_t kFasterFactor = 4;
+
+bool is_clearly_faster(const Progress& peer, const SharedState& shared) {
+  return peer.delay_ms <= shared.delay_ms() / kFasterFactor;
+}
+
+/// Asks all voters for a sign of life, so that the transfer does not go to one that has just failed.
+void ask_voters(Leader& leader, Transfer& transfer) {
+  transfer.round = leader.round + 1;
+  transfer.round_began = transfer.elapsed_ticks;
+  transfer.next_try.reset();
+  leader.round_due = true;
+}
+
+void transfer_to_any(Leader& leader, bool needs_faster_voter) {
+  ask_voters(leader, leader.transfer.emplace(Transfer{.needs_faster_voter = needs_faster_voter}));
+}
+
+bool is_suitable(const Transfer& transfer, NodeId id, const Progress& peer, const SharedState& shared) {
+  if (transfer.target) return id == transfer.target;
+  if (!shared.membership().is_voter(id) || peer.round < transfer.round || !peer.heard_at) return false;
+  if (std::ranges::find(transfer.tried, id) != transfer.tried.end()) return false;
+  if (transfer.needs_faster_voter) return is_clearly_faster(peer, shared);
+  // A slow successor is better than none.
+  return !is_slow(peer.delay_ms, shared) || transfer.elapsed_ticks >= 2 * shared.options.heartbeat_ticks;
+}
+
+/// Counts a tick, and returns whether this leader has been slow for long enough to hand over.
+bool stays_slow(Leader& leader, const SharedState& shared) {
+  if (!is_slow(shared.delay_ms(), shared)) {
+    leader.slow_ticks = 0;
+  } else if (shared.log_delay.busy() || shared.state_delay.busy()) {
+    ++leader.slow_ticks;
+  }
+  return shared.options.disk_stall_ticks > 0 && leader.slow_ticks >= shared.options.disk_stall_ticks;
+}
+
+bool has_faster_voter(const Leader& leader, const SharedState& shared) {
+  return std::ranges::any_of(leader.peers, [&](const auto& one) {
+    const auto& [id, peer] = one;
+    return shared.membership().is_voter(id) && responds(peer, shared) && in_sync(leader, shared, id) &&
+           is_clearly_faster(peer, shared);
+  });
+}
+
+}  // namespace
+
+bool is_slow(std::uint64_t delay_ms, const SharedState& shared) {
+  return delay_ms > shared.to_ms(shared.options.heartbeat_ticks);
+}
+
+bool responds(const Progress& peer, const SharedState& shared) {
+  return peer.heard_at && shared.tick - *peer.heard_at <= shared.options.election_ticks / 2;
+}
+
+RoleChange on_transfer(Leader& leader, SharedState& shared, const TransferLeadership& request) {
+  if (!request.target) {
+    const bool has_other_voter = std::ranges::any_of(
+        leader.peers, [&](const auto& one) { return shared.membership().is_voter(one.first); });
+    if (has_other_voter) transfer_to_any(leader, false);
+  } else if (leader.peers.contains(*request.target) && shared.membership().is_voter(*request.target)) {
+    leader.transfer = Transfer{.target = request.target};
+  }
+  return std::nullopt;
+}
+
+void tick_transfer(Leader& leader, SharedState& shared) {
+  if (auto& transfer = leader.transfer) {
+    if (++transfer->elapsed_ticks >= shared.options.election_ticks) {
+      transfer.reset();
+    } else if (!transfer->target && transfer->next_try == transfer->elapsed_ticks) {
+      ask_voters(leader, *transfer);
+    }
+  }
+  if (stays_slow(leader, shared) && !leader.transfer && has_faster_voter(leader, shared)) {
+    leader.slow_ticks = 0;  // if the transfer fails, writes go on for a while before the next one
+    suspend_priority(shared);
+    shared.delay_as_leader_ms = shared.delay_ms();
+    transfer_to_any(leader, true);
+  }
+  if (const auto successor = preferred_successor(leader, shared))
+    leader.transfer = Transfer{.target = successor};
+}
+
+void send_timeout_now_if_caught_up(Leader& leader, SharedState& shared) {
+  if (!leader.transfer || leader.transfer->next_try) return;
+  Transfer& transfer = *leader.transfer;
+  for (const auto& [id, peer] : leader.peers) {
+    if (peer.match() != shared.log.last().index || !is_suitable(transfer, id, peer, shared)) continue;
+    // Its request for votes is due after another round trip and a write to its disk.
+    const std::uint32_t round_trip = transfer.elapsed_ticks - transfer.round_began;
+    transfer.next_try = transfer.elapsed_ticks + (2 * (round_trip + shared.options.heartbeat_ticks));
+    transfer.tried.push_back(id);
+    leader.timeout_now_sent_in_term = true;
+    shared.send(id, TimeoutNow{shared.term()}, When::kNow);
+    return;
+  }
+}
+
+}  // namespace raft

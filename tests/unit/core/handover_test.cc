@@ -1,0 +1,148 @@
+// When a leader hands over, to whom, and when followers elect another one without waiting.
+#include <gtest/gtest.h>
+
+#include <map>
+
+#include "tests/support/core_cluster.h"
+
+namespace raft {
+namespace {
+
+using testing::CoreCluster;
+
+constexpr NodeId kA(1);
+constexpr NodeId kB(2);
+constexpr NodeId kC(3);
+constexpr std::uint32_t kElectionTicks = 100;
+
+class Handover : public ::testing::Test {
+ protected:
+  explicit Handover(std::size_t members = 3) : cluster_(members, CoreOptions(), 1) {
+    EXPECT_TRUE(cluster_.elect(kA));
+    cluster_.tick_all(20);
+  }
+  ~Handover() override { EXPECT_EQ(cluster_.violation, std::nullopt); }
+
+  void deliver_all() {
+    for (int again = 0; again < 6; ++again) {
+      for (const NodeId from : cluster_.ids()) {
+        for (const NodeId to : cluster_.ids()) {
+          while (cluster_.in_flight(from, to) > 0) cluster_.deliver(from, to);
+        }
+      }
+    }
+  }
+  /// Clients write at every tick, and each member syncs its log every `sync_ticks[id]`, or at once.
+  void write_for(std::uint32_t ticks, const std::map<NodeId, std::uint32_t>& sync_ticks) {
+    for (std::uint32_t tick = 1; tick <= ticks; ++tick) {
+      cluster_.propose(kB, "x");
+      deliver_all();
+      for (const NodeId id : cluster_.ids()) {
+        if (!sync_ticks.contains(id) || tick % sync_ticks.at(id) == 0) {
+          while (cluster_.complete_write(id)) {
+          }
+        }
+        cluster_.tick(id);
+      }
+      deliver_all();
+    }
+  }
+  /// Closes all connections of the leader, which are back after `ticks`.
+  void reset_links_of_leader(std::uint32_t ticks) {
+    const NodeId leader = cluster_.await_leader().value();
+    cluster_.isolate(leader, true);
+    for (const NodeId id : cluster_.ids()) {
+      if (id == leader) continue;
+      cluster_.disconnect(id, leader);
+      cluster_.disconnect(leader, id);
+    }
+    cluster_.tick_all(ticks);
+    cluster_.heal();
+    cluster_.tick_all(kElectionTicks);
+  }
+  /// Returns the ticks until there is another leader, and starts the old one again.
+  std::uint32_t kill_leader() {
+    const NodeId leader = cluster_.await_leader().value();
+    cluster_.crash(leader);
+    for (const NodeId id : cluster_.ids()) cluster_.disconnect(id, leader);
+    std::uint32_t ticks = 0;
+    for (; ticks < 1000 && !cluster_.leads(kA) && !cluster_.leads(kB) && !cluster_.leads(kC); ++ticks)
+      cluster_.tick_all(1);
+    cluster_.restart(leader);
+    cluster_.tick_all(20);
+    return ticks;
+  }
+  [[nodiscard]] Term term() const { return cluster_.status(kB).term; }
+
+  CoreCluster cluster_;
+};
+
+class HandoverOfFive : public Handover {
+ protected:
+  HandoverOfFive() : Handover(5) {}
+};
+
+TEST_F(Handover, ALeaderWithASlowLogHandsOverToTheFastMember) {
+  write_for(3 * kElectionTicks, {{kA, 30}, {kB, 20}});
+  EXPECT_TRUE(cluster_.leads(kC));
+}
+
+TEST_F(Handover, ALeaderWithASlowStateMachineHandsOver) {
+  cluster_.report_applied(kA, cluster_.status(kA).commit);
+  write_for(3 * kElectionTicks, {});
+  EXPECT_TRUE(cluster_.leads(kB) || cluster_.leads(kC));
+}
+
+TEST_F(Handover, NobodyHandsOverIfAllAreSlow) {
+  write_for(6 * kElectionTicks, {{kA, 40}, {kB, 25}, {kC, 30}});
+  EXPECT_EQ(term(), Term(1));
+}
+
+TEST_F(Handover, SingleSlowWritesAreNoReason) {
+  for (int i = 0; i < 4; ++i) {
+    write_for(kElectionTicks, {{kA, kElectionTicks}});
+    write_for(5, {});
+  }
+  EXPECT_EQ(term(), Term(1));
+}
+
+TEST_F(Handover, ASlowLeaderGoesOnWritingIfTheFastMemberIsDown) {
+  cluster_.crash(kC);
+  write_for(4 * kElectionTicks, {{kA, 30}, {kB, 30}});
+  EXPECT_EQ(term(), Term(1));
+  EXPECT_TRUE(cluster_.rejected_proposals.empty());
+}
+
+TEST_F(HandoverOfFive, GoesToAMemberThatIsAlive) {
+  cluster_.crash(kB);
+  cluster_.transfer(kA, std::nullopt);
+  cluster_.settle();
+  EXPECT_TRUE(cluster_.leads(kC));
+}
+
+TEST_F(HandoverOfFive, TriesTheNextMemberIfTheFirstOneFails) {
+  cluster_.transfer(kA, std::nullopt);
+  cluster_.deliver(kA, kB);
+  cluster_.deliver(kB, kA);
+  ASSERT_TRUE(std::holds_alternative<TimeoutNow>(cluster_.link(kA, kB).back()));
+  cluster_.crash(kB);
+  cluster_.tick_all(kElectionTicks / 3);
+  EXPECT_TRUE(cluster_.leads(kC));
+}
+
+TEST_F(Handover, RepeatedResetsOfTheLeadersConnectionsCostOneElection) {
+  reset_links_of_leader(20);
+  const Term after_the_first = term();
+  ASSERT_GT(after_the_first, Term(1));
+  for (int i = 0; i < 100; ++i) reset_links_of_leader(20);
+  EXPECT_EQ(term(), after_the_first);
+  cluster_.tick_all(60 * kElectionTicks);
+  EXPECT_LT(kill_leader(), kElectionTicks / 2) << "closed connections count again";
+}
+
+TEST_F(Handover, RepeatedCrashesDoNotSlowDownElections) {
+  for (int i = 0; i < 10; ++i) EXPECT_LT(kill_leader(), kElectionTicks / 2) << i;
+}
+
+}  // namespace
+}  // namespace raft

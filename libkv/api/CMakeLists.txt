@@ -11,6 +11,7 @@ kvd_module(kv_api
     cluster_service.cc
     convert.cc
     downgrade_service.cc
+    election_gate.cc
     election_service.cc
     encode.cc
     errors.cc

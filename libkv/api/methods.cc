@@ -6,6 +6,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "libkv/api/election_gate.h"
 #include "libkv/api/proto/methods.pb.h"
 #include "libkv/api/services.h"
 #include "libkv/api/unary.h"
@@ -47,20 +48,22 @@ void prepare(const Context& context, const CallPtr& call, std::string_view bytes
 template <Steps kSteps, class Request>
 void add_unary(const Method& method, rpc::Server& server, const Context& context, const StatePtr&) {
   server.add_unary(std::string(method.path),
-                   [&context, learners = method.learners](const CallPtr& call, std::string_view bytes) {
+                   after_election(context, [&context, learners = method.learners](const CallPtr& call,
+                                                                                  std::string_view bytes) {
                      prepare<kSteps, Request>(context, call, bytes, learners,
                                               [&](Request& request) { serve(context, call, request); });
-                   });
+                   }));
 }
 
 template <class Request>
 void add_unary_with_state(const Method& method, rpc::Server& server, const Context& context,
                           const StatePtr& state) {
-  server.add_unary(std::string(method.path), [&context, learners = method.learners, state](
-                                                 const CallPtr& call, std::string_view bytes) {
-    prepare<Steps::kCheckAndDecode, Request>(
-        context, call, bytes, learners, [&](Request& request) { serve(context, call, request, *state); });
-  });
+  server.add_unary(
+      std::string(method.path), after_election(context, [&context, learners = method.learners, state](
+                                                            const CallPtr& call, std::string_view bytes) {
+        prepare<Steps::kCheckAndDecode, Request>(
+            context, call, bytes, learners, [&](Request& request) { serve(context, call, request, *state); });
+      }));
 }
 
 /// A call with one request and several responses. Further requests are ignored.
@@ -92,16 +95,19 @@ class ServerStream final : public rpc::StreamHandler {
 template <class Request>
 void add_server_stream(const Method& method, rpc::Server& server, const Context& context,
                        const StatePtr& state) {
-  server.add_stream(std::string(method.path),
-                    [&context, learners = method.learners, state](const CallPtr& call) {
-                      return std::make_unique<ServerStream<Request>>(context, learners, *state, call);
-                    });
+  server.add_stream(
+      std::string(method.path),
+      streams_after_election(context, [&context, learners = method.learners, state](const CallPtr& call) {
+        return std::make_unique<ServerStream<Request>>(context, learners, *state, call);
+      }));
 }
 
 template <OpenCall* kOpen>
 void add_stream(const Method& method, rpc::Server& server, const Context& context, const StatePtr& state) {
   server.add_stream(std::string(method.path),
-                    [&context, state](const CallPtr& call) { return kOpen(context, call, *state); });
+                    streams_after_election(context, [&context, state](const CallPtr& call) {
+                      return kOpen(context, call, *state);
+                    }));
 }
 
 // The kinds of lines in the table. The types of the messages come from the .proto files.

@@ -12,6 +12,7 @@
 #include "libkv/server/membership/peer_url_announcer.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libkv/server/membership/version_monitor.h"
+#include "libkv/server/requests/election_waiters.h"
 #include "libkv/server/requests/leader_tracker.h"
 #include "libkv/server/requests/requests.h"
 #include "libkv/server/space/space_monitor.h"
@@ -34,6 +35,7 @@ LeaseTimerOptions lease_options(const ReplicaServerOptions& options) {
 
 ForwardedRequestsOptions forwarding_options(const ReplicaServerOptions& options, std::size_t requests_max) {
   return {.request_timeout = options.request_timeout,
+          .retry_interval = election_timeout(options) / 2,
           .requests_max = requests_max,
           .first_ticket = options.first_sequence};
 }
@@ -138,6 +140,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
     return {options_.cluster_id, self(), raft::Term(term_.load(std::memory_order_relaxed))};
   }
   bool has_leader() const override { return has_leader_.load(std::memory_order_relaxed); }
+  void await_election(const std::function<void()>& done) override { election_.add(done); }
   bool is_learner() const override { return peers_.is_learner(); }
   bool has_diverged() const override { return divergence_.has_diverged(); }
   ServerStatus status() const override;
@@ -225,6 +228,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   Authenticator auth_;
   SpaceMonitor space_;
   LeaderTracker leader_;
+  ElectionWaiters election_{election_timeout(options_)};
   Requests requests_;
   using enum ComponentMessageKind;
   /// All components, in the order in which they are notified, with the peer messages that they receive. The
@@ -240,6 +244,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
       {auth_},  // a new token is valid
       {space_, {kDiskNearlyFull}},
       {leader_},
+      {election_},
       {requests_},  // answers the clients, and moves the outcomes out of the batch
   };
 
@@ -297,7 +302,10 @@ void Member::send(raft::NodeId to, const ComponentMessage& message) {
 void Member::on_status_changed(const raft::CoreStatus& status) {
   term_.store(status.term.value(), std::memory_order_relaxed);
   components_.on_status_changed(status);
+  // In this order, requests wait whenever they find that the leader was just lost.
+  if (!status.leader && has_leader()) election_.begin_election(MemberComponent::Clock::now());
   has_leader_.store(status.leader.has_value(), std::memory_order_relaxed);
+  if (status.leader) election_.end_election();
 }
 
 raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {

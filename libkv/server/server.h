@@ -86,6 +86,9 @@ struct WriteOptions {
   /// The user who sent the request. Permissions are checked when the command is applied. Not set while
   /// authentication is disabled, and for writes of the member itself.
   std::optional<Principal> principal = std::nullopt;
+  /// Returns true once the client has gone. The write is then no longer proposed if it has to wait for a
+  /// leader, or was lost with one. Called on any thread, and must not block. May be null.
+  std::function<bool()> is_abandoned = nullptr;
 };
 
 struct Credentials {
@@ -203,6 +206,8 @@ class KvServer {
   [[nodiscard]] virtual Origin origin() const = 0;
   /// Whether a leader is known. As cheap as one atomic load.
   [[nodiscard]] virtual bool has_leader() const = 0;
+  /// Calls `done` when a leader is known, or when the last one has been lost for an election timeout.
+  virtual void await_election(const std::function<void()>& done) { done(); }
   [[nodiscard]] virtual bool is_learner() const = 0;
   /// Whether the state of this member has diverged from that of a majority. local_view() must then not be
   /// served to clients. As cheap as one atomic load.

@@ -5,6 +5,7 @@
 namespace raft::testing {
 
 Result<void> MemoryLog::append(const LogBatch& batch) {
+  const std::lock_guard disk(disk_);
   std::lock_guard lock(mutex_);
   if (failing_) return fail(ErrorCode::kIo, "memory log", "simulated error");
   if (batch.hard_state) hard_state_ = *batch.hard_state;

@@ -23,11 +23,14 @@ class MemoryLog final : public LogStore {
   void reopen();
   /// Makes every later append fail.
   void fail_appends();
+  /// Appends wait as long as the result holds its lock.
+  [[nodiscard]] std::unique_lock<std::mutex> hang() { return std::unique_lock(disk_); }
   [[nodiscard]] std::size_t size() const;
   /// The stored commit index.
   [[nodiscard]] Index commit() const;
 
  private:
+  std::mutex disk_;
   mutable std::mutex mutex_;  // guards everything below but opened_
   LogState initial_state_;
   HardState hard_state_;

@@ -28,28 +28,30 @@ LeaseService::LeaseService(const LeaseTimerOptions& timers, const ForwardedReque
                  .decode = decode_lease_message,
                  .answer = [this](const LeaseMessage& request,
                                   Reply reply) { answer(request, std::move(reply)); }}),
+      election_timeout_(timers.election_timeout),
       timers_(timers) {}
 
 void LeaseService::answer(const LeaseMessage& request, Reply reply) {
-  Clock::time_point active_time;
   {
     const std::lock_guard lock(mutex_);
-    active_time = timers_.active_time(Clock::now());
-    if (!timers_.is_leader()) return;
+    if (!leads_) return;
+    if (request.kind == LeaseRequestKind::kKeepAlive) timers_.requested(request.lease, Clock::now());
   }
-  context_.read([this, kind = request.kind, lease = request.lease, active_time,
-                 reply = std::move(reply)](const auto& view) {
-    if (!view) return reply(std::nullopt);
-    if (kind == LeaseRequestKind::kKeepAlive) return renew(lease, active_time, reply);
-    reply(local_ttl(lease));
-  });
+  context_.read(
+      [this, kind = request.kind, lease = request.lease, reply = std::move(reply)](const auto& view) {
+        if (!view) return reply(std::nullopt);
+        if (kind == LeaseRequestKind::kKeepAlive) return renew(lease, reply);
+        reply(local_ttl(lease));
+      });
 }
 
-void LeaseService::renew(std::int64_t lease, Clock::time_point active_time, Reply reply) {
+/// The TTL begins now, because clients count it from the response.
+void LeaseService::renew(std::int64_t lease, Reply reply) {
   std::optional<LeaseTtl> response;
   {
     const std::lock_guard lock(mutex_);
-    switch (timers_.renew(lease, active_time, Clock::now())) {
+    const auto now = Clock::now();
+    switch (timers_.renew(lease, timers_.active_time(now), now)) {
       case Renewal::kRenewed: {
         const auto info = leases_.read([&](const LeaseTable& table) { return table.find(lease); });
         const std::int64_t ttl = info ? info->ttl : 0;
@@ -69,8 +71,8 @@ void LeaseService::renew(std::int64_t lease, Clock::time_point active_time, Repl
         break;
       }
       case Renewal::kNeedsCheckpoint: {
-        const auto retry = [this, lease, active_time, reply](const auto& outcome) {
-          if (outcome && outcome->result) return renew(lease, active_time, reply);
+        const auto retry = [this, lease, reply](const auto& outcome) {
+          if (outcome && outcome->result) return renew(lease, reply);
           reply(std::nullopt);
         };
         proposals_.emplace_back(LeaseCheckpointOp{.term = term_, .leases = {{lease, 0}}}, retry);
@@ -98,17 +100,13 @@ void LeaseService::on_status_changed(const raft::CoreStatus& status) {
   {
     const std::lock_guard lock(mutex_);
     const bool leads = status.role == raft::RoleName::kLeader;
-    if (leads && !(timers_.is_leader() && term_ == status.term)) {
-      term_ = status.term;
-      // Holds the lock, as the function that processes applied batches does. So a lease that is granted at
-      // the same time is either in this list or passed to granted() later.
-      timers_.become_leader(term_, Clock::now(),
-                            leases_.read([](const LeaseTable& table) { return table.list(); }));
-      released.swap(awaiting_revoke_);
-    } else if (!leads && timers_.is_leader()) {
+    if (leads != leads_ || status.term != term_) {
       timers_.become_follower();
+      probe_.reset();
       released.swap(awaiting_revoke_);
     }
+    leads_ = leads;
+    term_ = status.term;
   }
   for (auto& [lease, replies] : released) {
     for (Reply& reply : replies) reply(std::nullopt);
@@ -117,16 +115,21 @@ void LeaseService::on_status_changed(const raft::CoreStatus& status) {
 }
 
 void LeaseService::on_applied(AppliedBatch& batch) {
-  if (!batch.holds<LeaseGrantResult>() && !batch.holds<LeaseRevokeResult>() &&
-      !batch.holds<LeaseCheckpointResult>()) {
-    return;
-  }
+  const bool is_about_any_lease = batch.holds<LeaseGrantResult>() || batch.holds<LeaseRevokeResult>() ||
+                                  batch.holds<LeaseCheckpointResult>();
+  const raft::Term term = batch.entries.back().term;
+  if (std::exchange(applied_term_, term) == term && !is_about_any_lease) return;
   std::vector<Reply> ended;
   {
     const std::lock_guard lock(mutex_);
     const auto now = Clock::now();
     for (const AppliedCommand& one : batch.outcomes) {
       if (is_about_leases(one)) process_result(*one.outcome.result, now, ended);
+    }
+    // Before the first entry of its term, the state of a leader may lack renewals by earlier leaders.
+    if (leads_ && term == term_ && !timers_.is_leader()) {
+      timers_.become_leader(term_, now, leases_.read([](const LeaseTable& table) { return table.list(); }));
+      timers_.expire_until(Clock::time_point::min());
     }
   }
   for (Reply& reply : ended) reply(LeaseTtl{});
@@ -150,12 +153,32 @@ void LeaseService::process_result(const OperationResult& result, Clock::time_poi
 }
 
 void LeaseService::on_tick(Clock::time_point now) {
+  probe_before_expiry(now);
   {
     const std::lock_guard lock(mutex_);
     propose_due(now);
   }
   propose_queued();
   requests_.on_tick(now);
+}
+
+/// A leader that cannot renew leases must not revoke them. So leases that have ended expire only after a read
+/// has succeeded, as a renewal needs it. If this took long, renewals may have been held up as well, and get
+/// the same time again to arrive.
+void LeaseService::probe_before_expiry(Clock::time_point now) {
+  std::unique_lock lock(mutex_);
+  if (probe_ && now >= probe_->valid_from) timers_.expire_until(std::exchange(probe_, {})->covers);
+  if (probe_ || !timers_.awaits_expiry(now)) return;
+  probe_ = Probe{.covers = timers_.active_time(now)};
+  const raft::Term term = term_;
+  lock.unlock();
+  context_.read([this, term, began = now](const auto& view) {
+    const std::lock_guard later_lock(mutex_);
+    if (term != term_ || !probe_) return;
+    if (!view) return probe_.reset();
+    const auto ended = Clock::now();
+    probe_->valid_from = ended + std::min(ended - began, election_timeout_);
+  });
 }
 
 void LeaseService::propose_due(Clock::time_point now) {
@@ -188,6 +211,7 @@ void LeaseService::propose_queued() {
 void LeaseService::fail_requests() {
   requests_.fail_requests();
   const std::lock_guard lock(mutex_);
+  leads_ = false;
   timers_.become_follower();
   awaiting_revoke_.clear();
 }

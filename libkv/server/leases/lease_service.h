@@ -54,20 +54,29 @@ class LeaseService final : public MemberComponent {
 
  private:
   using Reply = ForwardedRequests<LeaseMessage>::Reply;
+  struct Probe {
+    Clock::time_point covers;  // leases that ended before this active time
+    Clock::time_point valid_from = Clock::time_point::max();
+  };
 
   void answer(const LeaseMessage& request, Reply reply);
-  void renew(std::int64_t lease, Clock::time_point active_time, Reply reply);
+  void renew(std::int64_t lease, Reply reply);
   [[nodiscard]] std::optional<LeaseTtl> local_ttl(std::int64_t lease) const;
   void process_result(const OperationResult& result, Clock::time_point now, std::vector<Reply>& ended);
+  void probe_before_expiry(Clock::time_point now);
   void propose_due(Clock::time_point now);
   void propose_queued();
 
   MemberContext& context_;
   const SharedLeaseTable& leases_;
   ForwardedRequests<LeaseMessage> requests_;
+  const Clock::duration election_timeout_;
+  raft::Term applied_term_;   // only for on_applied()
   mutable std::mutex mutex_;  // guards the following members
-  LeaseTimers timers_;
-  raft::Term term_;  // the term in which this member is or was the leader
+  LeaseTimers timers_;        // run once this leader has applied an entry of its term
+  raft::Term term_;
+  bool leads_ = false;
+  std::optional<Probe> probe_;
   std::unordered_map<std::int64_t, std::vector<Reply>> awaiting_revoke_;
   std::deque<std::pair<Operation, WriteDone>> proposals_;  // proposed in this order, by one thread at a time
   bool is_proposing_ = false;

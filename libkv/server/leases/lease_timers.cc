@@ -106,12 +106,28 @@ void LeaseTimers::cancel_checkpoint(std::int64_t id, Lease& lease) {
   lease.checkpoint = Time::max();
 }
 
+bool LeaseTimers::has_expired(const Lease& lease, Time now) const {
+  return lease.revoke_proposed || lease.end <= std::min(active_time(now), expire_until_);
+}
+
+bool LeaseTimers::awaits_expiry(Time now) const {
+  if (by_expiry_.empty()) return false;
+  const Time first = by_expiry_.begin()->first;
+  return expire_until_ < first && first <= active_time(now);
+}
+
+void LeaseTimers::requested(std::int64_t id, Time now) {
+  const auto found = leases_.find(id);
+  if (found == leases_.end() || has_expired(found->second, now)) return;
+  extend(id, found->second, active_time(now) + seconds(found->second.ttl));
+}
+
 Renewal LeaseTimers::renew(std::int64_t id, Time asked, Time now) {
   if (!is_leader()) return Renewal::kNotLeader;
   const auto found = leases_.find(id);
   if (found == leases_.end()) return Renewal::kUnknown;
   Lease& lease = found->second;
-  if (lease.revoke_proposed || lease.end <= active_time(now)) return Renewal::kExpired;
+  if (has_expired(lease, now)) return Renewal::kExpired;
   if (lease.has_checkpoint) {
     // The log contains a lower TTL for this lease. Until a checkpoint has replaced it by the full TTL, a new
     // leader would let the lease expire too early. No other checkpoint of this lease may be proposed in the
@@ -154,8 +170,8 @@ LeaseTimers::Work LeaseTimers::tick(Time now) {
   Work work;
   if (!is_leader()) return work;
   const Time at = active_time(now);
-  while (!by_expiry_.empty() && by_expiry_.begin()->first <= at && revoke_allowance_ >= 1 &&
-         in_flight_.size() < options_.revokes_in_flight_max) {
+  while (!by_expiry_.empty() && by_expiry_.begin()->first <= std::min(at, expire_until_) &&
+         revoke_allowance_ >= 1 && in_flight_.size() < options_.revokes_in_flight_max) {
     const std::int64_t id = by_expiry_.begin()->second;
     by_expiry_.erase(by_expiry_.begin());
     in_flight_.insert(id);

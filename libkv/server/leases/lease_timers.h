@@ -64,12 +64,19 @@ class KV_EXPORT LeaseTimers {
 
   /// The time to pass to renew() for a request that has just arrived.
   [[nodiscard]] Time active_time(Time now) const { return now - suspended_time_; }
+  /// A renewal has arrived. The lease does not expire while it is confirmed, which may take long.
+  void requested(std::int64_t id, Time now);
   /// Renews a lease from the time `asked`. A read index must have confirmed that this member was the leader
   /// after that time, and it must have applied all entries before it.
   Renewal renew(std::int64_t id, Time asked, Time now);
   /// The remaining seconds, rounded down. Returns nullopt if the lease does not exist or this member is not
   /// the leader.
   [[nodiscard]] std::optional<std::int64_t> remaining(std::int64_t id, Time now) const;
+
+  /// Only leases that ended before `time`, an active_time(), count as expired. By default, all do.
+  void expire_until(Time time) { expire_until_ = time; }
+  /// Whether a lease has ended, but too late for expire_until().
+  [[nodiscard]] bool awaits_expiry(Time now) const;
 
   /// All leases, in the order in which they expire.
   [[nodiscard]] std::vector<std::int64_t> ids_by_expiry() const;
@@ -106,6 +113,7 @@ class KV_EXPORT LeaseTimers {
   [[nodiscard]] std::chrono::seconds part_of_ttl(const Lease& lease, std::int64_t percent) const;
   [[nodiscard]] std::optional<LeaseCheckpointOp> due_checkpoint(Time now);
   void update_clock(Time now);
+  [[nodiscard]] bool has_expired(const Lease& lease, Time now) const;
 
   const LeaseTimerOptions options_;
   std::optional<raft::Term> term_;
@@ -113,6 +121,7 @@ class KV_EXPORT LeaseTimers {
   Queue by_expiry_;    // leases whose revocation was not proposed yet
   Queue checkpoints_;  // leases that need checkpoints
   Time next_checkpoint_;
+  Time expire_until_ = Time::max();
   std::set<std::int64_t> in_flight_;
   std::chrono::nanoseconds suspended_time_{
       0};  // the time that was not counted, because the process was suspended

@@ -4,7 +4,9 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,6 +20,9 @@ namespace kv {
 /// a later term, and the write was not among the entries before it, then the write has not been applied and
 /// never will be. It can be proposed again for the current term, and is still applied only once.
 ///
+/// While no leader is known, writes wait here. One whose client has gone is neither proposed after that nor
+/// proposed again: the client may have written a newer value elsewhere, which it would overwrite.
+///
 /// Uses no clock: the caller passes the time. Not thread-safe.
 class ProposedWrites {
  public:
@@ -30,8 +35,11 @@ class ProposedWrites {
   void enter(raft::Term term);
   /// Returns the payload to propose for a new write: `command`, which was encoded for any term, for the
   /// current term. The numbers of writes must increase with their deadlines. After the deadline, a write is
-  /// not proposed again.
-  [[nodiscard]] raft::SharedBytes add(std::uint64_t number, std::string command, Time deadline);
+  /// not proposed again. Returns null if the write waits for a leader.
+  [[nodiscard]] raft::SharedBytes add(std::uint64_t number, std::string command, Time deadline,
+                                      std::function<bool()> is_abandoned = nullptr);
+  /// Returns the payloads of the writes that have waited for a leader, if there is one now.
+  [[nodiscard]] std::vector<raft::SharedBytes> set_leader_known(bool known);
   /// The write was applied, or could not be proposed.
   void remove(std::uint64_t number) { take(writes_.find(number)); }
   /// This member has applied an entry of `term`. remove() must have been called for all writes up to this
@@ -40,21 +48,27 @@ class ProposedWrites {
   /// The state was replaced by a snapshot, which may contain any of the writes.
   void forget_all();
   void expire(Time now);
+  /// How many lost writes were proposed again.
+  [[nodiscard]] std::uint64_t repeated() const { return repeated_; }
 
  private:
   struct Write {
-    raft::Term term;  // for which it was proposed
+    std::optional<raft::Term> term;  // for which it was proposed; empty while it waits for a leader
     raft::SharedBytes payload;
     Time deadline;
+    std::function<bool()> is_abandoned;
   };
   using Writes = std::map<std::uint64_t, Write>;
 
   void take(Writes::iterator write);
+  std::vector<raft::SharedBytes> propose_due();
 
   raft::Term term_;          // the current term
   raft::Term applied_term_;  // of the newest applied entry
   Writes writes_;            // by number
   std::size_t bytes_ = 0;
+  bool is_leader_known_ = true;
+  std::uint64_t repeated_ = 0;
 };
 
 }  // namespace kv

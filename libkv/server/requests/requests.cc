@@ -71,7 +71,8 @@ void Requests::propose(const Operation& operation, WriteDone done, const WriteOp
   if (has_terms) {
     const auto deadline = Clock::now() + options_.request_timeout;
     const std::lock_guard lock(proposed_mutex_);
-    payload = proposed_.add(*ticket, std::move(command), deadline);
+    payload = proposed_.add(*ticket, std::move(command), deadline, options.is_abandoned);
+    if (payload == nullptr) return;
   } else {
     payload = std::make_shared<const std::string>(std::move(command));
   }
@@ -85,7 +86,6 @@ void Requests::propose(const Operation& operation, WriteDone done, const WriteOp
 
 /// Those that do not fit into the queue of the driver time out.
 void Requests::propose_again(const std::vector<raft::SharedBytes>& lost) {
-  repeated_writes_.fetch_add(lost.size(), std::memory_order_relaxed);
   for (const raft::SharedBytes& payload : lost) static_cast<void>(driver_->propose(payload));
 }
 
@@ -123,9 +123,11 @@ void Requests::on_snapshot_installed() {
 }
 
 void Requests::on_status_changed(const raft::CoreStatus& status) {
-  if (std::exchange(term_, status.term) == status.term) return;
-  const std::lock_guard lock(proposed_mutex_);
+  std::unique_lock lock(proposed_mutex_);
   proposed_.enter(status.term);
+  const auto due = proposed_.set_leader_known(status.leader.has_value());
+  lock.unlock();
+  propose_again(due);
 }
 
 // Reads: admitted and waiting, and then answered.
@@ -181,8 +183,9 @@ void Requests::fill_counts(ServerStatus& status) const {
   status.proposals_pending = writes_.size();
   status.proposals_applied = applied_writes_.load(std::memory_order_relaxed);
   status.proposals_failed = failed_writes_.load(std::memory_order_relaxed);
-  status.proposals_repeated = repeated_writes_.load(std::memory_order_relaxed);
   status.reads_failed = failed_reads_.load(std::memory_order_relaxed);
+  const std::lock_guard lock(proposed_mutex_);
+  status.proposals_repeated = proposed_.repeated();
 }
 
 }  // namespace kv

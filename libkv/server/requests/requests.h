@@ -54,6 +54,7 @@ class Requests final : public MemberComponent {
         writes_(options.request_timeout, options.first_sequence),
         reads_(options.request_timeout, 1) {
     update_command_version();
+    static_cast<void>(proposed_.set_leader_known(false));
   }
 
   /// Must be called before the first request. The driver must exist until the last one is completed.
@@ -90,12 +91,10 @@ class Requests final : public MemberComponent {
   PendingRequests<Outcome> writes_;
   PendingRequests<ReadView> reads_;
   std::atomic<bool> has_terms_ = false;  // the cluster has kTermVersion, so lost writes are proposed again
-  std::mutex proposed_mutex_;            // guards the next member
+  mutable std::mutex proposed_mutex_;    // guards the next member
   ProposedWrites proposed_;
-  raft::Term term_;  // only for on_status_changed()
   std::atomic<std::uint64_t> applied_writes_ = 0;
   std::atomic<std::uint64_t> failed_writes_ = 0;
-  std::atomic<std::uint64_t> repeated_writes_ = 0;
   std::atomic<std::uint64_t> failed_reads_ = 0;
 };
 

@@ -50,6 +50,28 @@ TEST_F(LeaseServer, TheKeysOfAnExpiredLeaseAreDeleted) {
   EXPECT_EQ(expired, 1U);
 }
 
+TEST_F(LeaseServer, ALeaderThatCannotRenewLeasesRevokesThemOnlyAfterwards) {
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    members_.push_back(std::make_unique<TestMember>(network_, id, 3));
+    members_.back()->options_.replica.core.disk_stall_ticks = 0;
+    members_.back()->start();
+  }
+  TestMember& slow = leader();
+  TestMember& asked = follower();
+  grant(slow, 7, 2);
+  grant(slow, 8, 2);
+  auto hanging = slow.log.hang();
+  ASSERT_TRUE(asked.write(PutOp{.key = "k", .value = "v", .lease = 8}));
+  auto renewal = std::async(std::launch::async, [&] { return asked.ask(&KvServer::keep_alive, 7); });
+  renewal.wait_for(std::chrono::milliseconds(2500));
+  hanging.unlock();
+  EXPECT_EQ(renewal.get(), (LeaseTtl{2, 2}));
+  const auto deadline = std::chrono::steady_clock::now() + raft::testing::kWaitLimit;
+  while (asked.get("k") != "nothing" && std::chrono::steady_clock::now() < deadline) {
+  }
+  EXPECT_EQ(asked.get("k"), "nothing");
+}
+
 TEST_F(LeaseServer, LeasesSurviveALeaderChange) {
   start(3);
   TestMember& first = leader();

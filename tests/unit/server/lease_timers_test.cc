@@ -93,6 +93,27 @@ TEST_F(LeaseTimersTest, ANewLeaderStillAppliesARenewalOfTheEarlierOne) {
   EXPECT_EQ(pass(milliseconds(200)), Ids{1});
 }
 
+TEST_F(LeaseTimersTest, ARenewalCountsFromItsArrival) {
+  lead();
+  timers_.granted(1, 5, now_);
+  pass(seconds(4));
+  timers_.requested(1, now_);
+  EXPECT_EQ(pass(milliseconds(4990)), Ids{});
+  EXPECT_EQ(pass(milliseconds(20)), Ids{1});
+}
+
+TEST_F(LeaseTimersTest, LeasesCanBeRenewedUntilTheLeaderMayLetThemExpire) {
+  lead({{.id = 1, .ttl = 2}, {.id = 2, .ttl = 2}});
+  timers_.expire_until(now_);
+  EXPECT_FALSE(timers_.awaits_expiry(now_));
+  EXPECT_EQ(pass(seconds(60)), Ids{});
+  EXPECT_TRUE(timers_.awaits_expiry(now_));
+  timers_.requested(1, now_);
+  timers_.expire_until(now_);
+  timers_.requested(2, now_);
+  EXPECT_EQ(pass(seconds(1)), Ids{2});
+}
+
 TEST_F(LeaseTimersTest, AnExpiredLeaseCannotBeRenewed) {
   lead();
   answers_ = false;

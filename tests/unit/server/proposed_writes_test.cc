@@ -48,6 +48,26 @@ TEST(ProposedWrites, AWriteIsLostOnceAnEntryOfALaterTermIsApplied) {
   EXPECT_EQ(decode(writes.applied_entry_of(Term(6))), (Proposals{{1, Term(6)}, {3, Term(6)}, {4, Term(6)}}));
 }
 
+TEST(ProposedWrites, AWriteWhoseClientHasGoneIsNotProposedAgain) {
+  ProposedWrites writes;
+  (void)writes.add(1, command(1), kDeadline, [] { return true; });
+  (void)writes.add(2, command(2), kDeadline, [] { return false; });
+  EXPECT_EQ(decode(writes.applied_entry_of(Term(1))), (Proposals{{2, Term(1)}}));
+  EXPECT_EQ(writes.repeated(), 1U);
+}
+
+TEST(ProposedWrites, WritesWaitForALeaderAsLongAsTheirClientsDo) {
+  ProposedWrites writes;
+  EXPECT_TRUE(writes.set_leader_known(false).empty());
+  EXPECT_EQ(writes.add(1, command(1), kDeadline, [] { return true; }), nullptr);
+  EXPECT_EQ(writes.add(2, command(2), kDeadline), nullptr);
+  writes.enter(Term(3));
+  EXPECT_EQ(decode(writes.set_leader_known(true)), (Proposals{{2, Term(3)}}));
+  EXPECT_TRUE(writes.set_leader_known(true).empty());
+  EXPECT_TRUE(writes.applied_entry_of(Term(3)).empty());
+  EXPECT_EQ(writes.repeated(), 0U);
+}
+
 TEST(ProposedWrites, AfterASnapshotItIsUnknownWhatIsLost) {
   ProposedWrites writes;
   (void)writes.add(1, command(1), kDeadline);

@@ -15,6 +15,7 @@
 #include "libkv/server/requests/election_waiters.h"
 #include "libkv/server/requests/leader_tracker.h"
 #include "libkv/server/requests/requests.h"
+#include "libkv/server/server_runner.h"
 #include "libkv/server/space/space_monitor.h"
 #include "libkv/server/watch_service.h"
 #include "libraft/node/driver.h"
@@ -40,8 +41,8 @@ ForwardedRequestsOptions forwarding_options(const ReplicaServerOptions& options,
           .first_ticket = options.first_sequence};
 }
 
-HubOptions watch_options(const ReplicaServerOptions& options) {
-  return {.limits = {},
+HubOptions watch_options(const ReplicaServerOptions& options, ServerRunner* runner) {
+  return {.limits = runner != nullptr ? runner->watch_limits() : WatchLimits(),
           .progress_interval = options.watch_progress_interval,
           .election_timeout = election_timeout(options),
           .seed = options.first_sequence};
@@ -64,9 +65,9 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
         log_(std::move(log)),
         divergence_(options.first_sequence, *this,
                     {.state = [this] { return machine().state_hash(); }, .diverged = events_.diverged}),
-        watches_(watch_options(options), {.view = [this] { return local_view(); },
-                                          .has_leader = [this] { return has_leader(); },
-                                          .has_diverged = [this] { return has_diverged(); }}),
+        watches_(watch_options(options, parts.runner), {.view = [this] { return local_view(); },
+                                                        .has_leader = [this] { return has_leader(); },
+                                                        .has_diverged = [this] { return has_diverged(); }}),
         leases_(lease_options(options), forwarding_options(options, kLeaseRequestsMax), *this,
                 machine().leases()),
         versions_(options.supported_version, *this, [this] { return machine().command_version(); }),
@@ -273,12 +274,18 @@ raft::Result<void> Member::start() {
       .machine = this,
       .transport = parts_.transport,
       .waiter = parts_.waiter,
-      .wall_time = [this] {
-        return machine().command_version() >= kEntryTimeVersion ? raft::wall_clock_now() : 0;
-      }};
+      .wall_time =
+          [this] { return machine().command_version() >= kEntryTimeVersion ? raft::wall_clock_now() : 0; },
+      .has_threads = parts_.runner == nullptr};
   ASSIGN_OR_RETURN(driver_, raft::Driver::start(options_.replica, parts, std::move(events), log_));
   requests_.set_driver(*driver_);
   started_driver_.store(driver_.get(), std::memory_order_release);
+  if (parts_.runner != nullptr) {
+    parts_.runner->on_started({.driver = driver_.get(), .watches = &watches_, .next_sequence = [this] {
+                                 return requests_.next_sequence();
+                               }});
+    return {};
+  }
   space_.start();
   watches_.start();
   return {};
@@ -312,6 +319,7 @@ raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
   machine().collect(watches_.demand());
   ASSIGN_OR_RETURN(std::vector<AppliedCommand> outcomes, machine().apply(entries));
   AppliedBatch batch(entries, std::move(outcomes), machine());
+  if (parts_.runner != nullptr) parts_.runner->on_applied(batch);
   components_.on_applied(batch);
   return {};
 }
@@ -326,6 +334,7 @@ raft::Result<raft::BackgroundWork> Member::background_work() {
 
 raft::Result<void> Member::install(std::unique_ptr<raft::SnapshotSink> received) {
   RETURN_IF_ERROR(machine().install(std::move(received)));
+  if (parts_.runner != nullptr) parts_.runner->on_snapshot_installed();
   components_.on_snapshot_installed();
   return {};
 }

@@ -27,6 +27,8 @@
 
 namespace kv {
 
+class ServerRunner;
+
 struct ReplicaServerOptions {
   std::uint64_t cluster_id = 0;
   raft::ReplicaOptions replica;
@@ -71,6 +73,7 @@ struct ReplicaServerParts {
   KvStateMachine* machine = nullptr;
   raft::Transport* transport = nullptr;
   raft::Waiter* waiter = nullptr;  ///< see raft::DriverParts
+  ServerRunner* runner = nullptr;  ///< only in the simulator
 };
 
 /// Notifications for the owner of the server. They must not block.

@@ -67,6 +67,16 @@ void WatchService::start() {
   reader_ = std::thread([this] { run_reader(); });
 }
 
+bool WatchService::send_events() {
+  process(take({}));
+  return has_more_history_;
+}
+
+bool WatchService::wants_history() const {
+  const std::lock_guard lock(mutex_);
+  return requested_read_.has_value();
+}
+
 void WatchService::stop_threads() {
   {
     const std::lock_guard lock(mutex_);
@@ -156,7 +166,8 @@ std::deque<WatchService::Message> WatchService::take(Clock::time_point until) {
   watching_ = watching;
   counts_ = hub_.counts();
   taken_events_ = 0;
-  changed_.wait_until(lock, until, [this] { return stopping_ || !inbox_.empty(); });
+  if (until != Clock::time_point())
+    changed_.wait_until(lock, until, [this] { return stopping_ || !inbox_.empty(); });
   inbox_bytes_ = 0;
   taken_events_ = std::exchange(inbox_events_, 0);
   return std::exchange(inbox_, {});
@@ -210,17 +221,22 @@ void WatchService::finish() {
 void WatchService::run_reader() {
   raft::set_thread_name("watch-history");
   for (;;) {
-    ChangesOp op;
     {
       std::unique_lock lock(mutex_);
       read_requested_.wait(lock, [this] { return stopping_ || requested_read_.has_value(); });
       if (stopping_) return;
-      op = *std::exchange(requested_read_, std::nullopt);
     }
-    const ReadView view = callbacks_.view();
-    Read read{.result = view.changes(op), .compacted = view.compacted_revision()};
-    push(std::move(read));
+    read_history();
   }
+}
+
+void WatchService::read_history() {
+  std::unique_lock lock(mutex_);
+  const std::optional<ChangesOp> op = std::exchange(requested_read_, std::nullopt);
+  lock.unlock();
+  if (!op) return;
+  const ReadView view = callbacks_.view();
+  push(Read{.result = view.changes(*op), .compacted = view.compacted_revision()});
 }
 
 }  // namespace kv

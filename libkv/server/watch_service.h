@@ -41,6 +41,12 @@ class WatchService final : public Watches, public MemberComponent {
 
   /// Starts the threads. Other functions may be called before.
   void start();
+  /// For the simulator, instead of start(): one turn of the thread that sends events. Returns whether the
+  /// next one is due at once.
+  bool send_events();
+  /// Whether the other thread has work, and one turn of it.
+  [[nodiscard]] bool wants_history() const;
+  void read_history();
 
   /// Which changes the state machine should record in the next batch. Thread-safe.
   [[nodiscard]] Collect demand() const { return demand_.load(std::memory_order_relaxed); }

@@ -11,6 +11,7 @@
 #include "libraft/base/thread_name.h"
 #include "libraft/core/describe.h"
 #include "libraft/node/applier.h"
+#include "libraft/node/driver_stages.h"
 #include "libraft/node/inbox.h"
 #include "libraft/node/log_writer.h"
 #include "libraft/node/replica.h"
@@ -71,6 +72,15 @@ struct Driver::Impl {
   void run_apply();
   void run_snapshots();
 
+  // What the threads do with one batch of input.
+  void step(ReplicaInput input);
+  void write();
+  void report_writes();
+  BackgroundWork apply(std::vector<ApplyItem>& items);
+  void run_jobs(std::vector<SnapshotJob>& jobs);
+
+  void begin_steps();
+  void store_commit();
   [[nodiscard]] std::chrono::nanoseconds wait_limit() const;
   void add_due_ticks(ReplicaInput& input, BootClock::time_point now);
   void add_membership_target(ReplicaInput& input);
@@ -86,6 +96,11 @@ struct Driver::Impl {
 
   Replica replica;                  // raft thread only
   BootClock::time_point next_tick;  // raft thread only
+
+  // Log thread only.
+  std::vector<Persist> taken_writes;
+  Index stored_commit = parts.log->initial_state().commit;
+  Index last_written;
 
   std::atomic<bool> failed = false;  // after a fatal error, the threads discard their input
   SleepingWaiter sleeping_waiter;
@@ -131,6 +146,10 @@ Result<std::unique_ptr<Driver>> Driver::start(const ReplicaOptions& options, Dri
   auto driver = std::make_unique<Driver>(
       std::make_unique<Impl>(options, parts, std::move(events), std::move(log), std::move(replica)));
   Impl& impl = *driver->impl_;
+  if (!impl.parts.has_threads) {
+    impl.begin_steps();
+    return driver;
+  }
   impl.raft_thread = std::thread(&Impl::run_raft, &impl);
   impl.log_thread = std::thread(&Impl::run_log, &impl);
   impl.apply_thread = std::thread(&Impl::run_apply, &impl);
@@ -218,29 +237,31 @@ std::uint64_t Driver::peer_losses() const {
 
 void Driver::Impl::run_raft() {
   set_thread_name("raft");
+  begin_steps();
+  for (ReplicaInput input; inbox->take(input, wait_limit());) step(std::exchange(input, {}));
+}
+
+void Driver::Impl::begin_steps() {
   next_tick = parts.now() + options.tick;
   events.membership_changed(replica.membership());
-  ReplicaInput input;
-  while (inbox->take(input, wait_limit())) {
-    add_due_ticks(input, parts.now());
-    if (failed.load(std::memory_order_relaxed)) continue;
-    input.applied = applier.applied();
-    input.wall_time = parts.wall_time();
-    const bool ticked = input.ticks > 0;
-    if (ticked) add_membership_target(input);
-    auto work = replica.step(std::move(input));
-    if (!work) {
-      fail_stop(work.error());
-      continue;
-    }
-    publish_status();
-    // Late, because the threads that continue the work may interrupt this one.
-    if (!dispatch(std::move(*work))) continue;
-    // With learners, publish after every step, so that a learner can be promoted as soon as it has caught up.
-    if (ticked || !replica.membership().learners.empty()) publish_membership();
-    if (ticked) events.ticked(Clock::now());
-    raft_steps.fetch_add(1, std::memory_order_relaxed);
-  }
+}
+
+void Driver::Impl::step(ReplicaInput input) {
+  add_due_ticks(input, parts.now());
+  if (failed.load(std::memory_order_relaxed)) return;
+  input.applied = applier.applied();
+  input.wall_time = parts.wall_time();
+  const bool ticked = input.ticks > 0;
+  if (ticked) add_membership_target(input);
+  auto work = replica.step(std::move(input));
+  if (!work) return fail_stop(work.error());
+  publish_status();
+  // Late, because the threads that continue the work may interrupt this one.
+  if (!dispatch(std::move(*work))) return;
+  // With learners, publish after every step, so that a learner can be promoted as soon as it has caught up.
+  if (ticked || !replica.membership().learners.empty()) publish_membership();
+  if (ticked) events.ticked(Clock::now());
+  raft_steps.fetch_add(1, std::memory_order_relaxed);
 }
 
 /// Returns how long the raft thread may wait for input.
@@ -328,39 +349,42 @@ void Driver::Impl::publish_membership() {
 
 void Driver::Impl::run_log() {
   set_thread_name("log");
-  std::vector<Persist> batch;
-  Index stored_commit = parts.log->initial_state().commit;
-  Index last_written;
   const auto wait_for_writes = [&] {
-    if (stored_commit >= last_written) return writes.pop_all(batch);
-    return writes.pop_all_until(batch, Clock::now() + kCommitDelay);
-  };
-  const auto store_commit = [&] {
-    // Applied entries are committed, and durable in this log.
-    const Index applied = applier.applied();
-    if (applied <= stored_commit || failed.load(std::memory_order_relaxed)) return;
-    if (const auto written = parts.log->append({.commit = applied, .commit_alone = true}); !written) {
-      fail_stop(written.error());
-    }
-    stored_commit = applied;
+    if (stored_commit >= last_written) return writes.pop_all(taken_writes);
+    return writes.pop_all_until(taken_writes, Clock::now() + kCommitDelay);
   };
   while (wait_for_writes()) {
-    if (batch.empty()) store_commit();
-    if (batch.empty() || failed.load(std::memory_order_relaxed)) continue;
-    for (const Persist& write : batch) {
-      if (!write.entries.empty()) last_written = write.entries.back().index;
-      // Without either, the write only compacts the log, which does not store the commit index.
-      if (write.hard_state || !write.entries.empty()) stored_commit = write.commit;
-    }
-    const std::uint64_t sequence = batch.back().sequence;
-    if (const auto written = write_log(*parts.log, batch); !written) {
-      fail_stop(written.error());
-      continue;
-    }
-    synced_batches.fetch_add(1, std::memory_order_relaxed);
-    inbox->persisted(sequence);
+    write();
+    report_writes();
   }
   store_commit();
+}
+
+void Driver::Impl::store_commit() {
+  // Applied entries are committed, and durable in this log.
+  const Index applied = applier.applied();
+  if (applied <= stored_commit || failed.load(std::memory_order_relaxed)) return;
+  if (const auto written = parts.log->append({.commit = applied, .commit_alone = true}); !written) {
+    fail_stop(written.error());
+  }
+  stored_commit = applied;
+}
+
+void Driver::Impl::write() {
+  if (taken_writes.empty()) return store_commit();
+  if (failed.load(std::memory_order_relaxed)) return;
+  for (const Persist& one : taken_writes) {
+    if (!one.entries.empty()) last_written = one.entries.back().index;
+    // Without either, the write only compacts the log, which does not store the commit index.
+    if (one.hard_state || !one.entries.empty()) stored_commit = one.commit;
+  }
+  if (const auto written = write_log(*parts.log, taken_writes); !written) fail_stop(written.error());
+}
+
+void Driver::Impl::report_writes() {
+  if (taken_writes.empty() || failed.load(std::memory_order_relaxed)) return;
+  synced_batches.fetch_add(1, std::memory_order_relaxed);
+  inbox->persisted(taken_writes.back().sequence);
 }
 
 void Driver::Impl::run_apply() {
@@ -372,44 +396,45 @@ void Driver::Impl::run_apply() {
     const auto pause = background == BackgroundWork::kBlocked ? kBlockedWorkInterval : Clock::duration();
     return apply_items.pop_all_until(items, Clock::now() + pause);
   };
-  while (wait_for_items()) {
-    if (failed.load(std::memory_order_relaxed)) {
-      background = BackgroundWork::kNone;
-    } else if (items.empty()) {
-      const auto remaining = parts.machine->background_work();
-      if (!remaining) fail_stop(remaining.error());
-      background = remaining.value_or(BackgroundWork::kNone);
-    } else {
-      if (const auto done = applier.process(items); !done) fail_stop(done.error());
-      applier.serve_reads();
-      background = BackgroundWork::kMore;
-    }
+  while (wait_for_items()) background = apply(items);
+}
+
+BackgroundWork Driver::Impl::apply(std::vector<ApplyItem>& items) {
+  if (failed.load(std::memory_order_relaxed)) return BackgroundWork::kNone;
+  if (items.empty()) {
+    const auto remaining = parts.machine->background_work();
+    if (!remaining) fail_stop(remaining.error());
+    return remaining.value_or(BackgroundWork::kNone);
   }
+  if (const auto done = applier.process(items); !done) fail_stop(done.error());
+  applier.serve_reads();
+  return BackgroundWork::kMore;
 }
 
 void Driver::Impl::run_snapshots() {
   set_thread_name("snapshots");
-  std::vector<SnapshotJob> jobs;
-  while (snapshot_jobs.pop_all(jobs)) {
-    for (SnapshotJob& job : jobs) {
-      if (failed.load(std::memory_order_relaxed)) break;
-      const bool opens_sink = std::holds_alternative<OpenSink>(job);
-      auto result = snapshot_worker.run(std::move(job));
-      if (!result) continue;
-      const auto* stored = std::get_if<ChunksStored>(&*result);
-      if (opens_sink && stored != nullptr && stored->next > 0)
-        log_event(log, LogLevel::kInfo, "snapshot-continued", {{"chunks", std::to_string(stored->next)}});
-      if (const auto* failure = std::get_if<JobFailed>(&*result)) {
-        log_event(log, LogLevel::kWarning,
-                  failure->sending ? "snapshot-send-failed" : "snapshot-receive-failed",
-                  {{"error", failure->error.text()}});
-        // A disk error stops the whole member. Otherwise it might go unnoticed for a long time, because a
-        // member that is being sent a snapshot writes nothing else.
-        const ErrorCode code = failure->error.code;
-        if (code == ErrorCode::kIo || code == ErrorCode::kNoSpace) fail_stop(failure->error);
-      }
-      inbox->add_snapshot_result(std::move(*result));
+  for (std::vector<SnapshotJob> jobs; snapshot_jobs.pop_all(jobs);) run_jobs(jobs);
+}
+
+void Driver::Impl::run_jobs(std::vector<SnapshotJob>& jobs) {
+  for (SnapshotJob& job : jobs) {
+    if (failed.load(std::memory_order_relaxed)) break;
+    const bool opens_sink = std::holds_alternative<OpenSink>(job);
+    auto result = snapshot_worker.run(std::move(job));
+    if (!result) continue;
+    const auto* stored = std::get_if<ChunksStored>(&*result);
+    if (opens_sink && stored != nullptr && stored->next > 0)
+      log_event(log, LogLevel::kInfo, "snapshot-continued", {{"chunks", std::to_string(stored->next)}});
+    if (const auto* failure = std::get_if<JobFailed>(&*result)) {
+      log_event(log, LogLevel::kWarning,
+                failure->sending ? "snapshot-send-failed" : "snapshot-receive-failed",
+                {{"error", failure->error.text()}});
+      // A disk error stops the whole member. Otherwise it might go unnoticed for a long time, because a
+      // member that is being sent a snapshot writes nothing else.
+      const ErrorCode code = failure->error.code;
+      if (code == ErrorCode::kIo || code == ErrorCode::kNoSpace) fail_stop(failure->error);
     }
+    inbox->add_snapshot_result(std::move(*result));
   }
 }
 
@@ -419,6 +444,51 @@ void Driver::Impl::fail_stop(const Error& error) {
       log, LogLevel::kError, "fatal-error",
       {{"code", std::string(name(error.code))}, {"error", error.text()}, {"action", "this member stops"}});
   events.failed(error);
+}
+
+const Replica& DriverStages::replica() const {
+  return impl_->replica;
+}
+
+std::chrono::nanoseconds DriverStages::time_to_next_step() const {
+  return impl_->wait_limit();
+}
+
+void DriverStages::step() {
+  if (ReplicaInput input; impl_->inbox->take(input, {})) impl_->step(std::move(input));
+}
+
+bool DriverStages::take_writes() {
+  impl_->writes.pop_all_until(impl_->taken_writes, {});
+  return !impl_->taken_writes.empty();
+}
+
+void DriverStages::write() {
+  impl_->write();
+}
+
+void DriverStages::report_writes() {
+  impl_->report_writes();
+}
+
+bool DriverStages::has_apply_items() const {
+  return impl_->apply_items.size() > 0;
+}
+
+BackgroundWork DriverStages::apply() {
+  std::vector<ApplyItem> items;
+  impl_->apply_items.pop_all_until(items, {});
+  return impl_->apply(items);
+}
+
+bool DriverStages::has_snapshot_jobs() const {
+  return impl_->snapshot_jobs.size() > 0;
+}
+
+void DriverStages::run_snapshot_jobs() {
+  std::vector<SnapshotJob> jobs;
+  impl_->snapshot_jobs.pop_all_until(jobs, {});
+  impl_->run_jobs(jobs);
 }
 
 }  // namespace raft

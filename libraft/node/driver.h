@@ -59,6 +59,8 @@ struct DriverParts {
   /// Returns the time for new log entries (Entry::time), or 0 as long as they may have none, because older
   /// versions of libraft cannot read it. Called before each step of the replica. Thread: raft.
   std::function<std::uint64_t()> wall_time = wall_clock_now;
+  /// If false, no threads are started, and the simulator does their work (driver_stages.h).
+  bool has_threads = true;
 };
 
 /// Thread: all methods may be called from any thread.
@@ -107,6 +109,7 @@ class RAFT_EXPORT Driver {
   void stop();
 
  private:
+  friend class DriverStages;
   const std::unique_ptr<Impl> impl_;
 };
 

@@ -107,6 +107,10 @@ class PendingRequests {
     std::lock_guard lock(mutex_);
     return waiting_.size();
   }
+  [[nodiscard]] std::uint64_t next_ticket() const {
+    std::lock_guard lock(mutex_);
+    return next_;
+  }
 
  private:
   struct Waiting {

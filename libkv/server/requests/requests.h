@@ -77,6 +77,8 @@ class Requests final : public MemberComponent {
 
   /// Fills in the fields that count requests.
   void fill_counts(ServerStatus& status) const;
+  /// The Command::sequence of the next write that is proposed.
+  [[nodiscard]] std::uint64_t next_sequence() const { return writes_.next_ticket(); }
 
  private:
   void write_in_session(Operation operation, WriteDone done, const WriteOptions& options);

@@ -113,12 +113,12 @@ void KvChecks::apply_to_models(raft::NodeId node, const raft::Entry& entry, cons
       const auto* raised = std::get_if<kv::RaiseVersionResult>(&*outcome->outcome.result);
       if (raised != nullptr) command_version_ = raised->version;
       const auto* ended = std::get_if<kv::LeaseRevokeResult>(&*outcome->outcome.result);
-      if (ended != nullptr && ended->expired) leases_.record_expiry(ended->lease, queue_.now());
+      if (ended != nullptr) leases_.record_end(ended->lease, ended->expired, queue_.now());
     }
     const AppliedCommand command{entry.index, queue_.now(), outcome->outcome};
     const bool has_effect = outcome->outcome.result != std::unexpected(kv::KvError::kOtherTerm);
     if (has_effect && !commands_.emplace(outcome->sequence, command).second) {
-      fail(node, "operation " + std::to_string(outcome->sequence) + " is in the log twice");
+      fail(node, "command " + std::to_string(outcome->sequence) + " is in the log twice");
     }
   }
   record.revision = model_.revision();
@@ -155,7 +155,9 @@ void KvChecks::check_read(raft::NodeId node, const std::string& key, const std::
 }
 
 const AppliedCommand* KvChecks::find_command(std::uint64_t operation) const {
-  const auto command = commands_.find(operation);
+  const auto sequence = sequences_.find(operation);
+  if (sequence == sequences_.end()) return nullptr;
+  const auto command = commands_.find(sequence->second);
   return command == commands_.end() ? nullptr : &command->second;
 }
 

@@ -45,6 +45,8 @@ class KvChecks {
   void check_read(raft::NodeId node, const std::string& key, const std::string& range_end,
                   std::int64_t revision, const kv::RangeResult& result);
 
+  /// A member has proposed a client operation as the command with this sequence number.
+  void record_proposal(std::uint64_t operation, std::uint64_t sequence) { sequences_[operation] = sequence; }
   /// The command of a client operation, or null if no member has applied it yet.
   [[nodiscard]] const AppliedCommand* find_command(std::uint64_t operation) const;
   [[nodiscard]] LeaseChecks& leases() { return leases_; }
@@ -73,9 +75,10 @@ class KvChecks {
   AuthModel auth_{[this](std::int64_t lease) { return model_.keys_of(lease); }};
   LeaseChecks leases_;
   std::uint32_t command_version_ = kv::kBaseVersion;
-  std::vector<AppliedEntry> entries_;  // by log index
-  std::map<std::uint64_t, AppliedCommand> commands_;
-  std::map<raft::Index, std::uint64_t> hashes_;  // state hashes of the members, by log index
+  std::vector<AppliedEntry> entries_;                 // by log index
+  std::map<std::uint64_t, AppliedCommand> commands_;  // by sequence number
+  std::map<std::uint64_t, std::uint64_t> sequences_;  // by client operation
+  std::map<raft::Index, std::uint64_t> hashes_;       // state hashes of the members, by log index
 };
 
 }  // namespace sim

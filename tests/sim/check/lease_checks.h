@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 
 #include "tests/sim/check/verdict.h"
@@ -25,10 +26,18 @@ class LeaseChecks {
       check_not_early(lease, expired_at->second);
   }
 
-  /// The expiry of the lease was applied for the first time.
-  void record_expiry(std::int64_t lease, Micros now) {
+  /// The revocation or the expiry of the lease was applied for the first time.
+  void record_end(std::int64_t lease, bool expired, Micros now) {
+    ended_.insert(lease);
+    if (!expired) return;
     expired_at_.emplace(lease, now);
     check_not_early(lease, now);
+  }
+
+  /// A client was told that its lease, which was granted before, does not exist.
+  void check_has_ended(std::int64_t lease) {
+    if (ended_.contains(lease)) return;
+    verdict_.fail("a client was told that lease " + std::to_string(lease) + " has ended, but it has not");
   }
 
  private:
@@ -42,6 +51,7 @@ class LeaseChecks {
   Verdict& verdict_;
   std::map<std::int64_t, Micros> alive_until_;
   std::map<std::int64_t, Micros> expired_at_;
+  std::set<std::int64_t> ended_;
 };
 
 }  // namespace sim

@@ -37,10 +37,10 @@ void RaftChecks::replace_disk(NodeId node) {
   replaced_disks_.insert(node);
 }
 
-void RaftChecks::check_loss(NodeId leader, const raft::LostEntries& lost) {
+void RaftChecks::check_loss(NodeId leader, const std::string& peer) {
   coverage_.hit(CoverageEvent::kLossFound);
-  if (!replaced_disks_.contains(lost.peer))
-    fail(leader, "reports that the disk of member " + raft::describe(lost.peer) + " has lost entries");
+  if (std::ranges::none_of(replaced_disks_, [&](NodeId id) { return raft::describe(id) == peer; }))
+    fail(leader, "reports that the disk of member " + peer + " has lost entries");
 }
 
 bool RaftChecks::is_replicated(NodeId node, const std::vector<NodeId>& voters) const {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "libraft/core/core.h"
@@ -30,8 +31,8 @@ class RaftChecks {
   void complete_write(raft::NodeId node);
   /// The disk of the member was changed while it was down: its next start may find anything.
   void replace_disk(raft::NodeId node);
-  /// A leader reports that the disk of another member has lost entries.
-  void check_loss(raft::NodeId leader, const raft::LostEntries& lost);
+  /// A leader reports that the disk of the member with this description has lost entries.
+  void check_loss(raft::NodeId leader, const std::string& peer);
   /// Whether a majority of the voters other than `node` has everything that is in the log of `node`.
   [[nodiscard]] bool is_replicated(raft::NodeId node, const std::vector<raft::NodeId>& voters) const;
   [[nodiscard]] const raft::HardState& durable_hard_state(raft::NodeId node) const {

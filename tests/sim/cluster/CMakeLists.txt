@@ -9,9 +9,9 @@ target_sources(sim_lib PRIVATE
   membership_faults.cc
   network.cc
   node.cc
-  node_leases.cc
   node_stages.cc
   node_watches.cc
+  process_clock.cc
   session_clients.cc
   watch_clients.cc
   cluster.cc)

@@ -6,7 +6,6 @@ namespace sim {
 namespace {
 
 constexpr std::uint64_t kAuthRandomStream = 6;
-constexpr std::uint64_t kFirstAuthNumber = 1ULL << 53U;
 const std::string kRoot = "root";
 /// The first key after all keys that these clients write.
 const std::string kKeysEnd = "auth0";
@@ -14,10 +13,7 @@ const std::string kKeysEnd = "auth0";
 }  // namespace
 
 AuthClients::AuthClients(const SimContext& context, std::function<Node*(Random&)> choose)
-    : context_(context),
-      choose_(std::move(choose)),
-      random_(context.options.seed, kAuthRandomStream),
-      next_(kFirstAuthNumber) {}
+    : context_(context), choose_(std::move(choose)), random_(context.options.seed, kAuthRandomStream) {}
 
 void AuthClients::start() {
   for (std::uint32_t i = 0; i < context_.options.load.auth_clients; ++i) schedule_next(i);
@@ -56,31 +52,30 @@ void AuthClients::write(Node& node) {
   std::optional<kv::Principal> principal = node.principal_of(draw_user());
   if (principal && random_.percent(8)) --principal->revision;
   if (random_.percent(3)) principal.reset();
-  if (principal) user_operations_.insert(next_);
-  propose(node, draw_write(), principal);
+  propose(node, draw_write(), principal, principal.has_value());
 }
 
 void AuthClients::propose(Node& node, const kv::Operation& operation,
-                          const std::optional<kv::Principal>& principal) {
+                          const std::optional<kv::Principal>& principal, bool by_user) {
   const std::uint64_t number = next_++;
   context_.trace.note(context_.queue.now(), "auth", node.self().value(), number, 0, [&] {
     return kv::describe(operation) +
            (principal ? " as " + principal->user + "@" + std::to_string(principal->revision) : "");
   });
-  node.propose(number, operation, std::nullopt, principal);
+  node.write(operation, {.principal = principal}, [this, by_user](const WriteResult& result) {
+    if (result) count(*result, by_user);
+  });
 }
 
-void AuthClients::on_applied(const kv::AppliedCommand& applied) {
-  if (applied.sequence < kFirstAuthNumber || applied.sequence >= next_) return;
-  const bool by_user = user_operations_.erase(applied.sequence) != 0;
-  if (applied.outcome.result) {
+void AuthClients::count(const kv::Outcome& outcome, bool by_user) {
+  if (outcome.result) {
     if (by_user) context_.coverage.hit(CoverageEvent::kUserAllowed);
-    if (std::holds_alternative<kv::AuthResult>(*applied.outcome.result)) {
+    if (std::holds_alternative<kv::AuthResult>(*outcome.result)) {
       context_.coverage.hit(CoverageEvent::kAuthChanged);
     }
     return;
   }
-  const kv::KvError error = applied.outcome.result.error();
+  const kv::KvError error = outcome.result.error();
   if (error == kv::KvError::kPermissionDenied) context_.coverage.hit(CoverageEvent::kUserDenied);
   if (error == kv::KvError::kAuthOldRevision) context_.coverage.hit(CoverageEvent::kAuthRevisionOutdated);
 }

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "tests/sim/cluster/node.h"
@@ -20,20 +19,20 @@ class AuthClients {
 
   void start();
   void stop() { stopped_ = true; }
-  /// Called when a member has applied a command that was proposed to it.
-  void on_applied(const kv::AppliedCommand& applied);
 
   // Also used by the scenarios. These functions do not wait for the results.
 
   /// Creates the user root and enables authentication.
   void enable_auth(Node& node);
-  void propose(Node& node, const kv::Operation& operation, const std::optional<kv::Principal>& principal);
+  void propose(Node& node, const kv::Operation& operation, const std::optional<kv::Principal>& principal,
+               bool by_user = false);
 
  private:
   void schedule_next(std::uint32_t client);
   void perform_next(std::uint32_t client);
   void administer(Node& node);
   void write(Node& node);
+  void count(const kv::Outcome& outcome, bool by_user);
   std::string draw_user() { return "u" + std::to_string(random_.below(3)); }
   std::string draw_role() { return "r" + std::to_string(random_.below(3)); }
   std::string draw_key() { return "auth/" + std::to_string(random_.below(6)); }
@@ -47,8 +46,7 @@ class AuthClients {
   const SimContext context_;
   const std::function<Node*(Random&)> choose_;
   Random random_;
-  std::uint64_t next_;
-  std::set<std::uint64_t> user_operations_;  // operations of users that were not applied yet
+  std::uint64_t next_ = 1;
   bool stopped_ = false;
 };
 

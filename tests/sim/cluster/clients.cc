@@ -58,7 +58,7 @@ std::string Clients::fresh_value() {
 }
 
 /// A put on the condition that the key still has the version that the client has seen last, with a read of
-/// the key if it has not. CoverageEvent puts one or two keys without a condition instead.
+/// the key if it has not. Sometimes puts one or two keys without a condition instead.
 kv::Operation Clients::draw_txn(const Client& client) {
   kv::TxnOp txn;
   const std::string key = draw_key();
@@ -107,7 +107,9 @@ std::uint64_t Clients::begin_write(Node& node, const kv::Operation& operation, M
   context_.trace.note(context_.queue.now(), "write", node.self().value(), number, client,
                       [&] { return "#" + std::to_string(number) + " " + kv::describe(operation); });
   await_response(number, {client, node.self(), {}}, timeout);
-  node.propose(number, operation, std::nullopt, node.principal_of("root"));
+  node.write(
+      operation, node.as_root(), [this, number](const WriteResult& result) { finish_write(number, result); },
+      number);
   return number;
 }
 
@@ -119,7 +121,7 @@ std::uint64_t Clients::begin_read(Node& node, std::vector<std::string> keys, Mic
   context_.trace.note(context_.queue.now(), "read", node.self().value(), number, client,
                       [&] { return "#" + std::to_string(number); });
   await_response(number, {client, node.self(), std::move(keys)}, timeout);
-  node.read(number);
+  node.read([this, &node, number](const ReadResult& response) { finish_read(node, number, response); });
   return number;
 }
 
@@ -148,27 +150,33 @@ void Clients::on_node_stopped(raft::NodeId node) {
   for (const std::uint64_t number : lost) give_up(number);
 }
 
-void Clients::on_applied(raft::NodeId node, const kv::AppliedCommand& applied) {
-  const auto found = waiting_.find(applied.sequence);
-  if (found == waiting_.end() || found->second.node != node) return;
-  const std::size_t client = found->second.client;
+void Clients::finish_write(std::uint64_t number, const WriteResult& result) {
+  const auto found = waiting_.find(number);
+  if (found == waiting_.end()) return;
+  if (!result) {
+    if (result.error().stage == kv::Stage::kQueued) history_.refuse(number);
+    return give_up(number);
+  }
+  const kv::Outcome& outcome = *result;
+  const Waiting waiting = std::move(found->second);
+  const std::size_t client = waiting.client;
   waiting_.erase(found);
-  context_.trace.note(context_.queue.now(), "answer", node.value(), applied.sequence,
-                      static_cast<std::uint64_t>(applied.outcome.revision),
-                      [&] { return "#" + std::to_string(applied.sequence) + " " + text(applied.outcome); });
-  history_.finish_write(applied.sequence, context_.queue.now(), applied.outcome);
-  if (client != kNoClient && applied.outcome.result) {
-    if (const auto* txn = std::get_if<kv::TxnResult>(&*applied.outcome.result); txn && !txn->succeeded) {
+  context_.trace.note(context_.queue.now(), "answer", waiting.node.value(), number,
+                      static_cast<std::uint64_t>(outcome.revision),
+                      [&] { return "#" + std::to_string(number) + " " + text(outcome); });
+  history_.finish_write(number, context_.queue.now(), outcome);
+  if (client != kNoClient && outcome.result) {
+    if (const auto* txn = std::get_if<kv::TxnResult>(&*outcome.result); txn && !txn->succeeded) {
       for (const auto& one : txn->responses) {
         const auto* range = std::get_if<kv::RangeResult>(&one.value);
         if (range == nullptr) continue;
         for (const kv::KeyValue& kv : range->kvs) clients_[client].versions[kv.key] = kv.version;
       }
     }
-    if (std::holds_alternative<kv::CompactResult>(*applied.outcome.result))
+    if (std::holds_alternative<kv::CompactResult>(*outcome.result))
       context_.coverage.hit(CoverageEvent::kHistoryCompacted);
   }
-  if (applied.outcome.result) count_membership_change(*applied.outcome.result);
+  if (outcome.result) count_membership_change(*outcome.result);
   schedule_next(client);
 }
 
@@ -180,13 +188,11 @@ void Clients::count_membership_change(const kv::OperationResult& result) {
   context_.coverage.hit(there ? CoverageEvent::kMemberAdded : CoverageEvent::kMemberRemoved);
 }
 
-void Clients::on_reads_ready(Node& node, std::span<const std::uint64_t> tickets, const kv::ReadView& view) {
-  for (const std::uint64_t ticket : tickets) serve_read(node, ticket, view);
-}
-
-void Clients::serve_read(Node& node, std::uint64_t ticket, const kv::ReadView& view) {
-  const auto found = waiting_.find(ticket);
-  if (found == waiting_.end() || found->second.node != node.self()) return;
+void Clients::finish_read(const Node& node, std::uint64_t number, const ReadResult& response) {
+  const auto found = waiting_.find(number);
+  if (found == waiting_.end()) return;
+  if (!response) return give_up(number);
+  const kv::ReadView& view = *response;
   const Waiting waiting = std::move(found->second);
   waiting_.erase(found);
   const bool one = waiting.keys.size() == 1;
@@ -194,19 +200,19 @@ void Clients::serve_read(Node& node, std::uint64_t ticket, const kv::ReadView& v
   const std::string end = one ? std::string() : kAllEnd;
   const auto result = view.range({.key = key, .range_end = end});
   if (!result) {  // The disk cannot be read. The member reports that itself.
-    history_.give_up(ticket);
+    history_.give_up(number);
     return schedule_next(waiting.client);
   }
-  context_.trace.note(context_.queue.now(), "served", node.self().value(), ticket,
+  context_.trace.note(context_.queue.now(), "served", node.self().value(), number,
                       static_cast<std::uint64_t>(view.revision()), [&] {
-                        return "#" + std::to_string(ticket) + " r" + std::to_string(view.revision()) + " " +
+                        return "#" + std::to_string(number) + " r" + std::to_string(view.revision()) + " " +
                                text(*result);
                       });
   context_.kv.check_read(node.self(), key, end, view.revision(), *result);
   if (node.status().role != raft::RoleName::kLeader) context_.coverage.hit(CoverageEvent::kReadAtFollower);
-  if (history_.find(ticket)->elections != context_.raft.leaders_elected())
+  if (history_.find(number)->elections != context_.raft.leaders_elected())
     context_.coverage.hit(CoverageEvent::kReadAcrossLeaderChange);
-  history_.finish_read(ticket, context_.queue.now(), view.revision(), *result);
+  history_.finish_read(number, context_.queue.now(), view.revision(), *result);
   if (waiting.client != kNoClient) {
     for (const std::string& name : waiting.keys) clients_[waiting.client].versions.erase(name);
     for (const kv::KeyValue& kv : result->kvs) clients_[waiting.client].versions[kv.key] = kv.version;

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <span>
 #include <string>
 #include <vector>
 
@@ -32,9 +31,6 @@ class Clients {
   [[nodiscard]] bool done(std::uint64_t number) const;
   [[nodiscard]] const History& history() const { return history_; }
 
-  // Called by the members.
-  void on_applied(raft::NodeId node, const kv::AppliedCommand& applied);
-  void on_reads_ready(Node& node, std::span<const std::uint64_t> tickets, const kv::ReadView& view);
   void on_node_stopped(raft::NodeId node);
 
   /// Checks that the history of each key is linearizable. Takes long, so it is called once, at the end.
@@ -64,7 +60,8 @@ class Clients {
   std::string fresh_value();
   void count_membership_change(const kv::OperationResult& result);
   void check_old_revision(raft::NodeId node, const kv::ReadView& view);
-  void serve_read(Node& node, std::uint64_t ticket, const kv::ReadView& view);
+  void finish_write(std::uint64_t number, const WriteResult& result);
+  void finish_read(const Node& node, std::uint64_t number, const ReadResult& response);
 
   const SimContext context_;
   const std::function<Node*(Random&)> choose_;

@@ -72,24 +72,9 @@ void Cluster::deliver(raft::NodeId from, raft::NodeId to, std::vector<raft::Mess
 }
 
 void Cluster::start_member(raft::NodeId id, std::vector<raft::NodeId> founders) {
-  NodeCallbacks callbacks{
-      .on_applied =
-          [this](raft::NodeId from, const kv::AppliedCommand& applied) {
-            clients_.on_applied(from, applied);
-            lease_clients_.on_applied(applied);
-            session_clients_.on_applied(applied);
-            auth_clients_.on_applied(applied);
-          },
-      .on_reads_ready =
-          [this](raft::NodeId from, std::span<const std::uint64_t> tickets, const kv::ReadView& view) {
-            clients_.on_reads_ready(*node(from), tickets, view);
-          },
-      .on_lease_renewed = [this](std::uint64_t ticket,
-                                 std::int64_t ttl) { lease_clients_.on_lease_renewed(ticket, ttl); },
-      .on_node_stopped = [this](raft::NodeId from) { on_node_stopped(from); }};
   const SimContext context{options_, queue_, network_, trace_, coverage_, verdict_, raft_, kv_};
   auto made = std::make_unique<Node>(id, first_starts_.cluster_id(), std::move(founders), context,
-                                     std::move(callbacks));
+                                     [this, id] { on_node_stopped(id); });
   Node& added = *made;
   nodes_.emplace(id, std::move(made));
   added.start();

@@ -48,6 +48,7 @@ class Faults {
   void cut_groups(const std::vector<Node*>& all, bool one_way);
   void cut_ring(const std::vector<Node*>& all);
   void restore_copy(raft::NodeId id, const Node::DiskCopy& copy);
+  void request_change(const kv::Operation& operation);
   void add_member();
   void promote_member(raft::NodeId learner);
   void remove_member();

@@ -135,7 +135,7 @@ void FirstStarts::ask(Server& server, Server& other) {
                           });
 }
 
-/// The leader also adds the new member, as kv::MembershipManager::replace_lost() does.
+/// The leader also adds the new member.
 std::optional<FirstStarts::Response> FirstStarts::respond(Server& server, std::uint64_t nonce,
                                                           std::optional<raft::NodeId> replaces) {
   if (!server.state) return std::nullopt;
@@ -147,11 +147,7 @@ std::optional<FirstStarts::Response> FirstStarts::respond(Server& server, std::u
   if (node == nullptr || !node->running()) return std::nullopt;
   Response response{.report = {.cluster = cluster_id_, .sender = {}, .founders = server.state->founders},
                     .members = node->machine().members()};
-  if (replaces && node->status().role == raft::RoleName::kLeader) {
-    const std::uint32_t version = node->machine().command_version();
-    if (const auto command = kv::replacement_of(response.members, *replaces, nonce, version))
-      cluster_.clients().write(*node, *command, cluster_.options().load.timeout);
-  }
+  if (replaces) node->replace_lost_member(*replaces, nonce);
   return response;
 }
 

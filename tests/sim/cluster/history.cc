@@ -136,6 +136,10 @@ void History::give_up(std::uint64_t number) {
   if (ClientOperation* operation = pending(number)) operation->state = ClientOperation::State::kUnknown;
 }
 
+void History::refuse(std::uint64_t number) {
+  if (ClientOperation* operation = pending(number)) operation->state = ClientOperation::State::kRefused;
+}
+
 /// Decides from the log what happened to an operation without a response.
 void History::resolve(ClientOperation& operation, const KvChecks& log) {
   if (operation.state == ClientOperation::State::kDone) {
@@ -148,6 +152,8 @@ void History::resolve(ClientOperation& operation, const KvChecks& log) {
     operation.effects.clear();
     return;
   }
+  if (operation.state == ClientOperation::State::kRefused)
+    verdict_.fail("operation " + std::to_string(operation.number) + " was refused, but is in the log");
   coverage_.hit(CoverageEvent::kTimedOutWriteApplied);
   for (auto& [key, effect] : operation.effects) effect.returned = command->first_applied;
 }

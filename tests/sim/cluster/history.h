@@ -15,10 +15,9 @@
 
 namespace sim {
 
-/// One operation of a client. Its number is unique in the simulation, and is also the sequence number of its
-/// command in the log.
+/// One operation of a client. Its number is unique in the simulation.
 struct ClientOperation {
-  enum class State : std::uint8_t { kPending, kDone, kUnknown };
+  enum class State : std::uint8_t { kPending, kDone, kUnknown, kRefused };
 
   std::uint64_t number = 0;
   raft::NodeId node;
@@ -43,6 +42,8 @@ class History {
   bool finish_write(std::uint64_t number, Micros now, const kv::Outcome& outcome);
   bool finish_read(std::uint64_t number, Micros now, std::int64_t revision, const kv::RangeResult& result);
   void give_up(std::uint64_t number);
+  /// The member has responded that the write was certainly not applied.
+  void refuse(std::uint64_t number);
 
   [[nodiscard]] const ClientOperation* find(std::uint64_t number) const;
   [[nodiscard]] std::size_t size() const { return operations_.size(); }

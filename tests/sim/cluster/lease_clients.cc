@@ -6,8 +6,6 @@ namespace sim {
 namespace {
 
 constexpr std::uint64_t kLeaseRandomStream = 4;
-/// Numbers of commands and requests start here, so that they differ from those of the other clients.
-constexpr std::uint64_t kFirstLeaseNumber = 1ULL << 50U;
 
 }  // namespace
 
@@ -15,8 +13,7 @@ LeaseClients::LeaseClients(const SimContext& context, std::function<Node*(Random
     : context_(context),
       choose_(std::move(choose)),
       random_(context.options.seed, kLeaseRandomStream),
-      holders_(context.options.load.lease_holders),
-      next_(kFirstLeaseNumber) {}
+      holders_(context.options.load.lease_holders) {}
 
 void LeaseClients::start() {
   for (std::size_t i = 0; i < holders_.size(); ++i) schedule_next(i);
@@ -48,16 +45,18 @@ void LeaseClients::perform_next(std::size_t holder) {
   keep_alive(*node, holder);
 }
 
-std::uint64_t LeaseClients::await_response(std::size_t holder, std::int64_t lease) {
-  waiting_[next_] = {.holder = holder, .lease = lease, .requested_at = context_.queue.now()};
-  return next_++;
-}
-
 void LeaseClients::propose(Node& node, std::size_t holder, const kv::Operation& operation) {
-  const std::uint64_t number = await_response(holder, holders_[holder].lease);
-  context_.trace.note(context_.queue.now(), "lease", node.self().value(), number, holder,
+  const Micros requested_at = context_.queue.now();
+  context_.trace.note(requested_at, "lease", node.self().value(), operation.index(), holder,
                       [&] { return kv::describe(operation); });
-  node.propose(number, operation, std::nullopt, node.principal_of("root"));
+  node.write(operation, node.as_root(), [this, holder, requested_at](const WriteResult& result) {
+    const auto* granted =
+        result && result->result ? std::get_if<kv::LeaseGrantResult>(&*result->result) : nullptr;
+    if (granted == nullptr) return;
+    context_.kv.leases().record_renewal(granted->lease, requested_at, granted->ttl);
+    holders_[holder] = {.lease = granted->lease,
+                        .renewals_left = static_cast<std::uint32_t>(random_.between(0, 40))};
+  });
 }
 
 void LeaseClients::grant(Node& node, std::size_t holder) {
@@ -66,37 +65,20 @@ void LeaseClients::grant(Node& node, std::size_t holder) {
 }
 
 void LeaseClients::keep_alive(Node& node, std::size_t holder) {
-  const std::uint64_t ticket = await_response(holder, holders_[holder].lease);
-  node.keep_alive(ticket, holders_[holder].lease);
-}
-
-void LeaseClients::on_applied(const kv::AppliedCommand& applied) {
-  const auto found = waiting_.find(applied.sequence);
-  if (found == waiting_.end()) return;
-  const Waiting waiting = found->second;
-  waiting_.erase(found);
-  if (!applied.outcome.result) return;
-  const auto* granted = std::get_if<kv::LeaseGrantResult>(&*applied.outcome.result);
-  if (granted == nullptr) return;
-  context_.kv.leases().record_renewal(granted->lease, waiting.requested_at, granted->ttl);
-  holders_[waiting.holder] = {.lease = granted->lease,
-                              .renewals_left = static_cast<std::uint32_t>(random_.between(0, 40))};
-}
-
-void LeaseClients::on_lease_renewed(std::uint64_t ticket, std::int64_t ttl) {
-  const auto found = waiting_.find(ticket);
-  if (found == waiting_.end()) return;
-  const Waiting waiting = found->second;
-  waiting_.erase(found);
-  Holder& mine = holders_[waiting.holder];
-  context_.trace.note(context_.queue.now(), "renewed", 0, ticket, static_cast<std::uint64_t>(ttl),
-                      [&] { return "lease " + std::to_string(waiting.lease); });
-  if (ttl > 0) {
-    context_.coverage.hit(CoverageEvent::kLeaseRenewed);
-    context_.kv.leases().record_renewal(waiting.lease, waiting.requested_at, ttl);
-  } else if (mine.lease == waiting.lease) {
-    mine = {};
-  }
+  const std::int64_t lease = holders_[holder].lease;
+  node.keep_alive(
+      lease, [this, holder, lease, requested_at = context_.queue.now()](const LeaseResult& result) {
+        if (!result) return;
+        context_.trace.note(
+            context_.queue.now(), "renewed", 0, holder, static_cast<std::uint64_t>(result->ttl),
+            [&] { return "lease " + std::to_string(lease) + " for " + std::to_string(result->ttl); });
+        if (result->ttl > 0) {
+          context_.coverage.hit(CoverageEvent::kLeaseRenewed);
+          return context_.kv.leases().record_renewal(lease, requested_at, result->ttl);
+        }
+        context_.kv.leases().check_has_ended(lease);
+        if (holders_[holder].lease == lease) holders_[holder] = {};
+      });
 }
 
 }  // namespace sim

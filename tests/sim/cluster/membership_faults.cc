@@ -13,7 +13,8 @@ constexpr Micros kTimeout = 5 * kSecond;
 
 void Faults::change_members() {
   Node* at = cluster_.leader();
-  if (at == nullptr) return;
+  // With older commands, a member that restarts forgets the addresses of those that are being removed.
+  if (at == nullptr || at->machine().command_version() < kv::kRemovedUrlsVersion) return;
   const auto all = at->machine().members();
   const std::size_t members = all.size();
   const std::uint64_t what = random_.below(10);
@@ -26,28 +27,41 @@ void Faults::change_members() {
   } else if (what < 7) {
     remove_member();
   } else {
-    // CoverageEvent replaces several members at once, so that the old and the new voters have few members in
+    // Sometimes replaces several members at once, so that the old and the new voters have few members in
     // common.
     const std::uint64_t times = random_.percent(30) ? random_.between(2, 3) : 1;
     for (std::uint64_t i = 0; i < times; ++i) replace_member();
   }
 }
 
+/// Most requests skip the checks that protect the quorum, as with --strict-reconfig-check=false.
+void Faults::request_change(const kv::Operation& operation) {
+  if (random_.percent(70)) {
+    cluster_.clients().write(*cluster_.leader(), operation, kTimeout);
+    return;
+  }
+  const std::vector<Node*> running = cluster_.running();
+  random_.pick(running)->change_members(operation, [this](const WriteResult& result) {
+    if (!result && result.error().stage == kv::Stage::kQueued)
+      cluster_.coverage().hit(CoverageEvent::kChangeRefused);
+  });
+}
+
 void Faults::add_member() {
   const raft::NodeId id = cluster_.next_id();
   kv::AddMemberOp add;
-  add.member = {.id = id, .peer_urls = peer_urls_of(id), .learner = true};
+  add.member = {.id = id, .name = name_of(id), .peer_urls = peer_urls_of(id), .learner = true};
   add.member.promote_when_caught_up = random_.percent(80);
   add.learners_max = 2;
   note("add a member", nullptr);
-  cluster_.clients().write(*cluster_.leader(), add, kTimeout);
+  request_change(add);
   cluster_.join(id);
 }
 
 void Faults::promote_member(raft::NodeId learner) {
   note("promote a member", cluster_.node(learner));
   cluster_.coverage().hit(CoverageEvent::kMemberPromoted);
-  cluster_.clients().write(*cluster_.leader(), kv::PromoteMemberOp{learner}, kTimeout);
+  request_change(kv::PromoteMemberOp{learner});
 }
 
 void Faults::remove_member() {
@@ -56,7 +70,7 @@ void Faults::remove_member() {
   const raft::NodeId leaving = random_.percent(40) ? at->self() : random_.pick(members).id;
   if (leaving == at->self()) cluster_.coverage().hit(CoverageEvent::kRemovedLeader);
   note("remove a member", cluster_.node(leaving));
-  cluster_.clients().write(*at, kv::RemoveMemberOp{leaving}, kTimeout);
+  request_change(kv::RemoveMemberOp{leaving});
 }
 
 void Faults::replace_member() {
@@ -64,12 +78,12 @@ void Faults::replace_member() {
   const auto members = at->machine().members();
   const raft::NodeId id = cluster_.next_id();
   kv::AddMemberOp add;
-  add.member = {.id = id, .peer_urls = peer_urls_of(id), .learner = true};
+  add.member = {.id = id, .name = name_of(id), .peer_urls = peer_urls_of(id), .learner = true};
   add.member.promote_when_caught_up = true;
   add.member.replaces = random_.pick(members).id;
   add.learners_max = 2;
   note("replace a member", nullptr);
-  cluster_.clients().write(*at, add, kTimeout);
+  request_change(add);
   cluster_.join(id);
 }
 

@@ -45,6 +45,7 @@ void Network::heal(raft::NodeId a, raft::NodeId b) {
 }
 
 void Network::lose_connections(raft::NodeId id) {
+  listening_.erase(id);
   for (auto& [link, connection] : snapshot_connections_) {
     if (link.first == id || link.second == id) connection = {.number = connection.number + 1};
   }

@@ -38,11 +38,16 @@ class Network {
   /// routers and kernels may still have held the message when the connection was cut. Returns false if there
   /// is none.
   bool deliver_stale_reply(raft::NodeId to);
+  /// The member has started, and accepts connections.
+  void listen(raft::NodeId id) { listening_.insert(id); }
   /// The member has stopped: drops everything that is on its way on its connections for snapshots.
   void lose_connections(raft::NodeId id);
   /// The time until everything that `from` has sent to `to` has arrived.
   [[nodiscard]] Micros until_all_arrived(raft::NodeId from, raft::NodeId to) const;
   [[nodiscard]] bool is_cut(raft::NodeId from, raft::NodeId to) const { return cut_.contains({from, to}); }
+  [[nodiscard]] bool is_connected(raft::NodeId from, raft::NodeId to) const {
+    return listening_.contains(to) && !is_cut(from, to) && !is_cut(to, from);
+  }
 
   /// Takes effect for messages that are sent from now on.
   void set_options(const NetworkOptions& options) { options_ = options; }
@@ -75,6 +80,7 @@ class Network {
   EventQueue& queue_;
   Coverage& coverage_;
   const Deliver deliver_;
+  std::set<raft::NodeId> listening_;
   std::set<Link> cut_;
   std::map<Link, Micros> last_arrival_;
   struct SnapshotConnection {

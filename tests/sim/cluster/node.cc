@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "libkv/auth/auth_table.h"
-#include "libkv/machine/command_version.h"
 #include "libkv/machine/state_directory.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/check.h"
@@ -22,37 +21,41 @@ constexpr const char* kLogPath = "/wal";
 constexpr const char* kStatePath = "/snap";
 constexpr std::size_t kValueCacheBytes = 4096;
 constexpr std::uint64_t kPriorities = 3;
-/// As in the driver. After a pause, more ticks than this would only cause needless elections.
-constexpr std::uint32_t kTicksAtOnceMax = 3;
-/// The longest time between an input and the step that handles it.
-constexpr Micros kStepDelayMax = 100;
-constexpr Micros kWallTimeAtStart = 1'700'000'000 * kSecond;
 constexpr Micros kClockDifference = 300 * kMillisecond;
+
+std::chrono::milliseconds milliseconds_of(Micros time) {
+  return std::chrono::milliseconds(time / kMillisecond);
+}
 
 std::vector<kv::MemberInfo> initial_members(const std::vector<raft::NodeId>& ids) {
   std::vector<kv::MemberInfo> members;
   for (const raft::NodeId id : ids) {
     members.push_back(
-        {.id = id, .name = "", .peer_urls = peer_urls_of(id), .client_urls = {}, .learner = false});
+        {.id = id, .name = name_of(id), .peer_urls = peer_urls_of(id), .client_urls = {}, .learner = false});
   }
   return members;
 }
 
 }  // namespace
 
+std::string name_of(raft::NodeId id) {
+  return "n" + std::to_string(id.value());
+}
+
 std::vector<std::string> peer_urls_of(raft::NodeId id) {
-  return {"http://n" + std::to_string(id.value())};
+  return {"http://" + name_of(id)};
 }
 
 Node::Node(raft::NodeId self, std::uint64_t cluster_id, std::vector<raft::NodeId> founders,
-           const SimContext& context, NodeCallbacks callbacks)
+           const SimContext& context, std::function<void()> on_stopped)
     : self_(self),
       cluster_id_(cluster_id),
       founders_(std::move(founders)),
       context_(context),
-      callbacks_(std::move(callbacks)),
+      on_stopped_(std::move(on_stopped)),
       random_(context.options.seed, kNodeRandomStream + self.value()),
-      watch_random_(context.options.seed, kNodeWatchRandomStream + self.value()) {}
+      watch_random_(context.options.seed, kNodeWatchRandomStream + self.value()),
+      clock_(context.queue, self.value() % 10 * kClockDifference) {}
 
 Node::~Node() {
   shut_down();
@@ -71,54 +74,72 @@ raft::Result<void> Node::open() {
                             .may_store_commit = [this] { return context_.options.log_stores_commit; }}));
   log_ = std::make_unique<CheckedLog>(std::move(log), self_, context_.raft, context_.coverage);
   disk_.run_background();
-  ASSIGN_OR_RETURN(machine_, kv::KvStateMachine::open({.env = env_.get(),
-                                                       .path = kStatePath,
-                                                       .members = initial_members(founders_),
-                                                       .value_cache_bytes = kValueCacheBytes,
-                                                       .cluster_id = cluster_id_,
-                                                       .log_base = log_->initial_state().base.index,
-                                                       .first = first,
-                                                       .sessions = context_.options.sessions}));
+  kv::KvStateMachineOptions state{.env = env_.get(),
+                                  .path = kStatePath,
+                                  .members = initial_members(founders_),
+                                  .value_cache_bytes = kValueCacheBytes,
+                                  .cluster_id = cluster_id_,
+                                  .log_base = log_->initial_state().base.index,
+                                  .first = first,
+                                  .sessions = context_.options.sessions};
+  state.observer.receiving = [this](std::uint64_t bytes) { receiving_ = bytes > 0; };
+  ASSIGN_OR_RETURN(machine_, kv::KvStateMachine::open(state));
   disk_.run_background();
-  raft::ReplicaOptions options = context_.options.replica;
-  options.self = self_;
-  if (context_.options.priorities)
-    options.core.election_priority = static_cast<std::uint8_t>(self_.value() % kPriorities);
-  options.seed = random_.next();
-  ASSIGN_OR_RETURN(raft::Replica replica,
-                   raft::Replica::create(options, *log_, {machine_->applied(), machine_->configuration()}));
-  replica_ = std::make_unique<raft::Replica>(std::move(replica));
-  known_peers_.reset();
-  directory_.emplace(self_, [this](const std::vector<kv::MemberInfo>& peers) {
+  kv::ReplicaServerEvents events;
+  events.failed = [this](const raft::Error& error) { failure_ = error; };
+  events.peers_changed = [this](const std::vector<kv::MemberInfo>& peers) {
     known_peers_.emplace();
     for (const kv::MemberInfo& peer : peers) known_peers_->insert(peer.id);
-  });
-  directory_->configured(replica_->membership());
-  update_peers();
-  keeper_.emplace(kv::LeaseTimerOptions{
-      .election_timeout = std::chrono::milliseconds(context_.options.election_timeout() / kMillisecond),
-      .checkpoint_interval = std::chrono::seconds(context_.options.load.lease_checkpoints / kSecond)});
-  leader_term_ = {};
-  proposed_ = {};
-  open_watches();
-  raft::StateMachine& state_machine = *this;
-  snapshot_worker_ = std::make_unique<raft::SnapshotWorker>(state_machine);
-  applier_ = std::make_unique<raft::Applier>(
-      state_machine, *snapshot_worker_,
-      raft::Applier::Events{
-          .reads_ready = [this](std::span<const std::uint64_t> tickets) { answer_reads(tickets); },
-          .synced = [this](raft::Index upto) { input_.synced = upto; }},
-      [](raft::LogLevel, std::string_view) {});
+  };
+  const kv::ReplicaServerParts parts{
+      .log = log_.get(), .machine = machine_.get(), .transport = this, .waiter = this, .runner = this};
+  raft::LogSink sink =
+      raft::event_sink([this](raft::LogLevel, std::string_view event, const raft::LogFields& fields) {
+        on_log_event(event, fields);
+      });
+  ASSIGN_OR_RETURN(server_,
+                   kv::ReplicaServer::start(draw_options(), parts, std::move(sink), std::move(events)));
   return {};
 }
 
+kv::ReplicaServerOptions Node::draw_options() {
+  const SimOptions& all = context_.options;
+  kv::ReplicaServerOptions options;
+  options.cluster_id = cluster_id_;
+  options.replica = all.replica;
+  options.replica.self = self_;
+  options.replica.seed = random_.next();
+  options.replica.tick = milliseconds_of(all.tick);
+  if (all.priorities)
+    options.replica.core.election_priority = static_cast<std::uint8_t>(self_.value() % kPriorities);
+  options.request_timeout = milliseconds_of(all.request_timeout());
+  options.leases.checkpoint_interval = std::chrono::seconds(all.load.lease_checkpoints / kSecond);
+  options.watch_progress_interval = std::chrono::milliseconds(watch_random_.between(100, 5000));
+  // No two processes of a simulation use the same numbers.
+  options.first_sequence = random_.next() >> 1U;
+  options.supported_version = all.command_version;
+  return options;
+}
+
+void Node::on_started(Stages stages) {
+  stages_ = std::move(stages);
+  driver_.emplace(*stages_.driver);
+}
+
+void Node::on_log_event(std::string_view event, const raft::LogFields& fields) {
+  context_.trace.note(context_.queue.now(), "log", self_.value(), 0, 0,
+                      [&] { return raft::log_line(event, fields); });
+  if (event == "snapshot-continued") context_.coverage.hit(CoverageEvent::kSnapshotContinued);
+  if (event == "peer-lost-entries") context_.raft.check_loss(self_, fields.front().value);
+  if (event.starts_with("state-diverged"))
+    context_.verdict.fail("member " + describe(self_) + ": false alarm: " + raft::log_line(event, fields));
+}
+
 void Node::start() {
-  ++incarnation_;
-  input_ = {};
-  missed_ticks_ = 0;
+  clock_.activate();
   paused_until_ = 0;
-  const auto opened = open();
-  if (!survives(opened)) return;
+  if (const auto opened = open(); !opened) failure_ = opened.error();
+  if (!survives()) return;
   context_.raft.check_opened_log(self_, log_->initial_state());
   context_.kv.check_state(self_, machine_->applied(), machine_->view());
   check_state_hashes();
@@ -126,28 +147,27 @@ void Node::start() {
     context_.coverage.hit(CoverageEvent::kStateBehindLog);
   opened_before_ = true;
   context_.trace.note(context_.queue.now(), "start", self_.value(), log_->initial_state().last.value(),
-                      machine_->applied().index.value(), [&] { return describe(replica_->status()); });
-  schedule(context_.options.tick, [this] { tick(); });
+                      machine_->applied().index.value(), [&] { return describe(status()); });
+  context_.network.listen(self_);
+  schedule_tick();
 }
 
 void Node::shut_down() {
+  clock_.activate();
   disk_.cut_power(0);
-  applier_.reset();
-  snapshot_worker_.reset();
-  replica_.reset();
-  keeper_.reset();
-  hub_.reset();
-  directory_.reset();
-  keep_alive_requests_.clear();
+  if (running()) context_.coverage.hit(CoverageEvent::kWriteRepeated, server_->status().proposals_repeated);
+  ++incarnation_;  // the clients get no responses
+  streams_.clear();
+  server_.reset();
+  driver_.reset();
   machine_.reset();
   log_.reset();
   disk_.run_background();
   env_.reset();
-  writes_.clear();
-  applies_.clear();
-  jobs_.clear();
-  watches_due_ = step_due_ = writing_ = applying_ = running_jobs_ = background_due_ = receiving_ = false;
-  ++incarnation_;
+  failure_.reset();
+  known_peers_.reset();
+  due_ = {};
+  ++incarnation_;  // nothing that was scheduled meanwhile runs
 }
 
 void Node::stop(const char* how, std::uint64_t kind) {
@@ -160,7 +180,7 @@ void Node::stop(const char* how, std::uint64_t kind) {
 void Node::crash_without_end_of_state() {
   stop("power, without the end of the state", 2);
   disk_.power_on(raft::testing::Loss::kEverything, random_.generator());
-  callbacks_.on_node_stopped(self_);
+  on_stopped_();
 }
 
 Node::DiskCopy Node::copy_disk() const {
@@ -174,7 +194,7 @@ void Node::crash_and_restore(const DiskCopy& copy) {
   disk_.restart_process();
   disk_.restore(copy.files);
   context_.raft.replace_disk(self_);
-  callbacks_.on_node_stopped(self_);
+  on_stopped_();
 }
 
 void Node::take_state_of(const Node& other) {
@@ -208,10 +228,10 @@ void Node::crash(bool power_loss) {
   } else {
     disk_.restart_process();
   }
-  callbacks_.on_node_stopped(self_);
+  on_stopped_();
 }
 
-bool Node::survives(const raft::Result<void>& result) {
+bool Node::survives() {
   disk_.run_background();
   if (disk_.power_is_off()) {
     context_.coverage.hit(CoverageEvent::kCrashInDiskCall);
@@ -219,10 +239,10 @@ bool Node::survives(const raft::Result<void>& result) {
     crash(true);
     return false;
   }
-  if (result) return true;
+  if (!failure_) return true;
   if (!disk_.fault_happened()) {
     context_.verdict.fail("member " + describe(self_) +
-                          ": stopped, although its disk had no fault: " + result.error().text());
+                          ": stopped, although its disk had no fault: " + failure_->text());
   }
   crash(random_.percent(70));
   return false;
@@ -236,128 +256,45 @@ void Node::schedule(Micros delay, std::function<void()> what) {
     if (context_.queue.now() < paused_until_) {
       schedule(paused_until_ - context_.queue.now(), act);
     } else {
+      clock_.activate();
       act();
     }
   });
 }
 
+/// Runs `what` at once, or when the member's pause has ended.
+void Node::when_awake(std::function<void()> what) {
+  if (context_.queue.now() < paused_until_)
+    return schedule(paused_until_ - context_.queue.now(), std::move(what));
+  clock_.activate();
+  what();
+}
+
+/// A process that crashes does not answer the requests that wait in it.
+template <class Done>
+Done Node::unless_stopped(Done done) {
+  return [this, incarnation = incarnation_, answer = std::move(done)](auto result) {
+    if (incarnation == incarnation_) answer(std::move(result));
+  };
+}
+
 void Node::pause(Micros duration) {
   paused_until_ = context_.queue.now() + duration;
-  missed_ticks_ = static_cast<std::uint32_t>(duration / context_.options.tick);
-}
-
-void Node::schedule_step() {
-  if (std::exchange(step_due_, true)) return;
-  schedule(random_.below(kStepDelayMax), [this] {
-    step_due_ = false;
-    step();
-  });
-}
-
-void Node::tick() {
-  schedule(context_.options.tick * clock_permille_ / 1000, [this] { tick(); });
-  ++input_.ticks;
-  proposed_.expire(clock_time());
-  step();
-  tick_leases();
 }
 
 void Node::receive(raft::NodeId from, std::vector<raft::Message> messages) {
   if (!running()) return;
-  // All members report their addresses to each other (libkv/server/membership/peer_url_announcer.h).
-  if (known_peers_ && !known_peers_->contains(from)) directory_->set_reported_urls(from, {"http://reported"});
-  input_.messages.emplace_back(from, std::move(messages));
-  schedule_step();
+  when_awake([this, from, received = std::move(messages)]() mutable {
+    server_->receive(from, std::move(received));
+  });
 }
 
 void Node::disconnected(raft::NodeId peer) {
-  if (!running()) return;
-  input_.disconnected.push_back(peer);
-  schedule_step();
-}
-
-void Node::propose(std::uint64_t number, const kv::Operation& operation,
-                   const std::optional<kv::SessionTag>& session,
-                   const std::optional<kv::Principal>& principal) {
-  const bool has_term = context_.options.commands_have_terms;
-  std::string command = kv::encode_command(self_, number, operation, session, principal,
-                                           has_term ? std::optional<raft::Term>(0) : std::nullopt);
-  const auto deadline = clock_time() + std::chrono::microseconds(context_.options.load.timeout);
-  input_.proposals.push_back(has_term ? proposed_.add(number, std::move(command), deadline)
-                                      : std::make_shared<const std::string>(std::move(command)));
-  schedule_step();
-}
-
-void Node::read(std::uint64_t ticket) {
-  input_.read_tickets.push_back(ticket);
-  schedule_step();
-}
-
-void Node::transfer(std::optional<raft::NodeId> target) {
-  input_.transfer = raft::TransferLeadership{target};
-  schedule_step();
-}
-
-/// Returns the time of this member's clock, which differs from those of the others.
-std::uint64_t Node::wall_time() const {
-  return (kWallTimeAtStart + self_.value() * kClockDifference + context_.queue.now()) / kMillisecond;
-}
-
-void Node::step() {
-  input_.applied = machine_->applied().index;
-  if (const std::uint32_t missed = std::exchange(missed_ticks_, 0); missed > 0) {
-    input_.paused = missed + input_.ticks > kTicksAtOnceMax;
-    input_.ticks = std::min(missed + input_.ticks, kTicksAtOnceMax);
-  }
-  if (input_.ticks > 0) {
-    input_.target =
-        raft::SetMembershipTarget{.target = machine_->membership_target(), .applied = *input_.applied};
-  }
-  if (machine_->command_version() >= kv::kEntryTimeVersion) input_.wall_time = wall_time();
-  const RaftChecks::CoreState before{replica_->status(), replica_->membership(), *input_.applied};
-  auto work = replica_->step(std::exchange(input_, {}));
-  if (!work) {
-    survives(raft::fail(work.error()));
-    return;
-  }
-  if (!survives({})) return;
-  context_.raft.check_step(self_, before, replica_->core());
-  if (before.membership != replica_->membership()) directory_->configured(replica_->membership());
-  check_addresses();
-  const raft::CoreStatus after = replica_->status();
-  proposed_.enter(after.term);
-  context_.trace.note(
-      context_.queue.now(), "step", self_.value(), after.commit.value(), after.last.index.value(), [&] {
-        return describe(after) +
-               (before.membership == replica_->membership() ? "" : " " + describe(replica_->membership()));
-      });
-  update_lease_keeper();
-  carry_out(std::move(*work));
-  if (running() && replica_->has_more_work()) schedule_step();
-}
-
-/// Takes the addresses of the other members from the state, as MembershipManager does.
-void Node::update_peers() {
-  directory_->update({.members = machine_->peers(),
-                      .configuration = machine_->configuration().members,
-                      .removed = machine_->was_removed(self_),
-                      .removed_members = machine_->removed_members()});
-}
-
-/// Checks that a member can reach its whole configuration once it has applied the entries that it knows to be
-/// committed. Otherwise a majority could be running without ever electing a leader.
-void Node::check_addresses() {
-  if (!context_.options.log_stores_commit || !known_peers_) return;
-  if (machine_->applied().index < replica_->status().commit) return;
-  for (const raft::NodeId peer : replica_->membership().peers_of(self_)) {
-    if (known_peers_->contains(peer)) continue;
-    context_.verdict.fail("member " + describe(self_) + ": does not know the address of member " +
-                          describe(peer));
-  }
+  if (running()) when_awake([this, peer] { server_->disconnected(peer); });
 }
 
 void Node::send(raft::NodeId to, std::vector<raft::Message> messages) {
-  if (known_peers_ && !known_peers_->contains(to)) return;
+  if (!running() || (known_peers_ && !known_peers_->contains(to))) return;
   for (const raft::Message& message : messages) {
     context_.raft.check_message(self_, to, message);
     context_.trace.note(context_.queue.now(), "send", self_.value(), to.value(), message.index(),
@@ -366,29 +303,39 @@ void Node::send(raft::NodeId to, std::vector<raft::Message> messages) {
   context_.network.send(self_, to, std::move(messages));
 }
 
-void Node::carry_out(raft::ReplicaWork work) {
-  for (const raft::LostEntries& lost : work.lost_entries) context_.raft.check_loss(self_, lost);
-  for (auto& [to, messages] : work.outgoing) send(to, std::move(messages));
-  if (work.persist) writes_.push_back(std::move(*work.persist));
-  if (work.install) applies_.emplace_back(raft::InstallState{*work.install});
-  if (!work.apply.empty()) applies_.emplace_back(std::move(work.apply));
-  if (work.sync) applies_.emplace_back(raft::SyncState{});
-  for (raft::SnapshotJob& job : work.jobs) {
-    if (std::holds_alternative<raft::OpenSink>(job)) receiving_ = true;
-    if (std::holds_alternative<raft::DropSink>(job)) receiving_ = false;
-    jobs_.push_back(std::move(job));
-  }
-  const raft::Index done = machine_->applied().index;
-  for (raft::ReadyReads& reads : work.reads) {
-    if (reads.index <= done) {
-      answer_reads(reads.tickets);
-    } else {
-      applies_.emplace_back(std::move(reads));
-    }
-  }
-  begin_write();
-  begin_apply();
-  begin_snapshot_jobs();
+bool Node::connected(raft::NodeId peer) const {
+  return (!known_peers_ || known_peers_->contains(peer)) && context_.network.is_connected(self_, peer);
+}
+
+void Node::write(kv::Operation operation, const kv::WriteOptions& options, kv::WriteDone done,
+                 std::optional<std::uint64_t> number) {
+  when_awake([this, options, number, op = std::move(operation), answer = unless_stopped(std::move(done))] {
+    const std::uint64_t sequence = stages_.next_sequence();
+    server_->write(op, answer, options);
+    if (number && stages_.next_sequence() != sequence) context_.kv.record_proposal(*number, sequence);
+  });
+}
+
+void Node::change_members(kv::Operation operation, kv::WriteDone done) {
+  when_awake([this, op = std::move(operation), answer = unless_stopped(std::move(done))] {
+    server_->change_members(op, answer, as_root());
+  });
+}
+
+void Node::replace_lost_member(raft::NodeId lost, std::uint64_t nonce) {
+  when_awake([this, lost, nonce] { server_->replace_lost_member(lost, nonce); });
+}
+
+void Node::read(kv::ReadDone done) {
+  when_awake([this, answer = unless_stopped(std::move(done))] { server_->read(answer); });
+}
+
+void Node::keep_alive(std::int64_t lease, kv::LeaseDone done) {
+  when_awake([this, lease, answer = unless_stopped(std::move(done))] { server_->keep_alive(lease, answer); });
+}
+
+void Node::transfer(std::optional<raft::NodeId> target) {
+  when_awake([this, target] { stages_.driver->transfer_leadership(target); });
 }
 
 std::optional<kv::Principal> Node::principal_of(const std::string& user) const {

@@ -1,82 +1,181 @@
-// The log writer, the apply stage and the snapshot jobs of a member: what the threads of
-// libraft/node/driver.cc do, in virtual time.
+// The threads of a member's driver (libraft/node/driver_stages.h), in virtual time.
 #include <algorithm>
 #include <utility>
 
-#include "libraft/node/log_writer.h"
+#include "libraft/core/describe.h"
 #include "tests/sim/cluster/node.h"
 
 namespace sim {
 namespace {
 
+/// The longest time between an input and the step that handles it.
+constexpr Micros kStepDelayMax = 100;
+/// As in the driver: the time without writes after which the log stores the commit index.
+constexpr Micros kCommitDelay = kSecond;
 constexpr Micros kBackgroundPause = 2 * kMillisecond;
 constexpr Micros kStall = 2 * kSecond;
 
 }  // namespace
 
-/// Combines all waiting writes into one. The data reaches the disk at the beginning or at the end of the time
-/// that the write takes.
-void Node::begin_write() {
-  if (writing_ || writes_.empty()) return;
-  writing_ = true;
-  Micros duration = random_.long_tailed(context_.options.write_typical);
-  if (context_.queue.now() < stalled_until_) duration += kStall + stalled_until_ - context_.queue.now();
-  auto persists = std::make_shared<std::vector<raft::Persist>>(std::exchange(writes_, {}));
-  const std::uint64_t sequence = persists->back().sequence;
-  const bool early = random_.percent(50);
-  schedule(early ? 1 : duration, [this, persists, sequence, rest = early ? duration : 0] {
-    if (!survives(write_log(*log_, *persists))) return;
-    if (rest == 0) return end_write(sequence);
-    schedule(rest, [this, sequence] { end_write(sequence); });
+// The raft thread.
+
+void Node::schedule_step() {
+  if (std::exchange(due_.step, true)) return;
+  schedule(random_.below(kStepDelayMax), [this] {
+    due_.step = false;
+    step();
   });
 }
 
-void Node::end_write(std::uint64_t sequence) {
-  writing_ = false;
-  input_.persisted = sequence;
-  schedule_step();
-  begin_write();
+void Node::schedule_tick() {
+  const std::chrono::nanoseconds limit = driver_->time_to_next_step();
+  if (limit.count() <= 0) return schedule_step();
+  if (std::exchange(due_.tick, true)) return;
+  schedule(clock_.virtual_duration(limit), [this] {
+    due_.tick = false;
+    step();
+  });
 }
 
-raft::Result<void> Node::apply(std::span<const raft::Entry> entries) {
-  if (entries.empty()) return {};
-  machine_->collect(hub_->demand());
-  ASSIGN_OR_RETURN(const std::vector<kv::AppliedCommand> applied, machine_->apply(entries));
-  context_.kv.check_applied(self_, entries, applied);
-  check_state_hashes();
-  publish_changes();
-  context_.trace.note(context_.queue.now(), "apply", self_.value(), entries.back().index.value(),
-                      entries.size(), [&] { return "to " + std::to_string(entries.back().index.value()); });
-  for (const kv::AppliedCommand& one : applied) {
-    if (one.outcome.result && !one.is_retry) handle_lease_outcome(*one.outcome.result);
-  }
-  answer_writes(applied, entries.back().term);
-  const bool members_changed =
-      std::ranges::any_of(
-          entries, [](const raft::Entry& entry) { return entry.type == raft::EntryType::kConfiguration; }) ||
-      std::ranges::any_of(applied, [](const kv::AppliedCommand& one) {
-        return one.outcome.result && std::holds_alternative<kv::MembersResult>(*one.outcome.result);
+void Node::step() {
+  const RaftChecks::CoreState before{status(), membership(), machine_->applied().index};
+  driver_->step();
+  if (!failure_) context_.raft.check_step(self_, before, core());
+  if (!survives()) return;
+  check_addresses();
+  const raft::CoreStatus after = status();
+  context_.trace.note(
+      context_.queue.now(), "step", self_.value(), after.commit.value(), after.last.index.value(), [&] {
+        return describe(after) + (before.membership == membership() ? "" : " " + describe(membership()));
       });
-  if (members_changed) update_peers();
-  return {};
+  if (after.role == raft::RoleName::kLeader && before.status.role != after.role) raise_command_version();
+  begin_write();
+  begin_apply();
+  begin_snapshot_jobs();
+  schedule_tick();
 }
 
-/// The same as Requests::on_applied() in libkv/server/requests/requests.cc.
-void Node::answer_writes(std::span<const kv::AppliedCommand> applied, raft::Term term) {
-  std::vector<const kv::AppliedCommand*> answers;
-  for (const kv::AppliedCommand& one : applied) {
-    if (one.outcome.result == std::unexpected(kv::KvError::kOtherTerm)) {
-      context_.coverage.hit(CoverageEvent::kCommandOfEarlierTerm);
-    } else if (one.origin == self_) {
-      answers.push_back(&one);
+/// The members of a new cluster agree on the version themselves, once all of them run. A cluster that was
+/// founded before the simulation began would have done so, but begins without a log.
+void Node::raise_command_version() {
+  const std::uint32_t version = context_.options.command_version;
+  if (context_.options.founding || machine_->command_version() == version) return;
+  kv::RaiseVersionOp raise{.version = version, .members = {}};
+  for (const kv::MemberInfo& member : machine_->members()) raise.members.push_back(member.id);
+  write(raise, {}, [](const WriteResult&) {});
+}
+
+/// Checks that a member can reach its whole configuration once it has applied the entries that it knows to be
+/// committed. Otherwise a majority could be running without ever electing a leader.
+void Node::check_addresses() {
+  if (!context_.options.log_stores_commit || !known_peers_) return;
+  if (machine_->applied().index < status().commit) return;
+  for (const raft::NodeId peer : membership().peers_of(self_)) {
+    if (known_peers_->contains(peer)) continue;
+    context_.verdict.fail("member " + describe(self_) + ": does not know the address of member " +
+                          describe(peer));
+  }
+}
+
+// The log thread.
+
+Micros Node::draw_duration(Micros typical, const DiskSpeed& speed) {
+  const Micros now = context_.queue.now();
+  const Micros stall = now < speed.stalled_until ? kStall + speed.stalled_until - now : 0;
+  return random_.long_tailed(typical) + speed.delay + stall;
+}
+
+/// The data reaches the disk at the beginning or at the end of the time that the write takes.
+void Node::begin_write() {
+  if (due_.write || !driver_->take_writes()) return;
+  due_.write = true;
+  const Micros duration = draw_duration(context_.options.write_typical, log_speed_);
+  const bool early = random_.percent(50);
+  schedule(early ? 1 : duration, [this, rest = early ? duration : 0] {
+    driver_->write();
+    if (!survives()) return;
+    if (rest == 0) return end_write();
+    schedule(rest, [this] { end_write(); });
+  });
+}
+
+void Node::end_write() {
+  due_.write = false;
+  written_at_ = context_.queue.now();
+  driver_->report_writes();
+  begin_write();
+  store_commit_when_idle();
+}
+
+void Node::store_commit_when_idle() {
+  if (due_.write || std::exchange(due_.commit, true)) return;
+  schedule(written_at_ + kCommitDelay - context_.queue.now(), [this] {
+    due_.commit = false;
+    if (due_.write || context_.queue.now() < written_at_ + kCommitDelay) return store_commit_when_idle();
+    driver_->write();
+    survives();
+  });
+}
+
+// The apply thread.
+
+void Node::begin_apply() {
+  if (due_.apply || !driver_->has_apply_items()) return;
+  due_.apply = true;
+  schedule(draw_duration(context_.options.apply_typical, state_speed_), [this] { end_apply(); });
+}
+
+void Node::end_apply() {
+  driver_->apply();
+  if (!survives()) return;
+  due_.apply = false;
+  if (std::exchange(due_.background, true)) return;
+  schedule(kBackgroundPause, [this] { work_in_background(); });
+}
+
+void Node::work_in_background() {
+  due_.background = false;
+  if (due_.apply) return;
+  const raft::BackgroundWork remaining = driver_->apply();
+  if (!survives() || remaining == raft::BackgroundWork::kNone) return;
+  due_.background = true;
+  schedule(kBackgroundPause, [this] { work_in_background(); });
+}
+
+void Node::on_applied(const kv::AppliedBatch& batch) {
+  disk_.run_background();
+  context_.kv.check_applied(self_, batch.entries, batch.outcomes);
+  check_state_hashes();
+  const std::uint64_t last = batch.entries.back().index.value();
+  context_.trace.note(context_.queue.now(), "apply", self_.value(), last, batch.entries.size(),
+                      [&] { return "to " + std::to_string(last); });
+  for (const kv::AppliedCommand& one : batch.outcomes) {
+    if (one.origin == self_) count_events(one);
+  }
+  if (!streams_.empty()) schedule_watches();
+}
+
+void Node::count_events(const kv::AppliedCommand& applied) {
+  Coverage& coverage = context_.coverage;
+  const auto& result = applied.outcome.result;
+  if (result == std::unexpected(kv::KvError::kOtherTerm)) coverage.hit(CoverageEvent::kCommandOfEarlierTerm);
+  if (!result) return;
+  if (applied.is_retry) coverage.hit(CoverageEvent::kRetryGotFirstResult);
+  if (const auto* revoke = std::get_if<kv::LeaseRevokeResult>(&*result); revoke != nullptr && revoke->expired)
+    coverage.hit(CoverageEvent::kLeaseExpired);
+  if (const auto* checkpoint = std::get_if<kv::LeaseCheckpointResult>(&*result)) {
+    for (const kv::LeaseRemaining& one : checkpoint->leases) {
+      if (one.seconds == 0) coverage.hit(CoverageEvent::kLeaseCheckpointReset);
     }
   }
-  for (const kv::AppliedCommand* one : answers) proposed_.remove(one->sequence);
-  for (raft::SharedBytes& lost : proposed_.applied_entry_of(term)) {
-    context_.coverage.hit(CoverageEvent::kWriteRepeated);
-    input_.proposals.push_back(std::move(lost));
-  }
-  for (const kv::AppliedCommand* one : answers) callbacks_.on_applied(self_, *one);
+}
+
+void Node::on_snapshot_installed() {
+  disk_.run_background();
+  context_.coverage.hit(CoverageEvent::kSnapshotInstalled);
+  context_.kv.check_state(self_, machine_->applied(), machine_->view());
+  check_state_hashes();
+  schedule_watches();
 }
 
 void Node::check_state_hashes() {
@@ -85,101 +184,16 @@ void Node::check_state_hashes() {
   context_.kv.check_state_hashes(self_, {&now, 1});
 }
 
-raft::Result<void> Node::sync() {
-  disk_.run_background();
-  return machine_->sync();
-}
-
-raft::Result<std::unique_ptr<raft::SnapshotSource>> Node::open_snapshot() {
-  return machine_->open_snapshot();
-}
-
-raft::Result<std::unique_ptr<raft::SnapshotSink>> Node::receive_snapshot(
-    const raft::IncomingSnapshot& snapshot) {
-  return machine_->receive_snapshot(snapshot);
-}
-
-raft::Result<raft::BackgroundWork> Node::background_work() {
-  ASSIGN_OR_RETURN(const bool more, machine_->compact_some());
-  if (more) return raft::BackgroundWork::kMore;
-  return machine_->compacting() ? raft::BackgroundWork::kBlocked : raft::BackgroundWork::kNone;
-}
-
-raft::Result<void> Node::install(std::unique_ptr<raft::SnapshotSink> received) {
-  disk_.run_background();
-  RETURN_IF_ERROR(machine_->install(std::move(received)));
-  proposed_.forget_all();
-  receiving_ = false;
-  context_.coverage.hit(CoverageEvent::kSnapshotInstalled);
-  context_.kv.check_state(self_, machine_->applied(), machine_->view());
-  check_state_hashes();
-  hub_->installed(machine_->view().revision(), machine_->view().compacted_revision());
-  schedule_watches();
-  update_peers();
-  return {};
-}
-
-void Node::begin_apply() {
-  if (applying_ || applies_.empty()) return;
-  applying_ = true;
-  schedule(random_.long_tailed(context_.options.apply_typical), [this] { end_apply(); });
-}
-
-void Node::end_apply() {
-  std::vector<raft::ApplyItem> items = std::exchange(applies_, {});
-  if (!survives(applier_->process(items))) return;
-  applying_ = false;
-  applier_->serve_reads();
-  schedule_step();
-  begin_apply();
-  if (std::exchange(background_due_, true)) return;
-  schedule(kBackgroundPause, [this] { compact_in_background(); });
-}
-
-void Node::compact_in_background() {
-  background_due_ = false;
-  if (applying_) return;
-  const auto remaining = background_work();
-  if (!remaining) {
-    survives(raft::fail(remaining.error()));
-    return;
-  }
-  if (!survives({}) || *remaining == raft::BackgroundWork::kNone) return;
-  background_due_ = true;
-  schedule(kBackgroundPause, [this] { compact_in_background(); });
-}
+// The snapshot thread.
 
 void Node::begin_snapshot_jobs() {
-  if (running_jobs_ || jobs_.empty()) return;
-  running_jobs_ = true;
-  schedule(random_.long_tailed(context_.options.apply_typical), [this] { end_snapshot_jobs(); });
-}
-
-void Node::end_snapshot_jobs() {
-  for (raft::SnapshotJob& job : std::exchange(jobs_, {})) {
-    const bool opens_sink = std::holds_alternative<raft::OpenSink>(job);
-    auto result = snapshot_worker_->run(std::move(job));
-    if (!survives({})) return;
-    if (!result) continue;
-    const auto* stored = std::get_if<raft::ChunksStored>(&*result);
-    if (opens_sink && stored != nullptr && stored->next > 0)
-      context_.coverage.hit(CoverageEvent::kSnapshotContinued);
-    if (const auto* failed = std::get_if<raft::JobFailed>(&*result)) {
-      const raft::ErrorCode code = failed->error.code;
-      // The member's own disk has failed, so the member must stop.
-      if (code == raft::ErrorCode::kIo || code == raft::ErrorCode::kNoSpace) {
-        survives(raft::fail(failed->error));
-        return;
-      }
-      if (!failed->sending) receiving_ = false;
-      context_.trace.note(context_.queue.now(), "job", self_.value(), failed->transfer, failed->sending,
-                          [&] { return failed->error.text(); });
-    }
-    input_.snapshots.push_back(std::move(*result));
-  }
-  running_jobs_ = false;
-  schedule_step();
-  begin_snapshot_jobs();
+  if (due_.jobs || !driver_->has_snapshot_jobs()) return;
+  due_.jobs = true;
+  schedule(draw_duration(context_.options.apply_typical, state_speed_), [this] {
+    due_.jobs = false;
+    driver_->run_snapshot_jobs();
+    survives();
+  });
 }
 
 }  // namespace sim

@@ -1,72 +1,67 @@
-// The watches of a member, as in libkv/server/watch_service.cc, in virtual time.
-#include <optional>
+// The threads that serve the watches of a member (libkv/server/watch_service.h), in virtual time.
 #include <utility>
 
+#include "libraft/base/check.h"
 #include "tests/sim/cluster/node.h"
 
 namespace sim {
 namespace {
 
 constexpr Micros kWatchTick = 50 * kMillisecond;
-/// The number of history slices to send before new changes are handled.
-constexpr int kSlicesAtOnce = 4;
 
 }  // namespace
 
-/// Opens the watches with the smallest possible limits, so that they fall behind often.
-void Node::open_watches() {
-  kv::HubOptions options;
-  options.limits.stream_bytes_max = options.limits.stream_bytes_min = watch_random_.between(50, 2000);
-  options.limits.recent_bytes_max = watch_random_.below(4000);
-  options.limits.history_bytes_max = options.limits.recent_bytes_max;
-  options.limits.slice_revisions_max = watch_random_.between(1, 20);
-  options.limits.slice_bytes_max = watch_random_.between(1, 2000);
-  options.progress_interval = std::chrono::milliseconds(watch_random_.between(100, 5000));
-  options.election_timeout = std::chrono::milliseconds(context_.options.election_timeout() / kMillisecond);
-  options.seed = watch_random_.next();
-  const kv::ReadView view = machine_->view();
-  hub_.emplace(options, view.revision(), view.compacted_revision());
-  schedule(kWatchTick, [this] { tick_watches(); });
+/// The smallest possible limits, so that watches fall behind often.
+kv::WatchLimits Node::watch_limits() {
+  kv::WatchLimits limits;
+  limits.stream_bytes_max = limits.stream_bytes_min = watch_random_.between(50, 2000);
+  limits.recent_bytes_max = watch_random_.below(4000);
+  limits.history_bytes_max = limits.recent_bytes_max;
+  limits.slice_revisions_max = watch_random_.between(1, 20);
+  limits.slice_bytes_max = watch_random_.between(1, 2000);
+  return limits;
 }
 
-void Node::publish_changes() {
-  const kv::ReadView view = machine_->view();
-  hub_->applied({.revision = view.revision(),
-                 .compacted = view.compacted_revision(),
-                 .collected = machine_->take_changes()});
+void Node::open_watch(std::uint64_t stream, std::shared_ptr<kv::WatchSink> sink,
+                      const kv::WatchStreamOptions& options, kv::WatchRequest watch) {
+  streams_[stream] = server_->watches().open(std::move(sink), options);
+  const bool is_accepted = streams_[stream]->create(std::move(watch));
+  RAFT_CHECK(is_accepted);
+  schedule_watches();
+}
+
+void Node::request_watch_progress(std::uint64_t stream) {
+  if (streams_.at(stream)->request_progress()) schedule_watches();
+}
+
+void Node::close_watch(std::uint64_t stream) {
+  streams_.erase(stream);
   schedule_watches();
 }
 
 void Node::schedule_watches() {
-  if (std::exchange(watches_due_, true)) return;
-  schedule(watch_random_.long_tailed(kMillisecond), [this] { process_watches(); });
+  if (std::exchange(due_.watches, true)) return;
+  schedule(watch_random_.long_tailed(kMillisecond), [this] {
+    due_.watches = false;
+    process_watches();
+  });
 }
 
 void Node::process_watches() {
-  watches_due_ = false;
-  bool more = true;
-  for (int slices = 0; more && slices < kSlicesAtOnce; ++slices) more = hub_->sync_watchers();
-  if (const auto op = hub_->take_read()) {
+  if (stages_.watches->send_events()) schedule_watches();
+  if (stages_.watches->wants_history() && !std::exchange(due_.watch_history, true)) {
     context_.coverage.hit(CoverageEvent::kWatchReadFromDisk);
-    schedule(watch_random_.long_tailed(5 * kMillisecond), [this, op = *op] { read_watch_history(op); });
+    schedule(watch_random_.long_tailed(5 * kMillisecond), [this] {
+      due_.watch_history = false;
+      stages_.watches->read_history();
+      if (survives()) schedule_watches();
+    });
   }
-  if (more) schedule_watches();
-}
-
-void Node::read_watch_history(const kv::ChangesOp& op) {
-  std::optional<kv::ReadView> view = machine_->view();
-  kv::HistoryRead read = view->changes(op);
-  const std::int64_t compacted = view->compacted_revision();
-  view.reset();  // a view keeps the state open, but a crash must be able to close it
-  if (!survives({})) return;
-  hub_->complete_read(std::move(read), compacted);
-  schedule_watches();
-}
-
-void Node::tick_watches() {
-  hub_->tick(clock_time(), replica_->status().leader.has_value());
-  schedule_watches();
-  schedule(kWatchTick, [this] { tick_watches(); });
+  if (streams_.empty() || std::exchange(due_.watch_tick, true)) return;
+  schedule(kWatchTick, [this] {
+    due_.watch_tick = false;
+    process_watches();
+  });
 }
 
 }  // namespace sim

@@ -9,8 +9,6 @@ namespace sim {
 namespace {
 
 constexpr std::uint64_t kSessionRandomStream = 5;
-/// Numbers of commands start here, so that they differ from those of the other clients and of the members.
-constexpr std::uint64_t kFirstSessionNumber = 1ULL << 52U;
 constexpr std::uint32_t kDoublingsMax = 6;
 
 /// The result of the write will never be known, and further attempts are useless.
@@ -35,8 +33,7 @@ SessionClients::SessionClients(const SimContext& context, std::function<Node*(Ra
     : context_(context),
       choose_(std::move(choose)),
       random_(context.options.seed, kSessionRandomStream),
-      clients_(context.options.load.session_clients),
-      next_(kFirstSessionNumber) {}
+      clients_(context.options.load.session_clients) {}
 
 void SessionClients::start() {
   for (std::size_t i = 0; i < clients_.size(); ++i)
@@ -96,25 +93,17 @@ kv::Operation SessionClients::draw(const Client& client) {
 
 void SessionClients::send(std::size_t client, Node& node) {
   const Client& mine = clients_[client];
-  const std::uint64_t number = next_++;
-  attempts_[number] = {.client = client, .session = mine.session, .sequence = mine.sequence};
   const kv::SessionTag tag{.session = mine.session,
                            .sequence = mine.sequence,
                            .acknowledged = random_.percent(50) ? mine.sequence - 1 : 0};
-  context_.trace.note(context_.queue.now(), "session", node.self().value(), number, client,
+  context_.trace.note(context_.queue.now(), "session", node.self().value(), mine.sequence, client,
                       [&] { return "#" + std::to_string(mine.sequence) + " " + kv::describe(*mine.write); });
-  node.propose(number, *mine.write, tag, node.principal_of("root"));
-}
-
-void SessionClients::on_applied(const kv::AppliedCommand& applied) {
-  const auto found = attempts_.find(applied.sequence);
-  if (found == attempts_.end()) return;
-  const Attempt attempt = found->second;
-  attempts_.erase(found);
-  if (applied.is_retry && applied.outcome.result) context_.coverage.hit(CoverageEvent::kRetryGotFirstResult);
-  const Client& client = clients_[attempt.client];
-  const bool waits = client.write && client.session == attempt.session && client.sequence == attempt.sequence;
-  if (waits) handle_result(attempt.client, applied.outcome);
+  node.write(*mine.write, {.session = tag, .principal = node.principal_of("root")},
+             [this, client, tag](const WriteResult& result) {
+               const Client& now = clients_[client];
+               const bool waits = now.write && now.session == tag.session && now.sequence == tag.sequence;
+               if (result && waits) handle_result(client, *result);
+             });
 }
 
 void SessionClients::handle_result(std::size_t client, const kv::Outcome& outcome) {

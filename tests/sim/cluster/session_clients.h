@@ -5,7 +5,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -22,8 +21,6 @@ class SessionClients {
 
   void start();
   void stop() { stopped_ = true; }
-  /// Called when a member has applied a command that was proposed to it.
-  void on_applied(const kv::AppliedCommand& applied);
 
  private:
   /// Each client has a key that no other client writes, and knows its version.
@@ -35,11 +32,6 @@ class SessionClients {
     std::string key;
     std::int64_t version = 0;       // version of the key before the current write
     std::uint32_t writes_left = 0;  // number of writes until a new session is opened
-  };
-  struct Attempt {
-    std::size_t client = 0;
-    kv::SessionId session;
-    std::uint64_t sequence = 0;
   };
 
   void schedule_next(std::size_t client, Micros typical);
@@ -56,8 +48,6 @@ class SessionClients {
   const std::function<Node*(Random&)> choose_;
   Random random_;
   std::vector<Client> clients_;
-  std::map<std::uint64_t, Attempt> attempts_;
-  std::uint64_t next_;
   std::uint64_t keys_ = 0;
   bool stopped_ = false;
 };

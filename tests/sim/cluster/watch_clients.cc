@@ -54,7 +54,7 @@ class WatchClients::Client {
   WatchChecks checks;
   std::shared_ptr<WatchConnection> connection;  // shared with the hub; null: not connected
   raft::NodeId member;
-  kv::Hub::StreamId stream = 0;
+  std::uint64_t stream = 0;
   bool slow = false;
 
  private:
@@ -108,29 +108,27 @@ void WatchClients::perform_next(Client& client) {
     client.connection = std::make_shared<WatchConnection>();
     client.member = node->self();
     client.stream = next_stream_++;
-    node->watches().open(client.stream, client.connection, {.needs_leader = random_.percent(20)});
     kv::WatchRequest request = client.request;
     request.start_revision = client.checks.next_revision();
     if (client.checks.next_revision() == 0 && random_.percent(30)) {
       request.start_revision = 1;
       client.checks.start_at(1);
     }
-    node->watches().create(client.stream, std::move(request));
-    node->schedule_watches();
+    node->open_watch(client.stream, client.connection, {.needs_leader = random_.percent(20)},
+                     std::move(request));
     return;
   }
   client.read(catching_up_ ? SIZE_MAX : random_.between(1, 20));
   Node* const node = find_(client.member);
-  if (client.connection == nullptr || node == nullptr || !node->running()) return;
+  if (node == nullptr || !node->running()) return;
   // Some clients change to another member even after catch_up(), because a disconnected member never sends
   // all events.
-  if (random_.percent(catching_up_ ? 10 : 2)) {
-    node->watches().close(client.stream);
+  if (client.connection == nullptr || random_.percent(catching_up_ ? 10 : 2)) {
+    node->close_watch(client.stream);
     client.connection = nullptr;
   } else if (catching_up_ || random_.percent(30)) {
-    node->watches().request_progress(client.stream);
+    node->request_watch_progress(client.stream);
   }
-  node->schedule_watches();
 }
 
 void WatchClients::on_node_stopped(raft::NodeId member) {

@@ -88,6 +88,8 @@ std::string_view name(CoverageEvent what) {
       return "members removed";
     case CoverageEvent::kMemberPromoted:
       return "promotions requested";
+    case CoverageEvent::kChangeRefused:
+      return "changes of members refused as unsafe";
     case CoverageEvent::kJointConfiguration:
       return "joint configurations";
     case CoverageEvent::kLeaderCrashInJoint:

@@ -52,6 +52,7 @@ enum class CoverageEvent : std::uint8_t {
   kMemberAdded,
   kMemberRemoved,
   kMemberPromoted,
+  kChangeRefused,
   kJointConfiguration,
   kLeaderCrashInJoint,
   kRemovedLeader,
@@ -85,7 +86,7 @@ struct Coverage {
   std::uint64_t entries = 0;
   std::uint64_t virtual_micros = 0;
 
-  void hit(CoverageEvent what) { ++counts[static_cast<std::size_t>(what)]; }
+  void hit(CoverageEvent what, std::uint64_t times = 1) { counts[static_cast<std::size_t>(what)] += times; }
   [[nodiscard]] std::uint64_t count_of(CoverageEvent what) const {
     return counts[static_cast<std::size_t>(what)];
   }

@@ -143,11 +143,12 @@ SimOptions options_of_seed(std::uint64_t seed) {
   options.load.watch_think_time = random.between(10, 400) * kMillisecond;
   if (random.percent(35)) options.load.auth_clients = narrow(random.between(1, 4));
   options.load.auth_think_time = random.between(50, 600) * kMillisecond;
-  options.commands_have_terms = random.percent(85);
+  const bool has_old_commands = !random.percent(85);
   if (random.percent(20)) draw_snapshot_speed(options, random);
   if (random.percent(30)) options.faults.forgotten_writes = random.between(3, 15) * kSecond;
   if (random.percent(15)) options.faults.fetched_state = random.between(5, 20) * kSecond;
   draw_first_starts(options, random);
+  if (has_old_commands && options.faults.emptied_disk == 0) options.command_version = kv::kTermVersion - 1;
   return options;
 }
 
@@ -176,7 +177,7 @@ std::string describe(const SimOptions& o) {
       << " snapshot_bytes_per_second=" << o.network.snapshot_bytes_per_second << "\n"
       << "load: clients=" << o.load.clients << " keys=" << o.load.keys
       << " value_bytes=" << o.load.value_bytes << " think_us=" << o.load.think_time
-      << " timeout_us=" << o.load.timeout << " commands_have_terms=" << o.commands_have_terms
+      << " timeout_us=" << o.load.timeout << " command_version=" << o.command_version
       << " compact_history=" << o.load.compact_history << " lease_holders=" << o.load.lease_holders
       << " lease_think_us=" << o.load.lease_think_time << " lease_checkpoints_us=" << o.load.lease_checkpoints
       << " watchers=" << o.load.watchers << " watch_think_us=" << o.load.watch_think_time

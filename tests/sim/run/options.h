@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 
+#include "libkv/machine/command_version.h"
 #include "libkv/session/session_limits.h"
 #include "libraft/node/options.h"
 #include "tests/sim/cluster/event_queue.h"
@@ -71,14 +72,16 @@ struct SimOptions {
   bool restored = false;
   Micros tick = 50 * kMillisecond;
   raft::ReplicaOptions replica;
-  bool commands_have_terms = true;  ///< lost writes are proposed again, as from command version 4 on
-  bool priorities = false;          ///< members have different election priorities (their id modulo 3)
+  /// The newest one that the members support. Before version 4, lost writes are not proposed again.
+  std::uint32_t command_version = kv::kSupportedVersion;
+  bool priorities = false;  ///< members have different election priorities (their id modulo 3)
   kv::SessionLimits sessions;
   std::size_t wal_file_bytes = 64U << 10U;
   bool log_stores_commit = true;  ///< false: as before an upgrade of kvd is confirmed
   Micros write_typical = 2 * kMillisecond;
   Micros apply_typical = 200;
   Micros election_timeout() const { return tick * replica.core.election_ticks; }
+  Micros request_timeout() const { return (5 * kSecond) + (2 * election_timeout()); }  ///< as in kvd
   NetworkOptions network;
   LoadOptions load;
   FaultOptions faults;

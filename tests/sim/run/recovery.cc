@@ -34,6 +34,8 @@ class Recovery {
     for (const NodeId id : restored_) {
       if (!serves(id, limit)) return fail("member " + describe(id) + " does not serve a write and a read");
     }
+    if (!cluster_.run_until(kCatchUp, [this] { return have_leases_ended(); }))
+      return fail("a lease that nobody renews does not end");
     if (!cluster_.run_until(kCatchUp, [this] { return have_converged(); }))
       return fail("the members do not converge");
     compare_states();
@@ -117,6 +119,11 @@ class Recovery {
       written = written || done;
     }
     return false;
+  }
+
+  bool have_leases_ended() {
+    const Node* lead = leader();
+    return lead != nullptr && lead->machine().leases().table().list().empty();
   }
 
   bool have_converged() {

@@ -40,6 +40,7 @@ TEST(Bugs, B74MembersThatInstalledASnapshotDenyTheSameRequests) {
           auth.propose(leader, operation, leader.principal_of("root"));
           s.put_to_leader();
         };
+        s.put_to_leader();
         auth.enable_auth(s.leader());
         s.put_to_leader();
         as_root(kv::UserAddOp{.name = "u", .password_hash = "h"});

@@ -31,6 +31,7 @@ TEST(Requests, AFollowerServesReadsAfterManyLostResponses) {
 TEST(Requests, WritesAtAFollowerSurviveTheLossOfTheLeader) {
   for_seeds(3, [](Scenario& s) {
     s.put_to_leader();
+    s.await_same_state();  // all members know that commands can have terms
     Cluster& cluster = s.cluster();
     Node& follower = s.follower();
     s.crash(s.leader());

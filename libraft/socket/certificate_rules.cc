@@ -1,14 +1,17 @@
 #include "libraft/socket/certificate_rules.h"
 
 #include <openssl/bio.h>
+#include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 #include <openssl/x509_vfy.h>
 #include <openssl/x509v3.h>
 
 #include <algorithm>
+#include <cctype>
 #include <memory>
 #include <new>
+#include <string_view>
 #include <vector>
 
 #include "libraft/socket/certificate_files.h"
@@ -21,6 +24,56 @@ constexpr std::size_t kSubjectBytesMax = 256;
 /// OpenSSL's functions do not change a certificate, but their parameters are not const.
 X509* mutable_x509(const X509* certificate) {
   return const_cast<X509*>(certificate);
+}
+
+/// `pattern` may begin with "*.", which stands for exactly one label.
+bool matches_name(std::string_view pattern, std::string_view host) {
+  const auto lower = [](char c) { return std::tolower(static_cast<unsigned char>(c)); };
+  if (std::ranges::equal(pattern, host, {}, lower, lower)) return true;
+  if (host.ends_with('.')) host.remove_suffix(1);
+  if (const auto dot = host.find('.');
+      pattern.starts_with("*.") && dot != 0 && dot != std::string_view::npos) {
+    pattern.remove_prefix(1);
+    host.remove_prefix(dot);
+  }
+  return std::ranges::equal(pattern, host, {}, lower, lower);
+}
+
+bool is_sent_by_peer(const X509_STORE_CTX* verification, const X509* certificate) {
+  const STACK_OF(X509)* const sent = X509_STORE_CTX_get0_untrusted(verification);
+  for (int i = 0; i < sk_X509_num(sent); ++i) {
+    if (sk_X509_value(sent, i) == certificate) return true;
+  }
+  return false;
+}
+
+/// OpenSSL chooses an issuer by its name and identifiers, and tries no other. But while an authority is being
+/// replaced, there are two with the same name, and a renewed one has another serial number. So the signature
+/// decides between trusted authorities. Not between those of the other side, which could send hundreds.
+int is_issuer(X509_STORE_CTX* verification, X509* certificate, X509* issuer) {
+  const bool fits = X509_check_issued(issuer, certificate) == X509_V_OK;
+  const bool has_key_ids =
+      X509_get0_authority_key_id(certificate) != nullptr && X509_get0_subject_key_id(issuer) != nullptr;
+  if ((fits && has_key_ids) || certificate == issuer || is_sent_by_peer(verification, issuer))
+    return fits ? 1 : 0;
+  if (X509_NAME_cmp(X509_get_issuer_name(certificate), X509_get_subject_name(issuer)) != 0) return 0;
+  ERR_set_mark();
+  const bool has_signed = X509_verify(certificate, X509_get0_pubkey(issuer)) == 1;
+  ERR_pop_to_mark();
+  return has_signed ? 1 : 0;
+}
+
+/// Checks the purposes in a verified chain as Go does: each extended key usage must permit `usage`, and the
+/// other key usages of the first certificate do not matter. Returns an error code of OpenSSL.
+int check_purposes(const STACK_OF(X509) * chain, std::uint32_t usage) {
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    X509* const certificate = sk_X509_value(chain, i);
+    if ((X509_get_extended_key_usage(certificate) & (usage | XKU_ANYEKU)) == 0)
+      return X509_V_ERR_INVALID_PURPOSE;
+    if (i > 0 && (X509_get_extension_flags(certificate) & (EXFLAG_CA | EXFLAG_V1)) == 0)
+      return X509_V_ERR_INVALID_CA;
+  }
+  return X509_V_OK;
 }
 
 /// Belongs to an SSL_CTX, and is freed together with it.
@@ -67,9 +120,13 @@ int reason_index() {
   return index;
 }
 
+const SSL* connection_of(const X509_STORE_CTX* verification) {
+  return static_cast<const SSL*>(
+      X509_STORE_CTX_get_ex_data(verification, SSL_get_ex_data_X509_STORE_CTX_idx()));
+}
+
 void record_reason(X509_STORE_CTX* verification) {
-  const auto* const connection =
-      static_cast<const SSL*>(X509_STORE_CTX_get_ex_data(verification, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  const SSL* const connection = connection_of(verification);
   auto* const reason = static_cast<std::string*>(SSL_get_ex_data(connection, reason_index()));
   const X509* const certificate = X509_STORE_CTX_get0_cert(verification);
   if (reason == nullptr || certificate == nullptr) return;
@@ -79,12 +136,24 @@ void record_reason(X509_STORE_CTX* verification) {
                                                           : X509_verify_cert_error_string(error));
 }
 
-/// Called by OpenSSL instead of X509_verify_cert().
+/// Called by OpenSSL instead of X509_verify_cert(). Every trusted certificate ends a chain, also that of an
+/// intermediate authority or of the other side itself. Purposes and host names are checked here.
 int verify(X509_STORE_CTX* verification, void* rules) {
+  X509_VERIFY_PARAM* const parameters = X509_STORE_CTX_get0_param(verification);
+  const char* const expected = X509_VERIFY_PARAM_get0_host(parameters, 0);
+  const std::string host = expected == nullptr ? "" : expected;
+  X509_VERIFY_PARAM_set1_host(parameters, nullptr, 0);
+  X509_VERIFY_PARAM_set_hostflags(parameters, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);  // for name constraints
+  X509_VERIFY_PARAM_set_flags(parameters, X509_V_FLAG_PARTIAL_CHAIN);
+  X509_VERIFY_PARAM_set_purpose(parameters, X509_PURPOSE_ANY);
   int outcome = X509_verify_cert(verification);
   if (outcome > 0) {
-    const int error =
-        static_cast<const CertificateRules*>(rules)->check(X509_STORE_CTX_get0_chain(verification));
+    const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(verification);
+    int error = check_purposes(
+        chain, SSL_is_server(connection_of(verification)) == 1 ? XKU_SSL_CLIENT : XKU_SSL_SERVER);
+    if (!host.empty() && !is_valid_for_host(sk_X509_value(chain, 0), host))
+      error = X509_V_ERR_HOSTNAME_MISMATCH;
+    if (error == X509_V_OK) error = static_cast<const CertificateRules*>(rules)->check(chain);
     if (error != X509_V_OK) {
       X509_STORE_CTX_set_error(verification, error);
       outcome = 0;
@@ -104,6 +173,7 @@ Result<void> add_certificate_rules(SSL_CTX* context, const TlsOptions& options) 
   rules->common_names = options.allowed_common_names;
   rules->hosts = options.allowed_hosts;
   if (SSL_CTX_set_ex_data(context, rules_index(), rules.get()) != 1) throw std::bad_alloc();
+  X509_STORE_set_check_issued(SSL_CTX_get_cert_store(context), is_issuer);
   SSL_CTX_set_cert_verify_callback(context, verify, rules.release());
   return {};
 }
@@ -114,11 +184,24 @@ void record_refused_certificate(SSL* connection, std::string& reason) {
 
 bool is_valid_for_host(const X509* certificate, const std::string& host) {
   constexpr int kNotAnAddress = -2;
-  constexpr unsigned kFlags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
-  X509* const checked = mutable_x509(certificate);
-  const int as_address = X509_check_ip_asc(checked, host.c_str(), 0);
+  const bool in_brackets = host.starts_with('[') && host.ends_with(']');
+  const std::string address = in_brackets ? host.substr(1, host.size() - 2) : host;
+  const int as_address = X509_check_ip_asc(mutable_x509(certificate), address.c_str(), 0);
   if (as_address != kNotAnAddress) return as_address == 1;
-  return X509_check_host(checked, host.data(), host.size(), kFlags, nullptr) == 1;
+  // X509_check_host() would refuse "*.svc" and underscores, and take ".example.com" for all its subdomains.
+  const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> names(
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)),
+      GENERAL_NAMES_free);
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    int type = 0;
+    const void* const value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names.get(), i), &type);
+    if (type != GEN_DNS) continue;
+    const auto* const name = static_cast<const ASN1_STRING*>(value);
+    const std::string_view pattern(reinterpret_cast<const char*>(ASN1_STRING_get0_data(name)),
+                                   static_cast<std::size_t>(ASN1_STRING_length(name)));
+    if (!pattern.empty() && matches_name(pattern, host)) return true;
+  }
+  return false;
 }
 
 std::string common_name_of(const X509* certificate) {

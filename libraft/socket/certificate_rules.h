@@ -1,4 +1,5 @@
-// Decides which certificates of the other side are accepted, besides being signed by a trusted authority.
+// Decides which certificates of the other side are accepted. Where OpenSSL and Go differ, the rules are those
+// of Go, because etcd's users have made their certificates for them.
 #pragma once
 
 #include <string>

@@ -1,5 +1,6 @@
 #include "libraft/socket/tls_context.h"
 
+#include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509_vfy.h>
 #include <sys/stat.h>
@@ -24,6 +25,8 @@ using boost::system::error_code;
 using NativeContext = std::unique_ptr<SSL_CTX, FreeTls>;
 
 constexpr std::chrono::seconds kFileCheckInterval{1};
+/// A longer list is not sent, because Java refuses handshake messages of more than 32 KiB.
+constexpr int kAuthorityNamesBytesMax = 30000;
 
 int openssl_version(TlsVersion version) {
   return version == TlsVersion::kTls12 ? TLS1_2_VERSION : TLS1_3_VERSION;
@@ -75,13 +78,27 @@ Result<void> use_certificate(AsioTlsContext& context, const std::string& cert_fi
   context.use_certificate_chain_file(cert_file, error);
   RETURN_IF_ERROR(check_file(error, cert_file));
   context.use_private_key_file(key_file, AsioTlsContext::pem, error);
-  return check_file(error, key_file);
+  RETURN_IF_ERROR(check_file(error, key_file));
+  // OpenSSL has only compared them if they are of the same type.
+  if (SSL_CTX_check_private_key(context.native_handle()) == 1) return {};
+  ERR_clear_error();
+  return fail(ErrorCode::kInvalidArgument, key_file, "is not the key of the certificate in " + cert_file);
 }
 
 Result<void> trust(AsioTlsContext& context, const std::string& ca_file) {
   error_code error;
   context.load_verify_file(ca_file, error);
   return check_file(error, ca_file);
+}
+
+/// Tells clients which authorities are trusted, so that one with several certificates can choose.
+void name_authorities(SSL_CTX* context, const std::string& ca_file) {
+  STACK_OF(X509_NAME)* const names = SSL_load_client_CA_file(ca_file.c_str());
+  int bytes = 0;
+  for (int i = 0; i < sk_X509_NAME_num(names); ++i)
+    bytes += 2 + i2d_X509_NAME(sk_X509_NAME_value(names, i), nullptr);
+  SSL_CTX_set_client_CA_list(context, names);
+  if (bytes > kAuthorityNamesBytesMax) SSL_CTX_set_client_CA_list(context, nullptr);
 }
 
 /// Returns OpenSSL's part.
@@ -103,6 +120,7 @@ Result<NativeContext> load_server(const TlsOptions& options, const char* protoco
   }
   if (!options.trusted_ca_file.empty()) {
     RETURN_IF_ERROR(trust(context, options.trusted_ca_file));
+    name_authorities(native, options.trusted_ca_file);
     const int required = options.client_cert_auth ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
     SSL_CTX_set_verify(native, SSL_VERIFY_PEER | required, nullptr);
   }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "libkv/api/auth_service.h"
+#include "libkv/auth/user.h"
 
 namespace kv::api {
 namespace {
@@ -21,6 +22,12 @@ void refuse_permission(const Context& context, const CallPtr& call, KvError why)
 bool has_role(const AuthTable& table, const Caller& caller, const std::string& role) {
   const User* const user = caller ? table.find_user(caller->user) : nullptr;
   return user != nullptr && std::ranges::count(user->roles, role) > 0;
+}
+
+/// The role root permits everything, whatever was granted to it.
+std::vector<Permission> effective_permissions(const Role& role) {
+  if (role.name != kRootRole) return role.permissions;
+  return {{.type = PermissionType::kReadWrite, .key = "", .range_end = std::string(1, '\0')}};
 }
 
 }  // namespace
@@ -70,7 +77,7 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthRoleGe
               if (role == nullptr) return refuse(call, status_of(KvError::kRoleNotFound));
               etcdserverpb::AuthRoleGetResponse response;
               fill_header(context.server.origin(), view.revision(), *response.mutable_header());
-              for (const Permission& permission : role->permissions) {
+              for (const Permission& permission : effective_permissions(*role)) {
                 authpb::Permission& added = *response.add_perm();
                 added.set_permtype(static_cast<authpb::Permission::Type>(permission.type));
                 added.set_key(permission.key);

@@ -3,8 +3,22 @@
 #include "libkv/api/methods.h"
 
 namespace kv::api {
+namespace {
 
-MethodCounters::MethodCounters(std::string_view path) : definition_(definition_of(path)) {}
+std::string request_type_of(const std::string& service, const std::string& method) {
+  if (service == "etcdserverpb.Auth") return method.starts_with("Auth") ? method : "Auth" + method;
+  if (method == "Compact") return "Compaction";
+  const bool is_measured = (service == "etcdserverpb.KV" && method != "RangeStream") ||
+                           method == "LeaseGrant" || method == "LeaseRevoke" || method == "Alarm";
+  return is_measured ? method : "";
+}
+
+}  // namespace
+
+MethodCounters::MethodCounters(std::string_view path)
+    : definition_(definition_of(path)),
+      waits_for_clients_(method() == "Lock" || method() == "Campaign"),
+      request_type_(request_type_of(service(), method())) {}
 
 std::string_view MethodCounters::type() const {
   if (definition_.client_streaming()) return definition_.server_streaming() ? "bidi_stream" : "client_stream";

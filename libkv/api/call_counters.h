@@ -30,7 +30,8 @@ class MethodCounters final : public rpc::MethodObserver {
   void sent() override { count(sent_); }
   void handled(rpc::Code code, std::chrono::nanoseconds took) override {
     count(handled_.at(static_cast<std::size_t>(code)));
-    took_.observe(took);
+    if (!waits_for_clients_) took_.observe(took);
+    if (!request_type_.empty()) (code == rpc::Code::kOk ? succeeded_ : failed_).observe(took);
   }
 
   /// The path "/package.Service/Method" in two parts: "package.Service" and "Method".
@@ -47,16 +48,25 @@ class MethodCounters final : public rpc::MethodObserver {
     return handled_.at(static_cast<std::size_t>(code)).load(std::memory_order_relaxed);
   }
   [[nodiscard]] const LatencyHistogram& took() const { return took_; }
+  /// The label `type` of etcd_server_request_duration_seconds; empty if etcd does not measure this method.
+  [[nodiscard]] const std::string& request_type() const { return request_type_; }
+  [[nodiscard]] const LatencyHistogram& requests(bool success) const {
+    return success ? succeeded_ : failed_;
+  }
 
  private:
   static void count(std::atomic<std::uint64_t>& counter) { counter.fetch_add(1, std::memory_order_relaxed); }
 
   const google::protobuf::MethodDescriptor& definition_;
+  const bool waits_for_clients_;  // for a lock or an election, so the duration says nothing about the server
+  const std::string request_type_;
   std::atomic<std::uint64_t> started_ = 0;
   std::atomic<std::uint64_t> received_ = 0;
   std::atomic<std::uint64_t> sent_ = 0;
   std::array<std::atomic<std::uint64_t>, kCodes> handled_{};  // indexed by status code
   LatencyHistogram took_{LatencyHistogram::go_default()};
+  LatencyHistogram succeeded_{LatencyHistogram::doubling(0.001, 14)};
+  LatencyHistogram failed_{LatencyHistogram::doubling(0.001, 14)};
 };
 
 /// Collects the counters of all methods that are registered with the observed servers. A method's time series

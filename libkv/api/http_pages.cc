@@ -9,6 +9,8 @@
 
 #include "libkv/api/errors.h"
 #include "libkv/api/metrics_renderer.h"
+#include "libkv/rpc/http_text.h"
+#include "libraft/base/url.h"
 
 namespace kv::api {
 namespace {
@@ -166,15 +168,28 @@ std::optional<std::string_view> check_in_path(std::string_view path, std::string
   return path.substr(1);
 }
 
+/// Returns whether the header Accept-Encoding lists gzip, without refusing it by a weight of 0.
+bool accepts_gzip(const HttpRequest& request) {
+  const std::string header = rpc::lower_case(rpc::find(request.headers, "accept-encoding").value_or(""));
+  return std::ranges::any_of(raft::split_list(header), [](std::string_view coding) {
+    const std::vector<std::string_view> parts = raft::split_list(coding, ';');
+    return parts[0] == "gzip" &&
+           (parts.size() == 1 || parts[1].find_first_of("123456789") != std::string_view::npos);
+  });
+}
+
 /// Copies the page only when the connection can send it, as a client can have thousands of requests.
 void answer_with_metrics(MetricsRenderer& renderer, const HttpRequest& request, const Answer& answer) {
-  const bool added =
-      renderer.request([exchange = request.exchange, answer](const std::shared_ptr<const std::string>& page) {
-        exchange->post([answer, page] {
-          answer({.content_type = "text/plain; version=0.0.4; charset=utf-8", .body = *page});
-        });
-      });
-  if (!added) answer({.status = 503, .body = "too many requests for this page\n"});
+  const bool gzip = accepts_gzip(request);
+  const auto send = [exchange = request.exchange, answer,
+                     gzip](const std::shared_ptr<const std::string>& page) {
+    exchange->post([answer, page, gzip] {
+      HttpResponse response{.content_type = "text/plain; version=0.0.4; charset=utf-8", .body = *page};
+      if (gzip) response.headers = {{"content-encoding", "gzip"}};
+      answer(std::move(response));
+    });
+  };
+  if (!renderer.request(send, gzip)) answer({.status = 503, .body = "too many requests for this page\n"});
 }
 
 }  // namespace
@@ -202,6 +217,21 @@ rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
     if (path == "/health") return health(context, metrics, query, answer);
     if (path == "/version") return answer(version_page());
     answer_with_metrics(*renderer, request, answer);
+  };
+}
+
+rpc::HttpHandler pages_while_starting() {
+  return [](const HttpRequest& request, const Answer& answer) {
+    const std::string_view target = request.target;
+    const auto question = target.find('?');
+    const std::string_view path = target.substr(0, question);
+    const Query query(question == std::string_view::npos ? "" : target.substr(question + 1));
+    if (check_in_path(path, "/livez")) return answer(checks_page({}, false));
+    if (check_in_path(path, "/readyz"))
+      return answer(checks_page({{"linearizable_read", "this member is starting"}}, false));
+    if (path == "/health")
+      return answer(health_page(query.has("serializable", "true") ? "" : "RAFT NO LEADER"));
+    answer({.status = 503, .body = "this member is starting\n"});
   };
 }
 

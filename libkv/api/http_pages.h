@@ -21,4 +21,7 @@ KV_EXPORT rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
                                       std::function<std::vector<PeerMetrics>()> peers,
                                       Pages pages = Pages::kClient);
 
+/// Creates the handler for a member that waits for others, or opens its data: it is alive, but not ready.
+KV_EXPORT rpc::HttpHandler pages_while_starting();
+
 }  // namespace kv::api

@@ -59,6 +59,18 @@ void add_calls(MetricsPage& page, const CallCounters& calls) {
                number(calls.bytes_sent()));
 }
 
+/// As in etcd, a series begins with its first request.
+void add_requests(MetricsPage& page, const CallCounters& calls) {
+  for (const auto& method : calls.methods()) {
+    for (const bool success : {false, true}) {
+      const LatencyHistogram& took = method->requests(success);
+      if (took.read().sum.count() == 0) continue;
+      page.histogram("etcd_server_request_duration_seconds", "Duration of requests, in seconds.", took,
+                     {{"success", success ? "true" : "false"}, {"type", method->request_type()}});
+    }
+  }
+}
+
 void add_connections(MetricsPage& page, const CallCounters& calls, std::size_t connections_max) {
   page.gauge("kvd_client_connections", "Number of open connections of clients.",
              number(calls.connections_open()));
@@ -316,6 +328,7 @@ class PrometheusMetrics final : public Metrics {
     add_round_trips(page);
     add_certificates(page);
     add_calls(page, calls_);
+    add_requests(page, calls_);
     add_connections(page, calls_, options.connections_max);
     add_clients(page);
     add_versions(page, status, options);

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/rpc/gzip.h"
 #include "libraft/base/thread_name.h"
 
 namespace kv::api {
@@ -29,12 +30,15 @@ MetricsRenderer::~MetricsRenderer() {
 
 void MetricsRenderer::run() {
   raft::set_thread_name("metrics");
-  std::vector<Receive> requests;
+  std::vector<Request> requests;
   while (waiting_.pop_all(requests)) {
     const auto began = Clock::now();
     const auto page = std::make_shared<const std::string>(render_());
+    const auto compressed = std::ranges::any_of(requests, &Request::gzip)
+                                ? std::make_shared<const std::string>(rpc::gzip(*page))
+                                : nullptr;
     const auto took = Clock::now() - began;
-    for (const Receive& receive : requests) receive(page);
+    for (const Request& one : requests) one.receive(one.gzip ? compressed : page);
     requests.clear();
     std::this_thread::sleep_for(std::min<Clock::duration>(kPauseFactor * took, kPauseMax));
   }

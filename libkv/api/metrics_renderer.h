@@ -27,14 +27,21 @@ class MetricsRenderer {
   MetricsRenderer& operator=(const MetricsRenderer&) = delete;
 
   /// Calls `receive` on the thread with a page that was rendered after this call. Requests that wait at the
-  /// same time share it. Returns false if too many are waiting.
-  [[nodiscard]] bool request(Receive receive) { return waiting_.push(std::move(receive)); }
+  /// same time share it. `gzip`: the page is compressed. Returns false if too many are waiting.
+  [[nodiscard]] bool request(Receive receive, bool gzip = false) {
+    return waiting_.push(Request{std::move(receive), gzip});
+  }
 
  private:
+  struct Request {
+    Receive receive;
+    bool gzip = false;
+  };
+
   void run();
 
   const std::function<std::string()> render_;
-  raft::BatchQueue<Receive> waiting_{kPageRequestsMax};
+  raft::BatchQueue<Request> waiting_{kPageRequestsMax};
   std::thread thread_;
 };
 

@@ -23,10 +23,9 @@ constexpr std::int64_t kChunkKeysMax = 1000;
 constexpr std::size_t kChunkBytesSmall = 786432;   // half of the default request size limit
 constexpr std::size_t kChunkBytesLarge = 3145728;  // twice the default request size limit
 
-/// If no order is requested, the sort target is ignored. Range behaves differently.
+/// A sort target without an order is sorted in ascending order.
 bool is_in_key_order(const etcdserverpb::RangeRequest& request) {
-  if (request.sort_order() == etcdserverpb::RangeRequest::NONE) return true;
-  return request.sort_order() == etcdserverpb::RangeRequest::ASCEND &&
+  return request.sort_order() != etcdserverpb::RangeRequest::DESCEND &&
          request.sort_target() == etcdserverpb::RangeRequest::KEY;
 }
 
@@ -107,7 +106,6 @@ void serve_stream(const Context& context, const rpc::CallPtr& call, etcdserverpb
                   SharedState& /*state*/) {
   if (const auto error = validate(request)) return refuse(call, status_of(*error));
   if (auto refusal = unsupported_option(request)) return refuse(call, std::move(*refusal));
-  request.set_sort_target(etcdserverpb::RangeRequest::KEY);
   const bool serializable = request.serializable();
   RangeOp op = to_op(request);
   RangeOp all = op;

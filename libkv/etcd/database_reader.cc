@@ -182,6 +182,8 @@ class EtcdStateSource final : public raft::SnapshotSource {
       if (!authpb::Permission::Type_IsValid(permission.permtype())) {
         return corrupt("bucket authRoles", "a permission has an unknown type");
       }
+      // etcd sorts the empty key after all others, so such a permission permits nothing.
+      if (permission.key().empty()) continue;
       role.permissions.push_back({.type = static_cast<PermissionType>(permission.permtype()),
                                   .key = permission.key(),
                                   .range_end = permission.range_end()});

@@ -16,6 +16,7 @@ int http_status(Code code) {
     case Code::kCancelled:
       return 408;
     case Code::kInvalidArgument:
+    case Code::kFailedPrecondition:
     case Code::kOutOfRange:
       return 400;
     case Code::kDeadlineExceeded:
@@ -31,8 +32,6 @@ int http_status(Code code) {
       return 401;
     case Code::kResourceExhausted:
       return 429;
-    case Code::kFailedPrecondition:
-      return 412;
     case Code::kUnimplemented:
       return 501;
     case Code::kUnavailable:

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <new>
 
 namespace kv::rpc {
 namespace {
@@ -45,6 +46,23 @@ Inflated gunzip(std::string_view compressed, std::size_t bytes_max) {
   }
   inflateEnd(&stream);
   return result;
+}
+
+std::string gzip(std::string_view bytes) {
+  constexpr int kMemoryLevel = 8;  // zlib's default
+  z_stream stream{};
+  if (deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, kGzipWindowBits, kMemoryLevel, Z_DEFAULT_STRATEGY) !=
+      Z_OK)
+    throw std::bad_alloc();
+  std::string compressed(deflateBound(&stream, bytes.size()), '\0');
+  stream.next_in = input_of(bytes);
+  stream.avail_in = static_cast<uInt>(bytes.size());
+  stream.next_out = reinterpret_cast<Bytef*>(compressed.data());
+  stream.avail_out = static_cast<uInt>(compressed.size());
+  deflate(&stream, Z_FINISH);  // cannot fail with this much room
+  compressed.resize(stream.total_out);
+  deflateEnd(&stream);
+  return compressed;
 }
 
 }  // namespace kv::rpc

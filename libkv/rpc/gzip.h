@@ -1,4 +1,4 @@
-// Decompression of gRPC messages that are compressed with gzip.
+// The gzip format, for gRPC messages and HTTP pages.
 #pragma once
 
 #include <cstddef>
@@ -15,5 +15,8 @@ struct Inflated {
 
 /// Decompresses a single gzip member. Stops as soon as the output exceeds `bytes_max`.
 Inflated gunzip(std::string_view compressed, std::size_t bytes_max);
+
+/// Compresses less than 4 GiB, at the fastest level.
+std::string gzip(std::string_view bytes);
 
 }  // namespace kv::rpc

@@ -212,7 +212,7 @@ void Hub::serve_one(Watcher& watcher, const Slice& slice) {
     watcher.matched = {};
     return groups_.move(watcher, WatcherState::kBlocked);
   }
-  if (!watcher.matched.empty()) send_events(watcher, current_);
+  if (!watcher.matched.empty()) send_events(watcher, slice.to);
   watcher.matched = {};  // frees the memory, because a slice of history may contain many events
   watcher.next = slice.to + 1;
   groups_.move(watcher, watcher.next > current_ ? WatcherState::kSynced : WatcherState::kUnsynced);

@@ -39,7 +39,7 @@ OF_ETCD = {
 OF_KVD = {
     "kvd_": "they tell of what only kvd has",
     # etcd 3.4 shows the metrics of peers and of the cluster version only after the first event.
-    "etcd_(cluster_version|network_peer_(sent_failures|round_trip_time)|server_(apply_duration|lease_expired)|network_known_peers)":
+    "etcd_(cluster_version|network_peer_(sent_failures|round_trip_time)|server_(apply_duration|request_duration|lease_expired)|network_known_peers)":
         "newer etcds have them",
 }
 NEWER_METHODS = "(etcdserverpb.KV/RangeStream|etcdserverpb.Auth/AuthStatus|etcdserverpb.Maintenance/Downgrade|v3(lock|election)pb|kvd)"
@@ -99,6 +99,7 @@ NPM = []
 PYTHON_WATCHES = []
 
 AUTH = [
+    Allowed("^etcdctl role get root", "stdout", r"\t\[, <open ended>.*\n", "", "older etcds show no permissions of the role root", etcd=("3.4", "3.5")),
     Allowed(
         "^etcdctl (defrag|endpoint hashkv) --user=alice", "stderr",
         r"(rpc error: code = \w+ desc = )?(auth|etcdserver): permission denied", "DENIED",

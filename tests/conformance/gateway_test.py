@@ -27,7 +27,6 @@ SPACES = re.compile(r'("(?:[^"\\]|\\.)*")|(?<=,) ')
 
 # More differences of version 2 of grpc-gateway.
 GATEWAY_2 = [Allowed(title, "answer", pattern, instead, reason, etcd=("3.5",)) for title, pattern, instead, reason in (
-    ("", r'^412( .* \{"code":9,)', r"400\1", "FailedPrecondition has another status"),
     ("body 'null'", "etcdserver: key is not provided", "WORDS", "kvd takes null for an empty request"),
     ("^(GET|PUT|DELETE) /v3/kv/range", r"(?s)^(405|501) .*Method Not Allowed.*", "NOT ALLOWED", "kvd says it in plain text, with 405"),
     ("^POST /v3/(|nonsense|kv|kv/range/|kv/Range) ", r"(?s)^404 .*Not Found.*", "NOT FOUND", "kvd says it in plain text"),
@@ -53,6 +52,7 @@ ALLOWED = [
     Allowed('"sort_order": 9', "answer", r"(?s)^.*$", "", "3.4 takes no notice of orders that it does not know"),
     Allowed("Zm-_", "answer", r"(?s)^.*$", "", "newer ones read the alphabet for URLs too, 3.4 does not", etcd=("3.4",)),
     Allowed('"YmF"', "answer", r"^(200 |400 .*illegal base64).*", "", "3.4 refuses base64 without padding", etcd=("3.4",)),
+    Allowed("", "answer", r'^412( .*"code":9\})', r"400\1", "newer etcds answer FailedPrecondition with 400", etcd=("3.4",)),
     *GATEWAY_ERRORS,
     *GATEWAY_2,
 ]

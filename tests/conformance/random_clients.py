@@ -135,7 +135,8 @@ class JsonClient:
             status = answer.status
             if self.server.kind == "etcd" and testenv.etcd_is("3.5"):  # see the allowed differences of gateway_test.py
                 read["error"] = read["message"]
-                status = 412 if (status, read["code"]) == (400, 9) else status
+            if self.server.kind == "etcd" and status == 412:  # newer ones than 3.4 answer FailedPrecondition with 400
+                status = 400
             return Response(f"{status} {json.dumps(read, sort_keys=True)}")
         message = json_format.ParseDict(read, response(), ignore_unknown_fields=True)
         make_comparable(message)

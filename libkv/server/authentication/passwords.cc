@@ -49,6 +49,7 @@ std::optional<std::string> hash_password(std::string_view password, int cost) {
 }
 
 bool verify_password(std::string_view password, const std::string& hash) {
+  password = password.substr(0, kPasswordBytesMax);  // etcd 3.4 hashed the beginning of longer ones
   if (hash.empty() || !is_hashable(password)) return false;
   const std::string found = run_crypt(password, hash.c_str());
   return found.size() == hash.size() && CRYPTO_memcmp(found.data(), hash.data(), hash.size()) == 0;

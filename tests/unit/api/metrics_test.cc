@@ -68,6 +68,20 @@ TEST_F(MetricsTest, CallsAreCountedByMethodAndCode) {
   expect_line("etcd_network_client_grpc_sent_bytes_total 9");
 }
 
+TEST_F(MetricsTest, RequestsAreMeasuredUnderTheNamesOfEtcd) {
+  add("/etcdserverpb.KV/Compact").handled(rpc::Code::kOk, milliseconds(3));
+  add("/etcdserverpb.Auth/UserAdd").handled(rpc::Code::kPermissionDenied, milliseconds(3));
+  expect_line(
+      R"(etcd_server_request_duration_seconds_bucket{success="true",type="Compaction",le="0.004"} 1)");
+  expect_line(R"(etcd_server_request_duration_seconds_count{success="false",type="AuthUserAdd"} 1)");
+}
+
+TEST_F(MetricsTest, WaitingForALockIsNoLatency) {
+  add("/v3lockpb.Lock/Lock").handled(rpc::Code::kOk, milliseconds(60000));
+  expect_line(
+      R"(grpc_server_handling_seconds_count{grpc_method="Lock",grpc_service="v3lockpb.Lock",grpc_type="unary"} 0)");
+}
+
 TEST_F(MetricsTest, GaugesHaveTheCurrentValuesOfTheMember) {
   expect_line("etcd_server_has_leader 1");
   expect_line("etcd_server_is_leader 1");

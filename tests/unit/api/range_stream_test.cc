@@ -170,14 +170,11 @@ TEST_F(RangeStream, UnsupportedOptionsAreRefused) {
   EXPECT_EQ(receive(request).size(), 3) << "ascending keys are the default order";
 }
 
-TEST_F(RangeStream, TheSortTargetIsIgnoredWithoutASortOrder) {
-  fill(30);
-  put(name(0), "new");
+TEST_F(RangeStream, ASortTargetWithoutASortOrderIsRefused) {
+  fill(3);
   auto request = all();
   request.set_sort_target(etcdserverpb::RangeRequest::MOD);
-  const Received received = receive(request);
-  EXPECT_EQ(received.size(), 30);
-  EXPECT_EQ(received.chunks[0].kvs(0).key(), name(0));
+  expect_error(request, Code::kUnimplemented, "RangeStream does not support custom sort orders");
 }
 
 TEST_F(RangeStream, ErrorsAreThoseOfRange) {

@@ -130,6 +130,19 @@ TEST_F(EtcdDatabase, SkipsTheMarkOfAnIncreasedRevision) {
   EXPECT_EQ(keys(**again, 0).size(), 1U);
 }
 
+TEST_F(EtcdDatabase, APermissionFromTheEmptyKeyOnPermitsNothing) {
+  const auto with_role = [this](const std::string& role) {
+    bbolt::Buckets changed = buckets(database());
+    changed[std::string(etcd::kRolesBucket)]["r"] = role;
+    return converted(bbolt::write(changed)).value();
+  };
+  const std::string name = "\x0a\x01r";
+  const std::string write_up_to_z = "\x12\x05\x08\x01\x1a\x01z";
+  const std::string write_k = "\x12\x05\x08\x01\x12\x01k";
+  EXPECT_EQ(with_role(name + write_up_to_z + write_k), with_role(name + write_k));
+  EXPECT_NE(with_role(name), with_role(name + write_k));
+}
+
 TEST_F(EtcdDatabase, InvalidEntriesAreRejected) {
   put("a", "1");
   const bbolt::Buckets valid = buckets(database());

@@ -37,8 +37,14 @@ TEST(Passwords, ThatBcryptWouldTruncateAreNotHashed) {
   EXPECT_FALSE(is_hashable(std::string_view("a\0b", 3)));
   const auto hash = hash_password("a", kBcryptCostMin);
   EXPECT_FALSE(verify_password(std::string_view("a\0b", 3), *hash));
-  const auto longest = hash_password(std::string(kPasswordBytesMax, 'x'), kBcryptCostMin);
-  EXPECT_FALSE(verify_password(std::string(kPasswordBytesMax + 1, 'x'), *longest));
+}
+
+// etcd 3.4 accepted such passwords.
+TEST(Passwords, ThatAreTooLongMatchTheHashOfTheirBeginning) {
+  const std::string beginning(kPasswordBytesMax, 'x');
+  const auto hash = hash_password(beginning, kBcryptCostMin);
+  EXPECT_TRUE(verify_password(beginning + "y", *hash));
+  EXPECT_FALSE(verify_password(beginning.substr(1) + "yy", *hash));
 }
 
 TEST(Passwords, DoNotMatchInvalidHashes) {

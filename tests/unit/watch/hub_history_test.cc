@@ -37,7 +37,7 @@ TEST_F(HubTest, OlderEventsAreReadFromDiskInSlices) {
   settle();
   EXPECT_EQ(hub().counts().behind, 0U);
   put("a");
-  EXPECT_EQ(sink->calls, (Calls{"created 0 at 6", "events 0 at 6: +a@2 +a@3", "events 0 at 6: +a@4 +a@5",
+  EXPECT_EQ(sink->calls, (Calls{"created 0 at 6", "events 0 at 3: +a@2 +a@3", "events 0 at 5: +a@4 +a@5",
                                 "events 0 at 6: +a@6", "events 0 at 7: +a@7"}));
 }
 
@@ -86,7 +86,7 @@ TEST_F(HubTest, BatchThatWasNotCollectedIsReadFromDisk) {
   put("a", Collect::kNothing);
   put("a");
   settle();
-  EXPECT_EQ(sink->calls, (Calls{"created 0 at 1", "events 0 at 3: +a@2", "events 0 at 3: +a@3"}));
+  EXPECT_EQ(sink->calls, (Calls{"created 0 at 1", "events 0 at 2: +a@2", "events 0 at 3: +a@3"}));
   EXPECT_EQ(hub().counts().encoded, 2U) << "revisions in memory are not read again";
 }
 

@@ -46,6 +46,15 @@ constexpr const char* kFirstStart = "/first-start";
 /// Contains what is appended to the names of the parts.
 constexpr const char* kSetAside = "/set-aside";
 
+constexpr const char* kEtcdMember = "/member";
+constexpr const char* kEtcdStates = "/member/snap";
+constexpr const char* kEtcdDatabase = "/member/snap/db";
+constexpr const char* kEtcdLog = "/member/wal";
+constexpr const char* kEtcdSegment = "/member/wal/0000000000000000-0000000000000000.wal";
+/// Is recognised by its content, which therefore must never change.
+constexpr std::string_view kPlaceholder =
+    "This is a data directory of kvd. This file keeps etcd from starting here with an empty store.\n";
+
 std::string real_path(const std::string& path) {
   std::error_code ignored;
   return std::filesystem::canonical(path, ignored).string();
@@ -155,8 +164,38 @@ raft::Result<void> DataDirectory::check_unchanged(const Identity& identity) cons
 
 DataDirectory::State DataDirectory::state() const {
   if (exists(identity_file())) return exists(states()) ? State::kInUse : State::kClaimed;
-  const DataDirectory etcd(root_ + "/member");
-  return exists(etcd.states()) || exists(etcd.log()) ? State::kOfEtcd : State::kEmpty;
+  const bool of_etcd = (exists(root_ + kEtcdStates) || exists(root_ + kEtcdLog)) && !has_placeholder();
+  return of_etcd ? State::kOfEtcd : State::kEmpty;
+}
+
+bool DataDirectory::has_placeholder() const {
+  const std::string path = root_ + kEtcdDatabase;
+  std::uint64_t size = 0;  // a database is too large to be read
+  return files().GetFileSize(path, &size).ok() && size == kPlaceholder.size() && read(path) == kPlaceholder;
+}
+
+bool DataDirectory::has_etcd_database() const {
+  return files().FileExists(root_ + kEtcdDatabase) && !has_placeholder();
+}
+
+raft::Result<std::string> DataDirectory::lock_out_etcd() const {
+  std::string renamed;
+  if (disk_ != nullptr) return renamed;  // etcd only sees the machine's files
+  // --wal-dir may name the place of etcd's log.
+  const bool contains_log = (real_path(log_) + "/").starts_with(real_path(root_) + kEtcdMember + "/");
+  if (has_etcd_database()) {
+    for (int number = 1; renamed.empty() || exists(renamed); ++number)
+      renamed = root_ + "/member.of-etcd-" + std::to_string(number);
+    RETURN_IF_ERROR(raft::rename_durably(root_ + (contains_log ? kEtcdStates : kEtcdMember), renamed));
+  }
+  const auto create = [this](const char* directory, const char* file) -> raft::Result<void> {
+    if (exists(root_ + file)) return {};
+    RETURN_IF_ERROR(raft::create_directories_durably(root_ + directory));
+    return write(root_ + file, kPlaceholder);
+  };
+  RETURN_IF_ERROR(create(kEtcdStates, kEtcdDatabase));
+  if (!contains_log) RETURN_IF_ERROR(create(kEtcdLog, kEtcdSegment));
+  return renamed;
 }
 
 bool DataDirectory::has_log() const {
@@ -164,6 +203,8 @@ bool DataDirectory::has_log() const {
 }
 
 raft::Result<void> DataDirectory::prepare() const {
+  if (state() == State::kOfEtcd)
+    return fail(ErrorCode::kMismatch, root_, "contains data of etcd; convert it with kvsnap restore");
   if (!exists(identity_file()) && (exists(DataDirectory(root_).log()) || exists(states()))) {
     return fail(ErrorCode::kMismatch, root_,
                 "contains a log or a state but no identity file, so it was not created by kvd");
@@ -218,6 +259,12 @@ raft::Result<void> DataDirectory::order_set_aside() const {
 raft::Result<void> DataDirectory::set_aside_if_ordered() const {
   const auto suffix = read(root_ + kSetAside);
   if (!suffix) return {};
+  if (has_placeholder()) {
+    // Without an identity file, older versions would take the placeholders for data of etcd.
+    std::error_code ignored;
+    for (const char* part : {kEtcdSegment, kEtcdLog}) std::filesystem::remove(root_ + part, ignored);
+    std::filesystem::remove_all(root_ + kEtcdStates, ignored);
+  }
   for (const std::string& part : {real_path(log_), states(), resync_file(), identity_file()}) {
     if (!part.empty() && exists(part)) RETURN_IF_ERROR(raft::rename_durably(part, part + *suffix));
   }

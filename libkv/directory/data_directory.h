@@ -55,15 +55,21 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] State state() const;
   [[nodiscard]] bool is_in_use() const { return state() == State::kInUse; }
   [[nodiscard]] bool has_log() const;
+  /// Returns whether there is a database of etcd, and not just the placeholder of lock_out_etcd().
+  [[nodiscard]] bool has_etcd_database() const;
   /// Returns kNotFound if the identity file cannot be opened, and kMismatch if its format is not supported.
   raft::Result<Identity> identity() const;
 
   /// Creates the directory (mode 0700) if it does not exist. Returns kMismatch if it contains data without an
-  /// identity file.
+  /// identity file, including that of etcd.
   raft::Result<void> prepare() const;
   /// Also creates the identity file. Returns kMismatch, and changes nothing, if the directory belongs to
   /// another member, or has a format that this version does not support.
   raft::Result<void> claim(const Identity& identity) const;
+  /// Puts placeholders where etcd keeps its database and its log. etcd then refuses to start here, instead of
+  /// serving an empty store, and installers see that the member is initialised. If etcd has run here, its
+  /// data is renamed first; returns its new path, or an empty one. Only after claim().
+  raft::Result<std::string> lock_out_etcd() const;
   /// Replaces the identity file when the directory gets the data of another cluster.
   raft::Result<void> replace_identity(const Identity& identity) const;
   /// Records that the member has never voted, so that it may create a log. Only before claim().
@@ -92,6 +98,7 @@ class KV_EXPORT DataDirectory {
  private:
   [[nodiscard]] leveldb::Env& files() const;
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
+  [[nodiscard]] bool has_placeholder() const;
   raft::Result<void> remove(const std::string& path) const;
   raft::Result<void> check_log_owner(const Identity& identity) const;
 

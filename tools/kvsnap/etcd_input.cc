@@ -4,6 +4,7 @@
 
 #include "libkv/bbolt/check.h"
 #include "libkv/bbolt/database.h"
+#include "libkv/directory/data_directory.h"
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/log_tail.h"
 #include "tools/common/error_exit.h"
@@ -81,7 +82,7 @@ class EtcdInput final : public Input {
 
 bool is_from_etcd(const std::string& path) {
   std::error_code ignored;
-  if (fs::is_directory(path, ignored)) return fs::exists(path + kDatabase, ignored);
+  if (fs::is_directory(path, ignored)) return kv::DataDirectory(path).has_etcd_database();
   auto file = kv::bbolt::open_file(path);
   if (!file) return file.error().code == raft::ErrorCode::kUnavailable;
   return kv::bbolt::Database::open(std::move(*file)).has_value();

@@ -97,6 +97,8 @@ Outcome<void> create_member(const NewCluster& cluster, const std::string& name,
                             const std::string& directory) {
   if (auto claimed = kv::DataDirectory(directory).claim({cluster.id, cluster.member_id(name)}); !claimed)
     return refuse(failure_of(claimed.error()));
+  if (auto locked = kv::DataDirectory(directory).lock_out_etcd(); !locked)
+    return refuse(failure_of(locked.error()));
   return {};
 }
 

@@ -96,8 +96,11 @@ raft::Result<void> create_own_certificates(const Config& config, sys_seconds now
     if (is_current && std::filesystem::exists(tls.key_file)) return {};
     return create_certificate(tls, urls, std::chrono::duration_cast<std::chrono::days>(years));
   };
-  if (config.creates_client_certificate)
-    RETURN_IF_ERROR(create(config.client_tls, config.listen_client_urls));
+  if (config.creates_client_certificate) {
+    std::vector<Url> urls = config.listen_client_urls;
+    urls.insert(urls.end(), config.listen_client_http_urls.begin(), config.listen_client_http_urls.end());
+    RETURN_IF_ERROR(create(config.client_tls, urls));
+  }
   if (config.creates_peer_certificate) RETURN_IF_ERROR(create(config.peer_tls, config.listen_peer_urls));
   return {};
 }

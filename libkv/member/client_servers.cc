@@ -65,56 +65,86 @@ bool same_address(const Url& a, const Url& b) {
 
 }  // namespace
 
-ClientServers::ClientServers(const Config& config, kv::KvServer& server, kv::api::Metrics& metrics,
-                             std::function<std::vector<kv::api::PeerMetrics>()> peers, raft::LogSink log)
+void ClientServers::HttpServer::set_pages(kv::rpc::HttpHandler handler) {
+  auto shared = std::make_shared<const kv::rpc::HttpHandler>(std::move(handler));
+  const std::lock_guard lock(mutex);
+  pages.swap(shared);
+}
+
+std::shared_ptr<const kv::rpc::HttpHandler> ClientServers::HttpServer::current_pages() {
+  const std::lock_guard lock(mutex);
+  return pages;
+}
+
+ClientServers::ClientServers(const Config& config, kv::api::Metrics& metrics, raft::LogSink log)
     : config_(config),
       audit_(config.audit_log ? std::make_unique<kv::api::AuditLog>(*config.audit_log, log) : nullptr),
-      context_{.server = server, .options = api_options(config), .metrics = &metrics, .audit = audit_.get()},
       metrics_(metrics),
-      peers_(std::move(peers)),
       log_(std::move(log)) {}
 
-raft::Result<void> ClientServers::listen() {
-  RETURN_IF_ERROR(add_server(config_.listen_client_urls, kv::api::Pages::kClient));
-  if (config_.listen_metrics_urls.empty()) return {};
-  RETURN_IF_ERROR(add_server(config_.listen_metrics_urls, kv::api::Pages::kMetrics));
-  servers_.back()->start();
+raft::Result<void> ClientServers::serve_probes() {
+  using enum kv::api::Pages;
+  RETURN_IF_ERROR(start(monitoring_, "listen-metrics-urls", config_.listen_metrics_urls, kMetrics));
+  return start(http_, "listen-client-http-urls", config_.listen_client_http_urls, kClient);
+}
+
+raft::Result<void> ClientServers::start(HttpServer& http, const char* option, const std::vector<Url>& urls,
+                                        kv::api::Pages pages) {
+  if (urls.empty()) return {};
+  http.set_pages(kv::api::pages_while_starting());
+  http.server = kv::rpc::Server::create(rpc_options(config_, pages), metrics_.observer(), log_);
+  http.server->set_http(
+      [&http](kv::rpc::HttpRequest request, std::function<void(kv::rpc::HttpResponse)> answer) {
+        (*http.current_pages())(std::move(request), std::move(answer));
+      });
+  RETURN_IF_ERROR(bind(*http.server, option, urls));
+  http.server->start();
   return {};
 }
 
-raft::Result<void> ClientServers::add_server(const std::vector<Url>& urls, kv::api::Pages pages) {
-  const kv::rpc::ServerOptions options = rpc_options(config_, pages);
-  auto rpc_server = kv::rpc::Server::create(options, metrics_.observer(), log_);
-  if (pages == kv::api::Pages::kClient) {
-    kv::api::register_services(*rpc_server, context_);
-  }
-  auto http = kv::api::http_pages(context_, metrics_, peers_, pages);
-  if (pages == kv::api::Pages::kClient && config_.enable_grpc_gateway) {
-    http = kv::gateway::with_gateway(*rpc_server, {options.receive_message_bytes_max}, std::move(http));
-  }
-  if (pages == kv::api::Pages::kClient) {
-    http = kv::api::with_http_access({.origins = config_.cors_origins, .hosts = config_.host_whitelist},
-                                     std::move(http));
-  }
-  rpc_server->set_http(std::move(http));
-  const bool metrics = pages == kv::api::Pages::kMetrics;
+raft::Result<void> ClientServers::listen(kv::KvServer& server,
+                                         std::function<std::vector<kv::api::PeerMetrics>()> peers) {
+  using enum kv::api::Pages;
+  const kv::api::Context& context = context_.emplace(kv::api::Context{
+      .server = server, .options = api_options(config_), .metrics = &metrics_, .audit = audit_.get()});
+  peers_ = std::move(peers);
+  clients_ = kv::rpc::Server::create(rpc_options(config_, kClient), metrics_.observer(), log_);
+  kv::api::register_services(*clients_, context);
+  if (!http_.server) clients_->set_http(client_pages(context));
+  RETURN_IF_ERROR(bind(*clients_, "listen-client-urls", config_.listen_client_urls));
+  if (monitoring_.server) monitoring_.set_pages(kv::api::http_pages(context, metrics_, peers_, kMetrics));
+  return {};
+}
+
+void ClientServers::serve_clients() {
+  clients_->start();
+  if (http_.server && context_) http_.set_pages(client_pages(*context_));
+}
+
+kv::rpc::HttpHandler ClientServers::client_pages(const kv::api::Context& context) {
+  auto http = kv::api::http_pages(context, metrics_, peers_, kv::api::Pages::kClient);
+  if (config_.enable_grpc_gateway)
+    http = kv::gateway::with_gateway(*clients_, {message_bytes_max(config_)}, std::move(http));
+  return kv::api::with_http_access({.origins = config_.cors_origins, .hosts = config_.host_whitelist},
+                                   std::move(http));
+}
+
+raft::Result<void> ClientServers::bind(kv::rpc::Server& rpc_server, const char* option,
+                                       const std::vector<Url>& urls) const {
   for (auto url = urls.begin(); url != urls.end(); ++url) {
     const auto has_same_address = [&](const Url& other) { return same_address(other, *url); };
     if (std::any_of(urls.begin(), url, has_same_address)) continue;
     const bool with_and_without_tls = std::ranges::any_of(
         urls, [&](const Url& other) { return has_same_address(other) && other.has_tls() != url->has_tls(); });
-    auto bound = listen(*rpc_server, *url, with_and_without_tls);
-    if (!bound)
-      return raft::fail(
-          with_option_name(metrics ? "listen-metrics-urls" : "listen-client-urls", std::move(bound.error())));
+    auto bound = bind(rpc_server, *url, with_and_without_tls);
+    if (!bound) return raft::fail(with_option_name(option, std::move(bound.error())));
   }
-  servers_.push_back(std::move(rpc_server));
   return {};
 }
 
 /// `with_and_without_tls`: there are an http and an https URL for this address.
-raft::Result<void> ClientServers::listen(kv::rpc::Server& rpc_server, const Url& url,
-                                         bool with_and_without_tls) const {
+raft::Result<void> ClientServers::bind(kv::rpc::Server& rpc_server, const Url& url,
+                                       bool with_and_without_tls) const {
   std::optional<kv::rpc::TlsOptions> tls;
   if (url.has_tls() || with_and_without_tls) {
     tls = config_.client_tls;
@@ -126,7 +156,9 @@ raft::Result<void> ClientServers::listen(kv::rpc::Server& rpc_server, const Url&
 }
 
 void ClientServers::drain(std::chrono::milliseconds limit) {
-  for (auto& rpc_server : servers_) rpc_server->drain(limit);
+  for (kv::rpc::Server* rpc_server : {clients_.get(), http_.server.get(), monitoring_.server.get()}) {
+    if (rpc_server != nullptr) rpc_server->drain(limit);
+  }
 }
 
 }  // namespace kv::member

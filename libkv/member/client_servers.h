@@ -1,9 +1,12 @@
-// The servers for clients: one for --listen-client-urls, and one for --listen-metrics-urls if it is set.
+// The servers at --listen-client-urls, and at --listen-client-http-urls and --listen-metrics-urls if they are
+// set.
 #pragma once
 
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <mutex>
+#include <optional>
 #include <vector>
 
 #include "libkv/api/audit_log.h"
@@ -14,30 +17,48 @@
 
 namespace kv::member {
 
+/// Its functions are called in the order of their declarations. Their errors name the option.
 class ClientServers {
  public:
-  /// Everything passed by reference must exist longer than this object.
-  ClientServers(const Config& config, kv::KvServer& server, kv::api::Metrics& metrics,
-                std::function<std::vector<kv::api::PeerMetrics>()> peers, raft::LogSink log);
+  /// Everything passed by reference, here and to listen(), must exist longer than this object.
+  ClientServers(const Config& config, kv::api::Metrics& metrics, raft::LogSink log);
 
-  /// Binds all addresses, and starts to serve metrics and health pages. Errors name the option.
-  raft::Result<void> listen();
+  /// Answers health checks at the URLs without gRPC, while this member waits for others or opens its data.
+  raft::Result<void> serve_probes();
+  /// Binds the client URLs, and starts to serve the metrics and health pages of `server`.
+  raft::Result<void> listen(kv::KvServer& server, std::function<std::vector<kv::api::PeerMetrics>()> peers);
   /// Starts to serve clients. Connections that were made earlier have been waiting in the listening sockets.
-  void serve_clients() { servers_.front()->start(); }
+  void serve_clients();
   /// Completes the requests in progress.
   void drain(std::chrono::milliseconds limit);
 
  private:
-  raft::Result<void> add_server(const std::vector<Url>& urls, kv::api::Pages pages);
-  raft::Result<void> listen(kv::rpc::Server& rpc_server, const Url& url, bool with_and_without_tls) const;
+  /// A server without gRPC, whose pages are replaced while it runs.
+  struct HttpServer {
+    void set_pages(kv::rpc::HttpHandler handler);
+    std::shared_ptr<const kv::rpc::HttpHandler> current_pages();
+
+    std::mutex mutex;                                   // guards pages
+    std::shared_ptr<const kv::rpc::HttpHandler> pages;  // shared with the threads that are calling it
+    std::unique_ptr<kv::rpc::Server> server;            // null if there are no URLs
+  };
+
+  raft::Result<void> start(HttpServer& http, const char* option, const std::vector<Url>& urls,
+                           kv::api::Pages pages);
+  raft::Result<void> bind(kv::rpc::Server& rpc_server, const char* option,
+                          const std::vector<Url>& urls) const;
+  raft::Result<void> bind(kv::rpc::Server& rpc_server, const Url& url, bool with_and_without_tls) const;
+  kv::rpc::HttpHandler client_pages(const kv::api::Context& context);
 
   const Config& config_;
   const std::unique_ptr<kv::api::AuditLog> audit_;  // null unless --audit-log is set
-  const kv::api::Context context_;
   kv::api::Metrics& metrics_;
-  const std::function<std::vector<kv::api::PeerMetrics>()> peers_;
   const raft::LogSink log_;
-  std::vector<std::unique_ptr<kv::rpc::Server>> servers_;  // the first one serves clients
+  std::optional<kv::api::Context> context_;
+  std::function<std::vector<kv::api::PeerMetrics>()> peers_;
+  std::unique_ptr<kv::rpc::Server> clients_;
+  HttpServer http_;  // its gateway calls the methods of clients_
+  HttpServer monitoring_;
 };
 
 }  // namespace kv::member

@@ -40,10 +40,14 @@ struct Config {
   std::string data_dir;
   std::string wal_dir;
   std::vector<Url> listen_client_urls;
+  /// If there are any, HTTP is served there, and only gRPC at `listen_client_urls`.
+  std::vector<Url> listen_client_http_urls;
   std::vector<Url> listen_peer_urls;
   std::vector<Url> listen_metrics_urls;
   std::vector<Url> advertise_client_urls;
   std::vector<Url> initial_advertise_peer_urls;
+  /// The value of that option, if it was replaced by other names for the same addresses.
+  std::vector<Url> peer_urls_as_set;
   /// Whether --initial-advertise-peer-urls was set explicitly, instead of using the default or the URLs in
   /// the token.
   bool sets_peer_urls = false;

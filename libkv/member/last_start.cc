@@ -89,7 +89,8 @@ raft::Result<void> write_last_start(const DataDirectory& directory, const LastSt
 
 LastStart make_last_start(const std::optional<LastStart>& last, const Config& config, const Urls& known) {
   LastStart start{.name = one_line(config.name), .peer_urls = {}};
-  const Urls configured = raft::sorted(texts(config.initial_advertise_peer_urls));
+  const Urls configured = raft::sorted(
+      texts(config.peer_urls_as_set.empty() ? config.initial_advertise_peer_urls : config.peer_urls_as_set));
   if (!last) {
     start.peer_urls.urls = configured;
     return start;

@@ -65,6 +65,18 @@ raft::Result<void> check_former_cluster(const DataDirectory& directory) {
                     *text + " and remove this file");
 }
 
+/// An error is only logged, so that a full disk does not prevent the start.
+void lock_out_etcd(const DataDirectory& directory, const raft::LogSink& log) {
+  const auto renamed = directory.lock_out_etcd();
+  if (!renamed) {
+    log_event(log, raft::LogLevel::kWarning, "etcd-not-locked-out", {{"error", renamed.error().text()}});
+  } else if (!renamed->empty()) {
+    log_event(log, raft::LogLevel::kWarning, "etcd-data-set-aside",
+              {{"msg", "etcd has run in this data directory; what clients wrote to it is not in kvd"},
+               {"path", *renamed}});
+  }
+}
+
 /// Returns a different part of `bytes` for each member: 70, 100 and 130 % if there are three. All members
 /// store the same data, so with write buffers of equal size they would write their tables at the same time,
 /// and clients would have to wait for all of them.
@@ -162,6 +174,8 @@ class RunningNode final : public Member {
 
 raft::Result<void> RunningNode::start(const std::stop_token& stop) {
   RETURN_IF_ERROR(create_own_certificates(config_, utc_now(config_)));
+  client_servers_.emplace(config_, *metrics_, log_);
+  RETURN_IF_ERROR(client_servers_->serve_probes());
   std::unique_ptr<FirstStart> first_start;
   MemberList member_list;
   const bool founds = FirstStart::is_due(config_);
@@ -255,6 +269,7 @@ raft::Result<void> RunningNode::open_state(const MemberList& member_list) {
   // A member must be able to start with a full disk.
   const auto recorded = directory_.record_log(identity_);
   if (!recorded && recorded.error().code != raft::ErrorCode::kNoSpace) return raft::fail(recorded.error());
+  lock_out_etcd(directory_, log_);
   progress_.step("opening the database");
   kv::StateMachineObserver observer{
       .clock = [this] { return config_.environment.now().time_since_epoch(); },
@@ -335,8 +350,7 @@ raft::Result<void> RunningNode::start_replica(const MemberList& member_list) {
 }
 
 raft::Result<void> RunningNode::start_client_servers() {
-  client_servers_.emplace(config_, *server_, *metrics_, [this] { return peers_->metrics(); }, log_);
-  RETURN_IF_ERROR(client_servers_->listen());
+  RETURN_IF_ERROR(client_servers_->listen(*server_, [this] { return peers_->metrics(); }));
   serve_deadline_ = config_.environment.now() + kPublishWaitMax;
   if (published()) serve_clients();
   return {};
@@ -516,7 +530,8 @@ raft::Result<void> RunningNode::tick() {
 
 /// Without the index, the next start takes longer, so an error is only logged.
 void RunningNode::save_index() {
-  if (const auto space = raft::disk_space(config_.data_dir, disk_options_); !space || space->is_low()) return;
+  const auto space = raft::disk_space(config_.data_dir, disk_options_);
+  if (space ? space->is_low() : config_.environment.disk != nullptr) return;
   if (const auto saved = machine_->save_index(); !saved)
     log_event(log_, raft::LogLevel::kWarning, "index-not-saved", {{"error", saved.error().text()}});
 }

@@ -215,7 +215,8 @@ Status sync_directory(const std::string& directory) {
 
 std::optional<FileSystemSpace> space_at(const std::string& path) {
   struct statvfs space{};
-  if (::statvfs(path.c_str(), &space) != 0) return std::nullopt;
+  // ramfs, tmpfs without a limit and many FUSE file systems report a size of 0.
+  if (::statvfs(path.c_str(), &space) != 0 || space.f_blocks == 0) return std::nullopt;
   return FileSystemSpace{.free = static_cast<std::uint64_t>(space.f_bavail) * space.f_frsize,
                          .total = static_cast<std::uint64_t>(space.f_blocks) * space.f_frsize};
 }

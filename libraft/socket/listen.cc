@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/asio/error.hpp>
+#include <boost/asio/ip/v6_only.hpp>
 #include <utility>
 
 namespace raft {
@@ -11,9 +12,10 @@ namespace asio = boost::asio;
 using asio::ip::tcp;
 using boost::system::error_code;
 
-error_code open(tcp::acceptor& acceptor, const tcp::endpoint& address) {
+error_code open(tcp::acceptor& acceptor, const tcp::endpoint& address, bool only_ipv6 = false) {
   error_code error;
   acceptor.open(address.protocol(), error);
+  if (!error && address.address().is_v6()) acceptor.set_option(asio::ip::v6_only(only_ipv6), error);
   if (!error) acceptor.set_option(tcp::acceptor::reuse_address(true), error);
   if (!error) acceptor.bind(address, error);
   if (!error) acceptor.listen(asio::socket_base::max_listen_connections, error);
@@ -60,7 +62,11 @@ Result<std::vector<tcp::acceptor>> listen(asio::io_context& io, Addresses addres
   std::vector<tcp::acceptor> acceptors;
   for (std::size_t i = 0; i < addresses.size(); ++i) {
     tcp::acceptor acceptor(io);
-    const error_code error = open(acceptor, addresses[i]);
+    error_code error = open(acceptor, addresses[i]);
+    if (addresses[i].address().is_unspecified() && is_not_local(error)) {  // :: on a machine without IPv6
+      acceptor = tcp::acceptor(io);
+      error = open(acceptor, {tcp::v4(), addresses[i].port()});
+    }
     const bool has_alternatives = !acceptors.empty() || i + 1 < addresses.size();
     if (error && is_not_local(error) && has_alternatives) {
       log_event(log, LogLevel::kInfo, "listen-address-skipped",
@@ -76,6 +82,17 @@ Result<std::vector<tcp::acceptor>> listen(asio::io_context& io, Addresses addres
       for (tcp::endpoint& address : addresses) address.port(port);
     }
     acceptors.push_back(std::move(acceptor));
+  }
+  // As in Go, 0.0.0.0 includes IPv6, if the machine has it and the port is free there.
+  if (addresses.size() == 1 && addresses[0].address() == asio::ip::address(asio::ip::address_v4::any())) {
+    const tcp::endpoint address(tcp::v6(), addresses[0].port());
+    tcp::acceptor acceptor(io);
+    if (const error_code error = open(acceptor, address, true); !error) {
+      acceptors.push_back(std::move(acceptor));
+    } else {
+      log_event(log, LogLevel::kInfo, "listen-address-skipped",
+                {{"address", describe(address)}, {"reason", error.message()}});
+    }
   }
   return acceptors;
 }

@@ -95,6 +95,25 @@ class Addresses(unittest.TestCase):
         self.assertEqual(self.kvctl(f" http://[::1]:{b.client_port} , http://localhost:{a.client_port}", "get", "k"),
                          "k\nhttp://localhost\n")
 
+    def test_the_wildcard_of_ipv4_includes_ipv6(self):
+        server = self.server()
+        server.flags = (f"--listen-client-urls=http://0.0.0.0:{server.client_port}",
+                        f"--listen-peer-urls=http://0.0.0.0:{server.peer_port},http://[::1]:{server.peer_port}")
+        server.start().wait_healthy()
+        for port in (server.client_port, server.peer_port):
+            self.assertTrue(accepts("127.0.0.1", port) and accepts("::1", port), server.log_tail())
+
+    def test_a_member_keeps_its_host_name_if_it_advertises_its_address(self):
+        server = self.server()
+        url = f"http://localhost:{server.peer_port}"
+        server.initial_cluster = f"a={url}"
+        for _ in range(2):
+            server.start().wait_healthy()
+            self.kvctl(server.endpoint, "put", "k", "v")
+            self.assertIn(url, self.kvctl(server.endpoint, "member", "list"))
+            server.terminate()
+        self.assertNotIn("peer-urls-announced", server.log())
+
     def test_a_port_that_is_taken_on_one_address_is_an_error(self):
         for option, port in (("client", "client_port"), ("peer", "peer_port")):
             server = self.server(option)

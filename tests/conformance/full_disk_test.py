@@ -42,6 +42,20 @@ class FullDisk(unittest.TestCase):
         what = [mount, "-t", "tmpfs", "-o", ",".join([f"size={megabytes}m", *options]), "tmpfs", str(path)]
         subprocess.run(what, check=True)
 
+    def test_a_file_system_that_reports_no_size_is_not_full(self):
+        with Cluster("kvd", 1) as cluster:
+            server = cluster.servers[0]
+            server.kill()
+            disk = cluster.directory / "disk"
+            disk.mkdir()
+            self.mount(disk, 0)  # without a limit
+            self.assertEqual(os.statvfs(disk).f_blocks, 0)
+            server.flags += (f"--data-dir={disk}/data",)
+            server.start().wait_healthy()
+            self.assertTrue(self.is_accepted(server))
+            server.terminate()
+            subprocess.run([testenv.tool("umount", "mount"), str(disk)], check=True)
+
     def test_a_full_disk_loses_no_acknowledged_write(self):
         with Cluster("kvd", 1) as cluster:
             server = cluster.servers[0]

@@ -82,7 +82,7 @@ class Pages(unittest.TestCase):
     def test_kvd_treats_options_of_etcd_as_the_page_says(self):
         """Only kvd.8 lists these options, not the help."""
         without_effect, unsupported = options_of_etcd()
-        self.assertGreater(min(len(without_effect), len(unsupported)), 5, "this test has shown nothing")
+        self.assertGreater(min(len(without_effect), len(unsupported)), 4, "this test has shown nothing")
         for names, code, text in ((without_effect, 0, "has no effect"), (unsupported, 78, "must not be set")):
             options = [f"--{name.replace('*', 'x')}=true" for name in sorted(names)]
             done = subprocess.run([testenv.binary("kvd"), "config", "check", *options], capture_output=True, text=True,

@@ -4,10 +4,12 @@
 #include <optional>
 #include <set>
 #include <span>
+#include <utility>
 
 #include "libkv/server/space/space_policy.h"
 #include "tools/common/initial_cluster.h"
 #include "tools/common/units.h"
+#include "tools/kvd/etcd_values.h"
 #include "tools/kvd/join.h"
 #include "tools/kvd/options.h"
 
@@ -61,6 +63,9 @@ class SettingsReader {
 
   std::string text(std::string_view name) const { return options.text(name); }
   bool is_set(std::string_view name) const { return options.is_set(name); }
+  bool is_in_file(const std::string& name) const {
+    return is_set(name) && settings_.at(name).origin.contains(" line ");
+  }
 
   /// Checks a value against the table of options.
   void check(const OptionSpec& option, const Setting& setting) {
@@ -94,6 +99,11 @@ class SettingsReader {
     for (const Url& url : all) {
       if (!url.is_address()) add_error(name, "must use an IP address or localhost, not '" + url.host + "'");
     }
+    // 0.0.0.0 includes the IPv6 addresses, whose port could not be bound again.
+    const std::vector<Url> given = all;
+    std::erase_if(all, [&](Url url) {
+      return std::exchange(url.host, "0.0.0.0").contains(':') && std::ranges::count(given, url) > 0;
+    });
     return all;
   }
   void add_error(std::string_view name, const std::string& what) { errors.push_back(describe(name, what)); }
@@ -116,9 +126,24 @@ class SettingsReader {
   const Settings& settings_;
 };
 
-void read_cluster(SettingsReader& reader, Config& config) {
+/// Returns whether each URL of either list leads to the same address and port as one of the other list.
+bool are_equivalent(const std::vector<Url>& left, const std::vector<Url>& right, const LookUp& look_up) {
+  const auto covers = [&](const std::vector<Url>& some, const std::vector<Url>& others) {
+    return std::ranges::all_of(others, [&](const Url& other) {
+      return std::ranges::any_of(some, [&](const Url& url) {
+        if (url.scheme != other.scheme || url.port != other.port) return false;
+        const std::vector<std::string> addresses = look_up(url);
+        return std::ranges::find_first_of(addresses, look_up(other)) != addresses.end();
+      });
+    });
+  };
+  return covers(left, right) && covers(right, left);
+}
+
+void read_cluster(SettingsReader& reader, Config& config, const LookUp& look_up) {
   const std::string text = reader.text("initial-cluster");
-  if (text.empty()) {
+  // etcd takes its default for no value, even if it is set.
+  if (text.empty() || (text == "default=http://localhost:2380" && config.name != "default")) {
     config.initial_cluster[config.name] = texts(config.initial_advertise_peer_urls);
     return;
   }
@@ -142,11 +167,17 @@ void read_cluster(SettingsReader& reader, Config& config) {
   }
   const std::vector<std::string> advertised = sorted(texts(config.initial_advertise_peer_urls));
   const std::vector<std::string> listed = sorted(own->second);
-  if (advertised != listed) {
-    reader.first_start_errors.push_back(
-        "--initial-cluster has " + config.name + "=" + comma_list(listed) +
-        " but missing from --initial-advertise-peer-urls=" + comma_list(advertised));
+  if (advertised == listed) return;
+  // The cluster knows this member by the URLs in --initial-cluster.
+  std::vector<Url> known = parse_urls(comma_list(listed)).value_or(std::vector<Url>());
+  if (look_up && !config.directory().is_in_use() &&
+      are_equivalent(known, config.initial_advertise_peer_urls, look_up)) {
+    config.peer_urls_as_set = std::exchange(config.initial_advertise_peer_urls, std::move(known));
+    return;
   }
+  reader.first_start_errors.push_back(
+      "--initial-cluster has " + config.name + "=" + comma_list(listed) +
+      " but missing from --initial-advertise-peer-urls=" + comma_list(advertised));
 }
 
 /// Fewer than a majority could found several clusters.
@@ -168,14 +199,17 @@ void read_member(SettingsReader& reader, Config& config) {
   if (config.data_dir.empty()) config.data_dir = config.name + ".etcd";
   config.wal_dir = kv::DataDirectory(config.data_dir, reader.text("wal-dir")).log();
   config.listen_client_urls = reader.addresses("listen-client-urls", UrlUse::kClients);
+  config.listen_client_http_urls = reader.addresses("listen-client-http-urls", UrlUse::kClients);
+  if (std::ranges::find_first_of(config.listen_client_http_urls, config.listen_client_urls) !=
+      config.listen_client_http_urls.end()) {
+    reader.add_error("listen-client-http-urls", "must have other URLs than --listen-client-urls");
+  }
   config.listen_peer_urls = reader.addresses("listen-peer-urls", UrlUse::kPeers);
   config.listen_metrics_urls = reader.addresses("listen-metrics-urls", UrlUse::kClients);
   config.keepalive_interval = reader.options.milliseconds("grpc-keepalive-interval");
   config.watch_progress_interval =
       std::max(kWatchProgressMin, reader.options.milliseconds("watch-progress-notify-interval"));
   config.snapshot_count = static_cast<std::uint64_t>(reader.options.number("snapshot-count"));
-  if (config.listen_client_urls.empty()) reader.add_error("listen-client-urls", "must name at least one URL");
-  if (config.listen_peer_urls.empty()) reader.add_error("listen-peer-urls", "must name at least one URL");
 }
 
 /// Reads the options that need no further checks.
@@ -225,8 +259,14 @@ void read_auto_compaction(SettingsReader& reader, Config& config) {
   kv::AutoCompactionOptions& options = config.auto_compaction;
   options = {};
   if (by_revision) {
-    if (number < 0)
+    if (number < 0 && parse_milliseconds(text)) {
+      // etcd keeps as many revisions as the duration has nanoseconds.
+      reader.warnings.push_back(
+          "--auto-compaction-retention is a duration, but --auto-compaction-mode is revision; as in etcd, "
+          "all history is kept");
+    } else if (number < 0) {
       reader.add_error(kRetention, "must be a number of revisions with --auto-compaction-mode=revision");
+    }
     if (number > 0) options = {.mode = Mode::kRevision, .revisions = number};
     return;
   }
@@ -380,11 +420,11 @@ void read_auth(SettingsReader& reader, Config& config) {
 }
 
 /// Warns of http URLs beside https URLs that require a certificate.
-void check_plain_urls(SettingsReader& reader, const Config& config) {
-  for (const Url& url : config.listen_client_urls) {
+void check_plain_urls(SettingsReader& reader, const std::string& option, const std::vector<Url>& urls) {
+  for (const Url& url : urls) {
     if (url.scheme != "http") continue;
-    reader.warnings.push_back("clients need no certificate at " + url.text() +
-                              ", because this URL of --listen-client-urls does not use TLS");
+    reader.warnings.push_back("clients need no certificate at " + url.text() + ", because this URL of --" +
+                              option + " does not use TLS");
   }
 }
 
@@ -393,12 +433,16 @@ void read_client_security(SettingsReader& reader, Config& config) {
   tls = read_tls(reader, "");
   config.certificate_names = reader.options.is_on("client-cert-auth");
   const bool clients = std::ranges::any_of(config.listen_client_urls, &Url::has_tls);
+  const bool http = std::ranges::any_of(config.listen_client_http_urls, &Url::has_tls);
   const bool metrics = std::ranges::any_of(config.listen_metrics_urls, &Url::has_tls);
+  const bool any = clients || http || metrics;
   config.creates_client_certificate =
-      use_own_certificate(reader, "", config.data_dir + "/fixtures/client", clients || metrics, tls);
-  check_tls(reader, "", tls, clients || !metrics ? "listen-client-urls" : "listen-metrics-urls",
-            clients || metrics);
-  if (clients && tls.client_cert_auth) check_plain_urls(reader, config);
+      use_own_certificate(reader, "", config.data_dir + "/fixtures/client", any, tls);
+  const char* const other_option = http ? "listen-client-http-urls" : "listen-metrics-urls";
+  check_tls(reader, "", tls, clients || !any ? "listen-client-urls" : other_option, any);
+  if (!(clients || http) || !tls.client_cert_auth) return;
+  check_plain_urls(reader, "listen-client-urls", config.listen_client_urls);
+  check_plain_urls(reader, "listen-client-http-urls", config.listen_client_http_urls);
 }
 
 /// Without TLS, anyone who can reach the peer port can act as a member. Only this machine reaches loopback.
@@ -465,6 +509,14 @@ raft::TlsPolicy read_tls_policy(SettingsReader& reader) {
         "must not be set with --tls-min-version=TLS1.3: the cipher suites of TLS 1.3 cannot be configured");
     return policy;
   }
+  const auto is_of_tls13 = [](std::string_view suite) {
+    return suite == "TLS_AES_128_GCM_SHA256" || suite == "TLS_AES_256_GCM_SHA384" ||
+           suite == "TLS_CHACHA20_POLY1305_SHA256";
+  };
+  if (policy.max == raft::TlsVersion::kTls13 && std::ranges::all_of(split_list(suites), is_of_tls13)) {
+    policy.min = raft::TlsVersion::kTls13;  // TLS 1.2 has no cipher suite left
+    return policy;
+  }
   auto ciphers = raft::openssl_ciphers(split_list(suites));
   if (ciphers) {
     policy.ciphers = std::move(*ciphers);
@@ -474,17 +526,22 @@ raft::TlsPolicy read_tls_policy(SettingsReader& reader) {
   return policy;
 }
 
-void read_clustering(SettingsReader& reader, Config& config) {
+void read_clustering(SettingsReader& reader, Config& config, const LookUp& look_up) {
   config.advertise_client_urls = reader.urls("advertise-client-urls", UrlUse::kClients);
   config.initial_advertise_peer_urls = reader.urls("initial-advertise-peer-urls");
   if (reader.is_set("listen-client-urls") && !reader.is_set("advertise-client-urls")) {
-    reader.add_error("advertise-client-urls", "must be set when --listen-client-urls is");
+    if (reader.is_in_file("listen-client-urls")) {  // etcd only insists on it without a file
+      reader.warnings.push_back("advertise-client-urls is not set, so clients are told to use " +
+                                reader.text("advertise-client-urls"));
+    } else {
+      reader.add_error("advertise-client-urls", "must be set when --listen-client-urls is");
+    }
   }
   constexpr std::string_view kState = "initial-cluster-state";
   config.joins = reader.text(kState) == "existing";
   if (const std::string error = reader.choice_error(kState); !error.empty())
     reader.add_first_start_error(kState, error);
-  read_cluster(reader, config);
+  read_cluster(reader, config, look_up);
   read_bootstrap_expect(reader, config);
 }
 
@@ -506,15 +563,18 @@ void read_logging(SettingsReader& reader, Config& config) {
 
 }  // namespace
 
-CheckedConfig check_settings(const Settings& given) {
-  JoinSettings join = read_join_settings(given);
+CheckedConfig check_settings(const Settings& given, const LookUp& look_up) {
+  std::vector<std::string> warnings;
+  JoinSettings join = read_join_settings(with_plain_values(given, warnings));
   const Settings& settings = join.settings;
   SettingsReader reader(settings);
+  reader.warnings = std::move(warnings);
   reader.errors = std::move(join.errors);
   reader.first_start_errors = std::move(join.first_start_errors);
   CheckedConfig checked;
   if (join.token) checked.config.join_token = kv::Identity{join.token->cluster, join.token->member};
-  checked.config.sets_peer_urls = given.contains("initial-advertise-peer-urls");
+  const auto peer_urls = given.find("initial-advertise-peer-urls");
+  checked.config.sets_peer_urls = peer_urls != given.end() && !peer_urls->second.value.empty();
   checked.config.join_peers = texts(reader.urls("peer"));
   for (const auto& [name, setting] : settings) reader.check(*option_tables().find(name), setting);
   read_member(reader, checked.config);
@@ -522,7 +582,7 @@ CheckedConfig check_settings(const Settings& given) {
   read_quota(reader, checked.config);
   read_auto_compaction(reader, checked.config);
   read_timing(reader, checked.config);
-  read_clustering(reader, checked.config);
+  read_clustering(reader, checked.config, look_up);
   read_client_security(reader, checked.config);
   read_auth(reader, checked.config);
   read_http_access(reader, checked.config);

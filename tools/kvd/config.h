@@ -27,8 +27,12 @@ struct CheckedConfig {
   std::vector<std::string> warnings;
 };
 
-/// Converts settings to a configuration and checks them.
-CheckedConfig check_settings(const Settings& settings);
+/// Returns the IP addresses of the host of a URL; none if they cannot be looked up.
+using LookUp = std::function<std::vector<std::string>(const Url& url)>;
+
+/// Converts settings to a configuration and checks them. `look_up` is only called before the first start, if
+/// this member has other URLs in --initial-cluster than it advertises; without it, these are an error.
+CheckedConfig check_settings(const Settings& settings, const LookUp& look_up = nullptr);
 
 /// Returns the text of --help.
 std::string help_text();

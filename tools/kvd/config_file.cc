@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 
 #include "tools/common/url.h"
 #include "tools/kvd/options.h"
@@ -34,6 +35,10 @@ constexpr auto kSections = std::to_array<Section>({
      "cert-file|key-file|client-cert-file|client-key-file|client-cert-auth|trusted-ca-file|auto-tls|crl-file|"
      "skip-client-san-verification"},
     {kPeers, "peer-cert-", "allowed-cn|allowed-hostname"},
+    // Keys of old versions, which are still found in files that were copied from their examples.
+    {kClients, "", "ca-file"},
+    {kPeers, "peer-", "ca-file"},
+    {kPeers, "", "peer-client-cert-auth"},
     {"socket-options", "socket-", "reuse-port|reuse-address"},
 });
 
@@ -177,12 +182,20 @@ class FileReader {
     return {};
   }
 
-  /// Converts a value to the form that it has on the command line: YAML has several words for true, and in
-  /// etcd's file, a duration is a number of nanoseconds.
+  /// Converts a value to the form that it has on the command line: YAML has several words for true, templates
+  /// write large numbers like 8.5e+09, and in etcd's file, a duration is a number of nanoseconds.
   static std::string as_on_command_line(const YAML::Node& node, ValueKind kind) {
     bool on = false;
     if (kind == ValueKind::kSwitch && YAML::convert<bool>::decode(node, on)) return on ? "true" : "false";
-    const std::string& text = node.Scalar();
+    std::string text = node.Scalar();
+    constexpr double kExactMax = 9e15;
+    const bool is_number =
+        kind == ValueKind::kCount || kind == ValueKind::kNumber || kind == ValueKind::kDuration;
+    if (double number = 0; is_number && text.find_first_of(".eE") != std::string::npos &&
+                           YAML::convert<double>::decode(node, number) && std::abs(number) < kExactMax &&
+                           number == std::trunc(number)) {
+      text = std::to_string(static_cast<std::int64_t>(number));
+    }
     const bool whole = !text.empty() && text.find_first_not_of("0123456789") == std::string::npos;
     return kind == ValueKind::kDuration && whole ? text + "ns" : text;
   }

@@ -16,9 +16,11 @@
 #include "libkv/member/member.h"
 #include "libraft/base/log_event.h"
 #include "libraft/disk/open_files.h"
+#include "libraft/socket/listen.h"
 #include "tools/common/error_exit.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/config_file.h"
+#include "tools/kvd/contradictions.h"
 #include "tools/kvd/join.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/notify.h"
@@ -67,6 +69,22 @@ int print_error(const raft::Error& error, std::string_view consequence = "") {
   return print_error(text, exit_code(error));
 }
 
+/// Says how to repair a data directory that cannot be opened, such as a copy that was made while the member
+/// was running, unless the error does.
+std::string repair_advice(const raft::Error& error, const Config& config) {
+  const std::string text = error.text();
+  const bool in_database = error.where.starts_with(config.directory().states());
+  const bool lacks_file =
+      (in_database || error.where.starts_with(config.wal_dir)) && text.contains("No such file");
+  if (error.code != raft::ErrorCode::kCorruption && !lacks_file) return "";
+  if (error.what.contains("kvwal ") || error.what.contains("kvsnap ") || error.what.contains("kvctl "))
+    return "";
+  const std::string& directory = config.data_dir;
+  return "; if a majority of the cluster works without this member, start it with an empty data directory; "
+         "otherwise run: " +
+         (in_database ? "kvsnap salvage " + directory + " salvaged.snap" : "kvwal repair " + directory);
+}
+
 std::optional<std::string> from_environment(const std::string& name) {
   const char* value = std::getenv(name.c_str());
   return value == nullptr ? std::nullopt : std::optional<std::string>(value);
@@ -89,10 +107,11 @@ bool is_switched_on(const Settings& settings, std::string_view name) {
   return found != settings.end() && found->second.value != "false";
 }
 
-/// Adds the settings of the configuration file if --config-file is set.
-std::expected<void, StartError> add_config_file(Settings& settings) {
+/// Returns the settings of the configuration file; none if --config-file is not set or empty.
+std::expected<Settings, StartError> read_config_file(const Settings& settings) {
+  Settings of_file;
   const auto file = settings.find("config-file");
-  if (file == settings.end()) return {};
+  if (file == settings.end() || file->second.value.empty()) return of_file;
   const std::string path = file->second.value;
   std::ifstream in(path);
   std::error_code error;
@@ -103,27 +122,42 @@ std::expected<void, StartError> add_config_file(Settings& settings) {
   text.resize(static_cast<std::size_t>(in.gcount()));
   if (text.size() > kConfigFileBytesMax)
     return std::unexpected(StartError{path + ": is larger than 1 MiB; see --config-file", kExitConfig});
-  if (auto added = add_file(settings, text, path); !added) {
+  if (auto added = add_file(of_file, text, path); !added) {
     return std::unexpected(StartError{added.error().text(), kExitConfig});
   }
-  return {};
+  return of_file;
 }
+
+struct Collected {
+  Settings settings;
+  Settings of_file;  ///< also those that are overridden
+};
 
 /// Returns the settings of the command line, the environment and the configuration file, and the defaults of
 /// the service manager.
-std::expected<Settings, StartError> collect_settings(const std::vector<std::string>& arguments) {
+std::expected<Collected, StartError> collect_settings(const std::vector<std::string>& arguments) {
   auto settings = parse_arguments(arguments);
   if (!settings) return std::unexpected(StartError{settings.error().text(), kExitUsage});
   add_environment(*settings, from_environment);
-  if (auto added = add_config_file(*settings); !added) return std::unexpected(std::move(added.error()));
+  auto of_file = read_config_file(*settings);
+  if (!of_file) return std::unexpected(std::move(of_file.error()));
+  settings->insert(of_file->begin(), of_file->end());
   add_service_defaults(*settings, from_environment);
-  return std::move(*settings);
+  return Collected{.settings = std::move(*settings), .of_file = std::move(*of_file)};
+}
+
+std::vector<std::string> addresses_of(const Url& url) {
+  std::vector<std::string> all;
+  for (const auto& found : raft::resolve({url.host, url.port}).value_or(raft::Addresses()))
+    all.push_back(found.address().to_string());
+  return all;
 }
 
 /// Checks the settings. Includes errors that only matter for the first start if the data directory is not in
 /// use yet, and warns of unknown environment variables.
-CheckedConfig check_settings_and_environment(const Settings& settings) {
-  CheckedConfig checked = check_settings(settings);
+CheckedConfig check_settings_and_environment(const Collected& collected) {
+  CheckedConfig checked = check_settings(collected.settings, addresses_of);
+  report_contradictions(collected.settings, collected.of_file, checked);
   if (!checked.config.directory().is_in_use()) {
     checked.errors.insert(checked.errors.end(), checked.first_start_errors.begin(),
                           checked.first_start_errors.end());
@@ -181,12 +215,12 @@ std::string list_of(const std::vector<std::string_view>& names) {
 
 /// Reads the settings again. Returns an error if the member could not start with them.
 std::expected<std::pair<Settings, Config>, std::string> reread_settings(const Process& process) {
-  auto settings = collect_settings(process.arguments);
-  if (!settings) return std::unexpected(settings.error().text);
-  CheckedConfig checked = check_settings_and_environment(*settings);
+  auto collected = collect_settings(process.arguments);
+  if (!collected) return std::unexpected(collected.error().text);
+  CheckedConfig checked = check_settings_and_environment(*collected);
   if (!checked.errors.empty()) return std::unexpected(checked.errors.front());
   if (const auto start_error = find_start_error(checked.config)) return std::unexpected(start_error->text);
-  return std::pair(std::move(*settings), std::move(checked.config));
+  return std::pair(std::move(collected->settings), std::move(checked.config));
 }
 
 /// Applies the options that can change while the member runs: those in kReloadable in reload.cc.
@@ -258,7 +292,7 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
   if (const auto start_error = find_start_error(checked.config)) return print_error(*start_error);
   for (Config config = checked.config;; config.force_new_cluster = false) {
     auto node = start_node(config, process);
-    if (!node) return print_error(node.error());
+    if (!node) return print_error(node.error(), repair_advice(node.error(), config));
     if (const auto code = run_until_stopped(std::move(*node), process)) return *code;
   }
 }
@@ -289,19 +323,20 @@ int main_with(std::vector<std::string> arguments) {
   const bool recover = !arguments.empty() && arguments[0] == "recover";
   if (check_only) arguments.erase(arguments.begin(), arguments.begin() + 2);
   if (join || recover) arguments.erase(arguments.begin());
-  auto settings = collect_settings(arguments);
-  if (!settings) return print_error(settings.error());
-  if (is_switched_on(*settings, "help"))
+  auto collected = collect_settings(arguments);
+  if (!collected) return print_error(collected.error());
+  Settings& settings = collected->settings;
+  if (is_switched_on(settings, "help"))
     return std::fputs(help_text().c_str(), stdout) < 0 ? kExitIo : kExitOk;
-  if (is_switched_on(*settings, "version")) return print_version(), kExitOk;
-  if (const auto missing = join ? missing_for_join(*settings) : std::nullopt)
+  if (is_switched_on(settings, "version")) return print_version(), kExitOk;
+  if (const auto missing = join ? missing_for_join(settings) : std::nullopt)
     return print_error(*missing, kExitUsage);
-  const CheckedConfig checked = check_settings_and_environment(*settings);
+  const CheckedConfig checked = check_settings_and_environment(*collected);
   for (const std::string& error : checked.errors) print_error(error, kExitConfig);
   if (!checked.errors.empty()) return kExitConfig;
   if (check_only) return report_check(checked);
   if (recover) return run_recover(checked.config);
-  return run(std::move(arguments), std::move(*settings), checked);
+  return run(std::move(arguments), std::move(settings), checked);
 }
 
 }  // namespace

@@ -63,6 +63,8 @@ constexpr auto kOptions = std::to_array<OptionSpec>({
     supported("data-dir", kText, "", kMember, "data directory [<name>.etcd]"),
     supported("wal-dir", kText, "", kMember, "directory of the Raft log [<data-dir>/wal]"),
     supported("listen-client-urls", kText, "http://localhost:2379", kMember, "URLs to listen on for clients"),
+    supported("listen-client-http-urls", kText, "", kMember,
+              "URLs for HTTP; the above are then for gRPC only"),
     supported("advertise-client-urls", kText, "http://localhost:2379", kMember, "client URLs to announce"),
     supported("listen-peer-urls", kText, "http://localhost:2380", kMember,
               "URLs to listen on for other members"),
@@ -82,7 +84,7 @@ constexpr auto kOptions = std::to_array<OptionSpec>({
               "reject member changes that risk the quorum"),
     supported("force-new-cluster", kSwitch, "false", kCluster, "run kvd recover before the start, once"),
     supported("max-learners", kCount, "1", kCluster, "maximum number of permanent learners",
-              Range{1, raft::kMembersMax}),
+              Range{0, raft::kMembersMax}),
 
     supported("heartbeat-interval", kCount, "100", kRaft, "time between heartbeats of the leader, in ms",
               Range{1, 10000}),
@@ -105,7 +107,7 @@ constexpr auto kOptions = std::to_array<OptionSpec>({
     supported("max-request-bytes", kCount, "1572864", kRequests, "maximum request size, in bytes",
               Range{1, 1U << 30U}),
     supported("max-txn-ops", kCount, "128", kRequests, "maximum operations in a transaction",
-              Range{1, 1U << 20U}),
+              Range{0, 1U << 20U}),
     supported("max-client-connections", kCount, "65536", kRequests, "maximum number of client connections",
               Range{1, 1U << 24U}),
     supported("max-connections-per-address", kCount, "0", kRequests,
@@ -179,7 +181,6 @@ constexpr auto kOptions = std::to_array<OptionSpec>({
     rejected("discovery-token", kText),
     rejected("discovery-srv", kText),
     rejected("unsafe-no-fsync", kSwitch),
-    rejected("listen-client-http-urls", kText),
 
     // These only have a meaning together with rejected options.
     ignored("discovery-srv-name", kText),
@@ -246,7 +247,7 @@ constexpr auto kOptions = std::to_array<OptionSpec>({
     ignored("experimental-*", kUnknown),
 });
 
-/// Options of very old versions of etcd, which etcd ignores as well. "config" is not one of them: whoever
+/// Options of old versions of etcd, which etcd ignores as well. "config" is not one of them: whoever
 /// sets it probably means --config-file, and should get an error.
 constexpr auto kObsoleteOptions = std::to_array<OptionSpec>({
     ignored("cluster-active-size", kText),
@@ -261,6 +262,11 @@ constexpr auto kObsoleteOptions = std::to_array<OptionSpec>({
     ignored("snapshot", kSwitch),
     ignored("v", kSwitch),
     ignored("vv", kSwitch),
+    ignored("ca-file", kText),
+    ignored("peer-ca-file", kText),
+    ignored("log-output", kText),
+    ignored("wait-cluster-ready-timeout", kDuration),
+    ignored("grpc-additional-server-options", kText),
 });
 
 }  // namespace

@@ -38,7 +38,8 @@ std::optional<StartError> check_file(const std::string& option, const std::strin
 std::optional<StartError> check_certificates(const Config& config) {
   const auto uses_tls = [](const std::vector<Url>& urls) { return std::ranges::any_of(urls, &Url::has_tls); };
   std::vector<raft::TlsOptions> used;
-  const bool clients = uses_tls(config.listen_client_urls) || uses_tls(config.listen_metrics_urls);
+  const bool clients = uses_tls(config.listen_client_urls) || uses_tls(config.listen_client_http_urls) ||
+                       uses_tls(config.listen_metrics_urls);
   if (clients && !config.creates_client_certificate) used.push_back(config.client_tls);
   if (config.uses_peer_tls && !config.creates_peer_certificate) used.push_back(config.peer_tls);
   for (const raft::TlsOptions& options : used) {

@@ -1,5 +1,6 @@
 #include "tools/kvd/settings.h"
 
+#include <algorithm>
 #include <array>
 #include <cctype>
 #include <set>
@@ -52,6 +53,11 @@ void add_environment(Settings& settings, const Environment& environment) {
     auto variable = find_variable(environment, kPrefixes, option.name);
     if (variable) settings.try_emplace(setting_name(option, option.name), std::move(*variable));
   }
+}
+
+bool is_from_environment(const Setting& setting) {
+  const auto begins_with = [&](std::string_view prefix) { return setting.origin.starts_with(prefix); };
+  return std::ranges::any_of(kPrefixes, begins_with) && !setting.origin.contains(' ');
 }
 
 void add_service_defaults(Settings& settings, const Environment& environment) {

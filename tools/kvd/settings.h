@@ -23,6 +23,9 @@ std::string setting_name(const OptionSpec& option, std::string_view name);
 /// ETCD_NAME. An empty variable counts as not set, as in etcd.
 void add_environment(Settings& settings, const Environment& environment);
 
+/// Returns whether a setting was added by add_environment().
+bool is_from_environment(const Setting& setting);
+
 /// Adds the defaults of the service manager: --data-dir is the first directory that StateDirectory= created
 /// for the service (systemd.exec(5)). Must be called last, as the configuration file takes precedence.
 void add_service_defaults(Settings& settings, const Environment& environment);

@@ -225,7 +225,7 @@ TEST(Config, AnInvalidValueIsReportedWithTheOptionAndTheValidValues) {
   EXPECT_TRUE(
       mentions(checked({"--pre-vote=maybe"}).errors, "--pre-vote is 'maybe'; it must be true or false"));
   EXPECT_TRUE(mentions(checked({"--log-level=loud"}).errors, "debug, info, warn, error"));
-  for (const char* duration : {"5", "5ns", "", "-1s", "1h30", "nan s", "9e99h"}) {
+  for (const char* duration : {"5", "-5", "", "--1s", "1h30", "nan s", "9e99h"}) {
     EXPECT_TRUE(mentions(checked({std::string("--grpc-keepalive-interval=") + duration}).errors,
                          "must be a duration like 300ms"))
         << duration;
@@ -347,8 +347,8 @@ TEST(Config, InvalidTlsPoliciesAreRejected) {
   EXPECT_TRUE(mentions(
       checked({"--tls-min-version=TLS1.3", "--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"}).errors,
       "must not be set with --tls-min-version=TLS1.3"));
-  EXPECT_TRUE(
-      mentions(checked({"--cipher-suites=TLS_AES_128_GCM_SHA256"}).errors, "no cipher suite of TLS 1.2"));
+  EXPECT_TRUE(mentions(checked({"--tls-max-version=TLS1.2", "--cipher-suites=TLS_AES_128_GCM_SHA256"}).errors,
+                       "no cipher suite of TLS 1.2"));
   for (const char* suite : {"TLS_RSA_WITH_NULL_SHA256", "ECDHE-RSA-AES128-GCM-SHA256", "ALL", ""}) {
     const auto errors =
         checked({"--cipher-suites=TLS_RSA_WITH_AES_128_GCM_SHA256," + std::string(suite)}).errors;
@@ -511,8 +511,12 @@ TEST(Config, JwtHasTheOptionsOfEtcd) {
 TEST(Config, TheBcryptCostIsLimited) {
   EXPECT_EQ(checked({}).config.bcrypt_cost, 10);
   EXPECT_EQ(checked({"--bcrypt-cost=4"}).config.bcrypt_cost, 4);
-  EXPECT_TRUE(mentions(checked({"--bcrypt-cost=3"}).errors, "from 4 to 31"));
-  EXPECT_TRUE(mentions(checked({"--bcrypt-cost=32"}).errors, "from 4 to 31"));
+  EXPECT_TRUE(mentions(checked({"--bcrypt-cost=-1"}).errors, "from 4 to 31"));
+  for (const std::string cost : {"3", "32"}) {
+    const CheckedConfig result = checked({"--bcrypt-cost=" + cost});
+    EXPECT_EQ(result.config.bcrypt_cost, 10) << "as in etcd";
+    EXPECT_TRUE(mentions(result.warnings, "--bcrypt-cost is '" + cost + "'; kvd uses 10 instead"));
+  }
 }
 
 TEST(Config, UnusedCertificatesCauseAWarning) {
@@ -630,6 +634,46 @@ TEST_F(IdentityTest, AFlippedBitIsReportedWithThePath) {
 TEST_F(IdentityTest, DataWithoutAnIdentityFileIsRejected) {
   std::filesystem::create_directory(directory_ + "/wal");
   EXPECT_FALSE(kv::DataDirectory(directory_).claim({1, 2}));
+}
+
+TEST_F(IdentityTest, ThePlaceholdersForEtcdAreNotTakenForItsData) {
+  const kv::DataDirectory directory(directory_);
+  ASSERT_TRUE(directory.claim({1, 2}));
+  for (int start = 0; start < 2; ++start) EXPECT_EQ(directory.lock_out_etcd(), "");
+  EXPECT_GT(std::filesystem::file_size(directory_ + "/member/snap/db"), 0) << "etcd would fill an empty file";
+  EXPECT_FALSE(std::filesystem::is_empty(directory_ + "/member/wal"));
+  EXPECT_FALSE(directory.has_etcd_database());
+  std::filesystem::remove(directory.identity_file());
+  EXPECT_EQ(directory.state(), kv::DataDirectory::State::kEmpty);
+}
+
+TEST_F(IdentityTest, DataOfEtcdIsKept) {
+  const kv::DataDirectory directory(directory_);
+  const auto run_etcd = [this](const std::string& data) {
+    std::filesystem::create_directories(directory_ + "/member/snap");
+    std::ofstream(directory_ + "/member/snap/db") << data;
+  };
+  run_etcd("1");
+  EXPECT_FALSE(directory.claim({1, 2}));
+  ASSERT_TRUE(directory.replace_identity({1, 2}));
+  for (const std::string number : {"1", "2"}) {
+    run_etcd(number);
+    EXPECT_EQ(directory.lock_out_etcd(), directory_ + "/member.of-etcd-" + number);
+    EXPECT_EQ(directory.read(directory_ + "/member.of-etcd-" + number + "/snap/db"), number);
+  }
+
+  const kv::DataDirectory with_log_inside(directory_, directory_ + "/member/wal");
+  std::ofstream(with_log_inside.log() + "/CURRENT") << "of kvd";
+  run_etcd("3");
+  EXPECT_EQ(with_log_inside.lock_out_etcd(), directory_ + "/member.of-etcd-3");
+  EXPECT_EQ(directory.read(with_log_inside.log() + "/CURRENT"), "of kvd");
+}
+
+TEST_F(IdentityTest, AReplacedMemberIsNotInitialised) {
+  const kv::DataDirectory directory(directory_);
+  ASSERT_TRUE(directory.claim({1, 2}) && directory.lock_out_etcd());
+  ASSERT_TRUE(directory.order_set_aside() && directory.set_aside_if_ordered());
+  EXPECT_TRUE(std::filesystem::is_empty(directory_ + "/member"));
 }
 
 }  // namespace

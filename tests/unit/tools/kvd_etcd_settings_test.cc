@@ -1,0 +1,245 @@
+// Settings that were written for etcd mean the same in kvd.
+#include <gtest/gtest.h>
+
+#include <array>
+#include <filesystem>
+#include <map>
+#include <random>
+
+#include "tests/support/temporary_directory.h"
+#include "tools/kvd/config.h"
+#include "tools/kvd/config_file.h"
+#include "tools/kvd/contradictions.h"
+#include "tools/kvd/etcd_values.h"
+#include "tools/kvd/options.h"
+
+namespace tools::kvd {
+namespace {
+
+using Lines = std::vector<std::string>;
+using Variables = std::map<std::string, std::string>;
+
+/// Reads the settings from all sources, as kvd does.
+CheckedConfig from_sources(const Lines& arguments, const Variables& variables = {},
+                           const std::string& file = "") {
+  Settings settings = parse_arguments(arguments).value();
+  add_environment(settings, [&](const std::string& name) {
+    return variables.contains(name) ? std::optional(variables.at(name)) : std::nullopt;
+  });
+  Settings of_file;
+  const auto added = add_file(of_file, file, "etcd.yml");
+  EXPECT_TRUE(added) << added.error().text();
+  if (!file.empty()) settings.emplace("config-file", Setting{.value = "etcd.yml", .origin = "--config-file"});
+  settings.insert(of_file.begin(), of_file.end());
+  CheckedConfig result = check_settings(settings, [](const Url& url) {
+    return url.host == "gone.example" ? Lines() : Lines{url.host == "a.example" ? "10.0.0.1" : url.host};
+  });
+  report_contradictions(settings, of_file, result);
+  return result;
+}
+
+Config accepted(const Lines& arguments, const Variables& variables = {}, const std::string& file = "") {
+  const CheckedConfig result = from_sources(arguments, variables, file);
+  EXPECT_EQ(result.errors, Lines());
+  EXPECT_EQ(result.first_start_errors, Lines());
+  return result.config;
+}
+
+std::string plain(const std::string& option, const std::string& value) {
+  Lines warnings;
+  return with_plain_values({{option, {.value = value, .origin = option}}}, warnings).at(option).value +
+         (warnings.empty() ? "" : " and a warning");
+}
+
+TEST(EtcdSettings, SwitchesAreSpelledAsInGo) {
+  for (const std::string on : {"1", "t", "T", "true", "True", "TRUE"})
+    EXPECT_TRUE(accepted({"--lease-reads=" + on}).lease_reads) << on;
+  for (const std::string off : {"0", "f", "F", "false", "False", "FALSE"})
+    EXPECT_FALSE(accepted({"--pre-vote=" + off, "--unsafe-no-fsync=" + off}).pre_vote) << off;
+  for (const char* wrong : {"--pre-vote=tRUE", "--pre-vote=yes", "--pre-vote=", "--unsafe-no-fsync=1"})
+    EXPECT_EQ(from_sources({wrong}).errors.size(), 1) << wrong;
+}
+
+TEST(EtcdSettings, ValuesHaveTheirMeaning) {
+  const std::vector<std::array<std::string, 3>> table{
+      {"log-level", "WARNING", "warn"},
+      {"log-level", "Debug", "debug"},
+      {"log-level", "dpanic", "panic"},
+      {"log-level", "", "info"},
+      {"log-format", "", "console"},
+      {"listen-peer-urls", "", "http://localhost:2380"},
+      {"listen-peer-urls", "http://[::1]:1,http://[::1]:1", "http://[::1]:1"},
+      {"listen-client-urls", "unix:/run/a,unixs:b,unix://c", "unix:///run/a,unixs://b,unix://c"},
+      {"auto-compaction-mode", "", "periodic"},
+      {"auto-compaction-retention", "", "0"},
+      {"auth-token", "", "simple and a warning"},
+      {"quota-backend-bytes", "0x200000000", "8589934592"},
+      {"quota-backend-bytes", "-1", "-1"},
+      {"snapshot-count", "10_000", "10000"},
+      {"snapshot-count", "010", "8"},
+      {"snapshot-count", "0", "100000"},
+      {"snapshot-count", "18446744073709551615", "4294967295 and a warning"},
+      {"snapshot-catchup-entries", "0", "5000"},
+      {"max-concurrent-streams", "0", "4294967295"},
+      {"max-request-bytes", "2147483647", "1073741824 and a warning"},
+      {"self-signed-cert-validity", "0", "1"},
+      {"grpc-keepalive-interval", "0s", "2h"},
+      {"grpc-keepalive-timeout", "0", "20s"},
+      {"grpc-keepalive-timeout", "-1s", "20s and a warning"},
+      {"grpc-keepalive-min-time", "0s", "0"},
+      {"watch-progress-notify-interval", "0", "10m"},
+      {"watch-progress-notify-interval", "5ns", "10m and a warning"},
+      {"cipher-suites", "TLS_RSA_WITH_3DES_EDE_CBC_SHA,TLS_RSA_WITH_AES_128_CBC_SHA",
+       "TLS_RSA_WITH_AES_128_CBC_SHA and a warning"},
+  };
+  for (const auto& [option, value, meaning] : table) {
+    EXPECT_EQ(plain(option, value), meaning) << option << "=" << value;
+    EXPECT_EQ(from_sources({"--advertise-client-urls=http://a:1", "--auto-tls",
+                            std::string("--").append(option).append("=").append(value)})
+                  .errors,
+              Lines());
+  }
+  for (const char* wrong : {"08", "0x", "_1", "1_", "1__0", "+-1", "1e3", "99999999999999999999"})
+    EXPECT_EQ(plain("snapshot-count", wrong), wrong);
+  EXPECT_EQ(accepted({"--cipher-suites=TLS_AES_128_GCM_SHA256"}).client_tls.policy.min,
+            raft::TlsVersion::kTls13);
+  EXPECT_EQ(
+      accepted({"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"}).auto_compaction.mode,
+      kv::AutoCompactionOptions().mode);
+  EXPECT_EQ(
+      accepted({"--listen-peer-urls=http://0.0.0.0:1,http://[::1]:1,http://[::1]:2"}).listen_peer_urls.size(),
+      2);
+}
+
+TEST(EtcdSettings, APlainNumberOrDurationStaysAsItIs) {
+  constexpr std::string_view kLetters = "0011789xbo_+-.smhn";
+  for (unsigned seed = 0; seed < 2000; ++seed) {
+    std::mt19937 random(seed);
+    std::string value(random() % 6, ' ');
+    for (char& letter : value) letter = kLetters[random() % kLetters.size()];
+    for (const char* option : {"quota-backend-bytes", "grpc-keepalive-interval"}) {
+      Lines warnings;
+      const Settings once = with_plain_values({{option, {.value = value, .origin = option}}}, warnings);
+      ASSERT_EQ(plain(option, once.at(option).value), once.at(option).value) << "seed " << seed;
+    }
+  }
+}
+
+TEST(EtcdSettings, AnOldFileIsAccepted) {
+  const Config config = accepted({}, {}, R"(
+name: a
+listen-client-urls: http://127.0.0.1:2379
+initial-cluster: default=http://localhost:2380
+quota-backend-bytes: 8.589934592e+09
+log-output: default
+wait-cluster-ready-timeout: 5000000000
+client-transport-security:
+  ca-file:
+peer-transport-security:
+  ca-file: ca.pem
+  peer-client-cert-auth: false
+)");
+  EXPECT_EQ(config.quota_bytes, 8589934592);
+  EXPECT_EQ(config.peer_tls.trusted_ca_file, "");
+  EXPECT_TRUE(config.initial_cluster.contains("a"));
+}
+
+/// What all installers set for the member a.
+Lines secured(Lines more) {
+  more.insert(
+      more.begin(),
+      {"--name=a", "--cert-file=s.crt", "--key-file=s.key", "--trusted-ca-file=ca.crt",
+       "--client-cert-auth=true", "--peer-cert-file=p.crt", "--peer-key-file=p.key",
+       "--peer-trusted-ca-file=ca.crt", "--listen-client-urls=https://127.0.0.1:2379,https://10.0.0.1:2379",
+       "--advertise-client-urls=https://10.0.0.1:2379", "--listen-peer-urls=https://10.0.0.1:2380",
+       "--initial-advertise-peer-urls=https://10.0.0.1:2380"});
+  return more;
+}
+
+TEST(EtcdSettings, ThoseOfInstallersAreAccepted) {
+  const Config kubeadm = accepted(
+      secured({"--initial-cluster=a=https://10.0.0.1:2380", "--feature-gates=InitialCorruptCheck=true",
+               "--snapshot-count=10000", "--listen-metrics-urls=http://127.0.0.1:2381",
+               "--watch-progress-notify-interval=5s"}));
+  EXPECT_EQ(kubeadm.watch_progress_interval, std::chrono::seconds(5));
+
+  const Config kubespray = accepted(secured({}), {{"ETCD_PEER_CLIENT_CERT_AUTH", "True"},
+                                                  {"ETCD_PROXY", "off"},
+                                                  {"ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK", "True"},
+                                                  {"ETCD_METRICS", "basic"},
+                                                  {"ETCD_AUTO_COMPACTION_RETENTION", "8"}});
+  EXPECT_EQ(kubespray.auto_compaction.period, std::chrono::hours(8));
+
+  const Config k0s =
+      accepted(secured({"--enable-pprof=false", "--tls-min-version=TLS1.2", "--log-level=info",
+                        "--auth-token=jwt,pub-key=j.pub,priv-key=j.key,sign-method=RS512,ttl=10m"}));
+  EXPECT_TRUE(k0s.jwt);
+
+  const Config talos = accepted(secured(
+      {"--auto-tls=false", "--peer-auto-tls=false", "--listen-peer-urls=https://[::]:2380",
+       "--listen-client-http-urls=https://[::]:2383", "--experimental-compact-hash-check-enabled=true"}));
+  EXPECT_EQ(texts(talos.listen_client_http_urls), Lines{"https://[::]:2383"});
+
+  const Config rke2 = accepted(secured({}), {}, R"(
+election-timeout: 5000
+experimental-initial-corrupt-check: true
+experimental-watch-progress-notify-interval: 5000000000
+heartbeat-interval: 500
+listen-client-http-urls: https://127.0.0.1:2382
+log-outputs:
+- stderr
+logger: zap
+socket-options:
+  reuse-address: true
+  reuse-port: true
+)");
+  EXPECT_EQ(rke2.watch_progress_interval, std::chrono::seconds(5));
+}
+
+TEST(EtcdSettings, UrlsForHttpAreCheckedLikeThoseForClients) {
+  for (const std::string url : {"http://localhost:2379", "https://127.0.0.1:1", "http://a.example:1"}) {
+    const Lines errors = from_sources({"--listen-client-http-urls=" + url}).errors;
+    ASSERT_EQ(errors.size(), 1) << url;
+    EXPECT_TRUE(errors[0].starts_with("--listen-client-http-urls")) << errors[0];
+  }
+}
+
+TEST(EtcdSettings, TheInitialClusterMayHaveAnotherNameForTheAdvertisedAddress) {
+  const Config config = accepted(secured({"--initial-cluster=a=https://a.example:2380"}));
+  EXPECT_EQ(texts(config.initial_advertise_peer_urls), Lines{"https://a.example:2380"});
+  for (const std::string url : {"https://a.example:1", "http://a.example:2380", "https://gone.example:2380",
+                                "https://10.0.0.2:2380", "https://a.example:2380,a=https://10.0.0.2:2380"}) {
+    EXPECT_EQ(from_sources(secured({"--initial-cluster=a=" + url})).first_start_errors.size(), 1) << url;
+  }
+}
+
+TEST(EtcdSettings, AVariableThatContradictsTheFileIsReported) {
+  const CheckedConfig result =
+      from_sources({"--max-txn-ops=1"}, {{"ETCD_NAME", "b"}, {"ETCD_PRE_VOTE", "True"}},
+                   "name: a\npre-vote: true\nmax-txn-ops: 2\n");
+  EXPECT_EQ(result.config.name, "b");
+  EXPECT_EQ(result.warnings, Lines{"ETCD_NAME contradicts etcd.yml line 1: name; kvd uses the variable, "
+                                   "whereas etcd would use the file"});
+  EXPECT_EQ(result.first_start_errors, Lines());
+}
+
+TEST(EtcdSettings, NoClusterIsFoundedBecauseOfSuchAVariable) {
+  const auto errors = [](const Variables& variables, const std::string& file) {
+    return from_sources({}, variables, file).first_start_errors.size();
+  };
+  const std::string alone = "default=http://localhost:2380";
+  EXPECT_EQ(errors({{"ETCD_INITIAL_CLUSTER_STATE", "new"}}, "initial-cluster-state: existing"), 1);
+  EXPECT_EQ(errors({{"ETCD_INITIAL_CLUSTER_STATE", "existing"}}, "initial-cluster-state: new"), 0);
+  EXPECT_EQ(errors({{"ETCD_INITIAL_CLUSTER", alone}}, "initial-cluster: " + alone + ",b=http://b:1"), 1);
+
+  const raft::testing::TemporaryDirectory parent;
+  const Variables elsewhere{{"ETCD_DATA_DIR", parent.path() + "/other"}};
+  const std::string data = parent.path() + "/a.etcd";
+  EXPECT_EQ(errors(elsewhere, "data-dir: " + data), 0) << "there is no data yet";
+  std::filesystem::create_directories(data + "/member/snap");
+  EXPECT_EQ(errors(elsewhere, "data-dir: " + data), 1);
+  EXPECT_EQ(errors(elsewhere, "name: " + parent.path() + "/a"), 1) << "the default follows from the name";
+}
+
+}  // namespace
+}  // namespace tools::kvd

@@ -1,0 +1,52 @@
+#include "tools/kvd/contradictions.h"
+
+#include <string>
+#include <vector>
+
+#include "tools/common/initial_cluster.h"
+#include "tools/kvd/etcd_values.h"
+
+namespace tools::kvd {
+namespace {
+
+constexpr const char* kRemedy = "; remove the variable, or change the file";
+
+/// Reports an error if the data is where the file alone leads to.
+void check_data_directory(const Settings& settings, const Settings& of_file, CheckedConfig& checked) {
+  auto cause = settings.find("data-dir");
+  if (cause == settings.end()) cause = settings.find("name");
+  if (cause == settings.end() || !is_from_environment(cause->second)) return;
+  Settings without = settings;
+  without.erase(cause->first);
+  if (const auto set = of_file.find(cause->first); set != of_file.end()) without.insert(*set);
+  const std::string other = check_settings(without).config.data_dir;
+  using enum kv::DataDirectory::State;
+  if (checked.config.directory().state() != kEmpty || kv::DataDirectory(other).state() == kEmpty) return;
+  checked.first_start_errors.push_back(cause->second.origin + " leads to the empty data directory " +
+                                       checked.config.data_dir + ", but the configuration file to " + other +
+                                       ", which has data" + kRemedy);
+}
+
+}  // namespace
+
+void report_contradictions(const Settings& settings, const Settings& of_file, CheckedConfig& checked) {
+  if (!settings.contains("config-file")) return;
+  std::vector<std::string> reported_elsewhere;
+  const Settings used = with_plain_values(settings, reported_elsewhere);
+  for (const auto& [name, in_file] : with_plain_values(of_file, reported_elsewhere)) {
+    const Setting& setting = used.at(name);
+    if (!is_from_environment(setting) || setting.value == in_file.value) continue;
+    // The values are not printed, because some are secret.
+    const std::string text = setting.origin + " contradicts " + in_file.origin;
+    checked.warnings.push_back(text + "; kvd uses the variable, whereas etcd would use the file");
+    if (checked.config.joins) continue;
+    const bool omits_members = name == "initial-cluster" &&
+                               checked.config.initial_cluster.size() <
+                                   parse_initial_cluster(in_file.value).value_or(InitialCluster()).size();
+    if (omits_members || (name == "initial-cluster-state" && in_file.value == "existing"))
+      checked.first_start_errors.push_back(text + ", and could found a new, empty cluster" + kRemedy);
+  }
+  check_data_directory(settings, of_file, checked);
+}
+
+}  // namespace tools::kvd

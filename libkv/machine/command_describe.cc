@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "libkv/machine/command.h"
+#include "libraft/base/escape.h"
 
 namespace kv {
 namespace {
@@ -8,26 +9,11 @@ namespace {
 constexpr std::size_t kKeyBytesShownMax = 128;
 constexpr std::size_t kStepsShownMax = 8;
 
-void append_escaped(std::string& out, std::string_view bytes) {
-  constexpr char kHex[] = "0123456789abcdef";
-  for (const char c : bytes.substr(0, kKeyBytesShownMax)) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte >= 0x20 && byte < 0x7f && c != '"' && c != '\\') {
-      out += c;
-    } else {
-      out += "\\x";
-      out += kHex[byte >> 4U];
-      out += kHex[byte & 0xfU];
-    }
-  }
-  if (bytes.size() > kKeyBytesShownMax) out += "...";
-}
-
 void append_field(std::string& out, std::string_view label, std::string_view bytes) {
   out += ' ';
   out += label;
   out += "=\"";
-  append_escaped(out, bytes);
+  out += raft::escape_ascii(bytes, kKeyBytesShownMax);
   out += '"';
 }
 

@@ -7,6 +7,7 @@
 #include "libkv/member/node_options.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/checksum.h"
+#include "libraft/base/escape.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/membership.h"
 
@@ -29,13 +30,6 @@ constexpr std::size_t kPendingMax = 4;
 constexpr std::chrono::seconds kWaitForAll{3};
 constexpr std::chrono::seconds kLogInterval{10};
 constexpr std::chrono::seconds kLogIntervalMin{1};
-
-/// Returns text that can be part of a line of status. Names and text from other members may contain
-/// any characters.
-std::string printable(std::string text) {
-  std::ranges::replace_if(text, [](unsigned char c) { return c < 0x20 || c == 0x7f || c == '"'; }, '?');
-  return text;
-}
 
 std::string describe_cluster(const Config& config) {
   std::vector<std::string> items;
@@ -318,7 +312,7 @@ std::string FirstStart::on_cluster(const raft::FoundingReport& report, const std
 /// Says what this member waits for: always to the service manager, and from time to time in the log.
 void FirstStart::report() {
   const auto now = config_.environment.now();
-  const std::string text = printable(waits_for());
+  const std::string text = raft::printable(waits_for());  // has text from other members
   waiting_(text);
   const auto since = now - std::max(logged_at_, started_);
   if (since < kLogIntervalMin || (text == logged_ && since < kLogInterval)) return;
@@ -334,7 +328,7 @@ std::string FirstStart::waits_for() const {
         "the data directory is empty, but cluster " + raft::describe(raft::NodeId(*cluster_)) + " exists";
     if (!replaces_) {
       return text + " and has no member with the peer URLs " + urls + "; add it: kvctl member add " +
-             config_.name + " --peer-urls=" + urls;
+             raft::shell_word(config_.name) + " --peer-urls=" + raft::shell_word(urls);
     }
     const auto said =
         std::ranges::find_if(peers_, [](const Peer& peer) { return !peer.replacement.empty(); });

@@ -10,6 +10,7 @@
 #include "libkv/member/node_options.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/bytes.h"
+#include "libraft/base/escape.h"
 #include "libraft/core/describe.h"
 #include "libraft/net/member_list.h"
 
@@ -39,8 +40,8 @@ raft::Result<MemberList> member_list_for_joining(const Config& config) {
   return fail(ErrorCode::kInvalidArgument, "--initial-advertise-peer-urls",
               "cluster " + raft::describe(raft::NodeId(member_list.cluster)) +
                   " has no member with the peer URLs " + raft::comma_list(own) +
-                  "; add it first: kvctl member add " + config.name +
-                  " --peer-urls=" + raft::comma_list(own));
+                  "; add it first: kvctl member add " + raft::shell_word(config.name) +
+                  " --peer-urls=" + raft::shell_word(raft::comma_list(own)));
 }
 
 /// Returns the addresses of other members in the settings.
@@ -65,8 +66,9 @@ std::string hex(std::uint64_t id) {
 raft::Error unknown_member_error(const Identity& token, const Config& config) {
   return {ErrorCode::kMismatch, "--token",
           "is for member " + hex(token.member) + ", which is no longer in cluster " + hex(token.cluster) +
-              "; add it again: kvctl member add " + config.name +
-              " --promote --peer-urls=" + raft::comma_list(texts(config.initial_advertise_peer_urls))};
+              "; add it again: kvctl member add " + raft::shell_word(config.name) +
+              " --promote --peer-urls=" +
+              raft::shell_word(raft::comma_list(texts(config.initial_advertise_peer_urls)))};
 }
 
 /// Asks the other members about the member that the token is for. Some of them may not have applied its

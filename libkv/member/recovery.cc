@@ -20,6 +20,7 @@
 #include "libkv/snapshot/snapshot_rewriter.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/escape.h"
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/disk_env.h"
@@ -362,7 +363,7 @@ bool was_recovered(const std::string& data_dir) {
 
 std::string describe(const Recovery& recovery) {
   std::string text = "Member " + raft::describe(raft::NodeId(recovery.identity.member)) + " (" +
-                     recovery.name + ") is now the only member of the new cluster " +
+                     raft::printable(recovery.name) + ") is now the only member of the new cluster " +
                      raft::describe(raft::NodeId(recovery.identity.cluster)) +
                      ".\nIt has everything that its log held, up to revision " +
                      std::to_string(recovery.old_revision) + ". Revisions continue from " +
@@ -378,8 +379,9 @@ std::string describe(const Recovery& recovery) {
           "- Delete the data directories of the other members. They must not be started with their old "
           "data.\n- Start kvd on this machine with its usual settings.\n- Add the other members again:\n";
   for (const kv::MemberInfo& member : recovery.others) {
-    text += "    kvctl member add " + (member.name.empty() ? raft::describe(member.id) : member.name) +
-            " --peer-urls=" + raft::comma_list(member.peer_urls) + "\n";
+    text += "    kvctl member add " +
+            (member.name.empty() ? raft::describe(member.id) : raft::shell_word(member.name)) +
+            " --peer-urls=" + raft::shell_word(raft::comma_list(member.peer_urls)) + "\n";
   }
   return text;
 }

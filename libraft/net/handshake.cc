@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "libraft/base/bytes.h"
+#include "libraft/base/escape.h"
 #include "libraft/core/describe.h"
 #include "libraft/net/frame.h"
 
@@ -19,14 +20,6 @@ std::string versions(std::uint32_t oldest, std::uint32_t newest) {
 
 std::string hex(std::uint64_t id) {
   return describe(NodeId(id));
-}
-
-/// Prepares text from an unauthenticated peer for the log: one line of limited length, with only printable
-/// characters.
-std::string printable(std::string_view text) {
-  std::string clean(text.substr(0, kReasonBytesMax));
-  std::ranges::replace_if(clean, [](char c) { return c < 0x20 || c > 0x7e; }, '?');
-  return clean;
 }
 
 }  // namespace
@@ -77,7 +70,8 @@ Result<Refusal> decode_refusal(std::string_view body) {
   const auto code = static_cast<RefusalCode>(from.u8());
   const std::string_view reason = from.bytes();
   if (!from.ok()) return fail(ErrorCode::kCorruption, "rejection", "it is truncated");
-  return Refusal{code, printable(reason)};
+  // The peer is not authenticated, and its text goes into the log.
+  return Refusal{code, escape_ascii(reason, kReasonBytesMax).substr(0, kReasonBytesMax)};
 }
 
 std::optional<Refusal> check_hello(const Hello& hello, const ExpectedHello& expected) {

@@ -1,28 +1,14 @@
 #include "libkv/server/authentication/auth_failure_log.h"
 
-#include <cstdio>
 #include <string>
+
+#include "libraft/base/escape.h"
 
 namespace kv {
 namespace {
 
 constexpr std::chrono::seconds kPause{1};
 constexpr std::size_t kShownMax = 64;
-
-std::string printable(std::string_view bytes) {
-  std::string text;
-  for (const char c : bytes.substr(0, kShownMax)) {
-    if (c >= ' ' && c <= '~' && c != '"' && c != '\\') {
-      text += c;
-      continue;
-    }
-    char escaped[5];
-    std::snprintf(escaped, sizeof(escaped), "\\x%02x", static_cast<unsigned char>(c));
-    text += escaped;
-  }
-  if (bytes.size() > kShownMax) text += "...";
-  return text;
-}
 
 }  // namespace
 
@@ -38,8 +24,8 @@ void AuthFailureLog::failed(std::string_view user, std::string_view client, std:
     logged_count_ = count;
   }
   context_.report(raft::LogLevel::kWarning, "authentication-failed",
-                  {{"user", printable(user), true},
-                   {"client", printable(client)},
+                  {{"user", raft::escape_ascii(user, kShownMax), true},
+                   {"client", raft::escape_ascii(client, kShownMax)},
                    {"reason", std::string(reason)},
                    {"failures", std::to_string(since)}});
 }

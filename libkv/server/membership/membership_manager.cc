@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "libkv/server/membership/reconfiguration.h"
+#include "libraft/base/escape.h"
 #include "libraft/base/url.h"
 #include "libraft/core/describe.h"
 
@@ -122,9 +123,9 @@ std::string MembershipManager::replace_lost(raft::NodeId lost, std::uint64_t non
   const auto* const add = std::get_if<AddMemberOp>(&*op);
   if (!replace_lost_members_) {
     return "the leader has --replace-lost-members=false; run kvctl member " +
-           (add == nullptr
-                ? "remove " + raft::describe(lost)
-                : "replace " + raft::describe(lost) + " NAME --peer-urls=" + raft::comma_list(peer_urls));
+           (add == nullptr ? "remove " + raft::describe(lost)
+                           : "replace " + raft::describe(lost) +
+                                 " NAME --peer-urls=" + raft::shell_word(raft::comma_list(peer_urls)));
   }
   if (context_.connected(lost)) return "that member is running, with another data directory";
   // A member that was added and has not joined yet has no vote, so the majority does not depend on it.

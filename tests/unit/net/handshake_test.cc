@@ -140,7 +140,7 @@ TEST(Handshake, TheReasonOfARefusalIsMadePrintableAndShort) {
   ByteWriter(body).bytes("line\nline\x1b[31m" + std::string(900, 'x'));
   const auto refusal = decode_refusal(body);
   ASSERT_TRUE(refusal);
-  EXPECT_TRUE(refusal->reason.starts_with("line?line?[31mxxx"));
+  EXPECT_TRUE(refusal->reason.starts_with(R"(line\x0aline\x1b[31mxxx)"));
   EXPECT_EQ(refusal->reason.size(), 512U);
 }
 

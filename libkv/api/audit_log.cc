@@ -5,12 +5,11 @@
 #include <utility>
 
 #include "libkv/api/errors.h"
+#include "libraft/base/escape.h"
 
 namespace kv::api {
 namespace {
 
-constexpr double kBurst = 1000;
-constexpr double kLinesPerSecond = 100;
 constexpr std::size_t kOperationBytesMax = 2048;
 
 /// Whether an operation only changes keys and leases.
@@ -31,16 +30,8 @@ struct ChangesKeys {
 /// and single ones are escaped, as describe() already does with double ones in names and keys.
 raft::LogField field(std::string_view name, std::string_view value) {
   std::string text;
-  for (const char c : value.substr(0, kOperationBytesMax)) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (c == '\'' || byte < ' ' || byte == 0x7F) {
-      constexpr std::string_view kHex = "0123456789abcdef";
-      text.append("\\x") += kHex[byte >> 4U];
-      text += kHex[byte & 0xFU];
-    } else {
-      text += c == '"' ? '\'' : c;
-    }
-  }
+  for (const char c : raft::printable(value.substr(0, kOperationBytesMax)))
+    text += c == '\'' ? "\\x27" : std::string(1, c == '"' ? '\'' : c);
   if (value.size() > kOperationBytesMax) text += "...";
   return {name, std::move(text), true};
 }
@@ -59,11 +50,7 @@ std::string result_of(const std::expected<Outcome, RequestFailure>& outcome) {
 
 }  // namespace
 
-AuditLog::AuditLog(AuditScope scope, raft::LogSink log)
-    : scope_(scope),
-      log_(std::move(log)),
-      administration_{.limiter = {kBurst, kLinesPerSecond}},
-      keys_{.limiter = {kBurst, kLinesPerSecond}} {}
+AuditLog::AuditLog(AuditScope scope, raft::LogSink log) : scope_(scope), log_(std::move(log)) {}
 
 WriteDone AuditLog::record(const rpc::ServerCall& call, const std::optional<Principal>& user,
                            const Operation& operation, WriteDone done) {
@@ -71,14 +58,23 @@ WriteDone AuditLog::record(const rpc::ServerCall& call, const std::optional<Prin
   if (keys && scope_ != AuditScope::kKeys) return done;
   return [this, keys, fields = beginning(call, user, describe(operation)),
           done = std::move(done)](std::expected<Outcome, RequestFailure> outcome) {
-    write(keys ? keys_ : administration_, fields, result_of(outcome));
+    Budget* budget = keys ? &refused_keys_ : &refused_administration_;
+    if (outcome && outcome->result) budget = keys ? &keys_ : &administration_;
+    if (!outcome && outcome.error().stage == Stage::kProposed) budget = &undecided_;
+    write(*budget, fields, result_of(outcome));
     done(std::move(outcome));
   };
 }
 
 void AuditLog::record_refusal(const rpc::ServerCall& call, const std::optional<Principal>& user,
                               const rpc::Status& status) {
-  write(administration_, beginning(call, user, call.path()), status.message);
+  write(refused_administration_, beginning(call, user, call.path()), status.message);
+}
+
+void AuditLog::record_snapshot(const rpc::ServerCall& call, const std::optional<Principal>& user,
+                               const rpc::Status& status) {
+  write(status.ok() ? snapshots_ : refused_administration_, beginning(call, user, "snapshot"),
+        status.ok() ? "OK" : status.message);
 }
 
 void AuditLog::write(Budget& budget, raft::LogFields fields, std::string_view outcome) {

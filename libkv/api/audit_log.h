@@ -30,11 +30,14 @@ class KV_EXPORT AuditLog {
   /// Records a call that was refused because the user is not an administrator.
   void record_refusal(const rpc::ServerCall& call, const std::optional<Principal>& user,
                       const rpc::Status& status);
+  /// Records that the download of a snapshot begins, or why it does not.
+  void record_snapshot(const rpc::ServerCall& call, const std::optional<Principal>& user,
+                       const rpc::Status& status);
 
  private:
-  /// Changes of keys have a budget of their own, so that many of them do not displace the other lines.
+  /// Each kind of line has a budget of its own, so that many lines of one kind do not displace the others.
   struct Budget {
-    rpc::RateLimiter limiter;
+    rpc::RateLimiter limiter{1000, 100};
     std::uint64_t skipped = 0;  // lines since the last one that was written
   };
 
@@ -45,6 +48,10 @@ class KV_EXPORT AuditLog {
   std::mutex mutex_;  // guards the following members
   Budget administration_;
   Budget keys_;
+  Budget snapshots_;
+  Budget refused_administration_;
+  Budget refused_keys_;
+  Budget undecided_;  // writes that have failed, but may still be applied
 };
 
 /// Passes a client's write to the server. Every write of the API does this here, so that the audit log has

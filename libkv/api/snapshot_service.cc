@@ -2,6 +2,7 @@
 // etcd snapshot or, to kvd's own programs, in kvd's format. All members serve it, including learners.
 #include <algorithm>
 
+#include "libkv/api/audit_log.h"
 #include "libkv/api/caller.h"
 #include "libkv/api/errors.h"
 #include "libkv/api/services.h"
@@ -77,10 +78,16 @@ void serve_stream(const Context& context, const rpc::CallPtr& call,
     return refuse(call,
                   {rpc::Code::kInvalidArgument, "kvd: the metadata snapshot-format must be etcd or kvd"});
   }
-  with_caller(context, call, [&context, &streams = state.snapshots, call, format](const Caller&) {
+  with_caller(context, call, [&context, &streams = state.snapshots, call, format](const Caller& caller) {
     auto content = open_content(context.server, format);
-    if (!content) return refuse(call, {rpc::Code::kDataLoss, content.error().text()});
-    if (!streams.add(call, std::move(*content))) refuse(call, status_of(ServerError::kTooManyRequests));
+    rpc::Status status;
+    if (!content) {
+      status = {rpc::Code::kDataLoss, content.error().text()};
+    } else if (!streams.add(call, std::move(*content))) {
+      status = status_of(ServerError::kTooManyRequests);
+    }
+    if (context.audit != nullptr) context.audit->record_snapshot(*call, caller, status);
+    if (!status.ok()) refuse(call, status);
   });
 }
 

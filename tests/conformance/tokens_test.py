@@ -3,6 +3,7 @@
 
 import http.client
 import json
+import subprocess
 import sys
 import threading
 import time
@@ -199,6 +200,12 @@ class AuditLog(Tokens):
                       ('user="reader"', "Cluster/MemberRemove", 'outcome="etcdserver: permission denied"')):
             self.assertEqual(len(self.lines(*words)), 1, f"{words} in {self.lines()}")
         self.assertFalse(self.lines("auditedpw"), "a password")
+
+    def test_downloads_of_snapshots_are_recorded(self):
+        for user, result in (("root", "OK"), ("reader", "etcdserver: permission denied")):
+            subprocess.run([testenv.binary("kvctl"), "snapshot", "save", "-", "--endpoints", self.server.endpoint, "--user", f"{user}:{user}pw"],
+                           capture_output=True, check=user == "root", env=testenv.environment(), timeout=60 * testenv.time_scale())
+            self.assertEqual(len(self.lines(f'user="{user}"', "napshot", f'outcome="{result}"')), 1, self.lines())
 
 
 class TokenExpiry(Tokens):

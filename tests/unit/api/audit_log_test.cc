@@ -82,5 +82,21 @@ TEST_F(AuditLogTest, IsLimitedInNumberAndLength) {
   EXPECT_TRUE(lines_.back().ends_with("operation=\"/etcdserverpb.Cluster/MemberAdd\" outcome=\"no\""));
 }
 
+TEST_F(AuditLogTest, RefusalsAndSnapshotsDoNotDisplaceChanges) {
+  AuditLog log = make(AuditScope::kKeys);
+  for (int i = 0; i < 1500; ++i) {
+    log.record_refusal(call_, std::nullopt, {rpc::Code::kPermissionDenied, "no"});
+    log.record_snapshot(call_, root_, {});
+    change(log, RoleAddOp{.name = "r"}, KvError::kRoleExists);
+    change(log, PutOp{.key = "k"}, KvError::kPermissionDenied);
+  }
+  lines_.clear();
+  for (int i = 0; i < 100; ++i) {
+    change(log, RoleAddOp{.name = "r"});
+    change(log, PutOp{.key = "k"});
+  }
+  EXPECT_EQ(lines_.size(), 200U);
+}
+
 }  // namespace
 }  // namespace kv::api

@@ -29,6 +29,7 @@ kvd_python_test(addresses SCRIPT addresses_test.py NEEDS mounts LABELS conforman
 kvd_python_test(bad_start SCRIPT bad_start_test.py LABELS conformance)
 kvd_python_test(full_disk SCRIPT full_disk_test.py NEEDS mounts LABELS conformance)
 kvd_python_test(browse SCRIPT browse_test.py LABELS tools)
+kvd_python_test(text SCRIPT text_test.py LABELS tools)
 kvd_python_test(cli SCRIPT cli_test.py LABELS tools)
 kvd_python_test(client SCRIPT client_test.py LABELS tools)
 kvd_python_test(completion SCRIPT completion_test.py LABELS tools)

@@ -31,6 +31,7 @@ extern const Target kJsonRequests;
 extern const Target kLogRecords;
 extern const Target kPeerFrames;
 extern const Target kSnapshots;
+extern const Target kTypedText;
 extern const Target kUrls;
 
 /// All of them, in alphabetical order.

@@ -5,10 +5,10 @@
 namespace fuzz {
 
 std::span<const Target* const> targets() {
-  static constexpr std::array kAll{
-      &kApiRequests,  &kArchives,         &kCommands,     &kConfigurationFiles, &kDatabaseFiles,
-      &kDatabaseRows, &kFoundingMessages, &kGrpcMessages, &kHttp1Requests,      &kHttp2Frames,
-      &kJsonRequests, &kLogRecords,       &kPeerFrames,   &kSnapshots,          &kUrls};
+  static constexpr std::array kAll{&kApiRequests,   &kArchives,     &kCommands,         &kConfigurationFiles,
+                                   &kDatabaseFiles, &kDatabaseRows, &kFoundingMessages, &kGrpcMessages,
+                                   &kHttp1Requests, &kHttp2Frames,  &kJsonRequests,     &kLogRecords,
+                                   &kPeerFrames,    &kSnapshots,    &kTypedText,        &kUrls};
   return kAll;
 }
 

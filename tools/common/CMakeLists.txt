@@ -23,5 +23,6 @@ kvd_module(tools_common
     password.cc
     suggestion.cc
     table.cc
+    terminal.cc
     timestamp.cc
   LINKS raft_base kv_client Boost::program_options OpenSSL::Crypto)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "tools/common/escape.h"
 #include "tools/common/option_tables.h"
 #include "tools/common/url.h"
 
@@ -146,7 +147,7 @@ class Completer {
         if (!name.empty() && name != "-") add(name, {}, skip);
       } else if (tables_.source) {
         for (const std::string& word : tables_.source(name, word_.substr(skip))) {
-          if (is_plain_word(word)) add(word, {}, skip);
+          if (shell_word(word) == word) add(word, {}, skip);
         }
       }
     }
@@ -171,13 +172,6 @@ std::string print(const Suggestions& suggestions) {
 }
 
 }  // namespace
-
-bool is_plain_word(std::string_view word) {
-  return !word.empty() && std::ranges::all_of(word, [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           std::string_view("-_./:=,@%+").contains(c);
-  });
-}
 
 Suggestions complete(const std::vector<std::string>& words, const CompletionTables& tables) {
   return Completer(words, tables).run();

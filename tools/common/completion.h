@@ -46,10 +46,6 @@ struct CompletionTables {
 /// none for an invalid command line.
 Suggestions complete(const std::vector<std::string>& words, const CompletionTables& tables);
 
-/// Returns whether every shell reads `word` literally without quotes. Values from a server are suggested only
-/// if this is true.
-bool is_plain_word(std::string_view word);
-
 /// Returns the script that makes bash, zsh or fish call `PROGRAM __complete WORD...`, or nothing for another
 /// shell.
 std::optional<std::string> completion_script(std::string_view program, std::string_view shell);

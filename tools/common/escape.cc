@@ -4,8 +4,6 @@
 #include <charconv>
 #include <cstdint>
 
-#include "libraft/base/utf8.h"
-
 namespace tools {
 namespace {
 
@@ -25,24 +23,6 @@ std::uint8_t byte(char c) {
 void append_hex_byte(std::string& out, char c) {
   out += kHexDigits[byte(c) >> 4];
   out += kHexDigits[byte(c) & 15];
-}
-
-void append_utf8(std::string& out, std::uint32_t point) {
-  if (point < 0x80) {
-    out += static_cast<char>(point);
-  } else if (point < 0x800) {
-    out += static_cast<char>(0xc0 | (point >> 6));
-    out += static_cast<char>(0x80 | (point & 63));
-  } else if (point < 0x10000) {
-    out += static_cast<char>(0xe0 | (point >> 12));
-    out += static_cast<char>(0x80 | ((point >> 6) & 63));
-    out += static_cast<char>(0x80 | (point & 63));
-  } else {
-    out += static_cast<char>(0xf0 | (point >> 18));
-    out += static_cast<char>(0x80 | ((point >> 12) & 63));
-    out += static_cast<char>(0x80 | ((point >> 6) & 63));
-    out += static_cast<char>(0x80 | (point & 63));
-  }
 }
 
 /// Reads `count` digits of base `base` from the front of `text` and removes them.
@@ -96,47 +76,6 @@ bool append_escape(std::string& out, std::string_view& text) {
   return false;
 }
 
-void append_quoted_ascii(std::string& out, char c) {
-  constexpr std::string_view kNames = "abtnvfr";  // for 0x07 to 0x0d
-  if (c == '"' || c == '\\') {
-    out += '\\';
-    out += c;
-  } else if (c >= 0x07 && c <= 0x0d) {
-    out += '\\';
-    out += kNames[static_cast<std::size_t>(c - 0x07)];
-  } else if (c >= 0x20 && c < 0x7f) {
-    out += c;
-  } else {
-    out += "\\x";
-    append_hex_byte(out, c);
-  }
-}
-
-/// Decides whether quote() copies a character or escapes it. Of the characters that Go does not print, only
-/// those are recognised that are likely to occur in keys: C1 controls, unusual spaces, separators, soft
-/// hyphens and byte order marks.
-bool is_printable_rune(std::string_view sequence) {
-  if (sequence.size() == 2 && byte(sequence[0]) == 0xc2) {
-    return byte(sequence[1]) > 0xa0 && byte(sequence[1]) != 0xad;
-  }
-  if (sequence.size() == 3 && sequence.starts_with("\xe2\x80")) {  // U+2000 to U+203F
-    const std::uint8_t last = byte(sequence[2]);
-    return (last >= 0x90 && last < 0xa8) || last >= 0xb0;
-  }
-  return sequence != "\xef\xbb\xbf";
-}
-
-void append_quoted_rune(std::string& out, std::string_view sequence) {
-  if (is_printable_rune(sequence)) {
-    out += sequence;
-    return;
-  }
-  std::uint32_t point = byte(sequence[0]) & (sequence.size() == 2 ? 0x1f : 0x0f);
-  for (const char c : sequence.substr(1)) point = (point << 6) | (byte(c) & 63);
-  out += "\\u";
-  for (int shift = 12; shift >= 0; shift -= 4) out += kHexDigits[(point >> shift) & 15];
-}
-
 }  // namespace
 
 std::string hex_escape(std::string_view bytes) {
@@ -149,8 +88,22 @@ std::string hex_escape(std::string_view bytes) {
   return out;
 }
 
-std::string printable(std::string_view bytes) {
-  return raft::is_utf8(bytes) ? std::string(bytes) : hex_escape(bytes);
+void append_utf8(std::string& out, std::uint32_t point) {
+  if (point < 0x80) {
+    out += static_cast<char>(point);
+  } else if (point < 0x800) {
+    out += static_cast<char>(0xc0 | (point >> 6));
+    out += static_cast<char>(0x80 | (point & 63));
+  } else if (point < 0x10000) {
+    out += static_cast<char>(0xe0 | (point >> 12));
+    out += static_cast<char>(0x80 | ((point >> 6) & 63));
+    out += static_cast<char>(0x80 | (point & 63));
+  } else {
+    out += static_cast<char>(0xf0 | (point >> 18));
+    out += static_cast<char>(0x80 | ((point >> 12) & 63));
+    out += static_cast<char>(0x80 | ((point >> 6) & 63));
+    out += static_cast<char>(0x80 | (point & 63));
+  }
 }
 
 std::string id_text(std::uint64_t id) {
@@ -168,22 +121,6 @@ std::optional<std::string> hex_decode(std::string_view text) {
     out += static_cast<char>(*value);
   }
   return out;
-}
-
-std::string quote(std::string_view bytes) {
-  std::string out = "\"";
-  out.reserve(bytes.size() + 2);
-  while (!bytes.empty()) {
-    const std::size_t length = raft::utf8_length(bytes);
-    if (length <= 1) {
-      append_quoted_ascii(out, bytes.front());
-      bytes.remove_prefix(1);
-    } else {
-      append_quoted_rune(out, bytes.substr(0, length));
-      bytes.remove_prefix(length);
-    }
-  }
-  return out += '"';
 }
 
 std::optional<std::string> unquote(std::string_view& text) {

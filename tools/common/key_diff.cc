@@ -1,7 +1,7 @@
 #include "tools/common/key_diff.h"
 
-#include "tools/common/escape.h"
 #include "tools/common/json_writer.h"
+#include "tools/common/terminal.h"
 
 namespace tools {
 namespace {
@@ -22,10 +22,10 @@ void print_change(std::ostream& out, const KeyDiffOptions& options, const MaybeK
   const char sign = !before ? '+' : !after ? '-' : '~';
   const std::string& key = before ? before->key : after->key;
   if (options.format == Format::kJsonl) return print_line(out, sign, key, before, after);
-  out << sign << ' ' << printable(key) << '\n';
+  out << sign << ' ' << utf8_name_for(out, key) << '\n';
   if (!options.values) return;
-  if (before) out << "  - " << printable(before->value) << '\n';
-  if (after) out << "  + " << printable(after->value) << '\n';
+  if (before) out << "  - " << utf8_name_for(out, before->value) << '\n';
+  if (after) out << "  + " << utf8_name_for(out, after->value) << '\n';
 }
 
 }  // namespace

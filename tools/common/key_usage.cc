@@ -2,12 +2,18 @@
 
 #include <vector>
 
-#include "libraft/base/utf8.h"
-#include "tools/common/escape.h"
 #include "tools/common/json_writer.h"
 #include "tools/common/table.h"
+#include "tools/common/terminal.h"
+#include "tools/common/tree_options.h"
 
 namespace tools {
+namespace {
+
+/// Of the name of a directory, without the prefix.
+constexpr std::size_t kDirectoryBytesMax = 4096;
+
+}  // namespace
 
 void KeyUsage::add(std::string_view key, std::uint64_t value_bytes, std::int64_t changes) {
   const auto count = [&](std::string_view name) {
@@ -23,8 +29,19 @@ void KeyUsage::add(std::string_view key, std::uint64_t value_bytes, std::int64_t
     const auto delimiter = key.find(options_.delimiter, end);
     if (delimiter == std::string_view::npos) return;
     end = delimiter + options_.delimiter.size();
+    if (level > kLevelsMax || end - options_.prefix.size() > kDirectoryBytesMax) {
+      is_cut_ = true;
+      return;
+    }
     count(key.substr(0, end));
   }
+}
+
+std::string KeyUsage::notice() const {
+  if (!is_cut_) return "";
+  return "directories below level " + std::to_string(kLevelsMax) + ", or with names of more than " +
+         std::to_string(kDirectoryBytesMax) +
+         " bytes, are not listed; their keys count for those above them\n";
 }
 
 std::string KeyUsage::json(const std::string& name, const Directory& directory) {
@@ -46,7 +63,7 @@ Outcome<void> KeyUsage::print(std::ostream& out, std::string_view command, Forma
       array += (array.empty() ? "" : ",") + json(name, directory);
     } else {
       rows.push_back({std::to_string(directory.bytes), std::to_string(directory.keys),
-                      std::to_string(directory.changes), name.empty() ? "." : printable(name)});
+                      std::to_string(directory.changes), name.empty() ? "." : utf8_name_for(out, name)});
     }
   }
   if (format == Format::kTable) {

@@ -29,6 +29,8 @@ class KeyUsage {
   [[nodiscard]] bool empty() const { return directories_.empty(); }
   /// `command` is named in the error for a format that is not supported.
   Outcome<void> print(std::ostream& out, std::string_view command, Format format) const;
+  /// Returns a line that names the limits if print() leaves out directories because of them.
+  [[nodiscard]] std::string notice() const;
 
  private:
   struct Directory {
@@ -40,6 +42,7 @@ class KeyUsage {
 
   const KeyUsageOptions options_;
   std::map<std::string, Directory, std::less<>> directories_;
+  bool is_cut_ = false;
 };
 
 }  // namespace tools

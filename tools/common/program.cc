@@ -1,15 +1,21 @@
 #include "tools/common/program.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <iostream>
+#include <new>
 #include <string>
 #include <vector>
 
 #include "tools/common/completion.h"
+#include "tools/common/escape.h"
 #include "tools/common/help.h"
 #include "tools/common/suggestion.h"
+#include "tools/common/terminal.h"
 
 namespace tools {
 namespace {
@@ -45,7 +51,8 @@ class ProgramRunner {
 
   [[nodiscard]] int print_error(const Failure& failure) const {
     std::fflush(stdout);
-    if (!failure.text.empty()) std::fprintf(stderr, "%s: %s\n", name_.c_str(), failure.text.c_str());
+    if (!failure.text.empty())
+      std::fprintf(stderr, "%s: %s\n", name_.c_str(), printable_text(failure.text).c_str());
     return failure.exit;
   }
 
@@ -79,7 +86,7 @@ class ProgramRunner {
     return parsed->is_on("help") ? shown : kExitUsage;
   }
 
-  [[nodiscard]] int run(const Command& command, const std::vector<std::string>& words) const {
+  [[nodiscard]] int run(const Command& command, const std::vector<std::string>& words) const try {
     const auto parsed = OptionParser(command.spec.options, program_.common).parse(words, {}, {});
     if (!parsed) return print_error(parsed.error());
     if (parsed->is_on("help")) {
@@ -97,6 +104,8 @@ class ProgramRunner {
     }
     const auto done = command.run(*parsed);
     return done ? kExitOk : print_error(done.error());
+  } catch (const std::bad_alloc&) {
+    return print_error({kExitOs, "out of memory"});
   }
 
   const Program& program_;
@@ -106,6 +115,7 @@ class ProgramRunner {
 }  // namespace
 
 int run_program(const Program& program, int argc, char** argv) {
+  set_terminal(std::cout, ::isatty(STDOUT_FILENO) == 1);
   const int code = ProgramRunner(program)(std::vector<std::string>(argv + 1, argv + argc));
   if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) return code;
   std::fprintf(stderr, "%s: standard output: %s\n", std::string(program.name).c_str(), std::strerror(errno));

@@ -8,6 +8,9 @@
 namespace tools {
 namespace {
 
+/// A wider cell does not widen its column, so that one very long key does not inflate all rows.
+constexpr std::size_t kColumnWidthMax = 1000;
+
 /// Returns the number of characters. Bytes that are not valid UTF-8 count as one character each.
 std::size_t width_of(std::string_view text) {
   std::size_t width = 0;
@@ -34,7 +37,8 @@ std::string draw_table(const std::vector<std::string>& heading,
   widths.reserve(heading.size());
   for (const std::string& name : heading) widths.push_back(width_of(name));
   for (const auto& row : rows) {
-    for (std::size_t i = 0; i < widths.size(); ++i) widths[i] = std::max(widths[i], width_of(row[i]));
+    for (std::size_t i = 0; i < widths.size(); ++i)
+      widths[i] = std::max(widths[i], std::min(width_of(printable(row[i])), kColumnWidthMax));
   }
   std::string out = rule(widths) + '|';
   for (std::size_t i = 0; i < widths.size(); ++i) {
@@ -45,7 +49,8 @@ std::string draw_table(const std::vector<std::string>& heading,
   for (const auto& row : rows) {
     out += '|';
     for (std::size_t i = 0; i < widths.size(); ++i) {
-      out += ' ' + std::string(widths[i] - width_of(row[i]), ' ') + row[i] + " |";
+      const std::string cell = printable(row[i]);
+      out += ' ' + std::string(widths[i] - std::min(widths[i], width_of(cell)), ' ') + cell + " |";
     }
     out += '\n';
   }

@@ -2,16 +2,19 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <charconv>
 #include <chrono>
 #include <cstdio>
 #include <ctime>
 #include <optional>
+#include <utility>
+#include <vector>
+
+#include "tools/common/line_reader.h"
 
 namespace tools {
 namespace {
-
-using std::chrono::milliseconds;
 
 struct TimeUnit {
   std::string_view name;  // a plural may end with "s"
@@ -48,6 +51,14 @@ class Scanner {
     return digits.size() < digits_min ? std::nullopt : std::optional(value);
   }
   std::string_view word() { return take_while("abcdefghijklmnopqrstuvwxyz", rest_.size()); }
+  /// Reads the digits after a decimal point or comma, if there is one. Returns them in thousandths.
+  int thousandths() {
+    int fraction = 0;
+    if (rest_.size() < 2 || !std::isdigit(static_cast<unsigned char>(rest_[1])) || accept(".,") == 0)
+      return 0;
+    for (int weight = 100; const auto digit = number(1, 1); weight /= 10) fraction += *digit * weight;
+    return fraction;
+  }
   void skip_spaces() { take_while(" ", rest_.size()); }
 
  private:
@@ -86,75 +97,224 @@ std::optional<std::uint64_t> parse_age(std::string_view text) {
   return scanner.at_end() && (last.empty() || last == "ago") ? std::optional(age) : std::nullopt;
 }
 
-/// Parses "Z", "+01:00" or "-0500" at the end of a time. Returns the difference to UTC.
-std::optional<std::chrono::minutes> parse_zone(Scanner& scanner) {
-  if (scanner.accept("Zz") != 0) return std::chrono::minutes(0);
-  const char sign = scanner.accept("+-");
-  const auto hours = scanner.number(2, 2);
-  scanner.accept(":");
-  const auto minutes = scanner.number(2, 2);
-  if (sign == 0 || !hours || !minutes || *hours > 23 || *minutes > 59) return std::nullopt;
-  const std::chrono::minutes offset = std::chrono::hours(*hours) + std::chrono::minutes(*minutes);
-  return sign == '-' ? -offset : offset;
+/// Parses "@1797516005.12". Returns milliseconds since 1970.
+std::optional<std::int64_t> parse_epoch(std::string_view text) {
+  Scanner scanner(text);
+  if (scanner.accept("@") == 0) return std::nullopt;
+  std::optional<std::int64_t> seconds;
+  for (int digits = 0; digits < 14; ++digits) {
+    if (const auto digit = scanner.number(1, 1)) seconds = seconds.value_or(0) * 10 + *digit;
+  }
+  const int fraction = scanner.thousandths();
+  return seconds && scanner.at_end() ? std::optional(*seconds * 1000 + fraction) : std::nullopt;
 }
 
-/// Parses a date with an optional time and time zone, as in RFC 3339. Returns milliseconds since 1970.
-std::optional<std::int64_t> parse_date(std::string_view text) {
+/// A date and a time as they were written. Parts that are missing or invalid are -1.
+struct WrittenTime {
+  int year = -1;
+  int month = -1;
+  int day = -1;
+  int hour = -1;
+  int minute = 0;
+  int second = 0;
+  int millisecond = 0;
+  std::optional<int> offset;  // to UTC, in minutes
+  std::string zone;           // its abbreviation
+
+  [[nodiscard]] std::chrono::year_month_day date() const { return std::chrono::year(year) / month / day; }
+  [[nodiscard]] bool is_valid() const {
+    return std::min({year, month, day, hour, minute, second}) >= 0 && date().ok() && hour <= 23 &&
+           minute <= 59 && second <= 60;
+  }
+};
+
+/// Reads what follows the hour: ":00", ":00:05.12", or "0005".
+void read_rest_of_time(Scanner& scanner, WrittenTime& time) {
+  if (scanner.accept(":") != 0) {
+    time.minute = scanner.number(2, 2).value_or(-1);
+    if (scanner.accept(":") != 0) time.second = scanner.number(2, 2).value_or(-1);
+  } else {
+    time.minute = scanner.number(2, 2).value_or(-1);
+    time.second = scanner.number(2, 2).value_or(-1);
+  }
+  time.millisecond = scanner.thousandths();
+}
+
+/// Reads "2026-12-17" or "20261217", and the time after it. Reads nothing if that is not there.
+void read_numeric_date(Scanner& scanner, WrittenTime& time) {
+  Scanner ahead = scanner;
+  const auto year = ahead.number(4, 4);
+  const char first_dash = ahead.accept("-");
+  const auto month = ahead.number(2, 2);
+  const char second_dash = ahead.accept("-");
+  const auto day = ahead.number(2, 2);
+  if (!year || !month || !day || first_dash != second_dash) return;
+  scanner = ahead;
+  time = {.year = *year, .month = *month, .day = *day, .hour = 0, .offset = std::nullopt, .zone = ""};
+  const char separator = ahead.accept("t ");
+  const auto hour = ahead.number(1, 2);
+  if (separator == 0 || !hour) return;
+  scanner = ahead;
+  time.hour = *hour;
+  read_rest_of_time(scanner, time);
+}
+
+/// Reads a day, a year, or a time with colons. Returns false if that part was read before.
+bool read_number(Scanner& scanner, WrittenTime& time) {
+  const bool is_year = Scanner(scanner).number(4, 4).has_value();
+  const int number = scanner.number(1, is_year ? 4 : 2).value_or(-1);
+  const bool is_hour = !is_year && Scanner(scanner).accept(":") != 0;
+  if (is_hour) read_rest_of_time(scanner, time);
+  return std::exchange(is_year ? time.year : is_hour ? time.hour : time.day, number) < 0 && number >= 0;
+}
+
+/// Reads "01:00", "0100" or "01" after a sign.
+bool read_offset(Scanner& scanner, char sign, WrittenTime& time) {
+  const auto hours = scanner.number(2, 2);
+  const bool has_minutes = scanner.accept(":") != 0 || Scanner(scanner).number(1, 1);
+  const auto minutes = has_minutes ? scanner.number(2, 2) : 0;
+  if (!hours || !minutes || *hours > 23 || *minutes > 59) return false;
+  const int offset = (*hours * 60 + *minutes) * (sign == '-' ? -1 : 1);
+  return std::exchange(time.offset, offset).value_or(offset) == offset;  // Go prints "+03" twice
+}
+
+/// Returns the position of the name that `word` is or abbreviates, starting from 1; 0 if there is none.
+int find_name(std::string_view word, std::initializer_list<std::string_view> names) {
+  const auto* found = std::ranges::find_if(names, [word](auto name) { return name.starts_with(word); });
+  return word.size() < 3 || found == names.end() ? 0 : static_cast<int>(found - names.begin()) + 1;
+}
+
+/// Takes a month, a day of the week, "am", "pm" or a time zone.
+bool read_word(std::string_view word, WrittenTime& time) {
+  if (find_name(word, {"monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}) != 0)
+    return true;
+  if (const int month = find_name(word, {"january", "february", "march", "april", "may", "june", "july",
+                                         "august", "september", "october", "november", "december"}))
+    return std::exchange(time.month, month) < 0;
+  if (word == "am" || word == "pm") {
+    if (time.hour < 1 || time.hour > 12) return false;
+    time.hour = time.hour % 12 + (word == "pm" ? 12 : 0);
+    return true;
+  }
+  const bool is_zone = word == "z" || (word.size() >= 3 && word.size() <= 5 && word != "ago");
+  return is_zone && time.hour >= 0 && std::exchange(time.zone, word).empty();
+}
+
+/// Parses a date and a time in numbers, or with the name of a month and its parts in any order.
+std::optional<WrittenTime> parse_date(std::string_view text) {
   Scanner scanner(text);
-  const auto year = scanner.number(4, 4);
-  const bool has_month = scanner.accept("-") != 0;
-  const auto month = scanner.number(2, 2);
-  const bool has_day = scanner.accept("-") != 0;
-  const auto day = scanner.number(2, 2);
-  if (!year || !month || !day || !has_month || !has_day) return std::nullopt;
-  const std::chrono::year_month_day date{std::chrono::year(*year),
-                                         std::chrono::month(static_cast<unsigned>(*month)),
-                                         std::chrono::day(static_cast<unsigned>(*day))};
-  std::optional<int> hour = 0;
-  std::optional<int> minute = 0;
-  std::optional<int> second = 0;
-  int fraction = 0;
-  if (scanner.accept("Tt ") != 0) {
-    hour = scanner.number(2, 2);
-    minute = scanner.accept(":") != 0 ? scanner.number(2, 2) : std::nullopt;
-    if (scanner.accept(":") != 0) second = scanner.number(2, 2);
-    if (scanner.accept(".") != 0) {
-      for (int weight = 100; const auto digit = scanner.number(1, 1); weight /= 10)
-        fraction += *digit * weight;
-    }
+  WrittenTime time;
+  read_numeric_date(scanner, time);
+  while (!scanner.at_end()) {
+    if (scanner.accept(" ,") != 0) continue;
+    const char sign = scanner.accept("+-");
+    const std::string_view word = sign == 0 ? scanner.word() : "";
+    const bool is_read = sign != 0      ? read_offset(scanner, sign, time)
+                         : word.empty() ? read_number(scanner, time)
+                                        : read_word(word, time);
+    if (!is_read) return std::nullopt;
   }
-  if (!date.ok() || !hour || !minute || !second || *hour > 23 || *minute > 59 || *second > 60)
-    return std::nullopt;
-  if (scanner.at_end()) {
-    std::tm local{};
-    local.tm_year = *year - 1900;
-    local.tm_mon = *month - 1;
-    local.tm_mday = *day;
-    local.tm_hour = *hour;
-    local.tm_min = *minute;
-    local.tm_sec = *second;
-    local.tm_isdst = -1;  // mktime() finds out
-    return std::mktime(&local) * 1000 + fraction;
+  return time.is_valid() ? std::optional(time) : std::nullopt;
+}
+
+struct TimeZone {
+  std::string_view name;
+  int hours;  // ahead of UTC
+};
+/// Abbreviations that have only one meaning in the time zone database.
+constexpr auto kTimeZones = std::to_array<TimeZone>({{"z", 0},
+                                                     {"utc", 0},
+                                                     {"gmt", 0},
+                                                     {"wet", 0},
+                                                     {"west", 1},
+                                                     {"cet", 1},
+                                                     {"cest", 2},
+                                                     {"eet", 2},
+                                                     {"eest", 3},
+                                                     {"jst", 9},
+                                                     {"kst", 9},
+                                                     {"est", -5},
+                                                     {"edt", -4},
+                                                     {"mst", -7},
+                                                     {"mdt", -6},
+                                                     {"pdt", -7}});
+
+std::string lower_case(std::string text) {
+  for (char& c : text) c = static_cast<char>(c >= 'A' && c <= 'Z' ? c + 32 : c);
+  return text;
+}
+
+/// Returns the offsets to UTC, in seconds, with which the local clocks have shown the time, and its zone if
+/// it has one. `shown` is the time as if it were UTC. When the clocks are changed, there are none or two.
+std::vector<std::int64_t> local_offsets(std::time_t shown, const std::string& zone) {
+  ::tzset();
+  const auto local = [](std::time_t time) {
+    std::tm parts{};
+    ::localtime_r(&time, &parts);
+    return parts;
+  };
+  std::vector<std::int64_t> offsets;
+  for (const std::time_t day : {-86400, 86400}) {
+    const std::int64_t offset = local(shown + day).tm_gmtoff;
+    const std::tm then = local(shown - offset);
+    if (then.tm_gmtoff == offset && (zone.empty() || zone == lower_case(then.tm_zone)) &&
+        std::ranges::count(offsets, offset) == 0)
+      offsets.push_back(offset);
   }
-  const auto offset = parse_zone(scanner);
-  if (!offset || !scanner.at_end()) return std::nullopt;
-  const auto time = std::chrono::sys_days(date) + std::chrono::hours(*hour) + std::chrono::minutes(*minute) +
-                    std::chrono::seconds(*second) + milliseconds(fraction) - *offset;
-  return time.time_since_epoch().count();
+  return offsets;
+}
+
+/// Returns milliseconds since 1970. The text of a failure continues a sentence about the time.
+Outcome<std::int64_t> resolve(const WrittenTime& time) {
+  const std::chrono::sys_seconds day = std::chrono::sys_days(time.date());
+  const std::int64_t shown =
+      day.time_since_epoch().count() + (time.hour * 3600 + time.minute * 60 + time.second);
+  const auto with_offset = [&](std::int64_t seconds) { return (shown - seconds) * 1000 + time.millisecond; };
+  if (time.offset) return with_offset(std::int64_t{*time.offset} * 60);
+  const auto* const known = std::ranges::find(kTimeZones, time.zone, &TimeZone::name);
+  if (known != kTimeZones.end()) return with_offset(std::int64_t{known->hours} * 3600);
+  const std::vector<std::int64_t> offsets = local_offsets(shown, time.zone);
+  if (offsets.size() == 1) return with_offset(offsets[0]);
+  const std::string problem = !offsets.empty()    ? "occurred twice, because the clocks were set back"
+                              : time.zone.empty() ? "did not occur, because the clocks were set forward"
+                                                  : "has a time zone that is unknown or ambiguous";
+  return refuse_usage(problem + ": write it with its offset to UTC, such as +0100");
+}
+
+/// Returns the text in lower case, with single spaces between its words. Of a backup, returns the name
+/// without directory and suffix.
+std::string normal_form(std::string_view text) {
+  if (const auto suffix = text.rfind(".snap"); suffix != std::string_view::npos) {
+    text = text.substr(0, suffix);
+    text.remove_prefix(text.rfind('/') + 1);
+  }
+  std::string normal;
+  for (const char c : lower_case(with_plain_spaces(text))) {
+    const bool is_space = std::string_view(" \t\r\n").contains(c);
+    if (!is_space || (!normal.empty() && normal.back() != ' ')) normal += is_space ? ' ' : c;
+  }
+  if (normal.ends_with(' ')) normal.pop_back();
+  return normal;
 }
 
 }  // namespace
 
 Outcome<std::uint64_t> parse_timestamp(std::string_view text, std::uint64_t now) {
-  if (text == "now") return now;
-  if (const auto age = parse_age(text)) return now - std::min(now, *age);
-  const auto date = parse_date(text);
+  const std::string normal = normal_form(text);
+  if (normal == "now") return now;
+  // "1M" could mean a month, so a capital M is not a unit.
+  if (const auto age = parse_age(normal); age && !text.contains('M')) return now - std::min(now, *age);
   const std::string quoted = '"' + std::string(text) + '"';
+  std::optional<std::int64_t> date = parse_epoch(normal);
+  if (const auto written = parse_date(normal)) {
+    const auto resolved = resolve(*written);
+    if (!resolved) return refuse_usage("the time " + quoted + " " + resolved.error().text);
+    date = *resolved;
+  }
   if (!date || *date < 0) {
-    return refuse_usage(
-        "invalid time " + quoted +
-        ": use for example \"5 minutes ago\", 2h30m, 2026-12-17T14:00Z, or \"2026-12-17 14:00\" "
-        "for local time");
+    return refuse_usage("invalid time " + quoted +
+                        ": use for example \"5 minutes ago\", 2h30m, 2026-12-17T14:00Z, \"2026-12-17 14:00\" "
+                        "for local time, @SECONDS, or the output of LC_ALL=C date");
   }
   const auto time = static_cast<std::uint64_t>(*date);
   if (time > now)

@@ -2,10 +2,14 @@
 #pragma once
 
 #include <array>
+#include <cstdint>
 
 #include "tools/common/options.h"
 
 namespace tools {
+
+/// tree and du show no directories below this level. Their output grows with the square of the depth.
+inline constexpr std::uint64_t kLevelsMax = 256;
 
 inline constexpr std::array kDelimiterOption = {
     OptionSpec{.name = "delim",

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <array>
+#include <new>
 #include <span>
 
+#include "tools/common/escape.h"
 #include "tools/common/help.h"
 #include "tools/common/suggestion.h"
+#include "tools/common/terminal.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/completion.h"
 
@@ -81,15 +84,6 @@ Outcome<const Command*> resolve(const std::vector<std::string>& words) {
   const Command* command = find_command(words[0] + " " + words[1]);
   if (command == nullptr) return no_such_subcommand(words[0], words[1]);
   return command;
-}
-
-/// Quotes a word for the shell if necessary.
-std::string shell_word(const std::string& word) {
-  constexpr std::string_view kQuotes = "'\\''";
-  if (is_plain_word(word)) return word;
-  std::string quoted = "'";
-  for (const char c : word) c == '\'' ? quoted += kQuotes : quoted += c;
-  return quoted + "'";
 }
 
 bool is_restore(const std::vector<std::string>& names) {
@@ -175,7 +169,7 @@ Outcome<ExitCode> run_command(const Command& command, std::vector<std::string> w
   return outcome;
 }
 
-Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& environment, Io& io) {
+Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& environment, Io& io) try {
   if (!words.empty() && words[0] == "__complete") {
     io.out << completion_output("kvctl", words, completion_tables(words, environment)).value_or("");
     return kExitOk;
@@ -193,6 +187,8 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
     return kExitOk;
   }
   return run_command(*command, std::move(words), environment, io);
+} catch (const std::bad_alloc&) {
+  return refuse(kExitOs, "out of memory");
 }
 
 }  // namespace
@@ -219,6 +215,7 @@ Outcome<std::string> help_page(const std::vector<std::string>& arguments) {
 }
 
 int run(std::vector<std::string> words, const Environment& environment, Io& io) {
+  set_terminal(io.out, io.out_is_terminal);
   auto outcome = run_words(std::move(words), environment, io);
   io.out.flush();
   if (!io.out) {
@@ -226,7 +223,7 @@ int run(std::vector<std::string> words, const Environment& environment, Io& io) 
     return kExitIo;
   }
   if (outcome) return *outcome;
-  if (!outcome.error().text.empty()) io.err << "Error: " << outcome.error().text << std::endl;
+  if (!outcome.error().text.empty()) io.err << "Error: " << printable_text(outcome.error().text) << std::endl;
   return outcome.error().exit;
 }
 

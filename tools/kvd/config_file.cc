@@ -5,7 +5,10 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <sstream>
 
+#include "tools/common/escape.h"
+#include "tools/common/line_reader.h"
 #include "tools/common/url.h"
 #include "tools/kvd/options.h"
 
@@ -16,6 +19,11 @@ using raft::ErrorCode;
 using raft::fail;
 
 constexpr std::string_view kBlanks = " \t\r";
+/// Of all names and values. Aliases can make them many times as large as the file.
+constexpr std::size_t kExpandedBytesMax = 4U << 20U;
+/// Of one value. An error can be reported for each item of a list, and repeats the whole list.
+constexpr std::size_t kValueBytesMax = 128U << 10U;
+constexpr std::ptrdiff_t kListItemsMax = 2048;
 
 /// Options in a section of etcd's configuration file. Their names there lack the prefix that they have on the
 /// command line.
@@ -62,6 +70,45 @@ std::string_view take_line(std::string_view& text) {
 
 bool is_setting(std::string_view line) {
   return !line.empty() && !line.starts_with('#');
+}
+
+/// Returns whether a line names a directory with a no-break space outside of quotes. That may be the name of
+/// an existing directory, and a member that guessed wrong would start with an empty one.
+bool has_ambiguous_directory(std::string_view line) {
+  const auto separator = line.find_first_of("=:");
+  if (separator == std::string_view::npos) return false;
+  const std::string name = with_plain_spaces(line.substr(0, separator));
+  if (trim(name) != "data-dir" && trim(name) != "wal-dir") return false;
+  const std::string_view value = line.substr(separator + 1, line.find(" #", separator) - separator - 1);
+  return with_plain_spaces(value) != value;
+}
+
+/// Returns the text in UTF-8, with \n at the ends of lines, and without byte order marks and no-break spaces.
+raft::Result<std::string> as_plain_text(std::string_view file, const std::string& path) {
+  std::istringstream in{std::string(file)};
+  LineReader reader(in, kInputLineBytesMax);
+  std::string plain;
+  std::string read;
+  for (auto next = reader.next(read); next != LineReader::Next::kEnd; next = reader.next(read)) {
+    const auto refusal = [&](const std::string& what) {
+      return fail(ErrorCode::kInvalidArgument, path + " line " + std::to_string(reader.number()), what);
+    };
+    if (next != LineReader::Next::kLine || read.contains('\0'))
+      return refusal("is not text; save the file as UTF-8");
+    std::ranges::replace(read, '\r', '\n');  // YAML has no other use for it
+    std::string_view rest = read;
+    do {
+      const std::string_view line = rest.substr(0, rest.find('\n'));
+      if (has_ambiguous_directory(take_line(rest))) {
+        return refusal(
+            "contains a no-break space; replace it with a space, or put the directory in quotes if it is "
+            "part "
+            "of its name");
+      }
+      plain += with_plain_spaces(line) + '\n';
+    } while (!rest.empty());
+  }
+  return plain;
 }
 
 /// Returns whether the first setting has the form `name = value`.
@@ -136,7 +183,14 @@ class FileReader {
 
  private:
   std::unexpected<raft::Error> refuse(const YAML::Node& node, const std::string& what) const {
-    return fail(ErrorCode::kInvalidArgument, place_of(path_, node.Mark()), what);
+    return fail(ErrorCode::kInvalidArgument, place_of(path_, node.Mark()), printable(what));
+  }
+
+  /// Counts the text of `node` towards kExpandedBytesMax.
+  raft::Result<void> count(const YAML::Node& key, const YAML::Node& node) {
+    bytes_ += node.Scalar().size() + 1;
+    if (bytes_ <= kExpandedBytesMax) return {};
+    return refuse(key, "with their aliases replaced, the settings are larger than the limit of 4 MiB");
   }
 
   raft::Result<void> read_section(const std::string& section, const YAML::Node& keys) {
@@ -161,10 +215,13 @@ class FileReader {
     // which YAML reads as a type.
     if (node.Tag().starts_with('!') && node.Tag() != "!")
       return refuse(node, "begins with '!' and must therefore be quoted");
+    RETURN_IF_ERROR(count(key, key));
+    RETURN_IF_ERROR(count(key, node));
     std::string value;
     if (node.IsSequence()) {
       for (const YAML::Node& item : node) {
         if (!item.IsScalar()) return refuse(item, "'" + name + "' must be a list of strings");
+        RETURN_IF_ERROR(count(key, item));
         value += (value.empty() ? "" : ",") + item.Scalar();
       }
     } else if (node.IsScalar()) {
@@ -172,6 +229,8 @@ class FileReader {
     } else if (!node.IsNull()) {
       return refuse(key, "'" + name + "' must be a value, not a section");
     }
+    if (value.size() > kValueBytesMax || std::ranges::count(value, ',') >= kListItemsMax)
+      return refuse(key, "'" + name + "' is longer than the limit of 128 KiB or 2048 items");
     // If an option is set more than once, the last value is used, as on the command line.
     const std::string setting = setting_name(*option, name);
     settings_.erase(setting);
@@ -202,12 +261,14 @@ class FileReader {
 
   const std::string& path_;
   Settings settings_;
+  std::size_t bytes_ = 0;
 };
 
 }  // namespace
 
 raft::Result<void> add_file(Settings& settings, std::string_view text, const std::string& path) try {
-  ASSIGN_OR_RETURN(std::string yaml, as_yaml(text, path));
+  ASSIGN_OR_RETURN(const std::string plain, as_plain_text(text, path));
+  ASSIGN_OR_RETURN(std::string yaml, as_yaml(plain, path));
   // yaml-cpp misses a quote that is not closed if the text ends with a newline.
   yaml.erase(yaml.find_last_not_of(" \t\r\n") + 1);
   ASSIGN_OR_RETURN(Settings found, FileReader(path).read(YAML::Load(yaml)));

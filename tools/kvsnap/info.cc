@@ -2,6 +2,7 @@
 #include <cstdio>
 
 #include "libraft/core/describe.h"
+#include "tools/common/escape.h"
 #include "tools/common/format.h"
 #include "tools/common/json_writer.h"
 #include "tools/common/units.h"
@@ -23,7 +24,7 @@ std::string ids(const std::vector<raft::NodeId>& nodes) {
 }
 
 void line(const char* name, const std::string& text) {
-  if (!text.empty()) std::printf("%-14s %s\n", name, text.c_str());
+  if (!text.empty()) std::printf("%-14s %s\n", name, printable(text).c_str());
 }
 
 std::string count(std::uint64_t value) {

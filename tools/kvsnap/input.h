@@ -8,6 +8,7 @@
 #include "libraft/base/error.h"
 #include "libraft/node/snapshot.h"
 #include "tools/common/error_exit.h"
+#include "tools/common/escape.h"
 
 namespace tools::kvsnap {
 
@@ -38,7 +39,7 @@ class Input {
 inline Failure damage_in(const std::string& path, const raft::Error& error) {
   Failure failure = failure_of(error);
   if (error.code == raft::ErrorCode::kCorruption)
-    failure.text += "; to save what is readable, run: kvsnap salvage " + path + " NEW-FILE";
+    failure.text += "; to save what is readable, run: kvsnap salvage " + shell_word(path) + " NEW-FILE";
   return failure;
 }
 

@@ -2,10 +2,10 @@
 #include <iostream>
 #include <limits>
 
-#include "tools/common/escape.h"
 #include "tools/common/key_diff.h"
 #include "tools/common/key_usage.h"
 #include "tools/common/table.h"
+#include "tools/common/terminal.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/keys.h"
 #include "tools/kvsnap/open_input.h"
@@ -34,16 +34,16 @@ class KeyPrinter {
         std::cout << json_line(key, live, with_value_) << '\n';
         return;
       case Format::kTable:
-        rows_.push_back({printable(key), std::to_string(live.version), std::to_string(live.modified),
-                         std::to_string(live.value_bytes)});
+        rows_.push_back({utf8_name_for(std::cout, key), std::to_string(live.version),
+                         std::to_string(live.modified), std::to_string(live.value_bytes)});
         return;
       case Format::kRaw:
         std::cout << live.value;
         return;
       case Format::kSimple:
       case Format::kFields:
-        if (!only_value_) std::cout << key << '\n';
-        if (with_value_) std::cout << live.value << '\n';
+        if (!only_value_) std::cout << name_for(std::cout, key) << '\n';
+        if (with_value_) std::cout << value_for(std::cout, live.value) << '\n';
     }
   }
   void finish() const {
@@ -116,6 +116,7 @@ Outcome<void> disk_usage(const ParsedOptions& parsed) {
              keys_in(parsed, {.prefix = prefix, .values = kv::LiveKeyValues::kDiscard}));
   for (const auto& [key, live] : keys) usage.add(key, live.value_bytes, live.version);
   TRY(usage.print(std::cout, "kvsnap du", format_of(parsed)));
+  std::cerr << usage.notice();
   if (usage.empty()) return refuse(kExitNo, "");
   return {};
 }

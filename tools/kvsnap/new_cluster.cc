@@ -7,20 +7,11 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libkv/machine/ids.h"
-#include "tools/common/completion.h"
 #include "tools/common/escape.h"
 #include "tools/common/url.h"
 
 namespace tools::kvsnap {
 namespace {
-
-/// Returns the word with quotes if a shell needs them.
-std::string shell_word(const std::string& word) {
-  if (is_plain_word(word)) return word;
-  std::string quoted = "'";
-  for (const char c : word) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return quoted + "'";
-}
 
 bool restores_all(const ParsedOptions& parsed) {
   return !parsed.text("output-dir").empty();

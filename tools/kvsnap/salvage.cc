@@ -11,6 +11,7 @@
 
 #include "libkv/salvage/state_salvager.h"
 #include "tools/common/atomic_file.h"
+#include "tools/common/escape.h"
 #include "tools/common/progress.h"
 #include "tools/common/units.h"
 #include "tools/kvsnap/commands.h"
@@ -149,7 +150,7 @@ Outcome<void> salvage_to(const std::string& path, const std::string& new_path, s
     return refuse(kExitCantCreate, new_path + ": already exists; choose a new file");
   if (is_from_etcd(path))
     return refuse_usage(path + ": is from etcd, and salvage only reads data of kvd; try: kvsnap convert " +
-                        path + " " + new_path);
+                        shell_word(path) + " " + shell_word(new_path));
   AtomicFile output(new_path);
   TRY(output.open());
   if (std::filesystem::is_directory(path, ignored)) {
@@ -161,8 +162,8 @@ Outcome<void> salvage_to(const std::string& path, const std::string& new_path, s
   TRY_ASSIGN(const auto saved, open_input(new_path));
   TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(*saved));
   report << new_path << ": saved and verified, revision " << found.header.revision << ", "
-         << found.mark.live_keys << " keys\nTo create a new cluster from it, run: kvsnap restore " << new_path
-         << " --data-dir DIR\n";
+         << found.mark.live_keys << " keys\nTo create a new cluster from it, run: kvsnap restore "
+         << shell_word(new_path) << " --data-dir DIR\n";
   return {};
 }
 

@@ -2,6 +2,7 @@
 
 #include <cstdio>
 #include <optional>
+#include <span>
 #include <string>
 
 #include "libraft/core/describe.h"
@@ -27,6 +28,17 @@ std::string plain_hex(std::string_view bytes) {
     out += kDigits[static_cast<std::uint8_t>(c) & 15U];
   }
   return out;
+}
+
+/// As kvctl txn reads them, in the order of the values of kv::Compare::Target and Result.
+constexpr auto kCompareTargets =
+    std::to_array<std::string_view>({"version", "create", "mod", "value", "lease"});
+constexpr auto kCompareOperators = std::to_array<std::string_view>({"=", ">", "<", "!="});
+
+/// The log keeps unknown values that clients have sent. These are written as numbers.
+std::string name_in(std::span<const std::string_view> names, auto value) {
+  const auto index = static_cast<std::size_t>(value);
+  return index < names.size() ? std::string(names[index]) : std::to_string(index);
 }
 
 /// Writes operations as JSON objects. Bytes that are valid UTF-8 are written as text, others in base64 with
@@ -64,6 +76,15 @@ class JsonOperations {
     for (const kv::Compare& compare : op.compares) {
       json_.begin_object();
       bytes("key", compare.key);
+      if (!compare.range_end.empty()) bytes("range_end", compare.range_end);
+      json_.key("target").string(name_in(kCompareTargets, compare.target));
+      json_.key("operator").string(name_in(kCompareOperators, compare.result));
+      if (compare.target == kv::Compare::Target::kValue) {
+        value(compare.value);
+      } else {
+        // As text, because it can be the ID of a lease, and jq rounds numbers above 2^53.
+        json_.key("operand").string(std::to_string(compare.number));
+      }
       json_.end_object();
     }
     json_.end_array();
@@ -225,6 +246,26 @@ std::string json_line(const LogEntry& entry, const Effect& effect, Values values
   return json.end_object().take();
 }
 
+/// Returns what the first keys of a transaction are compared with, in the order in which kv::describe() lists
+/// them: ` compare=[mod = 7; value != "v"]`.
+std::string comparisons_text(const kv::TxnOp& txn, Values values) {
+  constexpr std::size_t kShownMax = 8;
+  std::string text;
+  for (const kv::Compare& compare : std::span(txn.compares).first(std::min(txn.compares.size(), kShownMax))) {
+    text += (text.empty() ? "" : "; ") + name_in(kCompareTargets, compare.target) + " " +
+            name_in(kCompareOperators, compare.result) + " ";
+    if (compare.target != kv::Compare::Target::kValue) {
+      text += std::to_string(compare.number);
+    } else if (values == Values::kNone) {
+      text += "...";
+    } else {
+      text += values == Values::kHex ? plain_hex(compare.value) : quote(compare.value);
+    }
+  }
+  if (txn.compares.size() > kShownMax) text += "; ...";
+  return text.empty() ? "" : " compare=[" + text + "]";
+}
+
 std::string table_line(const LogEntry& entry, const Effect& effect, Values values) {
   const raft::Entry& raw = entry.entry;
   char head[96];
@@ -241,6 +282,7 @@ std::string table_line(const LogEntry& entry, const Effect& effect, Values value
   }
   const kv::Command& command = *entry.command;
   line += kv::describe(command.operation);
+  if (const auto* txn = std::get_if<kv::TxnOp>(&command.operation)) line += comparisons_text(*txn, values);
   if (command.session)
     line += " session=" + session_text(*command.session) + "/" + std::to_string(command.session->sequence);
   if (command.principal) line += " as " + quote(command.principal->user);

@@ -230,7 +230,7 @@ Outcome<void> repair(const ParsedOptions& parsed) {
         kExitData,
         "nothing was changed; to repair the log, and keep a copy of the old one, stop kvd and run: kvwal "
         "repair --yes " +
-            parsed.arguments().front());
+            shell_word(parsed.arguments().front()));
   }
   const std::string repaired = wal + ".repaired";
   const std::string copy = name_of_copy(wal);

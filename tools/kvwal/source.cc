@@ -7,6 +7,7 @@
 #include "libraft/disk/disk_env.h"
 #include "tools/archive/archive.h"
 #include "tools/common/error_exit.h"
+#include "tools/common/escape.h"
 
 namespace tools::kvwal {
 namespace {
@@ -53,7 +54,7 @@ Outcome<raft::InspectedLog> inspect(const std::string& path, const raft::EntryVi
 Failure damage_failure(const std::string& given, const raft::InspectedLog& log) {
   std::string text = log.damage->text();
   if (!log.missing.empty()) text += "; missing: " + describe(log.missing);
-  return {kExitData, text + "; to see what can be saved, run: kvwal repair " + given};
+  return {kExitData, text + "; to see what can be saved, run: kvwal repair " + shell_word(given)};
 }
 
 Outcome<void> read_entries(const std::string& given, raft::Index from, const raft::EntryVisitor& visit) {

@@ -11,6 +11,7 @@
 #include "libraft/disk/read_only.h"
 #include "tools/archive/archive.h"
 #include "tools/common/error_exit.h"
+#include "tools/common/escape.h"
 #include "tools/common/timestamp.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/source.h"
@@ -35,8 +36,8 @@ Outcome<raft::InspectedLog> inspect_with_states(leveldb::Env& env, const std::st
     if (compared) return inspected;
     if (attempt == kAttempts) {
       Failure failure = failure_of(compared.error());
-      failure.text =
-          directory + ": " + failure.text + "; to see what can be saved, run: kvwal repair " + given;
+      failure.text = directory + ": " + failure.text + "; to see what can be saved, run: kvwal repair " +
+                     shell_word(given);
       return refuse(std::move(failure));
     }
   }

@@ -175,6 +175,26 @@ TEST(Findings, SayHowManyMoreFailuresTheClusterTolerates) {
   EXPECT_TRUE(examine(cluster)[0].text.starts_with("the cluster has no quorum: 2 of 5"));
 }
 
+TEST(Findings, AMemberThatHasNotStartedVotesOnlyInEtcd) {
+  ClusterReport cluster = healthy_cluster(2);
+  stop(cluster, 1);
+  cluster.members[1].member.clear_name();
+  const auto findings = examine(cluster);
+  EXPECT_EQ(findings.at(0).severity, kWarning) << describe(findings);
+  EXPECT_TRUE(findings.at(0).text.contains("has not started yet")) << describe(findings);
+  cluster.members[0].metrics = {};
+  EXPECT_TRUE(examine(cluster).at(0).text.starts_with("the cluster has no quorum"));
+}
+
+TEST(Findings, NamesInCommandsAreQuoted) {
+  ClusterReport cluster = healthy_cluster(4);
+  cluster.members[3].member.set_islearner(true);
+  cluster.members[3].member.set_name("d; reboot");
+  EXPECT_EQ(examine(cluster).at(0).next, "kvctl member promote 'd; reboot'");
+  cluster.members[3].member.set_name("--help");
+  EXPECT_EQ(examine(cluster).at(0).next, "kvctl member promote 4");
+}
+
 TEST(Findings, AMemberIsBehindIfItLacksWhatHadBeenCommittedBefore) {
   const ClusterReport earlier = healthy_cluster(3);
   ClusterReport now = healthy_cluster(3);

@@ -179,6 +179,32 @@ TEST(ConfigFile, ValuesAreReadAsInEtcd) {
                                           {"name", "b"}}));
 }
 
+TEST(ConfigFile, IsReadAsEditorsSaveIt) {
+  const std::map<std::string, std::string> expected{{"name", "a"}, {"data-dir", "/d\u00a0e"}};
+  for (const char* text :
+       {"\uFEFF# comment\r\nname = a\r\ndata-dir = '/d\u00a0e'\r\n",
+        "# comment\rname: a\rdata-dir: '/d\u00a0e'\r", "\n# comment\rname = a\rdata-dir = '/d\u00a0e'",
+        "\uFEFFname:\u00a0a\u00a0# comment\n\u00a0\ndata-dir: '/d\u00a0e'\n"}) {
+    EXPECT_EQ(in_file(text), expected) << text;
+  }
+  EXPECT_EQ(
+      in_file(
+          "peer-transport-security:\n\u00a0\u00a0cert-file:\u00a0p.pem\u00a0# comment\n")["peer-cert-file"],
+      "p.pem");
+  EXPECT_TRUE(fault_in_file("name: a\ndata-dir: /d\u00a0\n")
+                  .starts_with("kvd.conf line 2: contains a no-break space"));
+  EXPECT_EQ(fault_in_file(std::string("n\0a\0", 4)), "kvd.conf line 1: is not text; save the file as UTF-8");
+}
+
+TEST(ConfigFile, AliasesCannotMakeItHuge) {
+  std::string text = "name: &a " + std::string(10'000, 'x') + "\ncors: [*a";
+  for (int i = 0; i < 500; ++i) text += ",*a";
+  EXPECT_EQ(fault_in_file(text + "]\n"),
+            "kvd.conf line 2: with their aliases replaced, the settings are larger than the limit of 4 MiB");
+  EXPECT_EQ(fault_in_file("cors: a" + std::string(2048, ',')),
+            "kvd.conf line 1: 'cors' is longer than the limit of 128 KiB or 2048 items");
+}
+
 TEST(ConfigFile, ErrorsNameTheLine) {
   EXPECT_EQ(fault_in_file("name = a\nnonsense = 1\n"), "kvd.conf line 2: 'nonsense' is not an option of kvd");
   EXPECT_EQ(fault_in_file("name = a\njust words\n"), "kvd.conf line 2: is not of the form name = value");

@@ -79,6 +79,31 @@ TEST(Timestamps, CanBeAbsolute) {
   EXPECT_EQ(parsed_time(format_timestamp(kNow)), format_timestamp(kNow));
 }
 
+TEST(Timestamps, CanBePastedFromOtherPrograms) {
+  for (const char* text :
+       {"Thu Dec 17 13:00:05 UTC 2026", "Thu Dec 17 02:00:05 PM CET 2026",
+        "Thu 17 Dec 2026 08:00:05\u202fAM EST", "Thu, 17 Dec 2026 13:00:05 +0000",
+        "Thu Dec 17 16:00:05 +03 2026", "Thu Dec 17 14:00:05 2026 +0100", "2026-12-17 13:00:05 UTC",
+        "2026-12-17 18:30:05 +0530", "2026-12-17 14:00:05.000 +0100 CET",
+        "2026-12-17T13:00:05,000000000+00:00", " 2026-12-17\u00a013:00:05Z\r\n", "@1797512405",
+        "20261217T130005Z", "2026-12-17T130005Z", "/var/lib/kvd-backup/2026-12-17T130005Z.snap"})
+    EXPECT_EQ(parsed_time(text), "2026-12-17T13:00:05Z") << text;
+  EXPECT_EQ(parsed_time("@1797512405.25"), "2026-12-17T13:00:05.250Z");
+  EXPECT_EQ(parsed_time("Tue Dec  1 12:30:00 AM UTC 2026"), "2026-12-01T00:30:00Z");
+  EXPECT_EQ(parsed_time("2026-12-17 UTC"), "2026-12-17T00:00:00Z");
+}
+
+TEST(Timestamps, AreNotGuessedIfTheyAreAmbiguous) {
+  ::setenv("TZ", "CST6CDT,M3.2.0,M11.1.0", 1);
+  EXPECT_EQ(parsed_time("2026-11-01 01:30 CDT"), "2026-11-01T06:30:00Z");
+  EXPECT_EQ(parsed_time("2026-11-01 01:30 CST"), "2026-11-01T07:30:00Z");
+  EXPECT_TRUE(parsed_time("2026-11-01 01:30").contains("occurred twice"));
+  EXPECT_TRUE(parsed_time("2026-03-08 02:30").contains("did not occur"));
+  EXPECT_TRUE(parsed_time("2026-12-01 01:30 IST").contains("write it with its offset to UTC"));
+  ::unsetenv("TZ");
+  ::tzset();
+}
+
 TEST(Timestamps, AreInLocalTimeWithoutAZone) {
   ::setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
   ::tzset();
@@ -90,10 +115,34 @@ TEST(Timestamps, AreInLocalTimeWithoutAZone) {
 }
 
 TEST(Timestamps, AreRefusedWithExamples) {
-  for (const char* text :
-       {"", "yesterday", "5", "5 ago", "ago", "5m later", "m", "5 parsecs ago", "-5m", "2026", "2026-12",
-        "2026-02-30", "2026-12-17T", "2026-12-17T13", "2026-12-17T24:00Z", "2026-12-17T13:00ZZ",
-        "2026-12-17T13:00+1", "1969-12-31T00:00Z", "2026-12-17T13:00 UTC"}) {
+  for (const char* text : {"",
+                           "yesterday",
+                           "5",
+                           "5 ago",
+                           "ago",
+                           "5m later",
+                           "m",
+                           "5 parsecs ago",
+                           "-5m",
+                           "2026",
+                           "2026-12",
+                           "2026-02-30",
+                           "2026-12-17T",
+                           "2026-12-17T13",
+                           "2026-12-17T24:00Z",
+                           "2026-12-17T13:00ZZ",
+                           "2026-12-17T13:00+1",
+                           "1969-12-31T00:00Z",
+                           "1M",
+                           "@",
+                           "@-1",
+                           "@1x",
+                           "@999999999999999",
+                           "Dec 17 2026",
+                           "Dec 17 13:00 PM 2026",
+                           "17 18 Dec 2026 13:00",
+                           "Do 17. Dez 13:00:00 CET 2026",
+                           "2026-12-17 13:00 +0100 +0200"}) {
     EXPECT_TRUE(parsed_time(text).starts_with("invalid time \"" + std::string(text) + "\": use for example"))
         << text;
   }
@@ -153,6 +202,34 @@ TEST(LineReader, ReturnsLinesWithoutLineEndings) {
   EXPECT_EQ(line, "three");
   EXPECT_EQ(reader.number(), 3U);
   EXPECT_EQ(reader.next(line), LineReader::Next::kEnd);
+}
+
+/// Returns each line followed by "|", and "failed" after an error.
+std::string joined_lines(const std::string& text, LineReader::Content content = LineReader::Content::kText) {
+  std::istringstream in(text);
+  LineReader reader(in, 100, content);
+  std::string all;
+  std::string line;
+  auto next = reader.next(line);
+  for (; next == LineReader::Next::kLine; next = reader.next(line)) all += line + "|";
+  return next == LineReader::Next::kEnd ? all : all + "failed";
+}
+
+TEST(LineReader, ReadsTextAsEditorsSaveIt) {
+  using namespace std::string_literals;
+  for (const std::string& text :
+       {"a\n\n😀\n"s, "\uFEFFa\r\n\r\n😀"s, "a\r\r😀\r"s, "a\r\r\n\r\n\uFEFF😀\r\n"s,
+        "\xff\xfe\x61\0\r\0\n\0\n\0\x3d\xd8\0\xde"s, "\xfe\xff\0\x61\0\r\0\r\xd8\x3d\xde\0"s})
+    EXPECT_EQ(joined_lines(text), "a||😀|") << ::testing::PrintToString(text);
+  EXPECT_EQ(joined_lines("a\nb\rc\n"), "a|b\rc|") << "where lines end with LF, a CR is data";
+  EXPECT_EQ(joined_lines("\uFEFFa\rb\r\n", LineReader::Content::kBytes), "\uFEFFa\rb|");
+  EXPECT_EQ(joined_lines("\xff\xfe\x61"), "failed");
+  EXPECT_EQ(joined_lines("\xff\xfe\x3d\xd8\x61\0"s), "failed");
+}
+
+TEST(NoBreakSpaces, AreReplacedOutsideOfQuotes) {
+  EXPECT_EQ(with_plain_spaces("\u00a0it's\u202f\"a\\\"\u00a0\"\u00a0'b''\u00a0'\u00a0"),
+            " it's \"a\\\"\u00a0\" 'b''\u00a0' ");
 }
 
 TEST(LineReader, StopsAtItsLimit) {

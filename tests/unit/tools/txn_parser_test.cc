@@ -57,6 +57,14 @@ TEST(TxnParser, SplitsWordsLikeAShell) {
   EXPECT_FALSE(split_words("get \"open"));
 }
 
+TEST(TxnParser, NoBreakSpacesAreSpacesUnlessTheyMayBelongToAWord) {
+  const std::vector<std::string> words{"put", "k", "a\u00a0b"};
+  EXPECT_EQ(split_words("put\u00a0k\u00a0\"a\u00a0b\"\u00a0").value(), words);
+  EXPECT_EQ(split_words("\u00a0put \u00a0k 'a\u00a0b'").value(), words);
+  EXPECT_TRUE(split_words("del a\u00a0b").error().text.starts_with("a word contains a no-break space"));
+  EXPECT_EQ(parse_compare("val(\"k\")\u00a0=\u00a0\"v\"").value().value(), "v");
+}
+
 TEST(TxnParser, OperationsAcceptTheirOptions) {
   const auto get = parse_operation("get a --prefix --limit 3 --order DESCEND");
   ASSERT_TRUE(get);

@@ -10,6 +10,7 @@
 
 #include "libraft/socket/new_certificate.h"
 #include "tools/common/error_exit.h"
+#include "tools/common/escape.h"
 #include "tools/common/initial_cluster.h"
 #include "tools/common/url.h"
 #include "tools/kvctl/command.h"
@@ -162,16 +163,19 @@ void print_next_steps(std::ostream& out, const std::string& directory,
   out << "To set up the machines, run:\n";
   std::vector<std::string> endpoints;
   for (const CertifiedMember& member : members) {
-    const std::string host = "root@" + member.peer_urls.front().host;
-    out << "  scp " << directory << '/' << member.name << "/* " << host << ':' << kInstalled << "\n  ssh "
-        << host << " 'chown kvd: " << kInstalled << "* && systemctl enable --now kvd'\n";
+    const std::string& host = member.peer_urls.front().host;
+    const std::string target = (host.contains(':') ? "root@[" + host + "]" : "root@" + host) + ':';
+    out << "  scp " << shell_word(directory + '/' + member.name) << "/* " << shell_word(target) << kInstalled
+        << "\n  ssh " << shell_word("root@" + host) << " 'chown kvd: " << kInstalled
+        << "* && systemctl enable --now kvd'\n";
     endpoints.push_back(member.client_url().text());
   }
-  const std::string client = directory + "/" + std::string(kClient) + "/";
-  out << "\nTo use the cluster:\n  export KVCTL_ENDPOINTS=" << comma_list(endpoints)
+  const std::string client = shell_word(directory + "/" + std::string(kClient) + "/");
+  out << "\nTo use the cluster:\n  export KVCTL_ENDPOINTS=" << shell_word(comma_list(endpoints))
       << "\n  export KVCTL_CACERT=" << client << "ca.crt KVCTL_CERT=" << client
       << "client.crt KVCTL_KEY=" << client << "client.key\n  kvctl endpoint health\n\n"
-      << "Keep " << directory << "/ca.key secret: whoever has it can create certificates for this cluster.\n";
+      << "Keep " << printable(directory)
+      << "/ca.key secret: whoever has it can create certificates for this cluster.\n";
 }
 
 Outcome<ExitCode> run_create(Context& context) {

@@ -75,7 +75,8 @@ Outcome<ExitCode> run_role_get(Context& context) {
 Outcome<ExitCode> run_role_list(Context& context) {
   TRY(check_response_format(context.settings));
   TRY_ASSIGN(const auto response, context.client.call(etcdserverpb::AuthRoleListRequest()));
-  show_response(context, response, names_text(response.roles()), names_field("Roles", response.roles()));
+  show_response(context, response, names_text(context.io.out, response.roles()),
+                names_field("Roles", response.roles()));
   return kExitOk;
 }
 

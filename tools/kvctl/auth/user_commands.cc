@@ -28,7 +28,7 @@ constexpr std::array kUserGetOptions = {
     OptionSpec{.name = "detail", .help = "also print the permissions of each role"}};
 
 Outcome<std::string> read_password_line(std::istream& in) {
-  LineReader reader(in, kPasswordBytesMax);
+  LineReader reader(in, kPasswordBytesMax, LineReader::Content::kBytes);
   std::string line;
   switch (reader.next(line)) {
     case LineReader::Next::kLine:
@@ -115,7 +115,7 @@ Outcome<ExitCode> run_user_delete(Context& context) {
 /// Like etcdctl, prints the name, and then each role after an empty line, whatever the output format.
 Outcome<ExitCode> show_details(Context& context, const std::string& user,
                                const etcdserverpb::AuthUserGetResponse& response) {
-  context.io.out << "User: " << user << '\n';
+  context.io.out << "User: " << name_for(context.io.out, user) << '\n';
   for (const std::string& role : response.roles()) {
     etcdserverpb::AuthRoleGetRequest request;
     request.set_role(role);
@@ -133,7 +133,7 @@ Outcome<ExitCode> run_user_get(Context& context) {
   TRY_ASSIGN(const auto response, context.client.call(request));
   if (context.options.is_on("detail")) return show_details(context, request.name(), response);
   std::string roles;
-  for (const std::string& role : response.roles()) roles += " " + role;
+  for (const std::string& role : response.roles()) roles += " " + name_for(context.io.out, role);
   show_response(context, response, "User: " + request.name() + "\nRoles:" + roles + "\n",
                 names_field("Roles", response.roles()));
   return kExitOk;
@@ -142,7 +142,8 @@ Outcome<ExitCode> run_user_get(Context& context) {
 Outcome<ExitCode> run_user_list(Context& context) {
   TRY(check_response_format(context.settings));
   TRY_ASSIGN(const auto response, context.client.call(etcdserverpb::AuthUserListRequest()));
-  show_response(context, response, names_text(response.users()), names_field("Users", response.users()));
+  show_response(context, response, names_text(context.io.out, response.users()),
+                names_field("Users", response.users()));
   return kExitOk;
 }
 

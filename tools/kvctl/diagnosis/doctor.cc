@@ -3,6 +3,7 @@
 #include <chrono>
 #include <thread>
 
+#include "tools/common/escape.h"
 #include "tools/common/table.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/findings.h"
@@ -50,8 +51,9 @@ std::string count_text(const std::vector<Finding>& findings, Severity severity) 
 void print_text(std::ostream& out, const std::vector<Finding>& findings, std::size_t members) {
   for (const Finding& finding : findings) {
     const std::string severity = severity_name(finding.severity) + ": ";
-    out << severity << (finding.member.empty() ? "" : finding.member + ": ") << finding.text << '\n'
-        << "  next: " << finding.next << '\n';
+    out << severity << (finding.member.empty() ? "" : printable(finding.member) + ": ")
+        << printable(finding.text) << '\n'
+        << "  next: " << printable(finding.next) << '\n';
   }
   out << members << (members == 1 ? " member" : " members")
       << " checked: " << count_text(findings, Severity::kError) << ", "

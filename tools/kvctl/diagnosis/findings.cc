@@ -41,6 +41,11 @@ std::string seconds_text(double seconds) {
   return format_duration(std::chrono::milliseconds(std::llround(seconds * 1000)));
 }
 
+/// Names a member in a command. A name with a dash at its beginning would be an option.
+std::string member_argument(const MemberReport& member) {
+  return member.name().starts_with('-') ? id_text(member.member.id()) : shell_word(member.name());
+}
+
 bool is_loopback(const std::string& url) {
   const auto endpoint = parse_endpoint(url);
   return endpoint && (!endpoint->unix_path.empty() || endpoint->host == "localhost" ||
@@ -95,11 +100,18 @@ class Examination {
     return leader->metrics.sum("etcd_network_active_peers", connected).value_or(0) > 0;
   }
 
+  /// In etcd, a member votes as soon as it is added. In kvd, it first has to start and catch up.
+  [[nodiscard]] bool votes(const MemberReport& member) const {
+    if (member.member.islearner()) return false;
+    const auto is_kvd = [](const MemberReport& one) { return one.metrics.sum("kvd_build_info").has_value(); };
+    return !member.member.name().empty() || std::ranges::none_of(cluster_.members, is_kvd);
+  }
+
   void check_quorum() {
     std::size_t voters = 0;
     std::size_t alive = 0;
     for (const MemberReport& member : cluster_.members) {
-      if (member.member.islearner()) continue;
+      if (!votes(member)) continue;
       ++voters;
       if (member.status || leader_reaches(member)) ++alive;
     }
@@ -230,7 +242,7 @@ class Examination {
   void check_addresses() {
     for (const std::string& endpoint : cluster_.foreign_endpoints) {
       add(Severity::kError, "", "the endpoint " + endpoint + " belongs to another cluster",
-          "kvctl member list --endpoints " + endpoint + "; see TWO CLUSTERS in kvd-recovery(7)");
+          "kvctl member list --endpoints " + shell_word(endpoint) + "; see TWO CLUSTERS in kvd-recovery(7)");
     }
     std::string unencrypted;
     for (const MemberReport& member : cluster_.members) {
@@ -255,7 +267,7 @@ class Examination {
     const std::string on_machine = "on the machine of " + member.name() + ": systemctl status kvd";
     if (member.member.name().empty()) {
       add(Severity::kWarning, member.name(), "it was added to the cluster, but has not started yet",
-          "start it, or run: kvctl member remove " + member.name());
+          "start it, or run: kvctl member remove " + member_argument(member));
     } else if (leader_reaches(member)) {
       add(Severity::kWarning, member.name(),
           "this machine cannot reach it, although the leader can: " + member.problem, on_machine);
@@ -293,7 +305,7 @@ class Examination {
     }
     if (member.member.islearner()) {
       add(Severity::kNote, member.name(), "it is a learner, and does not count for the quorum",
-          "kvctl member promote " + member.name());
+          "kvctl member promote " + member_argument(member));
     }
   }
 

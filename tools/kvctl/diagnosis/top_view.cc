@@ -118,14 +118,14 @@ std::string role_of(const MemberReport& member) {
 }
 
 Row member_row(const ClusterReport& before, const MemberReport& member, double seconds) {
-  if (!member.status) return {member.name(), "does not respond: " + member.problem};
+  if (!member.status) return {printable(member.name()), "does not respond: " + printable(member.problem)};
   const MemberActivity change(before, member, seconds);
   const auto number = [&](std::string_view name) {
     const auto value = member.metrics.sum(name);
     return value ? with_digits(*value, 0) : std::string(kNoValue);
   };
   const DurationCounts requests = change.durations("grpc_server_handling_seconds", is_unary);
-  return {member.name(),
+  return {printable(member.name()),
           role_of(member),
           std::to_string(missing_entries(before, member)),
           change.is_known() ? rate_text(change.rate("grpc_server_handled_total", is_unary))
@@ -203,8 +203,8 @@ std::vector<std::string> top_lines(const ClusterReport& before, const ClusterRep
   const MemberReport* leader = now.leader();
   std::string summary = std::to_string(now.members.size()) +
                         (now.members.size() == 1 ? " member" : " members") +
-                        (leader == nullptr ? ", no leader" : ", leader " + leader->name()) + ", revision " +
-                        std::to_string(now.revision());
+                        (leader == nullptr ? ", no leader" : ", leader " + printable(leader->name())) +
+                        ", revision " + std::to_string(now.revision());
   if (seconds > 0) {
     const auto revisions = static_cast<double>(std::max<std::int64_t>(0, now.revision() - before.revision()));
     summary += ", " + rate_text(revisions / seconds) + " writes/s";

@@ -23,6 +23,7 @@ Outcome<ExitCode> run_du(Context& context) {
                     .serializable = context.settings.serializable},
                    visit));
   TRY(usage.print(context.io.out, "kvctl du", context.settings.format));
+  if (auto* notices = context.notices()) *notices << usage.notice();
   return usage.empty() ? kExitNo : kExitOk;
 }
 

@@ -8,11 +8,13 @@
 #include <fstream>
 #include <sstream>
 
+#include "tools/common/escape.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/conditions.h"
 #include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/process/child.h"
+#include "tools/kvctl/process/scratch_directory.h"
 
 namespace tools::kvctl {
 namespace {
@@ -20,22 +22,8 @@ namespace {
 /// A temporary file in a directory of its own. Both are deleted at the end, unless keep() was called.
 class TemporaryFile {
  public:
-  TemporaryFile() = default;
-  TemporaryFile(const TemporaryFile&) = delete;
-  TemporaryFile& operator=(const TemporaryFile&) = delete;
-  ~TemporaryFile() {
-    std::error_code ignored;
-    if (!keep_ && !directory_.empty()) std::filesystem::remove_all(directory_, ignored);
-  }
-
   Outcome<void> create(const std::string& value) {
-    const char* const base = std::getenv("TMPDIR");
-    std::string pattern =
-        std::string(base != nullptr && *base != '\0' ? base : "/tmp") + "/kvctl-edit-XXXXXX";
-    if (::mkdtemp(pattern.data()) == nullptr) {
-      return refuse(kExitCantCreate, pattern + ": " + std::generic_category().message(errno));
-    }
-    directory_ = pattern;
+    TRY(directory_.create("edit"));
     std::ofstream out(path(), std::ios::binary);
     out << value;
     out.close();
@@ -49,12 +37,11 @@ class TemporaryFile {
     if (!in) return refuse(kExitNoInput, path() + ": cannot be read");
     return std::move(text).str();
   }
-  [[nodiscard]] std::string path() const { return directory_ + "/value"; }
-  void keep() { keep_ = true; }
+  [[nodiscard]] std::string path() const { return directory_.path() + "/value"; }
+  void keep() { directory_.keep(); }
 
  private:
-  std::string directory_;
-  bool keep_ = false;
+  ScratchDirectory directory_;
 };
 
 std::string editor() {
@@ -119,9 +106,9 @@ Outcome<ExitCode> run_edit(Context& context) {
   }
   // An empty file is more often the result of a failed save than intended.
   if (editor_result && value.empty()) {
-    return refuse(
-        kExitNo,
-        "the file is empty; nothing was written. To store an empty value, run: kvctl put " + name + " \"\"");
+    return refuse(kExitNo,
+                  "the file is empty; nothing was written. To store an empty value, run: kvctl put " +
+                      shell_word(name) + " \"\"");
   }
   auto written =
       editor_result ? write_back(context, key, kv.mod_revision(), value) : refuse(editor_result.error());

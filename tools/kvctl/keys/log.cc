@@ -2,6 +2,7 @@
 #include "libraft/base/utf8.h"
 #include "tools/common/escape.h"
 #include "tools/common/json_writer.h"
+#include "tools/common/terminal.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/past_state.h"
 #include "tools/kvctl/keys/request_options.h"
@@ -29,7 +30,7 @@ void print_version(const Context& context, const mvccpb::KeyValue& kv) {
   const bool escaped = context.settings.hex || !raft::is_utf8(kv.value());
   out << "revision " << kv.mod_revision() << ", version " << kv.version();
   if (kv.lease() != 0) out << ", lease " << std::hex << kv.lease() << std::dec;
-  out << '\n' << (escaped ? hex_escape(kv.value()) : kv.value()) << '\n';
+  out << '\n' << (escaped ? hex_escape(kv.value()) : value_for(out, kv.value())) << '\n';
 }
 
 /// Why there are no more versions: the key was created here, older revisions are compacted, or --limit was

@@ -1,6 +1,7 @@
 // ls: lists the names directly below a prefix, like the files in a directory.
 #include "libkv/client/pages.h"
 #include "tools/common/json_writer.h"
+#include "tools/common/terminal.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/tree_options.h"
 
@@ -13,7 +14,7 @@ class NamePrinter {
 
   void print(const std::string& name, bool directory) {
     if (format_ == Format::kSimple) {
-      out_ << name << '\n';
+      out_ << name_for(out_, name) << '\n';
       return;
     }
     JsonWriter json;

@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "libkv/client/pages.h"
-#include "tools/common/escape.h"
+#include "tools/common/terminal.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/tree_options.h"
 
@@ -22,12 +22,13 @@ struct Drawing {
   std::uint64_t keys = 0;
 };
 
-/// Adds the path of a key, with at most `depth` levels of directories.
+/// Adds the path of a key, with at most `depth` levels of directories. Below kLevelsMax levels, the rest of
+/// the path is one name.
 void add_path(Branch& root, const TreeOptions& options, std::string_view path, std::uint64_t depth) {
   Branch* at = &root;
   for (std::uint64_t level = 1; !path.empty(); ++level) {
     const auto end = path.find(options.delimiter);
-    if (end == std::string_view::npos) {
+    if (end == std::string_view::npos || level > kLevelsMax) {
       at->children.try_emplace(std::string(path));
       return;
     }
@@ -38,13 +39,13 @@ void add_path(Branch& root, const TreeOptions& options, std::string_view path, s
   }
 }
 
-/// The depth of the recursion is limited by the length of a key.
+/// The depth of the recursion is limited by kLevelsMax.
 void draw(Drawing& drawing, const Branch& branch, const std::string& indent, std::string_view delimiter) {
   for (auto child = branch.children.begin(); child != branch.children.end(); ++child) {
     const bool last = std::next(child) == branch.children.end();
     const std::string& name = child->first;
     ++(name.ends_with(delimiter) ? drawing.directories : drawing.keys);
-    drawing.out << indent << (last ? "└── " : "├── ") << printable(name) << '\n';
+    drawing.out << indent << (last ? "└── " : "├── ") << utf8_name_for(drawing.out, name) << '\n';
     draw(drawing, child->second, indent + (last ? "    " : "│   "), delimiter);
   }
 }
@@ -64,7 +65,7 @@ Outcome<ExitCode> run_tree(Context& context) {
                     .keys_only = true,
                     .serializable = context.settings.serializable},
                    visit));
-  context.io.out << (options.prefix.empty() ? "." : options.prefix) << '\n';
+  context.io.out << (options.prefix.empty() ? "." : name_for(context.io.out, options.prefix)) << '\n';
   Drawing drawing{context.io.out};
   draw(drawing, root, "", options.delimiter);
   if (auto* notices = context.notices()) {

@@ -18,8 +18,8 @@ using etcdserverpb::TxnRequest;
 
 constexpr std::string_view kBlanks = " \t\r\v\f";
 
-std::unexpected<Failure> bad_txn(std::string text) {
-  return refuse(kExitData, std::move(text));
+std::unexpected<Failure> bad_txn(std::string_view text) {
+  return refuse(kExitData, printable(text));
 }
 
 std::string_view trim(std::string_view text) {
@@ -94,6 +94,15 @@ Outcome<std::string> take_word(std::string_view& rest, std::string_view line) {
   return word;
 }
 
+Outcome<std::vector<std::string>> split_at_blanks(std::string_view line) {
+  std::vector<std::string> words;
+  for (std::string_view rest = trim(line); !rest.empty(); rest = trim(rest)) {
+    TRY_ASSIGN(std::string word, take_word(rest, line));
+    words.push_back(std::move(word));
+  }
+  return words;
+}
+
 Outcome<ParsedOptions> parse_line(std::span<const OptionSpec> options,
                                   const std::vector<std::string>& words) {
   const Environment nothing = [](const std::string&) { return std::nullopt; };
@@ -143,7 +152,7 @@ class SectionReader {
       case LineReader::Next::kLine:
         break;
     }
-    if (trim(line).empty()) return std::optional<std::string>();
+    if (trim(with_plain_spaces(line)).empty()) return std::optional<std::string>();
     return std::optional<std::string>(trim(line));
   }
 
@@ -169,7 +178,9 @@ Outcome<void> read_section(SectionReader& reader, google::protobuf::RepeatedPtrF
 
 }  // namespace
 
-Outcome<Compare> parse_compare(std::string_view line) {
+Outcome<Compare> parse_compare(std::string_view typed) {
+  const std::string plain = with_plain_spaces(typed);
+  const std::string_view line = plain;
   const std::string malformed = "malformed comparison: " + std::string(line);
   const auto open = line.find('(');
   if (open == std::string_view::npos) return bad_txn(malformed + " (a blank line ends the comparisons)");
@@ -192,10 +203,14 @@ Outcome<Compare> parse_compare(std::string_view line) {
 }
 
 Outcome<std::vector<std::string>> split_words(std::string_view line) {
-  std::vector<std::string> words;
-  for (std::string_view rest = trim(line); !rest.empty(); rest = trim(rest)) {
-    TRY_ASSIGN(std::string word, take_word(rest, line));
-    words.push_back(std::move(word));
+  const std::string plain = with_plain_spaces(line);
+  TRY_ASSIGN(std::vector<std::string> words, split_at_blanks(plain));
+  // If the line has ordinary spaces between its words, a no-break space in a word may belong to a key, and
+  // splitting there would turn `del KEY` into the deletion of a range.
+  const auto exact = split_at_blanks(line);
+  if (exact && exact->size() < words.size() && exact->front() == words.front()) {
+    return bad_txn("a word contains a no-break space; replace it with a space, or put the word in quotes: " +
+                   std::string(line));
   }
   return words;
 }

@@ -16,7 +16,7 @@ namespace tools::kvctl {
 /// Parses a comparison such as `version("k") > "0"`. It consists of a target (version, ver, create, c, mod,
 /// m, value, val or lease), a quoted key, one of the operators = != < >, and a value with or without quotes.
 /// Fails with kExitData.
-Outcome<etcdserverpb::Compare> parse_compare(std::string_view line);
+Outcome<etcdserverpb::Compare> parse_compare(std::string_view typed);
 
 /// Parses a `get`, `put` or `del` request with its options and arguments. Fails with kExitData.
 Outcome<etcdserverpb::RequestOp> parse_operation(std::string_view line);

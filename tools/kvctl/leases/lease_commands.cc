@@ -7,6 +7,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/lease_renewer.h"
+#include "tools/common/terminal.h"
 #include "tools/common/units.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
@@ -89,7 +90,8 @@ Outcome<ExitCode> run_lease_time(Context& context) {
             std::to_string(response.ttl()) + "s)";
     if (context.options.is_on("keys")) {
       text += ", attached keys([";
-      for (int i = 0; i < response.keys_size(); ++i) text += (i == 0 ? "" : " ") + response.keys(i);
+      for (int i = 0; i < response.keys_size(); ++i)
+        text += (i == 0 ? "" : " ") + name_for(context.io.out, response.keys(i));
       text += "])";
     }
   }

@@ -10,13 +10,13 @@ namespace {
 
 constexpr std::string_view kRootRole = "root";
 
-std::string permission_text(const authpb::Permission& permission) {
+std::string permission_text(std::ostream& out, const authpb::Permission& permission) {
   const std::string& key = permission.key();
   const std::string& end = permission.range_end();
-  if (end.empty()) return "\t" + key + "\n";
-  std::string text = "\t[" + key + ", ";
-  text += end == std::string(1, '\0') ? "<open ended>" : end + ")";
-  if (!key.empty() && prefix_range(key).range_end == end) text += " (prefix " + key + ")";
+  if (end.empty()) return "\t" + name_for(out, key) + "\n";
+  std::string text = "\t[" + name_for(out, key) + ", ";
+  text += end == std::string(1, '\0') ? "<open ended>" : name_for(out, end) + ")";
+  if (!key.empty() && prefix_range(key).range_end == end) text += " (prefix " + name_for(out, key) + ")";
   return text + "\n";
 }
 
@@ -35,8 +35,9 @@ void show_fields(Context& context, const etcdserverpb::ResponseHeader& header, c
   context.io.out << fields;
 }
 
-std::string role_text(const std::string& role, const etcdserverpb::AuthRoleGetResponse& response) {
-  std::string text = "Role " + role + "\n";
+std::string role_text(std::ostream& out, const std::string& role,
+                      const etcdserverpb::AuthRoleGetResponse& response) {
+  std::string text = "Role " + name_for(out, role) + "\n";
   // The role root has all permissions, even if none were granted to it.
   const bool everything = role == kRootRole && response.perm().empty();
   for (const auto& [title, type] : {std::pair("KV Read:\n", authpb::Permission::READ),
@@ -44,7 +45,7 @@ std::string role_text(const std::string& role, const etcdserverpb::AuthRoleGetRe
     text += title;
     if (everything) text += "\t[, <open ended>\n";
     for (const auto& permission : response.perm()) {
-      if (allows(permission, type)) text += permission_text(permission);
+      if (allows(permission, type)) text += permission_text(out, permission);
     }
   }
   return text;
@@ -57,12 +58,12 @@ void show_role(Context& context, const std::string& role, const etcdserverpb::Au
               "\n\"Key\" : " + quote(permission.key()) + "\n\"RangeEnd\" : " + quote(permission.range_end()) +
               "\n";
   }
-  show_response(context, response, role_text(role, response), fields);
+  show_response(context, response, role_text(context.io.out, role, response), fields);
 }
 
-std::string names_text(const google::protobuf::RepeatedPtrField<std::string>& names) {
+std::string names_text(std::ostream& out, const google::protobuf::RepeatedPtrField<std::string>& names) {
   std::string text;
-  for (const std::string& name : names) text += name + "\n";
+  for (const std::string& name : names) text += name_for(out, name) + "\n";
   return text;
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "tools/common/terminal.h"
 #include "tools/kvctl/command.h"
 
 namespace tools::kvctl {
@@ -14,12 +15,13 @@ template <class Response>
 void show_response(Context& context, const Response& response, const std::string& text,
                    const std::string& fields = {});
 
-/// The permissions of a role in the simple format.
-std::string role_text(const std::string& role, const etcdserverpb::AuthRoleGetResponse& response);
+/// The permissions of a role in the simple format, to be written to `out`.
+std::string role_text(std::ostream& out, const std::string& role,
+                      const etcdserverpb::AuthRoleGetResponse& response);
 void show_role(Context& context, const std::string& role, const etcdserverpb::AuthRoleGetResponse& response);
 
 /// Lists of names: one per line for the simple format, and on one line after `name` for the format fields.
-std::string names_text(const google::protobuf::RepeatedPtrField<std::string>& names);
+std::string names_text(std::ostream& out, const google::protobuf::RepeatedPtrField<std::string>& names);
 std::string names_field(const std::string& name,
                         const google::protobuf::RepeatedPtrField<std::string>& names);
 
@@ -37,7 +39,7 @@ void show_response(Context& context, const Response& response, const std::string
     case Format::kFields:
       return show_fields(context, response.header(), fields);
     default:
-      context.io.out << text;
+      context.io.out << value_for(context.io.out, text);
   }
 }
 

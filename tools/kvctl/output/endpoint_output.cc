@@ -2,6 +2,7 @@
 
 #include "tools/common/escape.h"
 #include "tools/common/table.h"
+#include "tools/common/terminal.h"
 #include "tools/common/units.h"
 #include "tools/kvctl/output/message_json.h"
 
@@ -84,7 +85,7 @@ void write_hash(JsonWriter& json, const EndpointHash& endpoint) {
 }
 
 void print_row(std::ostream& out, const std::vector<std::string>& row) {
-  for (std::size_t i = 0; i < row.size(); ++i) out << (i == 0 ? "" : ", ") << row[i];
+  for (std::size_t i = 0; i < row.size(); ++i) out << (i == 0 ? "" : ", ") << name_for(out, row[i]);
   out << '\n';
 }
 

@@ -7,6 +7,7 @@
 #include "tools/common/escape.h"
 #include "tools/common/join_token.h"
 #include "tools/common/table.h"
+#include "tools/common/terminal.h"
 #include "tools/kvctl/output/message_json.h"
 
 namespace tools::kvctl {
@@ -44,6 +45,12 @@ void print_fields(std::ostream& out, const Member& member) {
   out << "\"IsLearner\" : " << (member.islearner() ? "true" : "false") << "\n\n";
 }
 
+/// In double quotes, as etcdctl prints it, unless a shell would read that as something else.
+std::string variable_value(const std::string& text) {
+  const bool is_literal = text.find_first_of("$`!\"\\") == std::string::npos && printable(text) == text;
+  return is_literal ? '"' + text + '"' : shell_word(text);
+}
+
 }  // namespace
 
 Outcome<void> print_members(std::ostream& out, const Style& style, const MemberListResponse& response) {
@@ -52,7 +59,7 @@ Outcome<void> print_members(std::ostream& out, const Style& style, const MemberL
   switch (style.format) {
     case Format::kSimple:
       for (const auto& row : rows) {
-        for (std::size_t i = 0; i < row.size(); ++i) out << (i == 0 ? "" : ", ") << row[i];
+        for (std::size_t i = 0; i < row.size(); ++i) out << (i == 0 ? "" : ", ") << name_for(out, row[i]);
         out << '\n';
       }
       return {};
@@ -106,8 +113,8 @@ std::string start_settings(const etcdserverpb::MemberAddResponse& response, cons
       cluster += (cluster.empty() ? "" : ",") + its_name + "=" + url;
     }
   }
-  return "ETCD_NAME=" + quote(name) + "\nETCD_INITIAL_CLUSTER=" + quote(cluster) +
-         "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" + quote(peer_urls) +
+  return "ETCD_NAME=" + variable_value(name) + "\nETCD_INITIAL_CLUSTER=" + variable_value(cluster) +
+         "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" + variable_value(peer_urls) +
          "\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\n";
 }
 
@@ -121,7 +128,7 @@ std::string join_command(const etcdserverpb::MemberAddResponse& response, const 
     if (member.id() == token.member || member.name().empty()) continue;
     peers += (peers.empty() ? "" : ",") + joined(member.peerurls());
   }
-  return "# kvd join --peer " + peers + " --token " + encode_join_token(token) + '\n';
+  return "# kvd join --peer " + shell_word(peers) + " --token " + encode_join_token(token) + '\n';
 }
 
 }  // namespace tools::kvctl

@@ -1,12 +1,19 @@
 // The output format simple, which is that of etcdctl.
 #include "tools/common/escape.h"
+#include "tools/common/terminal.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl::simple {
 namespace {
 
-void print_bytes(std::ostream& out, const Style& style, const std::string& bytes) {
-  out << (style.hex ? hex_escape(bytes) : bytes) << (style.nul_terminated ? '\0' : '\n');
+/// `shown` is name_for() or value_for().
+void print_bytes(std::ostream& out, const Style& style, const std::string& bytes,
+                 std::string (*shown)(std::ostream&, std::string_view)) {
+  if (style.nul_terminated) {
+    out << (style.hex ? hex_escape(bytes) : bytes) << '\0';
+  } else {
+    out << (style.hex ? hex_escape(bytes) : shown(out, bytes)) << '\n';
+  }
 }
 
 void print_response(std::ostream& out, const Style& style, const etcdserverpb::ResponseOp& op) {
@@ -27,9 +34,9 @@ void print_response(std::ostream& out, const Style& style, const etcdserverpb::R
 }  // namespace
 
 void print_kv(std::ostream& out, const Style& style, const mvccpb::KeyValue& kv) {
-  if (!style.values_only) print_bytes(out, style, kv.key());
+  if (!style.values_only) print_bytes(out, style, kv.key(), name_for);
   if (!style.keys_only) {
-    print_bytes(out, style, kv.value());
+    print_bytes(out, style, kv.value(), value_for);
   } else if (!style.nul_terminated) {
     out << '\n';  // etcdctl prints an empty line instead of the value
   }

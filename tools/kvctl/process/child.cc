@@ -48,6 +48,7 @@ std::vector<std::string> environment_with(const EnvironmentVariables& variables)
   sigprocmask(SIG_SETMASK, &none, nullptr);
   if (options.own_group) setpgid(0, 0);
   if (options.input >= 0) dup2(options.input, STDIN_FILENO);
+  if (options.output >= 0) dup2(options.output, STDOUT_FILENO);
   execvpe(words[0], words, environment);
   const int error = errno;
   static_cast<void>(!write(error_pipe, &error, sizeof(error)));

@@ -1,3 +1,4 @@
+#include <filesystem>
 #include <fstream>
 
 #include "tools/common/escape.h"
@@ -43,7 +44,8 @@ Outcome<Tally> read_lines(std::istream& in, Progress& progress,
           reader, {kExitData, "longer than the limit of " + std::to_string(kInputLineBytesMax) + " bytes"});
     }
     if (next == LineReader::Next::kFailed) return at_line(reader, {kExitIo, "cannot read the input"});
-    if (text.find_first_not_of(" \t") == std::string::npos) continue;
+    text = with_plain_spaces(text);
+    if (text.find_first_not_of(" \t\r") == std::string::npos) continue;
     auto line = parse_import_line(text);
     if (!line) return at_line(reader, line.error());
     if (line->had_lease) ++tally.with_lease;
@@ -109,6 +111,9 @@ Outcome<ExitCode> run_import(Context& context) {
   const auto& arguments = context.options.arguments();
   if (arguments.empty()) return import_stream(context, context.input());
   if (arguments[0] == "-") return import_stream(context, context.io.in);
+  if (std::error_code ignored; std::filesystem::is_directory(arguments[0], ignored))
+    return refuse(kExitNoInput,
+                  arguments[0] + ": is a directory; specify a file that kvctl export has written");
   std::ifstream file(arguments[0], std::ios::binary);
   if (!file) return refuse(kExitNoInput, arguments[0] + ": cannot be opened");
   return import_stream(context, file);

@@ -7,6 +7,7 @@
 #include "libkv/etcd/status.h"
 #include "tools/common/atomic_file.h"
 #include "tools/common/error_exit.h"
+#include "tools/common/escape.h"
 #include "tools/common/json_writer.h"
 #include "tools/common/progress.h"
 #include "tools/common/table.h"
@@ -123,7 +124,7 @@ Outcome<ExitCode> run_snapshot_status(Context& context) {
       return refuse(
           kExitNoInput,
           path + " is a directory; to inspect the data directory of a stopped member, run: kvsnap info " +
-              path);
+              shell_word(path));
     }
     file.open(path, std::ios::binary);
     if (!file) return refuse(kExitNoInput, path + ": cannot be read");

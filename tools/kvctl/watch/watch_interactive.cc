@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/common/line_reader.h"
 #include "tools/kvctl/keys/txn_parser.h"
 #include "tools/kvctl/watch/watch_events.h"
 #include "tools/kvctl/watch/watch_request.h"
@@ -88,7 +89,8 @@ class InteractiveSession {
   explicit InteractiveSession(const Context& context) : context_(context), output_(context) {}
 
   ExitCode run() {
-    for (std::string line; std::getline(context_.io.in, line);) {
+    LineReader reader(context_.io.in, kInputLineBytesMax);
+    for (std::string line; reader.next(line) == LineReader::Next::kLine;) {
       if (auto done = run_request(line); !done) {
         output_.print_error("Invalid command " + line + " (" + done.error().text + ")");
       }

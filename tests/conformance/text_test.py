@@ -1,0 +1,99 @@
+#!/usr/bin/env python3
+"""Text that people read and write: output on terminals, commands for pasting, and input from editors."""
+
+import json
+import shlex
+import unittest
+
+from cli_test import NO, NO_INPUT, KvctlTestCase
+
+import testenv
+from terminal import Terminal
+
+HOSTILE = "one\x1b[8m\n+ two"
+ESCAPED = rb"one\x1b[8m\n+ two"
+
+
+class Output(KvctlTestCase):
+    def on_terminal(self, command: str) -> bytes:
+        terminal = Terminal(["/bin/bash", "-c", command + "; echo finished"], env=self.environment())
+        terminal.wait_for(b"finished\n")
+        terminal.process.wait(timeout=60 * testenv.time_scale())
+        return terminal.shown
+
+    def test_names_are_escaped_on_a_terminal_and_exact_in_a_pipe(self):
+        revision = self.kvctl("put", "app/first", "v", "--print-rev").decode().strip()
+        lease = self.kvctl("lease", "grant", "600").decode().split()[1]
+        self.kvctl("put", f"app/{HOSTILE}/x", "v", "--lease", lease)
+        self.kvctl("role", "add", HOSTILE)
+        self.kvctl("role", "add", "plain")
+        self.kvctl("role", "grant-permission", "plain", "read", HOSTILE)
+        backup = self.directory / "backup"
+        self.kvctl("snapshot", "save", str(backup))
+        for command in ("kvctl ls app/", "kvctl tree", "kvctl du", "kvctl get app/ --prefix", "kvctl role list", "kvctl role get plain",
+                        f"kvctl lease timetolive {lease} --keys", f"kvctl diff --rev {revision}",
+                        f"kvctl restore-keys app/ --rev {revision} --delete-new --dry-run",
+                        f"kvsnap ls {backup}", f"kvsnap dump {backup}", f"kvsnap du {backup}"):
+            with self.subTest(command):
+                shown = self.on_terminal(command)
+                self.assertIn(ESCAPED, shown)
+                self.assertNotIn(b"\x1b[8m", shown)
+                self.assertIn(HOSTILE, self.shell(command, code=NO if " diff " in command else 0))
+        self.assertIn(ESCAPED, self.kvctl("du", "-w", "table"))
+
+    def test_values_keep_their_lines_on_a_terminal(self):
+        self.kvctl("put", "value", "a\tb\nc\x1b[2J")
+        self.assertIn(b"a\tb\nc\\x1b[2J\n", self.on_terminal("kvctl get value"))
+        self.assertIn(b"c\x1b[2J", self.on_terminal("kvctl get value -w raw"))
+
+    def test_a_shell_reads_the_settings_of_a_new_member_as_they_are(self):
+        for port, name in enumerate(("$(echo x) `echo y` \\ it's", HOSTILE), 1):
+            printed = self.kvctl("member", "add", name, "--learner", "--peer-urls", f"http://127.0.0.1:{port}").decode()
+            self.kvctl("member", "remove", printed.split()[1])
+            self.assertNotIn("\x1b", printed)
+            self.assertEqual(self.shell(printed.split("\n", 1)[1] + 'printf %s "$ETCD_NAME"'), name)
+
+    def test_a_shell_reads_the_paths_of_certificates_as_they_are(self):
+        directory = self.directory / "my $certs; it's"
+        printed = self.kvctl("cert", "create", "--initial-cluster", "a b=https://[::1]:2380", "--output-dir", str(directory)).decode()
+        commands = "\n".join(line for line in printed.splitlines() if line.startswith(("  scp", "  export")))
+        words = self.shell(f'scp() {{ printf "%s\\n" "$@"; }}\n{commands}\necho "$KVCTL_KEY"').splitlines()
+        self.assertIn(f"{directory}/a b/member.crt", words)
+        self.assertEqual(words[-2:], ["root@[::1]:/etc/kvd/", f"{directory}/client/client.key"])
+
+    def test_the_log_shows_what_a_transaction_compared(self):
+        self.kvctl("txn", stdin=b'mod("k") > "987"\nvalue("k") != "secret"\n\nput k v\n\n\n')
+        dump = f"kvwal dump {shlex.quote(str(self.server.data_dir))} --type txn"
+        self.assertEqual(json.loads(self.shell(dump + " -w jsonl").splitlines()[-1])["compares"],
+                         [{"key": "k", "target": "mod", "operator": ">", "operand": "987"},
+                          {"key": "k", "target": "value", "operator": "!=", "value": "secret", "value_bytes": 6}])
+        self.assertIn('compare=[mod > 987; value != "secret"]', self.shell(dump))
+        self.assertNotIn("secret", self.shell(f"{dump} --values none; {dump} --values none -w jsonl"))
+
+
+class Input(KvctlTestCase):
+    def test_import_and_txn_read_what_editors_save(self):
+        for command, text in (("import", '{"key": "in/a", "value": "é\u00a01"}\n\n{"key": "in/b", "value": "2"}\n'),
+                              ("txn", 'version("in/a") = "0"\n\nput in/a "é\u00a01"\nput in/b 2\n\nput in/c 3\n')):
+            for saved in (text.encode("utf-8-sig"), text.replace("\n", "\r").encode(), text.replace("\n", "\r\n").encode("utf-16"),
+                          text.replace(" ", "\u00a0").replace("\n", "\u00a0\n").encode()):
+                self.kvctl("del", "in/", "--prefix")
+                self.kvctl(command, stdin=saved)
+                self.assertEqual(self.kvctl("get", "in/", "--prefix").decode(), "in/a\né\u00a01\nin/b\n2\n", saved)
+
+    def test_a_directory_is_no_input(self):
+        self.kvctl("import", str(self.directory), code=NO_INPUT)
+        self.assertIn("is a directory", self.stderr)
+        for command in ("import", "txn"):
+            self.shell(f"kvctl {command} <{self.directory}", code=74)
+
+    def test_a_key_with_very_many_slashes(self):
+        self.kvctl("put", "deep" + "/" * 100_000, "v")
+        self.assertEqual(len(self.kvctl("tree", "deep").splitlines()), 1 + 256 + 1)
+        lines = self.kvctl("du", "deep").splitlines()
+        self.assertEqual((len(lines), lines[-1]), (1 + 256, b"100005\t1\t1\tdeep" + b"/" * 256))
+        self.assertIn("below level 256", self.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,39 @@
+#include <sstream>
+
+#include "libraft/base/check.h"
+#include "tests/fuzz/target.h"
+#include "tools/common/escape.h"
+#include "tools/common/line_reader.h"
+#include "tools/common/timestamp.h"
+
+namespace fuzz {
+
+/// What people type or paste: points in time, and the lines of files.
+const Target kTypedText{
+    .name = "typed_text",
+    .parse =
+        [](std::string_view input) {
+          constexpr std::uint64_t kNow = 1'800'000'000'000;
+          if (const auto time = tools::parse_timestamp(input, kNow))
+            RAFT_CHECK(tools::parse_timestamp(tools::format_timestamp(*time), kNow).value() == *time);
+          const std::string quoted = tools::quote(input);
+          std::string_view rest = quoted;
+          RAFT_CHECK(tools::unquote(rest) == input);
+          std::istringstream in{std::string(input)};
+          tools::LineReader reader(in, 1000);
+          for (std::string line; reader.next(line) == tools::LineReader::Next::kLine;)
+            RAFT_CHECK(tools::with_plain_spaces(line).size() <= line.size());
+        },
+    .corpus =
+        [] {
+          return std::vector<std::string>{"1 day 2 hours ago",
+                                          "2026-12-17T14:00:05.120+01:00",
+                                          "Thu Dec 17 02:00:05 PM CET 2026",
+                                          "@1797516005.12",
+                                          "backups/2026-12-17T020000Z.snap",
+                                          "\uFEFFput\u00a0k \"a\\\"\u00a0\"\r\r\n'b''c'\r",
+                                          std::string("\xff\xfe\x61\0\r\0\n\0\x3d\xd8\0\xde", 12)};
+        },
+};
+
+}  // namespace fuzz

@@ -167,14 +167,21 @@ class DifferencesAndRestores(KvctlTestCase):
         self.kvctl("put", "backup", "1")
         current = self.kvctl("get", "back", "--prefix")
         plan = self.kvctl("restore-keys", "back/", "--rev", revision, "--dry-run", "--delete-new").decode().splitlines()
-        self.assertEqual(plan[-4:], ["~ back/changed", "+ back/leased", "+ back/lost", "- back/new"])
-        self.assertEqual(len(plan), 504)
+        self.assertEqual(plan[-4:], ["+ back/0499", "~ back/changed", "+ back/leased", "- back/new"])
+        self.assertEqual(len(plan), 503)
         self.assertEqual(self.kvctl("get", "back", "--prefix"), current, "a dry run writes nothing")
 
         self.kvctl("restore-keys", "back/", "--rev", revision)
-        self.assertIn(f"restored the keys as of revision {revision}: 502 created, 1 changed, 0 deleted", self.stderr)
+        self.assertIn(f"restored the keys as of revision {revision}: 501 created, 1 changed, 0 deleted", self.stderr)
         self.assertIn("stay without --delete-new: 1", self.stderr)
-        self.assertIn("which no longer exists: 1", self.stderr)
+        self.assertIn("are left out without --ttl or --permanent: 1", self.stderr)
+        self.kvctl("get", "back/lost", code=NO)
+        self.kvctl("restore-keys", "back/", "--rev", revision, "--ttl", "10m")
+        fresh = json.loads(self.kvctl("get", "back/lost", "-w", "jsonl"))["lease"]
+        self.assertIn(b"granted with TTL(600s)", self.kvctl("lease", "timetolive", f"{fresh:x}"))
+        self.kvctl("lease", "revoke", f"{fresh:x}")
+        self.kvctl("restore-keys", "back/", "--rev", revision, "--ttl", "10m", "--permanent", code=USAGE)
+        self.kvctl("restore-keys", "back/", "--rev", revision, "--permanent")
         leased = {line["key"]: line.get("lease", 0) for line in map(json.loads, self.kvctl(
             "get", "back/l", "--prefix", "-w", "jsonl").splitlines())}
         self.assertEqual(leased, {"back/leased": int(lease, 16), "back/lost": 0})
@@ -182,6 +189,26 @@ class DifferencesAndRestores(KvctlTestCase):
         self.assertIn(": 0 created, 0 changed, 1 deleted", self.stderr)
         self.assertEqual(self.kvctl("export", "--prefix", "back/"), before)
         self.assertEqual(self.kvctl("get", "backup", "-w", "raw"), b"1")
+
+    def test_restore_keys_takes_prefixes_keys_and_patterns(self):
+        keys = ["r/ns/shop", "r/ns/shop2", "r/pods/shop/a", "r/pods/shop/b\0c", "r/pods/shop2/a", "r/x/y/shop/a"]
+        self.kvctl("import", stdin="".join(json.dumps({"key": key, "value": "1"}) + "\n" for key in keys).encode())
+        revision = self.kvctl("put", "r0", "1", "--print-rev").decode().strip()
+        self.kvctl("del", "r/", "--prefix")
+        for arguments, expected in ((("r/pods/shop/", "r/ns/", "r/pods/", "r/ns/"), keys[:5]),
+                                    (("--exact", "r/pods/shop/a", "r/ns/shop", "r/ns/shop"), [keys[0], keys[2]]),
+                                    (("--glob", "r/*/shop/*", "r/ns/shop"), [keys[0], keys[2], keys[3], keys[5]]),
+                                    (("--glob", "r/ns/sho[o-q]?", "r/pods/*c", "r/typo*"), [keys[1], keys[3]])):
+            self.kvctl("put", "r/ns/shop3" if arguments[0].startswith("--exact") else "r/other", "new")
+            self.kvctl("restore-keys", *arguments, "--rev", revision, "--delete-new")
+            notices = self.stderr
+            found = [json.loads(line) for line in self.kvctl("export", "--prefix", "r/").splitlines()]
+            self.assertEqual([line["key"] for line in found if line["value"] == "1"], expected, arguments)
+            self.assertEqual(len(found), len(expected) + 1, "a new key that is not selected stays")
+            self.kvctl("del", "r/", "--prefix")
+        self.assertIn('no key matched "r/typo*"', notices)
+        self.kvctl("restore-keys", "--exact", "r/ns/", "--rev", revision, code=NO)
+        self.kvctl("restore-keys", "--exact", "--glob", "r/", "--rev", revision, code=USAGE)
 
     def test_restore_keys_by_time(self):
         self.kvctl("put", "undo/a", "1")
@@ -192,6 +219,41 @@ class DifferencesAndRestores(KvctlTestCase):
         self.assertEqual(self.kvctl("get", "undo/a", "-w", "raw"), b"1")
         self.kvctl("restore-keys", "undo/none", "--at", then, code=NO)
         self.kvctl("restore-keys", "undo/", code=USAGE)
+
+
+class RestoresFromBackups(KvctlTestCase):
+    def test_keys_come_back_after_a_compaction(self):
+        wait_until(lambda: self.server.metric("kvd_command_version") >= TIMES_VERSION, "the times of changes are stored")
+        backup, archive, scratch = (str(self.directory / name) for name in ("a backup", "log", "tmp"))
+        Path(scratch).mkdir()
+        self.kvctl("put", "app/a", "-", stdin=EVERY_BYTE)
+        self.kvctl("put", "other", "old")
+        self.kvctl("snapshot", "save", backup)
+        lease = self.kvctl("lease", "grant", "600").decode().split()[1]
+        self.kvctl("put", "app/leased", "1", "--lease", lease)
+        revision = self.kvctl("put", "app/b", "later", "--print-rev").decode().strip()
+        then = moment()
+        self.kvctl("lease", "revoke", lease)
+        self.kvctl("del", "app/", "--prefix")
+        self.kvctl("compaction", self.kvctl("put", "other", "new", "--print-rev").decode().strip())
+        self.kvctl("restore-keys", "app/", "--rev", revision, code=LIMIT)
+        last = json.loads(self.shell(f"kvsnap info {self.server.data_dir} -w jsonl"))["index"]
+        command = f"kvwal archive {self.server.data_dir} --to {archive} >&2 && kvwal stat {archive} -w jsonl"
+        wait_until(lambda: json.loads(self.shell(command))["last"] >= last, "the archive has the last write")
+
+        def restore(*arguments, code=OK) -> list:
+            self.kvctl("restore-keys", "app/", "--snapshot", backup, *arguments, code=code, TMPDIR=scratch)
+            self.assertEqual(list(Path(scratch).iterdir()), [])
+            return self.kvctl("get", "app/", "--prefix", "--keys-only", "--allow-missing").decode().split()
+
+        self.assertEqual(restore("--archive", archive, "--rev", "1000000", "--delete-new", code=LIMIT), [])
+        self.assertEqual(restore(), ["app/a"])
+        self.assertEqual(self.kvctl("get", "app/a", "-w", "raw"), EVERY_BYTE)
+        self.assertEqual(restore("--archive", archive, "--at", then), ["app/a", "app/b"])
+        self.assertEqual(restore("--archive", archive, "--rev", revision, "--permanent"), ["app/a", "app/b", "app/leased"])
+        self.assertEqual(self.kvctl("get", "other", "-w", "raw"), b"new")
+        self.kvctl("restore-keys", "app/", "--snapshot", backup + "x", "--delete-new", code=NO_INPUT)
+        self.kvctl("restore-keys", "app/", "--archive", archive, code=USAGE)
 
 
 class Changing(KvctlTestCase):

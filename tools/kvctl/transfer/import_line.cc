@@ -1,6 +1,7 @@
 #include "tools/kvctl/transfer/import_line.h"
 
 #include <boost/json.hpp>
+#include <charconv>
 
 #include "libraft/base/base64.h"
 
@@ -43,6 +44,8 @@ Outcome<ImportLine> parse_import_line(std::string_view line) {
   if (result.key.empty()) return bad_line("the key is empty");
   const auto* lease = object->if_contains("lease");
   result.had_lease = lease != nullptr && *lease != json::value(0);
+  if (const auto* const id = lease != nullptr ? lease->if_string() : nullptr)
+    std::from_chars(id->data(), id->data() + id->size(), result.lease);
   return result;
 }
 

@@ -1,7 +1,11 @@
 #include "tools/kvctl/transfer/key_restorer.h"
 
 namespace tools::kvctl {
-namespace {}  // namespace
+
+Outcome<bool> KeyRestorer::leaves_out(const KeyState& past) {
+  TRY(look_up_lease(past.lease));
+  return has_lost_lease(past) && lost_.are_left_out();
+}
 
 Outcome<void> KeyRestorer::add(const MaybeKey& past, const MaybeKey& current) {
   Change change{.past = past ? *past : KeyState(),
@@ -17,32 +21,42 @@ Outcome<void> KeyRestorer::add(const MaybeKey& past, const MaybeKey& current) {
 
 Outcome<void> KeyRestorer::flush() {
   if (pending_.empty()) return {};
-  TRY(look_up_leases(pending_));
   TRY(splitter_.write<Change>(pending_, [this](auto part) { return write(part); }));
   pending_.clear();
   bytes_ = 0;
   return {};
 }
 
+Outcome<void> KeyRestorer::look_up_lease(std::int64_t lease) {
+  if (lease == 0 || leases_.contains(lease)) return {};
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  request.set_id(lease);
+  TRY_ASSIGN(const auto response, client_.call(request));
+  leases_[lease] = response.ttl() >= 0;
+  return {};
+}
+
 Outcome<void> KeyRestorer::look_up_leases(std::span<const Change> changes) {
   for (const Change& change : changes) {
-    const std::int64_t lease = change.past.lease;
-    if (lease == 0 || leases_.contains(lease)) continue;
-    etcdserverpb::LeaseTimeToLiveRequest request;
-    request.set_id(lease);
-    TRY_ASSIGN(const auto response, client_.call(request));
-    leases_[lease] = response.ttl() >= 0;
+    TRY(look_up_lease(change.past.lease));
+    if (!has_lost_lease(change.past) || lost_.ttl.count() == 0 || new_lease_ != 0 || dry_run_) continue;
+    etcdserverpb::LeaseGrantRequest request;
+    request.set_ttl(lost_.ttl.count());
+    TRY_ASSIGN(const auto granted, client_.call(request));
+    new_lease_ = granted.id();
   }
   return {};
 }
 
-bool KeyRestorer::has_lost_lease(const Change& change) const {
-  return change.past.lease != 0 && !leases_.at(change.past.lease);
+bool KeyRestorer::has_lost_lease(const KeyState& past) const {
+  return past.lease != 0 && !leases_.at(past.lease);
 }
 
 etcdserverpb::TxnRequest KeyRestorer::transaction(std::span<const Change> changes) const {
   etcdserverpb::TxnRequest request;
   for (const Change& change : changes) {
+    const bool is_lost = has_lost_lease(change.past);
+    if (is_lost && lost_.are_left_out()) continue;
     auto& unchanged = *request.add_compare();
     unchanged.set_key(change.past.key);
     unchanged.set_target(etcdserverpb::Compare::MOD);
@@ -56,12 +70,13 @@ etcdserverpb::TxnRequest KeyRestorer::transaction(std::span<const Change> change
     auto& put = *operation.mutable_request_put();
     put.set_key(change.past.key);
     put.set_value(change.past.value);
-    if (!has_lost_lease(change)) put.set_lease(change.past.lease);
+    put.set_lease(is_lost ? new_lease_ : change.past.lease);
   }
   return request;
 }
 
 Outcome<void> KeyRestorer::write(std::span<const Change> changes) {
+  TRY(look_up_leases(changes));
   if (dry_run_) {
     for (const Change& change : changes) count(change);
     return {};
@@ -69,6 +84,7 @@ Outcome<void> KeyRestorer::write(std::span<const Change> changes) {
   auto response = client_.call(transaction(changes));
   while (!response && response.error().text.contains("etcdserver: requested lease not found")) {
     leases_.clear();  // one of them has expired meanwhile
+    new_lease_ = 0;
     TRY(look_up_leases(changes));
     response = client_.call(transaction(changes));
   }
@@ -85,6 +101,10 @@ Outcome<void> KeyRestorer::write(std::span<const Change> changes) {
 }
 
 void KeyRestorer::count(const Change& change) {
+  if (has_lost_lease(change.past)) {
+    ++counts_.lost_lease;
+    if (lost_.are_left_out()) return;
+  }
   if (!change.existed) {
     ++counts_.deleted;
   } else if (change.current_revision == 0) {
@@ -92,7 +112,6 @@ void KeyRestorer::count(const Change& change) {
   } else {
     ++counts_.changed;
   }
-  if (has_lost_lease(change)) ++counts_.without_lease;
 }
 
 }  // namespace tools::kvctl

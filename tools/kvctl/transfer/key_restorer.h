@@ -1,6 +1,7 @@
 // Gives keys the values that they had at an earlier revision.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <span>
@@ -16,15 +17,24 @@
 namespace tools::kvctl {
 
 struct RestoreCounts {
-  std::uint64_t created = 0;        ///< keys that had been deleted
-  std::uint64_t changed = 0;        ///< keys that had another value
-  std::uint64_t deleted = 0;        ///< keys that did not exist then
-  std::uint64_t without_lease = 0;  ///< restored keys whose leases do not exist any more
+  std::uint64_t created = 0;     ///< keys that had been deleted
+  std::uint64_t changed = 0;     ///< keys that had another value
+  std::uint64_t deleted = 0;     ///< keys that did not exist then
+  std::uint64_t lost_lease = 0;  ///< keys whose leases do not exist any more, see LostLeases
   std::uint64_t conflicts =
       0;                       ///< keys that another client has changed meanwhile, and that were not restored
   std::string first_conflict;  ///< one of these keys
 
   [[nodiscard]] std::uint64_t total() const { return created + changed + deleted; }
+};
+
+/// What becomes of keys whose leases do not exist any more. By default, they are left out: a lock or a
+/// registration that nobody renews must not stay for ever.
+struct LostLeases {
+  bool permanent = false;       ///< restore them without a lease
+  std::chrono::seconds ttl{0};  ///< if not 0, restore them with a new lease
+
+  [[nodiscard]] bool are_left_out() const { return !permanent && ttl.count() == 0; }
 };
 
 /// Writes keys in transactions of limited size. A key is only written if it has not changed since it was
@@ -35,7 +45,11 @@ class KeyRestorer {
   static constexpr std::size_t kBatchBytesMax = 512U * 1024;  // etcd accepts requests of 1.5 MiB
 
   /// `dry_run`: only counts what would be written.
-  KeyRestorer(Client& client, bool dry_run) : client_(client), dry_run_(dry_run) {}
+  KeyRestorer(Client& client, bool dry_run, LostLeases lost = {})
+      : client_(client), dry_run_(dry_run), lost_(lost) {}
+
+  /// Returns whether add() will leave out a key because of its lease.
+  Outcome<bool> leaves_out(const KeyState& past);
 
   /// Restores a key: `past` is what it was, and `current` what it is now; empty: it did not or does not
   /// exist.
@@ -53,13 +67,16 @@ class KeyRestorer {
 
   Outcome<void> write(std::span<const Change> changes);
   [[nodiscard]] etcdserverpb::TxnRequest transaction(std::span<const Change> changes) const;
-  [[nodiscard]] bool has_lost_lease(const Change& change) const;
-  /// Finds out which leases of the keys still exist.
+  [[nodiscard]] bool has_lost_lease(const KeyState& past) const;
+  Outcome<void> look_up_lease(std::int64_t lease);
+  /// Finds out which leases of the keys still exist, and grants the new one if it is needed.
   Outcome<void> look_up_leases(std::span<const Change> changes);
   void count(const Change& change);
 
   Client& client_;
   const bool dry_run_;
+  const LostLeases lost_;
+  std::int64_t new_lease_ = 0;  // for LostLeases::ttl; 0: not granted yet
   BatchSplitter splitter_;
   std::vector<Change> pending_;
   std::size_t bytes_ = 0;                // of the keys and values in pending_

@@ -1,10 +1,16 @@
-// restore-keys: brings the keys below a prefix back to an earlier state.
+// restore-keys: brings keys back to an earlier state, from the history or from a backup.
+#include <algorithm>
+#include <limits>
+
 #include "tools/common/escape.h"
 #include "tools/common/progress.h"
+#include "tools/common/terminal.h"
 #include "tools/common/timestamp.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/past_state.h"
+#include "tools/kvctl/transfer/backup_keys.h"
 #include "tools/kvctl/transfer/key_restorer.h"
+#include "tools/kvctl/transfer/key_selection.h"
 
 namespace tools::kvctl {
 namespace {
@@ -18,105 +24,175 @@ constexpr std::array kRestoreOptions = {
                .kind = ValueKind::kCount,
                .placeholder = "N",
                .help = "restore the state as of revision N"},
+    OptionSpec{.name = "snapshot",
+               .kind = ValueKind::kText,
+               .placeholder = "FILE",
+               .help = "take the keys from this backup instead of the history"},
+    OptionSpec{.name = "archive",
+               .kind = ValueKind::kText,
+               .placeholder = "DIR",
+               .help = "continue the backup with the log that is archived in DIR"},
+    OptionSpec{.name = "exact", .help = "the arguments are keys, not prefixes"},
+    OptionSpec{.name = "glob", .help = "the arguments are patterns with *, ? and [...]"},
+    OptionSpec{.name = "ttl",
+               .kind = ValueKind::kDuration,
+               .placeholder = "TIME",
+               .help = "restore keys whose lease has ended with a new lease of this TTL"},
+    OptionSpec{.name = "permanent", .help = "restore keys whose lease has ended without a lease"},
     OptionSpec{.name = "delete-new", .help = "also delete the keys that did not exist then"},
     OptionSpec{.name = "dry-run", .help = "only print what would be changed"},
 };
 
-Outcome<PastState> state_to_restore(const Context& context) {
-  TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
-  if (state.revision > 0) return state;
-  return refuse_usage("specify the state to restore with --at or --rev, e.g. --at \"5 minutes ago\"");
+Outcome<KeySelection> read_selection(const ParsedOptions& options) {
+  using enum KeySelection::Kind;
+  if (options.is_on("exact") && options.is_on("glob"))
+    return refuse_usage("--exact and --glob cannot be used together");
+  const auto kind = options.is_on("exact") ? kKeys : options.is_on("glob") ? kPatterns : kPrefixes;
+  if (kind != kPrefixes && std::ranges::count(options.arguments(), "") > 0)
+    return refuse_usage("a key or a pattern must not be empty");
+  return KeySelection(kind, options.arguments());
 }
 
-/// Returns the number of keys that existed at `revision`.
-Outcome<std::int64_t> count_keys(Context& context, const KeyRange& range, std::int64_t revision) {
-  etcdserverpb::RangeRequest request;
-  request.set_key(range.key);
-  request.set_range_end(range.range_end);
-  request.set_revision(revision);
-  request.set_count_only(true);
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  return response.count();
+Outcome<LostLeases> read_lost_leases(const ParsedOptions& options) {
+  const LostLeases lost{.permanent = options.is_on("permanent"),
+                        .ttl = std::chrono::ceil<std::chrono::seconds>(options.duration("ttl"))};
+  if (!options.is_set("ttl")) return lost;
+  if (lost.permanent) return refuse_usage("--ttl and --permanent cannot be used together");
+  if (lost.ttl.count() <= 0) return refuse_usage("--ttl must be greater than 0");
+  return lost;
+}
+
+std::unique_ptr<KeySequence> keys_in_cluster(Client& client, KeySelection& selection, std::int64_t revision) {
+  std::vector<std::unique_ptr<KeySequence>> parts;
+  for (const KeyRange& range : selection.ranges())
+    parts.push_back(cluster_side(client, "", {.range = range, .revision = revision}));
+  return selected_keys(std::move(parts), selection);
+}
+
+struct RestoreSource {
+  std::unique_ptr<KeySequence> keys;
+  std::string name;  ///< completes "restored the keys ..."
+};
+
+Outcome<RestoreSource> history_source(Context& context, KeySelection& selection) {
+  if (context.options.is_set("archive"))
+    return refuse_usage("--archive needs the backup that it continues: specify it with --snapshot");
+  TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
+  if (state.revision == 0)
+    return refuse_usage(
+        "specify the state to restore with --at, --rev or --snapshot, e.g. --at \"5 minutes ago\"");
+  std::string name = "as of revision " + std::to_string(state.revision);
+  if (state.time != 0) name += " (" + format_timestamp(state.time) + ')';
+  return RestoreSource{keys_in_cluster(context.client, selection, state.revision), std::move(name)};
+}
+
+Outcome<RestoreSource> backup_source(const ParsedOptions& options, KeySelection& selection) {
+  BackupState state{.snapshot = options.text("snapshot"),
+                    .archive = options.text("archive"),
+                    .time = std::nullopt,
+                    .revision = options.number("rev")};
+  std::string name = "from " + printable(state.snapshot);
+  if (!state.archive.empty()) name += " and " + printable(state.archive);
+  if (state.revision != 0) name += " as of revision " + std::to_string(state.revision);
+  if (options.is_set("at")) {
+    if (options.is_set("rev")) return refuse_usage("--rev and --at cannot be used together");
+    TRY_ASSIGN(state.time, parse_timestamp(options.text("at")));
+    name += " as of " + format_timestamp(*state.time);
+  }
+  std::vector<std::unique_ptr<KeySequence>> parts(1);
+  TRY_ASSIGN(parts[0], backup_keys(state, selection.common_prefix()));
+  return RestoreSource{selected_keys(std::move(parts), selection), std::move(name)};
 }
 
 /// Prints what was done, or what would be done.
-void report_restore(const Context& context, const PastState& state, const RestoreCounts& counts,
-                    std::uint64_t kept) {
-  std::ostream* const notices = context.notices();
-  if (notices == nullptr) return;
-  const bool dry_run = context.options.is_on("dry-run");
-  *notices << (dry_run ? "dry run: would restore" : "restored") << " the keys as of revision "
-           << state.revision;
-  if (state.time != 0) *notices << " (" << format_timestamp(state.time) << ')';
-  *notices << ": " << counts.created << " created, " << counts.changed << " changed, " << counts.deleted
-           << " deleted\n";
-  if (kept > 0) *notices << "keys that did not exist then, and stay without --delete-new: " << kept << '\n';
-  if (counts.without_lease > 0)
-    *notices << "keys without their former lease, which no longer exists: " << counts.without_lease << '\n';
+void report_restore(std::ostream& out, const ParsedOptions& options, const std::string& source,
+                    const RestoreCounts& counts, std::uint64_t kept) {
+  out << (options.is_on("dry-run") ? "dry run: would restore" : "restored") << " the keys " << source << ": "
+      << counts.created << " created, " << counts.changed << " changed, " << counts.deleted << " deleted\n";
+  if (kept > 0) out << "keys that did not exist then, and stay without --delete-new: " << kept << '\n';
+  if (counts.lost_lease > 0) {
+    out << "keys whose lease has ended, and that "
+        << (options.is_on("permanent") ? "have none now"
+            : options.is_set("ttl")    ? "have a new one"
+                                       : "are left out without --ttl or --permanent")
+        << ": " << counts.lost_lease << '\n';
+  }
   if (counts.conflicts > 0) {
-    *notices << "keys not restored, because other clients have changed them meanwhile: " << counts.conflicts
-             << " (the first: " << quote(counts.first_conflict)
-             << "); run the command again to restore them\n";
+    out << "keys not restored, because other clients have changed them meanwhile: " << counts.conflicts
+        << " (the first: " << quote(counts.first_conflict) << "); run the command again to restore them\n";
   }
 }
 
 /// Prints a line as `kvctl diff` does.
 void print_change(std::ostream& out, const MaybeKey& past, const MaybeKey& current) {
   const std::string& key = past ? past->key : current->key;
-  out << (!past ? '-' : !current ? '+' : '~') << ' ' << printable(key) << '\n';
+  out << (!past ? '-' : !current ? '+' : '~') << ' ' << utf8_name_for(out, key) << '\n';
 }
 
 Outcome<ExitCode> run_restore_keys(Context& context) {
-  const KeyRange range = prefix_range(context.options.arguments()[0]);
-  const bool deletes_new = context.options.is_on("delete-new");
-  const bool dry_run = context.options.is_on("dry-run");
-  TRY_ASSIGN(const PastState state, state_to_restore(context));
-  TRY_ASSIGN(const std::int64_t existed, count_keys(context, range, state.revision));
-  if (existed == 0 && !deletes_new) {
-    return refuse(kExitNo, "no key with this prefix existed at revision " + std::to_string(state.revision));
-  }
-  const auto past = cluster_side(context.client, "", {.range = range, .revision = state.revision});
-  const auto current = cluster_side(context.client, "", {.range = range});
-  KeyRestorer restorer(context.client, dry_run);
+  const ParsedOptions& options = context.options;
+  const bool deletes_new = options.is_on("delete-new");
+  const bool dry_run = options.is_on("dry-run");
+  TRY_ASSIGN(KeySelection then, read_selection(options));
+  KeySelection now = then;  // a copy, because `then` remembers which arguments have matched
+  TRY_ASSIGN(const LostLeases lost, read_lost_leases(options));
+  TRY_ASSIGN(const RestoreSource source,
+             options.is_set("snapshot") ? backup_source(options, then) : history_source(context, then));
+  const auto current = keys_in_cluster(context.client, now, 0);
+  KeyRestorer restorer(context.client, dry_run, lost);
   std::uint64_t kept = 0;
   {
     Progress progress(context.progress(), "restoring", "keys");
-    TRY(for_each_difference(*past, *current, [&](const MaybeKey& before, const MaybeKey& now) {
+    const auto restore = [&](const MaybeKey& before, const MaybeKey& after) -> Outcome<void> {
       if (!before && !deletes_new) {
         ++kept;
-        return Outcome<void>();
+        return {};
       }
-      if (dry_run) print_change(context.io.out, before, now);
+      if (dry_run) {
+        TRY_ASSIGN(const bool is_left_out, restorer.leaves_out(before.value_or(KeyState())));
+        if (!is_left_out) print_change(context.io.out, before, after);
+      }
       progress.update(restorer.counts().total(), 0);
-      return restorer.add(before, now);
-    }));
+      return restorer.add(before, after);
+    };
+    TRY(for_each_difference(*source.keys, *current, restore));
     TRY(restorer.flush());
   }
-  report_restore(context, state, restorer.counts(), kept);
+  const std::vector<std::string> unmatched = then.unmatched();
+  if (unmatched.size() == then.size() && !deletes_new)
+    return refuse(kExitNo, "nothing to restore: none of these keys existed in the state " + source.name);
+  if (std::ostream* const notices = context.notices()) {
+    report_restore(*notices, options, source.name, restorer.counts(), kept);
+    for (const std::string& argument : unmatched)
+      *notices << "no key matched " << quote(argument) << " then\n";
+  }
   return restorer.counts().conflicts > 0 ? kExitConflict : kExitOk;
 }
 
 }  // namespace
 
 Command restore_keys_command() {
-  return {.spec = {.name = "restore-keys",
-                   .arguments = "PREFIX",
-                   .summary = "Bring deleted and changed keys back",
-                   .details =
-                       "Gives the keys that start with PREFIX the values that they had at an earlier time:\n"
-                       "deleted keys are created again, and changed ones get their old values. Keys that\n"
-                       "did not exist then, and all keys with other prefixes, stay as they are.\n"
-                       "\n"
-                       "The history must not have been compacted since that time. A restore that failed\n"
-                       "can safely be repeated. Exits with code 1 if there were no keys, and with code 2\n"
-                       "if other clients have changed some of the keys meanwhile.",
-                   .options = kRestoreOptions,
-                   .examples = "kvctl restore-keys app/ --at '5 minutes ago' --dry-run\n"
-                               "kvctl restore-keys app/ --at 2026-12-17T14:00Z\n"
-                               "kvctl restore-keys app/ --rev 1200 --delete-new",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
-          .run = run_restore_keys};
+  return {
+      .spec =
+          {.name = "restore-keys",
+           .arguments = "PREFIX...",
+           .summary = "Bring deleted and changed keys back",
+           .details = "Gives the keys that start with PREFIX the values that they had at an earlier time:\n"
+                      "deleted keys are created again, and changed ones get their old values. Keys that\n"
+                      "did not exist then, keys whose lease has ended, and all other keys stay as they are.\n"
+                      "\n"
+                      "Without --snapshot, the history must not have been compacted since that time. A\n"
+                      "restore that failed can safely be repeated. Exits with code 1 if there were no keys,\n"
+                      "and with code 2 if other clients have changed some of the keys meanwhile.",
+           .options = kRestoreOptions,
+           .examples =
+               "kvctl restore-keys app/ --at '5 minutes ago' --dry-run\n"
+               "kvctl restore-keys --exact app/a app/b --at 2026-12-17T14:00Z\n"
+               "kvctl restore-keys --glob '/registry/*/shop/*' --at 1h --snapshot backup.snap --archive log\n"
+               "kvctl restore-keys app/ --rev 1200 --delete-new",
+           .arguments_min = 1,
+           .arguments_max = std::numeric_limits<std::size_t>::max()},
+      .run = run_restore_keys};
 }
 
 }  // namespace tools::kvctl

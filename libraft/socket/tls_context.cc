@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "libraft/base/detached.h"
 #include "libraft/socket/certificate_rules.h"
 
 namespace raft {
@@ -172,19 +173,22 @@ class TlsContext::Loaded {
         files_{options_.cert_file,        options_.key_file,        options_.trusted_ca_file,
                options_.client_cert_file, options_.client_key_file, options_.crl_file} {}
 
-  /// Loads the files. After an error, those that were loaded before stay in use.
+  /// Loads the files for the first time.
   Result<void> load() {
-    std::vector<FileState> states = current_states();  // first, so that later changes are noticed
+    states_ = current_states(files_);  // first, so that later changes are noticed
     ASSIGN_OR_RETURN(native_, load_(options_, protocols_));
-    states_ = std::move(states);
+    next_check_ = Clock::now() + kFileCheckInterval;
     return {};
   }
 
-  TlsConnection begin(Clock::time_point now) {
+  TlsConnection begin(Clock::time_point now, std::chrono::milliseconds wait_max) {
     const std::lock_guard lock(mutex_);
-    if (now >= next_check_) {
+    finish_check();
+    if (now >= next_check_ && !check_.valid()) {
       next_check_ = now + kFileCheckInterval;
-      check_files();
+      begin_check();
+      check_.wait_for(wait_max);
+      finish_check();
     }
     return TlsConnection(SSL_new(native_.get()));
   }
@@ -207,16 +211,35 @@ class TlsContext::Loaded {
             .written_ns = found.st_mtim.tv_sec * 1'000'000'000 + found.st_mtim.tv_nsec};
   }
 
-  [[nodiscard]] std::vector<FileState> current_states() const {
+  static std::vector<FileState> current_states(const std::vector<std::string>& files) {
     std::vector<FileState> states;
-    for (const std::string& file : files_) states.push_back(state_of(file));
+    for (const std::string& file : files) states.push_back(state_of(file));
     return states;
   }
 
-  void check_files() {
-    if (current_states() == states_) return;
-    const auto loaded = load();
-    if (!loaded) return report(loaded.error().text());
+  struct Check {
+    std::vector<FileState> states;
+    Result<NativeContext> loaded;  // null if the files are unchanged
+  };
+
+  /// The files may be on a network file system that hangs, and the caller serves other connections as well.
+  void begin_check() {
+    check_ = run_detached("certificates", [loader = load_, options = options_, protocols = protocols_,
+                                           files = files_, known = states_] {
+      Check check{.states = current_states(files), .loaded = NativeContext()};
+      if (check.states != known) check.loaded = loader(options, protocols);
+      return check;
+    });
+  }
+
+  /// After an error, the files that were loaded before stay in use.
+  void finish_check() {
+    if (!check_.valid() || !is_ready(check_)) return;
+    Check check = check_.get();
+    if (!check.loaded) return report(check.loaded.error().text());
+    if (!*check.loaded) return;
+    native_ = std::move(*check.loaded);
+    states_ = std::move(check.states);
     failures_ = 0;
     log_event(log_, LogLevel::kInfo, "certificates-reloaded", {{"files", names()}});
   }
@@ -247,8 +270,9 @@ class TlsContext::Loaded {
   NativeContext native_;
   std::vector<FileState> states_;
   Clock::time_point next_check_;
-  std::string last_error_;  // of the last attempt to load changed files
-  int failures_ = 0;        // consecutive attempts with this error
+  std::future<Check> check_;  // valid while a check is in progress
+  std::string last_error_;    // of the last attempt to load changed files
+  int failures_ = 0;          // consecutive attempts with this error
 };
 
 Result<TlsContext> TlsContext::for_server(TlsOptions options, const char* protocols, LogSink log) {
@@ -263,8 +287,9 @@ Result<TlsContext> TlsContext::for_client(TlsOptions options, const char* protoc
   return TlsContext(std::move(loaded));
 }
 
-TlsConnection TlsContext::begin(const std::string& host, Clock::time_point now) const {
-  TlsConnection connection = loaded_->begin(now);
+TlsConnection TlsContext::begin(const std::string& host, Clock::time_point now,
+                                std::chrono::milliseconds wait_max) const {
+  TlsConnection connection = loaded_->begin(now, wait_max);
   if (!connection) throw std::bad_alloc();
   SSL* const ssl = connection.get();
   if (SSL_is_server(ssl) == 1) {

@@ -41,8 +41,10 @@ class RAFT_EXPORT TlsContext {
                                        LogSink log = nullptr);
 
   /// Returns the state of a new connection, before its handshake. `host` is the name or address that the
-  /// certificate of the server must contain; empty for servers.
-  [[nodiscard]] TlsConnection begin(const std::string& host, Clock::time_point now = Clock::now()) const;
+  /// certificate of the server must contain; empty for servers. If the files cannot be checked within
+  /// `wait_max`, the check goes on in the background, and the connection uses those that were loaded before.
+  [[nodiscard]] TlsConnection begin(const std::string& host, Clock::time_point now = Clock::now(),
+                                    std::chrono::milliseconds wait_max = std::chrono::milliseconds(50)) const;
 
  private:
   class Loaded;

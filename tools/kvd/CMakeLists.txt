@@ -1,6 +1,6 @@
 # All of kvd that the unit tests link to.
 kvd_module(kvd_lib
-  SOURCES config.cc config_file.cc contradictions.cc etcd_values.cc help.cc join.cc log.cc notify.cc options.cc
+  SOURCES config.cc config_file.cc contradictions.cc etcd_values.cc help.cc join.cc log.cc log_queue.cc notify.cc options.cc
     preflight.cc reload.cc settings.cc signals.cc
   LINKS tools_common kv_member spdlog::spdlog Boost::json PkgConfig::SYSTEMD PkgConfig::YAML)
 

@@ -20,6 +20,8 @@
 namespace tools::kvd {
 namespace {
 
+constexpr std::size_t kLogQueueBytesMax = 4U << 20U;
+
 spdlog::level::level_enum level_of(raft::LogLevel level) {
   switch (level) {
     case raft::LogLevel::kDebug:
@@ -77,7 +79,7 @@ bool send_entry(JournalSend send, raft::LogLevel level, std::string_view event, 
 
 std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options) {
   auto logger = std::make_shared<spdlog::logger>("kvd", std::make_shared<spdlog::sinks::stderr_sink_mt>());
-  logger->set_level(level_of(options.level));
+  logger->set_level(spdlog::level::debug);
   logger->flush_on(spdlog::level::debug);
   if (options.json) {
     logger->set_pattern(R"({"level":"%l","ts":"%Y-%m-%dT%H:%M:%S.%eZ",%v)", spdlog::pattern_time_type::utc);
@@ -86,6 +88,37 @@ std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options) {
                         spdlog::pattern_time_type::utc);
   }
   return logger;
+}
+
+struct Event {
+  spdlog::log_clock::time_point time;
+  raft::LogLevel level;
+  std::string name;
+  raft::LogFields fields;
+};
+
+void write_event(spdlog::logger& logger, const LogOptions& options, const Event& event) {
+  const auto& [time, level, name, fields] = event;
+  if (!options.json && options.journal && options.send_to_journal != nullptr &&
+      send_entry(options.send_to_journal, level, name, fields))
+    return;
+  // JSON is without the first brace, which is part of the pattern.
+  const std::string line =
+      options.json ? to_json(name, fields).substr(1)
+                   : std::string(options.journal ? priority(level) : "") + raft::log_line(name, fields);
+  logger.log(time, {}, level_of(level), spdlog::string_view_t(line));
+}
+
+std::shared_ptr<LogQueue> make_queue(const std::shared_ptr<spdlog::logger>& logger,
+                                     const LogOptions& options) {
+  if (!options.has_thread) return nullptr;
+  return std::make_shared<LogQueue>(kLogQueueBytesMax, [logger, options](std::uint64_t lines) {
+    write_event(*logger, options,
+                {spdlog::log_clock::now(),
+                 raft::LogLevel::kError,
+                 "log-lines-dropped",
+                 {{"lines", std::to_string(lines)}, {"reason", "the reader of the log did not keep up"}}});
+  });
 }
 
 }  // namespace
@@ -101,26 +134,25 @@ JournalSend find_journal() {
   return ::access("/run/systemd/journal/socket", F_OK) == 0 ? &sd_journal_sendv : nullptr;
 }
 
-Log::Log(const LogOptions& options) : options_(options), logger_(make_logger(options)) {}
+Log::Log(const LogOptions& options)
+    : options_(options),
+      logger_(make_logger(options)),
+      level_(std::make_shared<std::atomic<raft::LogLevel>>(options.level)),
+      queue_(make_queue(logger_, options)) {}
 
-void Log::set_level(raft::LogLevel level) const {
-  logger_->set_level(level_of(level));
+void Log::flush() const {
+  if (queue_) queue_->flush();
 }
 
 raft::LogSink Log::sink() const {
-  return raft::event_sink([logger = logger_, options = options_](raft::LogLevel level, std::string_view event,
-                                                                 const raft::LogFields& fields) {
-    if (!logger->should_log(level_of(level))) return;
-    if (options.json) {
-      // without the first brace, which is part of the pattern
-      logger->log(level_of(level), "{}", to_json(event, fields).substr(1));
-    } else if (options.journal) {
-      if (options.send_to_journal != nullptr && send_entry(options.send_to_journal, level, event, fields))
-        return;
-      logger->log(level_of(level), "{}{}", priority(level), raft::log_line(event, fields));
-    } else {
-      logger->log(level_of(level), "{}", raft::log_line(event, fields));
-    }
+  return raft::event_sink([logger = logger_, options = options_, lowest = level_, queue = queue_](
+                              raft::LogLevel level, std::string_view name, const raft::LogFields& fields) {
+    if (level < lowest->load()) return;
+    Event event{spdlog::log_clock::now(), level, std::string(name), fields};
+    if (!queue) return write_event(*logger, options, event);
+    std::size_t bytes = sizeof event;
+    for (const raft::LogField& field : fields) bytes += sizeof field + field.value.size();
+    queue->push(bytes, [logger, options, event = std::move(event)] { write_event(*logger, options, event); });
   });
 }
 

@@ -4,9 +4,11 @@
 
 #include <sys/uio.h>
 
+#include <atomic>
 #include <memory>
 
 #include "libraft/base/log_event.h"
+#include "tools/kvd/log_queue.h"
 
 namespace spdlog {
 class logger;
@@ -26,6 +28,8 @@ struct LogOptions {
   /// With `journal`: sends entries with fields. If it is null or fails, entries are written to standard error
   /// as lines.
   JournalSend send_to_journal = nullptr;
+  /// Writes on a thread of its own (LogQueue). Otherwise the callers of the sink write, and may block.
+  bool has_thread = false;
 };
 
 /// Returns whether standard error is connected to systemd's journal, according to $JOURNAL_STREAM.
@@ -40,11 +44,16 @@ class Log {
   explicit Log(const LogOptions& options);
 
   [[nodiscard]] raft::LogSink sink() const;
-  void set_level(raft::LogLevel level) const;
+  void set_level(raft::LogLevel level) const { *level_ = level; }
+  /// Waits a short time for queued lines. Call it before the process ends.
+  void flush() const;
 
  private:
   const LogOptions options_;
+  // The following members are shared with the sinks.
   const std::shared_ptr<spdlog::logger> logger_;
+  const std::shared_ptr<std::atomic<raft::LogLevel>> level_;
+  const std::shared_ptr<LogQueue> queue_;  // null without `has_thread`
 };
 
 }  // namespace tools::kvd

@@ -184,7 +184,10 @@ void announce_stop(int signal, const Process& process) {
 /// Lets a signal end the process while a node starts or stops. This may take long, as it waits for peers,
 /// name lookups and disks.
 ExitOnSignal exit_on_signal(Process& process) {
-  return {[&process](int signal) { announce_stop(signal, process); },
+  return {[&process](int signal) {
+            announce_stop(signal, process);
+            process.log.flush();
+          },
           [&process] { process.notifier.still_starting(Clock::now()); }};
 }
 
@@ -194,7 +197,8 @@ ExitOnSignal exit_on_signal(Process& process) {
   announce_stop(signal, process);
   node->stop(kStopTimeout);
   log_event(log, raft::LogLevel::kInfo, "stopped", {});
-  // Do not destroy the node, as this would wait for name lookups of peers.
+  process.log.flush();
+  // Do not destroy the node, as this would wait for requests to peers.
   static_cast<void>(node.release());
   exit_by_signal(signal);
 }
@@ -258,6 +262,7 @@ std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& proc
     const auto signal = wait_for_signal(process.notifier.ready() ? kPollInterval : kPollIntervalAtStart);
     if (const auto running = node->tick(); !running) {
       node->stop(milliseconds(0));
+      process.log.flush();
       return print_error(running.error(), "; this member has stopped");
     }
     if (signal == SIGHUP) {
@@ -284,7 +289,8 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
                   .log = Log({.level = checked.config.log_level,
                               .json = checked.config.log_json,
                               .journal = stderr_is_journal(),
-                              .send_to_journal = find_journal()}),
+                              .send_to_journal = find_journal(),
+                              .has_thread = true}),
                   .notifier = make_service_notifier()};
   const raft::LogSink log = process.log.sink();
   for (const std::string& warning : checked.warnings)
@@ -292,7 +298,10 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
   if (const auto start_error = find_start_error(checked.config)) return print_error(*start_error);
   for (Config config = checked.config;; config.force_new_cluster = false) {
     auto node = start_node(config, process);
-    if (!node) return print_error(node.error(), repair_advice(node.error(), config));
+    if (!node) {
+      process.log.flush();
+      return print_error(node.error(), repair_advice(node.error(), config));
+    }
     if (const auto code = run_until_stopped(std::move(*node), process)) return *code;
   }
 }

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 
 #include <array>
 #include <boost/asio/io_context.hpp>
@@ -14,6 +15,7 @@
 #include "libraft/socket/stream.h"
 #include "tests/support/certificates.h"
 #include "tests/support/temporary_directory.h"
+#include "tests/support/wait_limit.h"
 
 namespace raft {
 namespace {
@@ -90,7 +92,7 @@ class ReplacedFilesTest : public ::testing::Test {
   /// Lets the contexts check their files again.
   void pass_time(const std::vector<TlsContext>& contexts) {
     now_ += std::chrono::seconds(10);
-    for (const TlsContext& context : contexts) EXPECT_TRUE(context.begin("", now_));
+    for (const TlsContext& context : contexts) EXPECT_TRUE(context.begin("", now_, testing::kWaitLimit));
   }
 
   testing::TemporaryDirectory directory_;
@@ -129,6 +131,21 @@ TEST_F(ReplacedFilesTest, AFileThatIsNotUsableLeavesTheOldOnesInUse) {
   pass_time({server});
   EXPECT_EQ(connect(server, client, Observer::kClient), "client");
   EXPECT_EQ(lines_.size(), 2U);
+}
+
+TEST_F(ReplacedFilesTest, AFileThatHangsDelaysNoConnection) {
+  const TlsContext server = server_with(options_, log());
+  const TlsContext client = client_with(options_for("client"));
+  std::filesystem::remove(options_.cert_file);
+  ASSERT_EQ(mkfifo(options_.cert_file.c_str(), 0600), 0);  // open() waits for a writer
+  EXPECT_TRUE(server.begin("", now_ += std::chrono::seconds(10)));
+  EXPECT_EQ(connect(server, client, Observer::kClient), "server");
+  std::ofstream writer(options_.cert_file);
+  install("client");
+  writer.close();
+  const auto deadline = TlsContext::Clock::now() + testing::kWaitLimit;
+  while (lines_.empty() && TlsContext::Clock::now() < deadline) pass_time({server});
+  EXPECT_EQ(connect(server, client, Observer::kClient), "client");
 }
 
 TEST_F(ReplacedFilesTest, AnAuthorityThatWasReplacedIsNoLongerTrusted) {

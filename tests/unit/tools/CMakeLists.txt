@@ -1,7 +1,7 @@
 kvd_test(kvd_config_test
   SOURCES durable_file_test.cc join_token_test.cc kvd_certificates_test.cc kvd_config_test.cc kvd_etcd_settings_test.cc
     kvd_founding_test.cc kvd_join_test.cc kvd_last_start_test.cc kvd_log_test.cc kvd_notify_test.cc kvd_open_files_test.cc kvd_preflight_test.cc
-    kvd_recovery_test.cc kvd_reload_test.cc member_test.cc
+    kvd_log_queue_test.cc kvd_recovery_test.cc kvd_reload_test.cc member_test.cc
   LINKS kvd_lib certificate_support test_support
   LABELS unit)
 kvd_test(kvctl_test

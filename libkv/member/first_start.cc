@@ -129,7 +129,8 @@ raft::Result<MemberList> FirstStart::wait(const std::stop_token& stop) {
   }
   while (!founding_->cluster() && !joined_) {
     if (stop.stop_requested()) return raft::fail(raft::ErrorCode::kCancelled, config_.data_dir, waits_for());
-    if (!config_.joins && config_.bootstrap_expect > 0 && config_.environment.now() - started_ >= kWaitForAll)
+    if (!config_.joins && config_.bootstrap_expect > 0 &&
+        config_.environment.now() - started_ >= scaled(config_, kWaitForAll))
       founding_->accept(config_.bootstrap_expect);
     ask_peers();
     report();
@@ -220,7 +221,8 @@ void FirstStart::ask(Peer& peer) {
   ++peer.pending;
   const std::uint64_t number = ++peer.requests;
   client_->request(peer.endpoints[number % peer.endpoints.size()], encode_founding_request(request()),
-                   kResponseTimeout, [this, &peer, number](const raft::Result<std::string>& response) {
+                   scaled(config_, kResponseTimeout),
+                   [this, &peer, number](const raft::Result<std::string>& response) {
                      --peer.pending;
                      if (number != peer.requests) return;
                      const auto now = config_.environment.now();

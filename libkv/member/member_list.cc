@@ -76,7 +76,7 @@ raft::Error unknown_member_error(const Identity& token, const Config& config) {
 raft::Result<MemberList> member_list_for_token(const Config& config) {
   const Identity& token = *config.join_token;
   bool has_successor = false;
-  const auto until = config.environment.now() + kPropagationTimeout;
+  const auto until = config.environment.now() + scaled(config, kPropagationTimeout);
   for (;;) {
     raft::Error error = unknown_member_error(token, config);
     for (const std::string& url : config.join_peers) {
@@ -162,7 +162,7 @@ raft::Result<MemberList> fetch_member_list_from(const Config& config, const std:
   ASSIGN_OR_RETURN(const Url url, raft::parse_url(peer_url));
   ASSIGN_OR_RETURN(const auto client, config.environment.member_list_client(peer_tls_of(config)));
   std::optional<raft::Result<std::string>> bytes;
-  client->request({url.host, url.port}, "", timeout,
+  client->request({url.host, url.port}, "", scaled(config, timeout),
                   [&bytes](auto response) { bytes = std::move(response); });
   while (!bytes) client->run_until(config.environment.now() + timeout);
   return *bytes ? decode_member_list(**bytes) : fail(bytes->error());
@@ -202,17 +202,36 @@ raft::Result<MemberList> decode_member_list(std::string_view bytes) {
   return member_list;
 }
 
-raft::Result<MemberList> fetch_member_list(const Config& config) {
-  std::string connection_errors;
-  for (const std::string& url : peer_urls_in_settings(config)) {
-    auto member_list = fetch_member_list_from(config, url);
-    if (member_list) return member_list;
-    if (member_list.error().code != ErrorCode::kUnavailable) return fail(std::move(member_list.error()));
-    connection_errors += (connection_errors.empty() ? "" : "; ") + member_list.error().text();
+raft::Result<MemberList> fetch_first_member_list(const Config& config,
+                                                 const std::vector<std::string>& peer_urls) {
+  ASSIGN_OR_RETURN(const auto client, config.environment.member_list_client(peer_tls_of(config)));
+  std::optional<raft::Result<MemberList>> first;
+  std::string errors;
+  std::size_t failures = 0;
+  const auto on_response = [&](const raft::Result<std::string>& bytes) {
+    if (!bytes && bytes.error().code == ErrorCode::kUnavailable) {
+      errors += (failures++ == 0 ? "" : "; ") + bytes.error().text();
+    } else if (!first) {
+      first = bytes ? decode_member_list(*bytes) : fail(bytes.error());
+    }
+  };
+  for (std::size_t asked = 0; !first && failures < peer_urls.size(); ++asked) {
+    if (asked < peer_urls.size()) {
+      ASSIGN_OR_RETURN(const Url url, raft::parse_url(peer_urls[asked]));
+      client->request({url.host, url.port}, "", scaled(config, kRequestTimeout), on_response);
+    }
+    client->run_until(config.environment.now() + scaled(config, kRequestTimeout) / 4);
   }
+  return first ? std::move(*first) : fail(ErrorCode::kUnavailable, "no member responded", errors);
+}
+
+raft::Result<MemberList> fetch_member_list(const Config& config) {
+  const std::vector<std::string> urls = peer_urls_in_settings(config);
+  auto member_list = fetch_first_member_list(config, urls);
+  if (member_list || member_list.error().code != ErrorCode::kUnavailable) return member_list;
   const std::string source = config.join_token ? "--peer" : "--initial-cluster";
   return fail(ErrorCode::kUnavailable, "no member listed in " + source + " responded",
-              connection_errors.empty() ? "it lists only this member" : connection_errors);
+              urls.empty() ? "it lists only this member" : member_list.error().what);
 }
 
 raft::Result<MemberList> find_member_list(const Config& config) {

@@ -17,7 +17,7 @@ namespace kv::member {
 inline constexpr std::uint8_t kMemberListFormat = 1;
 
 /// Maximum time to wait for the response of one address. When several members are started for the first time,
-/// some may not be running yet.
+/// some may not be running yet. It grows with the election timeout, see scaled().
 inline constexpr std::chrono::milliseconds kRequestTimeout{2000};
 
 struct MemberList {
@@ -40,9 +40,13 @@ std::string encode_member_list(std::uint64_t cluster, const std::vector<kv::Memb
 /// not part of the encoding.
 raft::Result<MemberList> decode_member_list(std::string_view bytes);
 
-/// Asks the other members in the settings, one after the other, and returns the first response. Returns
-/// kUnavailable if none responds.
+/// Asks the other members in the settings, and returns the first response. Returns kUnavailable if none
+/// responds.
 raft::Result<MemberList> fetch_member_list(const Config& config);
+/// The same for the members at `peer_urls`. They are asked in order, but one that is slow, or whose name is
+/// slow to resolve, delays the next one only for a moment.
+raft::Result<MemberList> fetch_first_member_list(const Config& config,
+                                                 const std::vector<std::string>& peer_urls);
 /// The same for the member at one peer URL.
 raft::Result<MemberList> fetch_member_list_from(const Config& config, const std::string& peer_url,
                                                 std::chrono::milliseconds timeout = kRequestTimeout);

@@ -72,6 +72,10 @@ raft::Result<void> complete_config(Config& config) {
   return {};
 }
 
+milliseconds scaled(const Config& config, milliseconds usual) {
+  return std::max(usual, usual * config.election_timeout.count() / 1000);
+}
+
 std::optional<raft::TlsOptions> peer_tls_of(const Config& config) {
   if (!config.uses_peer_tls) return std::nullopt;
   return config.peer_tls;
@@ -98,6 +102,7 @@ raft::Result<raft::AsioTransportOptions> transport_options(const Config& config,
     options.peers.push_back(std::move(peer));
   }
   options.limits.descriptors_max = descriptor_limits().peers;
+  options.limits.scale_to(config.election_timeout);
   options.tls = peer_tls_of(config);
   options.verify_peer_hosts = config.verify_peer_hosts;
   options.random_seed = config.environment.random();

@@ -14,6 +14,10 @@ namespace kv::member {
 /// Fills in what follows from other fields. Returns kInvalidArgument if a member cannot run with `config`.
 raft::Result<void> complete_config(Config& config);
 
+/// Returns a time limit for responses of other members. `usual` suits an election timeout of up to 1 s, and
+/// grows with a longer one, as the limits of the transport do.
+std::chrono::milliseconds scaled(const Config& config, std::chrono::milliseconds usual);
+
 /// Returns nothing if the members do not use TLS between each other.
 std::optional<raft::TlsOptions> peer_tls_of(const Config& config);
 

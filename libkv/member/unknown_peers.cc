@@ -14,13 +14,14 @@ constexpr std::chrono::seconds kLookupInterval{5};
 /// Returns the first answer.
 std::optional<UnknownPeers::Members> ask(const Config& config, const UnknownPeers::Members& known) {
   const std::vector<std::string> own = texts(config.initial_advertise_peer_urls);
+  std::vector<std::string> others;
   for (const kv::MemberInfo& member : known) {
     for (const std::string& url : member.peer_urls) {
-      if (std::ranges::find(own, url) != own.end()) continue;
-      if (auto answer = fetch_member_list_from(config, url)) return std::move(answer->members);
+      if (std::ranges::find(own, url) == own.end()) others.push_back(url);
     }
   }
-  return std::nullopt;
+  auto answer = fetch_first_member_list(config, others);
+  return answer ? std::optional(std::move(answer->members)) : std::nullopt;
 }
 
 }  // namespace

@@ -69,7 +69,8 @@ raft::Result<void> try_addresses(
     ASSIGN_OR_RETURN(const ServerAddress address, unix_address(options));
     return attempt(address, limit);
   }
-  ASSIGN_OR_RETURN(const raft::Addresses addresses, raft::resolve({options.host, options.port}));
+  ASSIGN_OR_RETURN(const raft::Addresses addresses,
+                   raft::Lookups::of_process().resolve({options.host, options.port}, limit));
   std::string reasons;
   for (std::size_t i = 0; i < addresses.size(); ++i) {
     auto outcome = attempt(addresses[i], raft::next_attempt_deadline(limit, addresses.size() - i));

@@ -69,6 +69,7 @@ void send_heartbeat(Progress& progress, SharedState& shared, NodeId peer, std::u
   AppendEntries append{
       .term = shared.term(), .previous = {}, .commit = shared.commit, .round = round, .entries = {}};
   if (const auto term = shared.log.term_at(progress.match())) append.previous = {progress.match(), *term};
+  append.may_overtake = true;
   progress.commit_sent = std::min(shared.commit, progress.match());
   shared.send(peer, std::move(append), When::kNow);
 }
@@ -85,7 +86,7 @@ void replicate(Progress& progress, SharedState& shared, NodeId peer, std::uint64
       }
       return;
     }
-    if (progress.next() > last) {
+    if (progress.next() > last || progress.has_probed_with_entries()) {
       if (!progress.probing()) break;
       send_entries(progress, shared, peer, {}, round);
       return;

@@ -42,6 +42,9 @@ struct AppendEntries {
   /// The leader's newest read round; its return in the response confirms the leadership (§8, thesis 6.4).
   std::uint64_t round = 0;
   std::vector<Entry> entries;  ///< contiguous, starting at previous.index + 1
+  /// A heartbeat that does not depend on the entries in transit, and should not wait for them. Only for the
+  /// sender's transport; it is not transmitted.
+  bool may_overtake = false;
 };
 
 /// The response to AppendEntries.

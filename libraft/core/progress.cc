@@ -16,6 +16,7 @@ void Progress::on_entries_sent(Index last, std::size_t bytes) {
   RAFT_CHECK(last >= next_);
   if (probing_) {
     probe_unanswered_ = true;  // next_ changes only when the probe is answered
+    probed_at_ = next_;
     return;
   }
   next_ = last.next();
@@ -31,6 +32,7 @@ bool Progress::on_accepted(Index match) {
   if (awaits_snapshot_) return false;  // an outdated response: the snapshot decides how to continue
   if (probing_ && match.next() >= next_) {
     probing_ = false;
+    probed_at_.reset();
     probe_unanswered_ = false;
   }
   const bool has_advanced = match > match_;

@@ -21,6 +21,9 @@ class Progress {
   [[nodiscard]] Index match() const { return match_; }
   [[nodiscard]] Index next() const { return next_; }
   [[nodiscard]] bool probing() const { return probing_; }
+  /// True if the entries at next() were sent as a probe. They may still be in transit when a heartbeat has
+  /// overtaken them and is answered, so the probe is repeated without them.
+  [[nodiscard]] bool has_probed_with_entries() const { return probing_ && probed_at_ == next_; }
   /// True while a snapshot is being sent. The peer is sent no entries meanwhile.
   [[nodiscard]] bool awaits_snapshot() const { return awaits_snapshot_; }
   /// True if all entries that were sent are acknowledged.
@@ -81,7 +84,8 @@ class Progress {
   Index match_;
   Index next_;
   bool probing_ = true;
-  bool probe_unanswered_ = false;  // a probe was sent and not answered yet
+  bool probe_unanswered_ = false;   // a probe was sent and not answered yet
+  std::optional<Index> probed_at_;  // next_, when the last probe with entries was sent
   bool awaits_snapshot_ = false;
   std::deque<InflightAppend> inflight_;
   std::size_t inflight_bytes_ = 0;

@@ -14,4 +14,5 @@ kvd_module(raft_net
     peer.cc
     peer_listener.cc
     send_queue.cc
+    sender.cc
   LINKS raft_core raft_socket Boost::headers)

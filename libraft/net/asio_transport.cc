@@ -15,6 +15,7 @@
 #include "libraft/base/check.h"
 #include "libraft/base/thread_name.h"
 #include "libraft/core/describe.h"
+#include "libraft/net/message_kind.h"
 #include "libraft/net/net_context.h"
 #include "libraft/net/peer.h"
 #include "libraft/net/peer_listener.h"
@@ -26,11 +27,6 @@ namespace asio = boost::asio;
 
 /// After this number of events, wait() returns even if there are more.
 constexpr int kHandlersPerWait = 64;
-
-ConnectionKind connection_kind(const Message& message) {
-  return std::holds_alternative<SnapshotChunk>(message) ? ConnectionKind::kSnapshots
-                                                        : ConnectionKind::kMessages;
-}
 
 Result<void> check(const AsioTransportOptions& options) {
   if (options.self == NodeId(0))
@@ -203,7 +199,7 @@ void AsioTransport::Impl::close_everything() {
       if (connections.for_snapshots) connections.for_snapshots->stop();
     }
   }
-  // Stop without waiting for the handlers of cancelled operations, or for a DNS lookup.
+  // Stop without waiting for the handlers of cancelled operations.
   io_.stop();
 }
 
@@ -217,9 +213,9 @@ void AsioTransport::Impl::send(NodeId to, std::vector<Message>&& messages) {
     if (connection == nullptr) {
       context_.stats.for_peer(to)->messages_dropped += static_cast<std::uint64_t>(end - first);
     } else if (first == messages.begin() && end == messages.end()) {
-      return connection->send(std::move(messages));
+      return connection->send(kind, std::move(messages));
     } else {
-      connection->send({std::make_move_iterator(first), std::make_move_iterator(end)});
+      connection->send(kind, {std::make_move_iterator(first), std::make_move_iterator(end)});
     }
     first = end;
   }
@@ -237,7 +233,7 @@ std::shared_ptr<Peer> AsioTransport::Impl::connection_to(NodeId peer, Connection
   const auto found = peers_.find(peer);
   if (found == peers_.end()) return nullptr;
   PeerConnections& connections = found->second;
-  if (kind == ConnectionKind::kMessages) return connections.for_messages;
+  if (kind != ConnectionKind::kSnapshots) return connections.for_messages;
   if (!connections.for_snapshots) connections.for_snapshots = make_peer(connections.address, kind);
   return connections.for_snapshots;
 }

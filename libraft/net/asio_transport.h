@@ -25,10 +25,11 @@ class RAFT_EXPORT PeerTransport : public Transport, public Waiter {
   [[nodiscard]] virtual TransportCounters counters() const = 0;
 };
 
-/// Two members are connected in both directions: each connects to the other, and sends only on the connection
-/// that it opened itself. Snapshots (SnapshotChunk) have a separate connection, so that they do not delay
-/// other messages. Messages on one connection arrive in the order in which they were sent. If a connection
-/// breaks, the messages in transit are lost; nothing is sent twice.
+/// Two members are connected in both directions: each connects to the other, and sends only on connections
+/// that it opened itself. Entries and snapshots have separate connections, so that they do not delay
+/// heartbeats, votes and other small messages. Messages on one connection arrive in the order in which they
+/// were sent. If a connection breaks or falls silent, the messages in transit are lost; nothing is sent
+/// twice.
 ///
 /// To use it, call create, then start or start_without_thread, and finally stop. Peers can be set at any
 /// time. Threads: wait() is called by the I/O thread only, and stop() by other threads only. All other
@@ -41,7 +42,7 @@ class RAFT_EXPORT AsioTransport final : public PeerTransport {
   static Result<std::unique_ptr<AsioTransport>> create(AsioTransportOptions options);
   class Impl;
   explicit AsioTransport(std::unique_ptr<Impl> impl);  ///< used by create()
-  ~AsioTransport() override;  ///< calls stop(), and waits for a DNS lookup in progress
+  ~AsioTransport() override;                           ///< calls stop()
 
   /// Starts the I/O thread, which passes incoming messages to `receive`, and calls `disconnected` if it is
   /// not null. May be called only once. kUnavailable if the transport was stopped before, or if the thread

@@ -34,7 +34,7 @@ class RelaxedAtomic {
 };
 using Counter = RelaxedAtomic<std::uint64_t>;
 
-/// The counters of one peer. All values except `connected` and `round_trip_us` only increase.
+/// The counters of one peer. All values except `connected` and the times only increase.
 struct PeerCounters {
   NodeId peer;
   RelaxedAtomic<bool> connected;  ///< the connection from this member to the peer is established
@@ -47,6 +47,10 @@ struct PeerCounters {
   Counter connect_failures;  ///< failed attempts to connect to the peer, including refused ones
   Counter refusals;          ///< handshakes refused by either side, in both directions
   Counter round_trip_us;     ///< the kernel's smoothed estimate in microseconds; 0 if unknown
+  /// How long the peer takes at present to respond to a heartbeat, in microseconds; 0 if unknown.
+  Counter delay_us = 0;
+  /// The same for a message behind the entries that are in transit to it.
+  Counter entries_delay_us = 0;
 };
 
 /// The counters that belong to no peer.

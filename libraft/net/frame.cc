@@ -33,7 +33,7 @@ std::uint64_t frame_checksum(std::string_view checked_header, std::string_view b
 
 bool is_known_type(std::uint8_t type) {
   return type >= static_cast<std::uint8_t>(FrameType::kHello) &&
-         type <= static_cast<std::uint8_t>(FrameType::kMemberList);
+         type <= static_cast<std::uint8_t>(FrameType::kProgress);
 }
 
 /// Returns false as soon as the first bytes differ from the magic number, without waiting for a complete
@@ -80,6 +80,28 @@ void finish_frame(std::string& frame, FrameType type) {
   to.u32(static_cast<std::uint32_t>(body.size()));
   to.u64(frame_checksum(header, body));
   std::memcpy(frame.data(), header.data(), kFrameHeaderBytes);
+}
+
+std::string empty_frame(FrameType type) {
+  std::string frame;
+  begin_frame(frame);
+  finish_frame(frame, type);
+  return frame;
+}
+
+std::string ping_frame(std::chrono::milliseconds interval) {
+  std::string frame;
+  begin_frame(frame);
+  ByteWriter(frame).u32(static_cast<std::uint32_t>(std::min<std::int64_t>(interval.count(), UINT32_MAX)));
+  finish_frame(frame, FrameType::kPing);
+  return frame;
+}
+
+Result<std::chrono::milliseconds> decode_ping(std::string_view body) {
+  ByteReader from(body);
+  const std::chrono::milliseconds interval(from.u32());
+  if (!from.ok()) return fail(ErrorCode::kCorruption, "ping", "it is truncated");
+  return interval;
 }
 
 std::span<char> FrameReader::prepare() {

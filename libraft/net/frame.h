@@ -2,6 +2,7 @@
 // (FORMAT.md). Pure code, which does not use sockets.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -22,6 +23,9 @@ enum class FrameType : std::uint8_t {
   kMessages = 3,           ///< one or more messages
   kMemberListRequest = 4,  ///< asks for the list of members; sent instead of a hello
   kMemberList = 5,         ///< the response; the last frame
+  kPing = 6,               ///< asks whether the connection reaches the peer
+  kPong = 7,               ///< the response
+  kProgress = 8,           ///< data is arriving, although no ping is
 };
 
 inline constexpr std::size_t kFrameHeaderBytes = 20;
@@ -41,6 +45,13 @@ void begin_frame(std::string& out);
 /// Writes the header of the frame that begin_frame began at the start of `frame`. All bytes after the header
 /// are the body, which may have at most kFrameBodyBytesMax bytes.
 void finish_frame(std::string& frame, FrameType type);
+
+/// Returns a complete frame without a body.
+[[nodiscard]] std::string empty_frame(FrameType type);
+/// Returns a complete ping, which asks for a kProgress frame in each `interval` in which data arrives.
+[[nodiscard]] std::string ping_frame(std::chrono::milliseconds interval);
+/// Returns the interval in the body of a ping. kCorruption if it is too short.
+Result<std::chrono::milliseconds> decode_ping(std::string_view body);
 
 /// A complete frame that was received. `body` is valid until the next call of FrameReader::prepare.
 struct Frame {

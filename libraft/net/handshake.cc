@@ -59,7 +59,7 @@ Result<Hello> decode_hello(std::string_view body) {
   if (!from.ok()) return fail(ErrorCode::kCorruption, "handshake", "it is truncated");
   if (from.rest().empty()) return hello;
   const std::uint8_t kind = from.u8();
-  if (kind > static_cast<std::uint8_t>(ConnectionKind::kSnapshots))
+  if (kind > static_cast<std::uint8_t>(ConnectionKind::kEntries))
     return fail(ErrorCode::kMismatch, "handshake", "unknown kind of connection");
   hello.kind = static_cast<ConnectionKind>(kind);
   return hello;

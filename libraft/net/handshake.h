@@ -16,13 +16,17 @@ namespace raft {
 /// version. The previous version has to be supported as long as the members of a cluster may be upgraded one
 /// at a time.
 inline constexpr std::uint32_t kPeerProtocolOldest = 1;
-inline constexpr std::uint32_t kPeerProtocolNewest = 2;
+inline constexpr std::uint32_t kPeerProtocolNewest = 3;
+/// The versions that introduced pings, and ConnectionKind::kEntries.
+inline constexpr std::uint32_t kPingVersion = 3;
+inline constexpr std::uint32_t kEntriesConnectionVersion = 3;
 
 /// What a connection is used for. A member has at most one connection of each kind to a peer. These numbers
 /// are sent to other members and must never change.
 enum class ConnectionKind : std::uint8_t {
-  kMessages = 0,   ///< all messages except snapshots
+  kMessages = 0,   ///< all messages for which there is no other connection
   kSnapshots = 1,  ///< snapshots (SnapshotChunk), so that they do not delay other messages
+  kEntries = 2,    ///< entries and proposals, for the same reason
 };
 
 /// Identifies the sender, and the member to which it wants to connect.

@@ -92,7 +92,25 @@ void IncomingConnection::on_read(const error_code& error, std::size_t count) {
   if (stats_) stats_->bytes_received += count;
   reader_.commit(count);
   on_frames();
-  if (events_ != nullptr && !closing_after_write_) read();
+  if (events_ == nullptr || closing_after_write_) return;
+  respond();
+  read();
+}
+
+/// Tells the peer that its data arrives.
+void IncomingConnection::respond() {
+  if (!progress_interval_ || !output_.empty()) return;
+  const auto now = std::chrono::steady_clock::now();
+  if (!pong_due_ && now - responded_ < *progress_interval_) return;
+  responded_ = now;
+  write(empty_frame(std::exchange(pong_due_, false) ? FrameType::kPong : FrameType::kProgress));
+}
+
+void IncomingConnection::on_ping(std::string_view body) {
+  const auto interval = decode_ping(body);
+  if (!interval) return close_with_error(interval.error().text());
+  progress_interval_ = *interval;
+  pong_due_ = true;
 }
 
 void IncomingConnection::on_frames() {
@@ -111,6 +129,7 @@ void IncomingConnection::on_frames() {
 void IncomingConnection::on_frame(const Frame& frame) {
   if (!peer_) return on_hello(frame);
   if (frame.type == FrameType::kMessages) return on_messages(frame.body);
+  if (frame.type == FrameType::kPing) return on_ping(frame.body);
   close_with_error("unexpected type of frame");
 }
 
@@ -184,6 +203,7 @@ void IncomingConnection::deliver() {
 
 void IncomingConnection::write(std::string frame) {
   output_ = std::move(frame);
+  output_written_ = 0;
   write_more();
 }
 
@@ -198,7 +218,9 @@ void IncomingConnection::on_written(const error_code& error, std::size_t count) 
   if (error) return close_and_report();
   output_written_ += count;
   if (output_written_ < output_.size()) return write_more();
-  if (closing_after_write_) close_and_report();
+  output_.clear();
+  if (closing_after_write_) return close_and_report();
+  if (pong_due_) respond();
 }
 
 }  // namespace raft

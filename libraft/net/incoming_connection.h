@@ -59,7 +59,9 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   [[nodiscard]] std::string describe_foreign_certificate() const;
   void on_member_list_request(std::string_view request);
   void on_messages(std::string_view body);
+  void on_ping(std::string_view body);
   void deliver();
+  void respond();
   void refuse(const Hello& hello, const Refusal& refusal);
   void write(std::string frame);
   void write_more();
@@ -79,9 +81,12 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   std::shared_ptr<PeerCounters>
       stats_;  // shared with the peer's other connections; null before the handshake
   std::vector<Message> received_;
-  std::string output_;
+  std::string output_;  // empty unless it is being written
   std::size_t output_written_ = 0;
   bool closing_after_write_ = false;  // close the connection after the current write
+  bool pong_due_ = false;
+  std::optional<std::chrono::milliseconds> progress_interval_;  // as the last ping has asked for
+  std::chrono::steady_clock::time_point responded_;
   std::uint64_t reads_ = 0;
   std::uint64_t reads_at_last_check_ = 0;  // value of reads_ when on_timer last ran
 };

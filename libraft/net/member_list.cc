@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "libraft/base/check.h"
+#include "libraft/base/detached.h"
 #include "libraft/net/frame.h"
 #include "libraft/socket/listen.h"
 #include "libraft/socket/stream.h"
@@ -17,7 +18,6 @@ namespace raft {
 namespace {
 
 namespace asio = boost::asio;
-using asio::ip::tcp;
 using boost::system::error_code;
 using Clock = std::chrono::steady_clock;
 
@@ -28,7 +28,7 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
  public:
   MemberListRequest(asio::io_context& io, const Endpoint& endpoint, const std::optional<TlsContext>& tls,
                     const std::string& body, MemberListClient::Done done)
-      : io_(io), endpoint_(endpoint), tls_(tls), done_(std::move(done)), resolver_(io), timer_(io) {
+      : io_(io), endpoint_(endpoint), tls_(tls), done_(std::move(done)), timer_(io) {
     begin_frame(request_);
     request_ += body;
     finish_frame(request_, FrameType::kMemberListRequest);
@@ -36,19 +36,8 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
 
   void start(std::chrono::milliseconds timeout) {
     timeout_ = timeout;
-    error_code not_an_address;
-    const auto address = asio::ip::make_address(endpoint_.host, not_an_address);
-    if (!not_an_address) {
-      addresses_ = {tcp::endpoint(address, endpoint_.port)};
-      return begin();
-    }
-    resolver_.async_resolve(
-        endpoint_.host, std::to_string(endpoint_.port), tcp::resolver::numeric_service,
-        [self = shared_from_this()](const error_code& error, const tcp::resolver::results_type& found) {
-          if (error) return self->fail_with("cannot resolve the host name: " + error.message());
-          self->addresses_ = Addresses(found.begin(), found.end());
-          self->begin();
-        });
+    lookup_ = Lookups::of_process().begin(endpoint_);
+    await_lookup({});
   }
 
  private:
@@ -73,7 +62,16 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
     };
   }
 
+  void await_lookup(Clock::duration delay) {
+    timer_.expires_after(delay);
+    timer_.async_wait([self = shared_from_this()](const error_code& error) {
+      if (!error) is_ready(self->lookup_) ? self->begin() : self->await_lookup(kLookupPollInterval);
+    });
+  }
+
   void begin() {
+    if (const error_code error = lookup_.get().error) return fail_with(describe_lookup_error(error));
+    addresses_ = lookup_.get().addresses;
     deadline_ = Clock::now() + timeout_;
     connect_next();
   }
@@ -142,7 +140,7 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
   const Endpoint endpoint_;
   const std::optional<TlsContext>& tls_;
   MemberListClient::Done done_;  // null afterwards
-  tcp::resolver resolver_;
+  Lookup lookup_;
   asio::steady_timer timer_;
   std::chrono::milliseconds timeout_{0};
   Clock::time_point deadline_;

@@ -28,10 +28,10 @@ class RAFT_EXPORT MemberListClient {
 
   /// Errors: kInvalidArgument (certificates), kUnavailable (too many open files).
   static Result<std::unique_ptr<MemberListClient>> create(const std::optional<TlsOptions>& tls);
-  virtual ~MemberListClient() = default;  ///< gives up all requests, and waits for a DNS lookup in progress
+  virtual ~MemberListClient() = default;  ///< gives up all requests
 
   /// Sends `body`, which has at most kMemberListRequestBytesMax bytes. run_until() calls `done` once, at most
-  /// `timeout` after the DNS lookup. Only one host name is looked up at a time.
+  /// `timeout` after the DNS lookup.
   virtual void request(const Endpoint& endpoint, const std::string& body, std::chrono::milliseconds timeout,
                        Done done) = 0;
   /// Works on the requests until one of them is done, wake() is called, or the time has come.

@@ -1,6 +1,7 @@
 // The data that all connections of a transport share.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <functional>
@@ -36,6 +37,10 @@ struct NetContext {
   TransportStats stats;
   std::atomic<std::thread::id> io_thread;  ///< the thread that does the I/O
 
+  /// Interval between the pings on a connection.
+  [[nodiscard]] std::chrono::milliseconds ping_interval() const {
+    return std::max(limits.silence_timeout / 8, std::chrono::milliseconds(1));
+  }
   [[nodiscard]] bool is_io_thread() const {
     return io_thread.load(std::memory_order_relaxed) == std::this_thread::get_id();
   }

@@ -18,7 +18,8 @@
 namespace raft {
 
 /// The endpoints on which a member listens for its peers. If there are several, they are tried in turn. Host
-/// names are resolved again for each attempt.
+/// names are resolved again for each attempt; while the name server does not respond, its last answer is
+/// used.
 struct PeerAddress {
   NodeId id;
   std::vector<Endpoint> endpoints;
@@ -36,7 +37,7 @@ struct RAFT_EXPORT TransportLimits {
   std::size_t connections_max = 256;
   /// See ListenerOptions::descriptors_max.
   int descriptors_max = std::numeric_limits<int>::max();
-  /// Time limit for connecting to a peer, from the DNS lookup to the peer's hello.
+  /// Time limit for connecting to a peer, up to its hello, and separately for the DNS lookup.
   std::chrono::milliseconds connect_timeout{5000};
   /// Time limit for the hello of a peer that has connected to this member.
   std::chrono::milliseconds handshake_timeout{5000};
@@ -50,6 +51,13 @@ struct RAFT_EXPORT TransportLimits {
   /// shortened by a random part of up to one half.
   std::chrono::milliseconds reconnect_delay_min{20};
   std::chrono::milliseconds reconnect_delay_max{1000};
+  /// A connection is closed if the peer confirms nothing that was sent on it for this time, plus twice the
+  /// round trip. For repeated failures, and for entries and snapshots that TCP is retransmitting, the time
+  /// grows up to stall_timeout.
+  std::chrono::milliseconds silence_timeout{2000};
+
+  /// Multiplies the timeouts, which suit an election timeout of up to 1 s, for a longer one.
+  void scale_to(std::chrono::milliseconds election_timeout);
 
   /// Returns a description of each invalid value; empty if all are valid.
   [[nodiscard]] std::vector<std::string> validate() const;

@@ -15,15 +15,18 @@ namespace raft {
 namespace {
 
 namespace asio = boost::asio;
-using asio::ip::tcp;
 using Clock = std::chrono::steady_clock;
 
-/// Returns the kernel's estimate of the round-trip time in microseconds; 0 if there is none.
-std::uint64_t round_trip_us(StreamSocket& socket) {
+/// Returns the kernel's statistics; zeros if there are none.
+tcp_info tcp_statistics(StreamSocket& socket) {
   tcp_info info{};
   socklen_t size = sizeof info;
-  if (getsockopt(socket.native_handle(), IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return 0;
-  return info.tcpi_rtt;
+  return getsockopt(socket.native_handle(), IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info : tcp_info{};
+}
+
+/// The options are optimisations, so errors are ignored.
+void set_tcp_option(StreamSocket& socket, int option, int value) {
+  static_cast<void>(setsockopt(socket.native_handle(), IPPROTO_TCP, option, &value, sizeof value));
 }
 
 }  // namespace
@@ -34,20 +37,17 @@ OutgoingConnection::OutgoingConnection(asio::io_context& io, NetContext& context
       target_(std::move(target)),
       events_(&events),
       stats_(context.stats.for_peer(target_.peer)),
-      resolver_(io),
       timer_(io),
       stream_(StreamSocket(io)) {}
 
 void OutgoingConnection::start() {
   connect_deadline_ = Clock::now() + context_.limits.connect_timeout;
-  start_timer(context_.limits.connect_timeout);
-  resolve();
+  connect_next("");
 }
 
 void OutgoingConnection::close() {
   events_ = nullptr;
   timer_.cancel();
-  resolver_.cancel();
   stream_.close();
 }
 
@@ -68,52 +68,55 @@ void OutgoingConnection::start_timer(Clock::duration after) {
 
 void OutgoingConnection::on_timer() {
   if (events_ == nullptr) return;
-  const bool looked_up = addresses_tried_ > 0;
-  if (looked_up && !connected_) return connect_next("no response");
+  if (!connected_) return connect_next("no response");
   if (!established_)
     return close_with_error("no response within " + describe(context_.limits.connect_timeout));
-  if (writing_ && writes_ == writes_at_last_check_) {
+  check_connection();
+}
+
+std::chrono::milliseconds OutgoingConnection::check_interval() const {
+  return std::min(context_.ping_interval(), context_.limits.stall_timeout);
+}
+
+void OutgoingConnection::check_connection() {
+  stalled_ = writing_ ? stalled_ + check_interval() : std::chrono::milliseconds();
+  if (stalled_ > context_.limits.stall_timeout) {
     return close_with_error("no data could be sent for " + describe(context_.limits.stall_timeout));
   }
-  writes_at_last_check_ = writes_;
-  stats_->round_trip_us = round_trip_us(stream_.socket());
-  start_timer(context_.limits.stall_timeout);
+  const tcp_info statistics = tcp_statistics(stream_.socket());
+  const bool is_main = target_.kind == ConnectionKind::kMessages;
+  if (is_main) stats_->round_trip_us = statistics.tcpi_rtt;
+  if (liveness_) {
+    liveness_->on_interval(check_interval());
+    fell_silent_ = liveness_->is_dead(!is_main && statistics.tcpi_unacked > 0);
+    if (fell_silent_) return close_with_error("the connection is open, but the peer does not respond on it");
+    const auto now = Clock::now();
+    const auto delay = static_cast<std::uint64_t>(liveness_->delay(now) / std::chrono::microseconds(1));
+    if (is_main) stats_->delay_us = delay;
+    if (target_.kind == ConnectionKind::kEntries) stats_->entries_delay_us = delay;
+    if (liveness_->begin_ping(now)) ping();
+  }
+  start_timer(check_interval());
 }
 
-/// Host addresses are used directly, so that they do not have to wait for DNS lookups of other peers.
-void OutgoingConnection::resolve() {
-  error_code not_an_address;
-  const auto address = asio::ip::make_address(target_.endpoint.host, not_an_address);
-  if (!not_an_address) return connect({tcp::endpoint(address, target_.endpoint.port)});
-  resolver_.async_resolve(
-      target_.endpoint.host, std::to_string(target_.endpoint.port), tcp::resolver::numeric_service,
-      [self = shared_from_this()](const error_code& error, const tcp::resolver::results_type& addresses) {
-        if (self->events_ == nullptr) return;
-        if (error) return self->close_with_error("cannot resolve the host name: " + error.message());
-        self->on_resolved(addresses);
-      });
-}
-
-void OutgoingConnection::on_resolved(const tcp::resolver::results_type& found) {
-  Addresses addresses(found.begin(), found.end());
-  const auto first = static_cast<std::ptrdiff_t>(target_.first_address % addresses.size());
-  std::rotate(addresses.begin(), addresses.begin() + first, addresses.end());
-  connect(std::move(addresses));
-}
-
-void OutgoingConnection::connect(Addresses addresses) {
-  addresses_ = std::move(addresses);
-  connect_next("");
+void OutgoingConnection::ping() {
+  ping_waits_ = writing_;
+  if (ping_waits_) return;
+  std::string frame = ping_frame(check_interval());
+  static_cast<void>(write(frame));
 }
 
 void OutgoingConnection::connect_next(const std::string& why) {
-  if (addresses_tried_ == addresses_.size()) return close_with_error("cannot connect: " + why);
-  start_timer(next_attempt_deadline(connect_deadline_, addresses_.size() - addresses_tried_) - Clock::now());
-  const tcp::endpoint& address = addresses_[addresses_tried_++];
+  if (addresses_tried_ == target_.addresses.size()) return close_with_error("cannot connect: " + why);
+  start_timer(next_attempt_deadline(connect_deadline_, target_.addresses.size() - addresses_tried_) -
+              Clock::now());
+  ++addresses_tried_;
   error_code ignored;
   stream_.socket().close(ignored);
-  stream_.socket().async_connect(address, [self = shared_from_this(), tried = addresses_tried_](
-                                              const error_code& error) { self->on_connected(tried, error); });
+  stream_.socket().async_connect(
+      address(), [self = shared_from_this(), tried = addresses_tried_](const error_code& error) {
+        self->on_connected(tried, error);
+      });
 }
 
 void OutgoingConnection::on_connected(std::size_t tried, const error_code& error) {
@@ -122,7 +125,7 @@ void OutgoingConnection::on_connected(std::size_t tried, const error_code& error
   connected_ = true;
   start_timer(connect_deadline_ - Clock::now());
   set_tcp_options(stream_.socket(), context_.tcp_timeouts);
-  if (context_.client_tls) stream_.use_tls(*context_.client_tls, target_.endpoint.host);
+  if (context_.client_tls) stream_.use_tls(*context_.client_tls, target_.host);
   stream_.async_handshake(
       [self = shared_from_this()](const error_code& why) { self->on_tls_handshake(why); });
 }
@@ -134,13 +137,13 @@ void OutgoingConnection::on_tls_handshake(const error_code& error) {
                          .sender = context_.self,
                          .receiver = target_.peer,
                          .kind = target_.kind});
+  hello_sent_ = Clock::now();
   write_more();
   read();
 }
 
 bool OutgoingConnection::write(std::string& frame) {
-  RAFT_CHECK(established_);
-  RAFT_CHECK(!writing_);
+  RAFT_CHECK(may_write());
   error_code reported_later;  // by on_written()
   const std::size_t now = stream_.write_some(frame, reported_later);
   stats_->bytes_sent += now;
@@ -161,13 +164,15 @@ void OutgoingConnection::write_more() {
 void OutgoingConnection::on_written(const error_code& error, std::size_t count) {
   if (events_ == nullptr) return;
   if (error) return close_with_error("write failed: " + error.message());
-  ++writes_;
+  stalled_ = {};
   stats_->bytes_sent += count;
   output_written_ += count;
   if (output_written_ < output_.size()) return write_more();
   output_.clear();
   output_written_ = 0;
   writing_ = false;
+  if (ping_waits_) ping();
+  if (writing_) return;
   if (established_) return events_->on_written();
   if (hello_received_) establish();
 }
@@ -193,11 +198,13 @@ void OutgoingConnection::on_read(const error_code& error, std::size_t count) {
   if (events_ != nullptr) read();
 }
 
-/// On this connection, a peer sends only its hello or a refusal. For its messages, it opens a connection of
-/// its own.
+/// On this connection, a peer only responds. For its messages, it opens connections of its own.
 void OutgoingConnection::on_frame(const Frame& frame) {
   if (frame.type == FrameType::kRefusal) return on_refusal(frame.body);
   if (frame.type == FrameType::kHello && !hello_received_) return on_hello(frame.body);
+  stalled_ = {};
+  if (frame.type == FrameType::kPong && liveness_) return liveness_->on_pong(Clock::now());
+  if (frame.type == FrameType::kProgress && liveness_) return liveness_->on_progress();
   close_with_error("unexpected type of frame");
 }
 
@@ -217,8 +224,16 @@ void OutgoingConnection::on_hello(std::string_view body) {
 
 void OutgoingConnection::establish() {
   established_ = true;
-  stats_->round_trip_us = round_trip_us(stream_.socket());
-  start_timer(context_.limits.stall_timeout);
+  // Entries fill the queues of a slow link, which then drops heartbeats too. These are sent again without
+  // exponential backoff.
+  if (target_.kind == ConnectionKind::kMessages)
+    set_tcp_option(stream_.socket(), TCP_THIN_LINEAR_TIMEOUTS, 1);
+  if (version_ >= kPingVersion) {
+    liveness_.emplace(target_.silence_timeout, context_.limits.stall_timeout, Clock::now() - hello_sent_);
+    // The kernel would also end a connection whose window stays closed because a proxy forwards slowly.
+    set_tcp_option(stream_.socket(), TCP_USER_TIMEOUT, 0);
+  }
+  check_connection();
   events_->on_established();
 }
 

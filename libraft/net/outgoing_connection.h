@@ -5,11 +5,13 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "libraft/net/frame.h"
 #include "libraft/net/handshake.h"
+#include "libraft/net/liveness.h"
 #include "libraft/net/net_context.h"
 #include "libraft/socket/listen.h"
 #include "libraft/socket/stream.h"
@@ -23,24 +25,23 @@ class OutgoingConnectionEvents {
   virtual ~OutgoingConnectionEvents() = default;
   /// The handshake is complete, and write() may be called.
   virtual void on_established() = 0;
-  /// The frame that write() accepted has been passed to the socket.
+  /// write() may be called again: the last frame, or a ping, has been passed to the socket.
   virtual void on_written() = 0;
   /// The attempt failed, or the connection was lost. This is the last call.
   virtual void on_lost(const std::string& reason) = 0;
 };
 
-/// Resolves the host name, connects, and performs the handshakes of TLS and of the peer protocol. Afterwards,
-/// sends frames and detects when the peer closes the connection. Owned by its Peer and by its own pending
-/// operations. Used only on the I/O thread.
+/// Connects, and performs the handshakes of TLS and of the peer protocol. Afterwards, sends frames and
+/// detects when the peer closes the connection or no longer responds. Owned by its Sender and by its own
+/// pending operations. Used only on the I/O thread.
 class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnection> {
  public:
   struct Target {
     NodeId peer;
-    Endpoint endpoint;
-    /// Selects the address that is tried first if the host name has several. It changes from attempt to
-    /// attempt, because the server at the first address may not be the member.
-    std::size_t first_address = 0;
+    std::string host;     ///< which the certificate must name
+    Addresses addresses;  ///< tried in turn; at least one
     ConnectionKind kind = ConnectionKind::kMessages;
+    std::chrono::milliseconds silence_timeout{};  ///< see TransportLimits
   };
 
   /// `events` must remain valid until close() is called.
@@ -50,8 +51,15 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   void start();
   /// Sends a frame. Returns true if the whole frame was passed to the socket; `frame` is then unchanged.
   /// Otherwise the rest is sent later and on_written is called; `frame` is swapped with an old buffer.
-  /// Requires an established connection and that the previous frame has been sent.
+  /// Requires may_write().
   [[nodiscard]] bool write(std::string& frame);
+  [[nodiscard]] bool may_write() const { return established_ && !writing_; }
+  /// The address of the peer. Valid if the connection is established.
+  [[nodiscard]] const boost::asio::ip::tcp::endpoint& address() const {
+    return target_.addresses[addresses_tried_ - 1];
+  }
+  /// Whether the connection was closed because the peer did not respond to a ping.
+  [[nodiscard]] bool fell_silent() const { return fell_silent_; }
   /// The protocol version that both sides support. Valid if the connection is established.
   [[nodiscard]] std::uint32_t version() const { return version_; }
   /// Closes the connection. Afterwards, no events are reported.
@@ -62,9 +70,9 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
 
   void start_timer(std::chrono::steady_clock::duration after);
   void on_timer();
-  void resolve();
-  void on_resolved(const boost::asio::ip::tcp::resolver::results_type& addresses);
-  void connect(Addresses addresses);
+  [[nodiscard]] std::chrono::milliseconds check_interval() const;
+  void check_connection();
+  void ping();
   void connect_next(const std::string& why);
   void on_connected(std::size_t tried, const error_code& error);
   void on_tls_handshake(const error_code& error);
@@ -83,10 +91,9 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   OutgoingConnectionEvents* events_;
   // Shared with the other connections to this peer, and with threads that read the counters.
   const std::shared_ptr<PeerCounters> stats_;
-  boost::asio::ip::tcp::resolver resolver_;
   boost::asio::steady_timer timer_;
   std::chrono::steady_clock::time_point connect_deadline_;
-  Addresses addresses_;
+  std::chrono::steady_clock::time_point hello_sent_;
   std::size_t addresses_tried_ = 0;  // number of addresses that were tried
   bool connected_ = false;
   Stream stream_;
@@ -97,8 +104,10 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   bool hello_received_ = false;  // a valid hello of the peer was received
   bool established_ = false;
   bool writing_ = false;
-  std::uint64_t writes_ = 0;                // number of completed writes
-  std::uint64_t writes_at_last_check_ = 0;  // value of writes_ when on_timer last ran
+  std::chrono::milliseconds stalled_{};  // time in which a write was in progress, and nothing moved
+  std::optional<Liveness> liveness_;     // none if the version of the peer has no pings
+  bool ping_waits_ = false;              // for the end of the frame that is being written
+  bool fell_silent_ = false;
 };
 
 }  // namespace raft

@@ -1,31 +1,33 @@
-// Sends messages to one peer. Owns its queue and its connection, and reconnects when the connection is lost.
+// Keeps the connections to one peer: resolves its host name, connects, and reconnects when one is lost.
 #pragma once
 
+#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "libraft/net/backoff.h"
 #include "libraft/net/net_context.h"
-#include "libraft/net/outgoing_connection.h"
-#include "libraft/net/send_queue.h"
+#include "libraft/net/sender.h"
+#include "libraft/socket/lookup.h"
 
 namespace raft {
 
 /// Owned by the transport and by its own pending operations.
-class Peer : public std::enable_shared_from_this<Peer>, private OutgoingConnectionEvents {
+class Peer : public std::enable_shared_from_this<Peer> {
  public:
-  /// `address` must have at least one endpoint. Only the connection for ConnectionKind::kMessages updates the
-  /// counters of the peer.
+  /// `address` must have at least one endpoint. `kind` is kMessages or kSnapshots. Only a Peer for kMessages
+  /// updates the counters. It also opens the connection for kEntries if the other member supports it. The two
+  /// fail together, because a leader whose heartbeats arrive without its entries would never be replaced.
   Peer(boost::asio::io_context& io, NetContext& context, PeerAddress address, ConnectionKind kind,
        Random random);
 
-  /// May be called by any thread. The I/O thread sends the messages at once; others wake it only if it is not
-  /// working on the queue already.
-  void send(std::vector<Message>&& messages);
+  /// Sends messages whose connection_kind() is `kind`. May be called by any thread.
+  void send(ConnectionKind kind, std::vector<Message>&& messages);
   [[nodiscard]] bool connected() const { return stats_->connected; }
 
   // The following methods may only be called on the I/O thread.
@@ -35,21 +37,29 @@ class Peer : public std::enable_shared_from_this<Peer>, private OutgoingConnecti
   void set_address(PeerAddress address);
   /// Connects immediately instead of waiting for the next attempt. Called when the peer has connected to this
   /// member.
-  void reconnect_now();
-  /// Closes the connection permanently.
+  void reconnect_now() { start(); }
+  /// Closes the connections permanently.
   void stop();
 
  private:
-  void on_established() override;
-  void on_written() override;
-  void on_lost(const std::string& reason) override;
+  using Clock = std::chrono::steady_clock;
 
+  /// What is known about the host of an endpoint. A lookup outlives the attempt that began it, so that a late
+  /// answer serves the next one.
+  struct Host {
+    Lookup lookup;
+    Addresses addresses;  // the last answer
+  };
+
+  std::shared_ptr<Sender> make_sender(void (Peer::*established)());
+  void after(Clock::duration delay, std::function<void()> then);
   void connect();
+  void await_lookup(Clock::duration waited);
+  [[nodiscard]] OutgoingConnection::Target target(ConnectionKind kind, Addresses addresses) const;
+  void on_main_established();
+  void on_established();
+  void on_lost(const std::string& reason);
   void disconnect();
-  void schedule_reconnect();
-  void flush();
-  void fill_frame();
-  void frame_written();
   [[nodiscard]] const Endpoint& endpoint() const;
   void report(LogLevel level, std::string_view event, const std::string& reason);
 
@@ -59,24 +69,23 @@ class Peer : public std::enable_shared_from_this<Peer>, private OutgoingConnecti
   const ConnectionKind kind_;
   // Shared with the connections of this peer, and with threads that read the counters.
   const std::shared_ptr<PeerCounters> stats_;
-  SendQueue queue_;  // used by any thread
+  const std::shared_ptr<Sender> main_;  // both are shared with their pending operations
+  const std::shared_ptr<Sender> entries_;
+  std::atomic<bool> separates_entries_ = false;  // the peer supports the connection for entries
 
   // Used only by the I/O thread.
   PeerAddress address_;
-  std::size_t attempts_ = 0;  // selects the endpoint
+  std::map<std::string, Host> hosts_;  // by endpoint
+  std::size_t attempts_ = 0;           // selects the endpoint
   Backoff backoff_;
-  boost::asio::steady_timer reconnect_timer_;
-  std::shared_ptr<OutgoingConnection>
-      connection_;  // shared with its own pending operations; null between attempts
-  std::chrono::steady_clock::time_point established_at_;
+  /// Doubles whenever it has ended a connection, in case the network delays everything for longer.
+  std::chrono::milliseconds silence_timeout_;
+  boost::asio::steady_timer timer_;  // for the next attempt, or for the lookup of this one
+  std::uint64_t timers_ = 0;         // identifies the current use of timer_
+  Clock::time_point established_at_;
+  bool attempting_ = false;  // also while the connections are established
   bool established_ = false;
-  bool writing_ = false;
   bool stopped_ = false;
-  std::vector<Message> batch_;  // taken from the queue; those before batch_next_ are encoded
-  std::size_t batch_next_ = 0;
-  std::string frame_;
-  std::size_t frame_messages_ = 0;  // in the frame being written
-  std::size_t frame_bytes_ = 0;
 };
 
 }  // namespace raft

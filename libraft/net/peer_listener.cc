@@ -42,13 +42,16 @@ void PeerListener::stop() {
 }
 
 void PeerListener::disconnect(NodeId peer) {
-  for (const ConnectionKind kind : {ConnectionKind::kMessages, ConnectionKind::kSnapshots}) {
-    const auto found = accepted_.find({peer, kind});
-    if (found == accepted_.end()) continue;
-    found->second->close();
-    connections_.erase(found->second);
-    accepted_.erase(found);
-  }
+  for (const auto kind : {ConnectionKind::kMessages, ConnectionKind::kSnapshots, ConnectionKind::kEntries})
+    close(peer, kind);
+}
+
+void PeerListener::close(NodeId peer, ConnectionKind kind) {
+  const auto found = accepted_.find({peer, kind});
+  if (found == accepted_.end()) return;
+  found->second->close();
+  connections_.erase(found->second);
+  accepted_.erase(found);
 }
 
 void PeerListener::admit(std::unique_ptr<Stream> stream, const std::string& remote) {
@@ -83,13 +86,10 @@ bool PeerListener::make_room() {
 /// A peer that connects again has given up its old connection, even if this side has not noticed it yet. The
 /// old connection is closed, so that messages in transit there cannot arrive after newer ones.
 void PeerListener::on_accepted(IncomingConnection& connection, NodeId peer) {
-  IncomingConnection*& current = accepted_[{peer, connection.kind()}];
-  if (current != nullptr) {
-    current->close();
-    connections_.erase(current);
-  }
-  current = &connection;
-  on_peer_connected_(peer);
+  close(peer, connection.kind());
+  if (connection.kind() == ConnectionKind::kMessages) close(peer, ConnectionKind::kEntries);
+  accepted_[{peer, connection.kind()}] = &connection;
+  if (connection.kind() != ConnectionKind::kEntries) on_peer_connected_(peer);
 }
 
 void PeerListener::on_closed(IncomingConnection& connection) {
@@ -97,7 +97,11 @@ void PeerListener::on_closed(IncomingConnection& connection) {
   if (peer) {
     const auto current = accepted_.find({*peer, connection.kind()});
     if (current != accepted_.end() && current->second == &connection) accepted_.erase(current);
-    if (connection.kind() == ConnectionKind::kMessages) context_.disconnected(*peer);
+    if (connection.kind() == ConnectionKind::kMessages) {
+      // Entries that arrived after the report would make a dead leader seem alive, and delay the election.
+      close(*peer, ConnectionKind::kEntries);
+      context_.disconnected(*peer);
+    }
   }
   connections_.erase(&connection);
   // Not as soon as there is room for one: during a flood, there would be a line for each connection.

@@ -40,6 +40,7 @@ class PeerListener : private IncomingConnectionEvents {
  private:
   void admit(std::unique_ptr<Stream> stream, const std::string& remote);
   bool make_room();
+  void close(NodeId peer, ConnectionKind kind);
   void on_accepted(IncomingConnection& connection, NodeId peer) override;
   void on_closed(IncomingConnection& connection) override;
 

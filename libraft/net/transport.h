@@ -10,7 +10,8 @@
 
 namespace raft {
 
-/// May be used by any thread. send never blocks, and keeps the order of the messages that one thread sends.
+/// May be used by any thread. send never blocks. It keeps the order of the messages that one thread sends,
+/// except that small ones may overtake entries, proposals and snapshots.
 class Transport {
  public:
   virtual ~Transport() = default;

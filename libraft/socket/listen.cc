@@ -34,22 +34,7 @@ std::string describe(const tcp::endpoint& address) {
 }
 
 Result<Addresses> resolve(const Endpoint& endpoint) {
-  asio::io_context io;
-  tcp::resolver resolver(io);
-  error_code error;
-  const auto found =
-      resolver.resolve(endpoint.host, std::to_string(endpoint.port), tcp::resolver::numeric_service, error);
-  if (!error && found.empty()) error = asio::error::host_not_found;
-  if (error) {
-    return fail(ErrorCode::kUnavailable, describe(endpoint),
-                "cannot resolve the host name: " + error.message());
-  }
-  Addresses addresses;
-  for (const auto& entry : found) {
-    // /etc/hosts may contain the same line twice.
-    if (std::ranges::count(addresses, entry.endpoint()) == 0) addresses.push_back(entry.endpoint());
-  }
-  return addresses;
+  return Lookups::of_process().resolve(endpoint, std::chrono::steady_clock::time_point::max());
 }
 
 std::chrono::steady_clock::time_point next_attempt_deadline(std::chrono::steady_clock::time_point limit,

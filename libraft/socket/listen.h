@@ -11,10 +11,9 @@
 #include "libraft/base/result.h"
 #include "libraft/export.h"
 #include "libraft/socket/endpoint.h"
+#include "libraft/socket/lookup.h"
 
 namespace raft {
-
-using Addresses = std::vector<boost::asio::ip::tcp::endpoint>;
 
 /// Like describe(Endpoint).
 [[nodiscard]] RAFT_EXPORT std::string describe(const boost::asio::ip::tcp::endpoint& address);

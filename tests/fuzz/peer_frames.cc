@@ -14,6 +14,7 @@ namespace {
 void parse_peer_body(std::string_view body) {
   static_cast<void>(raft::decode_hello(body));
   static_cast<void>(raft::decode_refusal(body));
+  static_cast<void>(raft::decode_ping(body));
   std::vector<raft::Message> messages;
   static_cast<void>(raft::decode_messages(body, messages));
   for (const raft::Message& message : messages) {

@@ -322,6 +322,43 @@ TEST_F(Scenario, LostEntriesAreSentAgain) {
   expect_everywhere({"x"});
 }
 
+TEST_F(Scenario, HeartbeatsThatOvertakeEntriesDoNotCauseThemToBeSentAgain) {
+  ASSERT_TRUE(cluster_.elect(kA));
+  cluster_.crash(kC);
+  for (const bool probing : {false, true}) {
+    if (probing) {
+      cluster_.crash(kA);  // it is elected again, and probes with its first entry
+      cluster_.restart(kA);
+      cluster_.disconnect(kB, kA);
+    } else {
+      cluster_.propose(kA, "slow");
+    }
+    // From the first entries on, only what may overtake them reaches b.
+    std::vector<AppendEntries> held;
+    const auto has_entries = [](const AppendEntries& append) { return !append.entries.empty(); };
+    for (std::uint32_t tick = 0; tick < 5 * quick().election_ticks; ++tick) {
+      cluster_.tick(kA);
+      for (const NodeId id : {kA, kB}) cluster_.complete_write(id);
+      while (cluster_.in_flight(kA, kB) > 0) {
+        const auto* append = std::get_if<AppendEntries>(&cluster_.link(kA, kB).front());
+        if (append != nullptr && !append->may_overtake && (has_entries(*append) || !held.empty())) {
+          held.push_back(*append);
+          cluster_.drop(kA, kB);
+        } else {
+          cluster_.deliver(kA, kB);
+        }
+      }
+      while (cluster_.deliver(kB, kA)) {
+      }
+    }
+    EXPECT_EQ(std::ranges::count_if(held, has_entries), 1) << "probing: " << probing;
+    EXPECT_TRUE(cluster_.leads(kA));
+    for (const AppendEntries& append : held) cluster_.link(kA, kB).emplace_back(append);
+    cluster_.tick_all(4);
+    EXPECT_EQ(cluster_.status(kB).commit, cluster_.status(kA).last.index);
+  }
+}
+
 TEST_F(Scenario, ADelayedDuplicateOfAnAppendChangesNothing) {  // KNOWN_BUGS.md#b18 and #b19
   ASSERT_TRUE(cluster_.elect(kA));
   cluster_.propose(kA, "x");

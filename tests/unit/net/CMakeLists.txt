@@ -11,6 +11,7 @@ kvd_test(net_test
     reconnect_test.cc
     sample_messages.cc
     send_queue_test.cc
+    slow_link_test.cc
     tls_test.cc
   NO_UNITY_BUILD raw_socket.cc
   LINKS raft_net certificate_support

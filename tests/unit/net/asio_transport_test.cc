@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "libraft/net/member_list.h"
+#include "libraft/net/message_kind.h"
 #include "tests/support/wait_limit.h"
 #include "tests/unit/net/member.h"
 #include "tests/unit/net/raw_socket.h"
@@ -62,10 +63,12 @@ TEST(AsioTransport, AThreadThatWaitsDoesTheIo) {
 
 TEST(AsioTransport, CarriesEveryKindOfMessage) {
   ConnectedPair pair;
-  const std::vector<Message> sent = messages_without_snapshots();
+  std::vector<Message> sent = messages_without_snapshots();
   pair.a.send(pair.b.id(), sent);
   ASSERT_TRUE(pair.b.wait_received(pair.a.id(), sent.size()));
-  const auto received = pair.b.received(pair.a.id());
+  auto received = pair.b.received(pair.a.id());
+  // Each connection keeps its order.
+  for (auto* messages : {&sent, &received}) std::ranges::stable_sort(*messages, {}, connection_kind);
   for (std::size_t i = 0; i < received.size(); ++i) EXPECT_EQ(dump(received[i]), dump(sent[i]));
 }
 
@@ -183,7 +186,7 @@ TEST(AsioTransport, CarriesTheLargestEntry) {
   AppendEntries append{.term = Term(1), .previous = {Index(1), Term(1)}};
   append.entries = entries_from(2, 1, {std::string(kPayloadBytesMax, 'L')});
   pair.a.send(pair.b.id(), append);
-  pair.a.send(pair.b.id(), TimeoutNow{Term(2)});
+  pair.a.send(pair.b.id(), ForwardProposals{Term(2), {}});
   ASSERT_TRUE(pair.b.wait_received(pair.a.id(), 1));
   const auto received = pair.b.received(pair.a.id());
   EXPECT_EQ(std::get<AppendEntries>(received.front()).entries.front().bytes(),
@@ -228,7 +231,7 @@ TEST(AsioTransport, CountsSentAndReceivedMessages) {
   EXPECT_GT(sent.bytes_sent, 90U);
   EXPECT_EQ(received.messages_received, 10U);
   EXPECT_GT(received.bytes_received, 90U);
-  EXPECT_EQ(pair.b.transport->counters().accepted, 1U);
+  EXPECT_EQ(pair.b.transport->counters().accepted, 2U) << "one of them for entries";
 }
 
 TEST(AsioTransport, DropsAndCountsMessagesWithoutAConnection) {

@@ -84,7 +84,7 @@ TEST(HostilePeer, OfAnUnknownVersionIsRefused) {
   Hello hello = hello_to(a, 2);
   hello.oldest = hello.newest = 9;
   EXPECT_EQ(refusal_of(a, hello),
-            "member 2 supports peer protocol versions 9 to 9, member 1 supports 1 to 2");
+            "member 2 supports peer protocol versions 9 to 9, member 1 supports 1 to 3");
 }
 
 TEST(HostilePeer, WithOurOwnIdIsRefused) {
@@ -139,7 +139,8 @@ TEST(HostilePeer, ThatClosesTheConnectionIsDetectedWithoutSending) {
   {
     RawSocket socket = listener.accept();
     ASSERT_TRUE(socket.receive());
-    socket.send(hello_frame({.cluster_id = kTestCluster, .sender = NodeId(2), .receiver = NodeId(1)}));
+    socket.send(
+        hello_frame({.newest = 2, .cluster_id = kTestCluster, .sender = NodeId(2), .receiver = NodeId(1)}));
     ASSERT_TRUE(a.wait_connected(NodeId(2)));
   }
   EXPECT_TRUE(a.wait_logged("event=peer-disconnected peer=2"));
@@ -155,7 +156,8 @@ TEST(HostilePeer, ThatNeverReadsDoesNotBlockSend) {
   a.start();
   RawSocket socket = listener.accept();
   ASSERT_TRUE(socket.receive());
-  socket.send(hello_frame({.cluster_id = kTestCluster, .sender = NodeId(2), .receiver = NodeId(1)}));
+  socket.send(
+      hello_frame({.newest = 2, .cluster_id = kTestCluster, .sender = NodeId(2), .receiver = NodeId(1)}));
   ASSERT_TRUE(a.wait_connected(NodeId(2)));
   const SharedBytes payload = shared(std::string(64U << 10U, 'x'));
   // The kernel's buffers fill first, then the queue.

@@ -24,6 +24,7 @@ AsioTransportOptions member_options(std::uint64_t id, std::uint16_t port) {
   options.listen = {{"127.0.0.1", port}};
   options.limits.reconnect_delay_min = milliseconds(2);
   options.limits.reconnect_delay_max = milliseconds(20);
+  options.limits.silence_timeout = raft::testing::kWaitLimit;
   options.random_seed = id;
   return options;
 }

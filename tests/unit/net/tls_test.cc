@@ -41,7 +41,9 @@ TEST_F(PeerTlsTest, CarriesMessagesBothWays) {
   ASSERT_TRUE(b.wait_received(a.id(), 1000));
   ASSERT_TRUE(a.wait_received(b.id(), messages_without_snapshots().size()));
   EXPECT_TRUE(in_order_from(0, b.received(a.id())));
-  EXPECT_EQ(dump(a.received(b.id()).back()), dump(messages_without_snapshots().back()));
+  EXPECT_TRUE(
+      std::ranges::is_permutation(a.received(b.id()), messages_without_snapshots(),
+                                  [](const Message& x, const Message& y) { return dump(x) == dump(y); }));
 }
 
 TEST_F(PeerTlsTest, CarriesALargeEntry) {

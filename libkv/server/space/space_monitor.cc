@@ -141,6 +141,11 @@ bool SpaceMonitor::check_disk_space(Clock::time_point now) {
                                             .leads = context_.is_leader()};
   if (const auto revision = compaction_.due(history)) context_.propose(CompactOp{*revision}, ignored);
   const std::optional<Alarm> raised = alarm();
+  std::vector<Alarm> of_absent = context_.is_leader() ? context_.alarms() : std::vector<Alarm>();
+  std::erase_if(of_absent, [this](const Alarm& one) {
+    return one.type != AlarmType::kNoSpace || !one.automatic || one.member == context_.self() ||
+           context_.connected(one.member);
+  });
   const SpacePolicy::Advice advice = policy_.evaluate({.now = now,
                                                        .bytes_on_disk = bytes_on_disk(),
                                                        .bytes_in_use = bytes_in_use(),
@@ -148,7 +153,11 @@ bool SpaceMonitor::check_disk_space(Clock::time_point now) {
                                                        .compacted = view.compacted_revision(),
                                                        .compacting = machine_.compacting(),
                                                        .alarm_active = raised.has_value(),
-                                                       .raised_by_quota = raised && raised->automatic});
+                                                       .raised_by_quota = raised && raised->automatic,
+                                                       .absent_member_has_alarm = !of_absent.empty()});
+  if (advice.clear_for_absent) {
+    for (const Alarm& one : of_absent) context_.propose(AlarmOp{.deactivate = true, .alarm = one}, ignored);
+  }
   if (context_.has_leader() && (advice.raise || advice.clear)) {
     AlarmOp op = own_alarm();
     op.deactivate = advice.clear;

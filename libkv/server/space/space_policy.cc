@@ -36,6 +36,10 @@ SpacePolicy::Advice SpacePolicy::evaluate(const Observation& observation) {
   const bool has_free_space = !quota_ || observation.bytes_on_disk <= *quota_ - *quota_ / kFreeShare;
   if (!observation.alarm_active || !has_free_space) fits_since_.reset();
   if (observation.alarm_active && has_free_space && !fits_since_) fits_since_ = observation.now;
+  // All members store the same data. If the other one has no room when it returns, it raises its alarm again.
+  const bool fits_for_absent = observation.absent_member_has_alarm && has_free_space;
+  if (!fits_for_absent) fits_for_absent_since_.reset();
+  if (fits_for_absent && !fits_for_absent_since_) fits_for_absent_since_ = observation.now;
   if (next_proposal_at_ && observation.now < *next_proposal_at_) return advice;
   if (!observation.alarm_active && quota_ && observation.bytes_on_disk >= *quota_ &&
       observation.revision != raised_at_) {
@@ -44,7 +48,9 @@ SpacePolicy::Advice SpacePolicy::evaluate(const Observation& observation) {
   }
   if (observation.raised_by_quota && fits_since_ && observation.now - *fits_since_ >= kFitsFor)
     advice.clear = true;
-  if (advice.raise || advice.clear) next_proposal_at_ = observation.now + kQuotaAlarmInterval;
+  advice.clear_for_absent = fits_for_absent_since_ && observation.now - *fits_for_absent_since_ >= kFitsFor;
+  if (advice.raise || advice.clear || advice.clear_for_absent)
+    next_proposal_at_ = observation.now + kQuotaAlarmInterval;
   return advice;
 }
 

@@ -42,11 +42,14 @@ class SpacePolicy {
     bool compacting = false;       ///< compacted records are still being deleted
     bool alarm_active = false;     ///< this member's NOSPACE alarm is active
     bool raised_by_quota = false;  ///< the alarm was raised because of the quota
+    /// This member leads, and one that is down cannot disarm the alarm that it has raised.
+    bool absent_member_has_alarm = false;
   };
   struct Advice {
     bool raise = false;
     bool clear = false;
     bool reclaim = false;
+    bool clear_for_absent = false;
   };
 
   explicit SpacePolicy(std::optional<std::uint64_t> quota) : quota_(quota) {}
@@ -66,9 +69,10 @@ class SpacePolicy {
   /// The revision at which the alarm was raised; if it is disarmed manually, it is not raised again before
   /// the next write.
   std::int64_t raised_at_ = -1;
-  std::optional<Time> fits_since_;        ///< since when the data has been small enough to disarm the alarm
-  std::optional<Time> next_proposal_at_;  ///< no alarm is proposed before this time
-  std::int64_t reclaimed_at_ = -1;        ///< the compacted revision when the files were last rewritten
+  std::optional<Time> fits_since_;  ///< since when the data has been small enough to disarm the alarm
+  std::optional<Time> fits_for_absent_since_;  ///< the same for the alarm of a member that is down
+  std::optional<Time> next_proposal_at_;       ///< no alarm is proposed before this time
+  std::int64_t reclaimed_at_ = -1;             ///< the compacted revision when the files were last rewritten
 };
 
 }  // namespace kv

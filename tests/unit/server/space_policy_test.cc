@@ -58,6 +58,23 @@ TEST(SpacePolicy, DisarmsTheAlarmWhenATenthHasBeenFreeForSomeTime) {
   EXPECT_FALSE(policy.evaluate(observation).clear);
 }
 
+TEST(SpacePolicy, DisarmsTheAlarmOfAMemberThatIsDownOnceTheDataFitsHere) {
+  SpacePolicy policy(100 * kMiB);
+  SpacePolicy::Observation observation{
+      .now = kStart, .bytes_on_disk = 95 * kMiB, .absent_member_has_alarm = true};
+  const auto clears_after = [&](std::chrono::seconds time) {
+    observation.now += time;
+    return policy.evaluate(observation).clear_for_absent;
+  };
+  EXPECT_FALSE(clears_after(0s));
+  EXPECT_FALSE(clears_after(1h));
+  observation.bytes_on_disk = 80 * kMiB;
+  EXPECT_FALSE(clears_after(1s));
+  EXPECT_TRUE(clears_after(2s));
+  observation.absent_member_has_alarm = false;
+  EXPECT_FALSE(clears_after(1h));
+}
+
 TEST(SpacePolicy, KeepsAManuallyRaisedAlarm) {
   SpacePolicy policy(100 * kMiB);
   SpacePolicy::Observation observation{.now = kStart, .bytes_on_disk = kMiB, .alarm_active = true};

@@ -143,6 +143,11 @@ void probe(const Context& context, bool ready, std::string_view only, const Quer
       checks.emplace_back("serializable_read", std::move(fault));
     });
   }
+  // etcd does not have this check, so it is listed only when it fails.
+  for (const Condition& condition : context.server.conditions()) {
+    if (condition.is_fatal() && only.empty() && !query.has("exclude", "progress"))
+      checks.emplace_back("progress", condition.text());
+  }
   const bool verbose = query.has("verbose");
   if (!wanted.contains("linearizable_read")) return answer(checks_page(checks, verbose));
   check_read(context, false, [answer, verbose, checks](std::optional<std::string> fault) {

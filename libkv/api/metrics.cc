@@ -131,6 +131,19 @@ void add_raft(MetricsPage& page, const ServerStatus& status) {
   }
 }
 
+void add_conditions(MetricsPage& page, const KvServer& server, const ServerStatus& status) {
+  for (const Condition& condition : server.conditions()) {
+    const auto labels = condition.labels();
+    page.gauge("kvd_condition_seconds",
+               "For each part that is slow or broken at present: its delay, or how long this has lasted, in "
+               "seconds.",
+               std::chrono::duration<double>(condition.delay).count(),
+               MetricsPage::Labels(labels.begin(), labels.end()));
+  }
+  page.counter("kvd_conditions_total", "Number of times that a part has become slow or broken.",
+               number(status.conditions_begun));
+}
+
 /// etcd renamed these counters in version 3.4. Both names are served.
 void add_operation(MetricsPage& page, const std::string& what, std::string_view help, std::uint64_t count) {
   page.counter("etcd_mvcc_" + what + "_total", help, number(count));
@@ -317,6 +330,7 @@ class PrometheusMetrics final : public Metrics {
     const ServerStatus status = server.status();
     MetricsPage page;
     add_raft(page, status);
+    add_conditions(page, server, status);
     add_store(page, server, options.quota_bytes);
     add_operations(page, server.local_view(), calls_);
     add_watches(page, server.watches().counts());

@@ -25,6 +25,7 @@
 #include "libkv/member/unknown_peers.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libkv/server/replica_server.h"
+#include "libraft/base/detached.h"
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/disk_env.h"
@@ -128,6 +129,7 @@ class RunningNode final : public Member {
   [[nodiscard]] bool published() const;
   void serve_clients();
   void check_certificates();
+  void report_expiries(const std::vector<CertificateExpiry>& expiries);
   void save_index();
   std::optional<raft::DiskSpace> measure_disk_space();
   void look_up_unknown_peers(std::chrono::steady_clock::time_point now);
@@ -169,6 +171,7 @@ class RunningNode final : public Member {
   std::vector<kv::MemberInfo> members_at_start_;   // the members that were known at the start
   ExpiryLog expiry_log_;
   std::chrono::steady_clock::time_point next_certificate_check_;
+  std::future<std::vector<CertificateExpiry>> expiries_;  // valid while the files are being read
   UnknownPeers unknown_peers_{config_};
 };
 
@@ -334,6 +337,7 @@ raft::Result<void> RunningNode::start_replica(const MemberList& member_list) {
   if (config_.jwt) {
     ASSIGN_OR_RETURN(options.auth.jwt, kv::Jwt::load(*config_.jwt));
   }
+  options.peer_counters = [this] { return transport_->counters(); };
   if (config_.environment.disk == nullptr) options.disk_space = [this] { return measure_disk_space(); };
   ASSIGN_OR_RETURN(server_,
                    kv::ReplicaServer::start(
@@ -351,7 +355,7 @@ raft::Result<void> RunningNode::start_replica(const MemberList& member_list) {
 
 raft::Result<void> RunningNode::start_client_servers() {
   RETURN_IF_ERROR(client_servers_->listen(*server_, [this] { return peers_->metrics(); }));
-  serve_deadline_ = config_.environment.now() + kPublishWaitMax;
+  serve_deadline_ = config_.environment.now() + scaled(config_, kPublishWaitMax);
   if (published()) serve_clients();
   return {};
 }
@@ -399,8 +403,14 @@ void RunningNode::check_certificates() {
   const auto now = utc_now(config_);
   if (const auto created = create_own_certificates(config_, now); !created)
     log_event(log_, raft::LogLevel::kError, "certificate-not-created", {{"error", created.error().text()}});
-  const std::vector<CertificateExpiry> expiries = read_expiries(config_);
-  expiry_log_.report(expiries, now);
+  if (expiries_.valid() || certificate_files(config_).empty()) return;
+  // The files may be on a network file system that hangs.
+  expiries_ = raft::run_detached("certificates", [config = config_] { return read_expiries(config); });
+  expiries_.wait_for(config_.heartbeat_interval);
+}
+
+void RunningNode::report_expiries(const std::vector<CertificateExpiry>& expiries) {
+  expiry_log_.report(expiries, utc_now(config_));
   std::vector<kv::api::CertificateMetrics> metrics;
   for (const auto& [file, validity] : expiries)
     metrics.push_back({.option = file.option,
@@ -522,6 +532,7 @@ raft::Result<void> RunningNode::tick() {
     next_certificate_check_ = now + kCertificateCheckInterval;
     check_certificates();
   }
+  if (expiries_.valid() && raft::is_ready(expiries_)) report_expiries(expiries_.get());
   if (now < next_sample_) return {};
   next_sample_ = now + kSampleInterval;
   peers_->observe_round_trips(*metrics_);

@@ -43,7 +43,7 @@ class KV_EXPORT Member {
   [[nodiscard]] virtual bool lacks_leader() const = 0;
   /// Returns one line for systemd and users: the member's role, or what it is waiting for.
   [[nodiscard]] virtual std::string status_line() const = 0;
-  /// Returns false if a thread of the replica has made no progress since the last call.
+  /// Returns false if a thread of the replica has made no progress since the last call, or a disk hangs.
   [[nodiscard]] virtual bool alive() = 0;
   /// Returns true if this member must be stopped and started again. Its state has diverged from that of the
   /// majority, or is that of a replaced member, and the next start replaces it by the state of another

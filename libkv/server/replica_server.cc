@@ -1,10 +1,12 @@
 #include "libkv/server/replica_server.h"
 
+#include <algorithm>
 #include <atomic>
 #include <utility>
 
 #include "libkv/server/authentication/authenticator.h"
 #include "libkv/server/component_registry.h"
+#include "libkv/server/health/health_monitor.h"
 #include "libkv/server/leases/lease_service.h"
 #include "libkv/server/member_context.h"
 #include "libkv/server/membership/membership_manager.h"
@@ -150,6 +152,9 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   }
   std::vector<MemberInfo> members() const override { return machine().members(); }
   std::vector<Alarm> alarms() const override { return machine().alarms(); }
+  std::vector<Condition> conditions() const override {
+    return health_.conditions(MemberComponent::Clock::now());
+  }
   void await_compaction(CompactionDone done) override { space_.await_compaction(std::move(done)); }
   void reclaim(std::function<void()> done) override { space_.reclaim(std::move(done)); }
   std::uint64_t bytes_on_disk() const override { return space_.bytes_on_disk(); }
@@ -228,6 +233,11 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   PeerUrlAnnouncer peer_urls_;
   Authenticator auth_;
   SpaceMonitor space_;
+  HealthMonitor health_{{.election_timeout = election_timeout(options_),
+                         .request_timeout = options_.request_timeout,
+                         .disk_delays = [this] { return started_driver()->disk_delays(); },
+                         .peer_counters = options_.peer_counters},
+                        *this};
   LeaderTracker leader_;
   ElectionWaiters election_{election_timeout(options_)};
   Requests requests_;
@@ -244,6 +254,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
       {peer_urls_, {kPeerUrls}},
       {auth_},  // a new token is valid
       {space_, {kDiskNearlyFull}},
+      {health_},
       {leader_},
       {election_},
       {requests_},  // answers the clients, and moves the outcomes out of the batch
@@ -316,6 +327,7 @@ void Member::on_status_changed(const raft::CoreStatus& status) {
 }
 
 raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
+  health_.on_apply_thread();
   machine().collect(watches_.demand());
   ASSIGN_OR_RETURN(std::vector<AppliedCommand> outcomes, machine().apply(entries));
   AppliedBatch batch(entries, std::move(outcomes), machine());
@@ -325,6 +337,7 @@ raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
 }
 
 raft::Result<raft::BackgroundWork> Member::background_work() {
+  health_.on_apply_thread();
   ASSIGN_OR_RETURN(const bool more, machine().compact_some());
   const bool compacting = machine().compacting();
   if (!compacting) space_.all_deleted();  // records may still have to be verified
@@ -356,6 +369,7 @@ ServerStatus Member::status() const {
   status.leader_changes = leader_.changes();
   status.heartbeats_late = leader_.heartbeats_late();
   status.peer_losses = driver_->peer_losses();
+  status.conditions_begun = health_.count();
   requests_.fill_counts(status);
   return status;
 }
@@ -377,7 +391,8 @@ void Member::receive(raft::NodeId from, std::vector<raft::Message> messages) {
 
 bool Member::alive() {
   const auto now = driver_->progress_counters();
-  return std::exchange(last_progress_, now).raft_steps != now.raft_steps;
+  return std::exchange(last_progress_, now).raft_steps != now.raft_steps &&
+         std::ranges::none_of(conditions(), &Condition::is_fatal);
 }
 
 void Member::resign_leadership(std::chrono::milliseconds limit) {

@@ -22,6 +22,7 @@
 #include "libraft/base/waiter.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
+#include "libraft/net/counters.h"
 #include "libraft/net/transport.h"
 #include "libraft/node/options.h"
 
@@ -65,6 +66,8 @@ struct ReplicaServerOptions {
   // Command versions (libkv/machine/command_version.h). Tests change them.
   std::uint32_t supported_version = kSupportedVersion;
   std::uint32_t (*required_version)(const Operation&) = &kv::required_version;
+  /// Returns the counters of the transport, by which slow and silent links are found. May be null.
+  std::function<raft::TransportCounters()> peer_counters = nullptr;
 };
 
 /// Not owned. They must exist longer than the server.
@@ -105,7 +108,8 @@ class ReplicaServer : public KvServer {
   virtual void receive(raft::NodeId from, std::vector<raft::Message> messages) = 0;
   /// For the transport's DisconnectHandler.
   virtual void disconnected(raft::NodeId peer) = 0;
-  /// A watchdog check: returns false if the Raft thread has made no progress since the last call.
+  /// A watchdog check: returns false if the Raft thread has made no progress since the last call, or if
+  /// the member has a condition from which it cannot recover.
   [[nodiscard]] virtual bool alive() = 0;
   /// If this member is the leader, transfers leadership to another voter and waits for that, but no longer
   /// than `limit`.

@@ -14,6 +14,7 @@
 #include "libkv/auth/principal.h"
 #include "libkv/machine/outcome.h"
 #include "libkv/machine/state_machine.h"
+#include "libkv/server/health/condition.h"
 #include "libkv/session/session.h"
 #include "libkv/watch/watches.h"
 #include "libraft/core/types.h"
@@ -137,6 +138,7 @@ struct ServerStatus {
   std::uint64_t proposals_failed = 0;
   std::uint64_t proposals_repeated = 0;  ///< because they were lost when the leader changed
   std::uint64_t reads_failed = 0;        ///< linearizable reads that failed
+  std::uint64_t conditions_begun = 0;
 };
 
 /// The fields that every response header contains (ETCD_API.md#response-headers).
@@ -219,6 +221,8 @@ class KvServer {
   [[nodiscard]] virtual std::vector<MemberInfo> members() const = 0;
   /// All active alarms. Does not block.
   [[nodiscard]] virtual std::vector<Alarm> alarms() const = 0;
+  /// What is slow or broken at present. Does not block.
+  [[nodiscard]] virtual std::vector<Condition> conditions() const { return {}; }
   /// Calls `done` when all records that were compacted before this call have been deleted from disk.
   virtual void await_compaction(CompactionDone done) = 0;
   /// Releases the disk space of deleted data, while requests are served normally, and then calls `done`.

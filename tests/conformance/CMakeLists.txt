@@ -53,6 +53,7 @@ kvd_python_test(tls_with_etcd SCRIPT tls_test.py LABELS release ENVIRONMENT KVD_
 kvd_python_test(kvctl_users_with_etcd SCRIPT kvctl_users_test.py LABELS release ENVIRONMENT KVD_TEST_SERVER=etcd)
 kvd_python_test(kubernetes SCRIPT kubernetes_test.py LABELS conformance)
 kvd_python_test(divergence SCRIPT divergence_test.py LABELS conformance)
+kvd_python_test(slow_parts SCRIPT slow_parts_test.py LABELS conformance)
 kvd_python_test(space SCRIPT space_test.py LABELS conformance)
 kvd_python_test(man_pages SCRIPT man_test.py LABELS documents)
 kvd_python_test(snapshot SCRIPT snapshot_test.py LABELS conformance)

@@ -4,6 +4,7 @@
 Further tests are about kvd only: it clears the alarm by itself when there is space again.
 """
 
+import os
 import sys
 import time
 import unittest
@@ -19,6 +20,7 @@ from transcript import Allowed  # noqa: E402
 import testenv  # noqa: E402
 from api import Api, grpc, rpc_pb2  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from waiting import wait_until  # noqa: E402
 
 QUOTA = 24 << 20
 MIB = b"v" * (1 << 20)
@@ -132,6 +134,18 @@ class KvdOnly(unittest.TestCase):
             api.put(b"again", b"x")
             api.maintenance.Defragment(rpc_pb2.DefragmentRequest(), timeout=20 * testenv.time_scale())
             self.assertLess(api.status().dbSize, QUOTA // 2)
+
+    def test_the_alarm_of_a_member_that_is_down_is_cleared_by_the_leader(self):
+        cluster = Cluster("kvd", 3)
+        small = cluster.servers[0]
+        small.flags = ("--quota-backend-bytes=500000",)
+        with cluster, Api(cluster.servers[1].endpoint) as api:
+            api.put(b"large", os.urandom(1 << 20))
+            wait_until(lambda: "event=condition-began alarm=NOSPACE" in cluster.servers[1].log(), "the alarm is logged")
+            self.assertRaisesRegex(grpc.RpcError, "database space exceeded", api.put, b"small", b"")
+            small.kill()
+            wait_until(lambda: "event=condition-ended alarm=NOSPACE" in cluster.servers[1].log(), "the alarm ends")
+            api.put(b"small", b"")
 
     def test_automatic_compaction_keeps_recent_revisions(self):
         flags = ("--auto-compaction-mode=periodic", "--auto-compaction-retention=2s")

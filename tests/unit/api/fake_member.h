@@ -43,6 +43,9 @@ class FakeMember final : public KvServer, public kv::testing::FakeMemberContext 
     auth_->stop_threads();
   }
 
+  std::vector<Condition> conditions() const override { return present_conditions; }
+  std::vector<Condition> present_conditions;
+
   void write(Operation operation, WriteDone done, const WriteOptions& options) override {
     if (failure) return done(std::unexpected(*failure));
     done(apply(operation, options));

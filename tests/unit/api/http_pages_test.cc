@@ -77,6 +77,18 @@ TEST_F(HttpPagesTest, LearnersAreAliveButNotReady) {
   EXPECT_EQ(get("/readyz").status, 503);
 }
 
+TEST_F(HttpPagesTest, OnlyAConditionThatNeedsARestartFailsLiveness) {
+  member_.present_conditions = {
+      {.kind = Condition::Kind::kDiskSlow, .part = "log", .delay = std::chrono::seconds(30)}};
+  EXPECT_EQ(get("/livez").status, 200);
+  member_.present_conditions[0].kind = Condition::Kind::kDiskHung;
+  EXPECT_EQ(get("/livez").status, 503);
+  EXPECT_TRUE(
+      get("/readyz").body.contains("[-]progress failed: a write to the disk of the log has hung for 30s"));
+  EXPECT_EQ(get("/livez?exclude=progress").status, 200);
+  EXPECT_TRUE(get("/metrics").body.contains(R"(kvd_condition_seconds{condition="disk-hung",disk="log"} 30)"));
+}
+
 TEST_F(HttpPagesTest, OtherMethodsThanGetAreRefused) {
   const rpc::HttpResponse response = get("/health", "POST");
   EXPECT_EQ(response.status, 405);

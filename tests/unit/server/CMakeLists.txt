@@ -6,6 +6,7 @@ kvd_test(server_test
     auto_compaction_test.cc
     compaction_waiters_test.cc
     component_registry_test.cc
+    condition_tracker_test.cc
     divergence_detector_test.cc
     forwarded_requests_test.cc
     leader_tracker_test.cc

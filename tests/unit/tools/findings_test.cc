@@ -102,6 +102,28 @@ const std::vector<Case> kCases = {
      "not encrypted, for example to http://10.0.0.2:2379", "cert create"},
     {"diverged data", [](auto& cluster) { set_metric(cluster, 2, "kvd_state_diverged", "1"); }, kError, "c",
      "diverged", "journalctl"},
+    {"a slow disk",
+     [](auto& cluster) {
+       set_metric(cluster, 1, R"(kvd_condition_seconds{condition="disk-slow",disk="state"})", "0.9");
+     },
+     kWarning, "b", "the disk of its state is slow: a write takes 900ms", "iostat"},
+    {"a disk that hangs",
+     [](auto& cluster) {
+       set_metric(cluster, 1, R"(kvd_condition_seconds{condition="disk-hung",disk="log"})", "25");
+     },
+     kError, "b", "the disk of its log has hung for 25s", "dmesg"},
+    {"a link that works in one direction",
+     [](auto& cluster) {
+       set_metric(cluster, 0, R"(kvd_condition_seconds{condition="link-down",direction="from",peer="3"})",
+                  "4");
+     },
+     kWarning, "a", "nothing from c for 4s", "on the machine of c"},
+    {"a distant member",
+     [](auto& cluster) {
+       set_metric(cluster, 0, R"(kvd_condition_seconds{condition="link-slow",direction="both",peer="2"})",
+                  "0.3");
+     },
+     kNote, "a", "a round trip to b takes 300ms", "ss --tcp"},
     {"a disk that loses writes",
      [](auto& cluster) { set_metric(cluster, 0, "kvd_peer_lost_entries_total", "1"); }, kError, "a",
      "had lost acknowledged writes", "journalctl"},

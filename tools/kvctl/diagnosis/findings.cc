@@ -26,6 +26,8 @@ constexpr double kNearLimit = 0.8;
 /// The leader changes too often if it has changed this many times, at least every kLeaderTimeMin seconds.
 constexpr double kLeaderChangesMin = 5;
 constexpr double kLeaderTimeMin = 900;
+/// A slow disk or link is only a note if its delay is below this share of the election timeout.
+constexpr double kHarmlessDelay = 0.5;
 /// The default of --election-timeout, in seconds.
 constexpr double kElectionTimeout = 1;
 
@@ -76,6 +78,8 @@ class Examination {
         continue;
       }
       check_state(member);
+      for (const MetricSeries& one : member.metrics.series("kvd_condition_seconds"))
+        check_condition(member, one);
       check_space(member);
       check_certificates(member);
       check_durations(member);
@@ -306,6 +310,40 @@ class Examination {
     if (member.member.islearner()) {
       add(Severity::kNote, member.name(), "it is a learner, and does not count for the quorum",
           "kvctl member promote " + member_argument(member));
+    }
+  }
+
+  /// Alarms and members that do not respond have checks of their own.
+  void check_condition(const MemberReport& member, const MetricSeries& condition) {
+    const std::string name = condition.label("condition");
+    const std::string time = seconds_text(condition.value);
+    const std::string on_machine = "on the machine of " + member.name() + ": ";
+    const double timeout = member.metrics.sum("kvd_election_timeout_seconds").value_or(kElectionTimeout);
+    const Severity slow = condition.value < kHarmlessDelay * timeout ? Severity::kNote : Severity::kWarning;
+    const std::string disk = "the disk of its " + condition.label("disk");
+    if (name == "disk-slow" && condition.value >= kLogWriteMax)
+      add(slow, member.name(), disk + " is slow: a write takes " + time, on_machine + "iostat -x 1");
+    if (name == "disk-hung")
+      add(Severity::kError, member.name(), "a write to " + disk + " has hung for " + time,
+          on_machine + "dmesg");
+    if (name == "raft-stalled")
+      add(Severity::kError, member.name(), "its raft thread has not run for " + time,
+          on_machine + "systemctl restart kvd");
+    const auto peer = std::ranges::find(cluster_.members, condition.label("peer"),
+                                        [](const MemberReport& one) { return id_text(one.member.id()); });
+    if (peer == cluster_.members.end() || (!peer->status && !leader_reaches(*peer))) return;
+    const bool outwards = condition.label("direction") == "to";
+    if (name == "link-down") {
+      add(Severity::kWarning, member.name(),
+          (outwards ? "it has had no connection to " : "it has received nothing from ") + peer->name() +
+              " for " + time,
+          "on the machine of " + (outwards ? member.name() : peer->name()) +
+              ": journalctl -u kvd -g peer-unreachable");
+    } else if (name == "link-slow") {
+      add(slow, member.name(),
+          outwards ? "the bandwidth to " + peer->name() + " is too low: entries take " + time
+                   : "a round trip to " + peer->name() + " takes " + time,
+          on_machine + "ss --tcp --info");
     }
   }
 

@@ -51,6 +51,10 @@ def number(value: float) -> str:
 
 
 def print_table(table: Table, found: dict) -> None:
+    if table.show:
+        print(f"\n{table.title}")
+        table.show(found)
+        return
     print(f"\n{table.title}\n{'':46} {'etcd':>9} {'kvd':>9}      {'better':>8}")
     for (name, x), (etcd, kvd) in found.items():
         text = name if x is None else f"{x:>10,} {name}"

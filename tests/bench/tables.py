@@ -11,6 +11,7 @@ from typing import Callable, Iterator
 import failover
 import fairness
 import floods
+import impaired
 from api import Api, rpc_pb2
 from cluster import Cluster
 from load import Figure, bench, fill, resident_mib
@@ -41,6 +42,7 @@ class Table:
     measure: Callable[[str, Settings], Iterator[Figure]]
     targets: dict = field(default_factory=dict)
     is_long: bool = False  # only measured on request
+    show: Callable[[dict], None] | None = None  # prints the rows, instead of one for each figure
 
 
 def cluster_of(kind: str, members: int, settings: Settings) -> Cluster:
@@ -122,6 +124,10 @@ def leader_failures(kind: str, settings: Settings) -> Iterator[Figure]:
             results = failover.measure(cluster, fault, rounds, {"api": []})
         pauses = [result.pause for result in results if result.pause is not None]
         yield Figure(f"no writes after the leader was {text}", 1000 * statistics.median(pauses), "ms")
+
+
+def impaired_member(kind: str, settings: Settings) -> Iterator[Figure]:
+    return impaired.measure(kind, settings.etcd if kind == "etcd" else "")
 
 
 @cache
@@ -252,6 +258,7 @@ TABLES = {
     "large": Table("A store with many keys", large,
                    {f"page of {PAGE} keys, older revision": 300, f"range of {RANGE} keys": 5, "memory after the writes": 4, "start": 10}),
     "failures": Table("Failures of the leader of three members", leader_failures),
+    "impaired": Table("Clients of the other two members while one is slow or broken", impaired_member, show=impaired.show),
     "disturbances": Table("Three members at half of the highest rate of puts of etcd", disturbances,
                           faster(2, "p99 of puts, during compactions", "p99 of puts, during snapshots",
                                  "p99 of puts, while a member catches up")),

@@ -205,6 +205,8 @@ TEST(Findings, AMemberThatHasNotStartedVotesOnlyInEtcd) {
   EXPECT_EQ(findings.at(0).severity, kWarning) << describe(findings);
   EXPECT_TRUE(findings.at(0).text.contains("has not started yet")) << describe(findings);
   cluster.members[0].metrics = {};
+  EXPECT_EQ(examine(cluster).at(0).severity, kWarning) << "there is a leader";
+  cluster.members[0].metrics = MetricValues("etcd_server_version{server_version=\"3.7.1\"} 1\n");
   EXPECT_TRUE(examine(cluster).at(0).text.starts_with("the cluster has no quorum"));
 }
 

@@ -104,11 +104,17 @@ class Examination {
     return leader->metrics.sum("etcd_network_active_peers", connected).value_or(0) > 0;
   }
 
-  /// In etcd, a member votes as soon as it is added. In kvd, it first has to start and catch up.
+  /// In etcd, a member votes as soon as it is added. In kvd, it first has to start and catch up. If no
+  /// metrics tell which of them this is, a leader shows that the quorum does not depend on the new member.
   [[nodiscard]] bool votes(const MemberReport& member) const {
     if (member.member.islearner()) return false;
-    const auto is_kvd = [](const MemberReport& one) { return one.metrics.sum("kvd_build_info").has_value(); };
-    return !member.member.name().empty() || std::ranges::none_of(cluster_.members, is_kvd);
+    if (!member.member.name().empty()) return true;
+    const auto any_has = [this](std::string_view metric) {
+      return std::ranges::any_of(cluster_.members, [metric](const MemberReport& one) {
+        return one.metrics.sum(metric).has_value();
+      });
+    };
+    return !any_has("kvd_build_info") && (any_has("etcd_server_version") || cluster_.leader() == nullptr);
   }
 
   void check_quorum() {

@@ -275,7 +275,9 @@ raft::Result<void> add_file(Settings& settings, std::string_view text, const std
   settings.merge(found);  // keeps the settings that are already there
   return {};
 } catch (const YAML::Exception& error) {
-  return fail(ErrorCode::kInvalidArgument, place_of(path, error.mark), "is not valid YAML: " + error.msg);
+  const std::string hint = text.contains("\n\t") ? "; lines must be indented with spaces, not with tabs" : "";
+  return fail(ErrorCode::kInvalidArgument, place_of(path, error.mark),
+              "is not valid YAML: " + error.msg + hint);
 }
 
 }  // namespace tools::kvd

@@ -193,6 +193,7 @@ TEST(ConfigFile, IsReadAsEditorsSaveIt) {
       "p.pem");
   EXPECT_TRUE(fault_in_file("name: a\ndata-dir: /d\u00a0\n")
                   .starts_with("kvd.conf line 2: contains a no-break space"));
+  EXPECT_TRUE(fault_in_file("socket-options:\n\treuse-port: true\n").ends_with("not with tabs"));
   EXPECT_EQ(fault_in_file(std::string("n\0a\0", 4)), "kvd.conf line 1: is not text; save the file as UTF-8");
 }
 

@@ -112,6 +112,11 @@ Client Client::at(const Endpoint& endpoint) const {
 
 Result<std::string> Client::call_serialized(std::string_view path, Idempotency idempotency,
                                             const std::string& request, const Until& until) {
+  if (settings_.request_bytes_max != 0 && request.size() > settings_.request_bytes_max) {
+    return fail(ErrorCode::kLimit, "trying to send message larger than max (" +
+                                       std::to_string(request.size()) + " vs. " +
+                                       std::to_string(settings_.request_bytes_max) + ")");
+  }
   const SteadyTime now = hooks_.now();
   CallState state{path, request, idempotency, now, with_timeout(now, until)};
   auto outcome = token_until(now, state.until);

@@ -34,6 +34,10 @@ struct Settings {
   std::string token;  ///< sent if there is no user; the client cannot replace it when it expires
   /// Optional. Returns a text to append to the description of a fault, such as the option that helps.
   std::function<std::string_view(std::string_view fault)> advice;
+  std::chrono::milliseconds keepalive_interval = rpc::ChannelOptions().keepalive_interval;  ///< see there
+  std::chrono::milliseconds keepalive_timeout = rpc::ChannelOptions().keepalive_timeout;
+  std::size_t request_bytes_max = 0;   ///< larger requests fail with kLimit, and are not sent; 0: no limit
+  std::size_t response_bytes_max = 0;  ///< larger responses fail with kLimit; 0: 2 GiB
 };
 
 /// Returns the options for a connection to `endpoint`, which must be established within `timeout`.

@@ -1,3 +1,4 @@
+#include "libkv/client/pages.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/past_state.h"
 #include "tools/kvctl/keys/request_options.h"
@@ -13,6 +14,7 @@ using etcdserverpb::RangeResponse;
 constexpr std::array kOutputOptions = {
     OptionSpec{.name = "print-value-only", .help = "simple format: print values without keys"},
     OptionSpec{.name = "print0", .help = "simple format: end keys and values with a NUL byte, not a newline"},
+    OptionSpec{.name = "stream", .help = "read a large range in several parts, all at the same revision"},
     OptionSpec{.name = "allow-missing", .help = "exit with code 0 even if no key was found"},
     OptionSpec{.name = "default",
                .kind = ValueKind::kText,
@@ -48,6 +50,32 @@ Result<RangeResponse> read_range(Client& client, RangeRequest request) {
   return response;
 }
 
+/// Returns what Range would, from several requests, which works with all versions of etcd.
+Outcome<RangeResponse> read_in_pages(Client& client, const RangeRequest& request) {
+  const bool is_filtered = request.min_create_revision() != 0 || request.max_create_revision() != 0 ||
+                           request.min_mod_revision() != 0 || request.max_mod_revision() != 0;
+  if (is_filtered || request.sort_target() != RangeRequest::KEY ||
+      request.sort_order() == RangeRequest::DESCEND)
+    return refuse_usage(
+        "--stream cannot be used with filters on revisions, or with another order than by key");
+  if (request.count_only()) return outcome_of(client.call(request));
+  Pages pages(client, {.range = {.key = request.key(), .range_end = request.range_end()},
+                       .revision = request.revision(),
+                       .keys_only = request.keys_only(),
+                       .serializable = request.serializable()});
+  const auto is_full = [&](const RangeResponse& all) {
+    return request.limit() > 0 && all.kvs_size() >= request.limit();
+  };
+  TRY_ASSIGN(RangeResponse all, pages.next());
+  while (pages.more() && !is_full(all)) {
+    TRY_ASSIGN(const RangeResponse page, pages.next());
+    all.mutable_kvs()->MergeFrom(page.kvs());
+  }
+  while (is_full(all) && all.kvs_size() > request.limit()) all.mutable_kvs()->RemoveLast();
+  all.set_more(all.kvs_size() < all.count());
+  return all;
+}
+
 Outcome<ExitCode> run_get(Context& context) {
   TRY_ASSIGN(const Style style, read_style(context));
   TRY_ASSIGN(RangeRequest request, range_request(context.options));
@@ -56,7 +84,9 @@ Outcome<ExitCode> run_get(Context& context) {
   const bool with_default = context.options.is_set("default");
   if (with_default && !request.range_end().empty())
     return refuse_usage("--default can only be used with a single key");
-  TRY_ASSIGN(RangeResponse response, read_range(context.client, request));
+  TRY_ASSIGN(RangeResponse response, context.options.is_on("stream")
+                                         ? read_in_pages(context.client, request)
+                                         : outcome_of(read_range(context.client, request)));
   const bool missing = response.kvs_size() == 0 && !style.count_only;
   if (missing && with_default) {
     auto& kv = *response.add_kvs();

@@ -71,6 +71,28 @@ class Output(KvctlTestCase):
         self.assertNotIn("secret", self.shell(f"{dump} --values none; {dump} --values none -w jsonl"))
 
 
+class KubernetesObjects(KvctlTestCase):
+    def test_all_tools_decode_them_on_request(self):
+        value = "k8s\0\n\t\n\x02v1\x12\x03Pod\x12\r\n\x0b\n\x03web\x1a\x04shop"
+        decoded = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web", "namespace": "shop"}}
+        self.kvctl("put", "text", "plain")
+        self.kvctl("txn", stdin=f"\nput pod {json.dumps(value)}\n".encode())
+        directory = self.server.data_dir
+        for command in ("kvctl get pod", "kvctl log pod", "kvctl watch pod --rev 1 --once",
+                        f"kvsnap get {directory} pod", f"kvsnap dump {directory}"):
+            with self.subTest(command):
+                self.assertIn("\nkind: Pod\nmetadata:\n  name: web\n  namespace: shop\n", self.shell(command + " --decode"))
+                self.assertIn(value, self.shell(command))
+                line = json.loads(self.shell(command + " --decode -w jsonl").splitlines()[0])
+                self.assertEqual((line["value"], line["decoded"]), (value, decoded))
+        self.assertEqual(self.kvctl("get", "text", "--decode"), b"text\nplain\n")
+        compact = json.dumps(decoded, separators=(",", ":"))
+        self.assertIn(f"  + {compact}\n", self.shell("kvctl diff --rev 1 --values --decode", code=NO))
+        self.assertIn(f" value={compact}", self.shell(f"kvwal grep pod {directory} --decode"))
+        self.assertEqual(json.loads(self.shell(f"kvwal grep pod {directory} --decode -w jsonl"))["success"][0]["decoded"], decoded)
+        self.assertNotIn("shop", self.shell(f"kvwal grep pod {directory} --decode --values none"))
+
+
 class Input(KvctlTestCase):
     def test_import_and_txn_read_what_editors_save(self):
         for command, text in (("import", '{"key": "in/a", "value": "é\u00a01"}\n\n{"key": "in/b", "value": "2"}\n'),

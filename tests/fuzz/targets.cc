@@ -7,8 +7,9 @@ namespace fuzz {
 std::span<const Target* const> targets() {
   static constexpr std::array kAll{&kApiRequests,   &kArchives,     &kCommands,         &kConfigurationFiles,
                                    &kDatabaseFiles, &kDatabaseRows, &kFoundingMessages, &kGrpcMessages,
-                                   &kHttp1Requests, &kHttp2Frames,  &kJsonRequests,     &kLogRecords,
-                                   &kPeerFrames,    &kSnapshots,    &kTypedText,        &kUrls};
+                                   &kHttp1Requests, &kHttp2Frames,  &kJsonRequests,     &kKubernetesValues,
+                                   &kLogRecords,    &kPeerFrames,   &kSnapshots,        &kTypedText,
+                                   &kUrls};
   return kAll;
 }
 

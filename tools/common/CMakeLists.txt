@@ -15,6 +15,7 @@ kvd_module(tools_common
     json_writer.cc
     key_diff.cc
     key_usage.cc
+    kubernetes.cc
     line_reader.cc
     option_tables.cc
     options.cc

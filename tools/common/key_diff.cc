@@ -1,19 +1,22 @@
 #include "tools/common/key_diff.h"
 
 #include "tools/common/json_writer.h"
+#include "tools/common/kubernetes.h"
 #include "tools/common/terminal.h"
 
 namespace tools {
 namespace {
 
 void print_line(std::ostream& out, char sign, const std::string& key, const MaybeKey& before,
-                const MaybeKey& after) {
+                const MaybeKey& after, bool decode) {
   JsonWriter json;
   json.begin_object();
   json.key("change").string(sign == '+' ? "added" : sign == '-' ? "removed" : "changed");
   json.member("key", key);
   if (before) json.member("before", before->value);
   if (after) json.member("after", after->value);
+  if (decode && before) write_decoded(json, before->value, "before_decoded");
+  if (decode && after) write_decoded(json, after->value, "after_decoded");
   out << json.end_object().take() << '\n';
 }
 
@@ -21,11 +24,15 @@ void print_change(std::ostream& out, const KeyDiffOptions& options, const MaybeK
                   const MaybeKey& after) {
   const char sign = !before ? '+' : !after ? '-' : '~';
   const std::string& key = before ? before->key : after->key;
-  if (options.format == Format::kJsonl) return print_line(out, sign, key, before, after);
+  if (options.format == Format::kJsonl) return print_line(out, sign, key, before, after, options.decode);
   out << sign << ' ' << utf8_name_for(out, key) << '\n';
   if (!options.values) return;
-  if (before) out << "  - " << utf8_name_for(out, before->value) << '\n';
-  if (after) out << "  + " << utf8_name_for(out, after->value) << '\n';
+  const auto shown = [&](const std::string& value) {
+    const auto decoded = options.decode ? kubernetes_json(value) : std::nullopt;
+    return utf8_name_for(out, decoded ? *decoded : value);
+  };
+  if (before) out << "  - " << shown(before->value) << '\n';
+  if (after) out << "  + " << shown(after->value) << '\n';
 }
 
 }  // namespace

@@ -60,6 +60,7 @@ Outcome<void> for_each_difference(KeySequence& first, KeySequence& second,
 struct KeyDiffOptions {
   Format format = Format::kSimple;  ///< kSimple, or kJsonl with the values
   bool values = false;              ///< kSimple: also print the values
+  bool decode = false;              ///< print objects of Kubernetes as JSON
 };
 
 /// Prints the differences. Returns whether there are any.

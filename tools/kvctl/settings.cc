@@ -1,6 +1,9 @@
 #include "tools/kvctl/settings.h"
 
+#include <algorithm>
 #include <array>
+
+#include "tools/common/kubernetes.h"
 
 namespace tools::kvctl {
 namespace {
@@ -24,15 +27,79 @@ constexpr std::array kFormatOptions = {
                .default_value = "l",
                .choices = "l|s"},
 };
+constexpr std::array kTransportOptions = {
+    OptionSpec{.name = "auth-jwt-token",
+               .kind = kText,
+               .placeholder = "TOKEN",
+               .help = "authenticate with this token instead of --user"},
+    OptionSpec{.name = "insecure-transport",
+               .help = "if false, use TLS for endpoints without a scheme",
+               .default_value = "true"},
+    OptionSpec{.name = "keepalive-time",
+               .kind = kDuration,
+               .placeholder = "TIME",
+               .help = "ping a server that has been silent for this time; at least 10s",
+               .default_value = "10s"},
+    OptionSpec{.name = "keepalive-timeout",
+               .kind = kDuration,
+               .placeholder = "TIME",
+               .help = "disconnect if it stays silent for this time after a ping",
+               .default_value = "12s"},
+    OptionSpec{.name = "max-request-bytes",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "do not send larger requests (0: no limit)"},
+    OptionSpec{.name = "max-recv-bytes",
+               .kind = kCount,
+               .placeholder = "N",
+               .help = "do not accept larger responses (0: 2 GiB)"},
+    OptionSpec{.name = "discovery-srv",
+               .letter = 'd',
+               .kind = kText,
+               .placeholder = "DOMAIN",
+               .help = "not supported: requires --endpoints, which is used instead"},
+    OptionSpec{.name = "discovery-srv-name",
+               .kind = kText,
+               .placeholder = "NAME",
+               .help = "accepted for compatibility with etcdctl; has no effect"},
+    OptionSpec{.name = "insecure-discovery",
+               .help = "accepted for compatibility with etcdctl; has no effect"},
+};
 constexpr std::array kMessageOptions = {
     OptionSpec{.name = "debug", .help = "log every request to standard error"},
     OptionSpec{.name = "quiet", .letter = 'q', .help = "do not print progress and notices"},
     OptionSpec{.name = "help", .letter = 'h', .help = "print help and exit"},
 };
 
-constexpr auto kSettingsOptions = concat(kServerOptions, kFormatOptions, kSecurityOptions, kMessageOptions);
+constexpr auto kSettingsOptions = concat(kServerOptions, kFormatOptions, kDecodeOption, kSecurityOptions,
+                                         kTransportOptions, kMessageOptions);
+
+/// Reads kTransportOptions, after the endpoints.
+Outcome<void> read_transport(const ParsedOptions& parsed, Settings& settings) {
+  using namespace std::chrono_literals;
+  if (!parsed.text("discovery-srv").empty() && !parsed.is_set("endpoints"))
+    return refuse_usage("--discovery-srv is not supported; list the servers in --endpoints");
+  settings.token = parsed.text("auth-jwt-token");
+  if (!settings.token.empty() && !parsed.text("user").empty())
+    return refuse_usage("--auth-jwt-token and --user cannot be used together");
+  if (!parsed.is_on("insecure-transport")) use_tls_by_default(settings.endpoints);
+  // As in etcdctl: servers disconnect clients that ping more often, and 0 means practically never.
+  const auto interval = parsed.milliseconds("keepalive-time");
+  settings.keepalive_interval =
+      std::clamp<std::chrono::milliseconds>(interval == 0s ? 24h : interval, 10s, 24h);
+  // A channel waits for twice its keepalive_timeout.
+  if (const auto timeout = parsed.milliseconds("keepalive-timeout"); timeout > 0s)
+    settings.keepalive_timeout = std::clamp<std::chrono::milliseconds>(timeout / 2, 1ms, 24h);
+  settings.request_bytes_max = static_cast<std::size_t>(parsed.number("max-request-bytes"));
+  settings.response_bytes_max = static_cast<std::size_t>(parsed.number("max-recv-bytes"));
+  return {};
+}
 
 }  // namespace
+
+void use_tls_by_default(std::vector<Endpoint>& endpoints) {
+  for (Endpoint& endpoint : endpoints) endpoint.tls = endpoint.tls.value_or(true);
+}
 
 std::span<const OptionSpec> common_options() {
   return kSettingsOptions;
@@ -41,8 +108,10 @@ std::span<const OptionSpec> common_options() {
 Outcome<Settings> read_settings(const ParsedOptions& parsed) {
   Settings settings;
   TRY(read_connection(parsed, settings));
+  TRY(read_transport(parsed, settings));
   settings.format = parse_format(parsed.text("write-out"));
   settings.hex = parsed.is_on("hex");
+  settings.decode = parsed.is_on("decode");
   settings.serializable = parsed.text("consistency") == "s";
   settings.debug = parsed.is_on("debug");
   settings.quiet = parsed.is_on("quiet");

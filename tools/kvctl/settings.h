@@ -2,6 +2,7 @@
 #pragma once
 
 #include <span>
+#include <vector>
 
 #include "tools/common/connection.h"
 #include "tools/common/format.h"
@@ -15,12 +16,16 @@ using namespace kv::client;
 struct Settings : kv::client::Settings {
   Format format = Format::kSimple;
   bool hex = false;
+  bool decode = false;
   bool serializable = false;
   bool debug = false;
   bool quiet = false;
 };
 
 std::span<const OptionSpec> common_options();
+
+/// Makes the endpoints that have no scheme use TLS.
+void use_tls_by_default(std::vector<Endpoint>& endpoints);
 
 /// Reads all settings except for the user name and password.
 Outcome<Settings> read_settings(const ParsedOptions& parsed);

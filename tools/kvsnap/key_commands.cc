@@ -4,6 +4,7 @@
 
 #include "tools/common/key_diff.h"
 #include "tools/common/key_usage.h"
+#include "tools/common/kubernetes.h"
 #include "tools/common/table.h"
 #include "tools/common/terminal.h"
 #include "tools/kvsnap/commands.h"
@@ -23,15 +24,16 @@ class KeyPrinter {
   KeyPrinter(const ParsedOptions& parsed, bool with_value)
       : format_(format_of(parsed)),
         with_value_(with_value),
-        only_value_(with_value && parsed.is_on("print-value-only")) {}
+        only_value_(with_value && parsed.is_on("print-value-only")),
+        decode_(with_value && parsed.is_on("decode")) {}
 
   void print(const std::string& key, const kv::LiveKey& live) {
     switch (format_) {
       case Format::kJson:
-        std::cout << (std::exchange(any_, true) ? ",\n" : "[") << json_line(key, live, with_value_);
+        std::cout << (std::exchange(any_, true) ? ",\n" : "[") << json_line(key, live, with_value_, decode_);
         return;
       case Format::kJsonl:
-        std::cout << json_line(key, live, with_value_) << '\n';
+        std::cout << json_line(key, live, with_value_, decode_) << '\n';
         return;
       case Format::kTable:
         rows_.push_back({utf8_name_for(std::cout, key), std::to_string(live.version),
@@ -43,7 +45,9 @@ class KeyPrinter {
       case Format::kSimple:
       case Format::kFields:
         if (!only_value_) std::cout << name_for(std::cout, key) << '\n';
-        if (with_value_) std::cout << value_for(std::cout, live.value) << '\n';
+        if (!with_value_) return;
+        const auto decoded = decode_ ? kubernetes_yaml(live.value) : std::nullopt;
+        std::cout << value_for(std::cout, decoded ? *decoded : live.value) << '\n';
     }
   }
   void finish() const {
@@ -56,6 +60,7 @@ class KeyPrinter {
   const Format format_;
   const bool with_value_;
   const bool only_value_;
+  const bool decode_;
   bool any_ = false;
   std::vector<std::vector<std::string>> rows_;
 };
@@ -122,7 +127,8 @@ Outcome<void> disk_usage(const ParsedOptions& parsed) {
 }
 
 Outcome<void> diff(const ParsedOptions& parsed) {
-  const KeyDiffOptions options{.format = format_of(parsed), .values = parsed.is_on("values")};
+  const KeyDiffOptions options{
+      .format = format_of(parsed), .values = parsed.is_on("values"), .decode = parsed.is_on("decode")};
   TRY(require_format("kvsnap diff", options.format, {Format::kSimple, Format::kJsonl}));
   const bool keep = options.values || options.format == Format::kJsonl;
   const auto side = [&](const std::string& snapshot) -> Outcome<MapSequence<kv::LiveKeyMap>> {

@@ -1,6 +1,7 @@
 #include "tools/kvsnap/keys.h"
 
 #include "tools/common/json_writer.h"
+#include "tools/common/kubernetes.h"
 #include "tools/kvsnap/summary.h"
 
 namespace tools::kvsnap {
@@ -30,11 +31,12 @@ Outcome<kv::LiveKeyMap> read_keys(Input& input, const ParsedOptions& parsed, kv:
   return keys.take();
 }
 
-std::string json_line(std::string_view key, const kv::LiveKey& live, bool with_value) {
+std::string json_line(std::string_view key, const kv::LiveKey& live, bool with_value, bool decode) {
   JsonWriter json;
   json.begin_object();
   json.member("key", key);
   if (with_value) json.member("value", live.value);
+  if (decode) write_decoded(json, live.value);
   json.key("create_revision").number(live.create).key("mod_revision").number(live.modified);
   json.key("version").number(live.version);
   if (live.lease != 0) json.key("lease").string(std::to_string(live.lease));

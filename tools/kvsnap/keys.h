@@ -21,7 +21,7 @@ Outcome<kv::LiveKeyMap> read_keys(Input& input, const ParsedOptions& parsed, kv:
 raft::Result<void> check_revision(const kv::SnapshotHeader& header, std::int64_t revision);
 
 /// Formats a key as one line of JSON, {"key":…,"value":…,"create_revision":…}, like kvctl export. kvctl
-/// import can read it.
-std::string json_line(std::string_view key, const kv::LiveKey& live, bool with_value);
+/// import can read it. `decode`: see write_decoded().
+std::string json_line(std::string_view key, const kv::LiveKey& live, bool with_value, bool decode);
 
 }  // namespace tools::kvsnap

@@ -4,6 +4,7 @@
 #include <array>
 #include <string_view>
 
+#include "tools/common/kubernetes.h"
 #include "tools/common/program.h"
 #include "tools/common/tree_options.h"
 #include "tools/kvsnap/commands.h"
@@ -42,10 +43,10 @@ constexpr std::array kList = {kPrefix, kRevision,
                                          .placeholder = "N",
                                          .help = "print at most N keys (0: no limit)",
                                          .default_value = "0"}};
-constexpr std::array kGet = {kRevision, kValueOnly};
-constexpr std::array kDump = {kPrefix, kRevision, kValueOnly};
+constexpr std::array kGet = {kRevision, kValueOnly, kDecodeOption[0]};
+constexpr std::array kDump = {kPrefix, kRevision, kValueOnly, kDecodeOption[0]};
 constexpr auto kUsageOptions = concat(std::array{kRevision}, kDelimiterOption, kDepthOptions);
-constexpr std::array kDiff = {kPrefix, kRevision,
+constexpr std::array kDiff = {kPrefix, kRevision, kDecodeOption[0],
                               OptionSpec{.name = "values", .help = "simple format: also print the values"}};
 constexpr std::array kHash = {kRevision};
 

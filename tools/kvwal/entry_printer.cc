@@ -170,7 +170,8 @@ class JsonOperations {
  private:
   void bytes(const std::string& name, std::string_view value) { json_.member(name, value); }
   void value(std::string_view value) {
-    if (values_ == Values::kEscaped) bytes("value", value);
+    if (values_ == Values::kEscaped || values_ == Values::kDecoded) bytes("value", value);
+    if (values_ == Values::kDecoded) write_decoded(json_, value);
     if (values_ == Values::kHex) json_.key("value_hex").string(plain_hex(value));
     json_.key("value_bytes").unsigned_number(value.size());
   }
@@ -266,6 +267,20 @@ std::string comparisons_text(const kv::TxnOp& txn, Values values) {
   return text.empty() ? "" : " compare=[" + text + "]";
 }
 
+std::string decoded_value(const kv::PutOp& put) {
+  const auto decoded = kubernetes_json(put.value);
+  return " value=" + (decoded ? printable(*decoded) : quote(put.value));
+}
+
+/// Kubernetes writes its objects in the first branch of transactions.
+std::string decoded_values(const kv::TxnOp& txn) {
+  std::string text;
+  for (const kv::Op& op : txn.success) {
+    if (const auto* const put = std::get_if<kv::PutOp>(&op.value)) text += decoded_value(*put);
+  }
+  return text;
+}
+
 std::string table_line(const LogEntry& entry, const Effect& effect, Values values) {
   const raft::Entry& raw = entry.entry;
   char head[96];
@@ -282,13 +297,16 @@ std::string table_line(const LogEntry& entry, const Effect& effect, Values value
   }
   const kv::Command& command = *entry.command;
   line += kv::describe(command.operation);
-  if (const auto* txn = std::get_if<kv::TxnOp>(&command.operation)) line += comparisons_text(*txn, values);
+  const auto* txn = std::get_if<kv::TxnOp>(&command.operation);
+  if (txn != nullptr) line += comparisons_text(*txn, values);
   if (command.session)
     line += " session=" + session_text(*command.session) + "/" + std::to_string(command.session->sequence);
   if (command.principal) line += " as " + quote(command.principal->user);
   if (const std::string reason = reason_without_effect(entry); !reason.empty()) line += " (" + reason + ")";
   const auto* put = std::get_if<kv::PutOp>(&command.operation);
   if (put != nullptr && values == Values::kEscaped) line += " value=" + quote(put->value);
+  if (put != nullptr && values == Values::kDecoded) line += decoded_value(*put);
+  if (txn != nullptr && values == Values::kDecoded) line += decoded_values(*txn);
   if (put != nullptr && values == Values::kHex) line += " value=" + plain_hex(put->value);
   if (effect.revision) line += " -> revision " + std::to_string(*effect.revision);
   if (effect.succeeded) line += *effect.succeeded ? ", succeeded" : ", failed";
@@ -302,6 +320,7 @@ EntryPrinter::EntryPrinter(const ParsedOptions& parsed)
     : json_(parsed.text("write-out") == "jsonl"),
       values_(parsed.text("values") == "none"  ? Values::kNone
               : parsed.text("values") == "hex" ? Values::kHex
+              : parsed.is_on("decode")         ? Values::kDecoded
                                                : Values::kEscaped) {}
 
 void EntryPrinter::print(const LogEntry& entry, const Effect& effect) const {

@@ -3,6 +3,7 @@
 
 #include <array>
 
+#include "tools/common/kubernetes.h"
 #include "tools/common/options.h"
 #include "tools/kvwal/revisions.h"
 #include "tools/kvwal/selection.h"
@@ -14,11 +15,12 @@ inline constexpr std::array kPrinterOptions = {OptionSpec{.name = "values",
                                                           .placeholder = "HOW",
                                                           .help = "how to print values: none, escaped or hex",
                                                           .default_value = "escaped",
-                                                          .choices = "none|escaped|hex"}};
+                                                          .choices = "none|escaped|hex"},
+                                               kDecodeOption[0]};
 
 class EntryPrinter {
  public:
-  enum class Values { kNone, kEscaped, kHex };
+  enum class Values { kNone, kEscaped, kDecoded, kHex };
 
   /// Reads kPrinterOptions and --write-out.
   explicit EntryPrinter(const ParsedOptions& parsed);

@@ -2,6 +2,7 @@
 #include "libraft/base/utf8.h"
 #include "tools/common/escape.h"
 #include "tools/common/json_writer.h"
+#include "tools/common/kubernetes.h"
 #include "tools/common/terminal.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/past_state.h"
@@ -24,13 +25,16 @@ void print_version(const Context& context, const mvccpb::KeyValue& kv) {
   const Format format = context.settings.format;
   std::ostream& out = context.io.out;
   if (format == Format::kJsonl) {
-    out << kv_json(kv, {.hex_ids = context.settings.hex}) << '\n';
+    out << kv_json(kv, {.hex_ids = context.settings.hex, .decode = context.settings.decode}) << '\n';
     return;
   }
-  const bool escaped = context.settings.hex || !raft::is_utf8(kv.value());
+  const auto decoded =
+      context.settings.decode && !context.settings.hex ? kubernetes_yaml(kv.value()) : std::nullopt;
+  const std::string& value = decoded ? *decoded : kv.value();
+  const bool escaped = context.settings.hex || !raft::is_utf8(value);
   out << "revision " << kv.mod_revision() << ", version " << kv.version();
   if (kv.lease() != 0) out << ", lease " << std::hex << kv.lease() << std::dec;
-  out << '\n' << (escaped ? hex_escape(kv.value()) : value_for(out, kv.value())) << '\n';
+  out << '\n' << (escaped ? hex_escape(value) : value_for(out, value)) << '\n';
 }
 
 /// Why there are no more versions: the key was created here, older revisions are compacted, or --limit was

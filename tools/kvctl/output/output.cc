@@ -65,7 +65,7 @@ Outcome<void> check_response_format(const Settings& settings) {
 }
 
 Style style_of(const Settings& settings) {
-  return {.format = settings.format, .hex = settings.hex};
+  return {.format = settings.format, .hex = settings.hex, .decode = settings.decode};
 }
 
 Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::RangeResponse& response) {

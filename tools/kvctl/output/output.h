@@ -16,6 +16,7 @@ namespace tools::kvctl {
 struct Style {
   Format format = Format::kSimple;
   bool hex = false;
+  bool decode = false;  ///< see tools/common/kubernetes.h
   bool keys_only = false;
   bool values_only = false;
   bool nul_terminated = false;  ///< --print0: end keys and values with a NUL byte instead of a newline
@@ -34,6 +35,7 @@ struct KvJsonOptions {
   bool value = true;
   bool metadata = true;  ///< revisions, version and lease
   bool hex_ids = false;  ///< see JsonWriter
+  bool decode = false;   ///< add the member "decoded" for objects of Kubernetes
 };
 
 /// Returns one JSON object without a newline, as read by kvctl import: {"key":…,"value":…}, or "key_b64" and
@@ -44,7 +46,7 @@ std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_option
 Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::WatchResponse& response);
 /// Returns one JSON object without a newline: {"type":"PUT",…} with the members of kv_json, and with the
 /// previous key-value pair as "prev".
-std::string event_json(const mvccpb::Event& event, bool hex_ids);
+std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode = false);
 std::string_view event_type(const mvccpb::Event& event);
 
 /// The failure for an output format that a command does not support.

@@ -1,5 +1,6 @@
 // The output formats jsonl and raw, which print only the key-value pairs of a response.
 #include "tools/common/json_writer.h"
+#include "tools/common/kubernetes.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
@@ -12,6 +13,7 @@ void write_number(JsonWriter& json, std::string_view name, std::int64_t value) {
 void write_kv(JsonWriter& json, const mvccpb::KeyValue& kv, const KvJsonOptions& json_options) {
   json.member("key", kv.key());
   if (json_options.value) json.member("value", kv.value());
+  if (json_options.value && json_options.decode) write_decoded(json, kv.value());
   if (!json_options.metadata) return;
   write_number(json, "create_revision", kv.create_revision());
   write_number(json, "mod_revision", kv.mod_revision());
@@ -21,7 +23,7 @@ void write_kv(JsonWriter& json, const mvccpb::KeyValue& kv, const KvJsonOptions&
 
 void print_kv(std::ostream& out, const Style& style, const mvccpb::KeyValue& kv) {
   if (style.format == Format::kJsonl) {
-    out << kv_json(kv, {.value = !style.keys_only, .hex_ids = style.hex}) << '\n';
+    out << kv_json(kv, {.value = !style.keys_only, .hex_ids = style.hex, .decode = style.decode}) << '\n';
   } else {
     out << (style.keys_only ? kv.key() : kv.value());
   }
@@ -37,13 +39,13 @@ std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_option
   return json.take();
 }
 
-std::string event_json(const mvccpb::Event& event, bool hex_ids) {
+std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode) {
   JsonWriter json(JsonEscapes::kPlain, hex_ids);
   json.begin_object().key("type").string(event_type(event));
-  write_kv(json, event.kv(), {.value = event.type() == mvccpb::Event::PUT});
+  write_kv(json, event.kv(), {.value = event.type() == mvccpb::Event::PUT, .decode = decode});
   if (event.has_prev_kv()) {
     json.key("prev").begin_object();
-    write_kv(json, event.prev_kv(), {});
+    write_kv(json, event.prev_kv(), {.decode = decode});
     json.end_object();
   }
   json.end_object();
@@ -84,7 +86,7 @@ void show(std::ostream& out, const Style& style, const etcdserverpb::WatchRespon
     return;
   }
   if (response.events().empty()) out << "{\"progress\":" << response.header().revision() << "}\n";
-  for (const auto& event : response.events()) out << event_json(event, style.hex) << '\n';
+  for (const auto& event : response.events()) out << event_json(event, style.hex, style.decode) << '\n';
 }
 
 }  // namespace lines

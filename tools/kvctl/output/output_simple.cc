@@ -1,5 +1,6 @@
 // The output format simple, which is that of etcdctl.
 #include "tools/common/escape.h"
+#include "tools/common/kubernetes.h"
 #include "tools/common/terminal.h"
 #include "tools/kvctl/output/output.h"
 
@@ -36,7 +37,8 @@ void print_response(std::ostream& out, const Style& style, const etcdserverpb::R
 void print_kv(std::ostream& out, const Style& style, const mvccpb::KeyValue& kv) {
   if (!style.values_only) print_bytes(out, style, kv.key(), name_for);
   if (!style.keys_only) {
-    print_bytes(out, style, kv.value(), value_for);
+    const auto decoded = style.decode && !style.hex ? kubernetes_yaml(kv.value()) : std::nullopt;
+    print_bytes(out, style, decoded ? *decoded : kv.value(), value_for);
   } else if (!style.nul_terminated) {
     out << '\n';  // etcdctl prints an empty line instead of the value
   }

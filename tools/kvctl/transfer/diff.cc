@@ -91,7 +91,9 @@ Outcome<ExitCode> run_diff(Context& context) {
   }
   Client other(second_settings);
   TRY_ASSIGN(const auto second, side_of(context, other, plan.second_prefix, "to-rev", "to-at"));
-  const KeyDiffOptions options{.format = context.settings.format, .values = context.options.is_on("values")};
+  const KeyDiffOptions options{.format = context.settings.format,
+                               .values = context.options.is_on("values"),
+                               .decode = context.settings.decode};
   TRY_ASSIGN(const bool differs, print_key_diff(context.io.out, options, *first, *second));
   return differs ? kExitNo : kExitOk;
 }

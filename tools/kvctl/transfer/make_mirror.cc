@@ -47,7 +47,8 @@ constexpr std::array kMirrorOptions = {
                .placeholder = "FILE",
                .help = "private key of --dest-cert"},
     OptionSpec{.name = "dest-insecure-transport",
-               .help = "accepted for compatibility with etcdctl; has no effect"},
+               .help = "if false, use TLS for a destination without a scheme",
+               .default_value = "true"},
     OptionSpec{.name = "dest-user",
                .kind = ValueKind::kText,
                .placeholder = "NAME[:PASSWORD]",
@@ -65,6 +66,8 @@ Outcome<Settings> destination_settings(const Context& context) {
   const ParsedOptions& options = context.options;
   Settings settings = context.settings;
   TRY_ASSIGN(settings.endpoints, parse_endpoints(options.arguments()[0], "--endpoints"));
+  if (!options.is_on("dest-insecure-transport")) use_tls_by_default(settings.endpoints);
+  settings.token.clear();  // it is for the source
   settings.tls = {.trusted_ca_file = options.text("dest-cacert"),
                   .cert_file = options.text("dest-cert"),
                   .key_file = options.text("dest-key"),

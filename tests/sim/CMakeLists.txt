@@ -1,6 +1,6 @@
 # The cluster simulator (README.md). Each folder adds its sources to this library.
 add_library(sim_lib STATIC)
-target_link_libraries(sim_lib PUBLIC kvd_flags raft_founding raft_node kv_machine kv_server test_support
+target_link_libraries(sim_lib PUBLIC kvd_flags kv_member test_support
   PRIVATE kvd_warnings INTERFACE single_thread)
 add_subdirectory(check)
 add_subdirectory(cluster)

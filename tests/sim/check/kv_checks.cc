@@ -120,6 +120,10 @@ void KvChecks::apply_to_models(raft::NodeId node, const raft::Entry& entry, cons
     if (has_effect && !commands_.emplace(outcome->sequence, command).second) {
       fail(node, "command " + std::to_string(outcome->sequence) + " is in the log twice");
     }
+    const auto abandoned = abandoned_.find(outcome->sequence);
+    if (abandoned != abandoned_.end() && kv::decode_command(entry.bytes())->term > abandoned->second)
+      fail(node,
+           "command " + std::to_string(outcome->sequence) + " was proposed again after its client had gone");
   }
   record.revision = model_.revision();
   entries_.push_back(record);
@@ -152,6 +156,11 @@ void KvChecks::check_read(raft::NodeId node, const std::string& key, const std::
   if (expected == result) return;
   fail(node, "a read at revision " + std::to_string(revision) + " gave " + text(result) +
                  ", but the model has " + text(expected));
+}
+
+void KvChecks::record_abandonment(std::uint64_t operation, raft::Term term) {
+  if (const auto sequence = sequences_.find(operation); sequence != sequences_.end())
+    abandoned_[sequence->second] = term;
 }
 
 const AppliedCommand* KvChecks::find_command(std::uint64_t operation) const {

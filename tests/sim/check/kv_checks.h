@@ -47,6 +47,9 @@ class KvChecks {
 
   /// A member has proposed a client operation as the command with this sequence number.
   void record_proposal(std::uint64_t operation, std::uint64_t sequence) { sequences_[operation] = sequence; }
+  /// The client of an operation has gone while its member was in `term`. It must not be proposed for a later
+  /// one.
+  void record_abandonment(std::uint64_t operation, raft::Term term);
   /// The command of a client operation, or null if no member has applied it yet.
   [[nodiscard]] const AppliedCommand* find_command(std::uint64_t operation) const;
   [[nodiscard]] LeaseChecks& leases() { return leases_; }
@@ -78,6 +81,7 @@ class KvChecks {
   std::vector<AppliedEntry> entries_;                 // by log index
   std::map<std::uint64_t, AppliedCommand> commands_;  // by sequence number
   std::map<std::uint64_t, std::uint64_t> sequences_;  // by client operation
+  std::map<std::uint64_t, raft::Term> abandoned_;     // by sequence number
   std::map<raft::Index, std::uint64_t> hashes_;       // state hashes of the members, by log index
 };
 

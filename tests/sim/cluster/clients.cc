@@ -106,9 +106,17 @@ std::uint64_t Clients::begin_write(Node& node, const kv::Operation& operation, M
   const std::uint64_t number = begun.number;
   context_.trace.note(context_.queue.now(), "write", node.self().value(), number, client,
                       [&] { return "#" + std::to_string(number) + " " + kv::describe(operation); });
+  kv::WriteOptions options = node.as_root();
+  // The member only learns of half of the clients that they have given up.
+  if (number % 2 == 0) {
+    options.is_abandoned = [this, number] { return !waiting_.contains(number); };
+    context_.queue.after(timeout, [this, &node, number] {
+      if (waiting_.contains(number)) context_.kv.record_abandonment(number, node.status().term);
+    });
+  }
   await_response(number, {client, node.self(), {}}, timeout);
   node.write(
-      operation, node.as_root(), [this, number](const WriteResult& result) { finish_write(number, result); },
+      operation, options, [this, number](const WriteResult& result) { finish_write(number, result); },
       number);
   return number;
 }

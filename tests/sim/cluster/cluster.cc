@@ -71,17 +71,18 @@ void Cluster::deliver(raft::NodeId from, raft::NodeId to, std::vector<raft::Mess
   target->receive(from, std::move(messages));
 }
 
-void Cluster::start_member(raft::NodeId id, std::vector<raft::NodeId> founders) {
+void Cluster::start_member(raft::NodeId id, std::vector<kv::MemberInfo> founders,
+                           std::shared_ptr<raft::testing::FaultEnv> disk) {
   const SimContext context{options_, queue_, network_, trace_, coverage_, verdict_, raft_, kv_};
-  auto made = std::make_unique<Node>(id, first_starts_.cluster_id(), std::move(founders), context,
-                                     [this, id] { on_node_stopped(id); });
+  auto made = std::make_unique<Node>(id, first_starts_.cluster_id(), std::move(founders), std::move(disk),
+                                     context, [this, id] { on_node_stopped(id); });
   Node& added = *made;
   nodes_.emplace(id, std::move(made));
   added.start();
 }
 
 Node& Cluster::join(raft::NodeId id) {
-  start_member(id, {});
+  start_member(id, {}, std::make_shared<raft::testing::FaultEnv>());
   return *nodes_.at(id);
 }
 

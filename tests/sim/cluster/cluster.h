@@ -44,7 +44,8 @@ class Cluster {
   /// The leader with the highest term, or null if there is none.
   [[nodiscard]] Node* leader();
   /// Starts a member that was not started before. `founders` are the initial members if it is one of them.
-  void start_member(raft::NodeId id, std::vector<raft::NodeId> founders);
+  void start_member(raft::NodeId id, std::vector<kv::MemberInfo> founders,
+                    std::shared_ptr<raft::testing::FaultEnv> disk);
   /// Starts a new, empty member with a new id. It is not one of the initial members.
   Node& join();
   /// An id that was never used before.

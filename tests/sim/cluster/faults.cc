@@ -41,12 +41,16 @@ void Faults::stop() {
   stopped_ = true;
   NetworkOptions calm = cluster_.options().network;
   calm.loss_permille = calm.duplicate_permille = calm.replay_permille = 0;
+  calm.bytes_per_second = 0;
   calm.delay_typical = std::min(calm.delay_typical, cluster_.options().tick);
   cluster_.network().set_options(calm);
   cluster_.network().heal_all();
   for (Node* node : cluster_.nodes()) {
     node->set_clock_rate(1000);
     node->stall_disk(0);
+    node->stall_state(0);
+    node->slow_down_log(0);
+    node->slow_down_state(0);
   }
 }
 
@@ -180,7 +184,7 @@ void Faults::clock_rate() {
   Node* victim = choose_victim();
   if (victim == nullptr) return;
   cluster_.coverage().hit(CoverageEvent::kClockRate);
-  const bool leases = cluster_.options().replica.core.lease_reads;
+  const bool leases = cluster_.options().replica.core.lease_reads || cluster_.options().mixed_settings;
   const std::uint64_t rate = leases ? random_.between(970, 1030) : random_.between(500, 2000);
   note("clock rate", victim);
   victim->set_clock_rate(static_cast<std::uint32_t>(rate));
@@ -189,9 +193,19 @@ void Faults::clock_rate() {
 void Faults::disk_stall() {
   Node* victim = choose_victim();
   if (victim == nullptr) return;
-  note("disk stall", victim);
-  cluster_.coverage().hit(CoverageEvent::kDiskStall);
-  victim->stall_disk(cluster_.now() + random_.between(kSecond / 10, kStallMax));
+  const Micros duration = random_.between(kSecond / 10, kStallMax);
+  const bool of_log = random_.percent(60);
+  if (random_.percent(70)) {
+    note(of_log ? "the log hangs" : "the state hangs", victim);
+    cluster_.coverage().hit(of_log ? CoverageEvent::kDiskStall : CoverageEvent::kStateStall);
+    return of_log ? victim->stall_disk(cluster_.now() + duration)
+                  : victim->stall_state(cluster_.now() + duration);
+  }
+  note(of_log ? "the log is slow" : "the state is slow", victim);
+  cluster_.coverage().hit(CoverageEvent::kSlowDisk);
+  const auto slow_down = of_log ? &Node::slow_down_log : &Node::slow_down_state;
+  (victim->*slow_down)(random_.between(kSecond / 20, kSecond));
+  cluster_.queue().after(2 * duration, [victim, slow_down] { (victim->*slow_down)(0); });
 }
 
 /// Copies the disk of a member, and restores the copy after a while.
@@ -242,7 +256,14 @@ void Faults::fetch_state() {
 
 void Faults::empty_disk() {
   const Node* victim = choose_victim();
-  if (victim != nullptr && cluster_.first_starts().empty_disk(victim->self())) note("empty a disk", victim);
+  if (victim == nullptr) return;
+  FirstStarts& servers = cluster_.first_starts();
+  if (random_.percent(40)) {
+    if (servers.empty_disk(victim->self())) note("empty a disk", victim);
+    return;
+  }
+  const std::uint64_t parts = random_.between(1, (1U << FirstStarts::kDirectoryParts) - 1);
+  if (servers.remove_parts(victim->self(), parts)) note("remove parts of a data directory", victim);
 }
 
 void Faults::interrupt_first_start() {

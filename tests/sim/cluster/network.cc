@@ -1,9 +1,10 @@
 #include "tests/sim/cluster/network.h"
 
 #include <algorithm>
-#include <memory>
+#include <utility>
 
 #include "libraft/net/codec.h"
+#include "libraft/net/message_kind.h"
 
 namespace sim {
 namespace {
@@ -46,45 +47,69 @@ void Network::heal(raft::NodeId a, raft::NodeId b) {
 
 void Network::lose_connections(raft::NodeId id) {
   listening_.erase(id);
-  for (auto& [link, connection] : snapshot_connections_) {
-    if (link.first == id || link.second == id) connection = {.number = connection.number + 1};
+  for (auto& [link, connections] : connections_) {
+    if (link.first != id && link.second != id) continue;
+    for (auto& [kind, connection] : connections) {
+      ++connection.number;
+      if (std::exchange(connection.free_at, 0) > queue_.now()) connection.last_arrival = 0;
+    }
   }
-}
-
-/// Sends the chunks of snapshots on their own connection, and removes them from `messages`.
-void Network::send_chunks(const Link& link, std::vector<raft::Message>& messages) {
-  SnapshotConnection& connection = snapshot_connections_[link];
-  std::erase_if(messages, [&](const raft::Message& message) {
-    if (!std::holds_alternative<raft::SnapshotChunk>(message)) return false;
-    if (is_cut(link.first, link.second)) return true;
-    const Micros duration = raft::encoded_size(message) * kSecond / options_.snapshot_bytes_per_second;
-    connection.free_at = std::max(connection.free_at, queue_.now()) + duration;
-    queue_.after(connection.free_at - queue_.now(), [this, link, message, number = connection.number] {
-      const bool lost = is_cut(link.first, link.second) || snapshot_connections_[link].number != number;
-      if (!lost) deliver_(link.first, link.second, {message});
-    });
-    return true;
-  });
 }
 
 void Network::send(raft::NodeId from, raft::NodeId to, std::vector<raft::Message> messages) {
   messages_sent_ += messages.size();
-  if (options_.snapshot_bytes_per_second > 0) send_chunks({from, to}, messages);
-  if (messages.empty()) return;
-  Packet packet{{from, to}, std::move(messages)};
+  while (!messages.empty()) {
+    const raft::ConnectionKind kind = raft::connection_kind(messages.front());
+    const auto is_of_kind = [kind](const raft::Message& one) { return raft::connection_kind(one) == kind; };
+    if (std::ranges::all_of(messages, is_of_kind)) return send_on(kind, {{from, to}, std::move(messages)});
+    Packet packet{{from, to}, {}};
+    std::vector<raft::Message> others;
+    for (raft::Message& message : messages)
+      (is_of_kind(message) ? packet.messages : others).push_back(std::move(message));
+    messages = std::move(others);
+    send_on(kind, std::move(packet));
+  }
+}
+
+void Network::send_on(raft::ConnectionKind kind, Packet packet) {
+  const Link link = packet.link;
+  Connection& connection = connections_[link][kind];
+  if (kind == raft::ConnectionKind::kSnapshots && options_.snapshot_bytes_per_second > 0) {
+    if (!is_cut(link.first, link.second)) send_slowly(connection, packet, options_.snapshot_bytes_per_second);
+    return;
+  }
   if (options_.replay_permille > 0) keep_sample(packet);
   keep_acknowledgements(packet);
-  if (is_cut(from, to)) return;
+  if (is_cut(link.first, link.second)) return;
   if (random_.permille(options_.loss_permille)) {
     coverage_.hit(CoverageEvent::kMessageLost);
     return;
   }
   if (random_.permille(options_.duplicate_permille)) {
     coverage_.hit(CoverageEvent::kMessageDuplicated);
-    deliver_after(without_proposals(packet), draw_delay(packet.link) + random_.below(kSecond));
+    deliver_after(without_proposals(packet), draw_delay(link, connection) + random_.below(kSecond));
   }
-  const Micros delay = draw_delay(packet.link);
+  if (options_.bytes_per_second > 0) return send_slowly(connection, packet, options_.bytes_per_second);
+  const Micros delay = draw_delay(link, connection);
   deliver_after(std::move(packet), delay);
+}
+
+/// Each message waits until the earlier ones of the connection have been sent.
+void Network::send_slowly(Connection& connection, const Packet& packet, std::uint64_t bytes_per_second) {
+  const Micros now = queue_.now();
+  for (const raft::Message& message : packet.messages) {
+    connection.free_at = std::max(connection.free_at, now);
+    if ((connection.free_at - now) * bytes_per_second / kSecond > options_.queue_bytes_max) {
+      coverage_.hit(CoverageEvent::kSendQueueFull);
+      continue;
+    }
+    connection.free_at += raft::encoded_size(message) * kSecond / bytes_per_second;
+    queue_.after(draw_delay(packet.link, connection, connection.free_at - now),
+                 [this, link = packet.link, message, &connection, number = connection.number] {
+                   if (!is_cut(link.first, link.second) && connection.number == number)
+                     deliver_(link.first, link.second, {message});
+                 });
+  }
 }
 
 void Network::call(raft::NodeId from, raft::NodeId to, std::function<void()> arrived) {
@@ -133,24 +158,26 @@ bool Network::deliver_stale_reply(raft::NodeId to) {
   return true;
 }
 
-Micros Network::draw_delay(const Link& link) {
-  const Micros delay = options_.delay_min + random_.long_tailed(options_.delay_typical);
-  Micros& last = last_arrival_[link];
-  last = std::max(last, queue_.now() + delay);
-  return options_.in_order ? last - queue_.now() : delay;
+/// The time until a message arrives that is sent after `waiting`.
+Micros Network::draw_delay(const Link& link, Connection& connection, Micros waiting) {
+  const Micros delay = waiting + distances_[link.first] + distances_[link.second] + options_.delay_min +
+                       random_.long_tailed(options_.delay_typical);
+  connection.last_arrival = std::max(connection.last_arrival, queue_.now() + delay);
+  return options_.in_order ? connection.last_arrival - queue_.now() : delay;
 }
 
 Micros Network::until_all_arrived(raft::NodeId from, raft::NodeId to) const {
-  const auto last = last_arrival_.find({from, to});
-  return last == last_arrival_.end() ? 0 : std::max(last->second, queue_.now()) - queue_.now();
+  Micros last = queue_.now();
+  if (const auto found = connections_.find({from, to}); found != connections_.end()) {
+    for (const auto& [kind, connection] : found->second) last = std::max(last, connection.last_arrival);
+  }
+  return last - queue_.now();
 }
 
 void Network::deliver_after(Packet packet, Micros delay) {
-  auto shared =
-      std::make_shared<Packet>(std::move(packet));  // shared, because std::function must be copyable
-  queue_.after(delay, [this, shared] {
-    if (is_cut(shared->link.first, shared->link.second)) return;
-    deliver_(shared->link.first, shared->link.second, std::move(shared->messages));
+  queue_.after(delay, [this, sent = std::move(packet)]() mutable {
+    if (is_cut(sent.link.first, sent.link.second)) return;
+    deliver_(sent.link.first, sent.link.second, std::move(sent.messages));
   });
 }
 

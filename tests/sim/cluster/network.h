@@ -1,4 +1,5 @@
 // The network between the members. It delays, loses, duplicates and repeats messages, and can be partitioned.
+// Each message takes the connection that libraft/net would use for it.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "libraft/core/message.h"
+#include "libraft/net/handshake.h"
 #include "tests/sim/cluster/event_queue.h"
 #include "tests/sim/cluster/random.h"
 #include "tests/sim/run/coverage.h"
@@ -40,7 +42,7 @@ class Network {
   bool deliver_stale_reply(raft::NodeId to);
   /// The member has started, and accepts connections.
   void listen(raft::NodeId id) { listening_.insert(id); }
-  /// The member has stopped: drops everything that is on its way on its connections for snapshots.
+  /// The member has stopped: drops everything that is on its way on its connections with a limited speed.
   void lose_connections(raft::NodeId id);
   /// The time until everything that `from` has sent to `to` has arrived.
   [[nodiscard]] Micros until_all_arrived(raft::NodeId from, raft::NodeId to) const;
@@ -49,6 +51,8 @@ class Network {
     return listening_.contains(to) && !is_cut(from, to) && !is_cut(to, from);
   }
 
+  /// Messages from and to this member take so much longer.
+  void set_distance(raft::NodeId id, Micros delay) { distances_[id] = delay; }
   /// Takes effect for messages that are sent from now on.
   void set_options(const NetworkOptions& options) { options_ = options; }
   [[nodiscard]] const NetworkOptions& options() const { return options_; }
@@ -68,11 +72,18 @@ class Network {
     std::vector<std::pair<raft::NodeId, raft::AppendReply>> earlier;
   };
 
+  struct Connection {
+    std::uint64_t number = 0;  // changes when the connection is lost
+    Micros free_at = 0;        // when everything that waits has been sent
+    Micros last_arrival = 0;
+  };
+
   static Packet without_proposals(Packet packet);
-  void send_chunks(const Link& link, std::vector<raft::Message>& messages);
+  void send_on(raft::ConnectionKind kind, Packet packet);
+  void send_slowly(Connection& connection, const Packet& packet, std::uint64_t bytes_per_second);
   void keep_acknowledgements(const Packet& packet);
   void deliver_after(Packet packet, Micros delay);
-  Micros draw_delay(const Link& link);
+  Micros draw_delay(const Link& link, Connection& connection, Micros waiting = 0);
   void keep_sample(const Packet& packet);
 
   NetworkOptions options_;
@@ -82,12 +93,8 @@ class Network {
   const Deliver deliver_;
   std::set<raft::NodeId> listening_;
   std::set<Link> cut_;
-  std::map<Link, Micros> last_arrival_;
-  struct SnapshotConnection {
-    std::uint64_t number = 0;  // changes when the connection is lost
-    Micros free_at = 0;        // when everything that was sent before has arrived
-  };
-  std::map<Link, SnapshotConnection> snapshot_connections_;
+  std::map<raft::NodeId, Micros> distances_;
+  std::map<Link, std::map<raft::ConnectionKind, Connection>> connections_;
   std::deque<Packet> samples_;  // some of the sent messages, to be delivered again; at most kSamplesMax
   Random stale_reply_random_;
   std::map<raft::NodeId, Acknowledgements>

@@ -17,23 +17,13 @@ namespace {
 
 constexpr std::uint64_t kNodeRandomStream = 100;
 constexpr std::uint64_t kNodeWatchRandomStream = 10000;
-constexpr const char* kLogPath = "/wal";
-constexpr const char* kStatePath = "/snap";
+constexpr std::uint64_t kNodeSettingsRandomStream = 20000;
 constexpr std::size_t kValueCacheBytes = 4096;
 constexpr std::uint64_t kPriorities = 3;
 constexpr Micros kClockDifference = 300 * kMillisecond;
 
 std::chrono::milliseconds milliseconds_of(Micros time) {
   return std::chrono::milliseconds(time / kMillisecond);
-}
-
-std::vector<kv::MemberInfo> initial_members(const std::vector<raft::NodeId>& ids) {
-  std::vector<kv::MemberInfo> members;
-  for (const raft::NodeId id : ids) {
-    members.push_back(
-        {.id = id, .name = name_of(id), .peer_urls = peer_urls_of(id), .client_urls = {}, .learner = false});
-  }
-  return members;
 }
 
 }  // namespace
@@ -43,11 +33,12 @@ std::string name_of(raft::NodeId id) {
 }
 
 std::vector<std::string> peer_urls_of(raft::NodeId id) {
-  return {"http://" + name_of(id)};
+  return {"http://" + name_of(id) + ":2380"};
 }
 
-Node::Node(raft::NodeId self, std::uint64_t cluster_id, std::vector<raft::NodeId> founders,
-           const SimContext& context, std::function<void()> on_stopped)
+Node::Node(raft::NodeId self, std::uint64_t cluster_id, std::vector<kv::MemberInfo> founders,
+           std::shared_ptr<raft::testing::FaultEnv> disk, const SimContext& context,
+           std::function<void()> on_stopped)
     : self_(self),
       cluster_id_(cluster_id),
       founders_(std::move(founders)),
@@ -55,28 +46,36 @@ Node::Node(raft::NodeId self, std::uint64_t cluster_id, std::vector<raft::NodeId
       on_stopped_(std::move(on_stopped)),
       random_(context.options.seed, kNodeRandomStream + self.value()),
       watch_random_(context.options.seed, kNodeWatchRandomStream + self.value()),
-      clock_(context.queue, self.value() % 10 * kClockDifference) {}
+      clock_(context.queue, self.value() % 10 * kClockDifference),
+      disk_(std::move(disk)) {}
 
 Node::~Node() {
   shut_down();
 }
 
+/// Opens the data directory in the same order as libkv/member/member.cc.
 raft::Result<void> Node::open() {
+  const kv::Identity identity{.cluster = cluster_id_, .member = self_.value()};
+  if (directory_.state() == kv::DataDirectory::State::kEmpty) RETURN_IF_ERROR(directory_.begin_first_start());
+  RETURN_IF_ERROR(directory_.claim(identity));
+  RETURN_IF_ERROR(directory_.check_log(identity));
   const raft::EntryId first =
       founders_.empty() ? raft::EntryId{} : raft::EntryId{raft::Index(1), raft::Term(1)};
-  env_ = std::make_unique<raft::FailStopEnv>(&disk_);
+  env_ = std::make_unique<raft::FailStopEnv>(disk_.get());
   ASSIGN_OR_RETURN(
       auto log,
       raft::open_log_store({.env = env_.get(),
-                            .path = kLogPath,
+                            .path = directory_.log(),
                             .first_base = first,
                             .file_bytes = context_.options.wal_file_bytes,
                             .may_store_commit = [this] { return context_.options.log_stores_commit; }}));
   log_ = std::make_unique<CheckedLog>(std::move(log), self_, context_.raft, context_.coverage);
-  disk_.run_background();
+  disk_->run_background();
+  RETURN_IF_ERROR(directory_.end_first_start());
+  RETURN_IF_ERROR(directory_.record_log(identity));
   kv::KvStateMachineOptions state{.env = env_.get(),
-                                  .path = kStatePath,
-                                  .members = initial_members(founders_),
+                                  .path = directory_.states(),
+                                  .members = founders_,
                                   .value_cache_bytes = kValueCacheBytes,
                                   .cluster_id = cluster_id_,
                                   .log_base = log_->initial_state().base.index,
@@ -84,7 +83,7 @@ raft::Result<void> Node::open() {
                                   .sessions = context_.options.sessions};
   state.observer.receiving = [this](std::uint64_t bytes) { receiving_ = bytes > 0; };
   ASSIGN_OR_RETURN(machine_, kv::KvStateMachine::open(state));
-  disk_.run_background();
+  disk_->run_background();
   kv::ReplicaServerEvents events;
   events.failed = [this](const raft::Error& error) { failure_ = error; };
   events.peers_changed = [this](const std::vector<kv::MemberInfo>& peers) {
@@ -112,6 +111,12 @@ kv::ReplicaServerOptions Node::draw_options() {
   options.replica.tick = milliseconds_of(all.tick);
   if (all.priorities)
     options.replica.core.election_priority = static_cast<std::uint8_t>(self_.value() % kPriorities);
+  if (all.mixed_settings) {
+    Random own(all.seed, kNodeSettingsRandomStream + self_.value());
+    options.replica.core.lease_reads = own.percent(50);
+    options.replica.core.election_ticks +=
+        static_cast<std::uint32_t>(own.below(all.replica.core.election_ticks));
+  }
   options.request_timeout = milliseconds_of(all.request_timeout());
   options.leases.checkpoint_interval = std::chrono::seconds(all.load.lease_checkpoints / kSecond);
   options.watch_progress_interval = std::chrono::milliseconds(watch_random_.between(100, 5000));
@@ -139,7 +144,21 @@ void Node::start() {
   clock_.activate();
   paused_until_ = 0;
   if (const auto opened = open(); !opened) failure_ = opened.error();
-  if (!survives()) return;
+  if (survives()) begin_running();
+}
+
+bool Node::start_unless_refused() {
+  clock_.activate();
+  paused_until_ = 0;
+  if (!open()) {
+    crash(false);
+    return false;
+  }
+  begin_running();
+  return true;
+}
+
+void Node::begin_running() {
   context_.raft.check_opened_log(self_, log_->initial_state());
   context_.kv.check_state(self_, machine_->applied(), machine_->view());
   check_state_hashes();
@@ -154,7 +173,7 @@ void Node::start() {
 
 void Node::shut_down() {
   clock_.activate();
-  disk_.cut_power(0);
+  disk_->cut_power(0);
   if (running()) context_.coverage.hit(CoverageEvent::kWriteRepeated, server_->status().proposals_repeated);
   ++incarnation_;  // the clients get no responses
   streams_.clear();
@@ -162,7 +181,7 @@ void Node::shut_down() {
   driver_.reset();
   machine_.reset();
   log_.reset();
-  disk_.run_background();
+  disk_->run_background();
   env_.reset();
   failure_.reset();
   known_peers_.reset();
@@ -173,26 +192,27 @@ void Node::shut_down() {
 void Node::stop(const char* how, std::uint64_t kind) {
   if (receiving_ && running()) context_.coverage.hit(CoverageEvent::kSnapshotInterrupted);
   context_.coverage.hit(CoverageEvent::kCrash);
-  context_.trace.note(context_.queue.now(), "crash", self_.value(), kind, disk_.steps(), [&] { return how; });
+  context_.trace.note(context_.queue.now(), "crash", self_.value(), kind, disk_->steps(),
+                      [&] { return how; });
   shut_down();
 }
 
 void Node::crash_without_end_of_state() {
   stop("power, without the end of the state", 2);
-  disk_.power_on(raft::testing::Loss::kEverything, random_.generator());
+  disk_->power_on(raft::testing::Loss::kEverything, random_.generator());
   on_stopped_();
 }
 
 Node::DiskCopy Node::copy_disk() const {
-  return {.files = disk_.image(),
+  return {.files = disk_->image(),
           .hard_state = context_.raft.durable_hard_state(self_),
           .configuration = core().shared().configurations.newest().index};
 }
 
 void Node::crash_and_restore(const DiskCopy& copy) {
   stop("and forgets what it has written", 3);
-  disk_.restart_process();
-  disk_.restore(copy.files);
+  disk_->restart_process();
+  disk_->restore(copy.files);
   context_.raft.replace_disk(self_);
   on_stopped_();
 }
@@ -208,15 +228,15 @@ void Node::take_state_of(const Node& other) {
     pieces.push_back(std::move(*bytes));
   } while (!pieces.back().empty());
   const raft::EntryId last = (*source)->info().last;
-  raft::FailStopEnv env(&disk_);
+  raft::FailStopEnv env(disk_.get());
   {
     kv::StateSink sink(
-        {.env = &env, .path = kv::state_path(kStatePath, last.index), .cluster_id = cluster_id_});
+        {.env = &env, .path = kv::state_path(directory_.states(), last.index), .cluster_id = cluster_id_});
     for (const std::string& bytes : pieces) RAFT_CHECK(sink.write(bytes));
     RAFT_CHECK(sink.finish());
     sink.take().reset();
   }
-  CheckedLog log(*raft::open_log_store({.env = &env, .path = kLogPath}), self_, context_.raft,
+  CheckedLog log(*raft::open_log_store({.env = &env, .path = directory_.log()}), self_, context_.raft,
                  context_.coverage);
   RAFT_CHECK(log.truncate_prefix(last));
 }
@@ -224,50 +244,28 @@ void Node::take_state_of(const Node& other) {
 void Node::crash(bool power_loss) {
   stop(power_loss ? "power" : "process", power_loss ? 1 : 0);
   if (power_loss) {
-    if (disk_.power_on(random_.generator())) context_.coverage.hit(CoverageEvent::kUnsyncedBytesLost);
+    if (disk_->power_on(random_.generator())) context_.coverage.hit(CoverageEvent::kUnsyncedBytesLost);
   } else {
-    disk_.restart_process();
+    disk_->restart_process();
   }
   on_stopped_();
 }
 
 bool Node::survives() {
-  disk_.run_background();
-  if (disk_.power_is_off()) {
+  disk_->run_background();
+  if (disk_->power_is_off()) {
     context_.coverage.hit(CoverageEvent::kCrashInDiskCall);
     if (!running()) context_.coverage.hit(CoverageEvent::kCrashInRecovery);
     crash(true);
     return false;
   }
   if (!failure_) return true;
-  if (!disk_.fault_happened()) {
+  if (!disk_->fault_happened()) {
     context_.verdict.fail("member " + describe(self_) +
                           ": stopped, although its disk had no fault: " + failure_->text());
   }
   crash(random_.percent(70));
   return false;
-}
-
-/// Runs `what` after `delay`, or when the member's pause has ended. Does nothing if the member has stopped or
-/// restarted by then.
-void Node::schedule(Micros delay, std::function<void()> what) {
-  context_.queue.after(delay, [this, incarnation = incarnation_, act = std::move(what)] {
-    if (incarnation != incarnation_) return;
-    if (context_.queue.now() < paused_until_) {
-      schedule(paused_until_ - context_.queue.now(), act);
-    } else {
-      clock_.activate();
-      act();
-    }
-  });
-}
-
-/// Runs `what` at once, or when the member's pause has ended.
-void Node::when_awake(std::function<void()> what) {
-  if (context_.queue.now() < paused_until_)
-    return schedule(paused_until_ - context_.queue.now(), std::move(what));
-  clock_.activate();
-  what();
 }
 
 /// A process that crashes does not answer the requests that wait in it.

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "libkv/directory/data_directory.h"
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/replica_server.h"
 #include "libkv/server/server_runner.h"
@@ -44,6 +45,9 @@ using WriteResult = std::expected<kv::Outcome, kv::RequestFailure>;
 using ReadResult = std::expected<kv::ReadView, kv::RequestFailure>;
 using LeaseResult = std::expected<kv::LeaseTtl, kv::ServerError>;
 
+/// The data directory of each member on its own disk.
+inline constexpr const char* kDataDirectory = "/simulated";
+
 std::string name_of(raft::NodeId id);
 /// The peer URLs of a member that is the first one at its address.
 std::vector<std::string> peer_urls_of(raft::NodeId id);
@@ -54,13 +58,16 @@ class Node final : private kv::ServerRunner, private raft::Transport, private ra
   /// `founders` are the initial members of the cluster, including this one. Empty for a member that joins
   /// later. `on_stopped` is called when the member has stopped or crashed; it then answers no earlier
   /// request.
-  Node(raft::NodeId self, std::uint64_t cluster_id, std::vector<raft::NodeId> founders,
-       const SimContext& context, std::function<void()> on_stopped);
+  Node(raft::NodeId self, std::uint64_t cluster_id, std::vector<kv::MemberInfo> founders,
+       std::shared_ptr<raft::testing::FaultEnv> disk, const SimContext& context,
+       std::function<void()> on_stopped);
   ~Node() override;
 
   /// Opens the disk and joins the cluster. The member stays down if its disk fails or it crashes during
   /// recovery.
   void start();
+  /// The same after parts of the data directory were removed. Returns false if the member refuses to start.
+  bool start_unless_refused();
   /// Stops the member immediately. With `power_loss`, unsynced data may be lost or partly written.
   void crash(bool power_loss);
   /// Lets the power fail, and loses all unsynced data: nothing of the log, but the end of the state.
@@ -80,7 +87,7 @@ class Node final : private kv::ServerRunner, private raft::Transport, private ra
   /// other one running.
   void take_state_of(const Node& other);
   /// Lets the power fail during a disk call, after `steps` more calls.
-  void crash_in_disk_call(std::uint64_t steps) { disk_.cut_power(steps); }
+  void crash_in_disk_call(std::uint64_t steps) { disk_->cut_power(steps); }
   /// Suspends the member. Messages and requests wait until the pause is over.
   void pause(Micros duration);
   /// Sets the length of a tick, in thousandths of its normal length.
@@ -115,7 +122,7 @@ class Node final : private kv::ServerRunner, private raft::Transport, private ra
 
   [[nodiscard]] raft::NodeId self() const { return self_; }
   [[nodiscard]] bool running() const { return server_ != nullptr; }
-  [[nodiscard]] raft::testing::FaultEnv& disk() { return disk_; }
+  [[nodiscard]] raft::testing::FaultEnv& disk() { return *disk_; }
   /// The following functions require running().
   [[nodiscard]] raft::CoreStatus status() const { return driver_->replica().status(); }
   [[nodiscard]] const raft::Membership& membership() const { return driver_->replica().membership(); }
@@ -147,10 +154,25 @@ class Node final : private kv::ServerRunner, private raft::Transport, private ra
   void wake() override { schedule_step(); }
 
   raft::Result<void> open();
+  void begin_running();
   [[nodiscard]] kv::ReplicaServerOptions draw_options();
   void on_log_event(std::string_view event, const raft::LogFields& fields);
-  void schedule(Micros delay, std::function<void()> what);
-  void when_awake(std::function<void()> what);
+  /// Runs `what` after `delay`, or when the member's pause has ended. Does nothing if the member has stopped
+  /// or restarted by then.
+  template <class What>
+  void schedule(Micros delay, What what) {
+    context_.queue.after(delay, [this, incarnation = incarnation_, act = std::move(what)]() mutable {
+      if (incarnation == incarnation_) when_awake(std::move(act));
+    });
+  }
+  /// Runs `what` at once, or when the member's pause has ended.
+  template <class What>
+  void when_awake(What what) {
+    if (context_.queue.now() < paused_until_)
+      return schedule(paused_until_ - context_.queue.now(), std::move(what));
+    clock_.activate();
+    what();
+  }
   template <class Done>
   Done unless_stopped(Done done);
 
@@ -182,13 +204,14 @@ class Node final : private kv::ServerRunner, private raft::Transport, private ra
 
   const raft::NodeId self_;
   const std::uint64_t cluster_id_;
-  const std::vector<raft::NodeId> founders_;
+  const std::vector<kv::MemberInfo> founders_;
   const SimContext context_;
   const std::function<void()> on_stopped_;
   Random random_;
   Random watch_random_;
   ProcessClock clock_;
-  raft::testing::FaultEnv disk_;
+  const std::shared_ptr<raft::testing::FaultEnv> disk_;  // shared with the first start of its server
+  const kv::DataDirectory directory_{kDataDirectory, "", disk_.get()};
   DiskSpeed log_speed_;
   DiskSpeed state_speed_;
   Micros paused_until_ = 0;

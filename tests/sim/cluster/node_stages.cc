@@ -70,10 +70,17 @@ void Node::raise_command_version() {
 void Node::check_addresses() {
   if (!context_.options.log_stores_commit || !known_peers_) return;
   if (machine_->applied().index < status().commit) return;
-  for (const raft::NodeId peer : membership().peers_of(self_)) {
-    if (known_peers_->contains(peer)) continue;
-    context_.verdict.fail("member " + describe(self_) + ": does not know the address of member " +
-                          describe(peer));
+  for (const auto* peers : {&membership().voters, &membership().outgoing, &membership().learners}) {
+    for (const raft::NodeId peer : *peers) {
+      if (peer == self_ || known_peers_->contains(peer)) continue;
+      // A new cluster has the oldest commands until all its members have run. They do not store these
+      // addresses.
+      if (machine_->command_version() < kv::kRemovedUrlsVersion &&
+          raft::is_in(machine_->removed_members(), peer))
+        continue;
+      context_.verdict.fail("member " + describe(self_) + ": does not know the address of member " +
+                            describe(peer));
+    }
   }
 }
 
@@ -143,7 +150,7 @@ void Node::work_in_background() {
 }
 
 void Node::on_applied(const kv::AppliedBatch& batch) {
-  disk_.run_background();
+  disk_->run_background();
   context_.kv.check_applied(self_, batch.entries, batch.outcomes);
   check_state_hashes();
   const std::uint64_t last = batch.entries.back().index.value();
@@ -171,7 +178,7 @@ void Node::count_events(const kv::AppliedCommand& applied) {
 }
 
 void Node::on_snapshot_installed() {
-  disk_.run_background();
+  disk_->run_background();
   context_.coverage.hit(CoverageEvent::kSnapshotInstalled);
   context_.kv.check_state(self_, machine_->applied(), machine_->view());
   check_state_hashes();

@@ -34,6 +34,10 @@ std::string_view name(CoverageEvent what) {
       return "states replaced by those of other members";
     case CoverageEvent::kDiskEmptied:
       return "disks emptied";
+    case CoverageEvent::kIncompleteDirectoryRefused:
+      return "incomplete data directories refused";
+    case CoverageEvent::kIncompleteDirectoryUsed:
+      return "incomplete data directories that were sufficient";
     case CoverageEvent::kFirstStartInterrupted:
       return "first starts interrupted";
     case CoverageEvent::kOtherClusterRejected:
@@ -55,7 +59,15 @@ std::string_view name(CoverageEvent what) {
     case CoverageEvent::kClockRate:
       return "clock rate changes";
     case CoverageEvent::kDiskStall:
-      return "disk stalls";
+      return "logs that hang";
+    case CoverageEvent::kStateStall:
+      return "states that hang";
+    case CoverageEvent::kSlowDisk:
+      return "slow logs and states";
+    case CoverageEvent::kSendQueueFull:
+      return "messages dropped from a full queue";
+    case CoverageEvent::kBoundedRequest:
+      return "requests that had to succeed in time";
     case CoverageEvent::kTransfer:
       return "leadership transfers requested";
     case CoverageEvent::kClientTimeout:

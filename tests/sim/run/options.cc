@@ -1,6 +1,7 @@
 #include "tests/sim/run/options.h"
 
 #include <algorithm>
+#include <array>
 #include <sstream>
 
 #include "tests/sim/cluster/random.h"
@@ -9,6 +10,14 @@ namespace sim {
 namespace {
 
 constexpr std::uint64_t kOptionsRandomStream = 1000;
+constexpr std::uint64_t kImpairmentRandomStream = 1001;
+/// Every seed that is a multiple of this has an impairment instead of the other faults.
+constexpr std::uint64_t kImpairedEvery = 7;
+
+constexpr std::array<std::string_view, 14> kImpairmentNames = {
+    "none",     "far-members", "narrow-links", "slow-logs",   "far-member",     "slow-log", "slow-state",
+    "hung-log", "hung-state",  "silent",       "cannot-send", "cannot-receive", "paused",   "crashed"};
+static_assert(kImpairmentNames.size() == static_cast<std::size_t>(Impairment::kCrashed) + 1);
 
 std::uint32_t narrow(std::uint64_t value) {
   return static_cast<std::uint32_t>(value);
@@ -105,7 +114,37 @@ SimOptions fault_free_options(std::uint64_t seed) {
   return options;
 }
 
+std::string_view name(Impairment impairment) {
+  return kImpairmentNames.at(static_cast<std::size_t>(impairment));
+}
+
+SimOptions impaired_options(std::uint64_t seed, Impairment kind) {
+  Random random(seed, kImpairmentRandomStream);
+  SimOptions options;
+  options.seed = seed;
+  options.members = random.percent(75) ? 3 : 5;
+  options.duration = 15 * kSecond;
+  options.tick = static_cast<Micros>(options.replica.tick.count()) * kMillisecond;
+  options.replica.core.lease_reads = random.percent(25);
+  options.write_typical = kMillisecond;
+  options.network.delay_typical = 300;
+  options.load.think_time = 200 * kMillisecond;
+  options.load.lease_holders = 2;
+  options.impairment = {.kind = kind,
+                        .of_leader = random.percent(70),
+                        .delay = random.between(500, 2000) * kMillisecond,
+                        .lease_ttl = static_cast<std::int64_t>(random.between(3, 8))};
+  if (kind == Impairment::kFarMember || kind == Impairment::kFarMembers)
+    options.impairment.delay = random.between(100, 600) * kMillisecond;
+  if (kind == Impairment::kSlowLogs) options.impairment.delay = random.between(100, 900) * kMillisecond;
+  return options;
+}
+
 SimOptions options_of_seed(std::uint64_t seed) {
+  if (seed % kImpairedEvery == 0) {
+    const std::uint64_t kind = 1 + (seed / kImpairedEvery % (kImpairmentNames.size() - 1));
+    return impaired_options(seed, static_cast<Impairment>(kind));
+  }
   Random random(seed, kOptionsRandomStream);
   SimOptions options = fault_free_options(seed);
   static constexpr std::uint32_t kSizes[] = {1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7};
@@ -148,6 +187,11 @@ SimOptions options_of_seed(std::uint64_t seed) {
   if (random.percent(30)) options.faults.forgotten_writes = random.between(3, 15) * kSecond;
   if (random.percent(15)) options.faults.fetched_state = random.between(5, 20) * kSecond;
   draw_first_starts(options, random);
+  if (random.percent(25)) {
+    options.network.bytes_per_second = random.between(20, 200) * 1000;
+    options.network.queue_bytes_max = random.between(4, 200) * 1000;
+  }
+  options.mixed_settings = random.percent(30);
   if (has_old_commands && options.faults.emptied_disk == 0) options.command_version = kv::kTermVersion - 1;
   return options;
 }
@@ -162,7 +206,7 @@ std::string describe(const SimOptions& o) {
       << " inflight=" << core.inflight_messages_max << "/" << core.inflight_bytes_max
       << " cache_bytes_max=" << core.cache_bytes_max << " caught_up_entries=" << core.caught_up_entries
       << " disk_stall_ticks=" << core.disk_stall_ticks << " lease_reads=" << core.lease_reads
-      << " priorities=" << o.priorities << "\n"
+      << " priorities=" << o.priorities << " mixed_settings=" << o.mixed_settings << "\n"
       << "replica: held_ticks_max=" << o.replica.held_ticks_max
       << " read_retry_ticks=" << o.replica.read_retry_ticks
       << " applying_bytes_max=" << o.replica.applying_bytes_max
@@ -174,6 +218,8 @@ std::string describe(const SimOptions& o) {
       << "network: delay_us=" << o.network.delay_min << "+" << o.network.delay_typical
       << " loss=" << o.network.loss_permille << " duplicate=" << o.network.duplicate_permille
       << " replay=" << o.network.replay_permille << " (permille) in_order=" << o.network.in_order
+      << " bytes_per_second=" << o.network.bytes_per_second
+      << " queue_bytes_max=" << o.network.queue_bytes_max
       << " snapshot_bytes_per_second=" << o.network.snapshot_bytes_per_second << "\n"
       << "load: clients=" << o.load.clients << " keys=" << o.load.keys
       << " value_bytes=" << o.load.value_bytes << " think_us=" << o.load.think_time
@@ -193,7 +239,9 @@ std::string describe(const SimOptions& o) {
       << " forgotten_writes=" << o.faults.forgotten_writes << " fetched_state=" << o.faults.fetched_state
       << " emptied_disk=" << o.faults.emptied_disk << " first_start=" << o.faults.first_start
       << " transfer=" << o.faults.transfer << " bad_network=" << o.faults.bad_network
-      << " membership=" << o.faults.membership << " stale_replies=" << o.faults.stale_replies << "\n";
+      << " membership=" << o.faults.membership << " stale_replies=" << o.faults.stale_replies << "\n"
+      << "impairment: " << name(o.impairment.kind) << " of_leader=" << o.impairment.of_leader
+      << " delay_us=" << o.impairment.delay << " lease_ttl=" << o.impairment.lease_ttl << "\n";
   return out.str();
 }
 

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "libkv/machine/command_version.h"
 #include "libkv/session/session_limits.h"
@@ -18,10 +19,14 @@ struct NetworkOptions {
   std::uint32_t loss_permille = 0;
   std::uint32_t duplicate_permille = 0;
   std::uint32_t replay_permille = 0;
+  /// The speed of each connection; 0: no limit. Messages wait for earlier ones on the same connection, and
+  /// are dropped while more than queue_bytes_max are waiting.
+  std::uint64_t bytes_per_second = 0;
+  std::uint64_t queue_bytes_max = 32U << 20U;
   /// The speed of the connections for snapshots, on which no message is lost, except by a cut or by the
-  /// restart of a member. 0: snapshots are sent with the other messages, at once.
+  /// restart of a member. 0: they are like the other connections.
   std::uint64_t snapshot_bytes_per_second = 0;
-  bool in_order = true;  ///< messages from one member to another arrive in the order in which they were sent
+  bool in_order = true;  ///< the messages of a connection arrive in the order in which they were sent
 };
 
 struct LoadOptions {
@@ -51,16 +56,44 @@ struct FaultOptions {
   Micros partition = 0;
   Micros pause = 0;
   Micros clock_rate = 0;
-  Micros disk_stall = 0;
+  Micros disk_stall = 0;        ///< the disk of a log or of a state hangs, or is slow for a while
   Micros forgotten_writes = 0;  ///< a disk forgets writes that it had reported as synced
   Micros fetched_state = 0;     ///< a member replaces its state by that of another one
-  Micros emptied_disk = 0;      ///< a disk is emptied, and its server joins again as a new member
+  Micros emptied_disk = 0;      ///< a data directory is lost, or parts of it
   Micros first_start = 0;       ///< a server is interrupted before it belongs to a cluster
   Micros transfer = 0;
   Micros bad_network = 0;  ///< the network gets worse for some seconds
   Micros stale_replies =
       0;  ///< a leader is disconnected, and receives only replies from an earlier term of its own
   Micros membership = 0;
+};
+
+/// kFarMembers, kNarrowLinks and kSlowLogs affect all members alike, the others only one.
+enum class Impairment : std::uint8_t {
+  kNone,
+  kFarMembers,   ///< round trips take ImpairmentOptions::delay
+  kNarrowLinks,  ///< clients write values that occupy a connection for that time
+  kSlowLogs,     ///< each write takes that time
+  kFarMember,
+  kSlowLog,
+  kSlowState,
+  kHungLog,
+  kHungState,
+  kSilent,
+  kCannotSend,
+  kCannotReceive,
+  kPaused,
+  kCrashed,
+};
+
+std::string_view name(Impairment impairment);
+
+/// The only fault of a simulation that checks availability (availability.h).
+struct ImpairmentOptions {
+  Impairment kind = Impairment::kNone;
+  bool of_leader = false;
+  Micros delay = 0;
+  std::int64_t lease_ttl = 5;  ///< of the clients of healthy members, in seconds
 };
 
 struct SimOptions {
@@ -75,6 +108,9 @@ struct SimOptions {
   /// The newest one that the members support. Before version 4, lost writes are not proposed again.
   std::uint32_t command_version = kv::kSupportedVersion;
   bool priorities = false;  ///< members have different election priorities (their id modulo 3)
+  /// Each member has its own setting for lease reads, and its own election timeout, of up to twice that
+  /// above.
+  bool mixed_settings = false;
   kv::SessionLimits sessions;
   std::size_t wal_file_bytes = 64U << 10U;
   bool log_stores_commit = true;  ///< false: as before an upgrade of kvd is confirmed
@@ -85,10 +121,13 @@ struct SimOptions {
   NetworkOptions network;
   LoadOptions load;
   FaultOptions faults;
+  ImpairmentOptions impairment;
 };
 
 /// A cluster without faults and with small limits. The scenarios start from these options.
 SimOptions fault_free_options(std::uint64_t seed);
+/// kvd's default settings, a fast network, and an impairment with a random strength.
+SimOptions impaired_options(std::uint64_t seed, Impairment kind);
 /// The random options of a seed. Each seed has only some of the faults, at random rates ("swarm testing").
 SimOptions options_of_seed(std::uint64_t seed);
 /// All options as text, in groups of one line or more.

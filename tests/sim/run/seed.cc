@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "tests/sim/cluster/faults.h"
+#include "tests/sim/run/availability.h"
 #include "tests/sim/run/recovery.h"
 
 namespace sim {
@@ -65,13 +66,18 @@ SeedResult run_seed(const SimOptions& options, Trace& trace, Coverage& coverage)
   if (options.restored) earlier = run_earlier_cluster(options, queue, trace, coverage);
   Cluster cluster(options, queue, trace, coverage, earlier.get());
   Faults faults(cluster);
+  AvailabilityTest availability(cluster);
   cluster.clients().start();
   cluster.lease_clients().start();
   cluster.session_clients().start();
   cluster.auth_clients().start();
   cluster.watch_clients().start();
   faults.start();
-  cluster.run_for(options.duration);
+  if (options.impairment.kind == Impairment::kNone) {
+    cluster.run_for(options.duration);
+  } else {
+    availability.run();
+  }
   faults.stop();
   cluster.clients().stop();
   cluster.lease_clients().stop();

@@ -120,11 +120,14 @@ TEST(Founding, NoMemberFoundsTheClusterBeforeAllAreReady) {
   for_seeds_with([](SimOptions& options) { options.founding = true; },
                  [](Scenario& s) {
                    Cluster& cluster = s.cluster();
-                   cluster.network().cut_both(NodeId(2), NodeId(3));
+                   const auto server = [&](std::size_t number) {
+                     return cluster.first_starts().address(number - 1);
+                   };
+                   cluster.network().cut_both(server(2), server(3));
                    cluster.run_until(kSecond, [&] { return !cluster.running().empty(); });
-                   cluster.network().cut_both(NodeId(1), NodeId(2));
-                   cluster.network().cut_both(NodeId(1), NodeId(3));
-                   cluster.network().heal(NodeId(2), NodeId(3));
+                   cluster.network().cut_both(server(1), server(2));
+                   cluster.network().cut_both(server(1), server(3));
+                   cluster.network().heal(server(2), server(3));
                    Random random(1);
                    cluster.first_starts().interrupt(random, true);
                    cluster.run_for(10 * kSecond);
@@ -132,6 +135,26 @@ TEST(Founding, NoMemberFoundsTheClusterBeforeAllAreReady) {
                    if (!cluster.run_until(60 * kSecond, [&] { return cluster.first_starts().complete(); }))
                      cluster.fail("the cluster is not founded");
                  });
+}
+
+/// A member that starts must have its whole log, which the checks of Raft compare with what it has written.
+TEST(LostDisk, EveryCombinationOfMissingPartsHeals) {
+  for (std::uint64_t parts = 1; parts < 1U << FirstStarts::kDirectoryParts; ++parts) {
+    SCOPED_TRACE("parts " + std::to_string(parts));
+    for_seeds_with(
+        [](SimOptions& options) {
+          options.founding = true;
+          if (options.seed % 2 == 0) compact_often(options);
+        },
+        [parts](Scenario& s) {
+          FirstStarts& servers = s.cluster().first_starts();
+          ASSERT_TRUE(s.cluster().run_until(60 * kSecond, [&] { return servers.complete(); }));
+          s.put_to_leader(15);
+          ASSERT_TRUE(servers.remove_parts(s.follower().self(), parts));
+          if (!s.cluster().run_until(120 * kSecond, [&] { return servers.complete(); }))
+            s.cluster().fail("the server does not get a place in the cluster again");
+        });
+  }
 }
 
 TEST(Restore, AMemberOfTheEarlierClusterTakesNoPartInTheRestoredOne) {

@@ -60,28 +60,32 @@ TEST(Requests, WritesAtAReplacedLeaderAreProposedAgainByTheNewOne) {
 
 /// One follower has not heard from the leader for long. When the other one loses the connection as well, it
 /// must not start an election before the lease that it has granted to the leader has ended.
+void read_at_disconnected_leader(Scenario& s) {
+  s.put_to_leader(5);
+  Cluster& cluster = s.cluster();
+  Node& old = s.leader();
+  std::vector<Node*> others = cluster.running();
+  std::erase(others, &old);
+  cluster.network().cut_both(old.self(), others[0]->self());
+  s.wait_election_timeouts(3);
+  cluster.network().cut_both(old.self(), others[1]->self());
+  others[1]->disconnected(old.self());
+  const auto leads = [](const Node* node) { return node->status().role == raft::RoleName::kLeader; };
+  cluster.run_until(10 * kSecond, [&] { return std::ranges::any_of(others, leads); });
+  const auto elected = std::ranges::find_if(others, leads);
+  if (elected == others.end()) return cluster.fail("no new leader");
+  s.put(**elected);
+  cluster.clients().read(old, kSecond);
+  cluster.run_for(kSecond);
+}
+
 TEST(LeaseReads, ADisconnectedLeaderServesNoOutdatedRead) {
   for_seeds_with([](SimOptions& options) { options.replica.core.lease_reads = true; },
-                 [](Scenario& s) {
-                   s.put_to_leader(5);
-                   Cluster& cluster = s.cluster();
-                   Node& old = s.leader();
-                   std::vector<Node*> others = cluster.running();
-                   std::erase(others, &old);
-                   cluster.network().cut_both(old.self(), others[0]->self());
-                   s.wait_election_timeouts(3);
-                   cluster.network().cut_both(old.self(), others[1]->self());
-                   others[1]->disconnected(old.self());
-                   const auto leads = [](const Node* node) {
-                     return node->status().role == raft::RoleName::kLeader;
-                   };
-                   cluster.run_until(10 * kSecond, [&] { return std::ranges::any_of(others, leads); });
-                   const auto elected = std::ranges::find_if(others, leads);
-                   if (elected == others.end()) return cluster.fail("no new leader");
-                   s.put(**elected);
-                   cluster.clients().read(old, kSecond);
-                   cluster.run_for(kSecond);
-                 });
+                 read_at_disconnected_leader);
+}
+
+TEST(LeaseReads, ALeaderDoesNotRelyOnMembersWithOtherSettings) {
+  for_seeds_with([](SimOptions& options) { options.mixed_settings = true; }, read_at_disconnected_leader);
 }
 
 }  // namespace

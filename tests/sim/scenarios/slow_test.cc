@@ -1,0 +1,71 @@
+// Members that are slow, or whose connections are reset, although their processes are well.
+#include <cstdint>
+#include <optional>
+
+#include "tests/sim/scenarios/scenario.h"
+
+namespace sim {
+namespace {
+
+constexpr std::int64_t kSlowLease = 7;
+
+/// A member can be elected as soon as its log has accepted a snapshot, before its state has the leases in it.
+TEST(Slow, ALeaderThatIsStillInstallingASnapshotKnowsItsLeases) {
+  for_seeds_with(compact_often, [](Scenario& s) {
+    Cluster& cluster = s.cluster();
+    s.put_to_leader();
+    Node& old = s.leader();
+    Node& late = s.follower();
+    cluster.isolate(late.self());
+    cluster.clients().write(old, kv::LeaseGrantOp{.lease = kSlowLease, .ttl = 60}, kSecond);
+    s.put_to_leader(30);
+    late.slow_down_state(kSecond / 2);
+    cluster.reconnect(late.self());
+    ASSERT_TRUE(cluster.run_until(60 * kSecond, [&] { return late.status().last == old.status().last; }));
+    old.transfer(late.self());
+    ASSERT_EQ(&s.leader(old.self()), &late);
+    ASSERT_FALSE(late.machine().leases().table().exists(kSlowLease));
+    std::int64_t ttl = -1;
+    late.keep_alive(kSlowLease, [&](const LeaseResult& result) { ttl = result ? result->ttl : -1; });
+    cluster.run_for(2 * cluster.options().request_timeout());
+    EXPECT_EQ(ttl, 60);
+    late.slow_down_state(0);
+  });
+}
+
+TEST(Slow, AHandoverGoesToAMemberThatIsAlive) {
+  for_seeds(3, [](Scenario& s) {
+    s.put_to_leader();
+    s.await_same_state();
+    Cluster& cluster = s.cluster();
+    Node& old = s.leader();
+    const Micros timeout = cluster.options().election_timeout();
+    s.follower().pause(3 * timeout);
+    old.transfer(std::nullopt);
+    EXPECT_TRUE(cluster.run_until(timeout / 2,
+                                  [&] { return cluster.leader() != nullptr && cluster.leader() != &old; }));
+  });
+}
+
+TEST(Slow, ResetsOfTheConnectionsOfHealthyLeadersCauseFewElections) {
+  for_seeds(3, [](Scenario& s) {
+    s.put_to_leader();
+    const raft::Term first = s.leader().status().term;
+    for (int i = 0; i < 15; ++i) {
+      Node& leader = s.leader();
+      for (Node* other : s.cluster().running()) {
+        if (other == &leader) continue;
+        s.cluster().network().cut_both(leader.self(), other->self());
+        other->disconnected(leader.self());
+        leader.disconnected(other->self());
+      }
+      s.cluster().run_for(s.cluster().options().election_timeout() / 5);
+      s.cluster().network().heal_all();
+      s.wait_election_timeouts(2);
+    }
+    EXPECT_LE(s.leader().status().term.value(), first.value() + 4);
+  });
+}
+
+}  // namespace
+}  // namespace sim

@@ -35,22 +35,27 @@ bool is_suitable(const Transfer& transfer, NodeId id, const Progress& peer, cons
   return !is_slow(peer.delay_ms, shared) || transfer.elapsed_ticks >= 2 * shared.options.heartbeat_ticks;
 }
 
-/// Counts a tick, and returns whether this leader has been slow for long enough to hand over.
-bool stays_slow(Leader& leader, const SharedState& shared) {
-  if (!is_slow(shared.delay_ms(), shared)) {
-    leader.slow_ticks = 0;
-  } else if (shared.log_delay.busy() || shared.state_delay.busy()) {
-    ++leader.slow_ticks;
-  }
-  return shared.options.disk_stall_ticks > 0 && leader.slow_ticks >= shared.options.disk_stall_ticks;
-}
-
 bool has_faster_voter(const Leader& leader, const SharedState& shared) {
   return std::ranges::any_of(leader.peers, [&](const auto& one) {
     const auto& [id, peer] = one;
     return shared.membership().is_voter(id) && responds(peer, shared) && in_sync(leader, shared, id) &&
            is_clearly_faster(peer, shared);
   });
+}
+
+/// Counts a tick, and returns whether this leader has been slower than a voter for long enough to hand over.
+/// If all disks are slow, one of them is always the first to recover, which is no reason.
+bool stays_slower(Leader& leader, const SharedState& shared) {
+  if (!is_slow(shared.delay_ms(), shared)) {
+    leader.slow_ticks = 0;
+    return false;
+  }
+  if (!has_faster_voter(leader, shared)) {
+    if (leader.slow_ticks > 0) --leader.slow_ticks;
+    return false;
+  }
+  if (shared.log_delay.busy() || shared.state_delay.busy()) ++leader.slow_ticks;
+  return shared.options.disk_stall_ticks > 0 && leader.slow_ticks >= shared.options.disk_stall_ticks;
 }
 
 }  // namespace
@@ -82,7 +87,7 @@ void tick_transfer(Leader& leader, SharedState& shared) {
       ask_voters(leader, *transfer);
     }
   }
-  if (stays_slow(leader, shared) && !leader.transfer && has_faster_voter(leader, shared)) {
+  if (stays_slower(leader, shared) && !leader.transfer) {
     leader.slow_ticks = 0;  // if the transfer fails, writes go on for a while before the next one
     suspend_priority(shared);
     shared.delay_as_leader_ms = shared.delay_ms();

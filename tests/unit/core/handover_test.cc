@@ -98,6 +98,13 @@ TEST_F(Handover, NobodyHandsOverIfAllAreSlow) {
   EXPECT_EQ(term(), Term(1));
 }
 
+TEST_F(Handover, NobodyHandsOverIfAllWereSlowAndTheLeaderRecoversLast) {
+  write_for(6 * kElectionTicks, {{kA, 40}, {kB, 40}, {kC, 40}});
+  write_for(40, {{kA, 40}});
+  write_for(kElectionTicks, {});
+  EXPECT_EQ(term(), Term(1));
+}
+
 TEST_F(Handover, SingleSlowWritesAreNoReason) {
   for (int i = 0; i < 4; ++i) {
     write_for(kElectionTicks, {{kA, kElectionTicks}});

@@ -1,5 +1,7 @@
 #include "libkv/etcd/database_writer.h"
 
+#include <algorithm>
+
 #include "libkv/api/proto/auth.pb.h"
 #include "libkv/api/proto/lease.pb.h"
 #include "libkv/etcd/buckets.h"
@@ -60,7 +62,11 @@ void EtcdDatabaseWriter::close_bucket() {
 
 raft::Result<void> EtcdDatabaseWriter::add_record(std::string_view key, std::string_view value) {
   ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
-  if (parsed.is_mark) return {};
+  if (parsed.is_mark) {
+    if (parsed.revision.main == header_.revision) mark_increased_revision();
+    return {};
+  }
+  newest_revision_ = parsed.revision.main;
   ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(parsed.revision, value));
   scratch_key_.clear();
   scratch_value_.clear();
@@ -69,6 +75,18 @@ raft::Result<void> EtcdDatabaseWriter::add_record(std::string_view key, std::str
   open_bucket(etcd::kKeyBucket);
   pages_.add(scratch_key_, scratch_value_);
   return {};
+}
+
+/// etcd's tools take the revision from the last row, so their own restore adds an empty one as well.
+void EtcdDatabaseWriter::mark_increased_revision() {
+  if (header_.revision != header_.compacted ||
+      header_.revision <= std::max(newest_revision_, kRevisionOfEmptyStore))
+    return;
+  newest_revision_ = header_.revision;
+  scratch_key_.clear();
+  append_etcd_key(scratch_key_, {.main = header_.revision}, false);
+  open_bucket(etcd::kKeyBucket);
+  pages_.add(scratch_key_, "");
 }
 
 raft::Result<void> EtcdDatabaseWriter::add_lease(std::string_view key, std::string_view value) {

@@ -31,6 +31,7 @@ class KV_EXPORT EtcdDatabaseWriter {
  private:
   void open_bucket(std::string_view name);
   void close_bucket();
+  void mark_increased_revision();
   void write_meta();
   void write_auth();
   [[nodiscard]] raft::Result<void> add_record(std::string_view key, std::string_view value);
@@ -43,6 +44,7 @@ class KV_EXPORT EtcdDatabaseWriter {
   std::string_view bucket_;  // the open bucket; empty: none
   std::set<std::string_view> missing_buckets_;
   AuthState auth_;
+  std::int64_t newest_revision_ = 0;  // of the records so far
   std::string scratch_key_;
   std::string scratch_value_;
 };

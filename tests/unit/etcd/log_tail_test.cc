@@ -99,6 +99,14 @@ TEST(LogTail, ConsidersWhatTheVersionsOfEtcdStore) {
   EXPECT_TRUE(*log.missing("\11", false));
 }
 
+TEST(LogTail, ComparesLeasesWithADatabaseOfEtcd34) {
+  LogOfEtcd log;
+  log.add(8, std::string("\x42\x04\x08\x3c\x10\x07"));  // grants lease 7 for 60 seconds
+  EXPECT_TRUE(*log.missing("\7", false));
+  log.add(9, std::string("\x4a\x02\x08\x07"));  // revokes it
+  EXPECT_FALSE(*log.missing("\7", false));
+}
+
 TEST(LogTail, EntriesReplaceOlderOnes) {
   LogOfEtcd log;
   log.add(8, kPut);

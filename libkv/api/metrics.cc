@@ -325,6 +325,11 @@ class PrometheusMetrics final : public Metrics {
     disk_space_ = space;
   }
 
+  void set_backups(const BackupMetrics& backups) override {
+    std::lock_guard lock(backups_mutex_);
+    backups_ = backups;
+  }
+
   std::string page(KvServer& server, const std::vector<PeerMetrics>& peers,
                    const ApiOptions& options) override {
     const ServerStatus status = server.status();
@@ -338,6 +343,7 @@ class PrometheusMetrics final : public Metrics {
     add_auth(page, server);
     add_disk(page);
     add_disk_space(page);
+    add_backups(page);
     add_peers(page, raft::describe(status.member), peers);
     add_round_trips(page);
     add_certificates(page);
@@ -382,6 +388,17 @@ class PrometheusMetrics final : public Metrics {
     page.gauge("kvd_disk_required_bytes",
                "Free space below which clients cannot add data, in bytes; a majority must have more.",
                number(disk_space_->required));
+  }
+
+  void add_backups(MetricsPage& page) {
+    std::lock_guard lock(backups_mutex_);
+    for (const auto& [place, time] :
+         {std::pair("archive", backups_.archive), std::pair("remote", backups_.remote)}) {
+      if (!time) continue;
+      page.gauge("kvd_backup_complete_timestamp_seconds",
+                 "Time up to which all writes can be restored, in seconds since 1970-01-01 00:00 UTC.",
+                 number(*time) / 1000, {{"place", place}});
+    }
   }
 
   void add_round_trips(MetricsPage& page) {
@@ -434,6 +451,8 @@ class PrometheusMetrics final : public Metrics {
   std::map<std::string, LatencyHistogram> round_trips_;
   std::mutex disk_space_mutex_;  // guards disk_space_
   std::optional<raft::DiskSpace> disk_space_;
+  std::mutex backups_mutex_;  // guards backups_
+  BackupMetrics backups_;
   std::mutex certificates_mutex_;  // guards certificates_
   std::vector<CertificateMetrics> certificates_;
 };

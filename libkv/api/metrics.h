@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,6 +36,13 @@ struct CertificateMetrics {
   std::int64_t renewal = 0;  ///< from then on, the file should be replaced
 };
 
+/// The times up to which all writes can be restored, in milliseconds since 1970. Not set: there is no such
+/// place.
+struct BackupMetrics {
+  std::optional<std::uint64_t> archive;
+  std::optional<std::uint64_t> remote;
+};
+
 /// Operations whose duration is measured.
 enum class Timed : std::uint8_t {
   kLogSync,     ///< one write to the Raft log, including fsync
@@ -63,6 +71,7 @@ class Metrics {
   virtual void set_certificates(std::vector<CertificateMetrics> certificates) = 0;
   /// Sets the space on the disk of this member. Until then, the page does not contain it.
   virtual void set_disk_space(const raft::DiskSpace& space) = 0;
+  virtual void set_backups(const BackupMetrics& /*backups*/) {}
 
   /// Returns the page in Prometheus' text format. Gauges have the current values of `server` and `peers`.
   virtual std::string page(KvServer& server, const std::vector<PeerMetrics>& peers,

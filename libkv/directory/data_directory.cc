@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <random>
 
+#include "libkv/directory/link_tree.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/disk/database.h"
 
@@ -60,6 +61,13 @@ std::string real_path(const std::string& path) {
   return std::filesystem::canonical(path, ignored).string();
 }
 
+/// A log on another disk may be a mount point, or in a directory that the member cannot change. Its files
+/// then move to a directory in it.
+raft::Result<void> set_log_aside(const std::string& log, const std::string& suffix) {
+  if (raft::rename_durably(log, log + suffix)) return {};
+  return move_log_files(log, log + "/wal" + suffix);
+}
+
 raft::Result<void> compare(const std::string& path, const Identity& found, const Identity& identity) {
   if (found == identity) return {};
   char text[160];
@@ -94,6 +102,14 @@ raft::Result<void> DataDirectory::record_log(const Identity& identity) const {
   const std::string place = inside ? "" : real_path(root_) + "\n" + real_path(log_) + "\n";
   return read(root_ + kLogPlace).value_or("") == place ? raft::Result<void>()
                                                        : write(root_ + kLogPlace, place);
+}
+
+raft::Result<void> DataDirectory::record_log_place(const std::string& root, const std::string& log) const {
+  std::error_code ignored;
+  std::string place =
+      std::filesystem::weakly_canonical(std::filesystem::absolute(root, ignored), ignored).string();
+  if (place.size() > 1 && place.ends_with('/')) place.pop_back();
+  return write(root_ + kLogPlace, place + "\n" + real_path(log) + "\n");
 }
 
 leveldb::Env& DataDirectory::files() const {
@@ -150,7 +166,8 @@ raft::Result<void> DataDirectory::check_log_owner(const Identity& identity) cons
   if (owner == identity || (owner.member == identity.member && exists(last_recovery_file()))) return {};
   return fail(ErrorCode::kMismatch, log_,
               "is the log of another member or cluster than " + root_ +
-                  "; check --wal-dir; after a restore, replace it by " + DataDirectory(root_).log());
+                  "; check --wal-dir; after a restore without --wal-dir, replace it by " +
+                  DataDirectory(root_).log());
 }
 
 raft::Result<void> DataDirectory::check_unchanged(const Identity& identity) const {
@@ -265,8 +282,9 @@ raft::Result<void> DataDirectory::set_aside_if_ordered() const {
     for (const char* part : {kEtcdSegment, kEtcdLog}) std::filesystem::remove(root_ + part, ignored);
     std::filesystem::remove_all(root_ + kEtcdStates, ignored);
   }
-  for (const std::string& part : {real_path(log_), states(), resync_file(), identity_file()}) {
-    if (!part.empty() && exists(part)) RETURN_IF_ERROR(raft::rename_durably(part, part + *suffix));
+  if (const std::string log = real_path(log_); !log.empty()) RETURN_IF_ERROR(set_log_aside(log, *suffix));
+  for (const std::string& part : {states(), resync_file(), identity_file()}) {
+    if (exists(part)) RETURN_IF_ERROR(raft::rename_durably(part, part + *suffix));
   }
   return remove(root_ + kSetAside);
 }

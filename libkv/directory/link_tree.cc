@@ -25,7 +25,7 @@ raft::Result<void> link_file(const std::string& from, const std::string& to) {
 }
 
 bool is_left_out(const std::string& name) {
-  return name == "LOCK" || name.ends_with(".dbtmp");
+  return name == "LOCK" || name == "lost+found" || name.ends_with(".dbtmp");
 }
 
 }  // namespace
@@ -42,6 +42,18 @@ raft::Result<void> link_tree(const std::string& from, const std::string& to) {
   }
   if (error) return link_error(from, error);
   return raft::sync_path(to);
+}
+
+raft::Result<void> move_log_files(const std::string& from, const std::string& to) {
+  RETURN_IF_ERROR(raft::create_directories_durably(to));
+  std::error_code error;
+  for (fs::directory_iterator file(from, error), end; !error && file != end; file.increment(error)) {
+    const std::string name = file->path().filename().string();
+    if (name != "lost+found" && !name.starts_with("wal."))
+      RETURN_IF_ERROR(raft::rename_durably(file->path().string(), (fs::path(to) / name).string()));
+  }
+  if (error) return link_error(from, error);
+  return raft::sync_path(from);
 }
 
 }  // namespace kv

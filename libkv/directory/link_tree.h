@@ -1,4 +1,4 @@
-// Copies databases without copying their data.
+// Copies and moves databases without copying their data.
 #pragma once
 
 #include <string>
@@ -11,8 +11,13 @@ namespace kv {
 /// Creates `to` with the content of `from`, which is a file, or a directory with databases that are not open.
 /// The new files are hard links. That is as good as a copy, because a database only creates, renames and
 /// removes files, and never changes an existing one. Files are copied if the file system has no links, or if
-/// `to` is on another one. Locks and temporary files are left out. The result is durable when the function
-/// returns. Errors: kNoSpace, kIo.
+/// `to` is on another one. Locks, temporary files and lost+found are left out. The result is durable when the
+/// function returns. Errors: kNoSpace, kIo.
 KV_EXPORT raft::Result<void> link_tree(const std::string& from, const std::string& to);
+
+/// Moves the files of a log whose directory cannot be renamed, such as a mount point, into the directory
+/// `to`, which is created. lost+found and older logs, whose names begin with "wal.", stay. Errors: kNoSpace,
+/// kIo.
+KV_EXPORT raft::Result<void> move_log_files(const std::string& from, const std::string& to);
 
 }  // namespace kv

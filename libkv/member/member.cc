@@ -11,6 +11,7 @@
 
 #include "libkv/api/metrics.h"
 #include "libkv/machine/command_version.h"
+#include "libkv/member/backup_support.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/client_servers.h"
 #include "libkv/member/first_start.h"
@@ -149,6 +150,7 @@ class RunningNode final : public Member {
   std::unique_ptr<kv::KvStateMachine> machine_;
   std::unique_ptr<raft::PeerTransport> transport_;
   std::optional<Peers> peers_;
+  std::optional<BackupSupport> backups_;  // only with the disk of the machine
   std::unique_ptr<kv::ReplicaServer> server_;
   std::optional<ClientServers> client_servers_;
   bool serving_ = false;
@@ -338,7 +340,11 @@ raft::Result<void> RunningNode::start_replica(const MemberList& member_list) {
     ASSIGN_OR_RETURN(options.auth.jwt, kv::Jwt::load(*config_.jwt));
   }
   options.peer_counters = [this] { return transport_->counters(); };
-  if (config_.environment.disk == nullptr) options.disk_space = [this] { return measure_disk_space(); };
+  if (config_.environment.disk == nullptr) {
+    backups_.emplace(config_.data_dir, member_list.cluster);
+    options.disk_space = [this] { return measure_disk_space(); };
+    options.retained = [this] { return backups_->retained(); };
+  }
   ASSIGN_OR_RETURN(server_,
                    kv::ReplicaServer::start(
                        options, {wal_.get(), machine_.get(), transport_.get(), transport_.get()}, log_,
@@ -438,6 +444,7 @@ std::optional<raft::DiskSpace> RunningNode::measure_disk_space() {
     if (space && (!fuller || space->free + fuller->required < fuller->free + space->required)) fuller = space;
   }
   if (fuller) metrics_->set_disk_space(*fuller);
+  if (fuller) backups_->set_disk_space(*fuller);
   return fuller;
 }
 
@@ -528,6 +535,7 @@ raft::Result<void> RunningNode::tick() {
   if (!serving_ && (published() || now >= serve_deadline_)) serve_clients();
   peers_->log_names(server_->members());
   look_up_unknown_peers(now);
+  if (backups_) backups_->poll(*server_, *metrics_, now);
   if (now >= next_certificate_check_) {
     next_certificate_check_ = now + kCertificateCheckInterval;
     check_certificates();

@@ -24,6 +24,7 @@
 #include "libraft/log/log_store.h"
 #include "libraft/net/counters.h"
 #include "libraft/net/transport.h"
+#include "libraft/node/compaction_policy.h"
 #include "libraft/node/options.h"
 
 namespace kv {
@@ -68,6 +69,8 @@ struct ReplicaServerOptions {
   std::uint32_t (*required_version)(const Operation&) = &kv::required_version;
   /// Returns the counters of the transport, by which slow and silent links are found. May be null.
   std::function<raft::TransportCounters()> peer_counters = nullptr;
+  /// See raft::DriverParts::retained.
+  std::function<std::optional<raft::RetainedEntries>()> retained = nullptr;
 };
 
 /// Not owned. They must exist longer than the server.

@@ -46,7 +46,8 @@ bool CompactionPolicy::is_due(Index applied) {
   return sync_requested_;
 }
 
-std::optional<Index> CompactionPolicy::compact(Index synced, const std::optional<NeededEntries>& needed) {
+std::optional<Index> CompactionPolicy::compact(Index synced, const std::optional<NeededEntries>& needed,
+                                               const std::optional<RetainedEntries>& retained) {
   sync_requested_ = false;
   if (pieces_.empty()) return std::nullopt;
   const Index newest = pieces_.back().last;
@@ -62,6 +63,8 @@ std::optional<Index> CompactionPolicy::compact(Index synced, const std::optional
   const bool keeps_needed = needed && needed->after >= base_ &&
                             bytes_ < std::max(kNeededBytesFactor * options_.bytes, needed->snapshot_bytes);
   if (keeps_needed) new_base = std::min(new_base, needed->after);
+  if (retained && retained->after >= base_ && bytes_ < retained->bytes_max)
+    new_base = std::min(new_base, retained->after);
   const bool compacts = new_base > base_;
   if (compacts) drop_to(new_base);
   compacted_at_ = newest;

@@ -18,6 +18,12 @@ struct NeededEntries {
   std::uint64_t snapshot_bytes = 0;
 };
 
+/// The entries that are kept for a reader of the log, such as an archiver.
+struct RetainedEntries {
+  Index after;
+  std::uint64_t bytes_max = 0;  ///< they are given up when the log has this many payload bytes
+};
+
 /// Keeps track of the size of the log, in coarse pieces.
 class CompactionPolicy {
  public:
@@ -31,8 +37,9 @@ class CompactionPolicy {
   /// above its limits, it also returns false until the log has grown by an eighth of them.
   bool is_due(Index applied);
   /// The state machine is durable up to `synced`. Returns the entry up to which the log may be removed, if
-  /// there is one; the newest entries are kept, and those that are `needed`, up to a limit.
-  std::optional<Index> compact(Index synced, const std::optional<NeededEntries>& needed);
+  /// there is one; the newest entries are kept, and those that are `needed` or `retained`, up to a limit.
+  std::optional<Index> compact(Index synced, const std::optional<NeededEntries>& needed,
+                               const std::optional<RetainedEntries>& retained = std::nullopt);
   /// A snapshot has replaced all entries up to `base`.
   void reset(Index base);
 

@@ -251,6 +251,7 @@ void Driver::Impl::step(ReplicaInput input) {
   if (failed.load(std::memory_order_relaxed)) return;
   input.applied = applier.applied();
   input.wall_time = parts.wall_time();
+  if (input.synced && parts.retained) input.retained = parts.retained();
   const bool ticked = input.ticks > 0;
   if (ticked) add_membership_target(input);
   auto work = replica.step(std::move(input));

@@ -24,6 +24,7 @@
 #include "libraft/export.h"
 #include "libraft/log/log_store.h"
 #include "libraft/net/transport.h"
+#include "libraft/node/compaction_policy.h"
 #include "libraft/node/options.h"
 #include "libraft/node/state_machine.h"
 
@@ -61,6 +62,8 @@ struct DriverParts {
   std::function<std::uint64_t()> wall_time = wall_clock_now;
   /// If false, no threads are started, and the simulator does their work (driver_stages.h).
   bool has_threads = true;
+  /// Returns the entries that a compaction of the log must keep. May be empty. Thread: raft.
+  std::function<std::optional<RetainedEntries>()> retained = nullptr;
 };
 
 /// Thread: all methods may be called from any thread.

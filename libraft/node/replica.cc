@@ -140,7 +140,8 @@ void Replica::process_snapshots(ReplicaInput& input, std::vector<Event>& events)
 void Replica::compact_log(const ReplicaInput& input, std::vector<Event>& events) {
   if (!input.synced || receiver_.installing()) return;
   const auto needed = senders_.needed_entries([this](NodeId peer) { return match_of_late_peer(peer); });
-  if (const auto upto = compaction_.compact(*input.synced, needed)) events.emplace_back(Compact{*upto});
+  if (const auto upto = compaction_.compact(*input.synced, needed, input.retained))
+    events.emplace_back(Compact{*upto});
 }
 
 /// If this member is the leader and `peer` responds but has not caught up, returns how far its log matches.

@@ -36,8 +36,9 @@ struct ReplicaInput {
   std::optional<SetMembershipTarget> target;
   /// The response to ReplicaWork::sync: the state machine is durable up to here.
   std::optional<Index> synced;
-  std::vector<SnapshotResult> snapshots;  ///< the results of ReplicaWork::jobs
-  bool paused = false;                    ///< time has passed without ticks
+  std::vector<SnapshotResult> snapshots;    ///< the results of ReplicaWork::jobs
+  bool paused = false;                      ///< time has passed without ticks
+  std::optional<RetainedEntries> retained;  ///< only used together with `synced`
 };
 
 /// Reads that may be served as soon as `index` is applied.

@@ -43,6 +43,15 @@ TEST(CompactionPolicy, KeepsNeededEntriesUpToALimit) {
   EXPECT_GT(*policy_for(1000, 51).compact(Index(1000), needed), Index(40));
 }
 
+TEST(CompactionPolicy, KeepsRetainedEntriesUpToTheirLimit) {
+  const RetainedEntries retained{.after = Index(40), .bytes_max = 50000};
+  EXPECT_EQ(policy_for(1000, 49).compact(Index(1000), std::nullopt, retained), Index(40));
+  EXPECT_GT(policy_for(1000, 50).compact(Index(1000), std::nullopt, retained), Index(900));
+  CompactionPolicy policy = policy_for(100, 1);
+  policy.reset(Index(50));
+  EXPECT_GT(policy.compact(Index(100), std::nullopt, retained), Index(50)) << "they are already gone";
+}
+
 TEST(CompactionPolicy, EntriesThatWereRemovedAreNotNeededAnyMore) {
   CompactionPolicy policy = policy_for(100, 1);
   policy.reset(Index(50));

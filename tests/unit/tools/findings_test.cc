@@ -68,6 +68,14 @@ const std::vector<Case> kCases = {
        set_metric(cluster, 0, R"(etcd_network_active_peers{Local="1",Remote="3"})", "1");
      },
      kWarning, "c", "the leader can: connection refused", "systemctl status kvd"},
+    {"a remote copy that is behind",
+     [](auto& cluster) {
+       const std::string name = "\nkvd_backup_complete_timestamp_seconds";
+       cluster.members[1].metrics = MetricValues(
+           testing::healthy_page() + name + R"({place="archive"} )" + std::to_string(testing::kNow - 2) +
+           name + R"({place="remote"} )" + std::to_string(testing::kNow - 90) + "\n");
+     },
+     kWarning, "b", "the remote copy of its backups lacks the last", "systemctl status kvd-upload"},
     {"no leader",
      [](auto& cluster) {
        for (auto& member : cluster.members) member.status->set_leader(0);

@@ -28,6 +28,8 @@ constexpr double kLeaderChangesMin = 5;
 constexpr double kLeaderTimeMin = 900;
 /// A slow disk or link is only a note if its delay is below this share of the election timeout.
 constexpr double kHarmlessDelay = 0.5;
+/// Backups are behind if they lack the writes of more seconds.
+constexpr double kBackupLagMax = 60;
 /// The default of --election-timeout, in seconds.
 constexpr double kElectionTimeout = 1;
 
@@ -82,6 +84,7 @@ class Examination {
         check_condition(member, one);
       check_space(member);
       check_certificates(member);
+      check_backups(member);
       check_durations(member);
       check_limits(member);
     }
@@ -383,6 +386,19 @@ class Examination {
           "its certificate file " + series.label("file") + " (--" + series.label("option") + ") " +
               (left <= 0 ? "has expired" : "expires in " + seconds_text(std::floor(left))),
           "replace the file, for example with kvctl cert create; a restart is not necessary");
+    }
+  }
+
+  void check_backups(const MemberReport& member) {
+    for (const MetricSeries& series : member.metrics.series("kvd_backup_complete_timestamp_seconds")) {
+      if (time_ - series.value <= kBackupLagMax) continue;
+      const bool is_remote = series.label("place") == "remote";
+      add(Severity::kWarning, member.name(),
+          std::string(is_remote ? "the remote copy of its backups " : "its archive ") +
+              (series.value == 0 ? "cannot be restored"
+                                 : "lacks the last " + seconds_text(std::floor(time_ - series.value))),
+          "on the machine of " + member.name() + ": systemctl status " +
+              (is_remote ? "kvd-upload" : "kvd-archive") + "; see CONTINUOUS BACKUPS in kvsnap(1)");
     }
   }
 

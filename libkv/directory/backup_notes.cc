@@ -1,0 +1,93 @@
+#include "libkv/directory/backup_notes.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+#include "libraft/base/checksum.h"
+
+namespace kv {
+namespace {
+
+constexpr std::string_view kNoteHead = "kvd note, format 1\n";
+constexpr std::size_t kNoteBytesMax = 512;
+
+std::string render_note(const std::vector<std::uint64_t>& numbers) {
+  std::string text(kNoteHead);
+  for (const std::uint64_t number : numbers) text += std::to_string(number) + "\n";
+  return text + "checksum " + std::to_string(raft::checksum(text)) + "\n";
+}
+
+}  // namespace
+
+raft::Result<void> write_note(const std::string& path, const std::vector<std::uint64_t>& numbers) {
+  const std::string text = render_note(numbers);
+  const std::string partial = path + ".new";
+  ::unlink(partial.c_str());
+  const int fd = ::open(partial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  if (fd < 0) return raft::fail(raft::ErrorCode::kIo, partial, std::strerror(errno));
+  // The member must be able to read what a tool has written as root.
+  ::fchmod(fd, S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH);
+  const bool written = ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
+  if (::close(fd) == 0 && written && std::rename(partial.c_str(), path.c_str()) == 0) return {};
+  return raft::fail(raft::ErrorCode::kIo, path, std::strerror(errno));
+}
+
+std::optional<std::vector<std::uint64_t>> read_note(const std::string& path, std::size_t count) {
+  std::string text(kNoteBytesMax, '\0');
+  std::ifstream file(path, std::ios::binary);
+  file.read(text.data(), static_cast<std::streamsize>(text.size()));
+  text.resize(static_cast<std::size_t>(file.gcount()));
+  if (!text.starts_with(kNoteHead)) return std::nullopt;
+  std::istringstream lines(text.substr(kNoteHead.size()));
+  std::vector<std::uint64_t> numbers(count);
+  for (std::uint64_t& number : numbers) lines >> number;
+  if (render_note(numbers) != text) return std::nullopt;
+  return numbers;
+}
+
+raft::Result<void> write_confirmation(const std::string& path, const Confirmation& confirmation) {
+  return write_note(path, {confirmation.cluster, confirmation.index, confirmation.time});
+}
+
+std::optional<Confirmation> read_confirmation(const std::string& path) {
+  const auto note = read_note(path, 3);
+  if (!note) return std::nullopt;
+  return Confirmation{.cluster = (*note)[0], .index = (*note)[1], .time = (*note)[2]};
+}
+
+raft::Result<void> write_archiver_report(const std::string& data_dir, std::string_view archive,
+                                         const ArchiverReport& report) {
+  return write_note(data_dir + "/" + std::string(kArchiverPrefix) + std::to_string(raft::checksum(archive)),
+                    {report.cluster, report.archived, report.complete_until, report.uploaded_until ? 1U : 0U,
+                     report.uploaded_until.value_or(0)});
+}
+
+std::optional<ArchiverReport> slowest_archiver(const std::string& data_dir, std::uint64_t cluster) {
+  std::optional<ArchiverReport> slowest;
+  std::error_code error;
+  for (std::filesystem::directory_iterator file(data_dir, error), end; !error && file != end;
+       file.increment(error)) {
+    const std::filesystem::path& path = file->path();
+    if (!path.filename().string().starts_with(kArchiverPrefix) || path.has_extension()) continue;
+    const auto note = read_note(path.string(), 5);
+    if (!note || (*note)[0] != cluster) continue;
+    if (!slowest)
+      slowest = ArchiverReport{.cluster = cluster, .archived = (*note)[1], .complete_until = (*note)[2]};
+    slowest->archived = std::min(slowest->archived, (*note)[1]);
+    slowest->complete_until = std::min(slowest->complete_until, (*note)[2]);
+    if ((*note)[3] != 0)
+      slowest->uploaded_until = std::min(slowest->uploaded_until.value_or((*note)[4]), (*note)[4]);
+  }
+  return slowest;
+}
+
+}  // namespace kv

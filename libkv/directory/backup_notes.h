@@ -1,0 +1,51 @@
+// The small files in a data directory through which a member and the tools for backups inform each other
+// (libkv/member/FORMAT.md#notes-for-backups). So the tools need neither a network nor credentials.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "libkv/export.h"
+#include "libraft/base/result.h"
+
+namespace kv {
+
+/// Replaces a file with numbers atomically, but not durably. Errors: kIo.
+KV_EXPORT raft::Result<void> write_note(const std::string& path, const std::vector<std::uint64_t>& numbers);
+/// Returns nothing if the file is missing or damaged, or does not have `count` numbers.
+KV_EXPORT std::optional<std::vector<std::uint64_t>> read_note(const std::string& path, std::size_t count);
+
+/// All writes that the cluster had acknowledged at `time` are in the entries up to `index`.
+struct Confirmation {
+  std::uint64_t cluster = 0;
+  std::uint64_t index = 0;
+  std::uint64_t time = 0;  ///< in milliseconds since 1970
+};
+KV_EXPORT raft::Result<void> write_confirmation(const std::string& path, const Confirmation& confirmation);
+KV_EXPORT std::optional<Confirmation> read_confirmation(const std::string& path);
+
+/// A tool creates this file to ask for a confirmation. The member removes it and asks a majority.
+inline constexpr const char* kConfirmRequestFile = "/confirm";
+/// The member's last answer.
+inline constexpr const char* kConfirmationFile = "/confirmed";
+/// The beginning of the names of the archivers' reports.
+inline constexpr std::string_view kArchiverPrefix = "archiver-";
+
+/// How far an archiver has got. Times are in milliseconds since 1970, and 0 if nothing can be restored.
+struct ArchiverReport {
+  std::uint64_t cluster = 0;
+  std::uint64_t archived = 0;  ///< the member keeps the entries after this one
+  std::uint64_t complete_until = 0;
+  std::optional<std::uint64_t> uploaded_until;  ///< not set if there is no remote
+};
+/// `archive` tells apart the archivers of one member.
+KV_EXPORT raft::Result<void> write_archiver_report(const std::string& data_dir, std::string_view archive,
+                                                   const ArchiverReport& report);
+/// Returns the lowest values that the archivers of this cluster report, or nothing if there are none.
+KV_EXPORT std::optional<ArchiverReport> slowest_archiver(const std::string& data_dir, std::uint64_t cluster);
+
+}  // namespace kv

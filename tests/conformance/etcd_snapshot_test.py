@@ -273,6 +273,11 @@ class Moves(unittest.TestCase):
         self.assertFalse(b"last" in (self.etcd.data_dir / "member/snap/db").read_bytes(), "the database is behind")
         said = run("kvsnap", "info", self.etcd.data_dir, code=DATA)
         self.assertIn("etcdctl snapshot save", said)
+        database, restored = self.etcd.data_dir / "member/snap/db", self.directory / "restored"
+        self.assertIn("its database may lack", run("kvsnap", "restore", database, "--data-dir", restored, code=DATA))
+        copy = shutil.copy(database, self.directory / "copy.db")
+        self.assertIn("--skip-hash-check", run("kvsnap", "restore", copy, "--data-dir", restored, code=DATA))
+        run("kvsnap", "restore", copy, "--data-dir", restored, "--skip-hash-check")
         self.start(self.etcd)
         self.save(self.etcd)  # makes etcd write its database, however it ends
         self.etcd.terminate()

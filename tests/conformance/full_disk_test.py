@@ -6,7 +6,6 @@ writes again when there is. If other programs have used up the disk, the server 
 """
 
 import contextlib
-import os
 import subprocess
 import sys
 import time
@@ -18,22 +17,12 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 import testenv  # noqa: E402
 from api import Api, grpc, rpc_pb2 as pb  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from mounts import enter_namespace  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
 SMALL_MEGABYTES, ROOMY_MEGABYTES = 160, 512
 VALUE = bytes(range(256)) * 256
 WRITES_MAX = 40 * SMALL_MEGABYTES
-INSIDE = "KVD_TEST_HAS_ITS_OWN_MOUNTS"
-
-
-def enter_namespace() -> None:
-    """Restarts this program in its own mount namespace, and for other users than root also in a user namespace."""
-    if os.environ.get(INSIDE):
-        return
-    os.environ[INSIDE] = "1"
-    flags = ["-m"] if os.geteuid() == 0 else ["-r", "-m"]
-    unshare = testenv.tool("unshare", "util-linux")
-    os.execv(unshare, [unshare, *flags, sys.executable, "-B", *sys.argv])
 
 
 class FullDisk(unittest.TestCase):

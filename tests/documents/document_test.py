@@ -60,6 +60,7 @@ WATCHED = "e$ until curl -s http://127.0.0.1:2379/metrics | grep -q '^etcd_debug
 STOPPED_MEMBER = (
     "f$ kvd --data-dir /var/lib/kvd &",
     "f$ kvctl put cfg/x v1; kvctl snapshot save monday.snap",
+    "f$ time=$(date --utc +%FT%T.%3NZ); sleep 0.1",
     "f$ kvctl put cfg/x v2; kvctl snapshot save tuesday.snap; cp tuesday.snap backup.snap",
     "f$ kill %1; wait",
 )
@@ -73,7 +74,7 @@ BEFORE = {
         "home$ kvd --data-dir /tmp/kvd &",
         "home$ kvctl put bin/blob @/bin/true; kvctl put app/name kvd; kvctl put cfg/x v0",
     ),
-    "man/kvsnap.1": (*STOPPED_MEMBER, "f$ kvwal archive /var/lib/kvd --to /backup/log; sleep 1"),
+    "man/kvsnap.1": (*STOPPED_MEMBER, "f$ kvwal archive /var/lib/kvd --to /backup/log"),
     "man/kvwal.1": STOPPED_MEMBER,
     "man/kvd-wal.5": STOPPED_MEMBER,
     "man/kvd-snapshot.5": STOPPED_MEMBER,

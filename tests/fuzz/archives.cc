@@ -4,6 +4,7 @@
 
 #include "libraft/base/checksum.h"
 #include "tests/fuzz/target.h"
+#include "tools/archive/remote_names.h"
 #include "tools/archive/segment.h"
 
 namespace fuzz {
@@ -39,6 +40,7 @@ const Target kArchives{
           static_cast<void>(tools::parse_segment_name(input));
           static_cast<void>(tools::check_segment_header(kSegment, input));
           static_cast<void>(tools::decode_run_head(kSegment, input));
+          static_cast<void>(tools::describe_periods(tools::parse_listing(input)));
           read_run(input);
           read_run(compress(input));
         },
@@ -56,9 +58,13 @@ const Target kArchives{
           const std::string data = run.substr(tools::kRunHeadBytes);
           std::string raw(ZSTD_getFrameContentSize(data.data(), data.size()), '\0');
           ZSTD_decompress(raw.data(), raw.size(), data.data(), data.size());
-          return std::vector<std::string>{tools::segment_name(kSegment),
-                                          tools::encode_segment_header(kSegment),
-                                          run.substr(0, tools::kRunHeadBytes), data, raw};
+          return std::vector<std::string>{
+              tools::segment_name(kSegment),
+              tools::encode_segment_header(kSegment),
+              run.substr(0, tools::kRunHeadBytes),
+              data,
+              raw,
+              "5 2026-12-17T020000Z-c1-10-9.snap.5.age\n80 log/c1-11-12-1797472801000.kvlog.80\n"};
         },
 };
 

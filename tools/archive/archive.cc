@@ -1,11 +1,16 @@
 #include "tools/archive/archive.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <set>
+#include <sstream>
 #include <utility>
 
+#include "libraft/base/checksum.h"
 #include "tools/common/escape.h"
 
 namespace tools {
@@ -13,11 +18,13 @@ namespace {
 
 namespace fs = std::filesystem;
 
+constexpr std::string_view kConfirmationSuffix = ".confirmed";
+
 /// Reads the runs of a segment one by one.
 class SegmentReader {
  public:
-  SegmentReader(const SegmentId& id, std::string path)
-      : id_(id), path_(std::move(path)), in_(path_, std::ios::binary) {}
+  explicit SegmentReader(const StoredSegment& segment)
+      : id_(segment.id), path_(segment.path), in_(path_, std::ios::binary) {}
 
   raft::Result<void> open() {
     if (!in_) return raft::fail(raft::ErrorCode::kIo, path_, "cannot be read");
@@ -26,7 +33,7 @@ class SegmentReader {
     if (header.size() < kSegmentHeaderBytes) return {};
     auto checked = check_segment_header(id_, header);
     if (!checked && checked.error().code == raft::ErrorCode::kCorruption) {
-      report(0);
+      report(0, raft::Index());
       return {};
     }
     return checked;
@@ -38,9 +45,10 @@ class SegmentReader {
       at_ = offset_;
       const std::string bytes = take(kRunHeadBytes);
       if (bytes.size() < kRunHeadBytes) return std::nullopt;
+      const raft::Index expected = head_ ? head_->last().next() : id_.first;
       head_ = decode_run_head(id_, bytes);
       if (head_) return head_;
-      report(at_);
+      report(at_, expected);
       damaged_head_ = true;  // the next run cannot be found
     }
     return std::nullopt;
@@ -56,10 +64,20 @@ class SegmentReader {
     const std::string data = take(head_->compressed);
     if (data.size() < head_->compressed) return std::nullopt;
     auto entries = decode_run(*head_, data);
-    if (!entries) report(at_);
+    if (!entries) report(at_, head_->last());
     return entries;
   }
 
+  /// The same without decompressing them.
+  std::optional<std::string> verified_data() {
+    std::string data = take(head_->compressed);
+    if (data.size() < head_->compressed) return std::nullopt;
+    if (raft::checksum(data) == head_->data_checksum) return data;
+    report(at_, head_->last());
+    return std::nullopt;
+  }
+
+  [[nodiscard]] raft::Index damaged_until() const { return damaged_until_; }
   [[nodiscard]] const std::vector<std::string>& damage() const { return damage_; }
 
  private:
@@ -71,7 +89,8 @@ class SegmentReader {
     return buffer;
   }
 
-  void report(std::uint64_t offset) {
+  void report(std::uint64_t offset, raft::Index last) {
+    damaged_until_ = std::max(damaged_until_, last);
     damage_.push_back(path_ + ": damaged at byte " + std::to_string(offset));
   }
 
@@ -82,6 +101,7 @@ class SegmentReader {
   std::uint64_t at_ = 0;  // of the current run
   std::optional<RunHead> head_;
   bool damaged_head_ = false;
+  raft::Index damaged_until_;
   std::vector<std::string> damage_;
 };
 
@@ -97,7 +117,14 @@ class Assembly {
       if (stopped_ || !progress) break;
     }
     content_.last = next_.previous();
-    if (!stopped_) content_.after_gap = later_;
+    if (stopped_) return std::move(content_);
+    // A confirmation shows that entries are missing at the end.
+    for (const kv::Confirmation& confirmed : archive_.confirmations()) {
+      const raft::Index index(confirmed.index);
+      if (index > content_.last)
+        content_.after_gap = std::max(index.next(), content_.after_gap.value_or(index));
+    }
+    if (later_) content_.after_gap = later_;
     return std::move(content_);
   }
 
@@ -106,12 +133,11 @@ class Assembly {
   raft::Result<bool> read_one() {
     later_.reset();
     const auto& segments = archive_.segments();
-    for (std::size_t i = segments.size(); i-- > 0;) {
+    const auto later = std::ranges::partition_point(
+        segments, [this](const StoredSegment& one) { return one.id.first <= next_; });
+    if (later != segments.end()) found_later(later->id.first);
+    for (auto i = static_cast<std::size_t>(later - segments.begin()); i-- > 0;) {
       if (done_.contains(i)) continue;
-      if (segments[i].first > next_) {
-        found_later(segments[i].first);
-        continue;
-      }
       const raft::Index before = next_;
       ASSIGN_OR_RETURN(const bool at_end, read_segment(segments[i]));
       if (at_end) done_.insert(i);
@@ -121,8 +147,8 @@ class Assembly {
   }
 
   /// Returns false if the segment has later entries, which may be used when others have filled a gap.
-  raft::Result<bool> read_segment(const SegmentId& id) {
-    SegmentReader reader(id, archive_.path_of(id));
+  raft::Result<bool> read_segment(const StoredSegment& segment) {
+    SegmentReader reader(segment);
     RETURN_IF_ERROR(reader.open());
     bool at_end = true;
     while (const auto head = reader.next()) {
@@ -141,6 +167,7 @@ class Assembly {
     for (const std::string& text : reader.damage()) {
       if (std::ranges::count(content_.damage, text) == 0) content_.damage.push_back(text);
     }
+    content_.damaged_until = std::max(content_.damaged_until, reader.damaged_until());
     return at_end;
   }
 
@@ -167,54 +194,144 @@ class Assembly {
   bool stopped_ = false;
 };
 
-}  // namespace
-
-raft::Result<Archive> Archive::open(const std::string& directory, std::optional<std::uint64_t> cluster) {
-  std::vector<SegmentId> segments;
-  std::set<std::uint64_t> clusters;
-  std::error_code error;
-  for (fs::directory_iterator file(directory, error), end; !error && file != end; file.increment(error)) {
-    const auto id = parse_segment_name(file->path().filename().string());
-    if (!id) continue;
-    clusters.insert(id->cluster);
-    if (!cluster || id->cluster == *cluster) segments.push_back(*id);
-  }
-  if (error) {
+raft::Result<std::vector<fs::path>> files_in(const std::vector<std::string>& directories) {
+  std::vector<fs::path> paths;
+  for (const std::string& directory : directories) {
+    std::error_code error;
+    for (fs::directory_iterator file(directory, error), end; !error && file != end; file.increment(error))
+      paths.push_back(file->path());
+    if (!error) continue;
     const bool missing = error == std::errc::no_such_file_or_directory;
     return raft::fail(missing ? raft::ErrorCode::kNotFound : raft::ErrorCode::kIo, directory,
                       error.message());
   }
+  return paths;
+}
+
+std::vector<std::string> split_directories(const std::string& list) {
+  std::error_code ignored;
+  if (!list.contains(',') || fs::exists(list, ignored)) return {list};
+  std::vector<std::string> directories;
+  std::istringstream parts(list);
+  for (std::string part; std::getline(parts, part, ',');) directories.push_back(part);
+  return directories;
+}
+
+/// Returns 0 if it is not known.
+std::uint64_t time_of_first_entry(const StoredSegment& segment) {
+  SegmentReader reader(segment);
+  const auto entries = reader.open() && reader.next() ? reader.entries() : std::nullopt;
+  return entries ? entries->front().time : 0;
+}
+
+}  // namespace
+
+raft::Result<ArchiveFiles> list_archive(const std::string& directory) {
+  const std::vector<std::string> directories = split_directories(directory);
+  ArchiveFiles files;
+  ASSIGN_OR_RETURN(const auto before, files_in(directories));
+  for (const fs::path& path : before) {
+    if (path.extension() != kConfirmationSuffix) continue;
+    if (const auto confirmed = kv::read_confirmation(path.string()))
+      files.confirmations.push_back(*confirmed);
+  }
+  // Listed again, because a confirmation can be about a segment that has just been created.
+  ASSIGN_OR_RETURN(const auto paths, files_in(directories));
+  for (const fs::path& path : paths) {
+    if (const auto id = parse_segment_name(path.filename().string()))
+      files.segments.push_back({*id, path.string()});
+  }
+  std::ranges::sort(files.segments, {}, &StoredSegment::id);
+  return files;
+}
+
+std::string confirmation_path(const std::string& directory, std::uint64_t cluster, std::uint64_t member) {
+  return directory + "/" + id_text(cluster) + "-" + id_text(member) + std::string(kConfirmationSuffix);
+}
+
+std::vector<std::uint64_t> histories_in(const std::string& directory) {
+  const auto files = list_archive(directory);
+  if (!files) return {};
+  std::vector<std::uint64_t> clusters;
+  std::map<std::uint64_t, std::uint64_t> begins;
+  for (const StoredSegment& segment : files->segments) {
+    if (!begins.contains(segment.id.cluster)) clusters.push_back(segment.id.cluster);
+    if (begins[segment.id.cluster] == 0) begins[segment.id.cluster] = time_of_first_entry(segment);
+  }
+  std::ranges::sort(clusters, {}, [&](std::uint64_t cluster) { return begins.at(cluster); });
+  return clusters;
+}
+
+FileState file_state(const std::string& path) {
+  struct stat found{};
+  if (::stat(path.c_str(), &found) != 0) return {};
+  const std::int64_t written = found.st_mtim.tv_sec * 1000 + found.st_mtim.tv_nsec / 1'000'000;
+  return {.bytes = static_cast<std::uint64_t>(found.st_size),
+          .written = static_cast<std::uint64_t>(std::max<std::int64_t>(written, 0))};
+}
+
+raft::Result<ScannedSegment> scan_segment(const StoredSegment& segment) {
+  ScannedSegment scanned{.state = file_state(segment.path), .pieces = {}, .damage = {}};
+  if (scanned.state == FileState()) return scanned;  // it was deleted in the meantime
+  SegmentReader reader(segment);
+  RETURN_IF_ERROR(reader.open());
+  std::vector<Piece>& pieces = scanned.pieces;
+  RunHead last_head;
+  std::string last_data;
+  const auto end_piece = [&] {
+    if (pieces.empty()) return;
+    if (const auto entries = decode_run(last_head, last_data)) pieces.back().time = entries->back().time;
+  };
+  while (const auto head = reader.next()) {
+    auto data = reader.verified_data();
+    if (!data) continue;
+    if (pieces.empty() || pieces.back().last + 1 != head->first.value()) {
+      end_piece();
+      pieces.push_back({.cluster = segment.id.cluster,
+                        .first = head->first.value(),
+                        .written = scanned.state.written,
+                        .path = segment.path});
+    }
+    pieces.back().last = head->last().value();
+    last_head = *head;
+    last_data = std::move(*data);
+  }
+  end_piece();
+  scanned.damage = reader.damage();
+  return scanned;
+}
+
+raft::Result<Archive> Archive::open(const std::string& directory, std::optional<std::uint64_t> cluster) {
+  ASSIGN_OR_RETURN(ArchiveFiles files, list_archive(directory));
+  std::vector<StoredSegment>& segments = files.segments;
+  if (cluster) std::erase_if(segments, [&](const StoredSegment& one) { return one.id.cluster != *cluster; });
   if (segments.empty()) {
     const std::string of = cluster ? " of cluster " + id_text(*cluster) : "";
     return raft::fail(raft::ErrorCode::kNotFound, directory,
                       "contains no log" + of + "; kvwal archive creates one");
   }
-  if (!cluster && clusters.size() > 1) {
-    return raft::fail(raft::ErrorCode::kMismatch, directory,
-                      "contains the logs of several clusters; move each to its own directory");
-  }
-  std::ranges::sort(segments);
-  return Archive(directory, std::move(segments));
+  const std::uint64_t found = segments.front().id.cluster;
+  if (segments.back().id.cluster != found)
+    return raft::fail(raft::ErrorCode::kMismatch, directory, "contains the logs of several clusters");
+  std::erase_if(files.confirmations, [found](const kv::Confirmation& one) { return one.cluster != found; });
+  return Archive(std::move(files));
 }
 
 raft::Result<ArchiveContent> Archive::read(raft::Index after, const ArchiveVisitor& visit) const {
   return Assembly(*this, after, visit).read();
 }
 
-raft::Result<raft::Index> Archive::last() const {
-  raft::Index last;
-  std::set<std::uint64_t> members;  // of which the newest segment was read
-  for (auto id = segments_.rbegin(); id != segments_.rend(); ++id) {
-    if (members.contains(id->member)) continue;
-    SegmentReader reader(*id, path_of(*id));
-    RETURN_IF_ERROR(reader.open());
-    while (const auto head = reader.next()) {
-      if (!reader.entries()) continue;
-      last = std::max(last, head->last());
-      members.insert(id->member);
-    }
+raft::Result<std::vector<Piece>> Archive::pieces(raft::Index after) const {
+  std::vector<Piece> found;
+  std::set<std::uint64_t> complete;  // members whose older segments are not needed
+  for (auto segment = segments().rbegin(); segment != segments().rend(); ++segment) {
+    if (complete.contains(segment->id.member)) continue;
+    ASSIGN_OR_RETURN(const ScannedSegment scanned, scan_segment(*segment));
+    found.insert(found.end(), scanned.pieces.begin(), scanned.pieces.end());
+    if (segment->id.first <= after && !scanned.pieces.empty() && scanned.pieces.back().last >= after.value())
+      complete.insert(segment->id.member);
   }
-  return last;
+  return found;
 }
 
 }  // namespace tools

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "libraft/base/result.h"
+#include "tools/archive/catalog.h"
 #include "tools/archive/segment.h"
 
 namespace tools {
@@ -20,7 +21,46 @@ struct ArchiveContent {
   /// The first entry after a gap, if there is one. The entries from `last` to this one are missing.
   std::optional<raft::Index> after_gap;
   std::vector<std::string> damage;  ///< what is damaged, with the file
+  raft::Index damaged_until;        ///< the highest entry that is known to be in a damaged place
+
+  /// Whether entries after `last` are lost. Damage does not count if other segments have the entries.
+  [[nodiscard]] bool is_incomplete() const { return after_gap || damaged_until > last; }
 };
+
+struct StoredSegment {
+  SegmentId id;
+  std::string path;
+};
+
+struct ArchiveFiles {
+  std::vector<StoredSegment> segments;  ///< in ascending order
+  std::vector<kv::Confirmation>
+      confirmations;  ///< their entries are in these segments, unless those are lost
+};
+/// Lists the files of all clusters. `directory` can also be several, separated by commas. Errors: kNotFound,
+/// kIo.
+raft::Result<ArchiveFiles> list_archive(const std::string& directory);
+/// Returns the file in which a member records up to when the archive is complete.
+std::string confirmation_path(const std::string& directory, std::uint64_t cluster, std::uint64_t member);
+/// Returns the clusters that have segments, ordered by the time of their first entries.
+std::vector<std::uint64_t> histories_in(const std::string& directory);
+
+struct FileState {
+  std::uint64_t bytes = 0;
+  std::uint64_t written = 0;  ///< in milliseconds since 1970
+
+  bool operator==(const FileState&) const = default;
+};
+/// Returns zeros if there is no such file.
+FileState file_state(const std::string& path);
+
+struct ScannedSegment {
+  FileState state;  ///< before it was read
+  std::vector<Piece> pieces;
+  std::vector<std::string> damage;
+};
+/// Verifies the checksums of a segment. Fails like Archive::read().
+raft::Result<ScannedSegment> scan_segment(const StoredSegment& segment);
 
 /// The segments of one cluster in a directory, as they were when it was opened. Processes may continue to
 /// write to them. Thread: one.
@@ -31,24 +71,19 @@ class Archive {
   static raft::Result<Archive> open(const std::string& directory,
                                     std::optional<std::uint64_t> cluster = std::nullopt);
 
-  [[nodiscard]] std::uint64_t cluster() const { return segments_.front().cluster; }
-  [[nodiscard]] const std::vector<SegmentId>& segments() const { return segments_; }
-  [[nodiscard]] std::string path_of(const SegmentId& segment) const {
-    return directory_ + "/" + segment_name(segment);
-  }
+  [[nodiscard]] const std::vector<StoredSegment>& segments() const { return files_.segments; }
+  [[nodiscard]] const std::vector<kv::Confirmation>& confirmations() const { return files_.confirmations; }
 
   /// Passes the entries after `after` to `visit`, in order, up to the end or to a gap. Fails with kIo, or
   /// kMismatch if a segment has a newer format.
   [[nodiscard]] raft::Result<ArchiveContent> read(raft::Index after, const ArchiveVisitor& visit) const;
-  /// Returns the newest entry in the archive.
-  [[nodiscard]] raft::Result<raft::Index> last() const;
+  /// Returns the intact entries: at least those after `after`, and the newest ones.
+  [[nodiscard]] raft::Result<std::vector<Piece>> pieces(raft::Index after) const;
 
  private:
-  Archive(std::string directory, std::vector<SegmentId> segments)
-      : directory_(std::move(directory)), segments_(std::move(segments)) {}
+  explicit Archive(ArchiveFiles files) : files_(std::move(files)) {}
 
-  std::string directory_;
-  std::vector<SegmentId> segments_;  // in ascending order, and not empty
+  ArchiveFiles files_;  // with at least one segment
 };
 
 }  // namespace tools

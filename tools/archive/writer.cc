@@ -15,6 +15,8 @@ namespace tools {
 namespace {
 
 constexpr std::uint64_t kSegmentBytes = 64U << 20U;
+/// Readers find a run by going through those before it.
+constexpr std::uint64_t kSegmentRuns = 4096;
 
 raft::Result<void> errno_error(const std::string& path) {
   const auto code = errno == ENOSPC || errno == EDQUOT ? raft::ErrorCode::kNoSpace : raft::ErrorCode::kIo;
@@ -31,12 +33,14 @@ bool is_deleted(int fd) {
 
 raft::Result<void> ArchiveWriter::write(std::span<const raft::Entry> entries) {
   const raft::Index first = entries.front().index;
-  if (fd_ >= 0 && (first != next_ || size_ >= kSegmentBytes || is_deleted(fd_))) close();
+  if (fd_ >= 0 && (first != next_ || size_ >= kSegmentBytes || runs_ >= kSegmentRuns || is_deleted(fd_)))
+    close();
   if (fd_ < 0) RETURN_IF_ERROR(open_segment(first));
   if (auto written = append(encode_run(segment_, entries)); !written) {
     close();  // what was written of the run is ignored
     return written;
   }
+  ++runs_;
   next_ = entries.back().index.next();
   return {};
 }
@@ -44,7 +48,7 @@ raft::Result<void> ArchiveWriter::write(std::span<const raft::Entry> entries) {
 raft::Result<void> ArchiveWriter::open_segment(raft::Index first) {
   segment_ = {.cluster = cluster_, .first = first, .member = member_};
   const std::string path = directory_ + "/" + segment_name(segment_);
-  // A file with this name contains no complete run, or it would not begin with the same entry.
+  // A file with this name lacks this entry, so it is incomplete or damaged, and is written again.
   fd_ = ::open(path.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
   if (fd_ < 0) return errno_error(path);
   if (::flock(fd_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
@@ -52,6 +56,7 @@ raft::Result<void> ArchiveWriter::open_segment(raft::Index first) {
     return raft::fail(raft::ErrorCode::kAlreadyExists, path, "another process is writing it");
   }
   size_ = 0;
+  runs_ = 0;
   auto begun = ::ftruncate(fd_, 0) == 0 ? append(encode_segment_header(segment_)) : errno_error(path);
   if (begun) begun = raft::sync_path(directory_);
   if (!begun) close();

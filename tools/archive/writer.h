@@ -36,6 +36,7 @@ class ArchiveWriter {
   SegmentId segment_;
   int fd_ = -1;
   std::uint64_t size_ = 0;
+  std::uint64_t runs_ = 0;
   raft::Index next_;  // the entry that continues the segment
 };
 

@@ -26,5 +26,15 @@ Outcome<void> salvage(const ParsedOptions& parsed);
 Outcome<void> convert(const ParsedOptions& parsed);
 /// Creates the data directories of one or all members of a new cluster.
 Outcome<void> restore(const ParsedOptions& parsed);
+/// Saves the state of a member that has confirmed that it is current.
+Outcome<void> backup(const ParsedOptions& parsed);
+/// Deletes expired backups and segments.
+Outcome<void> prune(const ParsedOptions& parsed);
+/// Prints what can be restored and what is at risk. The exit code is 1 if that is too much.
+Outcome<void> status(const ParsedOptions& parsed);
+/// Also restores the newest state to a temporary directory, and verifies it.
+Outcome<void> test_restore(const ParsedOptions& parsed);
+/// Copies backups and the archive to a remote.
+Outcome<void> upload(const ParsedOptions& parsed);
 
 }  // namespace tools::kvsnap

@@ -7,6 +7,7 @@
 #include "libkv/snapshot/digest.h"
 #include "tools/common/atomic_file.h"
 #include "tools/kvsnap/commands.h"
+#include "tools/kvsnap/input_adapters.h"
 #include "tools/kvsnap/open_input.h"
 #include "tools/kvsnap/summary.h"
 
@@ -14,24 +15,6 @@ namespace tools::kvsnap {
 namespace {
 
 using Write = std::function<Outcome<void>(std::string_view bytes)>;
-
-/// Writes everything that is read from another input to a file.
-class CopiedInput final : public Input {
- public:
-  CopiedInput(Input& input, AtomicFile& copy) : input_(input), copy_(copy) {}
-
-  Outcome<std::string> read(std::size_t bytes_max) override {
-    TRY_ASSIGN(std::string bytes, input_.read(bytes_max));
-    TRY(copy_.write(bytes));
-    return bytes;
-  }
-  [[nodiscard]] std::uint64_t bytes_total() const override { return input_.bytes_total(); }
-  [[nodiscard]] const std::string& name() const override { return input_.name(); }
-
- private:
-  Input& input_;
-  AtomicFile& copy_;
-};
 
 /// Converts a snapshot to a database of etcd, and passes all pages except the meta pages to `write`. Returns
 /// the meta pages, which are the first ones in the file.

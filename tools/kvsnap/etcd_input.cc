@@ -1,5 +1,6 @@
 #include "tools/kvsnap/etcd_input.h"
 
+#include <cstdio>
 #include <filesystem>
 
 #include "libkv/bbolt/check.h"
@@ -7,6 +8,7 @@
 #include "libkv/directory/data_directory.h"
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/log_tail.h"
+#include "libkv/snapshot/format.h"
 #include "tools/common/error_exit.h"
 
 namespace tools::kvsnap {
@@ -16,6 +18,17 @@ namespace fs = std::filesystem;
 
 constexpr const char* kDatabase = "/member/snap/db";
 constexpr const char* kLog = "/member/wal";
+
+/// Returns the data directory that `path` is, or whose database it is; empty if there is none.
+std::string etcd_directory_of(const std::string& path) {
+  std::error_code ignored;
+  if (fs::is_directory(path, ignored)) return path;
+  const std::string file = fs::canonical(path, ignored).string();
+  if (!file.ends_with(kDatabase)) return "";
+  std::string directory = file.substr(0, file.size() - std::string_view(kDatabase).size());
+  if (directory.empty()) directory = "/";
+  return fs::is_directory(directory + kLog, ignored) ? directory : "";
+}
 
 /// A member that was not stopped properly applies the rest of its log when it starts again.
 Outcome<void> check_log(const std::string& directory, const kv::bbolt::Database& database) {
@@ -41,13 +54,14 @@ Outcome<std::unique_ptr<raft::SnapshotSource>> open_source(const std::string& pa
         path + ": etcd is running; stop it, or use the file that this creates: etcdctl snapshot save FILE");
   }
   if (!file) return refuse(failure_of(file.error()));
+  const bool has_checksum = (*file)->size() % kv::kFileChecksumAlignment == kv::kDigestBytes;
   if (auto verified = kv::verify_etcd_checksum(**file); !verified)
     return refuse(failure_of(verified.error()));
   auto database = kv::bbolt::Database::open(std::move(*file));
   if (!database) return refuse(failure_of(database.error()));
-  if (is_directory) {
-    TRY(check_log(path, *database));
-    // Unlike a snapshot, it has no checksum.
+  if (const std::string directory = etcd_directory_of(path); !directory.empty())
+    TRY(check_log(directory, *database));
+  if (!has_checksum) {
     if (auto checked = kv::bbolt::check_pages(*database); !checked)
       return refuse(failure_of(checked.error()));
   }
@@ -88,8 +102,21 @@ bool is_from_etcd(const std::string& path) {
   return kv::bbolt::Database::open(std::move(*file)).has_value();
 }
 
+bool is_copied_etcd_database(const std::string& path) {
+  std::error_code ignored;
+  return fs::is_regular_file(path, ignored) &&
+         fs::file_size(path, ignored) % kv::kFileChecksumAlignment == 0 && is_from_etcd(path) &&
+         etcd_directory_of(path).empty();
+}
+
 Outcome<std::unique_ptr<Input>> open_etcd(const std::string& path) {
   TRY_ASSIGN(auto source, open_source(path));
+  if (is_copied_etcd_database(path)) {
+    std::fprintf(stderr,
+                 "kvsnap: warning: %s: has no checksum, so it is not a snapshot; if etcd was killed, it may "
+                 "lack the last writes\n",
+                 path.c_str());
+  }
   return std::make_unique<EtcdInput>(std::move(source), path);
 }
 

@@ -15,4 +15,7 @@ bool is_from_etcd(const std::string& path);
 /// member has requests that its database may lack, 69 if etcd is running.
 Outcome<std::unique_ptr<Input>> open_etcd(const std::string& path);
 
+/// Whether `path` is a database of etcd without a checksum and without its log, so that it may be incomplete.
+bool is_copied_etcd_database(const std::string& path);
+
 }  // namespace tools::kvsnap

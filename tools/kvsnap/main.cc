@@ -8,7 +8,7 @@
 #include "tools/common/program.h"
 #include "tools/common/tree_options.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/target_state.h"
+#include "tools/kvsnap/restore_options.h"
 
 namespace tools::kvsnap {
 namespace {
@@ -58,45 +58,54 @@ constexpr std::array kConvert = {OptionSpec{.name = "format",
                                             .choices = "kvd|etcd"}};
 
 constexpr std::array kVerify = {kArchiveOption};
-constexpr auto kNewCluster = std::to_array<OptionSpec>({
+constexpr OptionSpec kKeepDays{.name = "keep-days",
+                               .kind = ValueKind::kCount,
+                               .placeholder = "N",
+                               .help = "delete what is not needed to restore the last N days"};
+constexpr OptionSpec kTimeout{.name = "timeout",
+                              .kind = ValueKind::kDuration,
+                              .placeholder = "TIME",
+                              .help = "how long to wait until the member confirms that it is current",
+                              .default_value = "10s"};
+constexpr std::array kBackup = {
+    OptionSpec{.name = "to",
+               .kind = ValueKind::kText,
+               .placeholder = "DIR",
+               .help = "directory of the backups; it is created if it does not exist"},
+    kKeepDays, kTimeout};
+constexpr std::array kPrune = {kKeepDays};
+constexpr auto kStatus = std::to_array<OptionSpec>({
     {.name = "data-dir",
      .kind = ValueKind::kText,
      .placeholder = "DIR",
-     .help = "data directory of the member; it must not exist, or be empty"},
-    {.name = "output-dir",
-     .kind = ValueKind::kText,
-     .placeholder = "DIR",
-     .help = "create the data directories of all members here: DIR/NAME"},
-    {.name = "name",
-     .kind = ValueKind::kText,
-     .placeholder = "NAME",
-     .help = "name of this member",
-     .default_value = "default"},
-    {.name = "initial-cluster",
-     .kind = ValueKind::kText,
-     .placeholder = "LIST",
-     .help = "members of the new cluster: NAME=URL,... (default: only this one)"},
-    {.name = "cluster-id",
-     .kind = ValueKind::kText,
-     .placeholder = "HEX",
-     .help = "ID of the new cluster, the same for all members (default: a new one)"},
-    {.name = "initial-cluster-token",
-     .kind = ValueKind::kText,
-     .placeholder = "TEXT",
-     .help = "tells apart restores of one backup that are run on each machine"},
-    {.name = "initial-advertise-peer-urls",
-     .kind = ValueKind::kText,
-     .placeholder = "URLS",
-     .help = "peer URLs of this member",
-     .default_value = "http://localhost:2380"},
-    {.name = "bump-revision",
-     .kind = ValueKind::kCount,
-     .placeholder = "N",
-     .help = "increase the revision by N, and mark older revisions as compacted",
-     .default_value = "1000000000"},
-    {.name = "mark-compacted", .help = "mark older revisions as compacted, even with --bump-revision 0"},
+     .help = "compare with the cluster of the running member in DIR"},
+    {.name = "max-loss",
+     .kind = ValueKind::kDuration,
+     .placeholder = "TIME",
+     .help = "fail if more is at risk (default: 1m, or 26h without an archive)"},
+    kTimeout,
 });
-constexpr auto kRestore = concat(kTargetOptions, kNewCluster);
+constexpr auto kTest = concat(kStatus, std::array{kIdentityOption});
+constexpr auto kUpload = std::to_array<OptionSpec>({
+    {.name = "remote",
+     .kind = ValueKind::kText,
+     .placeholder = "PATH",
+     .help = "where to, as a path of rclone: s3:bucket/kvd"},
+    {.name = "encrypt-to",
+     .kind = ValueKind::kText,
+     .placeholder = "KEYS",
+     .help = "public keys of age, separated by commas, or a file with them"},
+    {.name = "follow", .letter = 'f', .help = "go on with new backups and entries"},
+    {.name = "interval",
+     .kind = ValueKind::kDuration,
+     .placeholder = "TIME",
+     .help = "with --follow: how often new entries are uploaded",
+     .default_value = "5s"},
+    kKeepDays,
+});
+
+constexpr std::string_view kWhichBackups =
+    "BACKUPS is a directory of backups, or rclone:PATH for its copy on a remote.";
 
 constexpr std::string_view kWhere =
     "SNAPSHOT is a file, - for standard input, the data directory of a member, or the\n"
@@ -203,20 +212,65 @@ constexpr auto kCommands = std::to_array<Command>({
     {{.name = "restore",
       .arguments = "SNAPSHOT",
       .summary = "Create the data directories of a new cluster",
-      .details = kWhere,
-      .options = kRestore,
+      .details = "SNAPSHOT is a file, - for standard input, the data directory of a member of kvd or etcd,\n"
+                 "or the URL of a running member. It can also be a directory of backups, or rclone:PATH\n"
+                 "for its copy on a remote; the backup and the log are then chosen automatically.",
+      .options = kRestoreOptions,
       .examples =
           "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"
+          "kvsnap restore rclone:s3:bucket/kvd --identity key.txt --data-dir /var/lib/kvd\n"
           "kvsnap restore backup.snap --archive /backup/log --at \"5 minutes ago\" --data-dir /var/lib/kvd\n"
           "kvsnap restore backup.snap --output-dir restored "
           "--initial-cluster a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380",
       .arguments_min = 1,
       .arguments_max = 1},
      restore},
+    {{.name = "backup",
+      .arguments = "DATA_DIR",
+      .summary = "Make a backup of a running member, if it is current",
+      .options = kBackup,
+      .examples = "kvsnap backup /var/lib/kvd --to /backup --keep-days 14",
+      .arguments_min = 1,
+      .arguments_max = 1},
+     backup},
+    {{.name = "prune",
+      .arguments = "DIR",
+      .summary = "Delete expired backups and logs",
+      .options = kPrune,
+      .examples = "kvsnap prune /backup --keep-days 14",
+      .arguments_min = 1,
+      .arguments_max = 1},
+     prune},
+    {{.name = "status",
+      .arguments = "BACKUPS",
+      .summary = "Show which times can be restored, and how much is at risk",
+      .details = kWhichBackups,
+      .options = kStatus,
+      .examples = "kvsnap status /backup --data-dir /var/lib/kvd",
+      .arguments_min = 1,
+      .arguments_max = 1},
+     status},
+    {{.name = "test",
+      .arguments = "BACKUPS",
+      .summary = "Check that the backups are current and can be restored",
+      .details = kWhichBackups,
+      .options = kTest,
+      .examples = "kvsnap test /backup --data-dir /var/lib/kvd",
+      .arguments_min = 1,
+      .arguments_max = 1},
+     test_restore},
+    {{.name = "upload",
+      .arguments = "DIR",
+      .summary = "Copy backups and the archive to a remote, with rclone and age",
+      .options = kUpload,
+      .examples = "kvsnap upload /backup --remote s3:bucket/kvd --encrypt-to /etc/kvd/backup.pub --follow",
+      .arguments_min = 1,
+      .arguments_max = 1},
+     upload},
 });
 
 constexpr std::string_view kUsage =
-    "kvsnap inspects snapshots of kvd and restores clusters from them.\n"
+    "kvsnap makes and inspects backups of kvd, and restores clusters from them.\n"
     "\n"
     "Usage:\n"
     "  kvsnap COMMAND SNAPSHOT [OPTIONS]\n"

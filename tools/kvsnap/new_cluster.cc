@@ -13,6 +13,17 @@
 namespace tools::kvsnap {
 namespace {
 
+/// The increase of the revision if the clock cannot be used.
+constexpr std::int64_t kFixedIncrease = 1'000'000'000;
+/// Otherwise a restore continues with the number of microseconds since 2026-01-01. No cluster writes a
+/// million times a second, so this is beyond the revisions of all earlier restores. It is below 2^53 for
+/// centuries.
+constexpr std::int64_t kRevisionEpochMilliseconds = 1'767'225'600'000;
+
+std::int64_t fixed_increase(const ParsedOptions& parsed) {
+  return parsed.is_set("bump-revision") ? parsed.number("bump-revision") : kFixedIncrease;
+}
+
 bool restores_all(const ParsedOptions& parsed) {
   return !parsed.text("output-dir").empty();
 }
@@ -22,6 +33,9 @@ Outcome<void> check_directories(const ParsedOptions& parsed) {
     return refuse_usage(
         "set --data-dir to restore one member, or --output-dir to create the directories of all members");
   }
+  if (restores_all(parsed) && parsed.is_set("wal-dir"))
+    return refuse_usage(
+        "--wal-dir cannot be used with --output-dir; move the directory wal of each member instead");
   if (restores_all(parsed) && parsed.is_set("name"))
     return refuse_usage("--name cannot be used with --output-dir, which restores all members");
   return {};
@@ -64,8 +78,8 @@ std::uint64_t derive_cluster_id(const ParsedOptions& parsed, const InitialCluste
   for (const auto& [name, urls] : members) peers.push_back(comma_list(sorted(urls)) + " ");
   std::ostringstream state;
   state << backup.cluster_id << ' ' << backup.last.index.value() << ' ' << backup.last.term.value() << ' '
-        << backup.revision << ' ' << parsed.number("bump-revision") << ' ' << parsed.is_on("mark-compacted")
-        << ' ' << parsed.text("initial-cluster-token");
+        << backup.revision << ' ' << fixed_increase(parsed) << ' ' << parsed.is_on("mark-compacted") << ' '
+        << parsed.text("initial-cluster-token");
   std::cerr
       << "kvsnap: warning: without --cluster-id, the ID of the cluster follows from the backup and the "
          "options. If this backup was restored like this before, members of that cluster could join the "
@@ -111,6 +125,23 @@ Outcome<NewCluster> new_cluster(const ParsedOptions& parsed, const ReadHeader& r
   std::ranges::sort(cluster.membership.voters);
   std::ranges::sort(cluster.members, {}, &kv::MemberInfo::id);
   return cluster;
+}
+
+std::int64_t revision_increase(const ParsedOptions& parsed, const NewCluster& cluster, std::int64_t revision,
+                               std::uint64_t now) {
+  if (parsed.is_set("bump-revision")) return fixed_increase(parsed);
+  const std::int64_t by_clock = (static_cast<std::int64_t>(now) - kRevisionEpochMilliseconds) * 1000;
+  const bool is_clock_ahead = by_clock > std::max(revision, 2 * kFixedIncrease);
+  const bool is_alone = cluster.restored.size() == cluster.members.size();
+  if (is_clock_ahead && is_alone) return by_clock - revision;
+  std::cerr
+      << "kvsnap: warning: the revision is increased by " << kFixedIncrease << ", because "
+      << (is_alone ? "the clock of this machine is behind it" : "the members are restored one by one")
+      << ". If this cluster was restored before, its revisions are used again, and watchers can miss changes";
+  if (is_clock_ahead)
+    std::cerr << ": use --output-dir, or on all machines --bump-revision " << by_clock - revision;
+  std::cerr << '\n';
+  return kFixedIncrease;
 }
 
 std::string start_command(const NewCluster& cluster, const std::string& name, const std::string& directory) {

@@ -25,6 +25,11 @@ struct NewCluster {
   [[nodiscard]] std::uint64_t member_id(const std::string& name) const;
 };
 
+/// Returns by how much a restore increases `revision`. `now` is in milliseconds since 1970. Warns if a later
+/// restore could hand out the same revisions.
+std::int64_t revision_increase(const ParsedOptions& parsed, const NewCluster& cluster, std::int64_t revision,
+                               std::uint64_t now);
+
 using ReadHeader = std::function<Outcome<kv::SnapshotHeader>()>;
 
 /// Reads the options about the members. The cluster has the ID in --cluster-id, or else a random one. If only

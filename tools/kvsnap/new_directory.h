@@ -7,12 +7,13 @@
 
 namespace tools::kvsnap {
 
-/// The files are created in `<path>.partial`, which finish() renames to `path`. If the object is destroyed
-/// before that, it is deleted.
+/// The files are created in `<path>.partial`, which finish() renames to `path`. If `path` exists, it may be a
+/// mount point or a symbolic link, so they are created in a directory in it, and finish() moves them up and
+/// gives them to the owner of `path`. If the object is destroyed before that, they are deleted.
 class NewDirectory {
  public:
-  /// Exit codes of failures: 73 if `path` is not empty, or if `<path>.partial` exists and is not from an
-  /// interrupted restore; 74 for I/O errors.
+  /// Exit codes of failures: 73 if `path` contains more than lost+found, or if `<path>.partial` exists and is
+  /// not from an interrupted restore; 74 for I/O errors.
   static Outcome<NewDirectory> make(const std::string& path);
   NewDirectory(NewDirectory&& other) noexcept;
   NewDirectory& operator=(NewDirectory&&) = delete;
@@ -24,7 +25,8 @@ class NewDirectory {
   Outcome<void> finish();
 
  private:
-  explicit NewDirectory(std::string path);
+  NewDirectory(std::string path, std::string partial);
+  Outcome<void> move_up();
 
   std::string path_;
   std::string partial_;  // empty: nothing to remove

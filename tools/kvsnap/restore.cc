@@ -2,6 +2,7 @@
 #include <leveldb/env.h>
 #include <unistd.h>
 
+#include <charconv>
 #include <cinttypes>
 #include <cstdio>
 #include <filesystem>
@@ -13,12 +14,16 @@
 #include "libkv/machine/state_directory.h"
 #include "libkv/snapshot/snapshot_rewriter.h"
 #include "libkv/snapshot/state_sink.h"
+#include "libraft/base/wall_clock.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
 #include "tools/common/progress.h"
+#include "tools/kvsnap/backups.h"
 #include "tools/kvsnap/commands.h"
+#include "tools/kvsnap/etcd_input.h"
+#include "tools/kvsnap/input_adapters.h"
 #include "tools/kvsnap/new_cluster.h"
 #include "tools/kvsnap/new_directory.h"
 #include "tools/kvsnap/open_input.h"
@@ -30,46 +35,18 @@ namespace {
 /// The first entry of a new cluster, which its members agree on without a log (libkv/machine/FORMAT.md).
 constexpr raft::EntryId kBootstrapEntry{raft::Index(1), raft::Term(1)};
 
-kv::SnapshotRewriterOptions rewriter_options(const ParsedOptions& parsed, const NewCluster& cluster) {
+kv::SnapshotRewriterOptions rewriter_options(const ParsedOptions& parsed, const NewCluster& cluster,
+                                             std::int64_t revision) {
   kv::SnapshotRewriterOptions options{
       .cluster_id = cluster.id,
       .first = kBootstrapEntry,
       .configuration = {.index = kBootstrapEntry.index, .members = cluster.membership},
       .members = {},
-      .bump = parsed.number("bump-revision"),
+      .bump = revision_increase(parsed, cluster, revision, raft::wall_clock_now()),
       .mark_compacted = parsed.is_on("mark-compacted")};
   for (const kv::MemberInfo& info : cluster.members) options.members.push_back(kv::member_row(info));
   return options;
 }
-
-/// An input whose header can be looked at before it is read, even if it is a pipe.
-class PeekedInput final : public Input {
- public:
-  explicit PeekedInput(std::unique_ptr<Input> input) : input_(std::move(input)) {}
-
-  Outcome<kv::SnapshotHeader> header() {
-    kv::StreamReader reader({}, kv::FileChecksum::kAllowed);
-    while (!reader.header()) {
-      TRY_ASSIGN(const std::string bytes, input_->read(kReadBytes));
-      if (bytes.empty()) return refuse(failure_in(*this, reader.finish().error()));
-      if (auto pushed = reader.push(bytes); !pushed) return refuse(failure_in(*this, pushed.error()));
-      peeked_ += bytes;
-    }
-    return *reader.header();
-  }
-  Outcome<std::string> read(std::size_t bytes_max) override {
-    if (peeked_.empty()) return input_->read(bytes_max);
-    std::string bytes = peeked_.substr(0, bytes_max);
-    peeked_.erase(0, bytes_max);
-    return bytes;
-  }
-  std::uint64_t bytes_total() const override { return input_->bytes_total(); }
-  const std::string& name() const override { return input_->name(); }
-
- private:
-  std::unique_ptr<Input> input_;
-  std::string peeked_;
-};
 
 /// Reads the old snapshot, changes it with `rewriter`, and writes it to `sink`.
 Outcome<kv::SnapshotHeader> convert(Input& input, std::uint64_t cluster, kv::SnapshotRewriter& rewriter,
@@ -103,14 +80,14 @@ Outcome<void> create_member(const NewCluster& cluster, const std::string& name,
 }
 
 /// Writes the state and the log, which are the same for all members.
-Outcome<kv::SnapshotHeader> write_databases(Input& input, const ParsedOptions& parsed,
+Outcome<kv::SnapshotHeader> write_databases(PeekedInput& input, const ParsedOptions& parsed,
                                             const NewCluster& cluster, const kv::DataDirectory& directory) {
   const auto env = raft::make_disk_env({});
   const std::string snap = directory.states();
   env->CreateDir(snap);  // if it fails, creating the state in it fails as well
   kv::StateSink sink(
       {.env = env.get(), .path = kv::state_path(snap, kBootstrapEntry.index), .cluster_id = cluster.id});
-  kv::SnapshotRewriter rewriter(rewriter_options(parsed, cluster));
+  kv::SnapshotRewriter rewriter(rewriter_options(parsed, cluster, input.header().revision));
   TRY_ASSIGN(kv::SnapshotHeader header, convert(input, cluster.id, rewriter, sink));
   sink.take().reset();
   const auto log =
@@ -120,10 +97,12 @@ Outcome<kv::SnapshotHeader> write_databases(Input& input, const ParsedOptions& p
 }
 
 /// Creates the directories of all members in `directories`, which correspond to `cluster.restored`.
-Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& parsed,
+/// `log` is the directory for the log of a single member, or empty.
+Outcome<kv::SnapshotHeader> create_members(PeekedInput& input, const ParsedOptions& parsed,
                                            const NewCluster& cluster,
-                                           const std::vector<std::string>& directories) {
-  const kv::DataDirectory first(directories.front());
+                                           const std::vector<std::string>& directories,
+                                           const std::string& log) {
+  const kv::DataDirectory first(directories.front(), log);
   TRY(create_member(cluster, cluster.restored.front(), first.root()));
   TRY_ASSIGN(kv::SnapshotHeader header, write_databases(input, parsed, cluster, first));
   for (std::size_t i = 1; i < directories.size(); ++i) {
@@ -135,7 +114,7 @@ Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& pa
   }
   for (std::size_t i = 0; i < directories.size(); ++i) {
     const kv::Identity owner{cluster.id, cluster.member_id(cluster.restored[i])};
-    if (auto recorded = kv::DataDirectory(directories[i]).record_log(owner); !recorded)
+    if (auto recorded = kv::DataDirectory(directories[i], log).record_log(owner); !recorded)
       return refuse(failure_of(recorded.error()));
   }
   return header;
@@ -167,39 +146,123 @@ void print_result(const ParsedOptions& parsed, const NewCluster& cluster, const 
     std::printf("  %s\n", start_command(cluster, cluster.restored[i], directories[i]).c_str());
 }
 
+Outcome<std::unique_ptr<PeekedInput>> open_snapshot(const ParsedOptions& parsed, const std::string& path) {
+  if (!parsed.is_on("skip-hash-check") && is_copied_etcd_database(path)) {
+    return refuse(
+        kExitData,
+        path +
+            ": has no checksum, so it is a copy of etcd's database, which lacks the last writes if etcd "
+            "was killed; restore the data directory or a snapshot instead, or add --skip-hash-check");
+  }
+  TRY_ASSIGN(auto opened, open_input(path));
+  return PeekedInput::open(std::move(opened));
+}
+
+Outcome<std::optional<std::uint64_t>> read_history_option(const ParsedOptions& parsed) {
+  const std::string text = parsed.text("history");
+  if (text.empty()) return std::optional<std::uint64_t>();
+  std::uint64_t id = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id, 16);
+  if (error != std::errc() || end != text.data() + text.size())
+    return refuse_usage("--history must be the hexadecimal ID of a cluster; kvsnap status lists them");
+  return std::optional(id);
+}
+
+Outcome<std::unique_ptr<PeekedInput>> open_wanted_state(Input& snapshot, const Target& target,
+                                                        const std::string& work) {
+  TRY_ASSIGN(auto state, open_target(snapshot, target, work + "/state"));
+  return PeekedInput::open(std::move(state));
+}
+
+Outcome<std::unique_ptr<PeekedInput>> open_from_backups(const ParsedOptions& parsed, Target target,
+                                                        const std::string& work) {
+  if (!target.archive.empty())
+    return refuse_usage("--archive needs the file of a backup; a directory of backups has its own archive");
+  TRY_ASSIGN(const auto history, read_history_option(parsed));
+  TRY_ASSIGN(const Backups backups, Backups::open(parsed.arguments().front()));
+  TRY_ASSIGN(const std::string file,
+             backups.prepare(target, history, parsed.text("identity"), work + "/download"));
+  TRY_ASSIGN(auto snapshot, open_snapshot(parsed, file));
+  if (!target.is_set()) return snapshot;
+  auto state = open_wanted_state(*snapshot, target, work);
+  if (!state && state.error().exit == kExitLimit)
+    state.error().text += "; " + describe_periods(backups.catalog());
+  return state;
+}
+
+/// The directory for --wal-dir; nothing if the log is in the data directory.
+Outcome<std::optional<NewDirectory>> make_log_directory(const ParsedOptions& parsed) {
+  const auto normal = [](const std::string& path) {
+    std::error_code ignored;
+    return (std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored) / "")
+        .string();
+  };
+  const std::string log = parsed.text("wal-dir");
+  if (log.empty() || normal(log) == normal(kv::DataDirectory(parsed.text("data-dir")).log()))
+    return std::optional<NewDirectory>();
+  if (normal(log).starts_with(normal(parsed.text("data-dir"))) ||
+      normal(parsed.text("data-dir")).starts_with(normal(log)))
+    return refuse_usage("--wal-dir and --data-dir must not contain each other");
+  TRY_ASSIGN(NewDirectory directory, NewDirectory::make(log));
+  return std::optional<NewDirectory>(std::move(directory));
+}
+
+/// The log comes first, because the data directory counts as complete once it is there.
+Outcome<void> finish_directories(const ParsedOptions& parsed, NewDirectory& data,
+                                 std::optional<NewDirectory>& log) {
+  if (log) {
+    TRY(log->finish());
+    const kv::DataDirectory restored(data.partial());
+    if (auto placed = restored.record_log_place(parsed.text("data-dir"), parsed.text("wal-dir")); !placed)
+      return refuse(failure_of(placed.error()));
+  }
+  return data.finish();
+}
+
 }  // namespace
 
 Outcome<void> restore(const ParsedOptions& parsed) {
-  std::unique_ptr<Input> input;
+  const std::string& source = parsed.arguments().front();
+  const std::string output = parsed.text("output-dir");
+  const bool chooses = names_backups(source);
+  TRY_ASSIGN(Target target, Target::make(parsed));
+  const Failure needs_output_dir{kExitUsage,
+                                 "--archive, --at, --rev and directories of backups restore several members "
+                                 "only with --output-dir, so that all get the same state"};
+  std::unique_ptr<PeekedInput> input;
   const auto read_header = [&]() -> Outcome<kv::SnapshotHeader> {
-    TRY_ASSIGN(auto opened, open_input(parsed.arguments().front()));
-    auto peeked = std::make_unique<PeekedInput>(std::move(opened));
-    auto header = peeked->header();
-    input = std::move(peeked);
-    return header;
+    if (chooses || target.is_set()) return refuse(needs_output_dir);
+    TRY_ASSIGN(input, open_snapshot(parsed, source));
+    return input->header();
   };
   TRY_ASSIGN(const NewCluster cluster, new_cluster(parsed, read_header));
-  TRY_ASSIGN(const Target target, Target::make(parsed));
-  const std::string output = parsed.text("output-dir");
-  if (target.is_set() && output.empty() && cluster.initial.size() > 1) {
-    return refuse_usage(
-        "--archive, --at and --rev restore several members only with --output-dir, so that all get the same "
-        "state");
+  if ((chooses || target.is_set()) && output.empty() && cluster.initial.size() > 1)
+    return refuse(needs_output_dir);
+  if (!chooses && parsed.is_set("history"))
+    return refuse_usage("--history needs a directory of backups, or a remote");
+  if (!chooses && !input) {
+    TRY_ASSIGN(input, open_snapshot(parsed, source));
   }
-  if (!input) {
-    TRY_ASSIGN(input, open_input(parsed.arguments().front()));
-  }
+  TRY_ASSIGN(std::optional<NewDirectory> log, make_log_directory(parsed));
   TRY_ASSIGN(NewDirectory directory, NewDirectory::make(output.empty() ? parsed.text("data-dir") : output));
-  const std::string work = directory.partial() + "/.state";
-  if (target.is_set()) {
-    TRY_ASSIGN(input, open_target(*input, target, work));
+  const std::string work = directory.partial() + "/.work";
+  // Declared after the directories, so that its database is closed before they are removed.
+  std::unique_ptr<PeekedInput> state;
+  if (chooses) {
+    TRY_ASSIGN(state, open_from_backups(parsed, target, work));
+  } else if (target.is_set()) {
+    target.backup_time = parse_backup_name(std::filesystem::path(source).filename().string());
+    TRY_ASSIGN(state, open_wanted_state(*input, target, work));
+  } else {
+    state = std::move(input);
   }
   TRY_ASSIGN(const kv::SnapshotHeader header,
-             create_members(*input, parsed, cluster, directories_in(directory.partial(), parsed, cluster)));
-  input.reset();
+             create_members(*state, parsed, cluster, directories_in(directory.partial(), parsed, cluster),
+                            log ? log->partial() : ""));
+  state.reset();
   std::error_code ignored;
   std::filesystem::remove_all(work, ignored);
-  TRY(directory.finish());
+  TRY(finish_directories(parsed, directory, log));
   print_result(parsed, cluster, header);
   return {};
 }

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <iostream>
+#include <limits>
 #include <utility>
 #include <vector>
 
@@ -17,6 +18,7 @@
 #include "libraft/disk/disk_env.h"
 #include "tools/archive/archive.h"
 #include "tools/common/error_exit.h"
+#include "tools/common/escape.h"
 #include "tools/common/progress.h"
 #include "tools/common/timestamp.h"
 
@@ -105,7 +107,7 @@ class RollForward {
   /// Returns false when the target is reached, or the entry cannot be applied.
   bool add(const raft::Entry& entry) {
     if (target_.time && entry.time > *target_.time) return stop();
-    time_ = std::max(time_, entry.time);
+    time_ = entry.time;
     bytes_ += entry.bytes().size();
     batch_.push_back(entry);
     // An entry creates at most one revision, so this never goes beyond the target.
@@ -170,12 +172,14 @@ Outcome<Archive> open_archive(const std::string& directory, std::uint64_t cluste
 }
 
 /// Passes the entries after `last` to `visit`. If the archive has the entry `last` itself, it must be the
-/// same.
+/// same, and its time is stored in `last_time`.
 Outcome<ArchiveContent> read_after(const Archive& archive, const std::string& directory,
-                                   const raft::EntryId& last, const ArchiveVisitor& visit) {
+                                   const raft::EntryId& last, const ArchiveVisitor& visit,
+                                   std::uint64_t* last_time = nullptr) {
   std::optional<raft::Term> term;
   const auto before = archive.read(last.index.previous(), [&](const raft::Entry& entry) {
     term = entry.term;
+    if (last_time != nullptr) *last_time = entry.time;
     return false;
   });
   if (!before) return refuse(failure_of(before.error()));
@@ -189,27 +193,63 @@ Outcome<ArchiveContent> read_after(const Archive& archive, const std::string& di
   return std::move(*content);
 }
 
-Outcome<void> roll_forward(WorkingState& state, const Target& target) {
+/// What is known about the time of a state, apart from its history. 0 stands for nothing.
+struct Evidence {
+  std::uint64_t from = 0;   // it has no later writes, except those that its history shows
+  std::uint64_t until = 0;  // it has all writes up to this time
+
+  void add(const std::vector<kv::Confirmation>& confirmations, WorkingState& state) {
+    for (const kv::Confirmation& one : confirmations) {
+      if (one.cluster == state.cluster() && one.index <= state.machine().applied().index.value())
+        until = std::max(until, one.time);
+    }
+  }
+};
+
+void warn_of_later_history(const std::string& directory, std::uint64_t cluster) {
+  const std::vector<std::uint64_t> histories = histories_in(directory);
+  if (histories.empty() || histories.back() == cluster) return;
+  std::fprintf(stderr,
+               "kvsnap: warning: %s: also has the later history of cluster %s, which does not continue this "
+               "backup; to list the "
+               "histories, run: kvsnap status %s\n",
+               directory.c_str(), id_text(histories.back()).c_str(), directory.c_str());
+}
+
+Outcome<void> roll_forward(WorkingState& state, const Target& target, Evidence& evidence) {
   TRY_ASSIGN(const Archive archive, open_archive(target.archive, state.cluster()));
+  warn_of_later_history(target.archive, state.cluster());
   RollForward roll(state.machine(), target);
   Progress progress(WorkingState::terminal(), "applying the archive", "entries");
   std::uint64_t done = 0;
+  const auto visit = [&](const raft::Entry& entry) {
+    progress.update(++done, 0);
+    evidence.until = std::max(evidence.until, entry.time);
+    return roll.add(entry);
+  };
+  std::uint64_t snapshot_time = 0;
   TRY_ASSIGN(const ArchiveContent content,
-             read_after(archive, target.archive, state.last(), [&](const raft::Entry& entry) {
-               progress.update(++done, 0);
-               return roll.add(entry);
-             }));
+             read_after(archive, target.archive, state.last(), visit, &snapshot_time));
   TRY(roll.finish());
-  if (const std::string problem = describe_problem(target.archive, content); !problem.empty()) {
-    if (!roll.is_reached()) {
-      return refuse(kExitData, problem +
-                                   "; to restore a later state, use a backup that was made after entry " +
-                                   number(content.after_gap.value_or(content.last.next()).previous()) +
-                                   "; to restore the last state before it, add --rev " +
-                                   std::to_string(state.machine().view().revision()));
-    }
-    std::fprintf(stderr, "kvsnap: warning: %s\n", problem.c_str());
+  if (state.machine().applied() != state.last()) {
+    evidence.from = roll.time();
+  } else if (snapshot_time != 0) {
+    evidence.from = snapshot_time;
   }
+  evidence.until = std::max(evidence.until, snapshot_time);
+  evidence.add(archive.confirmations(), state);
+  evidence.add(target.confirmations, state);
+  const kv::ReadView view = state.machine().view();
+  const bool is_reached = roll.is_reached() || (target.revision && *target.revision <= view.revision()) ||
+                          (target.time && *target.time <= evidence.until);
+  const std::string problem = describe_problem(target.archive, content);
+  if (content.is_incomplete() && !is_reached) {
+    return refuse(kExitData, problem + "; to restore a later state, use a backup that was made after entry " +
+                                 number(content.after_gap.value_or(content.last.next()).previous()) +
+                                 "; to restore the last state before it, add --rev " +
+                                 std::to_string(view.revision()));
+  }
+  if (!problem.empty()) std::fprintf(stderr, "kvsnap: warning: %s\n", problem.c_str());
   std::fprintf(stderr, "%s: continued from entry %s to entry %s%s%s\n", target.archive.c_str(),
                number(state.last().index).c_str(), number(state.machine().applied().index).c_str(),
                roll.time() == 0 ? "" : (" of " + format_timestamp(roll.time())).c_str(),
@@ -217,9 +257,35 @@ Outcome<void> roll_forward(WorkingState& state, const Target& target) {
   return {};
 }
 
+/// Returns the revision at the time of the target if it is not the newest one. Fails unless the recorded
+/// times prove which one it is.
+Outcome<std::optional<std::int64_t>> revision_at(const kv::ReadView& view, const Target& target,
+                                                 const Evidence& evidence) {
+  const std::uint64_t time = *target.time;
+  const auto around = view.revisions_around(time);
+  if (!around) return refuse(failure_of(*around.error().storage_error));
+  if (around->before && around->after) return std::optional(around->before->revision);
+  const auto oldest = view.revisions_around(1);
+  const auto newest = view.revisions_around(std::numeric_limits<std::uint64_t>::max());
+  if (!oldest || !newest) return refuse(failure_of(*(oldest ? newest : oldest).error().storage_error));
+  const std::uint64_t from = oldest->after ? oldest->after->time : evidence.from;
+  const std::uint64_t until = std::max(evidence.until, newest->before ? newest->before->time : 0);
+  const bool has_begun = around->before || view.revision() == kv::kRevisionOfEmptyStore ||
+                         (evidence.from != 0 && evidence.from <= time);
+  if (!around->after && has_begun && time <= until) return std::optional<std::int64_t>();
+  std::string text = "the state at " + format_timestamp(time) + " is not known; ";
+  if (from == 0 || until == 0)
+    return refuse(kExitLimit,
+                  text + "the backup records no times; use --rev, or restore its only state without --at");
+  text += "the recorded times go from " + format_timestamp(from) + " to " + format_timestamp(until);
+  if (time <= until) return refuse(kExitLimit, text + "; use an older backup");
+  return refuse(kExitLimit, text + (target.archive.empty() ? "; continue with a log: --archive DIR" : "") +
+                                "; without --at, the last of these states is restored");
+}
+
 /// Returns the revision to which the state has to go back, or nothing if it is the right one.
-Outcome<std::optional<std::int64_t>> earlier_revision(const kv::KvStateMachine& machine,
-                                                      const Target& target) {
+Outcome<std::optional<std::int64_t>> earlier_revision(const kv::KvStateMachine& machine, const Target& target,
+                                                      const Evidence& evidence) {
   const kv::ReadView view = machine.view();
   if (target.revision) {
     if (*target.revision == view.revision()) return std::optional<std::int64_t>();
@@ -229,13 +295,7 @@ Outcome<std::optional<std::int64_t>> earlier_revision(const kv::KvStateMachine& 
                                   (target.archive.empty() ? "; continue with a log: --archive DIR" : ""));
   }
   if (!target.time) return std::optional<std::int64_t>();
-  const auto around = view.revisions_around(*target.time);
-  if (!around) return refuse(failure_of(*around.error().storage_error));
-  if (!around->after) return std::optional<std::int64_t>();
-  if (around->before) return std::optional(around->before->revision);
-  return refuse(kExitLimit, "the state at " + format_timestamp(*target.time) +
-                                " is not known; the oldest known revision is of " +
-                                format_timestamp(around->after->time) + "; use an older backup");
+  return revision_at(view, target, evidence);
 }
 
 class StateInput final : public Input {
@@ -274,9 +334,11 @@ Outcome<Target> Target::make(const ParsedOptions& parsed) {
 Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, const Target& target, const std::string& work) {
   auto state = std::make_unique<WorkingState>(work);
   TRY(state->load(snapshot));
-  if (!target.archive.empty()) TRY(roll_forward(*state, target));
+  Evidence evidence{.from = target.backup_time.value_or(0), .until = target.backup_time.value_or(0)};
+  if (!target.archive.empty()) TRY(roll_forward(*state, target, evidence));
+  evidence.add(target.confirmations, *state);
   const kv::KvStateMachine& machine = state->machine();
-  TRY_ASSIGN(const std::optional<std::int64_t> revision, earlier_revision(machine, target));
+  TRY_ASSIGN(const std::optional<std::int64_t> revision, earlier_revision(machine, target, evidence));
   auto source = revision ? kv::open_past_state(machine.open_rows(), state->cluster(), *revision)
                          : machine.open_snapshot();
   if (!source) return refuse(failure_in(snapshot, source.error()));
@@ -292,8 +354,11 @@ Outcome<std::string> check_archive(const std::string& directory, std::uint64_t c
                time = entry.time;
                return true;
              }));
-  if (const std::string problem = describe_problem(directory, content); !problem.empty())
+  const std::string problem = describe_problem(directory, content);
+  if (content.is_incomplete())
     return refuse(kExitData, problem + "; make a new backup now: kvctl snapshot save FILE");
+  if (!problem.empty()) std::fprintf(stderr, "kvsnap: warning: %s\n", problem.c_str());
+  warn_of_later_history(directory, cluster);
   if (content.last <= last.index) return directory + ": has no later entries than the snapshot";
   return directory + ": OK, continues to entry " + number(content.last) +
          (time == 0 ? "" : " of " + format_timestamp(time));

@@ -7,7 +7,9 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "libkv/directory/backup_notes.h"
 #include "tools/common/options.h"
 #include "tools/common/outcome.h"
 #include "tools/kvsnap/input.h"
@@ -18,7 +20,7 @@ inline constexpr OptionSpec kArchiveOption{
     .name = "archive",
     .kind = ValueKind::kText,
     .placeholder = "DIR",
-    .help = "continue with the log that kvwal archive has written to DIR"};
+    .help = "continue with the log that kvwal archive has written to DIR, or DIR1,DIR2"};
 inline constexpr std::array kTargetOptions = {
     kArchiveOption,
     OptionSpec{.name = "at",
@@ -35,6 +37,8 @@ struct Target {
   std::string archive;  ///< empty: none
   std::optional<std::uint64_t> time;
   std::optional<std::int64_t> revision;
+  std::optional<std::uint64_t> backup_time;     ///< when the snapshot was made, if that is known
+  std::vector<kv::Confirmation> confirmations;  ///< in addition to those in the archive
 
   /// Reads kTargetOptions. Exit code of failures: 64.
   static Outcome<Target> make(const ParsedOptions& parsed);
@@ -45,7 +49,8 @@ struct Target {
 /// Returns the state of the target as a snapshot. Without a time or revision, this is the newest one in the
 /// archive. The state is built in the directory `work`, which must not exist, and has to be removed when the
 /// result is not used any more. Exit codes of failures: 65 if the archive has a gap before the target, 66 if
-/// it has nothing of this cluster, 79 if the target is not reached.
+/// it has nothing of this cluster, 79 if the recorded times and revisions do not show that the target is
+/// reached.
 Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, const Target& target, const std::string& work);
 
 /// Checks that the archive continues from a snapshot whose last entry is `last`, without a gap. Returns what

@@ -1,10 +1,10 @@
 // kvwal archive: copies the committed entries of a log to an archive.
 #include "tools/archive/archive.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
-#include <functional>
 #include <optional>
 #include <thread>
 #include <vector>
@@ -13,9 +13,12 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/follower.h"
+#include "tools/archive/backup_directory.h"
+#include "tools/archive/confirmation.h"
 #include "tools/archive/writer.h"
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
+#include "tools/kvwal/base_backups.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/source.h"
 
@@ -24,79 +27,20 @@ namespace {
 
 /// How often the log is read. This is also how many seconds of writes are lost together with the machine.
 constexpr std::chrono::seconds kArchiveInterval{1};
+/// Without --follow: how long to wait until a member shows that it runs, and then for its newest entries.
+constexpr std::chrono::milliseconds kMemberStartLimit{500};
+constexpr std::chrono::seconds kMemberLimit{3};
+/// If a confirmed entry has not appeared after this many reads, a snapshot may have replaced the log.
+constexpr int kStalledReadsMax = 5;
 
 std::string describe_gaps(const std::vector<raft::EntryRange>& gaps) {
   return describe(gaps) +
-         ": deleted by the server before they could be archived; to restore later states, make a new backup "
-         "now: kvctl snapshot save FILE";
+         ": deleted by the server before they could be archived; later states need a new backup";
 }
-
-/// The identity is in the data directory. The log may be given as well, if it is in it.
-Outcome<kv::Identity> identity_of(const std::string& given, const std::string& wal) {
-  auto identity = kv::DataDirectory(given).identity();
-  if (!identity && wal == given) identity = kv::DataDirectory(given + "/..").identity();
-  if (!identity) return refuse(failure_of(identity.error()));
-  return std::move(*identity);
-}
-
-/// Writes entries in runs of a suitable size. The first error is kept, and ends the command.
-class RunCollector {
- public:
-  /// `check` is called before each write.
-  RunCollector(const std::string& directory, const kv::Identity& identity, raft::Index last,
-               std::function<Outcome<void>()> check)
-      : writer_(directory, identity.cluster, identity.member), check_(std::move(check)), last_(last) {}
-
-  void add(const raft::Entry& entry) {
-    if (failed_) return;
-    if (last_ != raft::Index() && entry.index != last_.next()) report_gap(entry.index);
-    if (!run_.empty() && bytes_ + entry.bytes().size() > kRunBytes) flush();
-    bytes_ += entry.bytes().size() + kEntryHeadBytes;
-    last_ = entry.index;
-    run_.push_back(entry);
-  }
-
-  void flush() {
-    if (run_.empty() || failed_) return;
-    if (const auto checked = check_(); !checked) {
-      failed_ = checked.error();
-    } else if (const auto written = writer_.write(run_); !written) {
-      failed_ = failure_of(written.error());
-    }
-    count_ += run_.size();
-    run_.clear();
-    bytes_ = 0;
-  }
-
-  [[nodiscard]] const std::optional<Failure>& failed() const { return failed_; }
-  [[nodiscard]] const std::vector<raft::EntryRange>& gaps() const { return gaps_; }
-  [[nodiscard]] raft::Index last() const { return last_; }
-  [[nodiscard]] std::uint64_t count() const { return count_; }
-
- private:
-  /// More than the fields of an entry need in a run.
-  static constexpr std::size_t kEntryHeadBytes = 32;
-
-  void report_gap(raft::Index next) {
-    flush();
-    gaps_.push_back({last_.next(), next.previous()});
-    std::fprintf(stderr, "kvwal: warning: %s\n", describe_gaps({gaps_.back()}).c_str());
-  }
-
-  ArchiveWriter writer_;
-  const std::function<Outcome<void>()> check_;
-  raft::Index last_;  // 0: none yet
-  std::vector<raft::Entry> run_;
-  std::size_t bytes_ = 0;
-  std::uint64_t count_ = 0;
-  std::vector<raft::EntryRange> gaps_;
-  std::optional<Failure> failed_;
-};
 
 /// Until an upgrade from an old version is confirmed, the log does not say which entries are committed.
-Outcome<void> check_commit_index(const std::string& wal) {
+Outcome<void> check_commit_index(const std::string& wal, const raft::InspectedLog& log) {
   constexpr std::uint64_t kFirstEntries = 100;  // a new cluster stores it after a few entries
-  TRY_ASSIGN(const raft::InspectedLog log, inspect(wal));
   const raft::StateRecord& record = log.log.record;
   if (record.sequence == 0 || record.commit || log.log.entries < kFirstEntries) return {};
   return refuse(
@@ -106,15 +50,208 @@ Outcome<void> check_commit_index(const std::string& wal) {
           "the new version, run: kvctl downgrade cancel");
 }
 
-/// Returns the last entry that an earlier run, or another member, has archived.
-Outcome<raft::Index> archived_before(const std::string& to, std::uint64_t cluster) {
-  const auto archive = Archive::open(to, cluster);
-  if (!archive && archive.error().code == raft::ErrorCode::kNotFound) return raft::Index();
-  if (!archive) return refuse(failure_of(archive.error()));
-  const auto last = archive->last();
-  if (!last) return refuse(failure_of(last.error()));
-  return *last;
-}
+/// Copies the entries that an archive lacks, and tells the member and the readers how far it has got.
+class Archiver {
+ public:
+  Archiver(ArchivePlaces places, std::string wal, const kv::Identity& identity)
+      : places_(std::move(places)),
+        wal_(std::move(wal)),
+        identity_(identity),
+        writer_(places_.archive, identity.cluster, identity.member) {}
+
+  /// `base` is the entry before the first one of the log.
+  Outcome<void> open(raft::Index base) {
+    last_ = base.value();
+    const auto archive = Archive::open(places_.archive, identity_.cluster);
+    if (archive) {
+      TRY(find_first_missing(*archive, base));
+    } else if (archive.error().code != raft::ErrorCode::kNotFound) {
+      return refuse(failure_of(archive.error()));
+    }
+    log_.emplace(*env_, wal_, raft::Index(last_));
+    return {};
+  }
+
+  Outcome<void> run_once() {
+    const auto confirmed = confirm(places_.data_dir, kMemberStartLimit, kMemberLimit);
+    const auto deadline = std::chrono::steady_clock::now() + kMemberLimit;
+    TRY(copy());
+    // The member stores its commit index with a delay.
+    while (confirmed && !record(*confirmed) && std::chrono::steady_clock::now() < deadline) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(kArchiveInterval) / 4);
+      TRY(copy());
+    }
+    std::printf("%s: %llu new entries of cluster %s, up to entry %llu\n", places_.archive.c_str(),
+                static_cast<unsigned long long>(count_), id_text(identity_.cluster).c_str(),
+                static_cast<unsigned long long>(last_));
+    if (gaps_.empty() && histories_in(places_.archive).size() < 2) return {};
+    const auto base = ensure_base_backup(places_, last_);
+    if (!base) std::fprintf(stderr, "kvwal: warning: %s\n", base.error().text.c_str());
+    if (gaps_.empty()) return {};
+    return refuse(kExitLimit, describe_gaps(gaps_) + (base ? "; use the one in the archive, or" : ";") +
+                                  " make one now: kvctl snapshot save FILE");
+  }
+
+  Outcome<void> follow() {
+    is_reporting_ = true;
+    report();
+    BaseBackups backups(places_);
+    for (;; std::this_thread::sleep_for(kArchiveInterval)) {
+      TRY(copy());
+      has_base_ = backups.poll(last_, gaps_.size());
+      TRY(record_confirmations());
+      report();
+      warn_once(ask_for_confirmation(places_.data_dir));
+    }
+  }
+
+ private:
+  /// More than the fields of an entry need in a run.
+  static constexpr std::size_t kEntryHeadBytes = 32;
+
+  /// Also what other members have missed, and what is damaged, is copied if this log still has it.
+  Outcome<void> find_first_missing(const Archive& archive, raft::Index base) {
+    auto pieces = archive.pieces(base);
+    if (!pieces) return refuse(failure_of(pieces.error()));
+    const std::uint64_t begin = std::max(base, archive.segments().front().id.first.previous()).value();
+    const IndexSet intact(*pieces, identity_.cluster);
+    for (const StoredSegment& segment : archive.segments()) {
+      // An own segment whose first entry is lost is replaced as a whole.
+      const std::uint64_t before = segment.id.first.previous().value();
+      if (segment.id.member == identity_.member && before >= begin && intact.reach(before) == before)
+        std::erase_if(*pieces, [&](const Piece& piece) { return piece.path == segment.path; });
+    }
+    archived_ = IndexSet(*pieces, identity_.cluster);
+    if (archived_.last() > 0) last_ = std::min(archived_.last(), archived_.reach(begin));
+    return {};
+  }
+
+  Outcome<void> copy() {
+    // A recovery or a restore can put a new cluster in the place of this one.
+    TRY(check_identity());
+    const auto polled = log_->poll([this](const raft::Entry& entry) { add(entry); });
+    flush();
+    if (failed_) return refuse(*failed_);
+    if (!polled) return refuse(failure_of(polled.error()));
+    return {};
+  }
+
+  [[nodiscard]] Outcome<void> check_identity() const {
+    const auto now = kv::DataDirectory(places_.data_dir).identity();
+    if (!now) return refuse(failure_of(now.error()));
+    if (*now == identity_) return {};
+    return refuse(kExitTemporary,
+                  places_.data_dir + ": belongs to another cluster now; start the command again");
+  }
+
+  void add(const raft::Entry& entry) {
+    const std::uint64_t index = entry.index.value();
+    if (failed_ || index <= last_) return;
+    if (index != last_ + run_.size() + 1) skip_to(index - 1);
+    if (archived_.reach(index - 1) >= index) {
+      flush();
+      last_ = index;
+      return;
+    }
+    if (bytes_ + entry.bytes().size() > kRunBytes) flush();
+    bytes_ += entry.bytes().size() + kEntryHeadBytes;
+    run_.push_back(entry);
+  }
+
+  /// The log no longer has the entries up to `index`.
+  void skip_to(std::uint64_t index) {
+    flush();
+    const std::uint64_t reached = archived_.reach(last_);
+    if (reached < index && (count_ > 0 || archived_.last() > 0)) {
+      gaps_.push_back({raft::Index(reached + 1), raft::Index(index)});
+      std::fprintf(stderr, "kvwal: warning: %s\n", describe_gaps({gaps_.back()}).c_str());
+    }
+    last_ = index;
+  }
+
+  /// The first error is kept, and ends the command.
+  void flush() {
+    if (run_.empty() || failed_) return;
+    if (const auto checked = check_identity(); !checked) {
+      failed_ = checked.error();
+    } else if (const auto written = writer_.write(run_); !written) {
+      failed_ = failure_of(written.error());
+    } else {
+      count_ += run_.size();
+      last_ = run_.back().index.value();
+      if (std::chrono::steady_clock::now() >= next_report_) report();
+    }
+    run_.clear();
+    bytes_ = 0;
+  }
+
+  /// Notes in the archive up to when it is complete. Returns false if it lacks the entries.
+  bool record(const kv::Confirmation& confirmed) {
+    if (confirmed.index > last_) return false;
+    if (confirmed.time > confirmed_until_ &&
+        kv::write_confirmation(confirmation_path(places_.archive, identity_.cluster, identity_.member),
+                               confirmed))
+      confirmed_until_ = confirmed.time;
+    return true;
+  }
+
+  Outcome<void> record_confirmations() {
+    if (awaited_ && record(*awaited_)) awaited_.reset();
+    if (awaited_ && ++stalled_reads_ % kStalledReadsMax == 0) {
+      TRY_ASSIGN(const raft::InspectedLog inspected, inspect(wal_));
+      const std::uint64_t base = inspected.log.state.base.index.value();
+      if (base > last_) skip_to(base);
+    }
+    const auto newest = kv::read_confirmation(places_.data_dir + kv::kConfirmationFile);
+    if (newest && newest->cluster == identity_.cluster && !record(*newest) && !awaited_) {
+      awaited_ = newest;
+      stalled_reads_ = 0;
+    }
+    return {};
+  }
+
+  void report() {
+    if (!is_reporting_) return;
+    next_report_ = std::chrono::steady_clock::now() + kArchiveInterval;
+    if (has_base_) restorable_until_ = confirmed_until_;
+    kv::ArchiverReport report{
+        .cluster = identity_.cluster, .archived = last_, .complete_until = restorable_until_};
+    if (const auto uploaded = kv::read_note(places_.archive + kUploadedFile, 2))
+      report.uploaded_until = (*uploaded)[0] == identity_.cluster ? (*uploaded)[1] : 0;
+    std::error_code ignored;
+    const auto written = kv::write_archiver_report(
+        places_.data_dir, std::filesystem::canonical(places_.archive, ignored).string(), report);
+    if (!written) warn_once(refuse(failure_of(written.error())));
+  }
+
+  void warn_once(const Outcome<void>& told) {
+    if (told || std::exchange(has_warned_, true)) return;
+    std::fprintf(stderr, "kvwal: warning: %s; so the server does not keep its log for this archive\n",
+                 told.error().text.c_str());
+  }
+
+  const ArchivePlaces places_;
+  const std::string wal_;
+  const kv::Identity identity_;
+  const std::unique_ptr<leveldb::Env> env_ = raft::make_posix_env({});
+  std::optional<raft::LogFollower> log_;
+  ArchiveWriter writer_;
+  IndexSet archived_;       // at the start
+  std::uint64_t last_ = 0;  // the entries up to here are archived or lost; run_ follows
+  std::vector<raft::Entry> run_;
+  std::size_t bytes_ = 0;
+  std::uint64_t count_ = 0;
+  std::vector<raft::EntryRange> gaps_;
+  std::optional<Failure> failed_;
+  std::optional<kv::Confirmation> awaited_;  // whose entries are not archived yet
+  int stalled_reads_ = 0;
+  std::uint64_t confirmed_until_ = 0;
+  std::uint64_t restorable_until_ = 0;
+  std::chrono::steady_clock::time_point next_report_;
+  bool has_base_ = false;
+  bool is_reporting_ = false;
+  bool has_warned_ = false;
+};
 
 }  // namespace
 
@@ -123,33 +260,19 @@ Outcome<void> archive(const ParsedOptions& parsed) {
   const std::string to = parsed.text("to");
   if (to.empty()) return refuse_usage("--to is missing: the directory of the archive");
   TRY_ASSIGN(const std::string wal, wal_directory(given));
-  TRY_ASSIGN(const kv::Identity identity, identity_of(given, wal));
-  TRY(check_commit_index(wal));
+  // The log may be given as well, if it is in the data directory.
+  const bool is_log =
+      wal == given && !kv::DataDirectory(given).identity() && kv::DataDirectory(given + "/..").identity();
+  const std::string data_dir = is_log ? given + "/.." : given;
+  const auto identity = kv::DataDirectory(data_dir).identity();
+  if (!identity) return refuse(failure_of(identity.error()));
+  TRY_ASSIGN(const raft::InspectedLog log, inspect(wal));
+  TRY(check_commit_index(wal, log));
   if (auto created = raft::create_directories_durably(to); !created)
     return refuse(failure_of(created.error()));
-  TRY_ASSIGN(const raft::Index before, archived_before(to, identity.cluster));
-  const auto env = raft::make_posix_env({});
-  raft::LogFollower log(*env, wal, before);
-  // A recovery or a restore can put a new cluster in the place of this one.
-  const auto check_identity = [&]() -> Outcome<void> {
-    TRY_ASSIGN(const kv::Identity now, identity_of(given, wal));
-    if (now == identity) return {};
-    return refuse(kExitTemporary, given + ": belongs to another cluster now; start the command again");
-  };
-  RunCollector collector(to, identity, before, check_identity);
-  for (;;) {
-    const auto polled = log.poll([&](const raft::Entry& entry) { collector.add(entry); });
-    collector.flush();
-    if (collector.failed()) return refuse(*collector.failed());
-    if (!polled) return refuse(failure_of(polled.error()));
-    if (!parsed.is_on("follow")) break;
-    std::this_thread::sleep_for(kArchiveInterval);
-  }
-  std::printf("%s: %llu new entries of cluster %s, up to entry %llu\n", to.c_str(),
-              static_cast<unsigned long long>(collector.count()), id_text(identity.cluster).c_str(),
-              static_cast<unsigned long long>(collector.last().value()));
-  if (!collector.gaps().empty()) return refuse(kExitLimit, describe_gaps(collector.gaps()));
-  return {};
+  Archiver archiver({.data_dir = data_dir, .archive = to, .cluster = identity->cluster}, wal, *identity);
+  TRY(archiver.open(log.log.state.base.index));
+  return parsed.is_on("follow") ? archiver.follow() : archiver.run_once();
 }
 
 }  // namespace tools::kvwal

@@ -3,8 +3,11 @@
 #include <cstdio>
 #include <filesystem>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "tools/archive/archive.h"
+#include "tools/common/escape.h"
 #include "tools/common/json_writer.h"
 #include "tools/common/timestamp.h"
 #include "tools/kvwal/commands.h"
@@ -34,12 +37,14 @@ struct Run {
   raft::Term term;
   raft::Index first;
   raft::Index last;
-  std::uint64_t time = 0;  // of the first one that has a time
+  std::uint64_t time = 0;     // of the first one that has a time
+  std::uint64_t cluster = 0;  // only in an archive
 };
 
-void add_entry(std::vector<Run>& runs, const raft::Entry& entry) {
-  if (runs.empty() || entry.term != runs.back().term || entry.index != runs.back().last.next())
-    runs.push_back({.term = entry.term, .first = entry.index, .last = entry.index});
+void add_entry(std::vector<Run>& runs, const raft::Entry& entry, std::uint64_t cluster) {
+  if (runs.empty() || cluster != runs.back().cluster || entry.term != runs.back().term ||
+      entry.index != runs.back().last.next())
+    runs.push_back({.term = entry.term, .first = entry.index, .last = entry.index, .cluster = cluster});
   runs.back().last = entry.index;
   if (runs.back().time == 0) runs.back().time = entry.time;
 }
@@ -55,6 +60,7 @@ void print_json(const std::vector<File>& files, const std::vector<Run>& runs) {
     json.begin_object().key("term").unsigned_number(run.term.value());
     json.key("first").unsigned_number(run.first.value()).key("last").unsigned_number(run.last.value());
     if (run.time != 0) json.key("time").string(format_timestamp(run.time));
+    if (run.cluster != 0) json.key("cluster").string(id_text(run.cluster));
     std::printf("%s\n", json.end_object().text().c_str());
   }
 }
@@ -62,7 +68,10 @@ void print_json(const std::vector<File>& files, const std::vector<Run>& runs) {
 void print_table(const std::vector<File>& files, const std::vector<Run>& runs) {
   for (const File& file : files)
     std::printf("%-24s %12llu bytes\n", file.name.c_str(), static_cast<unsigned long long>(file.bytes));
+  std::uint64_t cluster = 0;
   for (const Run& run : runs) {
+    if (std::exchange(cluster, run.cluster) != run.cluster)
+      std::printf("cluster %s\n", id_text(cluster).c_str());
     std::printf("term %-8llu entries %llu to %llu%s\n", static_cast<unsigned long long>(run.term.value()),
                 static_cast<unsigned long long>(run.first.value()),
                 static_cast<unsigned long long>(run.last.value()),
@@ -75,8 +84,14 @@ void print_table(const std::vector<File>& files, const std::vector<Run>& runs) {
 Outcome<void> list(const ParsedOptions& parsed) {
   const std::string& given = parsed.arguments().front();
   std::vector<Run> runs;
-  const auto read =
-      read_entries(given, raft::Index(), [&](const raft::Entry& entry) { add_entry(runs, entry); });
+  std::uint64_t cluster = 0;
+  const auto add = [&](const raft::Entry& entry) { add_entry(runs, entry, cluster); };
+  const std::vector<std::uint64_t> histories = histories_in(given);
+  Outcome<void> read = histories.empty() ? read_entries(given, raft::Index(), add) : Outcome<void>();
+  for (const std::uint64_t history : histories) {
+    cluster = history;
+    if (auto one = read_history(given, history, raft::Index(), add); read) read = std::move(one);
+  }
   if (!read && read.error().exit != kExitData) return read;
   const auto log = wal_directory(given);
   const auto files = files_of(log ? *log : given);

@@ -114,7 +114,7 @@ constexpr std::string_view kUsage =
     "Usage:\n"
     "  kvwal COMMAND DIR [OPTIONS]\n"
     "\n"
-    "DIR is the data directory of the server. Only repair --yes changes it.\n";
+    "DIR is the data directory of the server. Only repair --yes changes its data.\n";
 
 }  // namespace
 

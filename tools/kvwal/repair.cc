@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "libkv/directory/data_directory.h"
+#include "libkv/directory/link_tree.h"
 #include "libkv/machine/complete_state.h"
 #include "libkv/machine/state_machine.h"
 #include "libraft/base/durable_file.h"
@@ -205,6 +206,23 @@ Outcome<void> swap_logs(const std::string& wal, const std::string& repaired, con
   return {};
 }
 
+/// A log on another disk may be a mount point, or in a directory that this user cannot change.
+bool can_be_renamed(const std::string& wal) {
+  struct statx found{};
+  const bool is_mount_point = ::statx(AT_FDCWD, wal.c_str(), 0, 0, &found) == 0 &&
+                              (found.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+  return !is_mount_point && ::access(fs::path(wal).parent_path().c_str(), W_OK) == 0;
+}
+
+/// Like swap_logs(), for a directory that has to stay.
+Outcome<void> swap_files(const std::string& wal, const std::string& repaired, const std::string& copy) {
+  auto moved = kv::move_log_files(wal, copy);
+  if (moved) moved = kv::move_log_files(repaired, wal);
+  if (!moved) return refuse(failure_of(moved.error()));
+  ::rmdir(repaired.c_str());
+  return {};
+}
+
 }  // namespace
 
 Outcome<void> repair(const ParsedOptions& parsed) {
@@ -232,13 +250,15 @@ Outcome<void> repair(const ParsedOptions& parsed) {
         "repair --yes " +
             shell_word(parsed.arguments().front()));
   }
-  const std::string repaired = wal + ".repaired";
-  const std::string copy = name_of_copy(wal);
   std::error_code error;
+  const std::string place = fs::canonical(wal, error).string();
+  const bool in_place = !can_be_renamed(place);
+  const std::string repaired = place + (in_place ? "/wal.repaired" : ".repaired");
+  const std::string copy = name_of_copy(in_place ? place + "/wal" : place);
   fs::remove_all(repaired, error);  // from an interrupted repair
   TRY(write_log(wal, repaired, plan));
   TRY(take_owner(wal, repaired));
-  TRY(swap_logs(wal, repaired, copy));
+  TRY(in_place ? swap_files(place, repaired, copy) : swap_logs(place, repaired, copy));
   std::printf("Repaired. The old log is in %s; delete it when you no longer need it.\n", copy.c_str());
   return {};
 }

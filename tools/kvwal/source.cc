@@ -1,6 +1,7 @@
 #include "tools/kvwal/source.h"
 
 #include <algorithm>
+#include <cstdio>
 #include <filesystem>
 #include <utility>
 
@@ -16,7 +17,7 @@ namespace {
 Outcome<void> read_archive(const Archive& archive, raft::Index from, const raft::EntryVisitor& visit) {
   std::string problems;
   const auto add = [&](const std::string& text) { problems += (problems.empty() ? "" : "; ") + text; };
-  raft::Index after = std::max(from, archive.segments().front().first).previous();
+  raft::Index after = std::max(from, archive.segments().front().id.first).previous();
   for (;;) {
     const auto read = archive.read(after, [&](const raft::Entry& entry) {
       visit(entry);
@@ -34,6 +35,13 @@ Outcome<void> read_archive(const Archive& archive, raft::Index from, const raft:
 }
 
 }  // namespace
+
+Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, raft::Index from,
+                           const raft::EntryVisitor& visit) {
+  const auto archive = Archive::open(directory, cluster);
+  if (!archive) return refuse(failure_of(archive.error()));
+  return read_archive(*archive, from, visit);
+}
 
 Outcome<std::string> wal_directory(const std::string& given) {
   TRY(check_readable(given));
@@ -58,7 +66,16 @@ Failure damage_failure(const std::string& given, const raft::InspectedLog& log) 
 }
 
 Outcome<void> read_entries(const std::string& given, raft::Index from, const raft::EntryVisitor& visit) {
-  if (const auto archive = Archive::open(given)) return read_archive(*archive, from, visit);
+  if (const std::vector<std::uint64_t> histories = histories_in(given); !histories.empty()) {
+    Outcome<void> all;
+    for (const std::uint64_t cluster : histories) {
+      std::fflush(stdout);
+      if (histories.size() > 1)
+        std::fprintf(stderr, "%s: history of cluster %s\n", given.c_str(), id_text(cluster).c_str());
+      if (auto read = read_history(given, cluster, from, visit); all) all = std::move(read);
+    }
+    return all;
+  }
   TRY_ASSIGN(const std::string directory, wal_directory(given));
   TRY_ASSIGN(const raft::InspectedLog inspected, inspect(directory, [&](const raft::Entry& entry) {
                if (entry.index >= from) visit(entry);

@@ -25,6 +25,10 @@ Failure damage_failure(const std::string& given, const raft::InspectedLog& log);
 /// log, or an archive. If something is damaged or missing, passes on the rest, and then fails with 65.
 Outcome<void> read_entries(const std::string& given, raft::Index from, const raft::EntryVisitor& visit);
 
+/// The same for one of the histories in an archive.
+Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, raft::Index from,
+                           const raft::EntryVisitor& visit);
+
 /// "entry 5", "entries 5 to 9 and entry 12".
 std::string describe(const std::vector<raft::EntryRange>& ranges);
 

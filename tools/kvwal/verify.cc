@@ -53,17 +53,17 @@ Outcome<void> verify_files(leveldb::Env& env, const std::string& directory) {
   return {};
 }
 
-Outcome<void> verify_archive(const std::string& directory) {
+Outcome<void> verify_history(const std::string& directory, std::uint64_t cluster) {
   raft::Index first;
   raft::Entry last;
-  TRY(read_entries(directory, raft::Index(), [&](const raft::Entry& entry) {
+  TRY(read_history(directory, cluster, raft::Index(), [&](const raft::Entry& entry) {
     if (first == raft::Index()) first = entry.index;
     last = entry;
   }));
-  std::printf("%s: OK, entries %llu to %llu, until %s\n", directory.c_str(),
-              static_cast<unsigned long long>(first.value()),
-              static_cast<unsigned long long>(last.index.value()),
-              last.time == 0 ? "an unknown time" : format_timestamp(last.time).c_str());
+  std::printf(
+      "%s: OK, entries %llu to %llu, until %s, cluster %s\n", directory.c_str(),
+      static_cast<unsigned long long>(first.value()), static_cast<unsigned long long>(last.index.value()),
+      last.time == 0 ? "an unknown time" : format_timestamp(last.time).c_str(), id_text(cluster).c_str());
   return {};
 }
 
@@ -71,9 +71,17 @@ Outcome<void> verify_archive(const std::string& directory) {
 
 Outcome<void> verify(const ParsedOptions& parsed) {
   const std::string& given = parsed.arguments().front();
-  if (Archive::open(given)) return verify_archive(given);
+  if (const std::vector<std::uint64_t> histories = histories_in(given); !histories.empty()) {
+    Outcome<void> all;
+    for (const std::uint64_t cluster : histories) {
+      if (auto verified = verify_history(given, cluster); all) all = std::move(verified);
+    }
+    return all;
+  }
   TRY_ASSIGN(const std::string directory, wal_directory(given));
-  const std::string states = (std::filesystem::path(directory) / "../snap").lexically_normal().string();
+  const std::string states = directory != given
+                                 ? kv::DataDirectory(given).states()
+                                 : (std::filesystem::path(directory) / "../snap").lexically_normal().string();
   const auto env = raft::make_posix_env({});
   TRY_ASSIGN(const raft::InspectedLog inspected, inspect_with_states(*env, given, directory, states));
   if (inspected.damage) return refuse(damage_failure(given, inspected));

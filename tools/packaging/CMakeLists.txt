@@ -78,6 +78,7 @@ endif()
 set(CPACK_DEBIAN_KVD_PACKAGE_DEPENDS "systemd | systemd-standalone-sysusers | systemd-sysusers")
 set(CPACK_DEBIAN_KVD_PACKAGE_RECOMMENDS "kvctl")
 set(CPACK_DEBIAN_KVD_PACKAGE_SUGGESTS "kv-tools")
+set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_SUGGESTS "age, rclone")
 set(debian ${CMAKE_CURRENT_SOURCE_DIR}/debian)
 set(CPACK_DEBIAN_KVD_PACKAGE_CONTROL_EXTRA
   ${debian}/conffiles ${debian}/postinst ${debian}/prerm ${debian}/postrm)

@@ -84,14 +84,14 @@ TEST_F(ArchiveTest, ReadsWhatWasWritten) {
   EXPECT_EQ(read_after(150), "151-200");
   EXPECT_EQ(read_after(200), "none");
   EXPECT_EQ(read_after(2), "none, then 5");
-  EXPECT_EQ(*Archive::open(directory(), kCluster)->last(), raft::Index(200));
+  EXPECT_EQ(IndexSet(*Archive::open(directory(), kCluster)->pieces({}), kCluster).last(), 200U);
 }
 
 TEST_F(ArchiveTest, ReadingCanStopAtAnyEntry) {
   write(1, {{1, 5}, {6, 9}});
   const auto archive = Archive::open(directory());
   ASSERT_TRUE(archive);
-  EXPECT_EQ(archive->cluster(), kCluster);
+  EXPECT_EQ(archive->segments().front().id.cluster, kCluster);
   const auto read =
       archive->read(raft::Index(0), [](const raft::Entry& entry) { return entry.index.value() < 7; });
   ASSERT_TRUE(read);
@@ -153,6 +153,14 @@ TEST_F(ArchiveTest, AMissingSegmentIsAGap) {
   EXPECT_EQ(read_after(0), "1-3, then 7");
   std::filesystem::remove(first);
   EXPECT_EQ(read_after(0), "none, then 7");
+}
+
+TEST_F(ArchiveTest, AConfirmationShowsThatTheEndIsMissing) {
+  write(1, {{1, 3}});
+  ASSERT_TRUE(kv::write_confirmation(confirmation_path(directory(), kCluster, 1), {kCluster, 5, 2000}));
+  EXPECT_EQ(read_after(0), "1-3, then 6");
+  write(2, {{4, 5}});
+  EXPECT_EQ(read_after(0), "1-5");
 }
 
 TEST_F(ArchiveTest, ASegmentThatIsDeletedWhileItIsWrittenIsReplaced) {

@@ -1,0 +1,204 @@
+#!/usr/bin/env python3
+"""Backups are current or fail, an archiver misses nothing, and a restore gives the state that was asked for or refuses."""
+
+import json
+import os
+import re
+import shutil
+import sys
+import time
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+from api import Api  # noqa: E402
+from backups import DATA, LIMIT, NO, NO_INPUT, UNAVAILABLE, BackupTest, end, moment, start  # noqa: E402
+from waiting import wait_until  # noqa: E402
+
+SHORT_LOG = ("--snapshot-count=50", "--snapshot-catchup-entries=5")
+DAY = 24 * 3600
+
+
+def put(server, *keys: str, value: str = "v") -> int:
+    with Api(server.endpoint) as api:
+        return [api.put(key.encode(), value.encode()).header.revision for key in keys][-1]
+
+
+def flip_last_byte(path: Path) -> None:
+    content = path.read_bytes()
+    path.write_bytes(content[:-1] + bytes([content[-1] ^ 1]))
+
+
+class Backups(BackupTest):
+    def one_member(self, *flags: str):
+        return self.members("a", *flags)[0].start().wait_healthy(30)
+
+    def back_up(self, server, *options) -> Path:
+        return Path(self.run_tool("kvsnap", "backup", server.data_dir, "--to", self.backups, *options).split(": saved")[0])
+
+    def first_entry(self, log) -> int:
+        return json.loads(self.run_tool("kvwal", "stat", log, "-w", "jsonl").splitlines()[0])["first"]
+
+    def replace_cluster(self, server, *source) -> None:
+        server.kill()
+        shutil.rmtree(server.data_dir)
+        self.run_tool("kvsnap", "restore", *source, "--data-dir", server.data_dir, "--name", server.name,
+                      "--initial-cluster", server.initial_cluster)
+        server.start().wait_healthy(30)
+
+    def test_a_time_that_the_recorded_times_do_not_prove_is_refused(self):
+        server = self.one_member()
+        too_early = moment()
+        put(server, "k", value="first")
+        older, timeless = self.directory / "older.snap", self.directory / "etcd.db"
+        self.run_tool("kvsnap", "convert", server.data_dir, older)
+        put(server, "k", value="wanted")
+        wanted = moment()
+        revision = put(server, "k", value="mistake")
+        self.run_tool("kvsnap", "convert", server.data_dir, timeless, "--format", "etcd")
+        self.restored(timeless, "--at", wanted, code=LIMIT)
+        self.assertIn("records no times", self.said)
+        self.restored(older, "--at", wanted, code=LIMIT)
+        self.assertRegex(self.said, r"the recorded times go from \S+ to \S+; continue with a log")
+        self.restored(server.data_dir, "--at", too_early, code=LIMIT)
+        self.assertEqual(self.restored(server.data_dir, "--at", wanted), {"k": "wanted"})
+
+        # The member confirms that nothing was written in a quiet time.
+        quiet = moment()
+        wait_until(lambda: self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups) and
+                   list(self.backups.glob("*.confirmed")), "a confirmation")
+        self.assertEqual(self.restored(older, "--archive", self.backups, "--at", quiet), {"k": "mistake"})
+        self.restored(older, "--archive", self.backups, "--at", moment(), code=LIMIT)
+        self.run_tool("kvctl", "compaction", revision, "--endpoints", server.endpoint)
+        self.restored(server.data_dir, "--at", wanted, code=LIMIT)
+
+    def test_two_restores_of_one_backup_hand_out_different_revisions(self):
+        server = self.one_member()
+        backup = self.back_up(server)
+        self.replace_cluster(server, backup)
+        seen = put(server, *"abc")
+        self.replace_cluster(server, backup)
+        self.assertGreater(put(server, "d"), seen + 1)
+        self.run_tool("kvctl", "watch", "d", "--rev", seen + 1, "--once", "--endpoints", server.endpoint, code=LIMIT)
+
+        def revision(*options) -> int:
+            target = self.unused_path()
+            self.run_tool("kvsnap", "restore", backup, "--data-dir", target, *options)
+            self.warning = self.said
+            # Also etcd's tools, which take the revision from the last row, must see it.
+            self.run_tool("kvsnap", "convert", target, f"{target}.db", "--format", "etcd")
+            return json.loads(self.run_tool("kvctl", "snapshot", "status", f"{target}.db", "-w", "json"))["revision"]
+
+        pair = ("--initial-cluster", "x=http://127.0.0.1:1,y=http://127.0.0.1:2")
+        self.assertEqual(revision("--bump-revision", "7"), 8)
+        self.assertEqual({revision("--name", name, *pair) for name in "xy"}, {1_000_000_001})
+        self.assertGreater(int(re.search(r"used again.*--bump-revision (\d+)", self.warning)[1]), seen)
+
+    def test_the_member_keeps_its_log_for_an_archiver_and_a_gap_is_followed_by_a_backup(self):
+        server = self.one_member(*SHORT_LOG)
+        metric = re.compile(r'^kvd_backup_complete_timestamp_seconds\{place="archive"\} (\S+)$', re.MULTILINE)
+
+        def complete_until() -> float:
+            found = metric.search(server.http("/metrics", timeout=30)[1])
+            return float(found[1]) if found else -1
+
+        archiver = self.follow(server)
+        wait_until(lambda: complete_until() > 0, "the first backup")
+        end(archiver)
+        keys = [f"kept/{n}" for n in range(200)]
+        put(server, *keys)
+        archiver = self.follow(server)
+        self.wait_until_restorable(moment())
+        end(archiver)
+        [base] = self.backups.glob("log/*.snap")
+        self.assertEqual(set(self.restored(base, "--archive", self.backups / "log")), set(keys))
+
+        [report] = server.data_dir.glob("archiver-*[0-9]")
+        report.unlink()
+        wait_until(lambda: complete_until() == -1, "the member to forget the archiver")
+        wait_until(lambda: put(server, *["lost"] * 50) and self.first_entry(server.data_dir) > 250, "a compacted log")
+        self.run_tool("kvsnap", "status", self.backups, "--data-dir", server.data_dir, "--max-loss", "1ms", code=NO)
+        archiver = self.follow(server)
+        self.wait_until_restorable(moment())
+        self.assertIn("deleted by the server", archiver.log.read_text())
+        self.assertEqual(len(self.status()["periods"]), 2)
+        self.assertEqual(set(self.restored(self.backups)), {*keys, "lost"})
+        self.assertIn(": nothing", self.run_tool("kvsnap", "test", self.backups, "--data-dir", server.data_dir))
+
+    def test_an_archive_holds_the_histories_before_and_after_a_restore(self):
+        server = self.one_member()
+        backup, log = self.back_up(server), self.backups / "log"
+        put(server, "first")
+        between = moment()
+        put(server, "abandoned")
+        archiver = self.follow(server)
+        self.wait_until_restorable(moment())
+        end(archiver)
+        self.replace_cluster(server, self.backups, "--at", between)
+        put(server, "second")
+        self.follow(server)
+        self.wait_until_restorable(moment())
+        wait_until(lambda: "second" in self.run_tool("kvwal", "grep", "second", log, code=None), "the write in the archive")
+        old, new = (period["cluster"] for period in self.status()["periods"])
+        self.assertEqual(re.findall(r"^cluster (\w+)$", self.run_tool("kvwal", "ls", log), re.MULTILINE), [old, new])
+        self.assertEqual(self.run_tool("kvwal", "verify", log).count(": OK"), 2)
+        self.assertEqual(set(self.restored(self.backups)), {"first", "second"})
+        self.assertEqual(set(self.restored(self.backups, "--history", old)), {"first", "abandoned"})
+        self.assertEqual(set(self.restored(backup, "--archive", log)), {"first", "abandoned"})
+        self.assertIn(f"later history of cluster {new}", self.said)
+        self.restored(self.backups, "--history", "123", code=NO_INPUT)
+
+    def test_members_fill_each_others_damage_and_only_a_current_one_makes_backups(self):
+        a, b, c = servers = self.members("abc")
+        start(servers)
+        backup = self.back_up(a)
+        put(a, "x", "y")
+        own, other = self.backups / "log", self.directory / "other"
+
+        def archive(server, to: Path) -> None:
+            wait_until(lambda: self.run_tool("kvwal", "archive", server.data_dir, "--to", to) and
+                       self.run_tool("kvwal", "grep", "y", to, code=None), "the last write")
+
+        archive(a, own)
+        archive(b, other)
+        flip_last_byte(max(own.glob("*.kvlog")))
+        self.restored(backup, "--archive", own, code=DATA)
+        self.assertEqual(set(self.restored(backup, "--archive", f"{own},{other}")), {"x", "y"})
+        archive(c, own)
+        self.assertEqual(set(self.restored(backup, "--archive", own)), {"x", "y"})
+
+        # The member has lost its majority, and then it is stopped.
+        os.utime(backup, (0, 0))
+        for stopped, reason in (((b, c), "no answer from a majority"), ((a,), "is not running")):
+            for server in stopped:
+                server.kill()
+            self.run_tool("kvsnap", "backup", a.data_dir, "--to", self.backups, "--keep-days", "1", "--timeout", "2s",
+                          code=UNAVAILABLE)
+            self.assertIn(reason, self.said)
+        self.run_tool("kvsnap", "test", self.backups, "--data-dir", a.data_dir, "--timeout", "100ms", code=UNAVAILABLE)
+        self.assertEqual(list(self.backups.glob("*.snap*")), [backup])
+
+    def test_only_own_files_expire_and_never_the_last_backup_that_can_be_restored(self):
+        server = self.one_member()
+        made = []
+        for age in (30, 20, 17):
+            put(server, f"{age}")
+            name = time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - age * DAY))
+            made.append(self.back_up(server).rename(self.backups / name))
+        manual = Path(shutil.copy(made[0], self.backups / "manual.snap"))
+        os.utime(manual, (0, 0))
+        flip_last_byte(made[2])
+        self.run_tool("kvsnap", "prune", self.backups, "--keep-days", "14", code=DATA)
+        self.assertEqual(set(self.backups.iterdir()), {made[1], made[2], manual})
+        self.run_tool("kvsnap", "test", self.backups, "--max-loss", "1000h", code=DATA)
+        self.restored(self.backups, code=DATA)
+        made[2].unlink()
+        self.run_tool("kvsnap", "status", self.backups, "--data-dir", server.data_dir, code=NO)
+        newest = self.back_up(server, "--keep-days", "14")
+        self.assertEqual(set(self.backups.iterdir()), {newest, manual})
+        self.assertEqual(self.status(None, "--data-dir", server.data_dir)["loss_seconds"], 0)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=1)

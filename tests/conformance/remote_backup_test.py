@@ -1,0 +1,246 @@
+#!/usr/bin/env python3
+"""Backups leave the machine encrypted, and clusters come back from the remote alone, onto volumes.
+
+The remote is rclone's WebDAV server on loopback. The volumes are mounted in the test's own mount namespace.
+"""
+
+import itertools
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import threading
+import time
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+import testenv  # noqa: E402
+from api import Api  # noqa: E402
+from backups import CANT_CREATE, CONFIG, DATA, LIMIT, NO_PERMISSION, USAGE, BackupTest, end, moment, start  # noqa: E402
+from mounts import enter_namespace, mount_volume  # noqa: E402
+from ports import free_port  # noqa: E402
+from waiting import wait_until  # noqa: E402
+
+REMOTE = "far:kvd"
+SECRET = "only-for-the-owner"
+WRITES_PER_PHASE = 150
+
+
+class Clients:
+    """Write as fast as they can, each its own keys, and record what was acknowledged."""
+
+    def __init__(self, servers: list, record: dict):
+        self.servers, self.record = servers, record
+        self.numbers = itertools.count()
+        self.errors = []
+
+    def write(self, endpoint: str, stop: threading.Event, counts: list) -> None:
+        try:
+            with Api(endpoint) as api:
+                while not stop.is_set():
+                    number = next(self.numbers)
+                    key, value = f"{endpoint}/{number % 100}", f"{SECRET} {number} {time.time_ns()}"
+                    api.put(key.encode(), value.encode())
+                    self.record[key] = value
+                    counts.append(number)
+        except Exception as error:  # raised again by the main thread
+            self.errors.append(error)
+
+    def during(self, action) -> None:
+        """Runs the action while the clients write. They write more than the members keep in their logs."""
+        stop, counts = threading.Event(), []
+        threads = [threading.Thread(target=self.write, args=(server.endpoint, stop, counts)) for server in self.servers]
+        for thread in threads:
+            thread.start()
+        try:
+            action()
+            goal = len(counts) + WRITES_PER_PHASE
+            wait_until(lambda: len(counts) > goal or self.errors, "writes")
+        finally:
+            stop.set()
+            for thread in threads:
+                thread.join()
+        if self.errors:
+            raise self.errors[0]
+
+
+class RemoteBackups(BackupTest):
+    def setUp(self):
+        super().setUp()
+        self.storage, self.key, self.port = self.directory / "storage", self.directory / "key.txt", free_port()
+        self.storage.mkdir()
+        self.environment = {"RCLONE_CONFIG": "", "RCLONE_CONFIG_FAR_TYPE": "webdav", "RCLONE_CONFIG_FAR_VENDOR": "other",
+                            "RCLONE_CONFIG_FAR_URL": f"http://127.0.0.1:{self.port}", "NO_PROXY": "127.0.0.1"}
+        self.public_key = self.make_key(self.key)
+
+    def make_key(self, path: Path) -> str:
+        keygen = testenv.tool("age-keygen", "age")
+        subprocess.run([keygen, "-o", path], check=True, capture_output=True)
+        return subprocess.check_output([keygen, "-y", path], text=True).strip()
+
+    def serve(self) -> subprocess.Popen:
+        def listens() -> bool:
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", self.port)) == 0
+
+        server = self.launch(testenv.tool("rclone", "rclone"), "serve", "webdav", self.storage, "--addr", f"127.0.0.1:{self.port}")
+        wait_until(listens, "the remote")
+        return server
+
+    def upload(self, backups: Path) -> subprocess.Popen:
+        return self.launch(testenv.binary("kvsnap"), "upload", backups, "--remote", REMOTE, "--encrypt-to", self.public_key,
+                           "--follow", "--interval", "1s")
+
+    def stored(self) -> list:
+        return sorted(path for path in self.storage.rglob("*") if path.is_file())
+
+    def new_volumes(self, server) -> None:
+        """The machine is replaced. Its data directory and its log are on two empty disks."""
+        server.kill()
+        mount_volume(self, server.data_dir)
+        server.flags = (*server.flags[:2], f"--wal-dir={mount_volume(self, server.directory / 'wal')}")
+
+    def live_through_a_disaster(self, servers: list, record: dict) -> dict:
+        """Returns the clients' record at the moment to which the cluster was restored."""
+        first, backups = servers[0], self.unused_path()
+        backups.mkdir()
+        clients = Clients(servers, record)
+        running = {"remote": self.serve(), "archiver": self.follow(first, backups), "uploader": self.upload(backups)}
+        begin = moment()
+        self.wait_until_restorable(begin, f"rclone:{REMOTE}")
+        end(running["remote"])
+        clients.during(lambda: wait_until(lambda: "tried again" in running["uploader"].log.read_text(), "a warning"))
+        clients.during(lambda: end(running["archiver"]))
+        chosen, expected = moment(), dict(record)
+        clients.during(lambda: running.update(remote=self.serve(), archiver=self.follow(first, backups)))
+        self.wait_until_restorable(chosen, f"rclone:{REMOTE}")
+        self.assertNotIn("deleted by the server", running["archiver"].log.read_text())
+        end(running["archiver"])
+        end(running["uploader"])
+        shutil.rmtree(backups)
+        for server in servers:
+            self.new_volumes(server)
+
+        self.run_tool("kvsnap", "restore", f"rclone:{REMOTE}", "--identity", self.key, "--at", chosen, "--data-dir", first.data_dir,
+                      "--wal-dir", first.directory / "wal", "--name", first.name,
+                      "--initial-cluster", first.initial_cluster.split(",")[0])
+        end(running["remote"])
+        self.assertEqual(self.keys_in(first.data_dir), expected)
+        start([first])
+        for server in servers[1:]:
+            admin = ("--endpoints", first.endpoint, "--timeout", f"{60 * testenv.time_scale():.0f}s")
+            self.run_tool("kvctl", "member", "add", server.name, "--peer-urls", f"http://127.0.0.1:{server.peer_port}", *admin)
+            start([server])
+            self.run_tool("kvctl", "wait", "member", server.name, "voter", *admin)
+        with Api(servers[2].endpoint) as api:
+            found = api.range(b"\0", range_end=b"\0", timeout=20 * testenv.time_scale()).kvs
+        self.assertEqual({kv.key.decode(): kv.value.decode() for kv in found}, expected)
+        return expected
+
+    def test_a_cluster_is_destroyed_twice_and_comes_back_from_the_remote(self):
+        servers = self.members("abc", "--snapshot-count=50", "--snapshot-catchup-entries=20")
+        for server in servers:
+            self.new_volumes(server)
+        start(servers)
+        self.live_through_a_disaster(servers, self.live_through_a_disaster(servers, {}))
+        for path in self.stored():
+            self.assertTrue(path.suffix == ".age" and b"kvd-" not in path.read_bytes(), path)
+
+    def test_uploads_are_complete_or_do_not_count(self):
+        remote = f"rclone:{self.storage}"
+        server = self.members("a")[0].start().wait_healthy(30)
+        self.run_tool("kvsnap", "backup", server.data_dir, "--to", self.backups)
+
+        def upload(*keys: str) -> str:
+            for key in keys:
+                self.run_tool("kvctl", "put", key, "v", "--endpoints", server.endpoint)
+                wait_until(lambda one=key: self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log") and
+                           self.run_tool("kvwal", "grep", one, self.backups / "log", code=None), "the write")
+            return self.run_tool("kvsnap", "upload", self.backups, "--remote", self.storage, "--encrypt-to", self.public_key,
+                                 "--keep-days", "14")
+
+        self.assertIn("3 new files", upload("first"), "the backup, and the entries after and before it")
+        before = self.stored()
+        self.assertIn("1 new files", upload("second"))
+        self.assertIn("0 new files", upload())
+        [newest] = set(self.stored()) - set(before)
+        os.truncate(newest, newest.stat().st_size - 1)
+        self.assertEqual(set(self.restored(remote, "--identity", self.key)), {"first"})
+        self.restored(remote, "--identity", self.key, "--rev", "3", code=LIMIT)
+        self.assertIn("1 new files", upload())
+        self.assertIn("2 keys were restored", self.run_tool("kvsnap", "test", remote, "--identity", self.key, "--max-loss", "1h"))
+
+        self.restored(remote, code=USAGE)
+        self.make_key(self.directory / "other.txt")
+        self.restored(remote, "--identity", self.directory / "other.txt", code=NO_PERMISSION)
+        self.run_tool("kvsnap", "upload", self.backups, "--remote", self.storage, "--encrypt-to", "age1wrong", code=CONFIG)
+        for path in set(self.stored()) - set(before):
+            path.write_bytes(bytes(path.stat().st_size))
+        self.restored(remote, "--identity", self.key, code=DATA)
+
+    def test_a_restore_through_a_link_onto_a_volume_can_be_repeated(self):
+        server = self.members("a")[0].start().wait_healthy(30)
+        self.run_tool("kvctl", "put", "k", "v", "--endpoints", server.endpoint)
+        self.run_tool("kvsnap", "backup", server.data_dir, "--to", self.backups)
+        volume, link = self.directory / "volume", self.directory / "link"
+        link.symlink_to(volume)
+        restore = ("kvsnap", "restore", self.backups, "--data-dir", link)
+        self.run_tool(*restore, code=CANT_CREATE)
+        mount_volume(self, volume)
+        self.run_tool(*restore)
+        self.run_tool(*restore, code=CANT_CREATE)
+        # It was interrupted before it had moved the last file.
+        (volume / "restore.partial").mkdir()
+        (volume / "restore.partial/unfinished-restore").touch()
+        self.run_tool(*restore, code=CANT_CREATE)
+        (volume / "identity").rename(volume / "restore.partial/identity")
+        self.run_tool(*restore)
+        self.assertTrue(link.is_symlink())
+        self.assertEqual({path.name for path in volume.iterdir()}, {"identity", "lost+found", "member", "snap", "wal"})
+        self.assertEqual(self.keys_in(link), {"k": "v"})
+
+    def test_a_member_with_its_log_on_a_volume_is_replaced_recovered_and_repaired(self):
+        a, b, c = servers = self.members("abc", "--snapshot-count=1000", "--snapshot-catchup-entries=100")
+        for server in servers:
+            self.new_volumes(server)
+        start(servers)
+        self.run_tool("kvctl", "put", "k", "v", "--endpoints", a.endpoint)
+        # b runs without its volumes for a while, and is then started with the old ones.
+        b.kill()
+        flags = b.flags
+        b.flags = (f"--data-dir={b.directory}/elsewhere",)
+        start([b])
+        wait_until(lambda: self.run_tool("kvctl", "member", "list", "--endpoints", a.endpoint).count("\n") == 3, "the replacement")
+        b.kill()
+        b.flags = flags
+        b.start()
+        wait_until(lambda: b.log().count("event=member-replaced") == 2 or not b.is_running(), b.log_tail, seconds=60)
+        b.wait_healthy(30)
+        self.assertIn("event=old-data-set-aside", b.log())
+
+        for server in servers:
+            server.kill()
+        self.run_tool("kvd", "recover", *a.command()[1:])
+        start([a])
+        self.assertEqual(self.run_tool("kvctl", "get", "k", "--endpoints", a.endpoint), "k\nv\n")
+        self.run_tool("kvwal", "verify", a.data_dir)
+
+        self.run_tool("kvctl", "put", "marker", SECRET, "--endpoints", a.endpoint)
+        self.run_tool("kvctl", "put", "later", "v", "--endpoints", a.endpoint)
+        a.terminate()
+        for path in (a.directory / "wal").rglob("*"):
+            if path.is_file() and SECRET.encode() in (content := path.read_bytes()):
+                path.write_bytes(content.replace(SECRET.encode(), SECRET.upper().encode()))
+        self.run_tool("kvwal", "verify", a.data_dir, code=DATA)
+        self.assertIn("wal/wal.damaged-1", self.run_tool("kvwal", "repair", "--yes", a.data_dir))
+        start([a])
+        self.assertEqual(self.run_tool("kvctl", "get", "k", "--endpoints", a.endpoint), "k\nv\n")
+        self.assertEqual(self.keys_in(c.data_dir), {"k": "v"})
+
+
+if __name__ == "__main__":
+    enter_namespace()
+    unittest.main(verbosity=1)

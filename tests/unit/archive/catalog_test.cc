@@ -1,0 +1,137 @@
+// What backups can restore, what expires, and the names on a remote.
+#include "tools/archive/catalog.h"
+
+#include <gtest/gtest.h>
+
+#include <random>
+#include <set>
+
+#include "tools/archive/remote_names.h"
+
+namespace tools {
+namespace {
+
+/// Entry N was written at second N.
+Backup backup_at(std::uint64_t index, std::uint64_t cluster = 1) {
+  return {.cluster = cluster,
+          .index = index,
+          .revision = static_cast<std::int64_t>(index),
+          .time = index * 1000,
+          .written = index * 1000,
+          .path = "backup " + std::to_string(index)};
+}
+
+Piece piece_of(std::uint64_t first, std::uint64_t last, std::uint64_t cluster = 1) {
+  return {.cluster = cluster,
+          .first = first,
+          .last = last,
+          .time = last * 1000,
+          .written = last * 1000,
+          .path = "from " + std::to_string(first)};
+}
+
+Catalog with_a_gap() {
+  return {.backups = {backup_at(10), backup_at(20), backup_at(50)},
+          .pieces = {piece_of(1, 15), piece_of(16, 30), piece_of(45, 60)},
+          .confirmations = {{.cluster = 1, .index = 60, .time = 70'000}}};
+}
+
+std::string chosen_for(const Catalog& catalog, const WantedState& wanted) {
+  const auto chosen = choose_backups(catalog, wanted);
+  if (!chosen) return "exit " + std::to_string(chosen.error().exit);
+  std::string text;
+  for (const Backup& backup : *chosen) text += std::to_string(backup.index) + " ";
+  return text;
+}
+
+TEST(Catalog, AGapEndsAPeriodAndAConfirmationExtendsIt) {
+  const std::vector<Period> periods = periods_of(with_a_gap());
+  ASSERT_EQ(periods.size(), 2U);
+  EXPECT_EQ(periods[0].from, 10'000U);
+  EXPECT_EQ(periods[0].until, 30'000U);
+  EXPECT_EQ(periods[1].from, 50'000U);
+  EXPECT_EQ(periods[1].until, 70'000U);
+}
+
+TEST(Catalog, ChoosesOnlyBackupsThatLeadToTheState) {
+  const Catalog catalog = with_a_gap();
+  EXPECT_EQ(chosen_for(catalog, {}), "50 ");
+  EXPECT_EQ(chosen_for(catalog, {.time = 25'000}), "20 10 ");
+  EXPECT_EQ(chosen_for(catalog, {.time = 40'000}), "50 ") << "its history may go back";
+  EXPECT_EQ(chosen_for(catalog, {.time = 70'001}), "exit 79");
+  EXPECT_EQ(chosen_for(catalog, {.revision = 19}), "10 ");
+}
+
+TEST(Catalog, NeverGuessesAHistory) {
+  Catalog catalog = with_a_gap();
+  catalog.pieces.push_back(piece_of(2, 90, 2));
+  EXPECT_EQ(chosen_for(catalog, {}), "exit 66") << "the newest history has no backup";
+  catalog.backups.push_back(backup_at(55, 2));
+  EXPECT_EQ(chosen_for(catalog, {}), "55 ");
+  EXPECT_EQ(chosen_for(catalog, {.time = 60'000}), "exit 64");
+  EXPECT_EQ(chosen_for(catalog, {.revision = 60}), "exit 64");
+  EXPECT_EQ(chosen_for(catalog, {.cluster = 1, .time = 60'000}), "50 ");
+}
+
+TEST(Catalog, TheNewestBackupOfEachHistoryNeverExpires) {
+  Catalog catalog = with_a_gap();
+  catalog.backups.push_back(backup_at(5, 2));
+  catalog.pieces.push_back(piece_of(3, 4, 3));
+  using Files = std::vector<std::string>;
+  EXPECT_EQ(expired_files(catalog, 10'000), Files());
+  EXPECT_EQ(expired_files(catalog, 18'000), Files({"backup 10", "from 1"}));
+  EXPECT_EQ(expired_files(catalog, 999'000), Files({"backup 10", "backup 20", "from 1", "from 16"}));
+}
+
+TEST(IndexSet, AgreesWithASetOfNumbers) {
+  for (unsigned seed = 1; seed <= 200; ++seed) {
+    SCOPED_TRACE(seed);
+    std::mt19937 random(seed);
+    const auto fill = [&](IndexSet& set) {
+      std::set<std::uint64_t> numbers;
+      for (int i = 0; i < 6; ++i) {
+        const std::uint64_t first = 1 + random() % 40;
+        const std::uint64_t last = first + random() % 6;
+        set.add(first, last);
+        for (std::uint64_t index = first; index <= last; ++index) numbers.insert(index);
+      }
+      return numbers;
+    };
+    IndexSet one;
+    IndexSet other;
+    const auto in_one = fill(one);
+    const auto in_other = fill(other);
+    const std::uint64_t after = random() % 40;
+    std::uint64_t reach = after;
+    while (in_one.contains(reach + 1)) ++reach;
+    EXPECT_EQ(one.reach(after), reach);
+    std::optional<IndexSet::Range> expected;
+    for (std::uint64_t index = after + 1; index < 50; ++index) {
+      if (in_one.contains(index) && !in_other.contains(index)) {
+        expected = IndexSet::Range(expected ? expected->first : index, index);
+      } else if (expected) {
+        break;
+      }
+    }
+    EXPECT_EQ(one.first_not_in(other, after), expected);
+  }
+}
+
+TEST(RemoteNames, OnlyCompleteFilesWithOwnNamesAreListed) {
+  const std::string backup = stored_name(remote_stem(backup_at(10, 0xc1)), 500, true);
+  const std::string piece = stored_name(remote_stem(piece_of(11, 12, 0xc1)), 80, false);
+  EXPECT_EQ(backup, "1970-01-01T000010Z-c1-10-10.snap.500.age");
+  EXPECT_EQ(piece, "log/c1-11-12-12000.kvlog.80");
+  const Catalog whole =
+      parse_listing("500 " + backup + "\n80 " + piece + "\n3 notes.txt\n80 " + piece + ".partial\n");
+  ASSERT_EQ(periods_of(whole).size(), 1U);
+  EXPECT_EQ(periods_of(whole)[0].until, 12'000U);
+  EXPECT_EQ(whole.pieces.size(), 1U);
+  EXPECT_TRUE(whole.unfinished.empty());
+  const Catalog cut = parse_listing("499 " + backup + "\n0 " + piece);
+  EXPECT_TRUE(cut.backups.empty() && cut.pieces.empty());
+  EXPECT_EQ(cut.unfinished.size(), 2U);
+}
+
+}  // namespace
+}  // namespace tools

@@ -1,0 +1,100 @@
+#include "tools/archive/remote_names.h"
+
+#include <algorithm>
+#include <charconv>
+#include <optional>
+
+#include "tools/common/escape.h"
+
+namespace tools {
+namespace {
+
+constexpr std::string_view kPieceFolder = "log/";
+/// Indexes and revisions are below this, so sums of them cannot overflow.
+constexpr std::uint64_t kNumberLimit = std::uint64_t{1} << 63U;
+
+/// Removes a field and the character that ends it from `text`.
+std::string_view take_field(std::string_view& text, char end) {
+  const std::string_view field = text.substr(0, text.find(end));
+  text.remove_prefix(std::min(text.size(), field.size() + 1));
+  return field;
+}
+
+/// Returns 0 for invalid text. The caller notices that, because it formats the name again.
+std::uint64_t take_number(std::string_view& text, char end, int base = 10) {
+  const std::string_view field = take_field(text, end);
+  std::uint64_t value = 0;
+  std::from_chars(field.data(), field.data() + field.size(), value, base);
+  return base == 10 && value >= kNumberLimit ? 0 : value;
+}
+
+/// Returns the size in `name`, or nothing if the name does not belong to `stem`.
+std::optional<std::uint64_t> size_in(std::string_view name, const std::string& stem) {
+  if (name.size() <= stem.size()) return std::nullopt;
+  std::string_view rest = name.substr(stem.size() + 1);
+  const std::uint64_t bytes = take_number(rest, '.');
+  return stored_name(stem, bytes, name.ends_with(kEncryptedSuffix)) == name ? std::optional(bytes)
+                                                                            : std::nullopt;
+}
+
+template <class Item>
+void add_if_complete(Catalog& catalog, std::vector<Item>& items, Item item, std::uint64_t bytes) {
+  const auto expected = size_in(item.path, remote_stem(item));
+  if (!expected) return;
+  item.written = item.time;
+  if (*expected == bytes) {
+    items.push_back(std::move(item));
+  } else {
+    catalog.unfinished[item.path] = item.time;
+  }
+}
+
+void add_listed_file(Catalog& catalog, std::string_view name, std::uint64_t bytes) {
+  std::string_view rest = name;
+  if (name.starts_with(kPieceFolder)) {
+    rest.remove_prefix(kPieceFolder.size());
+    const Piece piece{.cluster = take_number(rest, '-', 16),
+                      .first = take_number(rest, '-'),
+                      .last = take_number(rest, '-'),
+                      .time = take_number(rest, '.'),
+                      .path = std::string(name)};
+    if (piece.first > 0 && piece.first <= piece.last) add_if_complete(catalog, catalog.pieces, piece, bytes);
+  } else if (const auto time = parse_backup_name(std::string(take_field(rest, 'Z')) + "Z.snap")) {
+    take_field(rest, '-');
+    const Backup backup{.cluster = take_number(rest, '-', 16),
+                        .index = take_number(rest, '-'),
+                        .revision = static_cast<std::int64_t>(take_number(rest, '.')),
+                        .time = *time,
+                        .path = std::string(name)};
+    add_if_complete(catalog, catalog.backups, backup, bytes);
+  }
+}
+
+}  // namespace
+
+std::string remote_stem(const Backup& backup) {
+  const std::string name = backup_name(backup.time);
+  return name.substr(0, name.find('.')) + "-" + id_text(backup.cluster) + "-" + std::to_string(backup.index) +
+         "-" + std::to_string(backup.revision) + ".snap";
+}
+
+std::string remote_stem(const Piece& piece) {
+  return std::string(kPieceFolder) + id_text(piece.cluster) + "-" + std::to_string(piece.first) + "-" +
+         std::to_string(piece.last) + "-" + std::to_string(piece.time) + ".kvlog";
+}
+
+std::string stored_name(const std::string& stem, std::uint64_t bytes, bool is_encrypted) {
+  return stem + "." + std::to_string(bytes) + std::string(is_encrypted ? kEncryptedSuffix : "");
+}
+
+Catalog parse_listing(std::string_view listing) {
+  Catalog catalog;
+  while (!listing.empty()) {
+    std::string_view line = take_field(listing, '\n');
+    const std::uint64_t bytes = take_number(line, ' ');
+    add_listed_file(catalog, line, bytes);
+  }
+  return catalog;
+}
+
+}  // namespace tools

@@ -1,0 +1,25 @@
+// The names of the files on a remote (FORMAT.md#a-remote-copy). They say what can be restored, so that this
+// is known without the private key. Pure functions.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "tools/archive/catalog.h"
+
+namespace tools {
+
+inline constexpr std::string_view kEncryptedSuffix = ".age";
+
+/// Return the beginning of a name, for stored_name().
+std::string remote_stem(const Backup& backup);
+std::string remote_stem(const Piece& piece);
+/// `bytes` is the size of the file as it is uploaded.
+std::string stored_name(const std::string& stem, std::uint64_t bytes, bool is_encrypted);
+
+/// Reads lines with the size and the name of a file, separated by a space. Files with other names are
+/// ignored, and those with another size than in their name are unfinished.
+Catalog parse_listing(std::string_view listing);
+
+}  // namespace tools

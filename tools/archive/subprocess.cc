@@ -1,0 +1,78 @@
+#include "tools/archive/subprocess.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+
+namespace tools {
+namespace {
+
+constexpr std::size_t kErrorBytesMax = 600;
+
+/// A file in memory, so that the program never waits for a reader.
+class CapturedOutput {
+ public:
+  CapturedOutput() = default;
+  ~CapturedOutput() {
+    if (fd_ >= 0) ::close(fd_);
+  }
+  CapturedOutput(const CapturedOutput&) = delete;
+  CapturedOutput& operator=(const CapturedOutput&) = delete;
+
+  [[nodiscard]] int fd() const { return fd_; }
+  [[nodiscard]] std::string text() const {
+    std::string all;
+    std::array<char, 16384> buffer{};
+    for (;;) {
+      const ssize_t count = ::pread(fd_, buffer.data(), buffer.size(), static_cast<off_t>(all.size()));
+      if (count <= 0) return all;
+      all.append(buffer.data(), static_cast<std::size_t>(count));
+    }
+  }
+
+ private:
+  const int fd_ = ::memfd_create("output", MFD_CLOEXEC);
+};
+
+std::string one_line(std::string text) {
+  text.erase(0, text.size() - std::min(text.size(), kErrorBytesMax));
+  std::ranges::replace_if(text, [](char c) { return static_cast<unsigned char>(c) < ' '; }, ' ');
+  while (text.ends_with(' ')) text.pop_back();
+  return text;
+}
+
+}  // namespace
+
+Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words) {
+  std::vector<char*> arguments(words.size() + 1, nullptr);
+  std::ranges::transform(words, arguments.begin(), [](std::string& word) { return word.data(); });
+  const CapturedOutput output;
+  const CapturedOutput error;
+  const pid_t parent = ::getpid();
+  const pid_t child = output.fd() < 0 || error.fd() < 0 ? -1 : ::fork();
+  if (child < 0) return refuse(kExitOs, words.front() + ": " + std::strerror(errno));
+  if (child == 0) {
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (::getppid() == parent && ::dup2(output.fd(), STDOUT_FILENO) >= 0 &&
+        ::dup2(error.fd(), STDERR_FILENO) >= 0)
+      ::execvp(arguments.front(), arguments.data());
+    ::_exit(kExitNotFound);
+  }
+  int status = 0;
+  while (::waitpid(child, &status, 0) < 0) {
+    if (errno != EINTR) return refuse(kExitOs, words.front() + ": " + std::strerror(errno));
+  }
+  return FinishedProgram{.exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status),
+                         .output = output.text(),
+                         .error = one_line(error.text())};
+}
+
+}  // namespace tools

@@ -1,0 +1,21 @@
+// Runs another program and collects its output.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "tools/common/outcome.h"
+
+namespace tools {
+
+struct FinishedProgram {
+  int exit_code = 0;  ///< 127 if the program cannot be run; 128 + N after signal N
+  std::string output;
+  std::string error;  ///< the end of its standard error, in one line
+};
+
+/// Looks the program up in PATH, and waits for its end. It is killed if this process ends first. Fails with
+/// kExitOs if no process can be created. Thread: any.
+Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words);
+
+}  // namespace tools

@@ -49,7 +49,6 @@ Micros ProcessClock::read(clockid_t clock) const {
 }  // namespace sim
 
 /// Visible, so that it also replaces the function of the C library for the C++ library.
-// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the C library uses reserved names
 extern "C" [[gnu::visibility("default")]] int clock_gettime(clockid_t clock, timespec* time) noexcept {
   const sim::ProcessClock* const active = sim::active_clock();
   if (active == nullptr) return static_cast<int>(::syscall(SYS_clock_gettime, clock, time));

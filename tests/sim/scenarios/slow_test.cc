@@ -33,6 +33,26 @@ TEST(Slow, ALeaderThatIsStillInstallingASnapshotKnowsItsLeases) {
   });
 }
 
+/// This leader does not hand over, and applies nothing for longer than the TTL.
+TEST(Slow, ALeaseDoesNotEndWhileItsRenewalsWaitForTheLeader) {
+  for_seeds(3, [](Scenario& s) {
+    Cluster& cluster = s.cluster();
+    s.put_to_leader();
+    Node& leader = s.leader();
+    Node& follower = s.follower();
+    cluster.clients().write(leader, kv::LeaseGrantOp{.lease = kSlowLease, .ttl = 3}, kSecond);
+    s.put_to_leader();
+    leader.slow_down_state(5 * kSecond);
+    for (int i = 0; i < 15; ++i) {
+      s.put(follower);
+      follower.keep_alive(kSlowLease, [](const LeaseResult&) {});
+      cluster.run_for(kSecond);
+    }
+    EXPECT_TRUE(follower.machine().leases().table().exists(kSlowLease));
+    leader.slow_down_state(0);
+  });
+}
+
 TEST(Slow, AHandoverGoesToAMemberThatIsAlive) {
   for_seeds(3, [](Scenario& s) {
     s.put_to_leader();

@@ -13,12 +13,20 @@ std::string request_type_of(const std::string& service, const std::string& metho
   return is_measured ? method : "";
 }
 
+std::vector<double> bounds_of(const std::string& method) {
+  if (method == "Snapshot") return LatencyHistogram::doubling(0.01, 17);
+  return method.starts_with("Hash") ? LatencyHistogram::doubling(0.01, 15)
+                                    : LatencyHistogram::doubling(0.001, 14);
+}
+
 }  // namespace
 
 MethodCounters::MethodCounters(std::string_view path)
     : definition_(definition_of(path)),
       waits_for_clients_(method() == "Lock" || method() == "Campaign"),
-      request_type_(request_type_of(service(), method())) {}
+      request_type_(request_type_of(service(), method())),
+      succeeded_(bounds_of(method())),
+      failed_(succeeded_.bounds()) {}
 
 std::string_view MethodCounters::type() const {
   if (definition_.client_streaming()) return definition_.server_streaming() ? "bidi_stream" : "client_stream";

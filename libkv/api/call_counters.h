@@ -31,7 +31,7 @@ class MethodCounters final : public rpc::MethodObserver {
   void handled(rpc::Code code, std::chrono::nanoseconds took) override {
     count(handled_.at(static_cast<std::size_t>(code)));
     if (!waits_for_clients_) took_.observe(took);
-    if (!request_type_.empty()) (code == rpc::Code::kOk ? succeeded_ : failed_).observe(took);
+    (code == rpc::Code::kOk ? succeeded_ : failed_).observe(took);
   }
 
   /// The path "/package.Service/Method" in two parts: "package.Service" and "Method".
@@ -50,6 +50,7 @@ class MethodCounters final : public rpc::MethodObserver {
   [[nodiscard]] const LatencyHistogram& took() const { return took_; }
   /// The label `type` of etcd_server_request_duration_seconds; empty if etcd does not measure this method.
   [[nodiscard]] const std::string& request_type() const { return request_type_; }
+  /// The durations by outcome, in the buckets that etcd has for this method.
   [[nodiscard]] const LatencyHistogram& requests(bool success) const {
     return success ? succeeded_ : failed_;
   }
@@ -65,8 +66,8 @@ class MethodCounters final : public rpc::MethodObserver {
   std::atomic<std::uint64_t> sent_ = 0;
   std::array<std::atomic<std::uint64_t>, kCodes> handled_{};  // indexed by status code
   LatencyHistogram took_{LatencyHistogram::go_default()};
-  LatencyHistogram succeeded_{LatencyHistogram::doubling(0.001, 14)};
-  LatencyHistogram failed_{LatencyHistogram::doubling(0.001, 14)};
+  LatencyHistogram succeeded_;
+  LatencyHistogram failed_;
 };
 
 /// Collects the counters of all methods that are registered with the observed servers. A method's time series

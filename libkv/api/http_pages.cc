@@ -118,7 +118,7 @@ std::optional<std::string> corruption(const Context& context) {
 }
 
 /// Serves /livez and /readyz. `only` is the name of a single check, or empty for all checks.
-void probe(const Context& context, bool ready, std::string_view only, const Query& query,
+void probe(const Context& context, Metrics& metrics, bool ready, std::string_view only, const Query& query,
            const Answer& answer) {
   std::set<std::string> wanted;
   if (ready) {
@@ -148,12 +148,18 @@ void probe(const Context& context, bool ready, std::string_view only, const Quer
     if (condition.is_fatal() && only.empty() && !query.has("exclude", "progress"))
       checks.emplace_back("progress", condition.text());
   }
-  const bool verbose = query.has("verbose");
-  if (!wanted.contains("linearizable_read")) return answer(checks_page(checks, verbose));
-  check_read(context, false, [answer, verbose, checks](std::optional<std::string> fault) {
+  const auto finish = [&metrics, ready, answer,
+                       verbose = query.has("verbose")](const std::vector<Check>& all) {
+    for (const auto& [check, fault] : all) {
+      if (check != "progress") metrics.count_check(ready ? "readyz" : "livez", check, !fault);
+    }
+    answer(checks_page(all, verbose));
+  };
+  if (!wanted.contains("linearizable_read")) return finish(checks);
+  check_read(context, false, [finish, checks](std::optional<std::string> fault) {
     auto all = checks;
     all.emplace_back("linearizable_read", std::move(fault));
-    answer(checks_page(all, verbose));
+    finish(all);
   });
 }
 
@@ -217,8 +223,8 @@ rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
     if (request.method != "GET") {
       return answer({.status = 405, .body = "Method Not Allowed\n", .headers = {{"allow", "GET"}}});
     }
-    if (live) return probe(context, false, *live, query, answer);
-    if (ready) return probe(context, true, *ready, query, answer);
+    if (live) return probe(context, metrics, false, *live, query, answer);
+    if (ready) return probe(context, metrics, true, *ready, query, answer);
     if (path == "/health") return health(context, metrics, query, answer);
     if (path == "/version") return answer(version_page());
     answer_with_metrics(*renderer, request, answer);

@@ -64,9 +64,28 @@ void add_requests(MetricsPage& page, const CallCounters& calls) {
   for (const auto& method : calls.methods()) {
     for (const bool success : {false, true}) {
       const LatencyHistogram& took = method->requests(success);
-      if (took.read().sum.count() == 0) continue;
+      if (method->request_type().empty() || took.read().sum.count() == 0) continue;
       page.histogram("etcd_server_request_duration_seconds", "Duration of requests, in seconds.", took,
                      {{"success", success ? "true" : "false"}, {"type", method->request_type()}});
+    }
+  }
+}
+
+void add_maintenance(MetricsPage& page, const CallCounters& calls) {
+  for (const auto& method : calls.methods()) {
+    const std::string& name = method->method();
+    const LatencyHistogram& took = method->requests(true);
+    if (name == "Hash") {
+      page.histogram("etcd_mvcc_hash_duration_seconds", "Duration of calls of Hash, in seconds.", took);
+    } else if (name == "HashKV") {
+      page.histogram("etcd_mvcc_hash_rev_duration_seconds", "Duration of calls of HashKV, in seconds.", took);
+    } else if (name == "Snapshot" && method->service() == "etcdserverpb.Maintenance") {
+      page.histogram("etcd_disk_backend_snapshot_duration_seconds",
+                     "Duration of sending a snapshot to a client, in seconds.", took);
+    } else if (name == "MemberPromote") {
+      page.counter("etcd_server_learner_promote_successes",
+                   "Number of learners that clients promoted through this member.",
+                   number(method->calls_handled(rpc::Code::kOk)));
     }
   }
 }
@@ -295,6 +314,13 @@ class PrometheusMetrics final : public Metrics {
     (healthy ? health_successes_ : health_failures_).fetch_add(1, std::memory_order_relaxed);
   }
 
+  void count_check(const std::string& page, const std::string& check, bool passed) override {
+    std::lock_guard lock(checks_mutex_);
+    CheckResults& results = checks_[{page, check}];
+    ++(passed ? results.passed : results.failed);
+    results.last_passed = passed;
+  }
+
   void observe(Timed what, std::chrono::nanoseconds took) override {
     switch (what) {
       case Timed::kLogSync:
@@ -349,8 +375,10 @@ class PrometheusMetrics final : public Metrics {
     add_certificates(page);
     add_calls(page, calls_);
     add_requests(page, calls_);
+    add_maintenance(page, calls_);
     add_connections(page, calls_, options.connections_max);
     add_clients(page);
+    add_checks(page);
     add_versions(page, status, options);
     add_process(page);
     return page.text();
@@ -436,6 +464,31 @@ class PrometheusMetrics final : public Metrics {
                  number(health_failures_.load()));
   }
 
+  void add_checks(MetricsPage& page) {
+    std::lock_guard lock(checks_mutex_);
+    for (const auto& [check, results] : checks_) {
+      page.gauge("etcd_server_healthcheck",
+                 "Whether a check of /livez or /readyz passed the last time: 1 or 0.",
+                 results.last_passed ? 1 : 0, {{"name", check.second}, {"type", check.first}});
+    }
+    for (const auto& [check, results] : checks_) {
+      for (const bool passed : {false, true}) {
+        page.counter(
+            "etcd_server_healthchecks_total", "Number of checks of /livez and /readyz, by result.",
+            number(passed ? results.passed : results.failed),
+            {{"name", check.second}, {"status", passed ? "success" : "error"}, {"type", check.first}});
+      }
+    }
+  }
+
+  struct CheckResults {
+    std::uint64_t passed = 0;
+    std::uint64_t failed = 0;
+    bool last_passed = false;
+  };
+
+  std::mutex checks_mutex_;  // guards checks_, which has one entry for each page and check
+  std::map<std::pair<std::string, std::string>, CheckResults> checks_;
   CallCounters calls_;
   ClientVersions clients_;
   std::atomic<std::uint64_t> health_successes_ = 0;

@@ -64,6 +64,8 @@ class Metrics {
   virtual void count_client(std::string_view api_version) = 0;
   /// Counts one request of /health.
   virtual void count_health(bool healthy) = 0;
+  /// Counts one of the fixed checks of a page, which is "livez" or "readyz".
+  virtual void count_check(const std::string& page, const std::string& check, bool passed) = 0;
   virtual void observe(Timed what, std::chrono::nanoseconds took) = 0;
   /// Adds a measured round-trip time to `peer`.
   virtual void observe_round_trip(const std::string& peer, std::chrono::nanoseconds took) = 0;

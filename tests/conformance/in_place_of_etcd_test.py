@@ -115,7 +115,7 @@ class InPlaceOfEtcd(unittest.TestCase):
             self.assertEqual([fetch(port, "/version")[0] for port in (pages, metrics, first.client_port)], [200, 404, 404])
 
             compressed = fetch(metrics, "/metrics", headers={"Accept-Encoding": "zstd, gzip"})[1]
-            self.assertIn(b"\netcd_server_has_leader 1\n", gzip.decompress(compressed))
+            self.assertIn(b'\netcd_server_healthcheck{name="linearizable_read",type="readyz"} 1\n', gzip.decompress(compressed))
             self.assertIn(b"\netcd_server_has_leader 1\n", fetch(metrics, "/metrics", headers={"Accept-Encoding": "gzip;q=0"})[1])
 
     def test_the_role_root_has_all_keys(self):

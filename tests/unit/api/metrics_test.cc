@@ -76,6 +76,15 @@ TEST_F(MetricsTest, RequestsAreMeasuredUnderTheNamesOfEtcd) {
   expect_line(R"(etcd_server_request_duration_seconds_count{success="false",type="AuthUserAdd"} 1)");
 }
 
+TEST_F(MetricsTest, MaintenanceHasMetricsOfItsOwn) {
+  add("/etcdserverpb.Maintenance/HashKV").handled(rpc::Code::kOk, milliseconds(15));
+  add("/etcdserverpb.Maintenance/Snapshot").handled(rpc::Code::kOk, milliseconds(600000));
+  add("/etcdserverpb.Cluster/MemberPromote").handled(rpc::Code::kOk, milliseconds(1));
+  expect_line(R"(etcd_mvcc_hash_rev_duration_seconds_bucket{le="0.02"} 1)");
+  expect_line("etcd_disk_backend_snapshot_duration_seconds_count 1");
+  expect_line("etcd_server_learner_promote_successes 1");
+}
+
 TEST_F(MetricsTest, WaitingForALockIsNoLatency) {
   add("/v3lockpb.Lock/Lock").handled(rpc::Code::kOk, milliseconds(60000));
   expect_line(

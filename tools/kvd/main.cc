@@ -14,6 +14,7 @@
 #include "libkv/api/context.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/member.h"
+#include "libraft/base/escape.h"
 #include "libraft/base/log_event.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/listen.h"
@@ -69,20 +70,20 @@ int print_error(const raft::Error& error, std::string_view consequence = "") {
   return print_error(text, exit_code(error));
 }
 
-/// Says how to repair a data directory that cannot be opened, such as a copy that was made while the member
-/// was running, unless the error does.
+/// Says how to repair a damaged data directory, such as a copy that was made while the member was running,
+/// unless the error does.
 std::string repair_advice(const raft::Error& error, const Config& config) {
-  const std::string text = error.text();
-  const bool in_database = error.where.starts_with(config.directory().states());
+  const bool in_log = error.where.starts_with(config.wal_dir) || error.where == "data directory";
   const bool lacks_file =
-      (in_database || error.where.starts_with(config.wal_dir)) && text.contains("No such file");
-  if (error.code != raft::ErrorCode::kCorruption && !lacks_file) return "";
+      (in_log || error.where.starts_with(config.directory().states())) && error.what.contains("No such file");
+  if ((error.code != raft::ErrorCode::kCorruption && !lacks_file) || !config.directory().is_in_use())
+    return "";
   if (error.what.contains("kvwal ") || error.what.contains("kvsnap ") || error.what.contains("kvctl "))
     return "";
-  const std::string& directory = config.data_dir;
+  const std::string directory = raft::shell_word(config.data_dir);
   return "; if a majority of the cluster works without this member, start it with an empty data directory; "
          "otherwise run: " +
-         (in_database ? "kvsnap salvage " + directory + " salvaged.snap" : "kvwal repair " + directory);
+         (in_log ? "kvwal repair " + directory : "kvsnap salvage " + directory + " salvaged.snap");
 }
 
 std::optional<std::string> from_environment(const std::string& name) {
@@ -257,13 +258,14 @@ void reload(Process& process) {
 
 /// Runs until a signal ends the process. Returns an exit code if the disk fails or the member is removed, and
 /// nothing if the node must be started again.
-std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& process) {
+std::optional<int> run_until_stopped(std::unique_ptr<Member> node, const Config& config, Process& process) {
   for (;;) {
     const auto signal = wait_for_signal(process.notifier.ready() ? kPollInterval : kPollIntervalAtStart);
     if (const auto running = node->tick(); !running) {
       node->stop(milliseconds(0));
       process.log.flush();
-      return print_error(running.error(), "; this member has stopped");
+      return print_error(running.error(),
+                         "; this member has stopped" + repair_advice(running.error(), config));
     }
     if (signal == SIGHUP) {
       reload(process);
@@ -302,7 +304,7 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
       process.log.flush();
       return print_error(node.error(), repair_advice(node.error(), config));
     }
-    if (const auto code = run_until_stopped(std::move(*node), process)) return *code;
+    if (const auto code = run_until_stopped(std::move(*node), config, process)) return *code;
   }
 }
 

@@ -17,7 +17,7 @@ ETCDCTL = [
 MEMBERS = [
     Allowed(
         "^etcdctl member list", "stdout", "(?m)^(NEW1, unstarted, , .*,http.*, , )(true|false)$", r"\1LEARNER?",
-        "3.4 makes a learner whose URLs are updated a voter by the way; newer ones do not",
+        "3.4 makes a learner whose URLs are updated a voter by the way; newer ones do not", etcd=("3.4", "3.5"),
     ),
 ]
 
@@ -32,9 +32,9 @@ OF_ETCD = {
     "etcd_debugging_disk_backend_commit_|etcd_mvcc_db_open_read_transactions|etcd_disk_defrag_inflight":
         "steps and locks of bbolt; here a defragmentation stops nobody",
     "etcd_debugging_mvcc_(db|index)_compaction_.*_milliseconds": "compaction makes nobody wait either",
-    "etcd_snap_|etcd_debugging_snap_save_marshalling_|etcd_disk_backend_snapshot_|etcd_server_snapshot_":
+    "etcd_snap_|etcd_debugging_snap_save_marshalling_|etcd_server_snapshot_":
         "there are no files of snapshots",
-    "etcd_(mvcc_hash_|disk_wal_write_bytes_|debugging_lease_ttl_|server_learner_promote_)": "no dashboard that we know of shows these",
+    "etcd_(disk_wal_write_bytes_|debugging_lease_ttl_|server_learner_promote_failures)": "no dashboard that we know of shows these",
 }
 OF_KVD = {
     "kvd_": "they tell of what only kvd has",
@@ -49,11 +49,21 @@ PYTHON = [
     Allowed(
         "^metrics$", "answer",
         r"(?m)^(etcd_disk_wal_write_duration_seconds|etcd_debugging_mvcc_db_compaction_last|process_network_\w+_bytes_total) .*\n", "",
-        "kvd lacks these metrics, which came after 3.4", etcd=("3.5",),
+        "kvd lacks these metrics, which came after 3.4", etcd=("3.5", "3.7"),
+    ),
+    Allowed(
+        "^metrics$", "answer", r"(?m)^etcd_(debugging_server_watch_send_loop_|server_feature_enabled|server_range_duration_).*\n", "",
+        "kvd has no loop for each watch stream and no feature gates, and measures ranges as requests", etcd=("3.7",),
+    ),
+    Allowed("^metrics", "answer", r"(?m)^etcd_debugging_mvcc_range_total\b.*\n", "", "kvd keeps this older name too", etcd=("3.7",)),
+    Allowed("^methods in metrics$", "answer", r"(?m)^grpc.health.v1.Health/List.*\n", "", "kvd lacks this method", etcd=("3.7",)),
+    Allowed(
+        "Txn success { request_range .* request_put .*ignore_value", "answer", "^(OUT_OF_RANGE: .*revision.*|INVALID_ARGUMENT: .*key not found)$",
+        "REFUSED", "of two invalid operations, 3.7 reports the first; older ones and kvd check puts before ranges", etcd=("3.7",),
     ),
     Allowed(
         "^metrics", "answer", r"(?m)^etcd_debugging_mvcc_((put|delete|txn)_total|db_total_size_in_bytes)\b.*\n", "",
-        "kvd keeps these older names for dashboards that were made for 3.4", etcd=("3.5",),
+        "kvd keeps these older names for dashboards that were made for 3.4", etcd=("3.5", "3.7"),
     ),
     Allowed(
         "^methods in metrics$", "answer", f"(?m)^{NEWER_METHODS}.*\n", "",
@@ -64,7 +74,7 @@ PYTHON = [
     Allowed(
         r"^/etcdserverpb.KV/Put b'\\x0b\\x0c'", "answer", "^(INTERNAL|INVALID_ARGUMENT)$", "REFUSED",
         "the bytes are a group under a known number: an unknown field by protobuf's rules, so the key is missing;"
-        " etcd's own parser calls the message malformed",
+        " etcd's own parser calls the message malformed", etcd=("3.4", "3.5"),
     ),
     Allowed(
         "^HashKV at the compacted revision", "answer", r"(?s)^.*$", "",
@@ -76,15 +86,15 @@ PYTHON = [
     ),
 ]
 
-# kvd answers like version 1 of the library grpc-gateway. Debian builds etcd 3.5 with version 2.
+# kvd answers like version 1 of the library grpc-gateway. Debian builds etcd 3.5 with version 2, which 3.7 has too.
 GATEWAY_ERRORS = [
     Allowed(
         "", "answer", r'\{"error":(".*"),"message":\1,"code":(\d+)\}$', r'{"code":\2,"message":\1}',
-        "kvd repeats the message as `error`, which Patroni reads", etcd=("3.5",),
+        "kvd repeats the message as `error`, which Patroni reads", etcd=("3.5", "3.7"),
     ),
     Allowed(
         "", "answer", r'"(proto:\s|json: cannot unmarshal |illegal base64 ).*"', '"WORDS"',
-        "a value of a wrong type is refused in other words", etcd=("3.5",),
+        "a value of a wrong type is refused in other words", etcd=("3.5", "3.7"),
     ),
 ]
 
@@ -103,7 +113,7 @@ AUTH = [
     Allowed(
         "^etcdctl (defrag|endpoint hashkv) --user=alice", "stderr",
         r"(rpc error: code = \w+ desc = )?(auth|etcdserver): permission denied", "DENIED",
-        "3.4's maintenance passes on what the store of users says; newer ones give it the API's code and text",
+        "3.4's maintenance passes on what the store of users says; newer ones give it the API's code and text", etcd=("3.4", "3.5"),
     ),
     Allowed("^py, when it is off", "answer", r"(?s)^.*$", "", "3.4 asks whose a token is even while authentication is off", etcd=("3.4",)),
 ]

@@ -109,7 +109,7 @@ class Values(KvctlTestCase):
     def test_json_equals_that_of_etcdctl(self):
         self.kvctl("put", "json/k", "v")
         theirs = self.run_raw([testenv.tool("etcdctl", "etcd-client"), "get", "json/k", "-w", "json"],
-                              ETCDCTL_API="3", ETCDCTL_ENDPOINTS=self.server.endpoint)
+                              ETCDCTL_ENDPOINTS=self.server.endpoint)
         self.assertEqual(json.loads(self.kvctl("get", "json/k", "-w", "json")), json.loads(theirs.stdout))
 
     def test_json_lines(self):

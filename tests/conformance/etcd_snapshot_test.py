@@ -34,9 +34,11 @@ EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 
 
 def run(name: str, *arguments, code: int = OK, **environment) -> str:
-    program = testenv.tool("etcdctl", "etcd-client") if name == "etcdctl" else testenv.binary(name)
+    if name == "etcdctl" and arguments[:2] in (("snapshot", "status"), ("snapshot", "restore")) and testenv.etcd_is("3.7"):
+        name = "etcdutl"
+    program = testenv.tool(name, "etcd-client") if name.startswith("etcd") else testenv.binary(name)
     done = subprocess.run([program, *map(str, arguments)], capture_output=True, check=False, text=True,
-                          env=testenv.environment(ETCDCTL_API="3", **environment), timeout=120 * testenv.time_scale())
+                          env=testenv.environment(**environment), timeout=120 * testenv.time_scale())
     if done.returncode != code:
         raise AssertionError(f"{name} {arguments}: exit {done.returncode}, not {code}: {done.stdout}{done.stderr}")
     return done.stdout + done.stderr

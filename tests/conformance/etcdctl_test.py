@@ -27,7 +27,7 @@ class Etcdctl:
 
     def __call__(self, *arguments, stdin=b"", unordered=False, everywhere=False) -> str:
         endpoints = self.all_endpoints if everywhere else self.endpoints
-        environment = testenv.environment(ETCDCTL_API="3", ETCDCTL_ENDPOINTS=endpoints)
+        environment = testenv.environment(ETCDCTL_ENDPOINTS=endpoints)
         timeout = f"--command-timeout={int(20 * testenv.time_scale())}s"
         done = subprocess.run(
             [self.program, timeout, *arguments],

@@ -26,7 +26,7 @@ NUMBERS = re.compile(r'("(?:TTL|raft_term|raftTerm|raftIndex|raftAppliedIndex|db
 SPACES = re.compile(r'("(?:[^"\\]|\\.)*")|(?<=,) ')
 
 # More differences of version 2 of grpc-gateway.
-GATEWAY_2 = [Allowed(title, "answer", pattern, instead, reason, etcd=("3.5",)) for title, pattern, instead, reason in (
+GATEWAY_2 = [Allowed(title, "answer", pattern, instead, reason, etcd=("3.5", "3.7")) for title, pattern, instead, reason in (
     ("body 'null'", "etcdserver: key is not provided", "WORDS", "kvd takes null for an empty request"),
     ("^(GET|PUT|DELETE) /v3/kv/range", r"(?s)^(405|501) .*Method Not Allowed.*", "NOT ALLOWED", "kvd says it in plain text, with 405"),
     ("^POST /v3/(|nonsense|kv|kv/range/|kv/Range) ", r"(?s)^404 .*Not Found.*", "NOT FOUND", "kvd says it in plain text"),

@@ -63,7 +63,7 @@ class AuthCommands(LongRunningTestCase):
         for tool, name in (("etcdctl", "et"), ("kvctl", "kv")):
             program = testenv.binary("kvctl") if tool == "kvctl" else testenv.tool(tool, "etcd-client")
             done = self.run_raw([program, *(a.replace("X", name) for a in arguments)], stdin,
-                                ETCDCTL_API="3", ETCDCTL_ENDPOINTS=self.server.endpoint)
+                                ETCDCTL_ENDPOINTS=self.server.endpoint)
             self.assertEqual(done.returncode, OK, done.stderr.decode())
             outputs.append(re.sub(r"\b(et|kv)\b", "X", done.stdout.decode()).replace("/et/", "/X/").replace("/kv/", "/X/"))
         return tuple(outputs)

@@ -101,14 +101,14 @@ class LongRunningTestCase(KvctlTestCase):
 
     def start(self, *arguments, tool="kvctl", stdin=subprocess.DEVNULL, **environment) -> Command:
         program = testenv.binary("kvctl") if tool == "kvctl" else testenv.tool(tool, "etcd-client")
-        extra = {"ETCDCTL_API": "3", "ETCDCTL_ENDPOINTS": self.server.endpoint} if tool != "kvctl" else {}
+        extra = {"ETCDCTL_ENDPOINTS": self.server.endpoint} if tool != "kvctl" else {}
         running = Command([program, *arguments], self.environment(**extra, **environment), stdin)
         self.started.append(running)
         return running
 
     def etcdctl(self, *arguments) -> bytes:
         done = self.run_raw([testenv.tool("etcdctl", "etcd-client"), *arguments],
-                            ETCDCTL_API="3", ETCDCTL_ENDPOINTS=self.server.endpoint)
+                            ETCDCTL_ENDPOINTS=self.server.endpoint)
         self.assertEqual(done.returncode, 0, done.stderr.decode())
         return done.stdout
 

@@ -23,7 +23,7 @@ USERS = ("user add root:rootpw", "user grant-role root root", "role add patroni"
 def enable_users(server) -> None:
     for words in USERS:
         subprocess.run([testenv.tool("etcdctl", "etcd-client"), f"--endpoints={server.endpoint}", *words.split()],
-                       env=testenv.environment(ETCDCTL_API="3"), check=True, capture_output=True, timeout=60 * testenv.time_scale())
+                       env=testenv.environment(), check=True, capture_output=True, timeout=60 * testenv.time_scale())
 
 
 def position(cluster) -> int:

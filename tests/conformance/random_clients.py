@@ -133,7 +133,7 @@ class JsonClient:
         read = json.loads(answer.read())
         if answer.status != 200:
             status = answer.status
-            if self.server.kind == "etcd" and testenv.etcd_is("3.5"):  # see the allowed differences of gateway_test.py
+            if self.server.kind == "etcd" and testenv.etcd_is("3.5", "3.7"):  # see the allowed differences of gateway_test.py
                 read["error"] = read["message"]
             if self.server.kind == "etcd" and status == 412:  # newer ones than 3.4 answer FailedPrecondition with 400
                 status = 400

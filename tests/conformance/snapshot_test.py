@@ -149,7 +149,7 @@ class Backup(Snapshots):
         fill(self.server, 50)
         subprocess.run(
             [testenv.tool("etcdctl", "etcd-client"), "--endpoints", self.server.endpoint, "snapshot", "save",
-             str(self.file)], check=True, capture_output=True, env=testenv.environment(ETCDCTL_API="3"))
+             str(self.file)], check=True, capture_output=True, env=testenv.environment())
         data = self.file.read_bytes()
         self.assertEqual(len(data) % 512, 32)
         self.assertEqual(hashlib.sha256(data[:-32]).digest(), data[-32:])

@@ -14,9 +14,10 @@ VARIABLE_TEXTS = [
     (re.compile(r"127\.0\.0\.1:\d+"), "127.0.0.1:PORT"),
     (re.compile(r'(raft_?(?:applied_?)?(?:term|index)"?\s*:\s*"?)\d+', re.I), r"\1N"),
     (re.compile(r'(db_?size(?:_?in_?use)?"?\s*:\s*)\d+', re.I), r"\1N"),
-    (re.compile(r"took = [0-9.]+(?:µs|ms|s)"), "took = TIME"),
+    (re.compile(r"took (?:= )?[0-9.]+(?:µs|ms|s)"), "took = TIME"),
     (re.compile(r'"took":"[^"]*"'), '"took":TIME'),
     (re.compile(r"\b[0-9.]+ (?:k|M)?B\b"), "SIZE"),
+    (re.compile(r"(SIZE(?:,| *[|│])) +\d+%"), r"\1 UNUSED"),
     (re.compile(r"((?:true|false), )\d+, \d+, \d+, "), r"\1TERM, INDEX, APPLIED, "),
     (re.compile(r"\bn[1-3]\b"), "NAME"),
     # Go's protojson writes this space in some builds.
@@ -24,8 +25,8 @@ VARIABLE_TEXTS = [
     # etcdctl pads ids to 16 digits: one in sixteen begins with a zero.
     (re.compile(r"\b(Member|cluster) +"), r"\1 "),
     # The width of the columns depends on their content.
-    (re.compile(r"-{4,}"), "---"),
-    (re.compile(r"(?<=\|) +| +(?=\|)"), " "),
+    (re.compile(r"[-─]{4,}"), "---"),
+    (re.compile(r"(?<=[|│]) +| +(?=[|│])"), " "),
 ]
 
 

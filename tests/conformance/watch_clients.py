@@ -22,7 +22,7 @@ class Watcher:
         self._changed = threading.Condition()
         self._process = subprocess.Popen(
             [ctl.program, "watch", *arguments],
-            env=testenv.environment(ETCDCTL_API="3", ETCDCTL_ENDPOINTS=ctl.endpoints),
+            env=testenv.environment(ETCDCTL_ENDPOINTS=ctl.endpoints),
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
         )
         self._reader = threading.Thread(target=self._read, daemon=True)

@@ -50,8 +50,7 @@ struct WatchCreated {
 /// sent together. Valid only during the call.
 struct WatchEvents {
   std::int64_t watch_id = 0;
-  std::int64_t revision =
-      0;  ///< the revision of the events or, if older events are sent, the current revision of the store
+  std::int64_t revision = 0;  ///< with these events, the watch has received all up to this revision
   const WatchRequest* request = nullptr;
   std::span<const Event* const> events;  ///< in ascending order
 };

@@ -25,11 +25,13 @@ class Store;
 inline constexpr std::uint32_t kBaseVersion = 1;
 /// The newest version that this program supports. Increased in every release that adds a command or a part of
 /// one.
-inline constexpr std::uint32_t kSupportedVersion = 5;
+inline constexpr std::uint32_t kSupportedVersion = 6;
 /// The version that commands in a session require, whatever the operation.
 inline constexpr std::uint32_t kSessionsVersion = 2;
 /// The version from which on the entries of the Raft log have a time, which older programs cannot read.
 inline constexpr std::uint32_t kEntryTimeVersion = 5;
+/// The version from which on the Raft log has segments, which older programs cannot read.
+inline constexpr std::uint32_t kSegmentsVersion = 6;
 /// The version from which on a new member can take the place of a learner that replaces a voter, at the peer
 /// URLs of both.
 inline constexpr std::uint32_t kInheritedUrlsVersion = 5;

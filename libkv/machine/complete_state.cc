@@ -12,6 +12,7 @@
 #include "libraft/disk/overlay_env.h"
 #include "libraft/disk/read_only.h"
 #include "libraft/log/recover.h"
+#include "libraft/log/segment_list.h"
 
 namespace kv {
 namespace {
@@ -160,13 +161,12 @@ raft::Result<void> pin_member(raft::OverlayEnv& env, const MemberPaths& paths) {
   std::vector<std::string> pinned;
   for (const raft::Index number : directories) pinned.push_back(state_path(paths.states, number));
   pinned.push_back(paths.states);
-  pinned.push_back(paths.log);
   for (const std::string& path : pinned) {
     const leveldb::Status status = env.pin(path);
     // A member can remove a state at any time. Then another one has replaced it.
     if (!status.IsNotFound()) RETURN_IF_ERROR(raft::to_result(status, path));
   }
-  return {};
+  return raft::pin_log(env, paths.log);
 }
 
 }  // namespace kv

@@ -261,7 +261,8 @@ raft::Result<void> RunningNode::open_state(const MemberList& member_list) {
       .path = config_.wal_dir,
       .first_base = first,
       .may_store_commit = [this] { return machine_->command_version() >= kv::kCommitIndexVersion; },
-      .appended = observe_duration(kv::api::Timed::kLogSync)};
+      .appended = observe_duration(kv::api::Timed::kLogSync),
+      .may_use_segments = [this] { return machine_ && machine_->command_version() >= kv::kSegmentsVersion; }};
   ASSIGN_OR_RETURN(wal_, raft::open_log_store(log_options));
   ASSIGN_OR_RETURN(const bool resynced,
                    resync_if_ordered(config_, member_list.cluster, *env_, *wal_, log_, progress_.step));

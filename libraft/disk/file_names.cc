@@ -4,16 +4,6 @@
 #include <charconv>
 
 namespace raft {
-namespace {
-
-/// Returns the number with at least six digits.
-std::string digits_of(std::uint64_t number) {
-  constexpr std::size_t kDigits = 6;
-  const std::string digits = std::to_string(number);
-  return std::string(kDigits - std::min(kDigits, digits.size()), '0') + digits;
-}
-
-}  // namespace
 
 std::optional<std::uint64_t> file_number(std::string_view name, std::string_view prefix,
                                          std::string_view suffix) {
@@ -27,16 +17,11 @@ std::optional<std::uint64_t> file_number(std::string_view name, std::string_view
   return number;
 }
 
-std::string log_file_name(std::uint64_t number) {
-  return digits_of(number) + ".log";
-}
-
-std::string manifest_file_name(std::uint64_t number) {
-  return "MANIFEST-" + digits_of(number);
-}
-
-std::string temporary_file_name(std::uint64_t number) {
-  return digits_of(number) + ".dbtmp";
+std::string numbered_name(std::string_view prefix, std::uint64_t number, std::string_view suffix) {
+  constexpr std::size_t kDigits = 6;
+  const std::string digits = std::to_string(number);
+  std::string name(prefix);
+  return name.append(kDigits - std::min(kDigits, digits.size()), '0').append(digits).append(suffix);
 }
 
 }  // namespace raft

@@ -11,9 +11,10 @@ namespace raft {
 /// Returns the number between `prefix` and `suffix` in `name`, or nullopt if `name` does not have this form.
 std::optional<std::uint64_t> file_number(std::string_view name, std::string_view prefix,
                                          std::string_view suffix);
-std::string log_file_name(std::uint64_t number);
-std::string manifest_file_name(std::uint64_t number);
-/// The name of a temporary file, which LevelDB removes if it is left behind.
-std::string temporary_file_name(std::uint64_t number);
+/// The reverse. The number has at least six digits.
+std::string numbered_name(std::string_view prefix, std::uint64_t number, std::string_view suffix);
+
+/// The file beside the root database of a Raft log that lists its segments (libraft/log/FORMAT.md).
+inline constexpr std::string_view kSegmentListName = "SEGMENTS";
 
 }  // namespace raft

@@ -56,17 +56,6 @@ std::string_view without_headers(std::uint64_t offset, std::string_view bytes, s
   return scratch.append(bytes);
 }
 
-std::string encode_fragment_header(FragmentType type, std::string_view payload) {
-  const char type_byte = static_cast<char>(type);
-  std::string header;
-  ByteWriter writer(header);
-  writer.u32(mask_crc(crc32c_extend(crc32c({&type_byte, 1}), payload)));
-  writer.u8(static_cast<std::uint8_t>(payload.size()));
-  writer.u8(static_cast<std::uint8_t>(payload.size() >> 8U));
-  writer.u8(type);
-  return header;
-}
-
 FragmentHeader header_at(std::string_view file, std::uint64_t offset) {
   FragmentHeader header{.end = offset + kLogHeaderBytes};
   if (header.end > file.size() || header.end > log_block_end(offset)) return header;

@@ -63,9 +63,6 @@ RecordPart record_part(std::uint64_t begin, std::uint64_t from, std::uint64_t to
 /// is a view into them, or into `scratch`.
 std::string_view without_headers(std::uint64_t offset, std::string_view bytes, std::string& scratch);
 
-/// Returns the header of a fragment with this payload.
-std::string encode_fragment_header(FragmentType type, std::string_view payload);
-
 FragmentHeader header_at(std::string_view file, std::uint64_t offset);
 
 /// Returns the fragment at `offset` if its checksum is correct.

@@ -17,8 +17,6 @@ enum Tag : std::uint64_t {
   kPrevLogNumber = 9,
 };
 
-constexpr std::string_view kComparatorName = "leveldb.BytewiseComparator";
-
 void skip_varints(ByteReader& reader, int count) {
   for (int i = 0; i < count; ++i) (void)reader.varint();
 }
@@ -36,7 +34,7 @@ bool apply_manifest_record(std::string_view record, Manifest& manifest) {
         manifest.oldest_log = reader.varint();
         break;
       case kNextFileNumber:
-        manifest.next_file = reader.varint();
+        skip_varints(reader, 1);
         break;
       case kLastSequence:
         manifest.last_sequence = reader.varint();
@@ -61,21 +59,6 @@ bool apply_manifest_record(std::string_view record, Manifest& manifest) {
     }
   }
   return reader.ok();
-}
-
-std::string encode_manifest_record(const Manifest& manifest) {
-  std::string record;
-  ByteWriter writer(record);
-  writer.varint(kComparator);
-  writer.bytes(kComparatorName);
-  for (const auto& [tag, value] : {std::pair{kLogNumber, manifest.oldest_log},
-                                   {kPrevLogNumber, manifest.newest_log},
-                                   {kNextFileNumber, manifest.next_file},
-                                   {kLastSequence, manifest.last_sequence}}) {
-    writer.varint(tag);
-    writer.varint(value);
-  }
-  return record;
 }
 
 }  // namespace raft

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
 #include <string_view>
 
 namespace raft {
@@ -11,16 +10,12 @@ namespace raft {
 struct Manifest {
   std::uint64_t oldest_log = 0;  ///< number of the oldest log file that is needed; 0: there has been none yet
   /// Number of the newest log file when the record was written. LevelDB always writes 0 here, but honours
-  /// other numbers. So this also shows whether libraft/log has written the MANIFEST.
+  /// other numbers. So this also shows whether release 588fb1c has written the MANIFEST.
   std::uint64_t newest_log = 0;
-  std::uint64_t next_file = 0;      ///< all files that existed have lower numbers
   std::uint64_t last_sequence = 0;  ///< of the last change before the record was written
 };
 
 /// Applies a record to `manifest`. Returns false if it cannot be decoded.
 bool apply_manifest_record(std::string_view record, Manifest& manifest);
-
-/// Encodes a record for a database without tables.
-std::string encode_manifest_record(const Manifest& manifest);
 
 }  // namespace raft

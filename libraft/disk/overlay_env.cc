@@ -153,11 +153,11 @@ OverlayEnv::OverlayEnv(leveldb::Env* target, BackgroundWork work)
     : leveldb::EnvWrapper(target), work_(work) {}
 OverlayEnv::~OverlayEnv() = default;
 
-Status OverlayEnv::pin(const std::string& directory) {
+Status OverlayEnv::pin(const std::string& directory, Writer writer) {
   for (int attempt = 0; attempt < kPinAttemptsMax; ++attempt) {
     const std::string before = read_manifest(*target(), directory);
     Files files;
-    Status status = read_files(directory, files);
+    Status status = read_files(directory, writer, files);
     if (!status.ok()) return status;
     if (read_manifest(*target(), directory) != before) continue;
     std::lock_guard lock(mutex_);
@@ -170,7 +170,7 @@ Status OverlayEnv::pin(const std::string& directory) {
 }
 
 /// Leaves out files that are removed meanwhile. If the database still needed them, its MANIFEST has changed.
-Status OverlayEnv::read_files(const std::string& directory, Files& files) {
+Status OverlayEnv::read_files(const std::string& directory, Writer writer, Files& files) {
   std::vector<std::string> names;
   const Status listed = target()->GetChildren(directory, &names);
   if (!listed.ok()) return listed;
@@ -178,10 +178,10 @@ Status OverlayEnv::read_files(const std::string& directory, Files& files) {
   for (const std::string& name : names) {
     const std::string path = directory + "/" + name;
     const auto log = file_number(name, "", ".log");
-    const bool is_growing = log && *log == growing;
+    const bool is_growing = writer == Writer::kMayRun && log && *log == growing;
     OpenFile file;
     Status status;
-    if (is_growing || name == "CURRENT" || name.starts_with("MANIFEST-")) {
+    if (is_growing || name == "CURRENT" || name == kSegmentListName || name.starts_with("MANIFEST-")) {
       auto bytes = std::make_shared<std::string>();
       status = is_growing ? read_log(*target(), path, *bytes)
                           : leveldb::ReadFileToString(target(), path, bytes.get());

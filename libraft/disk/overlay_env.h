@@ -20,6 +20,9 @@ enum class BackgroundWork {
   kRun,    ///< for databases that are also written: compactions write their tables to memory
 };
 
+/// Whether a process may still write to a database.
+enum class Writer { kMayRun, kGone };
+
 /// Reads files from the target, unless they were written, renamed or removed through this Env. LockFile takes
 /// no lock: a member can start and run while its files are read, if they are pinned. Thread-safe.
 class RAFT_EXPORT OverlayEnv final : public leveldb::EnvWrapper {
@@ -30,9 +33,8 @@ class RAFT_EXPORT OverlayEnv final : public leveldb::EnvWrapper {
 
   /// From now on, everything in `directory` is read as it is at this moment, whatever a running member does
   /// with the files: those that never change stay open, and those that can still grow are copied to memory.
-  /// Subdirectories must have been pinned before; others are not visible any more. NotFound if there is no
-  /// such directory.
-  leveldb::Status pin(const std::string& directory);
+  /// Subdirectories are only visible if they are pinned too. NotFound if there is no such directory.
+  leveldb::Status pin(const std::string& directory, Writer writer = Writer::kMayRun);
 
   /// Makes all later attempts to open files fail. Then runs LevelDB's background work, which was held back
   /// until now and fails immediately. So a database that was opened through this Env is never compacted. Must
@@ -75,7 +77,7 @@ class RAFT_EXPORT OverlayEnv final : public leveldb::EnvWrapper {
     void* argument;
   };
 
-  leveldb::Status read_files(const std::string& directory, Files& files);
+  leveldb::Status read_files(const std::string& directory, Writer writer, Files& files);
   leveldb::Status open_file(const std::string& path, OpenFile& open);
   Bytes find(const std::string& path) const;
   bool is_pinned(const std::string& path) const;

@@ -9,6 +9,8 @@
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/log_tail.h"
+#include "libraft/disk/manifest.h"
+#include "libraft/disk/write_batch.h"
 
 namespace raft {
 namespace {
@@ -17,11 +19,6 @@ Result<std::string> read_file(leveldb::Env& env, const std::string& path) {
   std::string bytes;
   RETURN_IF_ERROR(to_result(leveldb::ReadFileToString(&env, path, &bytes), path));
   return bytes;
-}
-
-std::unexpected<Error> damaged(const std::string& path, std::uint64_t offset) {
-  return fail(ErrorCode::kCorruption, path,
-              "damaged at byte " + std::to_string(offset) + ", and not because of an incomplete last write");
 }
 
 /// Returns a name of the form NUMBER.dbtmp, which LevelDB treats as a temporary file and removes if it is
@@ -66,7 +63,7 @@ Result<InspectedManifest> inspect_manifest(leveldb::Env& env, const std::string&
         parsed = parsed && apply_manifest_record(record, manifest.content);
       });
   if (!parsed) return fail(ErrorCode::kCorruption, path, "contains a record that cannot be decoded");
-  if (tail.damaged_at && !tail.torn) return damaged(path, *tail.damaged_at);
+  if (tail.damaged_at && !tail.torn) return fail(damaged_log_file(path, *tail.damaged_at));
   if (tail.records == 0) return fail(ErrorCode::kCorruption, path, "is empty");
   if (tail.damaged_at)
     manifest.truncated = TruncatedFile{path, tail.valid_bytes, tail.used_bytes - tail.valid_bytes};
@@ -120,9 +117,24 @@ Result<void> reject_damage(const std::vector<LogFile>& logs) {
     const bool last = std::all_of(log + 1, logs.end(), [](const LogFile& later) {
       return later.tail.records == 0 && !later.tail.damaged_at;
     });
-    if (!log->tail.torn || !last) return damaged(log->path, *log->tail.damaged_at);
+    if (!log->tail.torn || !last) return fail(damaged_log_file(log->path, *log->tail.damaged_at));
   }
   return {};
+}
+
+/// Without tables, all changes that the MANIFEST knows must be in the log files. LevelDB does not check this.
+Result<void> reject_lost_end(leveldb::Env& env, const std::vector<NumberedFile>& files,
+                             const Manifest& manifest) {
+  std::uint64_t next = 1;
+  for (auto file = files.rbegin(); file != files.rend() && next == 1; ++file) {
+    ASSIGN_OR_RETURN(const std::string bytes, read_file(env, file->path));
+    read_log_tail(bytes, RecordEnd::kNeverZero,
+                  [&](std::string_view record, std::uint64_t /*begin*/) { next = next_sequence_of(record); });
+  }
+  if (next > manifest.last_sequence) return {};
+  return fail(ErrorCode::kCorruption, files.back().path,
+              "ends with change " + std::to_string(next - 1) + ", but according to the MANIFEST, change " +
+                  std::to_string(manifest.last_sequence) + " was already written");
 }
 
 /// Ends the log at the first damage: returns the truncations that remove everything after it, in this file
@@ -165,6 +177,11 @@ Result<void> reject_missing_current(leveldb::Env& env, const std::string& direct
 
 }  // namespace
 
+Error damaged_log_file(const std::string& path, std::uint64_t offset) {
+  return {ErrorCode::kCorruption, path,
+          "damaged at byte " + std::to_string(offset) + ", and not because of an incomplete last write"};
+}
+
 bool database_exists(leveldb::Env& env, const std::string& directory) {
   return env.FileExists(directory + "/CURRENT");
 }
@@ -179,16 +196,16 @@ Result<std::vector<TruncatedFile>> repair_logs(leveldb::Env& env, const std::str
   ASSIGN_OR_RETURN(const auto files, needed_logs(env, directory, manifest.content));
   ASSIGN_OR_RETURN(const auto logs, read_logs(env, files));
   if (mode == LogRecoveryMode::kTolerateTornTail) RETURN_IF_ERROR(reject_damage(logs));
+  if (manifest.content.newest_log != 0) RETURN_IF_ERROR(reject_lost_end(env, files, manifest.content));
   std::vector<TruncatedFile> truncated_files = files_to_truncate(logs);
   if (manifest.truncated) truncated_files.push_back(*manifest.truncated);
   RETURN_IF_ERROR(truncate_files(env, truncated_files));
   return truncated_files;
 }
 
-Result<LogFileList> list_log_files(leveldb::Env& env, const std::string& directory) {
+Result<std::vector<NumberedFile>> list_log_files(leveldb::Env& env, const std::string& directory) {
   ASSIGN_OR_RETURN(const InspectedManifest manifest, inspect_manifest(env, directory));
-  ASSIGN_OR_RETURN(auto files, needed_logs(env, directory, manifest.content));
-  return LogFileList{.files = std::move(files), .manifest = manifest.content};
+  return needed_logs(env, directory, manifest.content);
 }
 
 Result<void> truncate_damaged_logs(leveldb::Env& env, const std::string& directory) {

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "libraft/base/result.h"
-#include "libraft/disk/manifest.h"
 #include "libraft/export.h"
 
 namespace leveldb {
@@ -46,6 +45,9 @@ struct TruncatedFile {
 Result<std::vector<TruncatedFile>> repair_logs(leveldb::Env& env, const std::string& directory,
                                                LogRecoveryMode mode);
 
+/// The error for a log file or a MANIFEST that is damaged at `offset`.
+Error damaged_log_file(const std::string& path, std::uint64_t offset);
+
 struct NumberedFile {
   std::uint64_t number = 0;
   std::string path;
@@ -53,15 +55,9 @@ struct NumberedFile {
   auto operator<=>(const NumberedFile&) const = default;
 };
 
-/// The log files of a database that are needed, oldest first.
-struct LogFileList {
-  std::vector<NumberedFile> files;
-  Manifest manifest;
-};
-
-/// Returns the log files of the database in `directory`. The MANIFEST must be intact, as it is after
-/// repair_logs().
-Result<LogFileList> list_log_files(leveldb::Env& env, const std::string& directory);
+/// Returns the log files of the database in `directory` that are needed, oldest first. kCorruption if the
+/// MANIFEST is damaged, or if a file that it names is missing.
+Result<std::vector<NumberedFile>> list_log_files(leveldb::Env& env, const std::string& directory);
 
 /// Truncates the log files in `directory` at the first damage, without reading the MANIFEST, which may be
 /// damaged too.

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <string>
 #include <string_view>
 
 namespace raft {
@@ -19,25 +18,5 @@ bool read_write_batch(std::string_view record, const ChangeVisitor& visit);
 /// Returns the sequence number that follows the changes of a batch. LevelDB numbers all changes of a
 /// database.
 std::uint64_t next_sequence_of(std::string_view record);
-
-/// Encodes batches. The buffer is reused, so that most batches need no allocation.
-class BatchWriter {
- public:
-  /// Begins a batch whose first change has the number `sequence`.
-  void begin(std::uint64_t sequence);
-  void remove(std::string_view key);
-  void put(std::string_view key, std::string_view value) { put(key, value.size()).append(value); }
-  /// The caller must append the value, which has `bytes` bytes, to the returned batch.
-  std::string& put(std::string_view key, std::size_t bytes);
-  /// Returns the batch, which is valid until the next call.
-  std::string_view finish();
-  [[nodiscard]] std::size_t size() const { return batch_.size(); }
-  [[nodiscard]] bool empty() const { return changes_ == 0; }
-
- private:
-  std::string batch_;
-  std::uint64_t sequence_ = 0;
-  std::uint32_t changes_ = 0;
-};
 
 }  // namespace raft

@@ -1,4 +1,6 @@
+#include <leveldb/db.h>
 #include <leveldb/env.h>
+#include <leveldb/write_batch.h>
 
 #include <algorithm>
 #include <optional>
@@ -7,15 +9,13 @@
 #include "libraft/base/check.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/disk_env.h"
-#include "libraft/disk/file_names.h"
-#include "libraft/disk/log_file_writer.h"
-#include "libraft/disk/write_batch.h"
-#include "libraft/log/file_remover.h"
 #include "libraft/log/log_files.h"
 #include "libraft/log/log_store.h"
-#include "libraft/log/old_log.h"
 #include "libraft/log/record.h"
 #include "libraft/log/recover.h"
+#include "libraft/log/segment.h"
+#include "libraft/log/segment_list.h"
+#include "libraft/log/segment_worker.h"
 
 namespace raft {
 namespace {
@@ -23,51 +23,42 @@ namespace {
 /// How much of the log is read at once.
 constexpr std::size_t kReadBytesMin = 64U << 10U;
 constexpr std::size_t kReadBytesMax = 1U << 20U;
+/// A larger buffer was needed for a large batch, and is not kept.
+constexpr std::size_t kKeptBytesMax = 4U << 20U;
+/// In a log without segments, each write deletes this many truncated entries more than it adds.
+constexpr std::size_t kDeletedEntries = 1024;
+/// The write buffer of the root database has the size of this many segments.
+constexpr std::size_t kRootBufferSegments = 4;
 
-/// The name of the copy of the newest log file, until it replaces the original. It ends with .log, so that
-/// the Env preallocates space.
-constexpr std::string_view kCopyName = "copy.log";
-
-/// Keeps other processes from opening the log.
-class DirectoryLock {
+/// Keeps other processes from opening the log, also while the root database is closed: holds its lock, and
+/// lends it to LevelDB.
+class LockedEnv final : public leveldb::EnvWrapper {
  public:
-  static Result<DirectoryLock> take(leveldb::Env& env, const std::string& directory) {
+  static Result<std::unique_ptr<LockedEnv>> take(leveldb::Env& env, const std::string& directory) {
     leveldb::FileLock* lock = nullptr;
     RETURN_IF_ERROR(to_result(env.LockFile(directory + "/LOCK", &lock), directory));
-    return DirectoryLock(env, lock);
+    return std::make_unique<LockedEnv>(env, lock);
   }
-  DirectoryLock(DirectoryLock&& other) noexcept
-      : env_(other.env_), lock_(std::exchange(other.lock_, nullptr)) {}
-  DirectoryLock& operator=(DirectoryLock&&) = delete;
-  ~DirectoryLock() {
-    if (lock_ != nullptr) env_.UnlockFile(lock_);
+  LockedEnv(leveldb::Env& env, leveldb::FileLock* lock) : leveldb::EnvWrapper(&env), lock_(lock) {}
+  ~LockedEnv() override { target()->UnlockFile(lock_); }
+
+  leveldb::Status LockFile(const std::string& /*path*/, leveldb::FileLock** lock) override {
+    *lock = lock_;
+    return leveldb::Status::OK();
   }
+  leveldb::Status UnlockFile(leveldb::FileLock* /*lock*/) override { return leveldb::Status::OK(); }
 
  private:
-  DirectoryLock(leveldb::Env& env, leveldb::FileLock* lock) : env_(env), lock_(lock) {}
-
-  leveldb::Env& env_;
-  leveldb::FileLock* lock_;
+  leveldb::FileLock* const lock_;
 };
 
 class FileLog final : public LogStore {
  public:
-  FileLog(std::unique_ptr<leveldb::Env> owned_env, const LogOptions& options, DirectoryLock lock,
-          LoadedLog loaded)
-      : owned_env_(std::move(owned_env)),
-        options_(options),
-        lock_(std::move(lock)),
-        initial_state_(std::move(loaded.recovered.state)),
-        files_(std::move(loaded.files)),
-        state_(loaded.recovered.record),
-        remover_(*options.env),
-        next_file_(loaded.next_file),
-        next_sequence_(loaded.next_sequence) {}
+  FileLog(std::unique_ptr<leveldb::Env> owned_env, LogOptions options, std::unique_ptr<LockedEnv> root_env)
+      : owned_env_(std::move(owned_env)), options_(std::move(options)), root_env_(std::move(root_env)) {}
 
-  /// Prepares the files for the first write. `newest_records` is the content of the newest one.
-  Result<void> start(std::string_view newest_records);
-  /// Writes the first record of a new log.
-  Result<void> initialise();
+  /// Verifies the log or creates it, and prepares it for the first write.
+  Result<void> start();
 
   [[nodiscard]] const LogState& initial_state() const override { return initial_state_; }
   [[nodiscard]] Result<void> append(const LogBatch& batch) override;
@@ -76,98 +67,80 @@ class FileLog final : public LogStore {
   [[nodiscard]] Result<void> truncate_prefix(EntryId base) override;
 
  private:
-  [[nodiscard]] std::string path_of(std::string_view name) const {
-    return options_.path + "/" + std::string(name);
-  }
   [[nodiscard]] std::unexpected<Error> fail_with_path(Error error) const {
     return fail(error.code, options_.path + ": " + error.where, std::move(error.what));
   }
-  [[nodiscard]] Result<LogFiles::Content> open_for_reading(std::uint64_t number) const;
   [[nodiscard]] Result<EntryRecord> read_one(Index index) const;
-  [[nodiscard]] Manifest manifest() const;
-  Result<void> remove_unneeded_files(std::uint64_t manifest);
-  Result<void> begin_file();
-  Result<void> update_manifest();
-  Result<void> remove_old_files();
+  Result<LoadedLog> load();
+  void initialise();
+  Result<void> open_root();
+  Result<void> start_root(bool is_new);
+  Result<void> start_segment(std::uint64_t last_written);
+  Result<void> remove_unlisted_segments();
+  Result<void> mark_root(bool clear);
   Result<void> begin_batch();
   void remove_entries(Index first, Index last);
+  std::uint64_t add_entry(const Entry& entry, std::uint64_t previous_hash);
   Result<void> replace_suffix(Index first, StateRecord& state);
   Result<void> add_entries(const std::vector<Entry>& entries, StateRecord& state);
   Result<void> commit(StateRecord state);
+  void prepare_segment_if_due();
   Result<void> remember_error(Result<void> result);
 
   const std::unique_ptr<leveldb::Env> owned_env_;  // null if the caller provides the Env
   const LogOptions options_;
-  const DirectoryLock lock_;
+  const std::unique_ptr<LockedEnv> root_env_;
+  std::unique_ptr<leveldb::DB> root_;  // null if the log did not need it when it was opened
+  std::unique_ptr<LogFiles> files_;
   LogState initial_state_;
-  const std::unique_ptr<LogFiles> files_;
 
   // Used by the writer thread only. The buffers are reused, so that a batch needs no allocation once they
   // have grown.
   StateRecord state_;
-  std::unique_ptr<LogFileWriter> file_;
-  std::unique_ptr<LogFileWriter> manifest_;
-  FileRemover remover_;
-  std::uint64_t next_file_;
-  std::uint64_t next_sequence_;  // LevelDB numbers all changes
-  BatchWriter batch_;
+  std::unique_ptr<Segment> segment_;  // null as long as the root database is written
+  std::optional<SegmentWorker> worker_;
+  std::optional<leveldb::WriteBatch> batch_{std::in_place};
+  std::string record_;
   std::vector<std::pair<std::size_t, std::size_t>> records_;  // begin and end of each entry in batch_
   std::vector<RecordPart> places_;
   std::optional<Error> failed_;
 };
 
-Result<LogFiles::Content> FileLog::open_for_reading(std::uint64_t number) const {
-  const std::string path = path_of(log_file_name(number));
-  leveldb::RandomAccessFile* opened = nullptr;
-  RETURN_IF_ERROR(to_result(options_.env->NewRandomAccessFile(path, &opened), path));
-  return LogFiles::Content(opened);
+Result<LoadedLog> FileLog::load() {
+  auto loaded = load_log(*options_.env, options_.path);
+  if (loaded || loaded.error().code != ErrorCode::kNotFound) return loaded;
+  RETURN_IF_ERROR(open_root());
+  root_.reset();
+  return load_log(*options_.env, options_.path);
 }
 
-/// Writes the newest file again: the page cache may contain records that the last process has not synced, or
-/// whose sync has failed. They count as durable only after this.
-Result<void> FileLog::start(std::string_view newest_records) {
-  leveldb::Env& env = *options_.env;
-  const std::uint64_t newest = files_->newest();
-  const std::string copy = path_of(kCopyName);
-  const std::string path = path_of(log_file_name(newest));
-  ASSIGN_OR_RETURN(file_, LogFileWriter::create(env, copy));
-  RETURN_IF_ERROR(file_->copy(newest_records));
-  RETURN_IF_ERROR(to_result(env.RenameFile(copy, path), path));
-  ASSIGN_OR_RETURN(LogFiles::Content content, open_for_reading(newest));
-  files_->replace_newest(std::move(content));
-  if (file_->bytes() == 0 && state_.sequence > 0) {
-    // The last process has only begun this file. It needs a state record before the older ones are removed.
-    RETURN_IF_ERROR(begin_batch());
-    RETURN_IF_ERROR(commit(state_));
+Result<void> FileLog::start() {
+  ASSIGN_OR_RETURN(LoadedLog loaded, load());
+  const bool is_new = loaded.recovered.is_new;
+  initial_state_ = std::move(loaded.recovered.state);
+  state_ = loaded.recovered.record;
+  files_ = std::move(loaded.files);
+  files_->use_root(nullptr);
+  loaded.root.reset();
+  if (is_new) initialise();
+  if (loaded.has_segments || (is_new && (!options_.may_use_segments || options_.may_use_segments()))) {
+    if (loaded.last_written == kRootSegment || !loaded.root_is_marked) RETURN_IF_ERROR(open_root());
+    RETURN_IF_ERROR(start_segment(loaded.last_written));
+    const bool needs_root = files_->numbers().front() == kRootSegment;
+    const bool clears_root = !needs_root && loaded.root_has_records;
+    if (root_ == nullptr && (needs_root || clears_root)) RETURN_IF_ERROR(open_root());
+    if (clears_root || !loaded.root_is_marked) RETURN_IF_ERROR(mark_root(clears_root));
+    if (!needs_root) root_.reset();
+  } else {
+    RETURN_IF_ERROR(start_root(is_new));
   }
-  files_->remove_files(state_.base.index);
-  const std::uint64_t number = next_file_++;
-  ASSIGN_OR_RETURN(manifest_, create_manifest(env, options_.path, number, manifest()));
-  return remove_unneeded_files(number);
-}
-
-Manifest FileLog::manifest() const {
-  return {.oldest_log = files_->oldest(),
-          .newest_log = files_->newest(),
-          .next_file = next_file_,
-          .last_sequence = next_sequence_ - 1};
-}
-
-/// Removes what a crash has left behind, the MANIFESTs before `manifest`, and the tables of an older version.
-Result<void> FileLog::remove_unneeded_files(std::uint64_t manifest) {
-  std::vector<std::string> names;
-  RETURN_IF_ERROR(to_result(options_.env->GetChildren(options_.path, &names), options_.path));
-  for (const std::string& name : names) {
-    const bool is_unneeded = file_number(name, "", ".log").value_or(files_->oldest()) < files_->oldest() ||
-                             file_number(name, "MANIFEST-", "").value_or(manifest) != manifest ||
-                             file_number(name, "", ".ldb") || file_number(name, "", ".sst") ||
-                             file_number(name, "", ".dbtmp");
-    if (is_unneeded) RETURN_IF_ERROR(to_result(options_.env->RemoveFile(path_of(name)), path_of(name)));
-  }
+  files_->use_root(root_.get());
+  RETURN_IF_ERROR(remove_unlisted_segments());
+  worker_.emplace(*options_.env, options_.path, files_->numbers());
   return {};
 }
 
-Result<void> FileLog::initialise() {
+void FileLog::initialise() {
   state_.hard_state.term = options_.first_base.term;
   state_.base = options_.first_base;
   state_.last = options_.first_base.index;
@@ -175,9 +148,76 @@ Result<void> FileLog::initialise() {
   initial_state_.base = state_.base;
   initial_state_.last = state_.last;
   initial_state_.commit = state_.last;
-  RETURN_IF_ERROR(begin_batch());
+}
+
+/// LevelDB copies the log files to a table, which makes them durable even if the last process has not synced
+/// them.
+Result<void> FileLog::open_root() {
+  root_.reset();
+  leveldb::Options options = database_options(root_env_.get());
+  options.write_buffer_size = kRootBufferSegments * options_.file_bytes;
+  ASSIGN_OR_RETURN(root_, open_database(options, options_.path, LogRecoveryMode::kTolerateTornTail));
+  return {};
+}
+
+Result<void> FileLog::start_root(bool is_new) {
+  RETURN_IF_ERROR(open_root());
+  if (!is_new) return {};
+  batch_->Put(std::string(kVersionKey), std::string(1, static_cast<char>(kLogFormat)));
   RETURN_IF_ERROR(commit(state_));
-  return update_manifest();  // so that an emptied log is never taken for a new one
+  return open_root();  // so that a log with an emptied file is never taken for a new one
+}
+
+/// Replaces the segment that was written last by a new one with the same entries. The page cache may contain
+/// records that the last process has not synced, or whose sync has failed. They count as durable only after
+/// this. It also drops a torn write, and keeps restarts from adding segments.
+Result<void> FileLog::start_segment(std::uint64_t last_written) {
+  leveldb::Env& env = *options_.env;
+  // The list may not be durable either, and unlisted segments are about to be removed.
+  ASSIGN_OR_RETURN(const auto old_list, read_segment_list(env, options_.path));
+  if (old_list) RETURN_IF_ERROR(write_segment_list(env, options_.path, *old_list));
+  RETURN_IF_ERROR(remove_unlisted_segments());
+  ASSIGN_OR_RETURN(segment_, Segment::create(env, options_.path, files_->numbers().back() + 1));
+  // Segments that are dropped here may have deleted entries of older ones that remain.
+  batch_->Delete(entry_key(state_.last.next()));
+  const auto first =
+      last_written == kRootSegment ? std::nullopt : files_->first_in(last_written, state_.base.index);
+  for (Index next = first.value_or(state_.last.next()); next <= state_.last;) {
+    const auto records = files_->read(next, state_.last, kReadBytesMax);
+    if (!records) return fail_with_path(records.error());
+    for (const EntryRecord& record : *records) add_entry(record.entry, record.previous_hash);
+    next = next + records->size();
+  }
+  files_->begin_file(segment_->number(), segment_->content());
+  RETURN_IF_ERROR(commit(state_));
+  files_->remove_files(state_.base.index, false);
+  return write_segment_list(env, options_.path, {.numbers = files_->numbers(), .sequence = state_.sequence});
+}
+
+/// Removes segments that are no longer needed, or whose creation was interrupted.
+Result<void> FileLog::remove_unlisted_segments() {
+  const std::vector<std::uint64_t> listed = files_->numbers();
+  ASSIGN_OR_RETURN(const auto found, segment_directories(*options_.env, options_.path));
+  for (const std::uint64_t number : found) {
+    if (std::ranges::binary_search(listed, number)) continue;
+    RETURN_IF_ERROR(destroy_segment(*options_.env, options_.path, number));
+  }
+  return {};
+}
+
+/// Sets the version of the root database, so that older programs refuse the log. With `clear`, also deletes
+/// all other rows and frees their space, which takes too long for a running member.
+Result<void> FileLog::mark_root(bool clear) {
+  leveldb::WriteBatch batch;
+  if (clear) {
+    const std::unique_ptr<leveldb::Iterator> row(root_->NewIterator(read_options()));
+    for (row->SeekToFirst(); row->Valid(); row->Next()) batch.Delete(row->key());
+    RETURN_IF_ERROR(to_result(row->status(), options_.path));
+  }
+  batch.Put(std::string(kVersionKey), std::string(1, static_cast<char>(kSegmentedFormat)));
+  RETURN_IF_ERROR(write_synced(*root_, batch, options_.path));
+  if (clear) root_->CompactRange(nullptr, nullptr);
+  return {};
 }
 
 Result<void> FileLog::remember_error(Result<void> result) {
@@ -185,38 +225,28 @@ Result<void> FileLog::remember_error(Result<void> result) {
   return result;
 }
 
-Result<void> FileLog::begin_file() {
-  RETURN_IF_ERROR(file_->close());
-  const std::uint64_t number = next_file_++;
-  ASSIGN_OR_RETURN(file_, LogFileWriter::create(*options_.env, path_of(log_file_name(number))));
-  ASSIGN_OR_RETURN(LogFiles::Content content, open_for_reading(number));
-  files_->begin_file(number, std::move(content));
-  return update_manifest();
-}
-
-Result<void> FileLog::update_manifest() {
-  RETURN_IF_ERROR(manifest_->append(encode_manifest_record(manifest())));
-  return {};
-}
-
-/// Removes the files that contain only truncated entries.
-Result<void> FileLog::remove_old_files() {
-  const std::vector<std::uint64_t> numbers = files_->remove_files(state_.base.index);
-  if (numbers.empty()) return {};
-  RETURN_IF_ERROR(update_manifest());
-  std::vector<std::string> paths;
-  for (const std::uint64_t number : numbers) paths.push_back(path_of(log_file_name(number)));
-  remover_.remove(std::move(paths));
-  return {};
-}
-
-/// Each file begins with the format version, because older files are removed.
+/// Continues with the next segment if it is ready. Until then, the full one keeps growing.
 Result<void> FileLog::begin_batch() {
-  if (file_->bytes() >= options_.file_bytes) RETURN_IF_ERROR(begin_file());
-  batch_.begin(next_sequence_);
-  records_.clear();
-  if (file_->bytes() == 0) batch_.put(kVersionKey, std::string(1, static_cast<char>(kLogFormat)));
+  if (segment_ != nullptr && segment_->bytes() >= Segment::kBytesMax) {
+    worker_->prepare(state_.sequence);
+    worker_->wait();
+  }
+  ASSIGN_OR_RETURN(std::unique_ptr<Segment> next, worker_->take());
+  if (next == nullptr) return {};
+  if (segment_ == nullptr) {
+    RETURN_IF_ERROR(mark_root(false));
+  } else {
+    worker_->close(std::move(segment_));
+  }
+  segment_ = std::move(next);
+  files_->begin_file(segment_->number(), segment_->content());
   return {};
+}
+
+void FileLog::prepare_segment_if_due() {
+  const bool is_due = segment_ != nullptr ? segment_->bytes() >= options_.file_bytes
+                                          : options_.may_use_segments && options_.may_use_segments();
+  if (is_due) worker_->prepare(state_.sequence);
 }
 
 Result<EntryRecord> FileLog::read_one(Index index) const {
@@ -226,7 +256,17 @@ Result<EntryRecord> FileLog::read_one(Index index) const {
 }
 
 void FileLog::remove_entries(Index first, Index last) {
-  for (Index index = first; index <= last; index = index.next()) batch_.remove(entry_key(index));
+  for (Index index = first; index <= last; index = index.next()) batch_->Delete(entry_key(index));
+}
+
+/// Returns the hash of the entry.
+std::uint64_t FileLog::add_entry(const Entry& entry, std::uint64_t previous_hash) {
+  record_.clear();
+  const std::uint64_t hash = encode_entry(entry, previous_hash, record_);
+  batch_->Put(entry_key(entry.index), record_);
+  const std::size_t end = batch_->ApproximateSize();  // a batch ends with the value that was added last
+  records_.emplace_back(end - record_.size(), end);
+  return hash;
 }
 
 Result<void> FileLog::replace_suffix(Index first, StateRecord& state) {
@@ -247,31 +287,41 @@ Result<void> FileLog::add_entries(const std::vector<Entry>& entries, StateRecord
   if (entries.front().index <= state.last) RETURN_IF_ERROR(replace_suffix(entries.front().index, state));
   for (const Entry& entry : entries) {
     RAFT_CHECK(entry.index == state.last.next());
-    std::string& out = batch_.put(entry_key(entry.index), entry_record_bytes(entry));
-    const std::size_t begin = out.size();
-    state.last_hash = encode_entry(entry, state.last_hash, out);
+    state.last_hash = add_entry(entry, state.last_hash);
     state.last = entry.index;
-    records_.emplace_back(begin, out.size());
   }
   return {};
 }
 
 /// Writes and syncs the batch with the new state record. That comes last, because it ends with the end mark.
 Result<void> FileLog::commit(StateRecord state) {
-  // Each state record has a new key, because the old value of an overwritten key can reappear in LevelDB 1.23
-  // (libraft/disk/README.md#f5), with which older versions read the log.
-  if (state_.sequence > 0) batch_.remove(state_key(state_.sequence));
+  if (segment_ == nullptr) {
+    const auto [first, count] = files_->remove_oldest(state.base.index, kDeletedEntries + records_.size());
+    if (count > 0) remove_entries(first, first + (count - 1));
+    // Each state record has a new key, because the old value of an overwritten key can reappear in a
+    // compaction (libraft/disk/README.md#f5).
+    if (state_.sequence > 0) batch_->Delete(state_key(state_.sequence));
+  }
   state.sequence = state_.sequence + 1;
-  std::string record;
-  encode_state(state, record);
-  batch_.put(state_key(state.sequence), record);
-  const std::string_view bytes = batch_.finish();
-  ASSIGN_OR_RETURN(const std::uint64_t begin, file_->append(bytes));
-  next_sequence_ = next_sequence_of(bytes);
+  record_.clear();
+  encode_state(state, record_);
+  batch_->Put(state_key(state.sequence), record_);
   places_.clear();
-  for (const auto& [from, to] : records_) places_.push_back(record_part(begin, from, to));
+  if (segment_ == nullptr) {
+    RETURN_IF_ERROR(write_synced(*root_, *batch_, options_.path));
+    places_.resize(records_.size());
+  } else {
+    ASSIGN_OR_RETURN(const std::uint64_t begin, segment_->write(*batch_));
+    for (const auto& [from, to] : records_) places_.push_back(record_part(begin, from, to));
+  }
   files_->add(state.last.next() - places_.size(), places_);
   state_ = state;
+  if (batch_->ApproximateSize() > kKeptBytesMax) {
+    batch_.emplace();
+    std::string().swap(record_);
+  }
+  batch_->Clear();
+  records_.clear();
   return {};
 }
 
@@ -287,6 +337,7 @@ Result<void> FileLog::append(const LogBatch& batch) {
   if (written) written = add_entries(batch.entries, state);
   if (written) written = commit(state);
   if (written && options_.appended) options_.appended(std::chrono::steady_clock::now() - begin);
+  if (written) prepare_segment_if_due();
   return remember_error(std::move(written));
 }
 
@@ -335,7 +386,10 @@ Result<void> FileLog::truncate_prefix(EntryId base) {
   if (state.commit) state.commit = std::clamp(*state.commit, base.index, state.last);
   // From then on, the entries up to the new base are ignored.
   RETURN_IF_ERROR(remember_error(commit(state)));
-  return remember_error(remove_old_files());
+  if (auto numbers = files_->remove_files(base.index, true); !numbers.empty())
+    worker_->remove(std::move(numbers), state_.sequence);
+  prepare_segment_if_due();
+  return {};
 }
 
 }  // namespace
@@ -347,24 +401,11 @@ Result<std::unique_ptr<LogStore>> open_log_store(const LogOptions& given) {
     env = make_disk_env({});
     options.env = env.get();
   }
+  options.file_bytes = std::min<std::size_t>(options.file_bytes, Segment::kBytesMax / 2);
   RETURN_IF_ERROR(to_result(options.env->CreateDir(options.path), options.path));
-  ASSIGN_OR_RETURN(DirectoryLock lock, DirectoryLock::take(*options.env, options.path));
-  if (!database_exists(*options.env, options.path)) {
-    // Without CURRENT, this is a new log only if there are no other files. Otherwise this returns
-    // kCorruption.
-    RETURN_IF_ERROR(repair_logs(*options.env, options.path, LogRecoveryMode::kTolerateTornTail));
-    ASSIGN_OR_RETURN([[maybe_unused]] const auto manifest,
-                     create_manifest(*options.env, options.path, 1, {.next_file = 2}));
-  }
-  RETURN_IF_ERROR(convert_old_log(*options.env, options.path, [&](const LogFileList& files) {
-    return verify_files(*options.env, options.path, files);
-  }));
-  ASSIGN_OR_RETURN(LoadedLog loaded, load_log(*options.env, options.path));
-  const std::string newest_records = std::move(loaded.newest_records);
-  const bool is_new = loaded.recovered.is_new;
-  auto log = std::make_unique<FileLog>(std::move(env), options, std::move(lock), std::move(loaded));
-  RETURN_IF_ERROR(log->start(newest_records));
-  if (is_new) RETURN_IF_ERROR(log->initialise());
+  ASSIGN_OR_RETURN(auto root_env, LockedEnv::take(*options.env, options.path));
+  auto log = std::make_unique<FileLog>(std::move(env), std::move(options), std::move(root_env));
+  RETURN_IF_ERROR(log->start());
   return log;
 }
 

@@ -9,12 +9,16 @@
 #include "libraft/disk/log_fragment.h"
 #include "libraft/disk/write_batch.h"
 #include "libraft/log/record.h"
+#include "libraft/log/segment.h"
+#include "libraft/log/segment_list.h"
 
 namespace raft {
 namespace {
 
 /// How much of a log file is read at once, unless a record is larger.
 constexpr std::size_t kReadBytes = 1U << 20U;
+/// Includes the first record of a segment, and the header of the second.
+constexpr std::size_t kSegmentHeadBytes = 64;
 /// No batch is larger: a member writes at most a few MiB at once, or a single large entry.
 constexpr std::size_t kRecordBytesMax = 512U << 20U;
 /// Entries that wait to be committed are dropped if they have more bytes than this, and read again later.
@@ -59,11 +63,13 @@ Result<void> LogFollower::poll(const EntryVisitor& visit) {
     RETURN_IF_ERROR(read_whole_log(visit));
   }
   while (file_) {
-    // The member writes nothing more to a file once there is a newer one, so look for that first.
+    // The member writes nothing more to a file once it has begun a newer one, so look for that first.
     ASSIGN_OR_RETURN(const auto numbers, file_numbers());
-    // When a member starts, it replaces the newest file by a copy, and continues that.
-    ASSIGN_OR_RETURN(auto again, open_file(file_->number));
-    if (again) file_->content = std::move(again->content);
+    // When a member of release 588fb1c starts, it replaces the newest file by a copy, and continues that.
+    if (file_->number.first == kRootSegment) {
+      ASSIGN_OR_RETURN(auto again, open_file(file_->number));
+      if (again) file_->content = std::move(again->content);
+    }
     RETURN_IF_ERROR(read_new_records(visit));
     const auto newer = std::ranges::upper_bound(numbers, file_->number);
     if (newer != numbers.end()) {
@@ -78,21 +84,39 @@ Result<void> LogFollower::poll(const EntryVisitor& visit) {
   return commit_ < next_ ? Result<void>() : read_whole_log(visit);
 }
 
-/// The numbers of the log files, in ascending order.
-Result<std::vector<std::uint64_t>> LogFollower::file_numbers() const {
-  std::vector<std::string> names;
-  RETURN_IF_ERROR(to_result(env_.GetChildren(path_, &names), path_));
-  std::vector<std::uint64_t> numbers;
-  for (const std::string& name : names) {
-    if (const auto number = file_number(name, "", ".log")) numbers.push_back(*number);
+/// The log files that the member has begun, in ascending order.
+Result<std::vector<LogFollower::FileNumber>> LogFollower::file_numbers() const {
+  ASSIGN_OR_RETURN(const auto list, read_segment_list(env_, path_));
+  std::vector<FileNumber> numbers;
+  if (!list || list->numbers.front() == kRootSegment) {
+    std::vector<std::string> names;
+    RETURN_IF_ERROR(to_result(env_.GetChildren(path_, &names), path_));
+    for (const std::string& name : names) {
+      if (const auto number = file_number(name, "", ".log")) numbers.emplace_back(kRootSegment, *number);
+    }
+    std::ranges::sort(numbers);
   }
-  std::ranges::sort(numbers);
+  if (!list) return numbers;
+  for (const std::uint64_t segment : list->numbers) {
+    if (segment != kRootSegment) numbers.emplace_back(segment, 0);
+  }
+  if (numbers.empty() || (file_ && file_->number == numbers.back())) return numbers;
+  // The newest segment is listed before it is used. Until then, its only record is the one with the version.
+  ASSIGN_OR_RETURN(const auto newest, open_file(numbers.back()));
+  if (!newest) return numbers;
+  ASSIGN_OR_RETURN(const std::string head, read_at(*newest->content, 0, kSegmentHeadBytes, path_));
+  if (header_at(head, header_at(head, 0).end).type == kUnwritten) numbers.pop_back();
   return numbers;
 }
 
 /// Returns nothing if the file has been deleted; the next call of poll() then reads the whole log.
-Result<std::optional<LogFollower::File>> LogFollower::open_file(std::uint64_t number) const {
-  const std::string path = path_ + "/" + log_file_name(number);
+Result<std::optional<LogFollower::File>> LogFollower::open_file(FileNumber number) const {
+  std::string path = path_ + "/" + numbered_name("", number.second, ".log");
+  if (number.first != kRootSegment) {
+    auto file = segment_log_file(env_, path_, number.first);
+    if (!file) return std::optional<File>();
+    path = std::move(*file);
+  }
   leveldb::RandomAccessFile* opened = nullptr;
   const leveldb::Status status = env_.NewRandomAccessFile(path, &opened);
   if (status.IsNotFound()) return std::optional<File>();
@@ -104,6 +128,7 @@ Result<void> LogFollower::read_whole_log(const EntryVisitor& visit) {
   ASSIGN_OR_RETURN(const RecoveredLog log, verify_log(env_, path_));
   if (log.is_new) return fail(ErrorCode::kNotFound, path_, "contains an empty database, not a log");
   commit_ = std::max(commit_, log.state.commit);
+  sequence_ = log.record.sequence;
   waiting_.clear();
   waiting_bytes_ = 0;
   const auto read = verify_log(env_, path_, [&](const Entry& entry) {
@@ -155,8 +180,12 @@ void LogFollower::add_change(std::string_view key, std::optional<std::string_vie
   }
   const auto sequence = parse_key_number(key, kStatePrefix);
   if (!sequence || !value) return;
-  if (const auto state = decode_state(*sequence, *value))
-    commit_ = std::max({commit_, state->base.index, state->commit.value_or(Index())});
+  const auto state = decode_state(*sequence, *value);
+  if (!state) return;
+  // Files that were deleted before they were read may have replaced the waiting entries.
+  if (*sequence > sequence_ + 1) waiting_.clear();
+  sequence_ = std::max(sequence_, *sequence);
+  commit_ = std::max({commit_, state->base.index, state->commit.value_or(Index())});
 }
 
 void LogFollower::add_waiting(Entry entry) {

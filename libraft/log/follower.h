@@ -35,16 +35,18 @@ class RAFT_EXPORT LogFollower {
   [[nodiscard]] Result<void> poll(const EntryVisitor& visit);
 
  private:
+  /// Names a log file: the number of its segment, and in the root database its own number.
+  using FileNumber = std::pair<std::uint64_t, std::uint64_t>;
   /// A log file, which may be growing.
   struct File {
-    std::uint64_t number = 0;
+    FileNumber number;
     std::unique_ptr<leveldb::RandomAccessFile> content;  // can be read even after it was deleted
     std::uint64_t read = 0;                              // the size of the records that were read
   };
 
   [[nodiscard]] Result<void> read_whole_log(const EntryVisitor& visit);
-  [[nodiscard]] Result<std::vector<std::uint64_t>> file_numbers() const;
-  [[nodiscard]] Result<std::optional<File>> open_file(std::uint64_t number) const;
+  [[nodiscard]] Result<std::vector<FileNumber>> file_numbers() const;
+  [[nodiscard]] Result<std::optional<File>> open_file(FileNumber number) const;
   [[nodiscard]] Result<void> read_new_records(const EntryVisitor& visit);
   void add_change(std::string_view key, std::optional<std::string_view> value);
   void add_waiting(Entry entry);
@@ -54,6 +56,7 @@ class RAFT_EXPORT LogFollower {
   const std::string path_;
   Index next_;
   Index commit_;
+  std::uint64_t sequence_ = 0;  // of the newest state record that was read
   std::optional<File> file_;
   std::map<Index, Entry> waiting_;  // entries from next_ on that are not known to be committed
   std::size_t waiting_bytes_ = 0;

@@ -6,9 +6,11 @@
 #include <memory>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "libraft/disk/database.h"
 #include "libraft/disk/read_only.h"
+#include "libraft/log/segment_list.h"
 
 namespace raft {
 namespace {
@@ -22,25 +24,59 @@ class Salvage {
  public:
   Salvage(InspectedLog& found, const EntryVisitor& visit) : found_(found), visit_(visit) {}
 
-  void read(leveldb::DB& database) {
-    const std::unique_ptr<leveldb::Iterator> it(database.NewIterator(read_options()));
-    read_state(*it);
-    for (it->Seek(std::string(kEntryPrefix)); it->Valid(); it->Next()) {
-      // Keys can be damaged as well.
-      const auto index = parse_key_number(bytes_of(it->key()), kEntryPrefix);
-      if (!index || Index(*index) <= found_.log.record.base.index) continue;
-      if (const auto record = decode_entry(Index(*index), bytes_of(it->value()))) add(record->entry);
+  /// `databases` are the segments, oldest first.
+  void read(const std::vector<std::unique_ptr<ReadOnlyDatabase>>& databases) {
+    // The entries of a segment end where a later one has replaced or deleted them.
+    std::vector<Index> ends(databases.size() + 1, Index(kCountMax));
+    for (std::size_t i = databases.size(); i-- > 0;) {
+      ends[i] = ends[i + 1];
+      if (const auto last = read_state(databases[i]->database())) ends[i] = std::min(ends[i], last->next());
+      read_entries(databases[i]->database(), ends[i], [&](const Entry& entry) {
+        ends[i] = entry.index;
+        return false;
+      });
+    }
+    begin();
+    for (std::size_t i = 0; i < databases.size(); ++i) {
+      read_entries(databases[i]->database(), ends[i + 1], [&](const Entry& entry) {
+        if (entry.index > found_.log.record.base.index) add(entry);
+        return true;
+      });
     }
     finish();
   }
 
  private:
-  void read_state(leveldb::Iterator& it) {
-    for (it.Seek(std::string(kStatePrefix)); it.Valid(); it.Next()) {
-      const auto sequence = parse_key_number(bytes_of(it.key()), kStatePrefix);
-      if (!sequence) continue;
-      if (const auto record = decode_state(*sequence, bytes_of(it.value()))) found_.log.record = *record;
+  /// Passes the valid entries before `end` to `visit`, until it returns false.
+  template <class Visit>
+  static void read_entries(leveldb::DB& database, Index end, const Visit& visit) {
+    const std::unique_ptr<leveldb::Iterator> it(database.NewIterator(read_options()));
+    for (it->Seek(std::string(kEntryPrefix)); it->Valid(); it->Next()) {
+      // Keys can be damaged as well.
+      const auto index = parse_key_number(bytes_of(it->key()), kEntryPrefix);
+      if (!index || Index(*index) >= end) continue;
+      const auto record = decode_entry(Index(*index), bytes_of(it->value()));
+      if (record && !visit(record->entry)) return;
     }
+  }
+
+  /// Keeps the newest state record of all segments. Returns the last entry according to the newest of this
+  /// one.
+  std::optional<Index> read_state(leveldb::DB& database) {
+    const std::unique_ptr<leveldb::Iterator> it(database.NewIterator(read_options()));
+    std::optional<Index> last;
+    for (it->Seek(std::string(kStatePrefix)); it->Valid(); it->Next()) {
+      const auto sequence = parse_key_number(bytes_of(it->key()), kStatePrefix);
+      if (!sequence) continue;
+      const auto record = decode_state(*sequence, bytes_of(it->value()));
+      if (!record) continue;
+      last = record->last;
+      if (record->sequence > found_.log.record.sequence) found_.log.record = *record;
+    }
+    return last;
+  }
+
+  void begin() {
     const StateRecord& record = found_.log.record;
     LogState& state = found_.log.state;
     state.hard_state = record.hard_state;
@@ -80,6 +116,21 @@ class Salvage {
   const EntryVisitor& visit_;
 };
 
+/// Opens what is readable of the segments, oldest first. Without a valid list, all are used.
+std::vector<std::unique_ptr<ReadOnlyDatabase>> open_damaged_segments(leveldb::Env& env,
+                                                                     const std::string& path) {
+  std::vector<std::uint64_t> numbers = segment_directories(env, path).value_or(std::vector<std::uint64_t>());
+  numbers.insert(numbers.begin(), kRootSegment);
+  if (const auto list = read_segment_list(env, path); list && *list) numbers = (*list)->numbers;
+  std::vector<std::unique_ptr<ReadOnlyDatabase>> databases;
+  for (const std::uint64_t number : numbers) {
+    auto rest =
+        ReadOnlyDatabase::open_damaged(env, segment_path(path, number), LogRecoveryMode::kTolerateTornTail);
+    if (rest) databases.push_back(std::move(*rest));
+  }
+  return databases;
+}
+
 }  // namespace
 
 Result<InspectedLog> inspect_log(leveldb::Env& env, const std::string& path, const EntryVisitor& visit) {
@@ -99,8 +150,7 @@ Result<InspectedLog> inspect_log(leveldb::Env& env, const std::string& path, con
   }
   if (verified.error().code != ErrorCode::kCorruption) return fail(std::move(verified.error()));
   found.damage = std::move(verified.error());
-  if (const auto rest = ReadOnlyDatabase::open_damaged(env, path, LogRecoveryMode::kTolerateTornTail))
-    Salvage(found, visit_once).read((*rest)->database());
+  Salvage(found, visit_once).read(open_damaged_segments(env, path));
   return found;
 }
 

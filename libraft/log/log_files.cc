@@ -1,5 +1,6 @@
 #include "libraft/log/log_files.h"
 
+#include <leveldb/db.h>
 #include <leveldb/env.h>
 
 #include <algorithm>
@@ -21,14 +22,6 @@ std::string describe_entry(Index index) {
 void LogFiles::begin_file(std::uint64_t number, Content content) {
   const std::lock_guard lock(mutex_);
   runs_.push_back({.file = number, .content = std::move(content), .first = {}, .places = {}});
-}
-
-void LogFiles::replace_newest(Content content) {
-  const std::lock_guard lock(mutex_);
-  const std::uint64_t newest = runs_.back().file;
-  for (Run& run : runs_) {
-    if (run.file == newest) run.content = content;
-  }
 }
 
 void LogFiles::add(Index first, std::span<const RecordPart> places) {
@@ -54,28 +47,44 @@ void LogFiles::remove_from(Index first) {
   }
 }
 
-std::vector<std::uint64_t> LogFiles::remove_files(Index base) {
+std::vector<std::uint64_t> LogFiles::remove_files(Index base, bool only_oldest) {
   std::vector<std::uint64_t> removed;
-  const std::lock_guard lock(mutex_);
-  const auto is_obsolete = [&](const Run& run) { return run.places.empty() || run.end() <= base.next(); };
-  while (runs_.front().file != runs_.back().file) {
-    const std::uint64_t file = runs_.front().file;
-    const auto end = std::ranges::find_if(runs_, [&](const Run& run) { return run.file != file; });
-    if (!std::all_of(runs_.begin(), end, is_obsolete)) break;
-    runs_.erase(runs_.begin(), end);
-    removed.push_back(file);
+  const std::vector<std::uint64_t> all = numbers();
+  for (const std::uint64_t number : all) {
+    const bool remains = number == all.back() || first_in(number, base);
+    if (remains && only_oldest) break;
+    if (!remains) removed.push_back(number);
   }
+  const std::lock_guard lock(mutex_);
+  std::erase_if(runs_, [&](const Run& run) { return std::ranges::binary_search(removed, run.file); });
   return removed;
 }
 
-std::uint64_t LogFiles::oldest() const {
+std::pair<Index, std::size_t> LogFiles::remove_oldest(Index base, std::size_t count_max) {
   const std::lock_guard lock(mutex_);
-  return runs_.front().file;
+  const auto run = std::ranges::find_if(runs_, [](const Run& each) { return !each.places.empty(); });
+  if (run == runs_.end() || run->first > base) return {};
+  const std::size_t count = std::min<std::size_t>({count_max, run->places.size(), base.next() - run->first});
+  run->places.erase(run->places.begin(), run->places.begin() + static_cast<std::ptrdiff_t>(count));
+  return {std::exchange(run->first, run->first + count), count};
 }
 
-std::uint64_t LogFiles::newest() const {
+std::vector<std::uint64_t> LogFiles::numbers() const {
   const std::lock_guard lock(mutex_);
-  return runs_.back().file;
+  std::vector<std::uint64_t> found;
+  for (const Run& run : runs_) {
+    if (found.empty() || found.back() != run.file) found.push_back(run.file);
+  }
+  return found;
+}
+
+std::optional<Index> LogFiles::first_in(std::uint64_t number, Index base) const {
+  const std::lock_guard lock(mutex_);
+  for (const Run& run : runs_) {
+    if (run.file == number && !run.places.empty() && run.end() > base.next())
+      return std::max(base.next(), run.first);
+  }
+  return std::nullopt;
 }
 
 std::optional<Index> LogFiles::find(Index index) const {
@@ -90,12 +99,17 @@ Result<std::vector<EntryRecord>> LogFiles::read(Index first, Index last, std::si
   Content content;
   std::vector<Place> places;
   {
-    const std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
     const auto run = std::ranges::find_if(runs_, [&](const Run& each) {
       return !each.places.empty() && each.first <= first && first < each.end();
     });
     if (run == runs_.end()) return fail(ErrorCode::kCorruption, describe_entry(first), "is missing");
     content = run->content;
+    if (content == nullptr) {
+      const Index end = std::min(last, run->end().previous());
+      lock.unlock();
+      return read_root(first, end, bytes_max);
+    }
     const auto begin = run->places.begin() + static_cast<std::ptrdiff_t>(first - run->first);
     const auto limit = begin + static_cast<std::ptrdiff_t>(std::min(last.next(), run->end()) - first);
     const auto end = std::find_if(begin + 1, limit, [&](const Place& place) {
@@ -117,6 +131,24 @@ Result<std::vector<EntryRecord>> LogFiles::read(Index first, Index last, std::si
     ASSIGN_OR_RETURN(EntryRecord record,
                      decode_entry(first + records.size(), without_headers(place.offset, part, scratch)));
     records.push_back(std::move(record));
+  }
+  return records;
+}
+
+Result<std::vector<EntryRecord>> LogFiles::read_root(Index first, Index last, std::size_t bytes_max) const {
+  leveldb::ReadOptions options = read_options();
+  options.fill_cache = false;  // few entries are read twice
+  const std::unique_ptr<leveldb::Iterator> row(root_->NewIterator(options));
+  std::vector<EntryRecord> records;
+  std::size_t bytes = 0;
+  row->Seek(entry_key(first));
+  for (Index index = first; index <= last && bytes <= bytes_max; index = index.next(), row->Next()) {
+    RETURN_IF_ERROR(to_result(row->status(), describe_entry(index)));
+    if (!row->Valid() || row->key() != entry_key(index))
+      return fail(ErrorCode::kCorruption, describe_entry(index), "is missing");
+    ASSIGN_OR_RETURN(EntryRecord record, decode_entry(index, {row->value().data(), row->value().size()}));
+    records.push_back(std::move(record));
+    bytes += row->value().size();
   }
   return records;
 }

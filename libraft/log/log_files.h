@@ -1,4 +1,5 @@
-// The log files of a Raft log, and where each entry is in them.
+// Where each entry of a Raft log is: in the log file of a segment, or in the root database. LevelDB would
+// replay a closed segment to read from it, so entries are read from their places in its file instead.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +9,7 @@
 #include <mutex>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "libraft/base/result.h"
@@ -16,8 +18,9 @@
 #include "libraft/log/record.h"
 
 namespace leveldb {
+class DB;
 class RandomAccessFile;
-}
+}  // namespace leveldb
 
 namespace raft {
 
@@ -28,22 +31,27 @@ class LogFiles {
   /// Places in larger files cannot be stored.
   static constexpr std::uint64_t kFileBytesMax = std::numeric_limits<std::uint32_t>::max();
 
-  /// Adds a log file, to which all later entries belong.
+  /// Adds a segment, to which all later entries belong. For the root database, `content` is null, and only
+  /// the number of places matters.
   void begin_file(std::uint64_t number, Content content);
-  /// Continues to read the newest file through `content`, which contains the same.
-  void replace_newest(Content content);
+  /// Reads the entries of the root database from `database`, which is not owned. No read may be in progress.
+  void use_root(leveldb::DB* database) { root_ = database; }
   /// Adds the entries from `first` on, whose records are at `places` in the newest file. Existing ones with
   /// the same or a higher index are removed.
   void add(Index first, std::span<const RecordPart> places);
   /// Removes the entries from `first` on.
   void remove_from(Index first);
-  /// Removes the oldest files, as long as all of their entries are at or before `base`, and returns their
-  /// numbers. The newest file always remains.
-  std::vector<std::uint64_t> remove_files(Index base);
+  /// Removes the segments without an entry after `base`, and returns their numbers. The newest one always
+  /// remains, and with `only_oldest`, so do all after the first that remains.
+  std::vector<std::uint64_t> remove_files(Index base, bool only_oldest);
+  /// Removes some of the oldest entries: at most `count_max`, and none after `base`. Returns the first one
+  /// and their number.
+  std::pair<Index, std::size_t> remove_oldest(Index base, std::size_t count_max);
 
-  /// The numbers of the oldest and the newest file. Requires a file.
-  [[nodiscard]] std::uint64_t oldest() const;
-  [[nodiscard]] std::uint64_t newest() const;
+  /// The numbers of all segments, in ascending order.
+  [[nodiscard]] std::vector<std::uint64_t> numbers() const;
+  /// Returns the first entry after `base` in the segment `number`.
+  [[nodiscard]] std::optional<Index> first_in(std::uint64_t number, Index base) const;
   /// Returns the first entry at or after `index`.
   [[nodiscard]] std::optional<Index> find(Index index) const;
   /// Reads and decodes the entries from `first` to `last`, but stops earlier after about `bytes_max` bytes,
@@ -67,6 +75,10 @@ class LogFiles {
     [[nodiscard]] Index end() const { return first + places.size(); }
   };
 
+  [[nodiscard]] Result<std::vector<EntryRecord>> read_root(Index first, Index last,
+                                                           std::size_t bytes_max) const;
+
+  leveldb::DB* root_ = nullptr;
   mutable std::mutex mutex_;  // guards the following member
   std::deque<Run> runs_;      // ascending by file and by index; each file has at least one
 };

@@ -80,14 +80,18 @@ struct LogOptions {
   /// for the creation of the cluster and is in no log, so that a member that joins later, with an empty log,
   /// is always sent a snapshot.
   EntryId first_base;
-  /// A new log file is begun when the newest one has this size in bytes. Files are removed as a whole, when
-  /// all of their entries are truncated.
-  std::size_t file_bytes = 32U << 20U;
+  /// A new segment is begun when the newest one has this size in bytes; at most 128 MiB are used. The newest
+  /// one is also in memory. Segments are removed as a whole, when all of their entries are truncated.
+  std::size_t file_bytes = 8U << 20U;
   /// Returns whether the log may contain the commit index, which older versions of libraft cannot read.
   /// Called before each append, on the writer thread. If it is empty, the log may.
   std::function<bool()> may_store_commit;
   /// Called with the duration of each append, on the writer thread. May be empty.
   std::function<void(std::chrono::nanoseconds)> appended;
+  /// Returns whether the log may have segments, which older versions of libraft cannot read. Until then it is
+  /// a single database, which is slower. Called when a log is created, and after each write until it has
+  /// segments. If it is empty, a new log has segments, and an existing one remains as it is.
+  std::function<bool()> may_use_segments;
 };
 
 /// Opens the log, or creates it if there is none. Removes an incomplete last write, which was never

@@ -46,12 +46,6 @@ std::optional<std::uint64_t> parse_key_number(std::string_view key, std::string_
   return read_big_endian(key.substr(prefix.size()));
 }
 
-std::size_t entry_record_bytes(const Entry& entry) {
-  constexpr std::size_t kHeaderBytes = 26;
-  const std::size_t time_bytes = entry.time == 0 ? 0 : sizeof entry.time;
-  return kHeaderBytes + time_bytes + entry.bytes().size() + kHashBytes;
-}
-
 std::uint64_t encode_entry(const Entry& entry, std::uint64_t previous_hash, std::string& out) {
   const std::size_t start = out.size();
   ByteWriter writer(out);

@@ -23,9 +23,10 @@ std::string state_key(std::uint64_t sequence);
 /// Returns the number that follows `prefix` in `key`, or nullopt if `key` does not have this form.
 std::optional<std::uint64_t> parse_key_number(std::string_view key, std::string_view prefix);
 
-/// The version of the database format, which is also the first byte of each record. Other versions are
-/// refused.
+/// The version of a log that is a single database, which is also the first byte of each record.
 inline constexpr std::uint8_t kLogFormat = 1;
+/// The version of a log with segments. Other versions are refused.
+inline constexpr std::uint8_t kSegmentedFormat = 2;
 /// The first byte of an entry with a time.
 inline constexpr std::uint8_t kEntryFormatWithTime = 2;
 /// The first byte of a state record with a commit index.
@@ -42,8 +43,6 @@ struct EntryRecord {
   std::uint64_t hash = 0;
 };
 
-/// The size of the encoded record of `entry`.
-std::size_t entry_record_bytes(const Entry& entry);
 /// Appends the encoded record of `entry` to `out` and returns its hash.
 std::uint64_t encode_entry(const Entry& entry, std::uint64_t previous_hash, std::string& out);
 /// kCorruption if `bytes` is not a valid record of entry `index`; kMismatch if a newer version wrote it.

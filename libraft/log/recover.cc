@@ -7,74 +7,67 @@
 #include <utility>
 
 #include "libraft/disk/database.h"
-#include "libraft/disk/file_names.h"
-#include "libraft/disk/log_file_writer.h"
 #include "libraft/disk/log_tail.h"
 #include "libraft/disk/overlay_env.h"
-#include "libraft/disk/read_only.h"
 #include "libraft/disk/write_batch.h"
-#include "libraft/log/old_log.h"
+#include "libraft/log/segment.h"
+#include "libraft/log/segment_list.h"
 
 namespace raft {
 namespace {
 
-/// How much is read or written at once.
+/// How much is read at once.
 constexpr std::size_t kPieceBytes = 1U << 20U;
+/// How often the log of a running member is read before an error is believed.
+constexpr int kReadAttemptsMax = 10;
 
-/// Collects the content of log files, except the entries themselves.
+/// Collects the content of one database, except the entries themselves.
 class RecordReader {
  public:
-  explicit RecordReader(LogFiles& files) : files_(files) {}
+  /// `files` is null if the entries are not needed.
+  explicit RecordReader(LogFiles* files) : files_(files) {}
 
-  /// Reads a record that begins at `begin` of the newest file. Returns false if it is not a batch of changes.
-  bool read(std::string_view record, std::uint64_t begin) {
-    next_sequence_ = std::max(next_sequence_, next_sequence_of(record));
-    return read_write_batch(record, [&](std::string_view key, std::optional<std::string_view> value) {
-      empty_ = false;
-      if (const auto index = parse_key_number(key, kEntryPrefix)) {
-        if (!value) return files_.remove_from(Index(*index));
-        const auto from = static_cast<std::uint64_t>(value->data() - record.data());
-        const RecordPart place = record_part(begin, from, from + std::max<std::size_t>(value->size(), 1));
-        files_.add(Index(*index), {&place, 1});
-      } else if (const auto sequence = parse_key_number(key, kStatePrefix)) {
-        // Each batch deletes the previous state record, but LevelDB 1.23 can make it reappear
-        // (libraft/disk/README.md#f5).
-        if (value && *sequence >= state_.first) state_ = {*sequence, std::string(*value)};
-      } else if (key == kVersionKey) {
-        version_ = value;
-      } else {
-        unknown_key_ = true;
-      }
-    });
+  /// Reads a row or its deletion. `place` is that of the value.
+  void read(std::string_view key, std::optional<std::string_view> value, RecordPart place) {
+    if (key == kVersionKey) {
+      version_ = value;
+      return;
+    }
+    has_records_ = true;
+    if (const auto index = parse_key_number(key, kEntryPrefix)) {
+      if (files_ != nullptr) files_->add(Index(*index), {&place, value ? 1U : 0U});
+    } else if (const auto sequence = parse_key_number(key, kStatePrefix)) {
+      if (value && (!state_ || *sequence >= state_->first)) state_ = {*sequence, std::string(*value)};
+    } else {
+      unknown_key_ = true;
+    }
   }
 
-  [[nodiscard]] bool empty() const { return empty_; }
-  [[nodiscard]] std::uint64_t next_sequence() const { return next_sequence_; }
+  [[nodiscard]] bool has_records() const { return has_records_; }
+  [[nodiscard]] bool empty() const { return !has_records_ && !version_; }
+  /// The sequence number and the bytes of the newest state record.
+  [[nodiscard]] const std::optional<std::pair<std::uint64_t, std::string>>& state() const { return state_; }
 
-  /// Returns the newest state record.
-  [[nodiscard]] Result<StateRecord> state() const {
-    RETURN_IF_ERROR(check_version());
-    if (unknown_key_) return fail(ErrorCode::kCorruption, "log", "contains an unknown key");
-    if (state_.second.empty()) return fail(ErrorCode::kCorruption, "state records", "all are missing");
-    return decode_state(state_.first, state_.second);
+  /// Verifies the keys, and returns the format version. `where` is the path of the database or its file.
+  [[nodiscard]] Result<std::uint8_t> version(const std::string& where) const {
+    if (!version_) return fail(ErrorCode::kCorruption, where + ": format version", "is missing");
+    const auto found = static_cast<std::uint8_t>(version_->size() == 1 ? version_->front() : 0);
+    if (found != kLogFormat && found != kSegmentedFormat) {
+      return fail(ErrorCode::kMismatch, where + ": format version",
+                  (version_->size() == 1 ? std::to_string(found) : "unreadable") +
+                      " is not supported; this version reads formats up to " +
+                      std::to_string(kSegmentedFormat));
+    }
+    if (unknown_key_) return fail(ErrorCode::kCorruption, where, "contains an unknown key");
+    return found;
   }
 
  private:
-  [[nodiscard]] Result<void> check_version() const {
-    if (!version_) return fail(ErrorCode::kCorruption, "format version", "is missing");
-    if (version_->size() == 1 && static_cast<std::uint8_t>(version_->front()) == kLogFormat) return {};
-    const std::string found =
-        version_->size() == 1 ? std::to_string(static_cast<std::uint8_t>(version_->front())) : "unreadable";
-    return fail(ErrorCode::kMismatch, "format version",
-                found + " is not supported; this version reads format " + std::to_string(kLogFormat));
-  }
-
-  LogFiles& files_;
-  bool empty_ = true;
+  LogFiles* const files_;
+  bool has_records_ = false;
   bool unknown_key_ = false;
   std::optional<std::string> version_;
-  std::pair<std::uint64_t, std::string> state_;  // sequence number and record
-  std::uint64_t next_sequence_ = 1;
+  std::optional<std::pair<std::uint64_t, std::string>> state_;
 };
 
 /// A member can replace its state by one that ends in a later term than it has seen (libkv/member/resync.cc).
@@ -179,41 +172,109 @@ Result<RecoveredLog> verify_entries(const LogFiles& files, const StateRecord& st
   return verifier.finish();
 }
 
-/// Reads the log files, and verifies their content.
-Result<LoadedLog> load_files(leveldb::Env& env, const LogFileList& list, const EntryVisitor& visit) {
-  LoadedLog log;
-  log.files = std::make_unique<LogFiles>();
-  RecordReader reader(*log.files);
-  for (const auto& [number, path] : list.files) {
-    leveldb::RandomAccessFile* opened = nullptr;
-    RETURN_IF_ERROR(to_result(env.NewRandomAccessFile(path, &opened), path));
-    log.files->begin_file(number, LogFiles::Content(opened));
-    RETURN_IF_ERROR(to_result(leveldb::ReadFileToString(&env, path, &log.newest_records), path));
-    if (log.newest_records.size() > LogFiles::kFileBytesMax)
-      return fail(ErrorCode::kCorruption, path, "is larger than 4 GiB, the maximum size of a log file");
+/// Reads the databases of a log, oldest first.
+class LogLoader {
+ public:
+  LogLoader(leveldb::Env& env, std::string path) : env_(env), path_(std::move(path)) {
+    log_.files = std::make_unique<LogFiles>();
+  }
+
+  Result<LoadedLog> load(const EntryVisitor& visit) {
+    ASSIGN_OR_RETURN(const auto found, read_segment_list(env_, path_));
+    log_.has_segments = found.has_value();
+    const SegmentList list = found.value_or(SegmentList{.numbers = {kRootSegment}});
+    RETURN_IF_ERROR(read_root(list.numbers.front() == kRootSegment));
+    if (log_.recovered.is_new) return std::move(log_);
+    for (const std::uint64_t number : list.numbers) {
+      if (number != kRootSegment) RETURN_IF_ERROR(read_segment(number));
+    }
+    const std::uint64_t sequence = state_ ? state_->first : 0;
+    if (sequence < list.sequence) {
+      return fail(ErrorCode::kCorruption, segment_path(path_, list.numbers.back()),
+                  "the log ends with change " + std::to_string(sequence) +
+                      ", but according to SEGMENTS, change " + std::to_string(list.sequence) +
+                      " was already written");
+    }
+    if (!state_) return fail(ErrorCode::kCorruption, "state records", "all are missing");
+    ASSIGN_OR_RETURN(StateRecord state, decode_state(state_->first, state_->second));
+    enter_term_of_base(state);
+    ASSIGN_OR_RETURN(log_.recovered, verify_entries(*log_.files, state, visit));
+    log_.recovered.truncated_files = std::move(truncated_);
+    return std::move(log_);
+  }
+
+ private:
+  /// Unless the root database `is_listed`, only its version matters.
+  Result<void> read_root(bool is_listed) {
+    auto root = ReadOnlyDatabase::open(env_, path_, LogRecoveryMode::kTolerateTornTail);
+    if (!root && root.error().code == ErrorCode::kNotFound) {
+      if (log_.has_segments) return fail(ErrorCode::kCorruption, path_, "CURRENT is missing");
+      return fail(ErrorCode::kNotFound, path_, "contains no Raft log");
+    }
+    ASSIGN_OR_RETURN(log_.root, std::move(root));
+    truncated_ = log_.root->truncated_files();
+    log_.files->use_root(&log_.root->database());
+    if (is_listed) log_.files->begin_file(kRootSegment, nullptr);
+    RecordReader reader(is_listed ? log_.files.get() : nullptr);
+    const std::unique_ptr<leveldb::Iterator> row(log_.root->database().NewIterator(read_options()));
+    for (row->SeekToFirst(); row->Valid(); row->Next()) {
+      reader.read({row->key().data(), row->key().size()},
+                  std::string_view(row->value().data(), row->value().size()), {});
+    }
+    // LevelDB's errors do not name the damaged table.
+    if (row->status().IsCorruption()) RETURN_IF_ERROR(log_.root->verify());
+    RETURN_IF_ERROR(to_result(row->status(), path_));
+    log_.recovered.is_new = reader.empty() && !log_.has_segments;
+    if (reader.empty()) return {};
+    ASSIGN_OR_RETURN(const std::uint8_t version, reader.version(path_));
+    log_.root_is_marked = version == kSegmentedFormat;
+    log_.root_has_records = reader.has_records();
+    if (log_.root_is_marked && !log_.has_segments)
+      return fail(ErrorCode::kCorruption, path_, "SEGMENTS is missing");
+    if (is_listed) state_ = reader.state();
+    return {};
+  }
+
+  Result<void> read_segment(std::uint64_t number) {
+    ASSIGN_OR_RETURN(const std::string file, segment_log_file(env_, path_, number));
+    ASSIGN_OR_RETURN(LogFiles::Content content, open_log_file(env_, file));
+    log_.files->begin_file(number, std::move(content));
+    RETURN_IF_ERROR(to_result(leveldb::ReadFileToString(&env_, file, &bytes_), file));
+    if (bytes_.size() > LogFiles::kFileBytesMax)
+      return fail(ErrorCode::kCorruption, file, "is larger than 4 GiB, the maximum size of a log file");
+    RecordReader reader(log_.files.get());
     bool valid = true;
-    const LogTail tail = read_log_tail(
-        log.newest_records, RecordEnd::kNeverZero,
-        [&](std::string_view record, std::uint64_t begin) { valid = valid && reader.read(record, begin); });
-    if (!valid) return fail(ErrorCode::kCorruption, path, "contains a record that is not a batch of changes");
-    log.newest_records.resize(tail.valid_bytes);
+    const LogTail tail =
+        read_log_tail(bytes_, RecordEnd::kNeverZero, [&](std::string_view record, std::uint64_t begin) {
+          valid = valid && read_write_batch(record, [&](std::string_view key, auto value) {
+                    const auto from = static_cast<std::uint64_t>(value.value_or(key).data() - record.data());
+                    const std::size_t size = std::max<std::size_t>(value.value_or(key).size(), 1);
+                    reader.read(key, value, record_part(begin, from, from + size));
+                  });
+        });
+    if (!valid) return fail(ErrorCode::kCorruption, file, "contains a record that is not a batch of changes");
+    // Each write is synced before the next one begins, so only the very last one can be incomplete.
+    if (torn_ && reader.has_records()) return fail(*torn_);
+    if (tail.damaged_at) {
+      torn_ = damaged_log_file(file, *tail.damaged_at);
+      if (!tail.torn) return fail(*torn_);
+      truncated_.push_back({file, tail.valid_bytes, tail.used_bytes - tail.valid_bytes});
+    }
+    RETURN_IF_ERROR(reader.version(file));
+    if (!reader.state()) return {};
+    state_ = reader.state();
+    log_.last_written = number;
+    return {};
   }
-  log.next_sequence = reader.next_sequence();
-  if (log.next_sequence <= list.manifest.last_sequence) {
-    return fail(ErrorCode::kCorruption, list.files.back().path,
-                "ends with change " + std::to_string(log.next_sequence - 1) +
-                    ", but according to the MANIFEST, change " + std::to_string(list.manifest.last_sequence) +
-                    " was already written");
-  }
-  if (reader.empty()) {
-    log.recovered.is_new = true;
-    return log;
-  }
-  ASSIGN_OR_RETURN(StateRecord state, reader.state());
-  enter_term_of_base(state);
-  ASSIGN_OR_RETURN(log.recovered, verify_entries(*log.files, state, visit));
-  return log;
-}
+
+  leveldb::Env& env_;
+  const std::string path_;
+  LoadedLog log_;
+  std::optional<std::pair<std::uint64_t, std::string>> state_;  // as in RecordReader
+  std::vector<TruncatedFile> truncated_;
+  std::optional<Error> torn_;  // the error if a write follows
+  std::string bytes_;
+};
 
 /// Adds the path of the log to an error that only names an entry or a record.
 std::unexpected<Error> fail_with_path(const std::string& path, Error error) {
@@ -223,29 +284,29 @@ std::unexpected<Error> fail_with_path(const std::string& path, Error error) {
 
 }  // namespace
 
-Result<void> verify_files(leveldb::Env& env, const std::string& path, const LogFileList& files) {
-  auto log = load_files(env, files, {});
-  return log ? Result<void>() : fail_with_path(path, std::move(log.error()));
-}
-
 Result<LoadedLog> load_log(leveldb::Env& env, const std::string& path, const EntryVisitor& visit) {
-  OverlayEnv overlay(&env);
-  const leveldb::Status pinned = overlay.pin(path);
-  if (!pinned.IsNotFound()) RETURN_IF_ERROR(to_result(pinned, path));
-  ASSIGN_OR_RETURN(auto truncated, repair_logs(overlay, path, LogRecoveryMode::kTolerateTornTail));
-  if (!database_exists(overlay, path)) return fail(ErrorCode::kNotFound, path, "contains no Raft log");
-  RETURN_IF_ERROR(convert_old_log(overlay, path, [](const LogFileList&) { return Result<void>(); }));
-  ASSIGN_OR_RETURN(const LogFileList list, list_log_files(overlay, path));
-  auto log = load_files(overlay, list, visit);
+  auto log = LogLoader(env, path).load(visit);
   if (!log) return fail_with_path(path, std::move(log.error()));
-  log->recovered.truncated_files = std::move(truncated);
-  ASSIGN_OR_RETURN(log->next_file, next_file_number(overlay, path, list.manifest));
   return log;
 }
 
 Result<RecoveredLog> verify_log(leveldb::Env& env, const std::string& path, const EntryVisitor& visit) {
-  ASSIGN_OR_RETURN(LoadedLog log, load_log(env, path, visit));
-  return std::move(log.recovered);
+  Index next;  // entries before this one have been visited
+  std::string last_error;
+  for (int attempt = 1;; ++attempt) {
+    OverlayEnv overlay(&env);
+    RETURN_IF_ERROR(pin_log(overlay, path));
+    auto log = load_log(overlay, path, [&](const Entry& entry) {
+      if (entry.index < next || !visit) return;
+      next = entry.index.next();
+      visit(entry);
+    });
+    if (log) return std::move(log->recovered);
+    // A running member may have changed its segments while they were pinned. Damage stays where it is.
+    const bool is_same = std::exchange(last_error, log.error().text()) == log.error().text();
+    if (log.error().code != ErrorCode::kCorruption || is_same || attempt == kReadAttemptsMax)
+      return fail(std::move(log.error()));
+  }
 }
 
 }  // namespace raft

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "libraft/base/result.h"
+#include "libraft/disk/read_only.h"
 #include "libraft/disk/repair.h"
 #include "libraft/export.h"
 #include "libraft/log/log_files.h"
@@ -42,16 +43,15 @@ RAFT_EXPORT Result<RecoveredLog> verify_log(leveldb::Env& env, const std::string
 /// What a member needs to continue a log.
 struct LoadedLog {
   RecoveredLog recovered;
-  std::unique_ptr<LogFiles> files;
-  std::string newest_records;       ///< the complete records of the newest log file
-  std::uint64_t next_file = 0;      ///< the number of the next new file
-  std::uint64_t next_sequence = 0;  ///< the number of the next change
+  std::unique_ptr<ReadOnlyDatabase> root;
+  std::unique_ptr<LogFiles> files;  ///< reads from `root`
+  bool has_segments = false;
+  bool root_is_marked = false;     ///< its version says that the log has segments
+  bool root_has_records = false;   ///< entries or state records, needed or not
+  std::uint64_t last_written = 0;  ///< the segment that contains the newest state record
 };
 
-/// Verifies the content of log files of the log in `path`. They may have other names.
-Result<void> verify_files(leveldb::Env& env, const std::string& path, const LogFileList& files);
-
-/// Like verify_log(), for a member that opens the log.
+/// Like verify_log(), but the files must not change meanwhile.
 Result<LoadedLog> load_log(leveldb::Env& env, const std::string& path, const EntryVisitor& visit = {});
 
 }  // namespace raft

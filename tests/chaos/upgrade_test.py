@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Upgrades a cluster under load from an older build, one member at a time, rolls it back, and upgrades it again.
 
+Then the upgrade is confirmed: the logs get segments, and the older build refuses to start.
+
 Usage: upgrade_test.py --from KVD
 
 KVD is the binary of the older build. KVD_BIN_DIR is the directory of the new one. KVD_TIME_SCALE multiplies all time limits,
@@ -10,6 +12,7 @@ No acknowledged write may be lost or applied twice, and no watch may miss an eve
 """
 
 import argparse
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -67,6 +70,25 @@ def replace_all(chaos_run: ChaosRun, program: str, version: int, what: str) -> N
         chaos_run.faults.append(f"{what}: not confirmed, and the cluster uses commands of version {versions}, not {version}")
 
 
+def confirm(chaos_run: ChaosRun, old: str) -> None:
+    servers = chaos_run.cluster.servers
+    lists = [server.data_dir / "wal" / "SEGMENTS" for server in servers]
+    if any(path.exists() for path in lists):
+        chaos_run.faults.append("a log has segments before the upgrade is confirmed")
+    command = [testenv.binary("kvctl"), "--endpoints", servers[0].endpoint, "downgrade", "cancel"]
+    wait_until(lambda: subprocess.run(command, env=testenv.environment(), check=False).returncode == 0, "it is confirmed")
+    wait_until(lambda: all(path.exists() for path in lists), "all logs have segments")
+    chaos_run.expect_writes("confirmed", limit=1)
+    server = servers[0]
+    new = server.program
+    server.terminate(30)
+    server.program = old
+    if (status := server.start().wait_exit(30)) != 78:
+        chaos_run.faults.append(f"after the confirmation, the older build ended with {status}")
+    server.program = new
+    server.start().wait_healthy(30)
+
+
 def run(old: str) -> None:
     new = testenv.binary("kvd")
     with Cluster("kvd", 3, flags=FLAGS, program=old) as cluster:
@@ -78,6 +100,7 @@ def run(old: str) -> None:
             replace_all(chaos_run, new, version, "upgrade")
             replace_all(chaos_run, old, version, "rollback")
             replace_all(chaos_run, new, version, "second upgrade")
+            confirm(chaos_run, old)
         finally:
             operations = chaos_run.end()
         for fault in check_results(chaos_run, operations)[:20]:

@@ -14,6 +14,7 @@ from content import content  # noqa: E402
 from interface import is_hidden_option, observe, run  # noqa: E402
 from ports import free_port  # noqa: E402
 from server import Server  # noqa: E402
+from waiting import wait_until  # noqa: E402
 
 RELEASES = Path(__file__).resolve().parent / "releases"
 
@@ -47,7 +48,9 @@ class Of290e736(unittest.TestCase):
         """Also after the upgrade has been confirmed, and after a crash."""
         self.server.start().wait_healthy()
         self.assertEqual(content(self.server), self.expected)
+        segments = self.server.data_dir / "wal" / "SEGMENTS"
         run("kvctl downgrade cancel", self.server)  # refused if there is nothing to confirm
+        wait_until(lambda: self.do("kvctl del absent") and segments.exists(), "the log has segments")
         self.do("kvctl put new 1")
         self.server.kill()
         self.server.start().wait_healthy()
@@ -73,6 +76,14 @@ class Of290e736(unittest.TestCase):
     def test_the_directory_of_a_killed_member(self):
         self.assert_opens("killed")
 
+    def test_the_log_keeps_its_format_until_the_upgrade_is_confirmed(self):
+        (self.directory / "stopped").rename(self.server.data_dir)
+        for _ in range(2):
+            self.server.start().wait_healthy()
+            self.do("kvctl put new 1")
+            self.server.terminate()
+        self.assertEqual(list(self.server.data_dir.glob("wal/[Ss][Ee][Gg]*")), [])
+
     def test_a_backup(self):
         self.assert_restores("backup.kvd")
 
@@ -84,6 +95,11 @@ class Of290e736(unittest.TestCase):
 
 class Of588fb1c(Of290e736):
     commit = "588fb1c"
+
+    def test_an_emptied_log_is_not_taken_for_a_new_one(self):
+        for path in self.directory.glob("stopped/wal/*.log"):
+            path.write_bytes(b"")
+        self.assertIn("ends with change 0", run("kvwal verify stopped", self.server).stderr)
 
     def test_a_backup_in_the_format_of_etcd(self):
         self.assert_restores("backup.etcd")

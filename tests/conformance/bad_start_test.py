@@ -168,7 +168,7 @@ class WrongDirectories(unittest.TestCase):
         self.server.terminate()
         logs = sorted((self.server.data_dir / "wal").rglob("*.log")) + sorted(
             (self.server.data_dir / "wal").rglob("*.ldb"))
-        victim = max(logs, key=lambda path: path.stat().st_size)
+        victim = next(path for path in logs if b"value 42" in path.read_bytes())
         data = bytearray(victim.read_bytes())
         at = data.index(b"value 42")
         data[at] ^= 0x01

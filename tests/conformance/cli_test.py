@@ -379,6 +379,7 @@ class Log(unittest.TestCase):
         directory = str(self.server.data_dir)
         self.assertIn("OK", self.kvwal("verify", directory))
         self.assertTrue(self.kvwal("ls", directory))
+        wait_until(lambda: "segment-000001/000003.log" in self.kvwal("ls", directory + "/wal/"), "it lists the segments")
         with Api(self.server.endpoint) as api:
             for _ in range(20):
                 api.put(b"large", b"x" * 100_000)
@@ -394,10 +395,11 @@ class Log(unittest.TestCase):
 
     def test_a_log_that_ends_before_the_state_is_damaged(self):
         with Api(self.server.endpoint) as api:
+            wait_until(lambda: api.put(b"k", b"v") and (self.server.data_dir / "wal" / "SEGMENTS").exists(), "it has segments")
             for n in range(10):
                 api.put(b"large/%d" % n, b"x" * 30_000)
         self.server.terminate()
-        log = max((self.server.data_dir / "wal").glob("*.log"))
+        log = max((self.server.data_dir / "wal").rglob("*.log"))
         os.truncate(log, log.stat().st_size // 2)
         directory = str(self.server.data_dir)
         self.kvwal("verify", directory, code=DATA)
@@ -410,7 +412,7 @@ class Log(unittest.TestCase):
         self.kvwal("repair", directory, "--yes")
         self.kvwal("verify", directory)
         self.assertIn("nothing to repair", self.kvwal("repair", directory))
-        self.assertEqual((self.server.data_dir / "wal.damaged-1" / log.name).read_bytes(), before)
+        self.assertEqual((self.server.data_dir / "wal.damaged-1" / log.parent.name / log.name).read_bytes(), before)
         self.server.start().wait_healthy()
         self.kvwal("repair", directory, "--yes", code=UNAVAILABLE)
         with Api(self.server.endpoint) as api:

@@ -573,7 +573,7 @@ class LaggingMember(Snapshots):
     def check_that_a_damaged_log_is_not_repaired(self):
         """A member must not forget what it has confirmed to the others."""
         copy = shutil.copytree(self.late.data_dir, self.directory / "copy")
-        log = max((copy / "wal").glob("*.log"))
+        log = max((copy / "wal").rglob("*.log"))
         os.truncate(log, log.stat().st_size // 2)
         done = subprocess.run([testenv.binary("kvwal"), "repair", "--yes", copy], capture_output=True, text=True, check=False,
                               env=testenv.environment())

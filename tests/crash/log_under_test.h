@@ -12,7 +12,8 @@ namespace crash {
 /// State n is the log after n steps.
 class LogUnderTest final : public DatabaseUnderTest {
  public:
-  LogUnderTest(std::uint64_t seed, int steps, std::size_t payload_bytes_max);
+  /// Before the step `segments_from`, the log is a single database.
+  LogUnderTest(std::uint64_t seed, int steps, std::size_t payload_bytes_max, std::uint64_t segments_from = 0);
 
   std::string run(FaultEnv& disk, ProgressLog& progress_log) override;
   RecoveryResult recover(FaultEnv& disk, const Progress& progress, Depth depth) override;
@@ -21,6 +22,7 @@ class LogUnderTest final : public DatabaseUnderTest {
   std::string continue_workload(FaultEnv& disk, std::uint64_t from) const;
 
   std::vector<raft::testing::Step> script_;
+  const std::uint64_t segments_from_;
   std::vector<raft::testing::Model> models_;  ///< the expected content in each state
 };
 

@@ -4,6 +4,7 @@
 #include "libraft/disk/manifest.h"
 #include "libraft/disk/write_batch.h"
 #include "libraft/log/record.h"
+#include "libraft/log/segment_list.h"
 #include "tests/fuzz/target.h"
 
 namespace fuzz {
@@ -23,6 +24,7 @@ const Target kLogRecords{
           std::string record(input);
           raft::ByteWriter(record).u64(raft::checksum(input));
           static_cast<void>(raft::decode_entry(raft::Index(1), record));
+          static_cast<void>(raft::decode_segment_list(record, "list"));
           static_cast<void>(raft::decode_state(1, record + static_cast<char>(raft::kEndMark)));
         },
     .corpus =
@@ -35,7 +37,9 @@ const Target kLogRecords{
                              3, entry);
           std::string state;
           raft::encode_state({.sequence = 1, .last = raft::Index(1), .commit = raft::Index(1)}, state);
-          return std::vector<std::string>{entry, entry.substr(0, entry.size() - kChecksumBytes), state,
+          const std::string list = raft::encode_segment_list({.numbers = {0, 2}, .sequence = 1});
+          return std::vector<std::string>{list.substr(0, list.size() - kChecksumBytes), entry,
+                                          entry.substr(0, entry.size() - kChecksumBytes), state,
                                           state.substr(0, state.size() - kChecksumBytes - 1)};
         },
 };

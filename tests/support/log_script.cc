@@ -145,10 +145,19 @@ std::string difference(const LogStore& store, const Model& model) {
   return {};
 }
 
+leveldb::Status LogOnDisk::DirectoryRemovals::RemoveDir(const std::string& path) {
+  leveldb::Status status = target()->RemoveDir(path);
+  failed = failed || !status.ok();
+  return status;
+}
+
 Result<void> LogOnDisk::open() {
   close();
-  env_ = std::make_unique<FailStopEnv>(&disk_);
-  auto opened = open_log_store({.env = env_.get(), .path = kLogPath, .file_bytes = file_bytes_});
+  env_ = std::make_unique<FailStopEnv>(&directories_);
+  auto opened = open_log_store(
+      {.env = env_.get(), .path = kLogPath, .file_bytes = file_bytes_, .may_use_segments = [this] {
+         return segments_allowed_;
+       }});
   if (!opened) return fail(std::move(opened.error()));
   store_ = std::move(*opened);
   return {};

@@ -38,7 +38,7 @@ std::string difference(const LogStore& store, const Model& model);
 /// A log on a simulated disk, behind a FailStopEnv as in production.
 class LogOnDisk {
  public:
-  /// `file_bytes` is the size at which a new log file begins. It is small, so that there are many.
+  /// `file_bytes` is the size at which a new segment begins. It is small, so that there are many.
   explicit LogOnDisk(FaultEnv& disk, std::size_t file_bytes = 64U << 10U)
       : disk_(disk), file_bytes_(file_bytes) {}
   ~LogOnDisk() { close(); }
@@ -49,18 +49,30 @@ class LogOnDisk {
   Result<void> open();
   void close();
   Result<void> run(const Step& step);
+  /// Until they are allowed again, the log remains a single database, if it is one.
+  void allow_segments(bool allowed) { segments_allowed_ = allowed; }
 
   [[nodiscard]] LogStore& store() { return *store_; }
   [[nodiscard]] bool is_open() const { return store_ != nullptr; }
   /// True if the FailStopEnv has reported an error since this object was created.
   [[nodiscard]] bool failed() const { return failed_before_ || (env_ != nullptr && env_->failed()); }
+  /// True if an empty directory could not be removed, which is the only error without consequences.
+  [[nodiscard]] bool left_directory() const { return directories_.failed; }
 
  private:
+  struct DirectoryRemovals final : leveldb::EnvWrapper {
+    using EnvWrapper::EnvWrapper;
+    leveldb::Status RemoveDir(const std::string& path) override;
+    bool failed = false;
+  };
+
   FaultEnv& disk_;
+  DirectoryRemovals directories_{&disk_};
   const std::size_t file_bytes_;
   std::unique_ptr<FailStopEnv> env_;
   std::unique_ptr<LogStore> store_;
   bool failed_before_ = false;
+  bool segments_allowed_ = true;
 };
 
 /// Returns random appends, votes, replaced suffixes, truncations and installed snapshots, with enough data to

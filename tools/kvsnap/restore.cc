@@ -90,8 +90,11 @@ Outcome<kv::SnapshotHeader> write_databases(PeekedInput& input, const ParsedOpti
   kv::SnapshotRewriter rewriter(rewriter_options(parsed, cluster, input.header().revision));
   TRY_ASSIGN(kv::SnapshotHeader header, convert(input, cluster.id, rewriter, sink));
   sink.take().reset();
-  const auto log =
-      raft::open_log_store({.env = env.get(), .path = directory.log(), .first_base = kBootstrapEntry});
+  // The member begins segments itself, if the command version of the state allows it.
+  const auto log = raft::open_log_store(
+      {.env = env.get(), .path = directory.log(), .first_base = kBootstrapEntry, .may_use_segments = [] {
+         return false;
+       }});
   if (!log) return refuse(failure_of(log.error()));
   return header;
 }

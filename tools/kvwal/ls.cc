@@ -24,9 +24,14 @@ struct File {
 std::vector<File> files_of(const std::string& directory) {
   std::vector<File> files;
   std::error_code error;
+  const auto add = [&](const std::filesystem::directory_entry& entry) {
+    const std::uint64_t bytes = entry.file_size(error);
+    if (!error) files.push_back({entry.path().lexically_relative(directory).string(), bytes});
+  };
   for (const auto& entry : std::filesystem::directory_iterator(directory, error)) {
-    if (entry.is_regular_file(error))
-      files.push_back({entry.path().filename().string(), entry.file_size(error)});
+    add(entry);
+    if (!entry.path().filename().string().starts_with("segment-")) continue;
+    for (const auto& inner : std::filesystem::directory_iterator(entry.path(), error)) add(inner);
   }
   std::sort(files.begin(), files.end(), [](const File& a, const File& b) { return a.name < b.name; });
   return files;
@@ -67,7 +72,7 @@ void print_json(const std::vector<File>& files, const std::vector<Run>& runs) {
 
 void print_table(const std::vector<File>& files, const std::vector<Run>& runs) {
   for (const File& file : files)
-    std::printf("%-24s %12llu bytes\n", file.name.c_str(), static_cast<unsigned long long>(file.bytes));
+    std::printf("%-30s %12llu bytes\n", file.name.c_str(), static_cast<unsigned long long>(file.bytes));
   std::uint64_t cluster = 0;
   for (const Run& run : runs) {
     if (std::exchange(cluster, run.cluster) != run.cluster)

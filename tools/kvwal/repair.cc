@@ -145,10 +145,12 @@ Outcome<void> check_only_voter(const RepairPlan& plan, const kv::Identity& ident
 /// Copies the entries that are kept. `from` is the old log.
 Outcome<void> write_log(const std::string& from, const std::string& to, const RepairPlan& plan) {
   const auto env = raft::make_disk_env({});
-  const auto log =
-      raft::open_log_store({.env = env.get(), .path = to, .first_base = plan.base, .may_store_commit = [&] {
-                              return plan.stores_commit;
-                            }});
+  // The member begins segments itself, if the command version of its state allows it.
+  const auto log = raft::open_log_store({.env = env.get(),
+                                         .path = to,
+                                         .first_base = plan.base,
+                                         .may_store_commit = [&] { return plan.stores_commit; },
+                                         .may_use_segments = [] { return false; }});
   if (!log) return refuse(failure_of(log.error()));
   // The only voter needs no vote of another member, so it does not matter for whom it has voted.
   raft::LogBatch batch{.hard_state = raft::HardState{.term = plan.term, .voted_for = std::nullopt},

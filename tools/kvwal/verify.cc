@@ -43,8 +43,8 @@ Outcome<raft::InspectedLog> inspect_with_states(leveldb::Env& env, const std::st
   }
 }
 
-/// Reads the tables completely, because LevelDB skips some bytes when it reads entries. Only logs of older
-/// versions have tables.
+/// Reads the tables completely, because LevelDB skips some bytes when it reads entries. Only the root
+/// database of a log has tables.
 Outcome<void> verify_files(leveldb::Env& env, const std::string& directory) {
   const auto database =
       raft::ReadOnlyDatabase::open(env, directory, raft::LogRecoveryMode::kTolerateTornTail);

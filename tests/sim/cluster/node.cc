@@ -64,11 +64,14 @@ raft::Result<void> Node::open() {
   env_ = std::make_unique<raft::FailStopEnv>(disk_.get());
   ASSIGN_OR_RETURN(
       auto log,
-      raft::open_log_store({.env = env_.get(),
-                            .path = directory_.log(),
-                            .first_base = first,
-                            .file_bytes = context_.options.wal_file_bytes,
-                            .may_store_commit = [this] { return context_.options.log_stores_commit; }}));
+      raft::open_log_store(
+          {.env = env_.get(),
+           .path = directory_.log(),
+           .first_base = first,
+           .file_bytes = context_.options.wal_file_bytes,
+           .may_store_commit = [this] { return context_.options.log_stores_commit; },
+           .may_use_segments =
+               [this] { return machine_ && machine_->command_version() >= kv::kSegmentsVersion; }}));
   log_ = std::make_unique<CheckedLog>(std::move(log), self_, context_.raft, context_.coverage);
   disk_->run_background();
   RETURN_IF_ERROR(directory_.end_first_start());

@@ -1,10 +1,13 @@
 // Damaged files: a log either opens with exactly the content that was written, or it is refused.
 #include <gtest/gtest.h>
 #include <leveldb/db.h>
+#include <leveldb/write_batch.h>
 
 #include <algorithm>
 
 #include "libraft/disk/database.h"
+#include "libraft/disk/log_tail.h"
+#include "libraft/disk/write_batch.h"
 #include "libraft/log/record.h"
 #include "libraft/log/recover.h"
 #include "tests/support/log_script.h"
@@ -23,6 +26,7 @@ class LogDamage : public ::testing::Test {
  protected:
   void write(int entries, std::size_t file_bytes = 64U << 10U) {
     LogOnDisk log(disk_, file_bytes);
+    log.allow_segments(has_segments_);
     ASSERT_TRUE(log.open());
     for (int i = 0; i < entries; ++i) {
       const std::uint64_t next = model_.last().value() + 1;
@@ -64,16 +68,34 @@ class LogDamage : public ::testing::Test {
     EXPECT_TRUE(disk_.image() == damaged) << context << ": the damaged log was changed";
   }
 
-  /// Opens the database of the log directly, and passes it to `action`.
+  /// Writes the newest segment again, with the changes that `action` makes to it.
+  template <class Change>
+  void change_segment(Change action) {
+    testing::FaultEnv scratch;
+    const auto database =
+        open_database(database_options(&scratch), "/copy", LogRecoveryMode::kTolerateTornTail).value();
+    read_log_tail(disk_.content(newest_log()), RecordEnd::kNeverZero, [&](std::string_view record, auto) {
+      leveldb::WriteBatch batch;
+      read_write_batch(record, [&](std::string_view key, std::optional<std::string_view> value) {
+        value ? batch.Put(std::string(key), std::string(*value)) : batch.Delete(std::string(key));
+      });
+      ASSERT_TRUE(database->Write({}, &batch).ok());
+    });
+    action(*database);
+    disk_.set_content(newest_log(), scratch.content("/copy/000003.log"));
+  }
+
+  /// Opens the database that was written last directly, and passes it to `action`.
   template <class Change>
   void change(Change action) {
+    if (has_segments_) return change_segment(action);
     FailStopEnv env(&disk_);
     auto database = open_database(database_options(&env), kLogPath, LogRecoveryMode::kTolerateTornTail);
     ASSERT_TRUE(database);
     action(**database);
   }
 
-  /// Makes the log as older versions have written it: LevelDB moves the entries to a table.
+  /// LevelDB moves the entries of a single database to a table.
   void move_to_table() {
     change([](leveldb::DB&) {});
     const auto files = disk_.files();
@@ -105,22 +127,35 @@ class LogDamage : public ::testing::Test {
   std::map<std::string, std::string> image_;
   int refused_ = 0;
   int harmless_ = 0;
+  bool has_segments_ = true;
 };
+
+class SingleDatabaseDamage : public LogDamage {
+ protected:
+  SingleDatabaseDamage() { has_segments_ = false; }
+};
+
+/// The parameter says whether the log has segments.
+class AnyLogDamage : public LogDamage, public ::testing::WithParamInterface<bool> {
+ protected:
+  AnyLogDamage() { has_segments_ = GetParam(); }
+};
+INSTANTIATE_TEST_SUITE_P(WithAndWithoutSegments, AnyLogDamage, ::testing::Bool());
 
 TEST_F(LogDamage, AFlippedBitInAnyFileIsDetectedOrHarmless) {
   write(8, 500);
   const auto files = disk_.files();
-  EXPECT_GE(std::ranges::count_if(files, [](const std::string& path) { return path.ends_with(".log"); }), 3);
+  EXPECT_GE(std::ranges::count_if(files, [](const std::string& path) { return path.ends_with(".log"); }), 4);
   flip_every_byte();
 }
 
-TEST_F(LogDamage, AFlippedBitInALogOfAnOlderVersionIsDetectedOrHarmless) {
+TEST_F(SingleDatabaseDamage, AFlippedBitInALogOfAnOlderVersionIsDetectedOrHarmless) {
   write(4);
   move_to_table();
   flip_every_byte();
 }
 
-TEST_F(LogDamage, AnInterruptedConversionOfAnOlderLogLosesNothing) {
+TEST_F(SingleDatabaseDamage, AnInterruptedStartLosesNothing) {
   write(20);
   change([](leveldb::DB& database) {
     std::string version;
@@ -147,16 +182,16 @@ TEST_F(LogDamage, AnInterruptedConversionOfAnOlderLogLosesNothing) {
   }
 }
 
-TEST_F(LogDamage, ConversionsThatFailAgainAndAgainLeaveOneCopy) {
+TEST_F(LogDamage, StartsThatFailAgainAndAgainLeaveOneCopy) {
   write(4);
-  move_to_table();
-  for (int i = 0; i < 3; ++i) {
-    disk_.fail_step(0, "No space left on device", testing::FaultEnv::StepKind::kSync);
-    ASSERT_FALSE(LogOnDisk(disk_).open());
+  for (std::uint64_t step = 0;; ++step) {
+    disk_.fail_step(step, "No space left on device", testing::FaultEnv::StepKind::kSync);
+    const bool is_complete = LogOnDisk(disk_).open().has_value();
     disk_.restart_process();
-    const auto files = disk_.files();
-    EXPECT_EQ(std::ranges::count_if(files, [](const std::string& path) { return path.ends_with(".dbtmp"); }),
-              1);
+    const auto copies = std::ranges::count_if(
+        disk_.image(), [](const auto& file) { return file.second.contains("payload 4"); });
+    ASSERT_TRUE(copies == 1 || copies == 2) << "step " << step << ": " << copies;
+    if (is_complete) break;
   }
   LogOnDisk log(disk_);
   ASSERT_TRUE(log.open());
@@ -165,11 +200,47 @@ TEST_F(LogDamage, ConversionsThatFailAgainAndAgainLeaveOneCopy) {
 
 TEST_F(LogDamage, AnEmptiedLogIsNotTakenForANewOne) {
   write(3);
+  const std::string records = disk_.content(newest_log());
   disk_.set_content(newest_log(), "");
-  expect_refused(ErrorCode::kCorruption, newest_log() + ": ends with change 0");
+  expect_refused(ErrorCode::kCorruption, newest_log() + ": format version: is missing");
+  disk_.set_content(newest_log(), records.substr(0, 40));
+  expect_refused(ErrorCode::kCorruption, "segment-000001: the log ends with change 0");
 }
 
-TEST_F(LogDamage, AMissingLogFileIsDetected) {
+TEST_F(SingleDatabaseDamage, AnEmptiedLogIsNotTakenForANewOne) {
+  write(3);
+  disk_.set_content(newest_log(), "");
+  EXPECT_FALSE(verify_log(disk_, kLogPath).value().is_new);
+}
+
+TEST_F(LogDamage, AMissingSegmentOrListOrRootIsDetected) {
+  write(7, 500);
+  const auto before = disk_.image();
+  ASSERT_TRUE(newest_log().contains("segment-000003"));
+  for (const std::string part :
+       {"segment-000001", "segment-000002", "segment-000003", "segment-", "SEGMENTS"}) {
+    auto rest = before;
+    std::erase_if(rest, [&](const auto& file) { return file.first.contains(part); });
+    disk_.restore(rest);
+    expect_refused(ErrorCode::kCorruption, part);
+    expect_refused(ErrorCode::kCorruption, "is missing");
+  }
+  auto rest = before;
+  std::erase_if(rest, [](const auto& file) {
+    return !file.first.contains("/segment-") && !file.first.contains("/SEGMENTS");
+  });
+  disk_.restore(rest);
+  expect_refused(ErrorCode::kCorruption, "CURRENT is missing");
+}
+
+TEST_F(LogDamage, ATornBatchBeforeTheNextSegmentIsDamage) {
+  write(7, 500);
+  const std::string path = kLogPath + "/segment-000001/000003.log";
+  disk_.set_content(path, disk_.content(path).substr(0, disk_.content(path).size() - 1));
+  expect_refused(ErrorCode::kCorruption, path + ": damaged at byte ");
+}
+
+TEST_P(AnyLogDamage, AMissingLogFileIsDetected) {
   write(12, 500);
   const auto before = disk_.image();
   for (const auto& [path, bytes] : before) {
@@ -180,7 +251,7 @@ TEST_F(LogDamage, AMissingLogFileIsDetected) {
   }
 }
 
-TEST_F(LogDamage, ALastBatchTornAtAnyByteIsRemoved) {
+TEST_P(AnyLogDamage, ALastBatchTornAtAnyByteIsRemoved) {
   write(5);
   image_ = disk_.image();
   const std::string path = newest_log();
@@ -199,7 +270,7 @@ TEST_F(LogDamage, ALastBatchTornAtAnyByteIsRemoved) {
   }
 }
 
-TEST_F(LogDamage, ATornBatchBeforeACompleteOneIsDamage) {
+TEST_P(AnyLogDamage, ATornBatchBeforeACompleteOneIsDamage) {
   write(5);
   std::string bytes = disk_.content(newest_log());
   std::fill(bytes.begin() + static_cast<long>(before_last_) - 30,
@@ -208,19 +279,21 @@ TEST_F(LogDamage, ATornBatchBeforeACompleteOneIsDamage) {
   expect_refused(ErrorCode::kCorruption, newest_log() + ": damaged at byte ");
 }
 
-TEST_F(LogDamage, AMissingEntryIsDetected) {
+TEST_P(AnyLogDamage, AMissingEntryIsDetected) {
   write(9);
   change([](leveldb::DB& database) { ASSERT_TRUE(database.Delete({}, entry_key(Index(5))).ok()); });
-  expect_refused(ErrorCode::kCorruption, "entry 5: is missing; the next entry found is 6");
+  expect_refused(ErrorCode::kCorruption,
+                 has_segments_ ? "entry 5: is missing; according to the state record, the last entry is 9"
+                               : "entry 5: is missing; the next entry found is 6");
 }
 
-TEST_F(LogDamage, AMissingLastEntryIsDetected) {
+TEST_P(AnyLogDamage, AMissingLastEntryIsDetected) {
   write(9);
   change([](leveldb::DB& database) { ASSERT_TRUE(database.Delete({}, entry_key(Index(9))).ok()); });
   expect_refused(ErrorCode::kCorruption, "entry 9: is missing");
 }
 
-TEST_F(LogDamage, AnEntryAfterTheLastOneIsDetected) {
+TEST_P(AnyLogDamage, AnEntryAfterTheLastOneIsDetected) {
   write(3);
   change([](leveldb::DB& database) {
     std::string last;
@@ -234,20 +307,26 @@ TEST_F(LogDamage, AnEntryAfterTheLastOneIsDetected) {
   expect_refused(ErrorCode::kCorruption, "entry 4: exists");
 }
 
-TEST_F(LogDamage, AReappearedEntryIsDetected) {
+TEST_P(AnyLogDamage, AReappearedEntryIsDetected) {
   write(9);
   std::string old;
   change([&](leveldb::DB& database) { ASSERT_TRUE(database.Get({}, entry_key(Index(5)), &old).ok()); });
   {
     LogOnDisk log(disk_);
+    log.allow_segments(has_segments_);
     ASSERT_TRUE(log.open());
     ASSERT_TRUE(log.run(LogBatch{.entries = {entry(5, 9, "new 5"), entry(6, 9, "new 6")}}));
   }
-  change([&](leveldb::DB& database) { ASSERT_TRUE(database.Put({}, entry_key(Index(5)), old).ok()); });
+  change([&](leveldb::DB& database) {
+    std::string next;
+    ASSERT_TRUE(database.Get({}, entry_key(Index(6)), &next).ok());
+    ASSERT_TRUE(database.Put({}, entry_key(Index(5)), old).ok());
+    ASSERT_TRUE(database.Put({}, entry_key(Index(6)), next).ok());
+  });
   expect_refused(ErrorCode::kCorruption, "entry 6: does not follow the previous entry");
 }
 
-TEST_F(LogDamage, AMisplacedEntryIsDetected) {
+TEST_P(AnyLogDamage, AMisplacedEntryIsDetected) {
   write(5);
   change([](leveldb::DB& database) {
     std::string second;
@@ -257,7 +336,7 @@ TEST_F(LogDamage, AMisplacedEntryIsDetected) {
   expect_refused(ErrorCode::kCorruption, "entry 3: contains entry 2");
 }
 
-TEST_F(LogDamage, AReappearedStateRecordIsIgnored) {
+TEST_P(AnyLogDamage, AReappearedStateRecordIsIgnored) {
   write(1);
   std::string old;
   change([&](leveldb::DB& database) { ASSERT_TRUE(database.Get({}, state_key(2), &old).ok()); });
@@ -268,7 +347,7 @@ TEST_F(LogDamage, AReappearedStateRecordIsIgnored) {
   EXPECT_EQ(difference(log.store(), model_), "");
 }
 
-TEST_F(LogDamage, AnUnknownKeyIsDetected) {
+TEST_P(AnyLogDamage, AnUnknownKeyIsDetected) {
   write(1);
   for (const std::string key : {"a", "e/short", "s/", "z"}) {
     const auto before = disk_.image();
@@ -278,21 +357,22 @@ TEST_F(LogDamage, AnUnknownKeyIsDetected) {
   }
 }
 
-TEST_F(LogDamage, AnUnknownFormatIsRefusedAndNothingIsChanged) {
+TEST_P(AnyLogDamage, AnUnknownFormatIsRefusedAndNothingIsChanged) {
   write(2);
   change([](leveldb::DB& database) {
-    ASSERT_TRUE(database.Put({}, std::string(kVersionKey), std::string(1, '\x02')).ok());
+    ASSERT_TRUE(database.Put({}, std::string(kVersionKey), std::string(1, '\x03')).ok());
   });
-  expect_refused(ErrorCode::kMismatch, "format version: 2 is not supported; this version reads format 1");
+  expect_refused(ErrorCode::kMismatch,
+                 "format version: 3 is not supported; this version reads formats up to 2");
 }
 
-TEST_F(LogDamage, AMissingFormatVersionIsDetected) {
+TEST_P(AnyLogDamage, AMissingFormatVersionIsDetected) {
   write(2);
   change([](leveldb::DB& database) { ASSERT_TRUE(database.Delete({}, std::string(kVersionKey)).ok()); });
   expect_refused(ErrorCode::kCorruption, "format version: is missing");
 }
 
-TEST_F(LogDamage, AMissingTableIsDetected) {
+TEST_F(SingleDatabaseDamage, AMissingTableIsDetected) {
   write(4);
   move_to_table();
   for (const std::string& path : disk_.files()) {
@@ -302,7 +382,7 @@ TEST_F(LogDamage, AMissingTableIsDetected) {
   expect_refused(ErrorCode::kCorruption, "missing files");
 }
 
-TEST_F(LogDamage, AMissingManifestIsNotTreatedAsANewLog) {
+TEST_P(AnyLogDamage, AMissingManifestIsNotTreatedAsANewLog) {
   write(4);
   for (const std::string& path : disk_.files()) {
     if (path.find("MANIFEST") == std::string::npos) continue;
@@ -311,19 +391,21 @@ TEST_F(LogDamage, AMissingManifestIsNotTreatedAsANewLog) {
   expect_refused(ErrorCode::kCorruption, "which is missing");
 }
 
-TEST_F(LogDamage, ADamagedTableIsNamed) {
+TEST_F(SingleDatabaseDamage, ADamagedTableIsNamed) {
   write(4);
   move_to_table();
+  const auto before = disk_.image();
   for (const std::string& path : disk_.files()) {
     if (!path.ends_with(".ldb")) continue;
     std::string bytes = disk_.content(path);
     bytes[40] ^= '\x01';
     disk_.set_content(path, bytes);
     expect_refused(ErrorCode::kCorruption, path);
+    disk_.restore(before);
   }
 }
 
-TEST_F(LogDamage, VerifyReturnsTheContentAndChangesNothing) {
+TEST_P(AnyLogDamage, VerifyReturnsTheContentAndChangesNothing) {
   write(9);
   disk_.set_content(newest_log(), disk_.content(newest_log()) + std::string("torn") + std::string(99, '\0'));
   const auto before = disk_.image();

@@ -62,7 +62,7 @@ TEST(LogFaults, AnErrorAtAnyStepLosesNothingAcknowledged) {
       EXPECT_FALSE(log.run(LogBatch{.hard_state = HardState{Term(999), NodeId(9)}})) << "step " << step;
     }
     log.close();
-    EXPECT_TRUE(log.failed()) << "step " << step;
+    EXPECT_TRUE(log.failed() || log.left_directory()) << "step " << step;
     expect_acknowledged(disk, script, run.acknowledged, "step " + std::to_string(step));
   }
 }

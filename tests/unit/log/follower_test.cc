@@ -84,12 +84,17 @@ TEST_F(LogFollowerTest, ContinuesAfterEntriesThatItHasMissed) {
 }
 
 TEST_F(LogFollowerTest, SurvivesRestartsAndNewFiles) {
+  log_.close();
+  disk_.restore({});
+  log_.allow_segments(false);
+  ASSERT_TRUE(log_.open());
   Random random(7);
   LogFollower follower(disk_, kLogPath, Index(0));
   std::uint64_t next = 1;
   std::string expected;
   std::string found;
-  for (int step = 0; step < 300; ++step) {
+  for (int step = 0; step < 450; ++step) {
+    log_.allow_segments(step >= 150);
     // Large entries fill the log file, so that a new one begins. Truncations then remove the old ones.
     append(next, 1, next, random.below(20) == 0 ? 40'000 : 10);
     expected += " 1/" + std::to_string(next++);
@@ -104,6 +109,16 @@ TEST_F(LogFollowerTest, SurvivesRestartsAndNewFiles) {
   }
   if (const std::string more = poll(follower); !more.empty()) found += " " + more;
   EXPECT_EQ(found, expected);
+}
+
+TEST_F(LogFollowerTest, DoesNotReturnAnEntryThatWasReplacedInASegmentThatItHasMissed) {
+  LogFollower follower(disk_, kLogPath, Index(0));
+  append(1, 1, 0, 70'000);
+  EXPECT_EQ(poll(follower), "");
+  append(1, 2, 0, 70'000);
+  append(2, 2, 2);
+  ASSERT_TRUE(log_.run(EntryId{Index(1), Term(2)}));
+  EXPECT_EQ(poll(follower), "2/2");
 }
 
 TEST_F(LogFollowerTest, ReportsAMissingLog) {

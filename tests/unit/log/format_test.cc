@@ -6,7 +6,10 @@
 #include <map>
 #include <string>
 
+#include "libraft/base/bytes.h"
+#include "libraft/base/checksum.h"
 #include "libraft/disk/database.h"
+#include "libraft/log/segment_list.h"
 #include "tests/support/log_script.h"
 
 namespace raft {
@@ -67,8 +70,8 @@ TEST(Format, TheWorkedExampleIsWhatTheLogWrites) {
   }
   std::map<std::string, std::string> rows;
   FailStopEnv env(&disk);
-  auto database =
-      open_database(database_options(&env), testing::kLogPath, LogRecoveryMode::kTolerateTornTail);
+  auto database = open_database(database_options(&env), segment_path(testing::kLogPath, 1),
+                                LogRecoveryMode::kTolerateTornTail);
   ASSERT_TRUE(database);
   const std::unique_ptr<leveldb::Iterator> it((*database)->NewIterator(read_options()));
   for (it->SeekToFirst(); it->Valid(); it->Next()) rows[it->key().ToString()] = it->value().ToString();
@@ -79,6 +82,19 @@ TEST(Format, TheWorkedExampleIsWhatTheLogWrites) {
         << hex(key);
   }
   EXPECT_EQ(rows.size(), expected.size());
+}
+
+TEST(Format, AListOfSegmentsIsDecodedOnlyIfItIsValid) {
+  const SegmentList list{.numbers = {0, 3, 7}, .sequence = 9};
+  const std::string bytes = encode_segment_list(list);
+  EXPECT_EQ(decode_segment_list(bytes, "list"), list);
+  for (std::size_t size = 0; size < bytes.size(); ++size)
+    EXPECT_EQ(decode_segment_list(bytes.substr(0, size), "list").error().code, ErrorCode::kCorruption);
+  for (const SegmentList& invalid : {SegmentList(), SegmentList{{2, 2}}, SegmentList{{2, 1}}})
+    EXPECT_EQ(decode_segment_list(encode_segment_list(invalid), "list").error().code, ErrorCode::kCorruption);
+  std::string newer = "\x02";
+  ByteWriter(newer).u64(checksum(newer));
+  EXPECT_EQ(decode_segment_list(newer, "list").error().code, ErrorCode::kMismatch);
 }
 
 }  // namespace

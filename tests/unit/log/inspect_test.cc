@@ -16,9 +16,9 @@ using testing::LogOnDisk;
 
 class InspectLog : public ::testing::Test {
  protected:
-  /// Writes a log with three files, which contain the entries 1 to 4, 5 to 8 and 9 to 12.
+  /// Writes a log with three segments, which contain the entries 1 to 4, 5 to 8 and 9 to 12.
   void SetUp() override {
-    LogOnDisk log(disk_, 900);
+    LogOnDisk log(disk_, 850);
     ASSERT_TRUE(log.open());
     for (last_ = 1; last_ < 12; ++last_) append(log);
     append(log);
@@ -127,7 +127,7 @@ TEST_F(InspectLog, AMissingFile) {
     ASSERT_TRUE(disk_.RemoveFile(path).ok());
     inspect(path, "without " + path);
   }
-  EXPECT_GE(damaged_, 5) << "CURRENT, MANIFEST, and three log files";
+  EXPECT_GE(damaged_, 13) << "SEGMENTS, and three files of the root database and of each segment";
 }
 
 TEST_F(InspectLog, EntriesAfterTheDamageAreVisitedAndTheMissingOnesNamed) {
@@ -146,6 +146,21 @@ TEST_F(InspectLog, EntriesAfterTheDamageAreVisitedAndTheMissingOnesNamed) {
   EXPECT_EQ(found->missing, (std::vector{EntryRange{Index(5), Index(8)}}));
   EXPECT_EQ(seen, (std::vector<std::uint64_t>{1, 2, 3, 4, 9, 10, 11, 12}));
   EXPECT_EQ(found->log.record.last, Index(12));
+}
+
+TEST_F(InspectLog, ReplacedEntriesOfOlderSegmentsAreNotSalvaged) {
+  {
+    LogOnDisk log(disk_, 850);
+    ASSERT_TRUE(log.open());
+    ASSERT_TRUE(log.run(LogBatch{.entries = {entry(7, 2, "new")}, .commit = Index(7)}));
+  }
+  disk_.set_content(kLogPath + "/SEGMENTS", "damaged");
+  std::vector<std::uint64_t> terms;
+  const auto found =
+      inspect_log(disk_, kLogPath, [&](const Entry& each) { terms.push_back(each.term.value()); });
+  ASSERT_TRUE(found && found->damage);
+  EXPECT_EQ(terms, (std::vector<std::uint64_t>{1, 1, 1, 1, 1, 1, 2}));
+  EXPECT_TRUE(found->missing.empty());
 }
 
 }  // namespace

@@ -6,11 +6,9 @@
 #include <algorithm>
 
 #include "libraft/disk/database.h"
-#include "libraft/disk/disk_env.h"
-#include "libraft/log/inspect.h"
-#include "libraft/log/recover.h"
+#include "libraft/log/record.h"
+#include "libraft/log/segment_list.h"
 #include "tests/support/log_script.h"
-#include "tests/support/temporary_directory.h"
 
 namespace raft {
 namespace {
@@ -42,9 +40,30 @@ class LogStoreTest : public ::testing::Test {
     EXPECT_EQ(difference(log_.store(), model_), "");
   }
 
+  /// The log files of the segments.
   std::size_t log_files() const {
-    const auto files = disk_.files();
-    return std::ranges::count_if(files, [](const std::string& path) { return path.ends_with(".log"); });
+    return std::ranges::count_if(disk_.files(), [](const std::string& path) {
+      return path.contains("/segment-") && path.ends_with(".log");
+    });
+  }
+  void begin_single_database() {
+    log_.close();
+    disk_.restore({});
+    model_ = {};
+    log_.allow_segments(false);
+    ASSERT_TRUE(log_.open());
+  }
+  /// Closes the log, and returns the rows that LevelDB finds in a copy of one of its databases.
+  std::map<std::string, std::string> rows_of(std::uint64_t segment) {
+    log_.close();
+    testing::FaultEnv copy;
+    copy.restore(disk_.image());
+    const auto database = open_database(database_options(&copy), segment_path(testing::kLogPath, segment),
+                                        LogRecoveryMode::kTolerateTornTail);
+    std::map<std::string, std::string> rows;
+    const std::unique_ptr<leveldb::Iterator> row(database.value()->NewIterator(read_options()));
+    for (row->SeekToFirst(); row->Valid(); row->Next()) rows[row->key().ToString()] = row->value().ToString();
+    return rows;
   }
 
   testing::FaultEnv disk_;
@@ -184,77 +203,122 @@ TEST_F(LogStoreTest, AnEmptyBatchWritesNothing) {
   EXPECT_EQ(disk_.steps(), before);
 }
 
-TEST_F(LogStoreTest, LevelDbReadsTheSame) {
-  // Older versions of kvd open the log with LevelDB.
-  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+TEST_F(LogStoreTest, EachSegmentIsADatabaseWithoutTables) {
+  for (std::uint64_t i = 1; i <= 30; ++i) append({entry(i, 1, std::string(10'000, 'x'))});
+  for (const std::string& path : disk_.files()) EXPECT_FALSE(path.ends_with(".ldb")) << path;
+  Index next(1);
+  const SegmentList list = read_segment_list(disk_, testing::kLogPath).value().value();
+  for (const std::uint64_t segment : list.numbers) {
+    for (const auto& [key, value] : rows_of(segment)) {
+      if (!key.starts_with(kEntryPrefix)) continue;
+      EXPECT_EQ(decode_entry(next, value).value().entry.bytes(), model_.entries.at(next).bytes());
+      next = next.next();
+    }
+  }
+  EXPECT_EQ(next, Index(31));
+}
+
+TEST_F(LogStoreTest, EntriesAreFoundAtEveryPlaceInABlock) {
+  // Each time the batch is a byte longer, so some end in the last bytes of a block, where LevelDB pads it.
+  for (std::size_t bytes = 32'430; bytes < 32'510; ++bytes) {
+    log_.close();
     disk_.restore({});
-    model_ = {};
     ASSERT_TRUE(log_.open());
+    ASSERT_TRUE(log_.run(LogBatch{.entries = {entry(1, 1, std::string(bytes, 'x'))}}));
+    ASSERT_TRUE(log_.run(LogBatch{.entries = {entry(2, 1, "after")}}));
+    const auto read = log_.store().read(Index(1), Index(2), SIZE_MAX);
+    ASSERT_TRUE(read) << bytes << ": " << read.error().text();
+    EXPECT_EQ(read->back().bytes(), "after");
+  }
+}
+
+TEST_F(LogStoreTest, ReadingAClosedSegmentReadsOnlyTheEntry) {
+  for (std::uint64_t i = 1; i <= 30; ++i) append({entry(i, 1, std::string(10'000, 'x'))});
+  const std::uint64_t steps = disk_.steps();
+  const std::uint64_t reads = disk_.reads();
+  ASSERT_TRUE(log_.store().read(Index(3), Index(3), SIZE_MAX));
+  EXPECT_EQ(disk_.steps(), steps) << "no file is opened";
+  EXPECT_EQ(disk_.reads(), reads + 1);
+}
+
+TEST_F(LogStoreTest, AnAppendDoesNotWaitForTheNextSegment) {
+  for (std::uint64_t i = 1; i <= 40; ++i) {
+    const Step step = LogBatch{.entries = {entry(i, 1, std::string(10'000, 'x'))}};
+    const std::uint64_t syncs = disk_.syncs();
+    ASSERT_TRUE(log_.store().append(std::get<LogBatch>(step)));
+    EXPECT_EQ(disk_.syncs(), syncs + 1) << i;
+    model_.apply(step);
+    if (i % 20 == 0) testing::FaultEnv::run_background();
+    EXPECT_EQ(log_files(), 1 + i / 20) << i;
+  }
+  expect_model_after_reopening();
+}
+
+TEST_F(LogStoreTest, RestartsAddNoSegments) {
+  for (int i = 0; i < 10; ++i) {
+    fill(1);
+    expect_model_after_reopening();
+  }
+  EXPECT_EQ(log_files(), 1U);
+}
+
+TEST_F(LogStoreTest, ReplacedEntriesOfAnOlderSegmentDoNotReturn) {
+  for (std::uint64_t i = 1; i <= 8; ++i) append({entry(i, 1, std::string(10'000, 'x'))});
+  append({entry(4, 2, "replaces the end of the first segment")});
+  expect_model_after_reopening();
+  expect_model_after_reopening();
+  run(EntryId{Index(2), Term(3)});
+  expect_model_after_reopening();
+  expect_model_after_reopening();
+}
+
+TEST_F(LogStoreTest, UntilSegmentsAreAllowedTheLogIsTheDatabaseThatOlderVersionsOpen) {
+  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+    begin_single_database();
     int number = 0;
     for (const Step& step : make_script(seed, 90, 4'000)) {
       run(step);
       if (++number % 30 != 0) continue;
-      log_.close();
-      FailStopEnv env(&disk_);
-      auto database =
-          open_database(database_options(&env), testing::kLogPath, LogRecoveryMode::kTolerateTornTail);
-      ASSERT_TRUE(database) << database.error().text();
-      testing::FaultEnv::run_background();
-      database->reset();
+      const auto rows = rows_of(kRootSegment);
+      EXPECT_EQ(rows.at(std::string(kVersionKey)), "\x01");
+      for (const auto& [index, expected] : model_.entries)
+        EXPECT_EQ(decode_entry(index, rows.at(entry_key(index))).value().entry.bytes(), expected.bytes());
+      EXPECT_EQ(rows.size(), model_.entries.size() + 2) << "with the version and one state record";
       expect_model_after_reopening();
     }
+    EXPECT_EQ(log_files(), 0U);
   }
+}
+
+TEST_F(LogStoreTest, ASingleDatabaseIsContinuedWithSegmentsAndEmptiedWhenItIsNoLongerNeeded) {
+  begin_single_database();
+  for (std::uint64_t i = 1; i <= 60; ++i) append({entry(i, 1, std::string(10'000, 'x'))});
+  log_.allow_segments(true);
+  fill(3);
+  append({entry(59, 2, "replaces entries of both")});
+  EXPECT_EQ(log_files(), 1U);
+  EXPECT_EQ(log_.store().read(Index(58), Index(59), SIZE_MAX)->back().term, Term(2));
+  EXPECT_EQ(rows_of(kRootSegment).at(std::string(kVersionKey)), "\x02") << "older versions must refuse it";
+  log_.allow_segments(false);  // as if the state had lost the command version
+  expect_model_after_reopening();
+  run(EntryId{Index(58), Term(1)});
+  expect_model_after_reopening();
+  EXPECT_EQ(rows_of(kRootSegment).size(), 1U);
+  std::size_t bytes = 0;
+  for (const auto& [path, content] : disk_.image()) bytes += content.size();
+  EXPECT_LT(bytes, 10'000U);
 }
 
 TEST_F(LogStoreTest, RandomOperationsWithRestartsLoseNothing) {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
-    disk_.restore({});
-    model_ = {};
-    ASSERT_TRUE(log_.open());
-    int number = 0;
+    begin_single_database();
+    std::uint64_t number = 0;
     for (const Step& step : make_script(seed, 150, 4'000)) {
+      log_.allow_segments(number >= (seed - 1) * 35);
       run(step);
       if (++number % 25 == 0) expect_model_after_reopening();
     }
     expect_model_after_reopening();
-  }
-}
-
-TEST(LogStoreOnFiles, StoresTheCommitIndexOnceItMay) {
-  testing::TemporaryDirectory directory;
-  bool may_store = false;
-  const auto env = make_posix_env({});
-  const LogOptions options{.path = directory.path() + "/wal", .may_store_commit = [&] { return may_store; }};
-  const auto append = [&](std::uint64_t index) {
-    return (*open_log_store(options))->append({.entries = {entry(index, 1, "x")}, .commit = Index(index)});
-  };
-  ASSERT_TRUE(append(1));
-  EXPECT_EQ(inspect_log(*env, options.path)->log.record.commit, std::nullopt);
-  EXPECT_EQ(inspect_log(*env, options.path)->log.state.commit, Index(0));
-  may_store = true;
-  ASSERT_TRUE(append(2));
-  EXPECT_EQ(inspect_log(*env, options.path)->log.state.commit, Index(2));
-}
-
-TEST(LogStoreOnFiles, KeepsItsContentAndCannotBeOpenedTwice) {
-  testing::TemporaryDirectory directory;
-  const auto env = make_disk_env({});
-  const LogOptions options{.env = env.get(), .path = directory.path() + "/wal"};
-  Model model;
-  for (int restart = 0; restart < 3; ++restart) {
-    auto opened = open_log_store(options);
-    ASSERT_TRUE(opened) << opened.error().text();
-    EXPECT_EQ(difference(**opened, model), "");
-    for (int i = 0; i < 50; ++i) {
-      const Step step = LogBatch{.hard_state = HardState{Term(2), NodeId(1)},
-                                 .entries = {entry(model.last().value() + 1, 2, std::string(i * 10, 'p'))}};
-      ASSERT_TRUE((*opened)->append(std::get<LogBatch>(step)));
-      model.apply(step);
-    }
-    const auto second = open_log_store(options);
-    ASSERT_FALSE(second);
-    EXPECT_NE(second.error().text().find("in use"), std::string::npos) << second.error().text();
-    EXPECT_FALSE(env->failed());
   }
 }
 

@@ -1,0 +1,101 @@
+// The log with real files and threads.
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <filesystem>
+#include <thread>
+
+#include "libraft/disk/disk_env.h"
+#include "libraft/log/follower.h"
+#include "libraft/log/inspect.h"
+#include "libraft/log/log_store.h"
+#include "tests/support/log_script.h"
+#include "tests/support/temporary_directory.h"
+
+namespace raft {
+namespace {
+
+using testing::difference;
+using testing::entry;
+using testing::Model;
+using testing::Step;
+
+TEST(LogStoreOnFiles, StoresTheCommitIndexOnceItMay) {
+  testing::TemporaryDirectory directory;
+  bool may_store = false;
+  const auto env = make_posix_env({});
+  const LogOptions options{.path = directory.path() + "/wal", .may_store_commit = [&] { return may_store; }};
+  const auto append = [&](std::uint64_t index) {
+    return (*open_log_store(options))->append({.entries = {entry(index, 1, "x")}, .commit = Index(index)});
+  };
+  ASSERT_TRUE(append(1));
+  EXPECT_EQ(inspect_log(*env, options.path)->log.record.commit, std::nullopt);
+  EXPECT_EQ(inspect_log(*env, options.path)->log.state.commit, Index(0));
+  may_store = true;
+  ASSERT_TRUE(append(2));
+  EXPECT_EQ(inspect_log(*env, options.path)->log.state.commit, Index(2));
+}
+
+TEST(LogStoreOnFiles, KeepsItsContentAndCannotBeOpenedTwice) {
+  testing::TemporaryDirectory directory;
+  const auto env = make_disk_env({});
+  const LogOptions options{.env = env.get(), .path = directory.path() + "/wal"};
+  Model model;
+  for (int restart = 0; restart < 3; ++restart) {
+    auto opened = open_log_store(options);
+    ASSERT_TRUE(opened) << opened.error().text();
+    EXPECT_EQ(difference(**opened, model), "");
+    for (std::size_t i = 0; i < 50; ++i) {
+      const Step step = LogBatch{.hard_state = HardState{Term(2), NodeId(1)},
+                                 .entries = {entry(model.last().value() + 1, 2, std::string(i * 10, 'p'))}};
+      ASSERT_TRUE((*opened)->append(std::get<LogBatch>(step)));
+      model.apply(step);
+    }
+    const auto second = open_log_store(options);
+    ASSERT_FALSE(second);
+    EXPECT_NE(second.error().text().find("in use"), std::string::npos) << second.error().text();
+    EXPECT_FALSE(env->failed());
+  }
+}
+
+TEST(LogStoreOnFiles, CanBeReadWhileSegmentsAreBegunAndRemoved) {
+  constexpr std::uint64_t kEntries = 1'500;
+  constexpr std::uint64_t kKept = 300;
+  const testing::TemporaryDirectory directory;
+  const std::string path = directory.path() + "/wal";
+  std::atomic<std::uint64_t> written = 0;
+  auto log = open_log_store(
+      {.path = path, .file_bytes = 64U << 10U, .may_use_segments = [&] { return written > kKept; }});
+  ASSERT_TRUE(log) << log.error().text();
+  std::atomic<bool> finished = false;
+  std::jthread writer([&] {
+    for (std::uint64_t index = 1; index <= kEntries; written = index++) {
+      const std::string payload = std::to_string(index) + std::string(1'000, ' ');
+      EXPECT_TRUE((*log)->append({.entries = {entry(index, 1, payload)}, .commit = Index(index)}));
+      if (index <= kKept || index % 100 != 0) continue;
+      EXPECT_TRUE((*log)->truncate_prefix({Index(index - kKept), Term(1)}));
+    }
+    finished = true;
+  });
+  const auto env = make_posix_env({});
+  LogFollower follower(*env, path, Index(0));
+  Index followed;
+  for (bool is_last = false; !is_last;) {
+    is_last = finished;
+    const Index acknowledged(written);
+    const auto verified = verify_log(*env, path);
+    ASSERT_TRUE(verified) << verified.error().text();
+    ASSERT_GE(verified->state.last, acknowledged);
+    const auto polled = follower.poll([&](const Entry& seen) {
+      EXPECT_GT(seen.index, std::exchange(followed, seen.index));
+      EXPECT_EQ(std::stoull(std::string(seen.bytes())), seen.index.value());
+    });
+    ASSERT_TRUE(polled) << polled.error().text();
+  }
+  EXPECT_EQ(followed, Index(kEntries));
+  log->reset();
+  EXPECT_TRUE(std::filesystem::exists(path + "/SEGMENTS"));
+}
+
+}  // namespace
+}  // namespace raft

@@ -112,6 +112,22 @@ class LostData(unittest.TestCase):
             serve(server)
             self.assertEqual(kvctl("get", "k"), "k\nv\n")
 
+    def test_a_log_on_another_disk_is_compared_with_the_state(self):
+        with prepared_cluster(1) as (cluster, kvctl):
+            server, log = with_log_elsewhere(cluster)
+            serve(server)
+            server.terminate()
+            shutil.copytree(log, cluster.directory / "earlier")
+            serve(server)
+            kvctl("put", "k", "v")
+            server.terminate()
+            tool("kvwal", "verify", server.data_dir)
+            remove(log)
+            (cluster.directory / "earlier").rename(log)
+            with self.assertRaises(subprocess.CalledProcessError) as refused:
+                tool("kvwal", "verify", server.data_dir)
+            self.assertIn("is missing at the end of the log", refused.exception.stderr)
+
     def test_lost_disks_in_a_cluster_that_has_grown_from_one_member(self):
         with prepared_cluster(3) as (cluster, kvctl):
             first, *others = cluster.servers

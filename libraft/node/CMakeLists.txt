@@ -5,6 +5,7 @@ kvd_module(raft_node
     inbox.cc
     compaction_policy.cc
     log_writer.cc
+    member_table.cc
     memory_state_machine.cc
     node.cc
     outbox.cc

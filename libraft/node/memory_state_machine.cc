@@ -14,6 +14,8 @@ namespace raft {
 namespace {
 
 constexpr std::uint32_t kFormat = 1;
+/// Only used after the members were changed, because older versions cannot read it.
+constexpr std::uint32_t kFormatWithMembers = 2;
 
 std::string state_path(const std::string& directory) {
   return directory + "/state";
@@ -22,14 +24,16 @@ std::string received_path(const std::string& directory) {
   return directory + "/state.received";
 }
 
-std::string encode_state(const SnapshotInfo& info, std::string_view state) {
+std::string encode_state(const SnapshotInfo& info, const MemberTable& members, std::string_view state) {
   std::string file;
   ByteWriter writer(file);
-  writer.u32(kFormat);
+  const bool has_members = !members.members.empty();
+  writer.u32(has_members ? kFormatWithMembers : kFormat);
   writer.u64(info.last.index.value());
   writer.u64(info.last.term.value());
   writer.u64(info.configuration.index.value());
   writer.bytes(encode_membership(info.configuration.members));
+  if (has_members) writer.bytes(encode_member_table(members));
   writer.bytes(state);
   writer.u64(checksum(file));
   return file;
@@ -37,6 +41,7 @@ std::string encode_state(const SnapshotInfo& info, std::string_view state) {
 
 struct DecodedState {
   SnapshotInfo info;
+  MemberTable members;
   std::string_view state;  // a view into the file
 };
 
@@ -48,7 +53,8 @@ Result<DecodedState> decode_state(std::string_view file, const std::string& path
     return fail(ErrorCode::kCorruption, path, "the checksum of the state does not match");
   }
   ByteReader reader(body);
-  if (const std::uint32_t format = reader.u32(); format != kFormat) {
+  const std::uint32_t format = reader.u32();
+  if (format != kFormat && format != kFormatWithMembers) {
     return fail(ErrorCode::kMismatch, path, "the state has format " + std::to_string(format));
   }
   DecodedState decoded;
@@ -56,6 +62,9 @@ Result<DecodedState> decode_state(std::string_view file, const std::string& path
   decoded.info.last.term = Term(reader.u64());
   decoded.info.configuration.index = Index(reader.u64());
   ASSIGN_OR_RETURN(decoded.info.configuration.members, decode_membership(reader.bytes()));
+  if (format == kFormatWithMembers) {
+    ASSIGN_OR_RETURN(decoded.members, decode_member_table(reader.bytes()));
+  }
   decoded.state = reader.bytes();
   if (!reader.done()) return fail(ErrorCode::kCorruption, path, "the state is malformed");
   return decoded;
@@ -142,6 +151,10 @@ std::string encode_command(CommandId id, std::string_view command) {
   return payload;
 }
 
+std::string encode_command(CommandId id, const MemberChange& change) {
+  return encode_command(CommandId(), encode_command(id, encode_member_change(change)));
+}
+
 MemoryStateMachine::MemoryStateMachine(MemoryStateMachineOptions options, MemoryState& state, Applied applied)
     : options_(std::move(options)),
       applied_(std::move(applied)),
@@ -175,6 +188,8 @@ Result<void> MemoryStateMachine::take(std::string_view file, const std::string& 
   ASSIGN_OR_RETURN(DecodedState decoded, decode_state(file, path));
   RETURN_IF_ERROR(state_.load(decoded.state));
   position_ = std::move(decoded.info);
+  const std::lock_guard lock(members_mutex_);
+  members_ = std::move(decoded.members);
   return {};
 }
 
@@ -193,8 +208,28 @@ void MemoryStateMachine::read(const std::function<void()>& reader) const {
   reader();
 }
 
+MemberTable MemoryStateMachine::members() const {
+  const std::lock_guard lock(members_mutex_);
+  return members_;
+}
+
+/// The outer error is final; the inner one is the result of the command.
+Result<std::pair<CommandId, Result<std::string>>> MemoryStateMachine::apply_command(
+    std::string_view payload) {
+  ByteReader reader(payload);
+  CommandId id{.run = reader.u64(), .number = reader.u64()};
+  const bool changes_members = id.number == 0;  // commands are numbered from 1
+  if (changes_members) id = {.run = reader.u64(), .number = reader.u64()};
+  if (!reader.ok()) return fail(ErrorCode::kCorruption, "log", "a command has no number");
+  if (!changes_members) return std::pair(id, Result<std::string>(state_.apply(reader.rest())));
+  ASSIGN_OR_RETURN(const MemberChange change, decode_member_change(reader.rest()));
+  const std::lock_guard lock(members_mutex_);
+  const Result<void> changed = members_.apply(change);
+  return std::pair(id, changed ? Result<std::string>() : Result<std::string>(fail(changed.error())));
+}
+
 Result<void> MemoryStateMachine::apply(std::span<const Entry> entries) {
-  std::vector<std::pair<CommandId, std::string>> results;
+  std::vector<std::pair<CommandId, Result<std::string>>> results;
   {
     std::lock_guard lock(mutex_);
     for (const Entry& entry : entries) {
@@ -203,10 +238,8 @@ Result<void> MemoryStateMachine::apply(std::span<const Entry> entries) {
         ASSIGN_OR_RETURN(position_.configuration.members, decode_membership(entry.bytes()));
         position_.configuration.index = entry.index;
       } else if (entry.type == EntryType::kCommand) {
-        ByteReader reader(entry.bytes());
-        const CommandId id{.run = reader.u64(), .number = reader.u64()};
-        if (!reader.ok()) return fail(ErrorCode::kCorruption, "log", "a command has no number");
-        results.emplace_back(id, state_.apply(reader.rest()));
+        ASSIGN_OR_RETURN(auto result, apply_command(entry.bytes()));
+        results.push_back(std::move(result));
       }
       position_.last = {entry.index, entry.term};
     }
@@ -226,7 +259,7 @@ Result<void> MemoryStateMachine::sync() {
 
 Result<std::unique_ptr<SnapshotSource>> MemoryStateMachine::open_snapshot() {
   std::lock_guard lock(mutex_);
-  return std::make_unique<MemorySnapshotSource>(position_, encode_state(position_, state_.save()));
+  return std::make_unique<MemorySnapshotSource>(position_, encode_state(position_, members(), state_.save()));
 }
 
 Result<std::unique_ptr<SnapshotSink>> MemoryStateMachine::receive_snapshot(

@@ -9,7 +9,9 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
+#include "libraft/node/member_table.h"
 #include "libraft/node/node.h"
 #include "libraft/node/state_machine.h"
 
@@ -26,6 +28,7 @@ struct CommandId {
   std::uint64_t number = 0;
 };
 [[nodiscard]] std::string encode_command(CommandId id, std::string_view command);
+[[nodiscard]] std::string encode_command(CommandId id, const MemberChange& change);
 
 struct MemoryStateMachineOptions {
   leveldb::Env* env = nullptr;  ///< not owned
@@ -34,11 +37,11 @@ struct MemoryStateMachineOptions {
   SnapshotInfo initial_state;  ///< the initial position and membership of a new cluster
 };
 
-/// Thread: as described in StateMachine. `read` may be called from any thread.
+/// Thread: as described in StateMachine. `read` and `members` may be called from any thread.
 class MemoryStateMachine final : public StateMachine {
  public:
   /// Called on the apply thread with the result of each command.
-  using Applied = std::function<void(CommandId id, std::string result)>;
+  using Applied = std::function<void(CommandId id, Result<std::string> result)>;
 
   static Result<std::unique_ptr<MemoryStateMachine>> open(MemoryStateMachineOptions options,
                                                           MemoryState& state, Applied applied);
@@ -49,7 +52,9 @@ class MemoryStateMachine final : public StateMachine {
   [[nodiscard]] EntryId applied() const override;
   [[nodiscard]] Result<void> apply(std::span<const Entry> entries) override;
   [[nodiscard]] Configuration configuration() const override;
-  [[nodiscard]] std::optional<MembershipTarget> membership_target() const override { return std::nullopt; }
+  [[nodiscard]] std::optional<MembershipTarget> membership_target() const override {
+    return members().target();
+  }
   [[nodiscard]] Result<void> sync() override;
   [[nodiscard]] Result<std::unique_ptr<SnapshotSource>> open_snapshot() override;
   [[nodiscard]] Result<std::unique_ptr<SnapshotSink>> receive_snapshot(
@@ -59,9 +64,12 @@ class MemoryStateMachine final : public StateMachine {
 
   /// Calls `reader`. The state does not change during the call.
   void read(const std::function<void()>& reader) const;
+  /// Does not wait for the program's state, which may be busy for long.
+  [[nodiscard]] MemberTable members() const;
 
  private:
   Result<void> load();
+  Result<std::pair<CommandId, Result<std::string>>> apply_command(std::string_view payload);
   Result<void> take(std::string_view file, const std::string& path);
 
   const MemoryStateMachineOptions options_;
@@ -69,6 +77,8 @@ class MemoryStateMachine final : public StateMachine {
   mutable std::mutex mutex_;  // guards the members below
   MemoryState& state_;
   SnapshotInfo position_;
+  mutable std::mutex members_mutex_;  // also guards the member below; taken after mutex_
+  MemberTable members_;
 };
 
 }  // namespace raft

@@ -3,6 +3,7 @@
 #include <leveldb/env.h>
 
 #include <algorithm>
+#include <condition_variable>
 #include <filesystem>
 #include <future>
 #include <map>
@@ -130,6 +131,10 @@ class PendingRequests {
 struct Node::Impl {
   Result<void> start(MemoryState& state);
   [[nodiscard]] DriverEvents events();
+  template <class Command>
+  void propose(const Command& command, Done done);
+  Result<void> change_members(MemberChange::Kind kind, const PeerAddress& member);
+  void update_peers();
 
   const NodeOptions options;
   /// Different for each start of each member.
@@ -141,8 +146,49 @@ struct Node::Impl {
   std::unique_ptr<LogStore> log;
   std::unique_ptr<MemoryStateMachine> machine;
   std::unique_ptr<AsioTransport> transport;
+  std::vector<PeerAddress> peers = options.members;  // as the transport has them; thread: raft
+
+  std::mutex mutex;  // guards the following two members
+  Membership membership;
+  bool stopped = false;
+  std::condition_variable changed;
+
   std::unique_ptr<Driver> driver;
 };
+
+template <class Command>
+void Node::Impl::propose(const Command& command, Done done) {
+  const auto number = pending_requests.add(std::move(done));
+  if (!number) return;
+  auto payload = std::make_shared<const std::string>(encode_command({run, *number}, command));
+  if (!driver->propose(std::move(payload))) {
+    pending_requests.complete(*number, fail(ErrorCode::kUnavailable, "raft", "too many commands wait"));
+  }
+}
+
+Result<void> Node::Impl::change_members(MemberChange::Kind kind, const PeerAddress& member) {
+  const MemberChange change{.kind = kind, .member = member, .initial = options.members};
+  RETURN_IF_ERROR(wait_for_result([&](Done done) { propose(change, std::move(done)); }));
+  return {};
+}
+
+/// Thread: raft.
+void Node::Impl::update_peers() {
+  std::unique_lock lock(mutex);
+  std::vector<PeerAddress> wanted = machine->members().addresses(options.members, membership);
+  lock.unlock();
+  if (wanted == peers) return;
+  for (const PeerAddress& peer : peers) {
+    const bool remains = std::ranges::find(wanted, peer.id, &PeerAddress::id) != wanted.end();
+    if (peer.id != options.self && !remains) transport->remove_peer(peer.id);
+  }
+  for (const PeerAddress& peer : wanted) {
+    const bool is_known = std::ranges::find(peers, peer) != peers.end();
+    // The table accepts only addresses that the transport does.
+    if (peer.id != options.self && !is_known) static_cast<void>(transport->set_peer(peer));
+  }
+  peers = std::move(wanted);
+}
 
 DriverEvents Node::Impl::events() {
   return {.reads_ready =
@@ -150,8 +196,17 @@ DriverEvents Node::Impl::events() {
                 for (const std::uint64_t ticket : tickets) pending_requests.complete(ticket, std::string());
               },
           .status_changed = {},
-          .membership_changed = {},
-          .ticked = [this](PendingRequests::Clock::time_point now) { pending_requests.expire(now); },
+          .membership_changed =
+              [this](const Membership& now) {
+                const std::lock_guard lock(mutex);
+                membership = now;
+                changed.notify_all();
+              },
+          .ticked =
+              [this](PendingRequests::Clock::time_point now) {
+                pending_requests.expire(now);
+                update_peers();
+              },
           .failed =
               [this](const Error& error) {
                 pending_requests.close(error);
@@ -166,18 +221,20 @@ Result<void> Node::Impl::start(MemoryState& state) {
   std::error_code ignored;  // open_log_store() reports a missing directory
   std::filesystem::create_directories(std::filesystem::path(options.directory).parent_path(), ignored);
   env->CreateDir(options.directory);
+  const SnapshotInfo initial =
+      options.joins ? SnapshotInfo() : SnapshotInfo{kInitialBase, initial_configuration(options)};
   ASSIGN_OR_RETURN(
       log,
-      open_log_store({.env = env.get(), .path = options.directory + "/log", .first_base = kInitialBase}));
-  ASSIGN_OR_RETURN(machine,
-                   MemoryStateMachine::open({.env = env.get(),
-                                             .directory = options.directory,
-                                             .log_base = log->initial_state().base,
-                                             .initial_state = {kInitialBase, initial_configuration(options)}},
-                                            state, [this](CommandId id, std::string result) {
-                                              if (id.run == run)
-                                                pending_requests.complete(id.number, std::move(result));
-                                            }));
+      open_log_store({.env = env.get(), .path = options.directory + "/log", .first_base = initial.last}));
+  ASSIGN_OR_RETURN(machine, MemoryStateMachine::open({.env = env.get(),
+                                                      .directory = options.directory,
+                                                      .log_base = log->initial_state().base,
+                                                      .initial_state = initial},
+                                                     state, [this](CommandId id, Result<std::string> result) {
+                                                       if (id.run == run)
+                                                         pending_requests.complete(id.number,
+                                                                                   std::move(result));
+                                                     }));
   ReplicaOptions replica = options.replica;
   replica.self = options.self;
   replica.seed = run;
@@ -205,13 +262,7 @@ void Node::propose(std::string_view command, Done done) {
   if (command.size() > kPayloadBytesMax - sizeof(CommandId)) {
     return done(fail(ErrorCode::kLimit, "raft", "the command is larger than kPayloadBytesMax"));
   }
-  const auto number = impl_->pending_requests.add(std::move(done));
-  if (!number) return;
-  auto payload = std::make_shared<const std::string>(encode_command({impl_->run, *number}, command));
-  if (!impl_->driver->propose(std::move(payload))) {
-    impl_->pending_requests.complete(*number,
-                                     fail(ErrorCode::kUnavailable, "raft", "too many commands wait"));
-  }
+  impl_->propose(command, std::move(done));
 }
 
 Result<std::string> Node::propose(std::string_view command) {
@@ -230,6 +281,27 @@ Result<void> Node::read(const std::function<void()>& reader) {
   return {};
 }
 
+Result<void> Node::add_member(const PeerAddress& member) {
+  return impl_->change_members(MemberChange::Kind::kAdd, member);
+}
+
+Result<void> Node::remove_member(NodeId id) {
+  RETURN_IF_ERROR(impl_->change_members(MemberChange::Kind::kRemove, {.id = id, .endpoints = {}}));
+  if (id == impl_->options.self) return {};
+  std::unique_lock lock(impl_->mutex);
+  const auto is_gone = [&] { return !impl_->membership.has(id); };
+  impl_->changed.wait_for(lock, impl_->options.request_timeout, [&] { return is_gone() || impl_->stopped; });
+  if (is_gone()) return {};
+  return fail(impl_->stopped ? ErrorCode::kCancelled : ErrorCode::kTimeout, "raft",
+              "the member is being removed, but the others still need it");
+}
+
+std::vector<PeerAddress> Node::members() const {
+  MemberTable table = impl_->machine->members();
+  if (table.members.empty()) return impl_->options.members;
+  return std::move(table.members);
+}
+
 std::optional<NodeId> Node::leader() const {
   return impl_->driver->status().leader;
 }
@@ -242,6 +314,9 @@ void Node::stop() {
   if (impl_->driver) impl_->driver->stop();
   if (impl_->transport) impl_->transport->stop();
   impl_->pending_requests.close({ErrorCode::kCancelled, "raft", "the node was stopped"});
+  const std::lock_guard lock(impl_->mutex);
+  impl_->stopped = true;
+  impl_->changed.notify_all();
 }
 
 }  // namespace raft

@@ -41,10 +41,12 @@ class MemoryState {
 inline constexpr std::size_t kStateBytesMax = 1U << 30U;
 
 struct NodeOptions {
-  NodeId self;                       ///< this member, which must be one of `members`
-  std::vector<PeerAddress> members;  ///< all members of the cluster; the same list on every member
-  std::string directory;             ///< the data directory of this member; created if it does not exist
-  std::uint64_t cluster_id = 1;      ///< members with different cluster IDs refuse to connect to each other
+  NodeId self;  ///< this member, which must be one of `members`
+  /// The initial members of the cluster; the same list on each of them. It need not be updated when members
+  /// are added or removed. With `joins`: this member and all current ones.
+  std::vector<PeerAddress> members;
+  std::string directory;         ///< the data directory of this member; created if it does not exist
+  std::uint64_t cluster_id = 1;  ///< members with different cluster IDs refuse to connect to each other
   /// Time after which a command or read that is not completed fails with kTimeout.
   std::chrono::milliseconds request_timeout{5000};
   /// TLS between the members; if empty, they use plain TCP, which is safe only in a trusted network.
@@ -54,6 +56,9 @@ struct NodeOptions {
   /// Called once, on any thread, after a fatal error, usually of the disk: this member no longer takes part
   /// in the cluster. It must not block.
   std::function<void(const Error&)> failed;
+  /// This is not an initial member. It gets the state from the others, once Node::add_member was called
+  /// there.
+  bool joins = false;
 };
 
 /// Thread: all methods may be called from any thread, except from the callbacks, which run on threads of the
@@ -81,6 +86,18 @@ class RAFT_EXPORT Node {
   /// Performs a linearizable read: waits until this member's state includes all writes that were completed on
   /// any member before this call, and then calls `reader`. The state does not change during the call.
   [[nodiscard]] Result<void> read(const std::function<void()>& reader);
+
+  /// Adds a member, which must then be started with NodeOptions::joins. It votes once it has caught up, so
+  /// the cluster remains available meanwhile. kAlreadyExists if its ID was removed, or is in use with other
+  /// endpoints. Other errors as for propose(); the call can safely be repeated. No member may run a version
+  /// of libraft without this method.
+  [[nodiscard]] Result<void> add_member(const PeerAddress& member);
+  /// Removes a member, which may be down or the leader, and waits until the others no longer need it. A
+  /// member that removes itself cannot know this, and does not wait. kNotFound if there is no such member;
+  /// kInvalidArgument if it is the last one. Otherwise like add_member().
+  [[nodiscard]] Result<void> remove_member(NodeId id);
+  /// The members according to the changes that this member has applied. Driver::membership tells which vote.
+  [[nodiscard]] std::vector<PeerAddress> members() const;
 
   /// The current leader, if this member knows it.
   [[nodiscard]] std::optional<NodeId> leader() const;

@@ -5,6 +5,7 @@
 #include "libraft/disk/write_batch.h"
 #include "libraft/log/record.h"
 #include "libraft/log/segment_list.h"
+#include "libraft/node/member_table.h"
 #include "tests/fuzz/target.h"
 
 namespace fuzz {
@@ -20,6 +21,8 @@ const Target kLogRecords{
           raft::read_write_batch(input, [](std::string_view, const std::optional<std::string_view>&) {});
           static_cast<void>(raft::decode_entry(raft::Index(1), input));
           static_cast<void>(raft::decode_state(1, input));
+          static_cast<void>(raft::decode_member_change(input));
+          static_cast<void>(raft::decode_member_table(input));
           // With a correct checksum, the rest of the record is decoded as well.
           std::string record(input);
           raft::ByteWriter(record).u64(raft::checksum(input));
@@ -38,9 +41,15 @@ const Target kLogRecords{
           std::string state;
           raft::encode_state({.sequence = 1, .last = raft::Index(1), .commit = raft::Index(1)}, state);
           const std::string list = raft::encode_segment_list({.numbers = {0, 2}, .sequence = 1});
-          return std::vector<std::string>{list.substr(0, list.size() - kChecksumBytes), entry,
-                                          entry.substr(0, entry.size() - kChecksumBytes), state,
-                                          state.substr(0, state.size() - kChecksumBytes - 1)};
+          const raft::PeerAddress member{raft::NodeId(1), {{"host", 1}}};
+          return std::vector<std::string>{
+              raft::encode_member_change({.member = member, .initial = {member}}),
+              raft::encode_member_table({.members = {member}, .removed = {member}}),
+              list.substr(0, list.size() - kChecksumBytes),
+              entry,
+              entry.substr(0, entry.size() - kChecksumBytes),
+              state,
+              state.substr(0, state.size() - kChecksumBytes - 1)};
         },
 };
 

@@ -42,7 +42,9 @@ class MemoryStateMachineTest : public ::testing::Test {
          .directory = directory_.path(),
          .log_base = {Index(base), Term(1)},
          .initial_state = {kInitialBase, {.index = kInitialBase.index, .members = {.voters = {NodeId(1)}}}}},
-        text_state, [this](CommandId id, std::string result) { results_[id.number] = std::move(result); });
+        text_state, [this](CommandId id, Result<std::string> result) {
+          results_[id.number] = std::move(result).value();
+        });
   }
 
   /// Sends a snapshot from `from` to `to`, up to the point where the log of `to` decides whether to accept
@@ -64,7 +66,7 @@ class MemoryStateMachineTest : public ::testing::Test {
                         .directory = other_.path(),
                         .log_base = kInitialBase,
                         .initial_state = {kInitialBase, {.index = kInitialBase.index, .members = {}}}},
-                       text_state, [](CommandId, const std::string&) {})
+                       text_state, [](CommandId, const Result<std::string>&) {})
                        .value();
     EXPECT_TRUE(machine->apply(std::vector{command(2, "a"), command(3, "b"), command(4, "c")}));
     return machine;
@@ -148,6 +150,31 @@ TEST_F(MemoryStateMachineTest, ADamagedStateIsRefused) {
   const auto opened = open(text_state);
   ASSERT_FALSE(opened);
   EXPECT_EQ(opened.error().code, ErrorCode::kCorruption);
+}
+
+TEST_F(MemoryStateMachineTest, TheFileKeepsItsOldFormatUntilTheMembersChange) {
+  const auto format = [&] {
+    std::string file;
+    EXPECT_TRUE(leveldb::ReadFileToString(env_.get(), directory_.path() + "/state", &file).ok());
+    return file.at(0);
+  };
+  TextState text_state;
+  const auto machine = open(text_state).value();
+  ASSERT_TRUE(machine->apply(std::vector{command(2, "a")}) && machine->sync());
+  EXPECT_EQ(format(), 1);
+  EXPECT_EQ(machine->membership_target(), std::nullopt);
+
+  const MemberChange change{.member = {NodeId(2), {{"two", 2}, {"::1", 65'535}}},
+                            .initial = {{NodeId(1), {{"one", 1}}}}};
+  Entry add = command(3, "");
+  add.payload = std::make_shared<const std::string>(encode_command({.run = 7, .number = 3}, change));
+  ASSERT_TRUE(machine->apply(std::vector{add}) && machine->sync());
+  EXPECT_EQ(format(), 2);
+  TextState loaded;
+  const auto again = open(loaded).value();
+  EXPECT_EQ(loaded.text, "a");
+  EXPECT_EQ(again->members().members, (std::vector{change.initial.front(), change.member}));
+  EXPECT_EQ(again->membership_target()->voters, (std::vector{NodeId(1), NodeId(2)}));
 }
 
 }  // namespace

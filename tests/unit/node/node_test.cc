@@ -1,8 +1,13 @@
 #include "libraft/node/node.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <map>
+#include <thread>
 
 #include "tests/support/temporary_directory.h"
+#include "tests/support/wait_limit.h"
 
 namespace raft {
 namespace {
@@ -81,6 +86,104 @@ TEST(NodeTest, OptionsThatDoNotContainTheNodeAreRejected) {
   const auto node = raft::Node::start(wrong, text);
   ASSERT_FALSE(node);
   EXPECT_EQ(node.error().code, ErrorCode::kInvalidArgument);
+}
+
+/// Nodes that begin with member 1 alone.
+class NodeMembersTest : public ::testing::Test {
+ protected:
+  /// Each process has a loopback address of its own, so the ports are free.
+  static PeerAddress address(std::uint64_t id) {
+    const auto pid = static_cast<unsigned>(::getpid());
+    const std::string host = "127." + std::to_string(1 + (pid >> 16U)) + "." +
+                             std::to_string((pid >> 8U) & 255U) + "." + std::to_string(pid & 255U);
+    return {NodeId(id), {{host, static_cast<std::uint16_t>(19'000 + id)}}};
+  }
+
+  /// The options of a member list only itself and those before it.
+  void start(std::uint64_t id) {
+    running_.erase(id);
+    NodeOptions own;
+    own.self = NodeId(id);
+    for (std::uint64_t member = 1; member <= id; ++member) own.members.push_back(address(member));
+    own.directory = directory_.path() + "/" + std::to_string(id);
+    own.joins = id > 1;
+    own.request_timeout = std::chrono::seconds(1);
+    own.replica.core.election_ticks = 30;
+    own.replica.core.election_jitter_ticks = 15;
+    own.replica.core.heartbeat_ticks = 2;
+    running_[id].node = raft::Node::start(own, running_[id].text).value();
+  }
+  raft::Node& node(std::uint64_t id) { return *running_.at(id).node; }
+
+  /// Repeats `attempt` until it succeeds, because a leader can be missing or change at any time.
+  template <class Attempt>
+  static bool eventually(Attempt attempt) {
+    const auto limit = std::chrono::steady_clock::now() + testing::kWaitLimit;
+    while (!attempt()) {
+      if (std::chrono::steady_clock::now() > limit) return false;
+      std::this_thread::yield();
+    }
+    return true;
+  }
+  bool has_voters(std::uint64_t id, const std::vector<NodeId>& voters) {
+    return eventually([&] { return node(id).driver().membership() == Membership{.voters = voters}; });
+  }
+  std::string text_of(std::uint64_t id) {
+    std::string seen;
+    EXPECT_TRUE(eventually([&] { return node(id).read([&] { seen = running_.at(id).text.text; }); }));
+    return seen;
+  }
+  ErrorCode refusal(const std::function<Result<void>()>& change) {
+    Result<void> result;
+    EXPECT_TRUE(
+        eventually([&] { return (result = change()) || result.error().code != ErrorCode::kTimeout; }));
+    return result ? ErrorCode::kTimeout : result.error().code;
+  }
+
+  struct Running {
+    Text text;
+    std::unique_ptr<raft::Node> node;
+  };
+  const testing::TemporaryDirectory directory_;
+  std::map<std::uint64_t, Running> running_;
+};
+
+TEST_F(NodeMembersTest, MembersAreAddedAndRemovedAndKnownAfterARestart) {
+  start(1);
+  ASSERT_TRUE(eventually([&] { return node(1).add_member(address(2)); }));
+  ASSERT_TRUE(eventually([&] { return node(1).propose("a"); })) << "member 2 is not needed before it runs";
+  const std::string text = text_of(1);
+  start(2);
+  ASSERT_TRUE(eventually([&] { return node(2).add_member(address(3)); }));
+  start(3);
+  ASSERT_TRUE(has_voters(3, {NodeId(1), NodeId(2), NodeId(3)}));
+  EXPECT_EQ(text_of(3), text);
+  EXPECT_FALSE(text.empty());
+  EXPECT_EQ(text.find_first_not_of('a'), std::string::npos) << "the program does not see the changes";
+
+  ASSERT_TRUE(eventually([&] { return node(3).remove_member(NodeId(1)); }));
+  running_.clear();
+  start(2);  // its options do not have member 3
+  start(3);
+  EXPECT_TRUE(eventually([&] { return node(2).propose("b"); }));
+  EXPECT_TRUE(text_of(3).starts_with(text + "b"));
+  EXPECT_TRUE(has_voters(2, {NodeId(2), NodeId(3)}));
+  EXPECT_EQ(node(2).members(), (std::vector{address(2), address(3)}));
+}
+
+TEST_F(NodeMembersTest, InvalidChangesAreRefused) {
+  start(1);
+  raft::Node& one = node(1);
+  EXPECT_EQ(refusal([&] { return one.remove_member(NodeId(1)); }), ErrorCode::kInvalidArgument);
+  EXPECT_EQ(refusal([&] { return one.remove_member(NodeId(2)); }), ErrorCode::kNotFound);
+  EXPECT_EQ(refusal([&] { return one.add_member({NodeId(2), {}}); }), ErrorCode::kInvalidArgument);
+  EXPECT_EQ(refusal([&] { return one.add_member(address(0)); }), ErrorCode::kInvalidArgument);
+  EXPECT_EQ(refusal([&] { return one.add_member({NodeId(1), address(2).endpoints}); }),
+            ErrorCode::kAlreadyExists);
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(eventually([&] { return one.add_member(address(2)); }));
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(eventually([&] { return one.remove_member(NodeId(2)); }));
+  EXPECT_EQ(refusal([&] { return one.add_member(address(2)); }), ErrorCode::kAlreadyExists);
+  EXPECT_EQ(one.members(), std::vector{address(1)});
 }
 
 }  // namespace

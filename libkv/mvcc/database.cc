@@ -50,6 +50,14 @@ raft::Result<std::optional<std::string>> Database::get(std::string_view key) con
   return std::optional<std::string>(std::move(value));
 }
 
+std::optional<std::string> Database::get_unverified(std::string_view key) const {
+  leveldb::ReadOptions options = scan_options();
+  options.verify_checksums = false;
+  std::string value;
+  if (!db_->Get(options, slice(key), &value).ok()) return std::nullopt;
+  return value;
+}
+
 raft::Result<void> Database::check_status(const leveldb::Status& status) const {
   if (status.IsCorruption()) RETURN_IF_ERROR(raft::check_tables(*env_, path_, db_.get()));
   return raft::to_result(status, path_);

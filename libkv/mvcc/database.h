@@ -39,6 +39,10 @@ class Database {
 
   [[nodiscard]] raft::Result<std::optional<std::string>> get(std::string_view key) const;
 
+  /// For rows that have a checksum of their own: skips that of LevelDB, which takes several times as long,
+  /// and its cache. Returns nothing for any failure; get() then tells why.
+  [[nodiscard]] std::optional<std::string> get_unverified(std::string_view key) const;
+
   /// Writes the batch atomically. It is durable after the next sync().
   [[nodiscard]] raft::Result<void> write(leveldb::WriteBatch& batch);
   /// Makes all earlier writes durable.

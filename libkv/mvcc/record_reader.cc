@@ -10,10 +10,11 @@ namespace {
 
 using raft::ErrorCode;
 
-/// If at least this many records are wanted, one ordered scan is faster than a lookup for each of them. The
-/// cache is then neither searched nor filled: that would take longer than to read the records again, and
-/// would evict others.
+/// If at least this many records are wanted, the cache is neither searched nor filled: that would take longer
+/// than to read the records again, and would evict others.
 constexpr std::size_t kOrderedScanMin = 32;
+/// One ordered scan is faster than a lookup for each record if it needs at least one of so many revisions.
+constexpr std::int64_t kRevisionsPerRecordMax = 2;
 /// Number of rows that a scan steps over before it seeks.
 constexpr int kStepsMax = 16;
 
@@ -44,6 +45,10 @@ raft::Result<Record> decode(const WantedRecord& wanted, std::string_view bytes) 
 
 std::string_view RecordMemory::keep(ValueCache::Handle handle) {
   return cached_.emplace_back(std::move(handle)).record().value;
+}
+
+std::string_view RecordMemory::keep(std::string row) {
+  return rows_.emplace_front(std::move(row));
 }
 
 std::string_view RecordMemory::copy(std::string_view value) {
@@ -99,10 +104,25 @@ raft::Result<void> RecordReader::read_one(const WantedRecord& wanted, RecordMemo
   return {};
 }
 
+raft::Result<void> RecordReader::read_scattered(const WantedRecord& wanted, RecordMemory& memory) const {
+  auto row = database_.get_unverified(RecordKey(wanted.revision));
+  if (!row) return read_one(wanted, memory);
+  const auto record = decode(wanted, memory.keep(std::move(*row)));
+  if (!record) return read_one(wanted, memory);
+  copy_numbers(*record, wanted);
+  wanted.out->value = record->value;
+  return {};
+}
+
 raft::Result<void> RecordReader::read_in_order(std::vector<WantedRecord>& wanted,
                                                RecordMemory& memory) const {
   std::sort(wanted.begin(), wanted.end(),
             [](const WantedRecord& a, const WantedRecord& b) { return a.revision < b.revision; });
+  if (wanted.back().revision.main - wanted.front().revision.main >
+      kRevisionsPerRecordMax * std::ssize(wanted)) {
+    for (const WantedRecord& item : wanted) RETURN_IF_ERROR(read_scattered(item, memory));
+    return {};
+  }
   std::size_t next = 0;
   RecordKey next_key(wanted[0].revision);
   int steps = 0;

@@ -1,8 +1,10 @@
 // Reads records by their revisions: from the current batch, from the cache or from disk.
 #pragma once
 
+#include <forward_list>
 #include <memory_resource>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -25,12 +27,14 @@ struct WantedRecord {
 class RecordMemory {
  public:
   std::string_view keep(ValueCache::Handle handle);
+  std::string_view keep(std::string row);
   std::string_view copy(std::string_view value);
 
  private:
   static constexpr std::size_t kFirstBytes = 64U << 10U;  // allocated with the first copy
 
   std::vector<ValueCache::Handle> cached_;
+  std::forward_list<std::string> rows_;
   std::pmr::monotonic_buffer_resource copies_{kFirstBytes};
 };
 
@@ -57,6 +61,7 @@ class RecordReader {
   [[nodiscard]] bool find_pending(const WantedRecord& wanted) const;
   [[nodiscard]] bool find_cached(const WantedRecord& wanted, RecordMemory& memory) const;
   [[nodiscard]] raft::Result<void> read_one(const WantedRecord& wanted, RecordMemory& memory) const;
+  [[nodiscard]] raft::Result<void> read_scattered(const WantedRecord& wanted, RecordMemory& memory) const;
   [[nodiscard]] raft::Result<void> read_in_order(std::vector<WantedRecord>& wanted,
                                                  RecordMemory& memory) const;
 

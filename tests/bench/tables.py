@@ -117,6 +117,21 @@ def kubernetes(kind: str, settings: Settings) -> Iterator[Figure]:
                 yield Figure(f"{name}: p99", found["latency_ms"]["p99"], "ms")
 
 
+def objects(kind: str, settings: Settings) -> Iterator[Figure]:
+    """Lists follow updates in random order: in a store that was loaded in the order of its keys, neighbours are also adjacent on disk."""
+    count = 20000
+    for kib in (4, 16):
+        with cluster_of(kind, 3, settings) as cluster:
+            load = {"key_space": count, "val_size": kib << 10}
+            bench(cluster, "put", sequential=True, total=count, warm_up="0s", **load)
+            found = bench(cluster, "put", total=2 * count, warm_up="0s", **load)
+            yield Figure(f"{kib} KiB: puts", found["calls_per_second"], "/s")
+            yield Figure(f"{kib} KiB: puts: processor time", found["cpu_us"], "us")
+            found = bench(cluster, "range", connections=1, streams=1, limit=PAGE, span=PAGE, duration=f"{settings.seconds}s", **load)
+            yield Figure(f"{kib} KiB: page of {PAGE} objects", found["latency_ms"]["p50"], "ms")
+            yield Figure(f"{kib} KiB: memory of a member", max(map(resident_mib, cluster.servers)), "MiB")
+
+
 def leader_failures(kind: str, settings: Settings) -> Iterator[Figure]:
     rounds = 3
     for fault, text in (("kill", "killed"), ("freeze", "frozen"), ("stop", "stopped")):
@@ -255,6 +270,7 @@ TABLES = {
     "requests": Table("Puts and gets of 256-byte values; load: connections x concurrent requests on each", requests),
     "kubernetes": Table("The storage layer of the API server of Kubernetes, three members, 1,000-byte objects", kubernetes,
                         faster(2, *(f"{name}, {shape}" for name in ("create", "update", "get") for shape in ("1 x 1", "8 x 16")))),
+    "objects": Table("20,000 large objects that are updated at random, three members, 128 writers", objects),
     "large": Table("A store with many keys", large,
                    {f"page of {PAGE} keys, older revision": 300, f"range of {RANGE} keys": 5, "memory after the writes": 4, "start": 10}),
     "failures": Table("Failures of the leader of three members", leader_failures),

@@ -268,6 +268,25 @@ TEST_F(Recover, ADamagedTableIsNamed) {
   EXPECT_EQ(opened.error().where, table);
 }
 
+TEST_F(Recover, AListOfScatteredRecordsIsCompleteAndReportsDamage) {
+  for (int i = 0; i < 40; ++i) {
+    put("listed/" + std::to_string(10 + (i * 7 % 40)), "value of " + std::to_string(10 + (i * 7 % 40)));
+    for (int other = 0; other < 3; ++other) put("other", "v");
+  }
+  reopen();  // flushes the log into a table
+  const RangeOp listed{.key = "listed/", .range_end = "listed0"};
+  const RangeResult found = range(listed);
+  ASSERT_EQ(found.kvs.size(), 40U);
+  for (const KeyValue& kv : found.kvs) EXPECT_EQ(kv.value, "value of " + kv.key.substr(7));
+  reopen();
+  for (const auto& file : std::filesystem::directory_iterator(directory_.path())) {
+    std::fstream bytes(file.path(), std::ios::in | std::ios::out | std::ios::binary);
+    const std::size_t at = std::string(std::istreambuf_iterator<char>(bytes), {}).find("value of 33");
+    if (at != std::string::npos) bytes.seekp(static_cast<std::streamoff>(at)).put('V');
+  }
+  EXPECT_FALSE(store_->view().range(listed));
+}
+
 TEST_F(Recover, AFlippedByteInAFileIsReportedAndNeverReturned) {
   fill();
   reopen();  // flushes the log into a table

@@ -98,6 +98,10 @@ RoleChange Core::handle(Event&& event) {
             shared_.last_applied = applied.index;
             return std::nullopt;
           },
+          [&](RoundTrip measured) -> RoleChange {
+            shared_.link_delay_ms = measured.ms / 2;
+            return std::nullopt;
+          },
           [&](LogReadResult& read) -> RoleChange {
             if (auto* leader = std::get_if<Leader>(&role_))
               return on_log_read(*leader, shared_, std::move(read));

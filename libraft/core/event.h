@@ -55,6 +55,11 @@ struct Applied {
   Index index;
 };
 
+/// How long a quorum, this member included, takes at present to respond to this member.
+struct RoundTrip {
+  std::uint64_t ms = 0;
+};
+
 /// The result of LogReadRequest: contiguous entries, starting with the first one requested.
 struct LogReadResult {
   NodeId peer;
@@ -99,7 +104,7 @@ struct SnapshotEnded {
 };
 
 using Event = std::variant<Tick, WallTime, Propose, ReadIndex, Received, Disconnected, Persisted, Applied,
-                           LogReadResult, TransferLeadership, SetMembershipTarget, Paused, Compact, Restore,
-                           SnapshotEnded>;
+                           RoundTrip, LogReadResult, TransferLeadership, SetMembershipTarget, Paused, Compact,
+                           Restore, SnapshotEnded>;
 
 }  // namespace raft

@@ -55,7 +55,7 @@ RoleChange on_transfer(Leader& leader, SharedState& shared, const TransferLeader
 void tick_transfer(Leader& leader, SharedState& shared);
 /// Tells the target of a transfer to start an election, once its log is complete.
 void send_timeout_now_if_caught_up(Leader& leader, SharedState& shared);
-/// Whether a member whose writes take `delay_ms` should not lead.
+/// Whether a member with this delay should not lead if there is a faster one.
 bool is_slow(std::uint64_t delay_ms, const SharedState& shared);
 /// Whether the peer has responded within half an election timeout, and not closed its connection since.
 bool responds(const Progress& peer, const SharedState& shared);

@@ -54,7 +54,8 @@ bool stays_slower(Leader& leader, const SharedState& shared) {
     if (leader.slow_ticks > 0) --leader.slow_ticks;
     return false;
   }
-  if (shared.log_delay.busy() || shared.state_delay.busy()) ++leader.slow_ticks;
+  if (shared.log_delay.busy() || shared.state_delay.busy() || is_slow(shared.link_delay_ms, shared))
+    ++leader.slow_ticks;
   return shared.options.disk_stall_ticks > 0 && leader.slow_ticks >= shared.options.disk_stall_ticks;
 }
 

@@ -59,7 +59,7 @@ struct AppendReply {
   std::uint64_t round = 0;
   /// On success: for so many milliseconds the sender votes for no other member (CoreOptions::lease_reads).
   std::uint64_t promise_ms = 0;
-  /// On success: how long a write takes on the slower one of the sender's disks (DiskDelays).
+  /// On success: the delay of the sender's slowest part: a disk (DiskDelays), or its links to a quorum.
   std::uint64_t delay_ms = 0;
 
   bool operator==(const AppendReply&) const = default;

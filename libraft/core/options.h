@@ -42,8 +42,8 @@ struct RAFT_EXPORT CoreOptions {
   /// A member whose log is at most this many entries behind the leader's has caught up. A learner may then
   /// become a voter.
   std::uint64_t caught_up_entries = 1024;
-  /// Time after which a leader whose log or state machine is slow transfers its leadership to a member that
-  /// is clearly faster (libraft/README.md). 0 disables this.
+  /// Time after which a leader whose log, state machine or links are slow transfers its leadership to a
+  /// member that is clearly faster (libraft/README.md). 0 disables this.
   std::uint32_t disk_stall_ticks = 200;
   /// The priority in elections. Members with a lower priority wait longer before they start an election, and
   /// a leader transfers its leadership to a caught-up voter with a higher priority (priority.h). If all

@@ -43,7 +43,7 @@ std::optional<NodeId> find_preferred_voter(const Leader& leader, const SharedSta
   for (const auto& [id, announced] : shared.priorities.announced) {
     const std::uint8_t priority = priority_of(shared, id);
     if (priority <= highest || !in_sync(leader, shared, id)) continue;
-    if (is_slow(leader.peers.at(id).delay_ms, shared)) continue;
+    if (is_slow(leader.peers.at(id).delay_ms, shared) && !is_slow(shared.delay_ms(), shared)) continue;
     best = id;
     highest = priority;
   }

@@ -140,7 +140,7 @@ void SharedState::measure_delays() {
 }
 
 std::uint64_t SharedState::delay_ms() const {
-  return to_ms(std::max(log_delay.ticks(), state_delay.ticks()));
+  return std::max({to_ms(log_delay.ticks()), to_ms(state_delay.ticks()), link_delay_ms});
 }
 
 void SharedState::persisted(std::uint64_t sequence) {

@@ -51,6 +51,7 @@ struct SharedState {
   std::optional<Index> last_applied;  ///< see Applied
   DelayMeter log_delay;
   DelayMeter state_delay;
+  std::uint64_t link_delay_ms = 0;  ///< one way, to a quorum
   /// The delay because of which this member has last handed over. It reports at least this one while its
   /// priority is suspended, so that a load that slows down whoever leads does not move the leader in a
   /// circle.
@@ -97,7 +98,7 @@ struct SharedState {
   }
   /// Counts a tick for log_delay and state_delay.
   void measure_delays();
-  /// The longer one of the two.
+  /// The delay of this member's slowest part: the log, the state machine or the links.
   [[nodiscard]] std::uint64_t delay_ms() const;
   /// Returns a random election timeout in ticks. With early_elections_from it is short, and grows with the
   /// time since then, so that on slow disks and networks an election is not disturbed by the next one.

@@ -106,6 +106,13 @@ class AsioTransport::Impl {
     const auto found = peers_.find(peer);
     return found != peers_.end() && found->second.for_messages->connected();
   }
+  [[nodiscard]] std::chrono::milliseconds round_trip(NodeId peer) const {
+    std::lock_guard lock(mutex_);
+    const auto found = peers_.find(peer);
+    if (found == peers_.end() || !found->second.for_messages->connected())
+      return std::chrono::milliseconds::max();
+    return std::chrono::floor<std::chrono::milliseconds>(found->second.for_messages->delay());
+  }
   [[nodiscard]] std::vector<std::uint16_t> bound_ports() const { return listener_.bound_ports(); }
   [[nodiscard]] TransportCounters counters() const { return context_.stats.read(); }
 
@@ -334,6 +341,9 @@ void AsioTransport::send(NodeId to, std::vector<Message> messages) {
 }
 bool AsioTransport::connected(NodeId peer) const {
   return impl_->connected(peer);
+}
+std::chrono::milliseconds AsioTransport::round_trip(NodeId peer) const {
+  return impl_->round_trip(peer);
 }
 Result<void> AsioTransport::set_peer(PeerAddress address) {
   return impl_->set_peer(std::move(address));

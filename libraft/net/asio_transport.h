@@ -67,6 +67,7 @@ class RAFT_EXPORT AsioTransport final : public PeerTransport {
   /// I/O thread if the queue was idle.
   void send(NodeId to, std::vector<Message> messages) override;
   [[nodiscard]] bool connected(NodeId peer) const override;
+  [[nodiscard]] std::chrono::milliseconds round_trip(NodeId peer) const override;
 
   /// Adds a peer, or changes its address. kInvalidArgument if the peer is this member itself, has the ID 0,
   /// or has no endpoint.

@@ -29,6 +29,9 @@ class Peer : public std::enable_shared_from_this<Peer> {
   /// Sends messages whose connection_kind() is `kind`. May be called by any thread.
   void send(ConnectionKind kind, std::vector<Message>&& messages);
   [[nodiscard]] bool connected() const { return stats_->connected; }
+  [[nodiscard]] std::chrono::microseconds delay() const {
+    return std::chrono::microseconds(static_cast<std::uint64_t>(stats_->delay_us));
+  }
 
   // The following methods may only be called on the I/O thread.
 

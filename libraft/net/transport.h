@@ -2,6 +2,7 @@
 // duplicated and reordered.
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <span>
 #include <vector>
@@ -22,6 +23,10 @@ class Transport {
 
   /// True while a connection to `peer` is established.
   [[nodiscard]] virtual bool connected(NodeId peer) const = 0;
+
+  /// How long `peer` takes at present to respond to a small message: 0 if this is not measured, and the
+  /// highest value if there is no connection.
+  [[nodiscard]] virtual std::chrono::milliseconds round_trip(NodeId /*peer*/) const { return {}; }
 };
 
 /// Receives the messages that arrived from one peer in one read, in order. Called on the transport's I/O

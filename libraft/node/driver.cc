@@ -10,6 +10,7 @@
 #include "libraft/base/queue.h"
 #include "libraft/base/thread_name.h"
 #include "libraft/core/describe.h"
+#include "libraft/core/quorum.h"
 #include "libraft/node/applier.h"
 #include "libraft/node/driver_stages.h"
 #include "libraft/node/inbox.h"
@@ -84,6 +85,7 @@ struct Driver::Impl {
   [[nodiscard]] std::chrono::nanoseconds wait_limit() const;
   void add_due_ticks(ReplicaInput& input, BootClock::time_point now);
   void add_membership_target(ReplicaInput& input);
+  [[nodiscard]] RoundTrip round_trip_to_quorum() const;
   bool dispatch(ReplicaWork work);
   void publish_status();
   void publish_membership();
@@ -253,7 +255,10 @@ void Driver::Impl::step(ReplicaInput input) {
   input.wall_time = parts.wall_time();
   if (input.synced && parts.retained) input.retained = parts.retained();
   const bool ticked = input.ticks > 0;
-  if (ticked) add_membership_target(input);
+  if (ticked) {
+    add_membership_target(input);
+    input.round_trip = round_trip_to_quorum();
+  }
   auto work = replica.step(std::move(input));
   if (!work) return fail_stop(work.error());
   publish_status();
@@ -285,6 +290,17 @@ void Driver::Impl::add_due_ticks(ReplicaInput& input, BootClock::time_point now)
 void Driver::Impl::add_membership_target(ReplicaInput& input) {
   if (auto target = parts.machine->membership_target())
     input.target = SetMembershipTarget{.target = std::move(*target), .applied = *input.applied};
+}
+
+/// Members that are not connected count with an election timeout.
+RoundTrip Driver::Impl::round_trip_to_quorum() const {
+  const std::chrono::milliseconds longest = options.core.election_ticks * options.tick;
+  const auto longest_ms = static_cast<std::uint64_t>(longest.count());
+  const std::uint64_t time_left = quorum_value(replica.membership(), [&](NodeId id) {
+    if (id == options.self) return longest_ms;
+    return static_cast<std::uint64_t>((longest - std::min(parts.transport->round_trip(id), longest)).count());
+  });
+  return {longest_ms - std::min(time_left, longest_ms)};
 }
 
 /// Passes the work of a step on to the other threads and to the transport.

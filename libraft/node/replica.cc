@@ -159,6 +159,7 @@ std::vector<Event> Replica::events_from(ReplicaInput& input) {
   if (input.paused) events.emplace_back(Paused{});
   if (input.persisted) events.emplace_back(Persisted{*input.persisted});
   if (input.ticks > 0) events.emplace_back(Applied{applied_});
+  if (input.round_trip) events.emplace_back(*input.round_trip);
   if (input.target) events.emplace_back(std::move(*input.target));
   compact_log(input, events);
   process_snapshots(input, events);

@@ -93,6 +93,15 @@ TEST_F(Handover, ALeaderWithASlowStateMachineHandsOver) {
   EXPECT_TRUE(cluster_.leads(kB) || cluster_.leads(kC));
 }
 
+TEST_F(Handover, ALeaderWithSlowLinksHandsOverOnlyIfThoseOfAnotherMemberAreFaster) {
+  for (const NodeId id : cluster_.ids()) cluster_.report_round_trip(id, 300);
+  cluster_.tick_all(3 * kElectionTicks);
+  EXPECT_TRUE(cluster_.leads(kA));
+  cluster_.report_round_trip(kC, 2);
+  cluster_.tick_all(3 * kElectionTicks);
+  EXPECT_TRUE(cluster_.leads(kC));
+}
+
 TEST_F(Handover, NobodyHandsOverIfAllAreSlow) {
   write_for(6 * kElectionTicks, {{kA, 40}, {kB, 25}, {kC, 30}});
   EXPECT_EQ(term(), Term(1));

@@ -12,6 +12,7 @@
 
 #include "libkv/member/certificates.h"
 #include "libkv/member/open_files.h"
+#include "libraft/base/escape.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/tls_context.h"
 #include "tools/common/exit_codes.h"
@@ -90,7 +91,7 @@ std::optional<StartError> check_for_etcd(const std::string& data_dir) {
   return StartError{data_dir +
                         ": contains data of etcd; create a data directory for kvd from it, and start kvd "
                         "there: kvsnap restore " +
-                        data_dir + " --bump-revision 0 --data-dir DIR",
+                        raft::shell_word(data_dir) + " --bump-revision 0 --data-dir DIR",
                     kExitConfig};
 }
 

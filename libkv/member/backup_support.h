@@ -11,7 +11,7 @@
 #include "libkv/directory/backup_notes.h"
 #include "libkv/server/server.h"
 #include "libraft/disk/disk_env.h"
-#include "libraft/node/compaction_policy.h"
+#include "libraft/node/options.h"
 
 namespace kv::member {
 

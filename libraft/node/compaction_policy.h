@@ -18,12 +18,6 @@ struct NeededEntries {
   std::uint64_t snapshot_bytes = 0;
 };
 
-/// The entries that are kept for a reader of the log, such as an archiver.
-struct RetainedEntries {
-  Index after;
-  std::uint64_t bytes_max = 0;  ///< they are given up when the log has this many payload bytes
-};
-
 /// Keeps track of the size of the log, in coarse pieces.
 class CompactionPolicy {
  public:

@@ -24,7 +24,6 @@
 #include "libraft/export.h"
 #include "libraft/log/log_store.h"
 #include "libraft/net/transport.h"
-#include "libraft/node/compaction_policy.h"
 #include "libraft/node/options.h"
 #include "libraft/node/state_machine.h"
 

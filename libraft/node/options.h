@@ -22,6 +22,12 @@ struct CompactionOptions {
   std::uint64_t keep_bytes = 32U << 20U;
 };
 
+/// The entries that are kept for a reader of the log, such as an archiver.
+struct RetainedEntries {
+  Index after;
+  std::uint64_t bytes_max = 0;  ///< they are given up when the log has this many payload bytes
+};
+
 /// How snapshots are sent.
 struct SnapshotOptions {
   /// Size of a chunk.

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdio>
-#include <thread>
 #include <utility>
 
 #include "libraft/base/checksum.h"
@@ -128,7 +127,7 @@ raft::Result<void> keep_earlier_promise(const Config& config) {
   const std::chrono::milliseconds earlier(earlier_ms);
   const auto promise = config.lease_reads ? config.election_timeout : std::chrono::milliseconds(0);
   if (promise == earlier) return {};
-  if (promise < earlier) std::this_thread::sleep_for(std::min(earlier, kPromiseMax));
+  if (promise < earlier) config.environment.sleep(std::min(earlier, kPromiseMax));
   return directory.write(directory.promise_file(), std::to_string(promise.count()) + "\n");
 }
 

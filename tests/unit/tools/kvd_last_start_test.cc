@@ -79,14 +79,15 @@ class LastStartFile : public ::testing::Test {
 TEST_F(LastStartFile, AStartWithoutLeaseReadsWaitsForThePromiseOfTheLastOne) {
   Config config;
   config.data_dir = directory_;
-  config.election_timeout = std::chrono::milliseconds(50);
+  std::chrono::milliseconds waited{0};
+  config.environment.sleep = [&](std::chrono::milliseconds time) { waited += time; };
   config.lease_reads = true;
   ASSERT_TRUE(keep_earlier_promise(config));
   config.lease_reads = false;
-  const auto began = std::chrono::steady_clock::now();
-  ASSERT_TRUE(keep_earlier_promise(config));
-  EXPECT_GE(std::chrono::steady_clock::now() - began, config.election_timeout);
-  EXPECT_EQ(config.directory().read(config.directory().promise_file()), "0\n");
+  for (int start = 0; start < 2; ++start) {
+    ASSERT_TRUE(keep_earlier_promise(config));
+    EXPECT_EQ(waited, config.election_timeout);
+  }
 }
 
 TEST_F(LastStartFile, IsReadAsItWasWritten) {

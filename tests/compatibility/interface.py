@@ -14,7 +14,7 @@ kvctl get a --count-only {}; kvctl put a 2 --if-absent {}; kvctl put a 2 --if-ve
 kvctl incr a {}; kvctl put text x; kvctl incr text; kvctl del text --prev-kv {}; kvctl put a 1 --lease 1234; kvctl put a @missing
 kvctl ls {}; kvctl du {}; kvctl log a {}; kvctl diff a --from-rev 2 {}; kvctl export; kvctl watch a --rev 2 --once {}
 kvctl lease grant 600 {}; kvctl lease list {}; kvctl lease timetolive 1234 {}; kvctl lease revoke 1234; kvctl lock l -- false
-kvctl wait key missing --timeout 2s; kvctl endpoint status {}; kvctl endpoint health {}; kvctl endpoint hashkv {}
+kvctl lock a -- true; kvctl wait key missing --timeout 2s; kvctl endpoint status {}; kvctl endpoint health {}; kvctl endpoint hashkv {}
 kvctl member list {}; kvctl member remove 1234; kvctl alarm list {}; kvctl version {}; kvctl compaction 3; kvctl get a --rev 2
 kvctl snapshot save backup; kvctl snapshot status backup {}; kvctl snapshot status missing; kvctl import missing; kvctl import log
 kvctl user add root:r; kvctl user add root:r; kvctl user grant-role root root; kvctl user get root {}; kvctl user list {}

@@ -183,7 +183,7 @@ class Machine:
                 raise TimeoutError(f"not seen within {SECONDS} s: {pattern!r}")
             new = os.read(self._terminal, 1 << 16).decode(errors="replace")
             print(re.sub("\0(\\d+\0)?", "", new), end="", flush=True)
-            self.seen += new
+            self.seen = re.sub(r"(\r[^\r\n]*)*\r\x1b\[K", "", self.seen + new)  # erased progress bars are not shown
             if re.search(r"[Pp]assword[^\n]*: $", new):
                 os.write(self._terminal, PASSWORD.encode() + b"\n")
         return found

@@ -40,8 +40,8 @@ class Machine:
         (self.root / "etc/kvd/kvd.conf").write_text(settings)
 
     def start(self, command: str) -> subprocess.Popen:
-        return subprocess.Popen([*self.enter, "bash", "-c", command], text=True, stdout=subprocess.PIPE,
-                                stderr=subprocess.STDOUT)
+        return subprocess.Popen([*self.enter, "env", "-u", "TMPDIR", "bash", "-c", command], text=True,
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
     def run(self, command: str, exits: int = 0) -> str:
         process = self.start(command)

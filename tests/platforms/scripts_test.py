@@ -55,7 +55,8 @@ class Scripts(unittest.TestCase):
                 self.assertIn(reason, said)
 
     def test_each_linter_finds_a_fault(self):
-        faults = {"a.cc": "int* p = 0;\n", "b.h": "int* q = 0;\n", "c.py": "import os\ndef f(x): return x\n", "d": "#!/bin/sh\nls $1\n"}
+        faults = {"a.cc": "int* p = 0;\n", "e.cc": "int* r = nullptr;\n",
+                  "b.h": "int* q = 0;\n", "c.py": "import os\ndef f(x): return x\n", "d": "#!/bin/sh\nls $1\n"}
         for name, text in faults.items():
             (self.work / name).write_text(text)
         done = subprocess.run([sys.executable, "-B", ROOT / "tools/devkit/lint.py", ".", *faults], cwd=self.work,

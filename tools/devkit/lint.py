@@ -12,11 +12,19 @@ import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
 UNLINTED = "tests/tidy/unlinted"
 FOLDERS = (".ci", "libraft", "libkv", "tools", "tests")
 Command = list[str]
+
+
+class Check(NamedTuple):
+    """Most of clang-tidy's time goes to the same headers. If several sources pass as one file, they need no `commands`."""
+
+    commands: list[Command]
+    shortcut: Command | None = None
 
 
 def language(path: Path) -> str:
@@ -32,7 +40,17 @@ def exempt() -> set[Path]:
     return {Path(folder, name) for folder, *names in lines for name in names}
 
 
-def clang_tidy(sources: list[str], headers: list[str], build: Path, scratch: Path) -> list[Command]:
+def groups(sources: list[str]) -> list[list[str]]:
+    """Returns the sources of each module together, and each program alone."""
+    found: dict[tuple[str, ...], list[str]] = {}
+    for source in sources:
+        parts = Path(source).parts
+        is_program = "\nint main(" in Path(source).read_text(encoding="utf-8")
+        found.setdefault(parts if is_program else parts[: 3 if parts[1:2] == ("unit",) else 2], []).append(source)
+    return list(found.values())
+
+
+def clang_tidy(sources: list[str], headers: list[str], build: Path, scratch: Path) -> list[Check]:
     """Reports nothing in other headers than these. The build has no command for a single source, hence the options here."""
     if headers:
         together = scratch / "headers.cc"
@@ -41,10 +59,19 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path, scratch: Pat
     options = ["-std=c++23", "-w", f"-I{ROOT}", f"-isystem{build}/proto", f"-isystem{ROOT}/build/deps/usr/include"]
     options += [f'-D{name}="."' for name in ("KVD_VERSION", "KVCTL_VERSION", "KVD_SOURCE_DIR")]
     only = f"--header-filter=/({'|'.join(map(re.escape, headers)) or 'none'})$"
-    return [["clang-tidy-19", "--quiet", "--config-file=.clang-tidy", only, source, "--", *options] for source in sources]
+
+    def command(source: str) -> Command:
+        return ["clang-tidy-19", "--quiet", "--config-file=.clang-tidy", only, source, "--", *options]
+
+    checks = []
+    for number, group in enumerate(groups(sources)):
+        joined = scratch / f"group{number}.cc"
+        joined.write_text("".join(Path(source).read_text(encoding="utf-8") for source in group), encoding="utf-8")
+        checks.append(Check([command(source) for source in group], command(str(joined)) if len(group) > 1 else None))
+    return checks
 
 
-def commands(files: list[Path], build: Path, scratch: Path) -> list[Command]:
+def checks_of(files: list[Path], build: Path, scratch: Path) -> list[Check]:
     sources, headers, python, shell = ([str(f) for f in files if language(f) == kind] for kind in (".cc", ".h", ".py", ".sh"))
     typed = [name for name in python if not name.startswith("tests/")]
     linters = (
@@ -52,7 +79,7 @@ def commands(files: list[Path], build: Path, scratch: Path) -> list[Command]:
         (["shellcheck", "--external-sources"], shell),
         ([sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent", "--cache-dir=/dev/null"], typed),
     )
-    return clang_tidy(sources, headers, build, scratch) + [linter + names for linter, names in linters if names]
+    return clang_tidy(sources, headers, build, scratch) + [Check([linter + names]) for linter, names in linters if names]
 
 
 def passes(command: Command) -> bool:
@@ -60,6 +87,12 @@ def passes(command: Command) -> bool:
     if done.returncode != 0:
         print(done.stdout, flush=True)
     return done.returncode == 0
+
+
+def holds(check: Check) -> bool:
+    if check.shortcut and subprocess.run(check.shortcut, capture_output=True, check=False).returncode == 0:
+        return True
+    return all([passes(command) for command in check.commands])
 
 
 def main(build: Path, *named: Path) -> int:
@@ -73,7 +106,7 @@ def main(build: Path, *named: Path) -> int:
             return 1
         files = sorted(found - exempt())
     with tempfile.TemporaryDirectory() as scratch, ThreadPoolExecutor(os.cpu_count()) as pool:
-        results = list(pool.map(passes, commands(files, build, Path(scratch))))
+        results = list(pool.map(holds, checks_of(files, build, Path(scratch))))
     print(f"{results.count(False)} of {len(results)} runs of linters have findings")
     return 0 if all(results) else 1
 

@@ -24,14 +24,14 @@ auto wait_for(Request request) {
 
 int count(kv::KvServer& server) {
   // read() is linearizable: its view has every write that any member has acknowledged.
-  const auto view = wait_for<kv::ReadView>([&](auto done) { server.read(done); });
+  const auto view = wait_for<kv::ReadView>([&](auto done) { server.read(std::move(done)); });
   if (!view) return failed("the cluster does not answer");
   const auto before = view->range({.key = "starts"});
   if (!before) return failed("the key cannot be read");
   const long starts = before->kvs.empty() ? 1 : std::strtol(before->kvs[0].value.c_str(), nullptr, 10) + 1;
 
   const kv::PutOp put{.key = "starts", .value = std::to_string(starts)};
-  const auto outcome = wait_for<kv::Outcome>([&](auto done) { server.write(put, done); });
+  const auto outcome = wait_for<kv::Outcome>([&](auto done) { server.write(put, std::move(done)); });
   if (!outcome || !outcome->result) return failed("the key cannot be written");
 
   // local_view() asks no other member. It has at least the writes that this one has acknowledged.

@@ -181,7 +181,7 @@ Outcome<std::vector<Backup>> choose_backups(const Catalog& catalog, const Wanted
       return period.last >= newest->index;
     });
   }
-  const std::vector<Backup> found =
+  std::vector<Backup> found =
       wanted.time ? backups_for_time(catalog, wanted) : backups_for_revision(catalog, wanted);
   if (found.empty()) {
     return refuse(kExitLimit, "the state at " + format_timestamp(*wanted.time) +

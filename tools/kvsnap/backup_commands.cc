@@ -58,7 +58,7 @@ Outcome<void> prune_directory(const std::string& directory, std::int64_t keep_da
   TRY_ASSIGN(Backups backups, Backups::open(directory));
   if (backups.is_remote())
     return refuse_usage("kvsnap upload --keep-days deletes the expired files of a remote");
-  const Outcome<void> intact = backups.leave_out_damaged();
+  Outcome<void> intact = backups.leave_out_damaged();
   for (const std::string& path : expired_files(backups.catalog(), expiry_cutoff(keep_days))) {
     if (::unlink(path.c_str()) != 0 && errno != ENOENT)
       return refuse(kExitIo, path + ": " + std::strerror(errno));

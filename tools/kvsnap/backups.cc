@@ -115,7 +115,7 @@ Outcome<std::string> Backups::prepare(Target& target, std::optional<std::uint64_
 
 Outcome<std::string> Backups::fetch(const Backup& backup, const std::string& identity,
                                     const std::string& work) const {
-  const std::string file = remote_ ? work + "/" + backup_name(backup.time) : backup.path;
+  std::string file = remote_ ? work + "/" + backup_name(backup.time) : backup.path;
   if (remote_) {
     if (auto created = raft::create_directories_durably(work); !created)
       return refuse(failure_of(created.error()));

@@ -6,6 +6,7 @@ writes again when there is. If other programs have used up the disk, the server 
 """
 
 import contextlib
+import os
 import subprocess
 import sys
 import time

@@ -34,6 +34,19 @@ TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d"
 OBSERVATIONS = ("kvctl doctor", "journalctl")
 # The log is compacted early, so that a member needs a snapshot after few writes.
 SETTINGS = "snapshot-count = 500\nsnapshot-catchup-entries = 50\n"
+# The data directory of a is a volume, and that of b has the default layout. That of c is a volume, with its log on another one.
+VOLUME = "mkdir -p /srv/{0} {1} && mount --bind /srv/{0} {1} && mkdir -m 700 {1}/lost+found && chown kvd: {1}"
+LAYOUTS = {
+    "a": VOLUME.format("data", "/var/lib/kvd"),
+    "b": "true",
+    "c": VOLUME.format("data", "/var/lib/kvd") + " && " + VOLUME.format("log", "/mnt/log")
+         + " && echo wal-dir = /mnt/log >>/etc/kvd/kvd.conf && mkdir /etc/systemd/system/kvd.service.d"
+         + " && printf '[Service]\\nReadWritePaths=/mnt/log\\n' >/etc/systemd/system/kvd.service.d/log.conf && systemctl daemon-reload",
+}
+EMPTY = "rm -rf /var/lib/kvd/*"
+# What the page says about emptying a data directory in these layouts.
+EMPTIED = {"a": "mkdir -m 700 /var/lib/kvd/lost+found", "b": "true",
+           "c": "rm -rf /mnt/log/* && mkdir -m 700 /mnt/log/lost+found /var/lib/kvd/lost+found"}
 
 
 @dataclass
@@ -84,6 +97,7 @@ class Disasters(unittest.TestCase):
         for name, machine in cls.machines.items():
             cls.copy(f"certs/{name}/*", f"10.0.0.{'abc'.index(name) + 1}")
             machine.run(f"printf '{SETTINGS}' >>/etc/kvd/kvd.conf; chown kvd: /etc/kvd/*")
+            machine.run(LAYOUTS[name])
         for start in [machine.start("systemctl start kvd") for machine in cls.machines.values()]:
             start.communicate(timeout=SECONDS)
 
@@ -100,6 +114,7 @@ class Disasters(unittest.TestCase):
             for one in files[1].split():
                 self.copy(one, files[2])
             return ""
+        command = command.replace(EMPTY, f"{EMPTY} && {EMPTIED[machine]}")
         process = self.machines[machine].start(f"cd /root && {self.client} && {command}")
         output = process.communicate(timeout=SECONDS)[0]
         if exits is not None:

@@ -18,8 +18,9 @@ make_system() {
   mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Identifier: Packages' "Label: $label" | sed -n 1p)
   rm -rf "$SYSTEM"
   mkdir -p "$SYSTEM"
-  mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io --include=sudo,passwd,mount --components="$components" "$SUITE" "$SYSTEM" \
-    ${mirror:+"$mirror"} </dev/null
+  # Every installed system has procps. As a dependency of cmake, its boot script would count as a new service.
+  mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io --include=sudo,passwd,mount,procps --components="$components" \
+    "$SUITE" "$SYSTEM" ${mirror:+"$mirror"} </dev/null
   chroot "$SYSTEM" useradd --uid 1234 --create-home --shell /bin/bash user
   echo 'user ALL=(ALL) NOPASSWD: ALL' >"$SYSTEM/etc/sudoers.d/user"
   printf '%s\n' "127.0.0.1 localhost $HOSTNAME" >"$SYSTEM/etc/hosts"

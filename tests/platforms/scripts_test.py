@@ -54,6 +54,15 @@ class Scripts(unittest.TestCase):
                 self.assertEqual(code, expected)
                 self.assertIn(reason, said)
 
+    def test_without_kubernetes_the_skip_says_what_to_install(self):
+        copy = self.work / "tests" / "support" / "needs.sh"  # in a tree without build/deps
+        copy.parent.mkdir(parents=True)
+        shutil.copy(ROOT / "tests/support/needs.sh", copy)
+        for environment, expected in (({}, 77), ({"CI": "true"}, 1)):
+            code, said = self.run_script(copy, "kubernetes", "ls", **environment)
+            self.assertEqual(code, expected)
+            self.assertRegex(said, "needs kube-apiserver: install micromamba.*KVD_KUBERNETES")
+
     def test_each_linter_finds_a_fault(self):
         faults = {"a.cc": "int* p = 0;\n", "e.cc": "int* r = nullptr;\n",
                   "b.h": "int* q = 0;\n", "c.py": "import os\ndef f(x): return x\n", "d": "#!/bin/sh\nls $1\n"}

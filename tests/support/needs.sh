@@ -5,6 +5,7 @@
 #   root      root, if necessary through sudo
 #   mounts    mount and network namespaces; a user namespace can take the place of root
 #   machines  root, dpkg, and the namespaces and file systems of containers
+#   kubernetes  root, namespaces, and the programs of Kubernetes: in the directory KVD_KUBERNETES, in build/deps, or on the PATH
 set -euo pipefail
 
 readonly WHAT=$1
@@ -24,6 +25,15 @@ if [[ $WHAT == dpkg || $WHAT == machines ]]; then
   [[ $WHAT == machines ]] || exec "$@"
 fi
 
+if [[ $WHAT == kubernetes ]]; then
+  deps=$(cd "$(dirname "$0")/../.." && pwd)/build/deps
+  export KVD_PROGRAMS_PATH=${KVD_KUBERNETES:+$KVD_KUBERNETES:}$deps/kubernetes/bin:$deps/chart_tools/bin:$PATH
+  for program in kube-apiserver kube-controller-manager kube-scheduler kubeadm kubectl; do
+    PATH=$KVD_PROGRAMS_PATH command -v $program >/dev/null ||
+      skip "needs $program: install micromamba, with which tools/dev fetches it, or name its directory in KVD_KUBERNETES"
+  done
+fi
+
 as_root=()
 if [[ $(id -u) -eq 0 ]]; then
   :
@@ -40,6 +50,10 @@ fi
 case $WHAT in
   root) probe=(true) ;;
   mounts) probe=(unshare --mount --net mount -t tmpfs probe /mnt) ;;
+  kubernetes)
+    probe=(unshare --mount --net --uts --pid --fork --mount-proc env "PATH=$PATH:/usr/sbin:/sbin"
+      sh -ec 'mount -t tmpfs probe /mnt; ip link add lan type bridge; ip link add type veth')
+    ;;
   machines)
     probe=(unshare --mount --net --uts --ipc --cgroup --pid --fork --mount-proc sh -ec 'mount -t tmpfs probe /mnt; cd /mnt
       mkdir a b c d; mount -t overlay -o metacopy=on,lowerdir=a,upperdir=b,workdir=c overlay d; mount -t cgroup2 cgroup2 d')

@@ -179,6 +179,7 @@ test_all() {
   use_memory
   mkdir -p "$LOGS"
   start_build "$1"
+  [[ " $* " != *" release "* ]] || fetch_kubernetes
   while [[ $# -gt 0 ]]; do
     step "$1 build" end_build "$1"
     [[ $# -eq 1 ]] || start_build "$2"

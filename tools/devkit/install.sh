@@ -20,9 +20,11 @@ boost_version() {
 
 # needs_of GROUP...: prints `package sign [unpack]` for all that the groups need.
 needs_of() {
-  local boost=$OLDEST_BOOST
+  local boost=$OLDEST_BOOST tidy=19
   ! has_apt || boost=$(boost_version)
-  awk -v groups=" $* " -v boost="$boost" 'index(groups, " " $1 " ") { sub(/BOOST/, boost); print $2, $3, $4 }' \
+  [[ -z $(command -v clang-tidy-22 || apt-cache pkgnames clang-tidy-22 2>/dev/null) ]] || tidy=22
+  awk -v groups=" $* " -v boost="$boost" -v tidy="$tidy" \
+    'index(groups, " " $1 " ") { sub(/BOOST/, boost); gsub(/TIDY/, tidy); print $2, $3, $4 }' \
     "$ROOT/tools/devkit/packages" | sort -u
 }
 

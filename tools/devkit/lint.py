@@ -7,6 +7,7 @@ BUILD is a build directory in which the headers of the API have been generated.
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -17,6 +18,8 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parents[2]
 UNLINTED = "tests/tidy/unlinted"
 FOLDERS = (".ci", "libraft", "libkv", "tools", "tests")
+# Version 22 does not examine system headers, and takes a fifth of the time.
+CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy-19"
 Command = list[str]
 
 
@@ -61,7 +64,7 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path, scratch: Pat
     only = f"--header-filter=/({'|'.join(map(re.escape, headers)) or 'none'})$"
 
     def command(source: str) -> Command:
-        return ["clang-tidy-19", "--quiet", "--config-file=.clang-tidy", only, source, "--", *options]
+        return [CLANG_TIDY, "--quiet", "--config-file=.clang-tidy", only, source, "--", *options]
 
     checks = []
     for number, group in enumerate(groups(sources)):

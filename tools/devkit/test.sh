@@ -116,24 +116,32 @@ preset() {
   if [[ $1 == upgrade ]]; then echo release; else echo "$1"; fi
 }
 
-# start_build PART: configures and compiles a part in the background. The next part is compiled while the tests of the current one
-# run, as these often wait.
-BUILD=
-start_build() {
-  # shellcheck disable=SC2046  # a list of words
-  (configure "$(preset "$1")" && exec nice -n 19 ninja -C "$ROOT/build/$(preset "$1")" $(targets "$1")) >"$LOGS/$1-compiler.log" 2>&1 &
-  BUILD=$!
-  trap 'kill "$BUILD" 2>/dev/null || true' EXIT
+# start_builds PART...: configures and compiles the parts in the background, one after the other. They get the time that tests leave
+# while they wait.
+declare -A BUILDS=()
+start_builds() {
+  local part previous=
+  for part; do
+    (
+      [[ -z $previous ]] || tail --pid="$previous" --sleep-interval=0.2 -f /dev/null
+      # shellcheck disable=SC2046  # a list of words
+      configure "$(preset "$part")" && exec nice -n 19 ninja -C "$ROOT/build/$(preset "$part")" $(targets "$part")
+    ) >"$LOGS/$part-compiler.log" 2>&1 &
+    BUILDS[$part]=$! previous=$!
+  done
+  trap 'kill "${BUILDS[@]}" 2>/dev/null || true' EXIT
 }
 # end_build PART: waits until this has ended. If it has failed, prints its messages.
 end_build() {
-  wait "$BUILD" || { cat "$LOGS/$1-compiler.log" && return 1; }
-  trap - EXIT
+  local build=${BUILDS[$1]}
+  unset "BUILDS[$1]"
+  wait "$build" || { cat "$LOGS/$1-compiler.log" && return 1; }
 }
 
-# tests_at_once: prints how many tests run in parallel. Most of them wait a lot, for timeouts and for each other.
+# tests_at_once [PART]: prints how many tests run in parallel. Most of them wait a lot, for timeouts and for each other. With a
+# sanitizer, even an idle server needs much processor time, so more tests at once would take longer in all.
 tests_at_once() {
-  echo $((2 * $(nproc) + 2))
+  if [[ ${1:-} == ?san ]]; then echo $(($(nproc) + 2)); else echo $((2 * $(nproc) + 2)); fi
 }
 
 # use_memory: tests flush data to disk all the time. As they simulate crashes of processes, and not of the machine, the data can
@@ -172,19 +180,19 @@ test_all() {
     [[ $part =~ ^(asan|tsan|release|upgrade)$ ]] ||
       usage_error "test: unknown part '$part'; it may be asan, tsan, release or upgrade"
   done
-  install_packages build package image test clients lint
-  install_npm
-  install_ruff
+  install_packages build test
   keep_sudo
   use_memory
   mkdir -p "$LOGS"
-  start_build "$1"
+  start_builds "$@"
+  install_packages package image clients lint
+  install_npm
+  install_ruff
   [[ " $* " != *" release "* ]] || fetch_kubernetes
   while [[ $# -gt 0 ]]; do
     step "$1 build" end_build "$1"
-    [[ $# -eq 1 ]] || start_build "$2"
     # shellcheck disable=SC2046  # a list of words
-    step "$1 tests" check "$(preset "$1")" -j "$(tests_at_once)" $(selection "$1")
+    step "$1 tests" check "$(preset "$1")" -j "$(tests_at_once "$1")" $(selection "$1")
     skipped+=$(skipped_tests "$(preset "$1")")
     shift
   done

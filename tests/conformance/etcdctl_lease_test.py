@@ -48,6 +48,8 @@ class LeaseEtcdctl(Etcdctl):
 
 def script(transcript, server, cluster) -> None:
     with_etcdctl(LeaseEtcdctl(transcript, server, cluster))
+    for left in range(45, 61):  # as for etcdctl
+        transcript.add_replacement(f"TTL: {left} grantedTTL: 60", "TTL: NEARLY grantedTTL: 60")
     client = Client(transcript, server)
     with_python(client)
     client.etcd.close()

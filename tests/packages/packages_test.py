@@ -137,7 +137,8 @@ class Packages(unittest.TestCase):
         self.assertFalse(exists("/etc/systemd/system/multi-user.target.wants/kvd.service"))
         self.assertTrue(exists("/var/lib/kvd/wal"))
         left = run("find / -xdev -name '*kvd*' -o -name '*kvctl*' -o -name '*kvwal*' -o -name '*kvsnap*' | grep -vE '^/(root|proc|sys)/'")
-        self.assertEqual(sorted(left.split()), ["/etc/kvd", "/var/lib/kvd", "/var/lib/kvd-backup", "/var/lib/kvd-second"])
+        left = [path for path in left.splitlines() if not Path(__file__).resolve().is_relative_to(path)]  # the sources are mounted
+        self.assertEqual(sorted(left), ["/etc/kvd", "/var/lib/kvd", "/var/lib/kvd-backup", "/var/lib/kvd-second"])
         self.assertEqual(run("ls /etc/kvd"), "second.conf\n")
 
     def test_9_without_data_nothing_is_left(self):

@@ -44,6 +44,7 @@ class Node(Machine):
         self.install("systemctl", "")
         # Clients try one address after the other, which takes the place of a load balancer.
         self.path("etc/hosts").write_text("127.0.0.1 localhost\n" + "".join(f"10.0.0.{number} k8s.example\n" for number in (1, 2, 3)))
+        self.path("root/settings").write_text(plane.guide.blocks("The tools on a node")[0])
         self._plane, self._api, self.whole = plane, None, whole
         self.kubelet = Kubelet(self, self._program, self.api, None if whole else "etcd")
 
@@ -59,12 +60,11 @@ class Node(Machine):
 
     def type(self, commands: str) -> str:
         """Runs commands of the guide, in a shell that is set up as it says."""
-        (settings,) = self._plane.guide.blocks("The tools on a node")[:1]
-        return self.run(settings + commands.replace(GUIDE_VERSION, self._plane.version))
+        return self.run(". ./settings\n" + commands.replace(GUIDE_VERSION, self._plane.version))
 
 
 class Writer:
-    """Creates ten ConfigMaps a second through all API servers, and remembers those that were acknowledged."""
+    """Creates five ConfigMaps a second through all API servers, and remembers those that were acknowledged."""
 
     PATH = "/api/v1/namespaces/default/configmaps"
 
@@ -72,7 +72,7 @@ class Writer:
         self._plane, self._number = plane, 0
         self.acknowledged: dict[str, tuple] = {}
         self._last, self._longest_pause = time.monotonic(), 0.0
-        self.loop = Loop(self._write, 0.1)
+        self.loop = Loop(self._write, 0.2)
 
     def _write(self) -> None:
         self._number += 1

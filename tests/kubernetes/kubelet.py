@@ -140,7 +140,10 @@ class Kubelet:
         room = {"cpu": "64", "memory": "256Gi", "pods": "110"}
         status = {"capacity": room, "allocatable": room, "addresses": [{"type": "InternalIP", "address": self.machine.address}],
                   "conditions": [{"type": "Ready", "status": "True"}], "nodeInfo": {"kubeletVersion": "v1.34.0"}}
-        if not api.find(f"/api/v1/nodes/{name}"):
+        node = api.find(f"/api/v1/nodes/{name}")
+        if node and any(condition["status"] != "True" for condition in node["status"]["conditions"]):
+            api.call("PATCH", f"/api/v1/nodes/{name}/status", {"status": status})
+        if not node:
             labels = {"kubernetes.io/hostname": name, "kubernetes.io/os": "linux"}
             api.call("POST", "/api/v1/nodes", {"metadata": {"name": name, "labels": labels}, "status": status})
         leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"

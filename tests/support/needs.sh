@@ -27,7 +27,7 @@ fi
 
 if [[ $WHAT == kubernetes ]]; then
   deps=$(cd "$(dirname "$0")/../.." && pwd)/build/deps
-  export KVD_PROGRAMS_PATH=${KVD_KUBERNETES:+$KVD_KUBERNETES:}$deps/kubernetes/bin:$deps/chart_tools/bin:$PATH
+  export KVD_PROGRAMS_PATH=${KVD_KUBERNETES:+$KVD_KUBERNETES:}$deps/kubernetes/bin:$deps/chart_tools/bin:$deps/etcd/bin:$PATH:$deps/usr/bin
   for program in kube-apiserver kube-controller-manager kube-scheduler kubeadm kubectl; do
     PATH=$KVD_PROGRAMS_PATH command -v $program >/dev/null ||
       skip "needs $program: install micromamba, with which tools/dev fetches it, or name its directory in KVD_KUBERNETES"

@@ -95,7 +95,7 @@ targets() {
     tsan-*) echo kvd kvctl threaded_tests ;;
     release-no) echo "$TOOLS" release_tests ;;
     release-yes) echo all ;;
-    upgrade-*) echo "$TOOLS" ;;
+    upgrade-* | kubernetes-*) echo "$TOOLS" ;;
   esac
 }
 
@@ -106,14 +106,14 @@ selection() {
     asan-yes) echo -L 'unit|conformance|clients|tools|differential' ;;
     tsan-*) echo -L 'threads|chaos' ;;
     release-no) echo -L 'sim|crash|documents|packages|tidy|tools|differential|release' ;;
-    release-yes) ;;
-    upgrade-*) echo -L upgrade ;;
+    release-yes) echo -LE kubernetes ;;
+    upgrade-* | kubernetes-*) echo -L "$1" ;;
   esac
 }
 
 # preset PART: prints the build in which the tests of the part run.
 preset() {
-  if [[ $1 == upgrade ]]; then echo release; else echo "$1"; fi
+  if [[ $1 == upgrade || $1 == kubernetes ]]; then echo release; else echo "$1"; fi
 }
 
 # start_builds PART...: configures and compiles the parts in the background, one after the other. They get the time that tests leave
@@ -167,7 +167,7 @@ skipped_tests() {
     "$ROOT/build/$1/Testing/Temporary/LastTest.log"
 }
 
-# test_all [--all] [asan|tsan|release|upgrade ...]: runs the given parts, or the first three. With --all, release includes the
+# test_all [--all] [asan|tsan|release|upgrade|kubernetes ...]: runs the given parts, or the first three. With --all, release includes the
 # tests of upgrade.
 test_all() {
   local began=$SECONDS part skipped=
@@ -177,8 +177,8 @@ test_all() {
   fi
   [[ $# -gt 0 ]] || set -- asan tsan release
   for part in "$@"; do
-    [[ $part =~ ^(asan|tsan|release|upgrade)$ ]] ||
-      usage_error "test: unknown part '$part'; it may be asan, tsan, release or upgrade"
+    [[ $part =~ ^(asan|tsan|release|upgrade|kubernetes)$ ]] ||
+      usage_error "test: unknown part '$part'; it may be asan, tsan, release, upgrade or kubernetes"
   done
   install_packages build test
   keep_sudo
@@ -188,7 +188,9 @@ test_all() {
   install_packages package image clients lint
   install_npm
   install_ruff
-  [[ " $* " != *" release "* ]] || fetch_kubernetes
+  [[ ! $* =~ release|kubernetes ]] || fetch_kubernetes
+  [[ $* != *kubernetes* ]] || fetch_chart_tools
+  [[ $* != *kubernetes* ]] || build_etcd >/dev/null
   while [[ $# -gt 0 ]]; do
     step "$1 build" end_build "$1"
     # shellcheck disable=SC2046  # a list of words

@@ -1,0 +1,86 @@
+# Alert rules for Prometheus. They expect one job for each cluster, whose name contains kvd or etcd, with the members as its instances.
+# MONITORING in kvd(8) explains the metrics, and kvd-recovery(7) the remedies.
+groups:
+  - name: kvd
+    rules:
+      - alert: KvdMemberDown
+        expr: up{job=~".*(kvd|etcd).*"} == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not respond. Run kvctl doctor."
+      - alert: KvdMajorityDown
+        expr: avg without (instance, pod) (up{job=~".*(kvd|etcd).*"}) <= 0.5
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No majority of {{ $labels.job }} responds. Start the members, or see kvd-recovery(7)."
+      - alert: KvdNoLeader
+        expr: etcd_server_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no leader, so its clients cannot write. Run kvctl doctor."
+      - alert: KvdFrequentElections
+        expr: increase(etcd_server_leader_changes_seen_total[15m]) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has seen more than 5 new leaders in 15 minutes. Check the disks and the network."
+      - alert: KvdStateDiverged
+        expr: kvd_state_diverged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The data of {{ $labels.instance }} differs from that of the majority. See DIVERGED MEMBERS in kvd(8)."
+      - alert: KvdAcknowledgedEntriesLost
+        expr: increase(kvd_peer_lost_entries_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of a member has lost acknowledged writes. The log of {{ $labels.instance }} names it (peer-lost-entries)."
+      - alert: KvdAlarm
+        expr: kvd_condition_seconds{condition="alarm"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reports an alarm, so writes are refused. Run kvctl doctor."
+      - alert: KvdSlowOrBrokenPart
+        expr: kvd_condition_seconds{condition!="alarm"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has the condition {{ $labels.condition }}. See SLOW AND BROKEN PARTS in kvd(8)."
+      - alert: KvdSlowDisk
+        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 1 in 100 flushes of the log on {{ $labels.instance }} take over 250 ms."
+      - alert: KvdQuotaNearlyReached
+        expr: etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses over 80% of --quota-backend-bytes. Compact, delete keys, or raise the quota."
+      - alert: KvdDiskNearlyFull
+        expr: kvd_disk_free_bytes < kvd_disk_low_bytes
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is nearly full. See DISK FULL in kvd-recovery(7)."
+      - alert: KvdConnectionsNearlyExhausted
+        expr: kvd_client_connections / kvd_client_connections_max > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has over 80% of the client connections that it accepts."
+      - alert: KvdCertificateExpiresSoon
+        expr: kvd_certificate_renewal_timestamp_seconds < time()
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Renew {{ $labels.file }} on {{ $labels.instance }}."
+      - alert: KvdArchiveBehind
+        expr: time() - kvd_backup_complete_timestamp_seconds > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.place }} of {{ $labels.instance }} lacks more than 5 minutes of writes. Run kvsnap status."

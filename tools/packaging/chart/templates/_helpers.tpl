@@ -1,0 +1,57 @@
+{{/* The name of all objects. As a part of another chart, whose objects have the name of the release, it ends with -kvd. */}}
+{{- define "kvd.name" -}}
+{{ .Release.Name }}{{ if not .Chart.IsRoot }}-{{ .Chart.Name }}{{ end }}
+{{- end }}
+
+{{- define "kvd.labels" -}}
+app.kubernetes.io/name: kvd
+app.kubernetes.io/instance: {{ include "kvd.name" . | quote }}
+{{- end }}
+
+{{- define "kvd.memberLabels" -}}
+{{ include "kvd.labels" . }}
+app.kubernetes.io/component: member
+{{- end }}
+
+{{- define "kvd.scheme" -}}
+{{ if .Values.tlsSecret }}https{{ else }}http{{ end }}
+{{- end }}
+
+{{/* The domain of the members' host names. */}}
+{{- define "kvd.domain" -}}
+{{ include "kvd.name" . }}-members.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{- define "kvd.initialCluster" -}}
+{{- range $number := until (int .Values.replicas) }}
+{{- $member := printf "%s-%d" (include "kvd.name" $) $number }}
+{{- if $number }},{{ end }}{{ $member }}={{ include "kvd.scheme" $ }}://{{ $member }}.{{ include "kvd.domain" $ }}:2380
+{{- end }}
+{{- end }}
+
+{{/* What the pods of members and of backups have in common. They meet the Pod Security Standard "restricted". */}}
+{{- define "kvd.pod" -}}
+automountServiceAccountToken: false
+# The links of a service named kvd or etcd would be variables that look like options.
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 65534
+  runAsGroup: 65534
+  fsGroup: 65534
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+{{- end }}
+
+{{- define "kvd.container" -}}
+image: {{ required "image is missing: push the image of `tools/dev image` to a registry, and add --set image=NAME:TAG" .Values.image | quote }}
+resources: {{ toJson .Values.resources }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}

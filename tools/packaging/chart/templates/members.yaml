@@ -1,0 +1,121 @@
+{{- $scheme := include "kvd.scheme" . }}
+{{- $url := printf "%s://$(POD).%s" $scheme (include "kvd.domain" .) -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "kvd.name" . }}
+  labels: {{- include "kvd.labels" . | nindent 4 }}
+  annotations:
+    kvd/members: {{ .Values.replicas | quote }}
+    kvd/scheme: {{ $scheme }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ include "kvd.name" . }}-members
+  # No member is ready without a majority of the others.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- include "kvd.memberLabels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "kvd.memberLabels" . | nindent 8 }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      {{- include "kvd.pod" . | nindent 6 }}
+      {{- if .Values.affinity }}
+      affinity: {{ toJson .Values.affinity }}
+      {{- else }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "kvd.memberLabels" . | nindent 20 }}
+      {{- end }}
+      {{- with .Values.backup.restore }}
+      initContainers:
+        - name: restore
+          {{- include "kvd.container" $ | nindent 10 }}
+          command:
+            - kvsnap
+            - restore
+            - {{ ternary "/backup" (printf "/backup/%s" .) (eq . "latest") | quote }}
+            - --data-dir=/data/kvd
+            - --name=$(POD)
+            - --initial-cluster={{ include "kvd.initialCluster" $ }}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: backup, mountPath: /backup, readOnly: true}
+      {{- end }}
+      containers:
+        - name: kvd
+          {{- include "kvd.container" . | nindent 10 }}
+          command:
+            - kvd
+            - --name=$(POD)
+            - --data-dir=/data/kvd
+            - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
+            - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
+            - --listen-metrics-urls=http://0.0.0.0:2381
+            - --advertise-client-urls={{ $url }}:2379
+            - --initial-advertise-peer-urls={{ $url }}:2380
+            - --initial-cluster={{ include "kvd.initialCluster" . }}
+            {{- if .Values.tlsSecret }}
+            {{- range list "" "peer-" }}
+            - --{{ . }}cert-file=/tls/tls.crt
+            - --{{ . }}key-file=/tls/tls.key
+            - --{{ . }}trusted-ca-file=/tls/ca.crt
+            {{- end }}
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            # For `kubectl exec POD -- kvctl`.
+            - {name: KVCTL_ENDPOINTS, value: "{{ $url }}:2379"}
+            {{- if .Values.tlsSecret }}
+            - {name: KVCTL_CACERT, value: /tls/ca.crt}
+            - {name: KVCTL_CERT, value: /tls/tls.crt}
+            - {name: KVCTL_KEY, value: /tls/tls.key}
+            {{- end }}
+          ports:
+            - {name: client, containerPort: 2379}
+            - {name: peer, containerPort: 2380}
+            - {name: metrics, containerPort: 2381}
+          # /livez also succeeds while a member waits for the others or opens its data, so there is no startup probe.
+          livenessProbe:
+            httpGet: {path: /livez, port: metrics}
+            timeoutSeconds: 10
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 2
+            timeoutSeconds: 5
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            {{- if .Values.tlsSecret }}
+            - {name: tls, mountPath: /tls, readOnly: true}
+            {{- end }}
+      {{- if or .Values.tlsSecret .Values.backup.restore }}
+      volumes:
+        {{- with .Values.tlsSecret }}
+        - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 288}}  # 0440
+        {{- end }}
+        {{- if .Values.backup.restore }}
+        - {name: backup, persistentVolumeClaim: {claimName: {{ quote .Values.backup.claim }}}}
+        {{- end }}
+      {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ quote .Values.storage.size }}}

@@ -1,0 +1,40 @@
+# man/guides/helm-chart.md explains how to use these values.
+
+# Required: where you have pushed the image of `tools/dev image`, with its tag.
+image: ""
+imagePullSecrets: []
+
+# The number of members.
+replicas: 3
+# To change it, add or remove the member first, and then confirm that here with the old number.
+resizeFrom: 0
+
+# The volume of each member. Kubernetes does not allow changing these later.
+storage:
+  size: 8Gi
+  className: ""
+
+# A secret with ca.crt, tls.crt and tls.key. If it is set, all connections use TLS, and clients need a certificate. It cannot be
+# turned on or off later.
+tlsSecret: ""
+
+# More options of kvd, for example --member-list-without-login for Patroni.
+extraArgs: []
+
+backup:
+  # An existing PersistentVolumeClaim for the backups. Without it, there are none.
+  claim: ""
+  schedule: "0 2 * * *"
+  keepDays: 14
+  # Only when installing, with replicas 1: start from this file on the claim, or from the newest backup with "latest".
+  restore: ""
+
+resources:
+  requests:
+    cpu: 100m
+    memory: 512Mi
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+# By default, members prefer different nodes.
+affinity: {}

@@ -12,9 +12,12 @@ kvd_python_test(chaos_users SCRIPT users_test.py LABELS chaos ENVIRONMENT KVD_CH
 function(kvd_upgrade_test commit)
   string(SUBSTRING ${commit} 0 7 short)
   set(directory ${CMAKE_SOURCE_DIR}/build/baseline-${short})
+  # A test of its own, so that other tests run while it compiles.
+  kvd_command_test(baseline_${short} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/baseline.sh ${commit} ${directory})
+  set_tests_properties(baseline_${short} PROPERTIES TIMEOUT 3000 LABELS "${ARGN}" FIXTURES_SETUP baseline_${short} COST 950)
   kvd_command_test(upgrade_${short} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/baseline.sh ${commit} ${directory}
     ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_test.py --from ${directory}/kvd)
-  set_tests_properties(upgrade_${short} PROPERTIES TIMEOUT 3000 LABELS "${ARGN}"
+  set_tests_properties(upgrade_${short} PROPERTIES TIMEOUT 3000 LABELS "${ARGN}" FIXTURES_REQUIRED baseline_${short}
     ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE}" RUN_SERIAL ON)
 endfunction()
 kvd_upgrade_test(290e7366dc42f5d9989f43126c55bb21b50c33f2 upgrade)

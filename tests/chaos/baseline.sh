@@ -32,7 +32,7 @@ common_headers >"$WORK/headers.h"
 hidden=()
 ! grep -q VISIBILITY_PRESET "$WORK/source/CMakeLists.txt" || hidden=(-fvisibility=hidden -fvisibility-inlines-hidden)
 clang++-19 -std=c++23 -fPIC -w -isystem "$SOURCE/build/deps/usr/include" "${hidden[@]}" \
-  -Xclang -fno-pch-timestamp -x c++-header "$WORK/headers.h" -o "$WORK/headers.pch"
+  -Xclang -fno-pch-timestamp -fpch-instantiate-templates -x c++-header "$WORK/headers.h" -o "$WORK/headers.pch"
 # raft_core and the programs are compiled with other options, so they cannot use the precompiled headers.
 cat >"$WORK/options.cmake" <<'END'
 set(library $<STREQUAL:$<TARGET_PROPERTY:TYPE>,STATIC_LIBRARY>)

@@ -16,8 +16,9 @@ fetch_from_conda() {
   for file in ~/.condarc ~/.mambarc ~/.netrc; do
     [[ ! -e $file ]] || ln -sf "$file" "$cache"
   done
-  if env HOME="$cache" XDG_CACHE_HOME="$cache/cache" MAMBA_ROOT_PREFIX="$cache/root" CONDA_PKGS_DIRS="$cache/pkgs" \
-    timeout 900 "$conda" create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "$@" >/dev/null; then
+  local create=(env HOME="$cache" XDG_CACHE_HOME="$cache/cache" MAMBA_ROOT_PREFIX="$cache/root" CONDA_PKGS_DIRS="$cache/pkgs"
+    timeout 600 "$conda" create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "$@")
+  if "${create[@]}" >/dev/null || { rm -rf "$prefix" && "${create[@]}" >/dev/null; }; then
     echo "$*" >"$prefix/fetched"
   else
     say "${conda##*/} could not fetch them"

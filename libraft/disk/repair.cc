@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 
+#include "libraft/base/bytes.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/log_tail.h"
@@ -98,15 +99,35 @@ Result<std::vector<NumberedFile>> needed_logs(leveldb::Env& env, const std::stri
 struct LogFile {
   std::string path;
   LogTail tail;
+  std::uint64_t first_sequence = 0;  ///< of its changes, if it has records
+  std::uint64_t next_sequence = 0;
 };
 
 Result<std::vector<LogFile>> read_logs(leveldb::Env& env, const std::vector<NumberedFile>& files) {
   std::vector<LogFile> logs;
   for (const NumberedFile& file : files) {
     ASSIGN_OR_RETURN(const std::string bytes, read_file(env, file.path));
-    logs.push_back({file.path, read_log_tail(bytes, RecordEnd::kNeverZero)});
+    LogFile& log = logs.emplace_back(LogFile{.path = file.path, .tail = {}});
+    log.tail =
+        read_log_tail(bytes, RecordEnd::kNeverZero, [&log](std::string_view record, std::uint64_t begin) {
+          if (begin == 0) log.first_sequence = ByteReader(record).u64();
+          log.next_sequence = next_sequence_of(record);
+        });
   }
   return logs;
+}
+
+/// Treats a log file as damaged from its beginning if the changes before it are missing. LevelDB would apply
+/// it nevertheless. This happens if an older copy of the database was put back over its newer files.
+void mark_gap(std::vector<LogFile>& logs, const Manifest& manifest) {
+  std::uint64_t next = manifest.last_sequence + 1;
+  for (LogFile& log : logs) {
+    if (log.first_sequence > next) {
+      log.tail = {.used_bytes = log.tail.used_bytes, .damaged_at = 0};
+      return;
+    }
+    if (log.tail.records > 0) next = log.next_sequence;
+  }
 }
 
 /// Returns an error for any damage except an incomplete last record. Every log file may contain acknowledged
@@ -194,7 +215,8 @@ Result<std::vector<TruncatedFile>> repair_logs(leveldb::Env& env, const std::str
   }
   ASSIGN_OR_RETURN(const InspectedManifest manifest, inspect_manifest(env, directory));
   ASSIGN_OR_RETURN(const auto files, needed_logs(env, directory, manifest.content));
-  ASSIGN_OR_RETURN(const auto logs, read_logs(env, files));
+  ASSIGN_OR_RETURN(auto logs, read_logs(env, files));
+  if (mode == LogRecoveryMode::kPointInTime) mark_gap(logs, manifest.content);
   if (mode == LogRecoveryMode::kTolerateTornTail) RETURN_IF_ERROR(reject_damage(logs));
   if (manifest.content.newest_log != 0) RETURN_IF_ERROR(reject_lost_end(env, files, manifest.content));
   std::vector<TruncatedFile> truncated_files = files_to_truncate(logs);

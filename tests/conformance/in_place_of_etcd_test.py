@@ -86,6 +86,26 @@ class InPlaceOfEtcd(unittest.TestCase):
             serve(server)
             self.assertEqual(kvctl("get", "k"), "k\nv\n")
 
+    def test_a_copy_that_is_put_back_over_newer_files_starts_as_it_was(self):
+        with prepared_cluster(1) as (cluster, kvctl):
+            [server] = cluster.servers
+            serve(server)
+            kvctl("put", "k", "copied")
+            copy = shutil.copytree(server.data_dir, cluster.directory / "copy")
+            for value in ("before the upgrade", "after it"):
+                kvctl("put", "k", value)
+                server.terminate()
+                serve(server)
+            kvctl("put", "k", "last")
+            server.terminate()
+            shutil.rmtree(server.data_dir / "member")
+            shutil.copytree(copy, server.data_dir, dirs_exist_ok=True)
+            serve(server)
+            self.assertEqual(kvctl("get", "k"), "k\ncopied\n")
+            kvctl("put", "k", "again")
+            server.terminate()
+            run("kvsnap", "verify", server.data_dir)
+
     def test_a_variable_does_not_lead_away_from_the_data(self):
         with prepared_cluster(1) as (cluster, _):
             [server] = cluster.servers

@@ -95,9 +95,10 @@ int writes_lost_by_a_rotation(leveldb::Env& env, FaultEnv& disk) {
   disk.power_on(Loss::kEverything, random);
   FailStopEnv again(&disk);
   auto reopened = open_database(database_options(&again), "/db", LogRecoveryMode::kPointInTime);
-  EXPECT_TRUE(reopened && has(**reopened, "last"));
+  EXPECT_TRUE(reopened);
   int lost = 0;
   for (int i = 0; i < written; ++i) lost += has(**reopened, "k" + std::to_string(i)) ? 0 : 1;
+  EXPECT_EQ(has(**reopened, "last"), lost == 0) << "the log ends where writes are missing";
   return lost;
 }
 

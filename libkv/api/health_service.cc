@@ -45,4 +45,11 @@ void serve(const Context& /*context*/, const rpc::CallPtr& call, HealthCheckRequ
   call->reply(answer(HealthCheckResponse::SERVING));
 }
 
+void serve(const Context& /*context*/, const rpc::CallPtr& call,
+           grpc::health::v1::HealthListRequest& /*request*/) {
+  grpc::health::v1::HealthListResponse response;
+  response.add_statuses()->mutable_value()->set_status(HealthCheckResponse::SERVING);
+  call->reply(response.SerializeAsString());
+}
+
 }  // namespace kv::api

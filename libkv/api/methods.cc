@@ -210,6 +210,7 @@ constexpr auto make_table() {
       server_stream(etcdserverpb::Maintenance::Snapshot, kAdmin, "/maintenance/snapshot", kServe),
 
       unary<kDecode>(grpc::health::v1::Health::Check, kEveryone, {}, kServe),
+      unary<kDecode>(grpc::health::v1::Health::List, kEveryone, {}, kServe),
       stream<open_health_watch>(grpc::health::v1::Health::Watch, kEveryone, {}, kServe),
   });
 }

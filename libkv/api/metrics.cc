@@ -71,6 +71,18 @@ void add_requests(MetricsPage& page, const CallCounters& calls) {
   }
 }
 
+/// etcd measures only the reading, whereas this includes the wait for the leader.
+void add_ranges(MetricsPage& page, const CallCounters& calls) {
+  for (const auto& method : calls.methods()) {
+    for (const bool success : {false, true}) {
+      const LatencyHistogram& took = method->requests(success);
+      if (method->request_type() != "Range" || (!success && took.read().sum.count() == 0)) continue;
+      page.histogram("etcd_server_range_duration_seconds", "Duration of calls of Range, in seconds.", took,
+                     {{"success", success ? "true" : "false"}});
+    }
+  }
+}
+
 void add_maintenance(MetricsPage& page, const CallCounters& calls) {
   for (const auto& method : calls.methods()) {
     const std::string& name = method->method();
@@ -304,6 +316,10 @@ void add_process(MetricsPage& page) {
   page.gauge("process_start_time_seconds",
              "Start time of the process, in seconds since 1970-01-01 00:00 UTC.", stats.start_time_seconds);
   page.counter("process_cpu_seconds_total", "CPU time used, in seconds.", stats.cpu_seconds);
+  page.counter("process_network_receive_bytes_total",
+               "Number of bytes received in the network namespace of the process.", stats.received_bytes);
+  page.counter("process_network_transmit_bytes_total",
+               "Number of bytes sent in the network namespace of the process.", stats.sent_bytes);
 }
 
 class PrometheusMetrics final : public Metrics {
@@ -375,6 +391,7 @@ class PrometheusMetrics final : public Metrics {
     add_certificates(page);
     add_calls(page, calls_);
     add_requests(page, calls_);
+    add_ranges(page, calls_);
     add_maintenance(page, calls_);
     add_connections(page, calls_, options.connections_max);
     add_clients(page);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <cstdint>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -35,6 +36,20 @@ double boot_time() {
   return 0;
 }
 
+/// The file has pairs of lines: the names of counters, and their values.
+void add_traffic(ProcessStats& stats) {
+  std::ifstream in("/proc/self/net/netstat");
+  for (std::string names, values; std::getline(in, names) && std::getline(in, values);) {
+    if (!names.starts_with("IpExt:")) continue;
+    std::istringstream name_words(names);
+    std::istringstream value_words(values);
+    for (std::string name, value; name_words >> name && value_words >> value;) {
+      if (name == "InOctets") stats.received_bytes = std::strtod(value.c_str(), nullptr);
+      if (name == "OutOctets") stats.sent_bytes = std::strtod(value.c_str(), nullptr);
+    }
+  }
+}
+
 double limit_of(decltype(RLIMIT_AS) what) {
   rlimit limit{};
   return ::getrlimit(what, &limit) == 0 ? static_cast<double>(limit.rlim_cur) : 0;
@@ -57,6 +72,7 @@ ProcessStats process_stats() {
   if (!error) stats.open_files = static_cast<double>(std::distance(begin(files), end(files)));
   stats.open_files_max = limit_of(RLIMIT_NOFILE);
   stats.virtual_bytes_max = limit_of(RLIMIT_AS);
+  add_traffic(stats);
   return stats;
 }
 

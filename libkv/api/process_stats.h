@@ -11,6 +11,8 @@ struct ProcessStats {
   double cpu_seconds = 0;
   double open_files = 0;
   double open_files_max = 0;
+  double received_bytes = 0;  ///< over IP, by the whole network namespace
+  double sent_bytes = 0;
   double start_time_seconds = 0;  ///< seconds since 1970-01-01 00:00 UTC
 };
 

@@ -74,6 +74,7 @@ Serve<etcdserverpb::AlarmRequest> serve;
 Serve<etcdserverpb::DefragmentRequest> serve;
 Serve<etcdserverpb::DowngradeRequest> serve;
 Serve<grpc::health::v1::HealthCheckRequest> serve;
+Serve<grpc::health::v1::HealthListRequest> serve;
 
 /// The same for methods that use the shared state, and for those with several responses.
 template <class Request>

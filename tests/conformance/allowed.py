@@ -48,15 +48,19 @@ PYTHON = [
     *(Allowed("^metrics$", "answer", f"(?m)^({names}).*\n", "", reason) for names, reason in (OF_ETCD | OF_KVD).items()),
     Allowed(
         "^metrics$", "answer",
-        r"(?m)^(etcd_disk_wal_write_duration_seconds|etcd_debugging_mvcc_db_compaction_last|process_network_\w+_bytes_total) .*\n", "",
-        "kvd lacks these metrics, which came after 3.4", etcd=("3.5", "3.7"),
+        r"(?m)^(etcd_disk_wal_write_duration_seconds|etcd_debugging_mvcc_db_compaction_last) .*\n", "",
+        "kvd measures a write together with its sync, and does not store the time of a compaction", etcd=("3.5", "3.7"),
     ),
     Allowed(
-        "^metrics$", "answer", r"(?m)^etcd_(debugging_server_watch_send_loop_|server_feature_enabled|server_range_duration_).*\n", "",
-        "kvd has no loop for each watch stream and no feature gates, and measures ranges as requests", etcd=("3.7",),
+        "^metrics$", "answer", r"(?m)^(process_network_\w+_bytes_total|etcd_server_range_duration_seconds) .*\n", "",
+        "newer etcds have them", etcd=("3.4", "3.5"),
+    ),
+    Allowed(
+        "^metrics$", "answer", r"(?m)^etcd_(debugging_server_watch_send_loop_|server_feature_enabled).*\n", "",
+        "kvd has no loop for each watch stream and no feature gates", etcd=("3.7",),
     ),
     Allowed("^metrics", "answer", r"(?m)^etcd_debugging_mvcc_range_total\b.*\n", "", "kvd keeps this older name too", etcd=("3.7",)),
-    Allowed("^methods in metrics$", "answer", r"(?m)^grpc.health.v1.Health/List.*\n", "", "kvd lacks this method", etcd=("3.7",)),
+    Allowed("^methods in metrics$", "answer", r"(?m)^grpc.health.v1.Health/List.*\n", "", "newer etcds have it", etcd=("3.4", "3.5")),
     Allowed(
         "Txn success { request_range .* request_put .*ignore_value", "answer", "^(OUT_OF_RANGE: .*revision.*|INVALID_ARGUMENT: .*key not found)$",
         "REFUSED", "of two invalid operations, 3.7 reports the first; older ones and kvd check puts before ranges", etcd=("3.7",),

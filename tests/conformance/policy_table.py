@@ -161,6 +161,7 @@ MEMBERS = (
     ("/kvd.Sessions/Open", b"", USER),
     ("/kvd.History/RevisionAt", b"", USER),
     ("/grpc.health.v1.Health/Check", b"", OPEN),
+    ("/grpc.health.v1.Health/List", b"", OPEN),
 )
 
 USERS = (

@@ -100,7 +100,8 @@ TEST_F(MethodAccess, OnlyFourMethodsNeedNoAuthentication) {
         << path;
   }
   EXPECT_EQ(open, (std::set<std::string>{"/etcdserverpb.Auth/AuthStatus", "/etcdserverpb.Auth/Authenticate",
-                                         "/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch"}));
+                                         "/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/List",
+                                         "/grpc.health.v1.Health/Watch"}));
 }
 
 TEST_F(MethodAccess, MemberListNeedsNoAuthenticationIfConfigured) {

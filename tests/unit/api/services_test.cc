@@ -267,6 +267,11 @@ TEST_F(ServicesTest, StatusMembersAlarmsAndHealth) {
             HealthCheckResponse::SERVING);
   check.set_service("other");
   EXPECT_EQ(refusal("/grpc.health.v1.Health/Check", check).code, Code::kNotFound);
+  const auto listed = call<grpc::health::v1::HealthListResponse>("/grpc.health.v1.Health/List",
+                                                                 grpc::health::v1::HealthListRequest());
+  ASSERT_EQ(listed.statuses_size(), 1);
+  EXPECT_EQ(listed.statuses(0).key(), "");
+  EXPECT_EQ(listed.statuses(0).value().status(), HealthCheckResponse::SERVING);
 }
 
 TEST_F(ServicesTest, UnknownMethodsAreUnimplemented) {

@@ -165,19 +165,24 @@ TEST(EtcdSettings, ThoseOfInstallersAreAccepted) {
 
   const Config kubespray = accepted(secured({}), {{"ETCD_PEER_CLIENT_CERT_AUTH", "True"},
                                                   {"ETCD_PROXY", "off"},
+                                                  {"ETCD_ENABLE_V2", "true"},
+                                                  {"ETCD_MAX_WALS", "5"},
                                                   {"ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK", "True"},
                                                   {"ETCD_METRICS", "basic"},
                                                   {"ETCD_AUTO_COMPACTION_RETENTION", "8"}});
   EXPECT_EQ(kubespray.auto_compaction.period, std::chrono::hours(8));
 
-  const Config k0s =
-      accepted(secured({"--enable-pprof=false", "--tls-min-version=TLS1.2", "--log-level=info",
-                        "--auth-token=jwt,pub-key=j.pub,priv-key=j.key,sign-method=RS512,ttl=10m"}));
+  const Config k0s = accepted(secured(
+      {"--enable-pprof=false", "--tls-min-version=TLS1.2", "--log-level=info",
+       "--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
+       "--auth-token=jwt,pub-key=j.pub,priv-key=j.key,sign-method=RS512,ttl=10m"}));
   EXPECT_TRUE(k0s.jwt);
 
-  const Config talos = accepted(secured(
-      {"--auto-tls=false", "--peer-auto-tls=false", "--listen-peer-urls=https://[::]:2380",
-       "--listen-client-http-urls=https://[::]:2383", "--experimental-compact-hash-check-enabled=true"}));
+  const Config talos = accepted(
+      secured({"--auto-tls=false", "--peer-auto-tls=false", "--listen-peer-urls=https://[::]:2380",
+               "--listen-client-http-urls=https://[::]:2383",
+               "--experimental-compact-hash-check-enabled=true", "--feature-gates=InitialCorruptCheck=true",
+               "--feature-gates=CompactHashCheck=true", "--tls-min-version=TLS1.3"}));
   EXPECT_EQ(texts(talos.listen_client_http_urls), Lines{"https://[::]:2383"});
 
   const Config rke2 = accepted(secured({}), {}, R"(

@@ -16,6 +16,7 @@ add_subdirectory(client)
 add_subdirectory(api)
 add_subdirectory(gateway)
 add_subdirectory(directory)
+add_subdirectory(move)
 add_subdirectory(member)
 
 kvd_library(kv

@@ -3,6 +3,7 @@
 #include <leveldb/env.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
@@ -62,9 +63,13 @@ std::string real_path(const std::string& path) {
 }
 
 /// A log on another disk may be a mount point, or in a directory that the member cannot change. Its files
-/// then move to a directory in it.
+/// then move to a directory in it, as they do if it is shared with a log of etcd, which stays.
 raft::Result<void> set_log_aside(const std::string& log, const std::string& suffix) {
-  if (raft::rename_durably(log, log + suffix)) return {};
+  std::vector<std::string> names;
+  leveldb::Env::Default()->GetChildren(log, &names);
+  const bool is_shared =
+      std::ranges::any_of(names, [](const std::string& name) { return name.ends_with(".wal"); });
+  if (!is_shared && raft::rename_durably(log, log + suffix)) return {};
   return move_log_files(log, log + "/wal" + suffix);
 }
 
@@ -195,15 +200,30 @@ bool DataDirectory::has_etcd_database() const {
   return files().FileExists(root_ + kEtcdDatabase) && !has_placeholder();
 }
 
+bool DataDirectory::is_moving() const {
+  return files().FileExists(move_file());
+}
+
+/// --wal-dir may name the place of etcd's log.
+bool DataDirectory::has_log_among_etcd_data() const {
+  return (real_path(log_) + "/").starts_with(real_path(root_) + kEtcdMember + "/");
+}
+
+std::pair<std::string, std::string> DataDirectory::etcd_data_renaming() const {
+  std::string renamed;
+  for (int number = 1; renamed.empty() || exists(renamed); ++number)
+    renamed = root_ + "/member.of-etcd-" + std::to_string(number);
+  return {root_ + (has_log_among_etcd_data() ? kEtcdStates : kEtcdMember), renamed};
+}
+
 raft::Result<std::string> DataDirectory::lock_out_etcd() const {
   std::string renamed;
   if (disk_ != nullptr) return renamed;  // etcd only sees the machine's files
-  // --wal-dir may name the place of etcd's log.
-  const bool contains_log = (real_path(log_) + "/").starts_with(real_path(root_) + kEtcdMember + "/");
+  const bool contains_log = has_log_among_etcd_data();
   if (has_etcd_database()) {
-    for (int number = 1; renamed.empty() || exists(renamed); ++number)
-      renamed = root_ + "/member.of-etcd-" + std::to_string(number);
-    RETURN_IF_ERROR(raft::rename_durably(root_ + (contains_log ? kEtcdStates : kEtcdMember), renamed));
+    const auto [from, to] = etcd_data_renaming();
+    RETURN_IF_ERROR(raft::rename_durably(from, to));
+    renamed = to;
   }
   const auto create = [this](const char* directory, const char* file) -> raft::Result<void> {
     if (exists(root_ + file)) return {};
@@ -221,8 +241,10 @@ bool DataDirectory::has_log() const {
 
 raft::Result<void> DataDirectory::prepare() const {
   if (state() == State::kOfEtcd)
-    return fail(ErrorCode::kMismatch, root_, "contains data of etcd; convert it with kvsnap restore");
-  if (!exists(identity_file()) && (exists(DataDirectory(root_).log()) || exists(states()))) {
+    return fail(ErrorCode::kMismatch, root_, "contains data of etcd; take it over with kvd move");
+  // --wal-dir of etcd may be the usual place of the log.
+  const bool has_log_directory = exists(DataDirectory(root_).log()) && !is_moving();
+  if (!exists(identity_file()) && (has_log_directory || exists(states()))) {
     return fail(ErrorCode::kMismatch, root_,
                 "contains a log or a state but no identity file, so it was not created by kvd");
   }

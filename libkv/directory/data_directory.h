@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "libkv/export.h"
 #include "libraft/base/result.h"
@@ -51,9 +52,12 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] std::string recovery_file() const { return root_ + "/recovery"; }
   [[nodiscard]] std::string last_recovery_file() const { return root_ + "/last-recovery"; }
   [[nodiscard]] std::string former_cluster_file() const { return root_ + "/former-cluster"; }
+  [[nodiscard]] std::string move_file() const { return root_ + "/move-from-etcd"; }
 
   [[nodiscard]] State state() const;
   [[nodiscard]] bool is_in_use() const { return state() == State::kInUse; }
+  /// Returns whether `kvd move` has ordered to take over the data of etcd, and this is not complete yet.
+  [[nodiscard]] bool is_moving() const;
   [[nodiscard]] bool has_log() const;
   /// Returns whether there is a database of etcd, and not just the placeholder of lock_out_etcd().
   [[nodiscard]] bool has_etcd_database() const;
@@ -68,8 +72,10 @@ class KV_EXPORT DataDirectory {
   raft::Result<void> claim(const Identity& identity) const;
   /// Puts placeholders where etcd keeps its database and its log. etcd then refuses to start here, instead of
   /// serving an empty store, and installers see that the member is initialised. If etcd has run here, its
-  /// data is renamed first; returns its new path, or an empty one. Only after claim().
+  /// data is renamed first; returns its new path, or an empty one. Only after claim(), or in a move.
   raft::Result<std::string> lock_out_etcd() const;
+  /// Returns the path that lock_out_etcd() would rename, and its new name.
+  [[nodiscard]] std::pair<std::string, std::string> etcd_data_renaming() const;
   /// Replaces the identity file when the directory gets the data of another cluster.
   raft::Result<void> replace_identity(const Identity& identity) const;
   /// Records that the member has never voted, so that it may create a log. Only before claim().
@@ -101,6 +107,7 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] leveldb::Env& files() const;
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
   [[nodiscard]] bool has_placeholder() const;
+  [[nodiscard]] bool has_log_among_etcd_data() const;
   raft::Result<void> remove(const std::string& path) const;
   raft::Result<void> check_log_owner(const Identity& identity) const;
 

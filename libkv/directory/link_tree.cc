@@ -49,7 +49,7 @@ raft::Result<void> move_log_files(const std::string& from, const std::string& to
   std::error_code error;
   for (fs::directory_iterator file(from, error), end; !error && file != end; file.increment(error)) {
     const std::string name = file->path().filename().string();
-    if (name != "lost+found" && !name.starts_with("wal."))
+    if (name != "lost+found" && !name.starts_with("wal.") && !name.ends_with(".wal"))
       RETURN_IF_ERROR(raft::rename_durably(file->path().string(), (fs::path(to) / name).string()));
   }
   if (error) return link_error(from, error);

@@ -16,8 +16,8 @@ namespace kv {
 KV_EXPORT raft::Result<void> link_tree(const std::string& from, const std::string& to);
 
 /// Moves the files of a log whose directory cannot be renamed, such as a mount point, into the directory
-/// `to`, which is created. lost+found and older logs, whose names begin with "wal.", stay. Errors: kNoSpace,
-/// kIo.
+/// `to`, which is created. lost+found, older logs, whose names begin with "wal.", and a log of etcd stay.
+/// Errors: kNoSpace, kIo.
 KV_EXPORT raft::Result<void> move_log_files(const std::string& from, const std::string& to);
 
 }  // namespace kv

@@ -63,19 +63,6 @@ struct EtcdState {
   AuthState auth;
 };
 
-/// Calls `visit(key, value)` for all entries of a bucket, if it exists.
-template <class Visit>
-raft::Result<void> for_each(const bbolt::Database& database, std::string_view bucket, const Visit& visit) {
-  ASSIGN_OR_RETURN(const auto found, database.find(bucket));
-  if (!found) return {};
-  bbolt::Cursor cursor(database, *found);
-  for (;;) {
-    ASSIGN_OR_RETURN(const bool more, cursor.next());
-    if (!more) return {};
-    RETURN_IF_ERROR(visit(cursor.entry().key, cursor.entry().value));
-  }
-}
-
 std::uint64_t number_in(std::string_view value) {
   return value.size() == 8 ? raft::read_big_endian(value) : 0;
 }

@@ -28,6 +28,19 @@ struct EtcdPosition {
 };
 raft::Result<EtcdPosition> read_etcd_position(const bbolt::Database& database);
 
+/// Calls `visit(key, value)` for all entries of a bucket, if it exists.
+template <class Visit>
+raft::Result<void> for_each(const bbolt::Database& database, std::string_view bucket, const Visit& visit) {
+  ASSIGN_OR_RETURN(const auto found, database.find(bucket));
+  if (!found) return {};
+  bbolt::Cursor cursor(database, *found);
+  for (;;) {
+    ASSIGN_OR_RETURN(const bool more, cursor.next());
+    if (!more) return {};
+    RETURN_IF_ERROR(visit(cursor.entry().key, cursor.entry().value));
+  }
+}
+
 /// Verifies the checksum at the end of an etcd snapshot. A file without one is accepted, because the database
 /// of a member has none.
 KV_EXPORT raft::Result<void> verify_etcd_checksum(const bbolt::RandomAccessBytes& file);

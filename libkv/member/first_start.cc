@@ -1,6 +1,7 @@
 #include "libkv/member/first_start.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "libkv/machine/ids.h"
@@ -28,6 +29,9 @@ constexpr std::size_t kPendingMax = 4;
 /// With --bootstrap-expect, the other initial members get this time to start, so that they do not have to be
 /// added later.
 constexpr std::chrono::seconds kWaitForAll{3};
+/// Maximum number of entries in EtcdOrigin::newer. A member gets another one whenever it converts its data
+/// again.
+constexpr std::size_t kNewerMax = 1024;
 constexpr std::chrono::seconds kLogInterval{10};
 constexpr std::chrono::seconds kLogIntervalMin{1};
 
@@ -57,11 +61,15 @@ bool FirstStart::is_due(const Config& config) {
   return !config.joins && !config.directory().read(config.directory().identity_file());
 }
 
-FirstStart::FirstStart(const Config& config, raft::LogSink log, Progress waiting)
+FirstStart::FirstStart(const Config& config, raft::LogSink log, Progress waiting,
+                       std::optional<EtcdOrigin> etcd)
     : config_(config),
       log_(std::move(log)),
       waiting_(std::move(waiting)),
-      initial_(initial_member_list(config)) {}
+      initial_(initial_member_list(config)),
+      etcd_(std::move(etcd)),
+      token_(config.initial_cluster_token +
+             (etcd_ ? " " + raft::describe(raft::NodeId(etcd_->cluster)) : "")) {}
 
 raft::Result<void> FirstStart::open() {
   ASSIGN_OR_RETURN(auto options, transport_options(config_, {.self = initial_.self}, log_));
@@ -75,8 +83,7 @@ raft::Result<void> FirstStart::open() {
   RETURN_IF_ERROR(config_.directory().prepare());
   ASSIGN_OR_RETURN(client_, config_.environment.member_list_client(peer_tls_of(config_)));
 
-  const std::uint64_t options_hash =
-      raft::checksum(config_.initial_cluster_token + " " + describe_cluster(config_));
+  const std::uint64_t options_hash = raft::checksum(token_ + " " + describe_cluster(config_));
   // If the file is all that is left of a member, its nonce would let that member vote again.
   auto stored = config_.directory().is_first_start() ? read_founding_file(config_.directory()) : std::nullopt;
   if (stored && stored->options == options_hash && stored->state.self.member == initial_.self) {
@@ -85,7 +92,8 @@ raft::Result<void> FirstStart::open() {
     file_ = {
         .options = options_hash,
         .members = initial_.members,
-        .state = {.self = {.member = initial_.self, .nonce = config_.environment.random()}, .founders = {}}};
+        .state = {.self = {.member = initial_.self, .nonce = config_.environment.random()}, .founders = {}},
+        .etcd = etcd_};
   }
   std::vector<raft::NodeId> members;
   for (const kv::MemberInfo& member : initial_.members) members.push_back(member.id);
@@ -116,7 +124,7 @@ void FirstStart::add_peer(const std::string& name, const std::vector<std::string
 }
 
 raft::Result<MemberList> FirstStart::wait(const std::stop_token& stop) {
-  if (initial_.members.size() == 1 && !config_.joins) {
+  if (initial_.members.size() == 1 && !config_.joins && !etcd_) {
     // Members on other machines cannot have had a peer with one of these addresses.
     const auto is_local = [](const Url& url) {
       return url.host == "localhost" || url.host == "127.0.0.1" || url.host == "::1";
@@ -129,8 +137,9 @@ raft::Result<MemberList> FirstStart::wait(const std::stop_token& stop) {
   }
   while (!founding_->cluster() && !joined_) {
     if (stop.stop_requested()) return raft::fail(raft::ErrorCode::kCancelled, config_.data_dir, waits_for());
+    // While the members of etcd move, clients wait, so those that do not respond at once are added later.
     if (!config_.joins && config_.bootstrap_expect > 0 &&
-        config_.environment.now() - started_ >= scaled(config_, kWaitForAll))
+        (etcd_ || config_.environment.now() - started_ >= scaled(config_, kWaitForAll)))
       founding_->accept(config_.bootstrap_expect);
     ask_peers();
     report();
@@ -169,8 +178,9 @@ raft::Result<void> FirstStart::store() {
 
 void FirstStart::publish_state() {
   publish({.report = {.sender = file_.state.self, .founders = file_.state.founders},
-           .token = config_.initial_cluster_token,
-           .initial_cluster = describe_cluster(config_)});
+           .token = token_,
+           .initial_cluster = describe_cluster(config_),
+           .etcd_log = etcd_ ? std::optional(etcd_->last) : std::nullopt});
 }
 
 void FirstStart::publish(const FoundingResponse& response) {
@@ -244,6 +254,7 @@ void FirstStart::on_response(Peer& peer, const raft::Result<std::string>& bytes)
     if (const std::string difference = find_difference(*response); !difference.empty())
       return ignore(difference);
     if (report.sender.member != peer.member) return ignore("another member responds at this address");
+    if (file_.etcd) compare_etcd_logs(*response);
   }
   peer.problem = report.founders.empty() ? "it waits as well" : "";
   peer.report = report;
@@ -256,11 +267,25 @@ void FirstStart::on_response(Peer& peer, const raft::Result<std::string>& bytes)
   }
 }
 
+/// Notes a member whose log of etcd is more up to date (section 5.4.1 of the Raft paper); of equal logs, that
+/// of the higher ID counts. store() writes this together with the first list of founders that has that
+/// member.
+void FirstStart::compare_etcd_logs(const FoundingResponse& response) {
+  const raft::EntryId other = response.etcd_log.value_or(raft::EntryId());
+  const raft::Founder& sender = response.report.sender;
+  raft::Founders& newer = file_.etcd->newer;
+  if (std::tie(other.term, other.index, sender.member) <=
+      std::tie(etcd_->last.term, etcd_->last.index, initial_.self))
+    return;
+  if (std::ranges::count(newer, sender) == 0) newer.push_back(sender);
+  if (newer.size() > kNewerMax) newer.erase(newer.begin());
+}
+
 /// Returns how the options of another member differ from those of this one; empty if they do not.
 std::string FirstStart::find_difference(const FoundingResponse& response) const {
-  const std::string own_token = config_.initial_cluster_token;
-  if (response.token != own_token)
-    return "its --initial-cluster-token is " + response.token + ", but here it is " + own_token;
+  if (etcd_ && response.token != token_) return "it has no data of this cluster of etcd";
+  if (response.token != token_)
+    return "its --initial-cluster-token is " + response.token + ", but here it is " + token_;
   const std::string own_cluster = describe_cluster(config_);
   if (response.initial_cluster == own_cluster) return "";
   const auto own = raft::split_list(own_cluster);
@@ -284,7 +309,11 @@ std::string FirstStart::on_cluster(const raft::FoundingReport& report, const std
   // The ID of an initial member depends on its URLs and the token. The members of a restored cluster have
   // other IDs, and no founders.
   const auto is_known = [&](const kv::MemberInfo& initial) {
-    return std::ranges::find(report.founders, initial.id, &raft::Founder::member) != report.founders.end() ||
+    const raft::NodeId moved(kv::member_id(initial.peer_urls, kMovedToken));
+    return std::ranges::find(member_list->members, moved, &kv::MemberInfo::id) !=
+               member_list->members.end() ||
+           std::ranges::find(report.founders, moved, &raft::Founder::member) != report.founders.end() ||
+           std::ranges::find(report.founders, initial.id, &raft::Founder::member) != report.founders.end() ||
            std::ranges::find(member_list->members, initial.id, &kv::MemberInfo::id) !=
                member_list->members.end();
   };
@@ -342,9 +371,10 @@ std::string FirstStart::waits_for() const {
   const std::vector<raft::NodeId> awaited = founding_->awaited();
   for (const Peer& peer : peers_) {
     if (!peer.member || std::ranges::find(awaited, *peer.member) == awaited.end()) continue;
-    list += (list.empty() ? "" : ", ") + peer.name + " at " + raft::comma_list(peer.urls) +
-            (peer.problem.empty() ? "" : " (" + peer.problem + ")");
+    list += (list.empty() ? "" : ", ") + (etcd_ ? "the member" : peer.name) + " at " +
+            raft::comma_list(peer.urls) + (peer.problem.empty() ? "" : " (" + peer.problem + ")");
   }
+  if (etcd_) return "waiting until a majority has moved from etcd; run kvd move for " + list;
   return "waiting for " + list + " to found the cluster";
 }
 

@@ -28,6 +28,9 @@
 
 namespace kv::member {
 
+/// Takes the place of --initial-cluster-token in the IDs of members that have moved from etcd.
+inline constexpr const char* kMovedToken = "moved from etcd";
+
 /// Says that members of `cluster` look for a peer at the address of a member that is alone, and what to do.
 std::string describe_former_cluster(std::uint64_t cluster);
 
@@ -40,8 +43,8 @@ class FirstStart {
   static bool is_due(const Config& config);
 
   /// `waiting` is called with a description of what this member waits for. `config` must exist longer than
-  /// this object.
-  FirstStart(const Config& config, raft::LogSink log, Progress waiting);
+  /// this object. With `etcd`, only members that move from the same cluster of etcd found the cluster.
+  FirstStart(const Config& config, raft::LogSink log, Progress waiting, std::optional<EtcdOrigin> etcd = {});
   /// Opens the peer port. Errors: kUnavailable (the port is in use), kMismatch (the data directory is not
   /// empty), kInvalidArgument (certificates).
   raft::Result<void> open();
@@ -76,6 +79,7 @@ class FirstStart {
   void on_response(Peer& peer, const raft::Result<std::string>& bytes);
   std::string on_cluster(const raft::FoundingReport& report, const std::string& member_list);
   [[nodiscard]] std::string find_difference(const FoundingResponse& response) const;
+  void compare_etcd_logs(const FoundingResponse& response);
   raft::Result<void> store();
   void publish_state();
   void publish(const FoundingResponse& response);
@@ -89,6 +93,8 @@ class FirstStart {
   const raft::LogSink log_;
   const Progress waiting_;
   const MemberList initial_;
+  const std::optional<EtcdOrigin> etcd_;
+  const std::string token_;  // which all founders have
   const Clock::time_point started_ = config_.environment.now();
   FoundingFile file_;
   std::optional<raft::Founding> founding_;

@@ -16,6 +16,9 @@ constexpr std::string_view kOptionsWord = "options";
 constexpr std::string_view kSelfWord = "self";
 constexpr std::string_view kMemberWord = "member";
 constexpr std::string_view kFounderWord = "founder";
+constexpr std::string_view kEtcdWord = "etcd";
+constexpr std::string_view kEtcdLogWord = "etcd-log";
+constexpr std::string_view kNewerWord = "newer";
 constexpr std::string_view kChecksumWord = "checksum";
 
 std::string padded_hex(std::uint64_t number) {
@@ -46,6 +49,12 @@ std::string render(const FoundingFile& file) {
     append(text, kMemberWord, member.id.value(), raft::comma_list(member.peer_urls));
   for (const raft::Founder& founder : file.state.founders)
     append(text, kFounderWord, founder.member.value(), padded_hex(founder.nonce));
+  if (file.etcd) {
+    append(text, kEtcdWord, file.etcd->cluster, padded_hex(file.etcd->converted.value()));
+    append(text, kEtcdLogWord, file.etcd->last.index.value(), padded_hex(file.etcd->last.term.value()));
+    for (const raft::Founder& other : file.etcd->newer)
+      append(text, kNewerWord, other.member.value(), padded_hex(other.nonce));
+  }
   append(text, kChecksumWord, raft::checksum(text), "");
   return text;
 }
@@ -60,6 +69,11 @@ FoundingFile parse_founding(std::string_view text) {
     if (words[0] == kOptionsWord) file.options = number(words[1]);
     if (words[0] == kSelfWord) file.state.self = {id, number(words[2])};
     if (words[0] == kFounderWord) file.state.founders.push_back({id, number(words[2])});
+    if (words[0] == kEtcdWord)
+      file.etcd = {.cluster = id.value(), .converted = raft::Index(number(words[2]))};
+    if (words[0] == kEtcdLogWord && file.etcd)
+      file.etcd->last = {raft::Index(id.value()), raft::Term(number(words[2]))};
+    if (words[0] == kNewerWord && file.etcd) file.etcd->newer.push_back({id, number(words[2])});
     if (words[0] != kMemberWord) continue;
     const auto urls = raft::split_list(words[2]);
     file.members.push_back({.id = id, .peer_urls = {urls.begin(), urls.end()}});

@@ -14,12 +14,23 @@
 
 namespace kv::member {
 
+/// The member of etcd whose data was converted (move.h).
+struct EtcdOrigin {
+  std::uint64_t cluster = 0;
+  raft::EntryId last;     ///< of its log
+  raft::Index converted;  ///< the last entry that the converted state has applied
+  raft::Founders newer;   ///< those whose data is preferred to that of this member
+
+  bool operator==(const EtcdOrigin&) const = default;
+};
+
 struct FoundingFile {
   /// A hash of the options that describe the initial cluster. With other options, the founding begins again.
   std::uint64_t options = 0;
   /// The initial members, with their IDs and peer URLs.
   std::vector<kv::MemberInfo> members;
   raft::FoundingState state;
+  std::optional<EtcdOrigin> etcd = {};
 
   bool operator==(const FoundingFile&) const = default;
 };

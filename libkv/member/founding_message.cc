@@ -58,6 +58,10 @@ std::string encode_founding_response(const FoundingResponse& response) {
        {&response.token, &response.initial_cluster, &response.member_list, &response.replacement}) {
     to.bytes(*text);
   }
+  if (response.etcd_log) {
+    to.u64(response.etcd_log->index.value());
+    to.u64(response.etcd_log->term.value());
+  }
   return bytes;
 }
 
@@ -84,6 +88,7 @@ raft::Result<FoundingResponse> decode_founding_response(std::string_view bytes) 
   response.initial_cluster = from.bytes();
   response.member_list = from.bytes();
   response.replacement = from.bytes();
+  if (!from.rest().empty()) response.etcd_log = {raft::Index(from.u64()), raft::Term(from.u64())};
   if (!from.done() || !std::ranges::is_sorted(response.report.founders))
     return raft::fail(raft::ErrorCode::kCorruption, "response", "malformed");
   return response;

@@ -36,6 +36,8 @@ struct FoundingResponse {
   /// Why the sender of the request was not replaced, or that this is in progress; for its operator. Empty if
   /// the responding member has nothing to say about it.
   std::string replacement;
+  /// The last entry in the log of etcd, if the member moves from etcd and belongs to no cluster.
+  std::optional<raft::EntryId> etcd_log = {};
 
   bool operator==(const FoundingResponse&) const = default;
 };

@@ -19,6 +19,7 @@
 #include "libkv/member/founding_message.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/member_list.h"
+#include "libkv/member/move.h"
 #include "libkv/member/node_options.h"
 #include "libkv/member/peers.h"
 #include "libkv/member/recovery.h"
@@ -181,6 +182,7 @@ raft::Result<void> RunningNode::start(const std::stop_token& stop) {
   RETURN_IF_ERROR(create_own_certificates(config_, utc_now(config_)));
   client_servers_.emplace(config_, *metrics_, log_);
   RETURN_IF_ERROR(client_servers_->serve_probes());
+  RETURN_IF_ERROR(finish_move(config_, log_, progress_, stop));
   std::unique_ptr<FirstStart> first_start;
   MemberList member_list;
   const bool founds = FirstStart::is_due(config_);

@@ -122,6 +122,13 @@ raft::Result<MemberList> member_list_for_identity(const Config& config, const Id
   ASSIGN_OR_RETURN(const auto last, read_last_start(config.directory()));
   if (last) RETURN_IF_ERROR(check_owner(last->name, last->peer_urls.urls, config));
   const MemberList known{.cluster = identity.cluster, .self = raft::NodeId(identity.member)};
+  if (founding && founding->etcd && raft::founded_cluster(founding->state.founders) == known.cluster) {
+    // The state comes from etcd or from the leader. A member that has moved late has another ID.
+    std::erase_if(founding->members, [&](const kv::MemberInfo& member) {
+      return member.id == founding->state.self.member && member.id != known.self;
+    });
+    return MemberList{.cluster = known.cluster, .self = known.self, .members = std::move(founding->members)};
+  }
   if (config.joins) return known;
   // The first start may have failed before the initial state was written.
   if (founding) {

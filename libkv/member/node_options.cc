@@ -63,7 +63,7 @@ raft::Result<void> complete_config(Config& config) {
   if (config.listen_peer_urls.empty()) return invalid("listen_peer_urls", "must name at least one URL");
   if (config.heartbeat_interval.count() < 1 || config.election_timeout < 5 * config.heartbeat_interval)
     return invalid("heartbeat_interval", "must be from 1 ms to a fifth of election_timeout");
-  if (config.joins || config.directory().is_in_use()) return {};
+  if (config.joins || config.directory().is_in_use() || config.directory().is_moving()) return {};
   if (!config.initial_cluster.contains(config.name)) return invalid("initial_cluster", "must contain name");
   const std::size_t members = config.initial_cluster.size();
   if (config.bootstrap_expect > members ||

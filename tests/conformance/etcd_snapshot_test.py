@@ -31,6 +31,10 @@ from server import Server, flags_for_users  # noqa: E402
 
 OK, DATA, UNAVAILABLE = 0, 65, 69
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
+USERS = (("user", "add", "root:r"), ("user", "grant-role", "root", "root"), ("user", "add", "alice:secret"),
+         ("role", "add", "reader"), ("role", "grant-permission", "reader", "readwrite", "a", "c"),
+         ("role", "grant-permission", "reader", "read", "b", "--prefix"), ("role", "add", "empty"),
+         ("user", "grant-role", "alice", "reader"), ("user", "add", "nobody", "--no-password"))
 
 
 def run(name: str, *arguments, code: int = OK, **environment) -> str:
@@ -184,10 +188,7 @@ class Moves(unittest.TestCase):
         return server.start().wait_healthy(30)
 
     def add_users(self, server: Server, *more) -> None:
-        for arguments in (("user", "add", "root:r"), ("user", "grant-role", "root", "root"), ("user", "add", "alice:secret"),
-                          ("role", "add", "reader"), ("role", "grant-permission", "reader", "readwrite", "a", "c"),
-                          ("role", "grant-permission", "reader", "read", "b", "--prefix"), ("role", "add", "empty"),
-                          ("user", "grant-role", "alice", "reader"), ("user", "add", "nobody", "--no-password"), *more):
+        for arguments in (*USERS, *more):
             run("etcdctl", "--endpoints", server.endpoint, *arguments)
 
     def state(self, server: Server) -> dict:
@@ -226,7 +227,7 @@ class Moves(unittest.TestCase):
                 third.kill()
 
     def test_a_cluster_moves_while_clients_use_it(self):
-        """The commands are those in man/guides/moving-from-etcd.md."""
+        """With a snapshot, as MIGRATION FROM ETCD in kvd(8) describes for other machines."""
         with Cluster("etcd", 3) as cluster:
             first = cluster.servers[0]
             new = Server(kind="kvd", name="a", directory=self.directory / "a", client_port=first.client_port,

@@ -1,7 +1,7 @@
 # The targets, each with its valid inputs.
 set(targets
   api_requests.cc archives.cc commands.cc configuration_files.cc connection.cc database_files.cc database_rows.cc
-  founding_messages.cc grpc_messages.cc http1_requests.cc http2_frames.cc json_requests.cc kubernetes_values.cc log_records.cc
+  etcd_logs.cc founding_messages.cc grpc_messages.cc http1_requests.cc http2_frames.cc json_requests.cc kubernetes_values.cc log_records.cc
   peer_frames.cc snapshots.cc targets.cc typed_text.cc urls.cc
   ${CMAKE_SOURCE_DIR}/tests/unit/net/sample_messages.cc)
 set(links kvd_lib tools_archive kv_api kv_bbolt kv_etcd kv_gateway kv_salvage kv_snapshot raft_net raft_node GTest::gtest)

@@ -26,7 +26,8 @@ const Target kFoundingMessages{
               members,
               kv::member::encode_founding_request(
                   {.sender = founder, .ready = 5, .replaces = raft::NodeId(12)}),
-              kv::member::encode_founding_response({.token = "t", .initial_cluster = "a=http://a:1"}),
+              kv::member::encode_founding_response(
+                  {.token = "t", .initial_cluster = "a=http://a:1", .etcd_log = raft::EntryId()}),
               kv::member::encode_founding_response({.member_list = members, .replacement = "in progress"})};
         },
 };

@@ -23,6 +23,7 @@ extern const Target kCommands;
 extern const Target kConfigurationFiles;
 extern const Target kDatabaseFiles;
 extern const Target kDatabaseRows;
+extern const Target kEtcdLogs;
 extern const Target kFoundingMessages;
 extern const Target kGrpcMessages;
 extern const Target kHttp1Requests;

@@ -31,7 +31,8 @@ MODULES = {
     "libkv/api": ("kv_api", ["raft_base", "kv_proto", "kv_rpc", "kv_server", "kv_machine", "kv_auth", "kv_etcd", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot", "kv_watch"]),
     "libkv/gateway": ("kv_gateway", ["kv_api"]),
     "libkv/directory": ("kv_directory", ["raft_disk"]),
-    "libkv/member": ("kv_member", ["kv_client", "kv_directory", "kv_gateway", "raft_founding"]),
+    "libkv/move": ("kv_move", ["kv_api"]),
+    "libkv/member": ("kv_member", ["kv_client", "kv_directory", "kv_gateway", "kv_move", "raft_founding"]),
     "tools/common": ("tools_common", ["raft_base", "kv_client"]),
     "tools/archive": ("tools_archive", ["raft_base", "raft_core", "kv_directory", "kv_snapshot", "tools_common"]),
 }

@@ -36,6 +36,7 @@ CheckedConfig check_settings(const Settings& settings, const LookUp& look_up = n
 
 /// Returns the text of --help.
 std::string help_text();
+std::string move_help_text();
 
 /// Returns the output for the completion scripts of the shells (tools/common/completion.h), or nothing if
 /// `words` does not ask for it.

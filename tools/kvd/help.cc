@@ -1,5 +1,6 @@
 // Generates --help and the shell completion from the table of options.
 #include <algorithm>
+#include <array>
 #include <string>
 
 #include "tools/common/completion.h"
@@ -7,21 +8,65 @@
 #include "tools/kvd/options.h"
 
 namespace tools::kvd {
+namespace {
+
+constexpr std::size_t kColumn = 36;  // where the descriptions begin
+
+constexpr auto kMoveOptions = std::to_array<OptionSpec>({
+    {.name = "pid",
+     .kind = ValueKind::kText,
+     .placeholder = "PID",
+     .help = "take the settings of this process of etcd"},
+    {.name = "manifest",
+     .kind = ValueKind::kText,
+     .placeholder = "FILE",
+     .help = "take the settings of this static pod"},
+    {.name = "image",
+     .kind = ValueKind::kText,
+     .placeholder = "IMAGE",
+     .help = "put this image of kvd in the manifest, and wait for it"},
+});
+
+std::string line_of(const OptionSpec& option) {
+  std::string line = "  --" + std::string(option.name);
+  line.resize(std::max(line.size() + 2, kColumn), ' ');
+  line += option.help;
+  if (!option.default_value.empty()) line += " [" + std::string(option.default_value) + "]";
+  return line + "\n";
+}
+
+}  // namespace
 
 std::optional<std::string> completion_text(const std::vector<std::string>& words) {
   return completion_output(
       "kvd", words,
       {.commands = {{.name = "join", .summary = "join a cluster that runs"},
+                    {.name = "move",
+                     .summary = "take over the data of a member of etcd",
+                     .options = kMoveOptions},
                     {.name = "recover", .summary = "continue alone after a majority is lost"},
                     {.name = "config check", .summary = "check the settings, and exit"}},
        .common = option_tables().common()});
 }
 
+std::string move_help_text() {
+  std::string text =
+      "Usage: kvd move OPTIONS-OF-ETCD\n"
+      "       kvd move --pid PID\n"
+      "       kvd move --manifest FILE [--image IMAGE]\n\n"
+      "Lets kvd take the place of a member of etcd, in the same data directory and with the\n"
+      "same settings. Run it on each machine, in any order. It checks the settings, keeps\n"
+      "etcd's files, and prints the way back. If etcd is stopped, it converts the data at\n"
+      "once; otherwise the next start of kvd does.\n\n";
+  for (const OptionSpec& option : kMoveOptions) text += line_of(option);
+  return text + "\nSee MIGRATION FROM ETCD in kvd(8).\n";
+}
+
 std::string help_text() {
-  constexpr std::size_t kColumn = 36;  // where the descriptions begin
   std::string text =
       "Usage: kvd [OPTIONS]\n"
       "       kvd join --peer URLS --token TOKEN [OPTIONS]   join a running cluster\n"
+      "       kvd move [OPTIONS]                             take the place of etcd\n"
       "       kvd recover --data-dir DIR [OPTIONS]           create a new cluster from one\n"
       "                                                      member if a majority is lost\n"
       "       kvd config check [OPTIONS]                     check the options and exit\n\n"
@@ -33,11 +78,7 @@ std::string help_text() {
     if (option.group.empty()) continue;
     if (option.group != group) text += "\n" + std::string(option.group) + "\n";
     group = option.group;
-    std::string left = "  --" + std::string(option.name);
-    left.resize(std::max(left.size() + 2, kColumn), ' ');
-    text += left + std::string(option.help);
-    if (!option.default_value.empty()) text += " [" + std::string(option.default_value) + "]";
-    text += "\n";
+    text += line_of(option);
   }
   return text +
          "\nExample\n"

@@ -24,6 +24,7 @@
 #include "tools/kvd/contradictions.h"
 #include "tools/kvd/join.h"
 #include "tools/kvd/log.h"
+#include "tools/kvd/move.h"
 #include "tools/kvd/notify.h"
 #include "tools/kvd/preflight.h"
 #include "tools/kvd/recover.h"
@@ -156,10 +157,10 @@ std::vector<std::string> addresses_of(const Url& url) {
 
 /// Checks the settings. Includes errors that only matter for the first start if the data directory is not in
 /// use yet, and warns of unknown environment variables.
-CheckedConfig check_settings_and_environment(const Collected& collected) {
+CheckedConfig check_settings_and_environment(const Collected& collected, bool moves = false) {
   CheckedConfig checked = check_settings(collected.settings, addresses_of);
   report_contradictions(collected.settings, collected.of_file, checked);
-  if (!checked.config.directory().is_in_use()) {
+  if (!moves && !checked.config.directory().is_in_use() && !checked.config.directory().is_moving()) {
     checked.errors.insert(checked.errors.end(), checked.first_start_errors.begin(),
                           checked.first_start_errors.end());
   }
@@ -314,7 +315,7 @@ int run_recover(const Config& config) {
 }
 
 /// Prints the result of `kvd config check` if the settings have no errors.
-int report_check(const CheckedConfig& checked) {
+int report_check(const CheckedConfig& checked, bool moves = false) {
   std::vector<std::string> warnings = checked.warnings;
   const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
   for (const auto& expiry : read_expiries(checked.config)) {
@@ -322,8 +323,14 @@ int report_check(const CheckedConfig& checked) {
       warnings.push_back("--" + expiry.file.option + ": " + expiry.file.path + " " + *warning);
   }
   for (const std::string& warning : warnings) std::fprintf(stderr, "kvd: warning: %s\n", warning.c_str());
-  const auto start_error = find_start_error(checked.config);
+  const auto start_error = find_start_error(checked.config, moves);
   return start_error ? print_error(*start_error) : kExitOk;
+}
+
+int run_move(const CheckedConfig& checked, const Manifest& manifest) {
+  if (const int code = report_check(checked, true); code != kExitOk) return code;
+  const auto moved = move_command(checked.config, manifest);
+  return moved ? kExitOk : print_error(moved.error().text(), exit_code(moved.error()));
 }
 
 int main_with(std::vector<std::string> arguments) {
@@ -333,19 +340,23 @@ int main_with(std::vector<std::string> arguments) {
   const bool join = !arguments.empty() && arguments[0] == "join";
   const bool recover = !arguments.empty() && arguments[0] == "recover";
   if (check_only) arguments.erase(arguments.begin(), arguments.begin() + 2);
-  if (join || recover) arguments.erase(arguments.begin());
+  const bool moves = !check_only && !arguments.empty() && arguments[0] == "move";
+  if (join || recover || moves) arguments.erase(arguments.begin());
+  const Outcome<Manifest> manifest = moves ? use_settings_of_etcd(arguments) : Manifest();
+  if (!manifest) return print_error(manifest.error().text, manifest.error().exit);
   auto collected = collect_settings(arguments);
   if (!collected) return print_error(collected.error());
   Settings& settings = collected->settings;
   if (is_switched_on(settings, "help"))
-    return std::fputs(help_text().c_str(), stdout) < 0 ? kExitIo : kExitOk;
+    return std::fputs((moves ? move_help_text() : help_text()).c_str(), stdout) < 0 ? kExitIo : kExitOk;
   if (is_switched_on(settings, "version")) return print_version(), kExitOk;
   if (const auto missing = join ? missing_for_join(settings) : std::nullopt)
     return print_error(*missing, kExitUsage);
-  const CheckedConfig checked = check_settings_and_environment(*collected);
+  const CheckedConfig checked = check_settings_and_environment(*collected, moves);
   for (const std::string& error : checked.errors) print_error(error, kExitConfig);
   if (!checked.errors.empty()) return kExitConfig;
   if (check_only) return report_check(checked);
+  if (moves) return run_move(checked, *manifest);
   if (recover) return run_recover(checked.config);
   return run(std::move(arguments), std::move(settings), checked);
 }

@@ -12,7 +12,6 @@
 
 #include "libkv/member/certificates.h"
 #include "libkv/member/open_files.h"
-#include "libraft/base/escape.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/tls_context.h"
 #include "tools/common/exit_codes.h"
@@ -86,18 +85,17 @@ std::optional<StartError> check_directory(const std::string& option, const std::
 
 /// Returns an error if the directory has the data of an etcd server. kvd would start there with an empty
 /// store, which users could mistake for etcd's.
-std::optional<StartError> check_for_etcd(const std::string& data_dir) {
-  if (kv::DataDirectory(data_dir).state() != kv::DataDirectory::State::kOfEtcd) return std::nullopt;
-  return StartError{data_dir +
-                        ": contains data of etcd; create a data directory for kvd from it, and start kvd "
-                        "there: kvsnap restore " +
-                        raft::shell_word(data_dir) + " --bump-revision 0 --data-dir DIR",
-                    kExitConfig};
+std::optional<StartError> check_for_etcd(const kv::DataDirectory& directory) {
+  if (directory.state() != kv::DataDirectory::State::kOfEtcd || directory.is_moving()) return std::nullopt;
+  return StartError{
+      directory.root() +
+          ": contains data of etcd; to take it over, run kvd move with the same options, and start kvd again",
+      kExitConfig};
 }
 
 }  // namespace
 
-std::optional<StartError> find_start_error(const Config& config) {
+std::optional<StartError> find_start_error(const Config& config, bool moves) {
   if (const std::size_t files = raft::open_files_limit().highest; files < kv::member::kOpenFilesMin) {
     return StartError{"this process may open only " + std::to_string(files) +
                           " files, but kvd needs at least " + std::to_string(kv::member::kOpenFilesMin) +
@@ -110,7 +108,7 @@ std::optional<StartError> find_start_error(const Config& config) {
   if (auto start_error = check_certificates(config)) return start_error;
   if (auto start_error = check_token_keys(config)) return start_error;
   if (auto start_error = check_directory("data-dir", config.data_dir)) return start_error;
-  if (auto start_error = check_for_etcd(config.data_dir)) return start_error;
+  if (auto start_error = moves ? std::nullopt : check_for_etcd(config.directory())) return start_error;
   return check_directory("wal-dir", config.wal_dir);
 }
 

@@ -15,7 +15,7 @@ struct StartError {
 
 /// Returns the first problem found: the process may open too few files; a file that an option names is
 /// missing, cannot be read or used; the data directory is not a directory, cannot be written, or belongs to
-/// etcd.
-std::optional<StartError> find_start_error(const Config& config);
+/// etcd, unless this member `moves` from etcd.
+std::optional<StartError> find_start_error(const Config& config, bool moves = false);
 
 }  // namespace tools::kvd

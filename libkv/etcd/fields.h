@@ -1,0 +1,45 @@
+// Reads protobuf messages of etcd that are not part of its API, field by field.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "libraft/base/bytes.h"
+
+namespace kv::etcd {
+
+/// etcd logs a grant of a lease for more seconds, but refuses it.
+inline constexpr std::int64_t kLeaseSecondsMax = 9'000'000'000;
+
+struct Field {
+  std::uint64_t number = 0;
+  std::uint64_t value = 0;  ///< of a number
+  std::string_view bytes;   ///< of a string or message
+};
+
+/// Reads the next field. Returns nothing at the end, and after invalid data, which `reader` then reports.
+inline std::optional<Field> next_field(raft::ByteReader& reader) {
+  if (reader.rest().empty()) return std::nullopt;
+  const std::uint64_t tag = reader.varint();
+  Field field{.number = tag >> 3U};
+  if ((tag & 7U) == 0) {
+    field.value = reader.varint();
+  } else if ((tag & 7U) == 2) {
+    field.bytes = reader.bytes();
+  } else {
+    reader.reject();
+  }
+  return reader.ok() ? std::optional(field) : std::nullopt;
+}
+
+/// Returns the first field with this number; an empty one if there is none.
+inline Field field_of(std::string_view message, std::uint64_t number) {
+  raft::ByteReader reader(message);
+  while (const auto field = next_field(reader)) {
+    if (field->number == number) return *field;
+  }
+  return {};
+}
+
+}  // namespace kv::etcd

@@ -1,0 +1,164 @@
+#include "libkv/etcd/log_reader.h"
+
+#include <algorithm>
+#include <charconv>
+#include <filesystem>
+#include <optional>
+
+#include "libkv/bbolt/file.h"
+#include "libkv/etcd/fields.h"
+#include "libraft/disk/crc32c.h"
+
+namespace kv {
+namespace {
+
+using etcd::field_of;
+using raft::ErrorCode;
+using raft::fail;
+
+/// etcd refuses larger requests, whatever its settings are.
+constexpr std::uint64_t kLogRecordBytesMax = 1U << 30U;
+
+constexpr std::uint64_t kSectorBytes = 512;
+
+/// The type of a record in the log.
+enum class LogRecordType : std::uint8_t {
+  kMetadata = 1,
+  kEntry = 2,
+  kState = 3,
+  kChecksum = 4,
+  kSnapshot = 5
+};
+
+/// A file of the log, whose name contains its number and the index of its first entry.
+struct Segment {
+  std::uint64_t number = 0;
+  std::uint64_t first_index = 0;
+  std::string path;
+};
+
+std::optional<Segment> parse_name(const std::filesystem::path& path) {
+  const std::string name = path.filename().string();
+  constexpr std::size_t kNumberDigits = 16;
+  if (name.size() != 2 * kNumberDigits + 5 || name[kNumberDigits] != '-' || !name.ends_with(".wal"))
+    return {};
+  Segment segment{.path = path.string()};
+  const auto parse_hex = [&](std::size_t at, std::uint64_t& number) {
+    const char* const end = name.data() + at + kNumberDigits;
+    return std::from_chars(name.data() + at, end, number, 16).ptr == end;
+  };
+  if (!parse_hex(0, segment.number) || !parse_hex(kNumberDigits + 1, segment.first_index)) return {};
+  return segment;
+}
+
+/// Returns the files that can contain entries after `index`, in order.
+raft::Result<std::vector<Segment>> segments_after(const std::string& directory, std::uint64_t index) {
+  std::vector<Segment> segments;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
+       at.increment(error)) {
+    if (auto segment = parse_name(at->path())) segments.push_back(std::move(*segment));
+  }
+  if (error) return fail(ErrorCode::kIo, directory, error.message());
+  if (segments.empty()) return fail(ErrorCode::kNotFound, directory, "contains no log of etcd");
+  std::ranges::sort(segments, {}, &Segment::number);
+  while (segments.size() > 1 && segments[1].first_index <= index + 1) segments.erase(segments.begin());
+  return segments;
+}
+
+/// Whether the invalid record at the offset `at`, which includes the length of the next one, is the result of
+/// an interrupted write. etcd writes into a file of zeros, so nothing follows it, or one of its sectors is
+/// empty.
+bool is_torn(std::string_view record, std::uint64_t at, std::size_t following) {
+  const auto is_empty = [](std::string_view bytes) {
+    return bytes.find_first_not_of('\0') == std::string_view::npos;
+  };
+  if (is_empty(record.substr(record.size() - following))) return true;
+  for (std::size_t next = (kSectorBytes - at % kSectorBytes) % kSectorBytes;
+       next + kSectorBytes <= record.size(); next += kSectorBytes) {
+    if (is_empty(record.substr(next, kSectorBytes))) return true;
+  }
+  return false;
+}
+
+class EtcdLogReader {
+ public:
+  EtcdLogReader(std::uint64_t requests_after, std::uint64_t changes_after)
+      : requests_after_(requests_after), changes_after_(changes_after) {}
+
+  /// Reads the next file, up to its end or up to a torn record.
+  raft::Result<void> read(const std::string& path) {
+    ASSIGN_OR_RETURN(const auto file, bbolt::open_file(path));
+    for (std::uint64_t at = 0; file->size() - at >= 8;) {
+      ASSIGN_OR_RETURN(const std::string head, file->read(at, 8));
+      at += 8;
+      const std::uint64_t length = raft::ByteReader(head).u64();
+      const std::uint64_t bytes = length & ~(std::uint64_t{0xff} << 56U);
+      const std::uint64_t padded = bytes + (length >> 63U != 0 ? length >> 56U & 7U : 0);
+      if (bytes == 0 || bytes > kLogRecordBytesMax || padded > file->size() - at) return {};
+      const std::uint64_t following = std::min<std::uint64_t>(8, file->size() - at - padded);
+      ASSIGN_OR_RETURN(const std::string record, file->read(at, padded + following));
+      if (!add(std::string_view(record).substr(0, bytes))) {
+        if (is_torn(record, at, following)) return {};
+        return fail(ErrorCode::kCorruption, path,
+                    "the record at offset " + std::to_string(at - 8) + " is damaged");
+      }
+      at += padded;
+    }
+    return {};
+  }
+  EtcdLog take() { return std::move(log_); }
+
+ private:
+  /// Returns false if the record is invalid.
+  bool add(std::string_view record) {
+    const std::uint64_t type = field_of(record, 1).value;
+    const auto is = [type](LogRecordType wanted) { return type == static_cast<std::uint64_t>(wanted); };
+    const std::uint64_t expected = field_of(record, 2).value;
+    const std::string_view data = field_of(record, 3).bytes;
+    // The checksum continues from record to record. Each file begins with that of the files before it.
+    if (!crc_ && is(LogRecordType::kChecksum)) crc_ = static_cast<std::uint32_t>(expected);
+    const std::uint32_t crc = raft::crc32c_extend(crc_.value_or(0), data);
+    if (type == 0 || crc != expected) return false;
+    crc_ = crc;
+    if (is(LogRecordType::kMetadata)) {
+      log_.member = field_of(data, 1).value;
+      log_.cluster = field_of(data, 2).value;
+    }
+    if (is(LogRecordType::kEntry)) add_entry(data);
+    return true;
+  }
+  /// A raftpb.Entry replaces the entries from its index on.
+  void add_entry(std::string_view entry) {
+    const bool changes_members = field_of(entry, 1).value != 0;
+    const std::uint64_t index = field_of(entry, 3).value;
+    while (!log_.entries.empty() && log_.entries.back().index >= index) log_.entries.pop_back();
+    if (index <= requests_after_ && (!changes_members || index <= changes_after_)) return;
+    log_.entries.push_back({.index = index,
+                            .term = field_of(entry, 2).value,
+                            .changes_members = changes_members,
+                            .data = std::string(field_of(entry, 4).bytes)});
+  }
+
+  const std::uint64_t requests_after_;
+  const std::uint64_t changes_after_;
+  std::optional<std::uint32_t> crc_;
+  EtcdLog log_;
+};
+
+}  // namespace
+
+bool has_etcd_log(const std::string& directory) {
+  return segments_after(directory, 0).has_value();
+}
+
+raft::Result<EtcdLog> read_etcd_log(const std::string& directory, std::uint64_t requests_after,
+                                    std::uint64_t changes_after) {
+  ASSIGN_OR_RETURN(const std::vector<Segment> segments,
+                   segments_after(directory, std::min(requests_after, changes_after)));
+  EtcdLogReader reader(requests_after, changes_after);
+  for (const Segment& segment : segments) RETURN_IF_ERROR(reader.read(segment.path));
+  return reader.take();
+}
+
+}  // namespace kv

@@ -1,0 +1,27 @@
+// A member takes the place of a member of etcd, in the same data directory (README.md).
+#pragma once
+
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "libkv/member/member.h"
+
+namespace kv::member {
+
+/// Checks the data directory of etcd, and orders the move. If etcd is stopped, converts its data at once;
+/// otherwise the next start of the member does. Does nothing if the data is converted already. After an
+/// error, etcd can continue. Errors: kNotFound (no data of etcd), kMismatch (of another member, or of a
+/// learner), kCorruption, and those of the disk.
+KV_EXPORT raft::Result<void> order_move(const Config& config);
+
+/// Describes the converted data and the way back to etcd, in several lines. Returns nothing before the
+/// conversion.
+KV_EXPORT std::optional<std::string> describe_move(const Config& config);
+
+/// If a move was ordered: converts the data, waits until a majority of etcd's members have done so, and makes
+/// the directory that of a member of their cluster. Continues after an interruption at any point.
+raft::Result<void> finish_move(const Config& config, const raft::LogSink& log, const StartProgress& progress,
+                               const std::stop_token& stop);
+
+}  // namespace kv::member

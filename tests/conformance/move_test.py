@@ -1,0 +1,285 @@
+#!/usr/bin/env python3
+"""kvd takes the place of the members of etcd, with the commands in man/guides/moving-from-etcd.md."""
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+import time
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+import testenv
+from api import Api
+from cluster import Cluster
+from etcd_snapshot_test import EVERYTHING, USERS, Client, random_requests, run, state_of
+from first_start_test import CONFIG, lose_disk, serve, wait_for_log
+from ports import free_port
+from server import flags_for_users
+from waiting import wait_until
+
+USAGE, DATA, NO_INPUT = 64, 65, 66
+GUIDE = (Path(__file__).resolve().parents[2] / "man/guides/moving-from-etcd.md").read_text().replace("\\\n", "")
+ONLY_IN_THE_LOG = ("--backend-batch-interval=1h",)
+
+
+def start_from_guide(beginning: str, server, replacements: dict) -> subprocess.Popen:
+    """Starts the command of the guide that begins so, for this server."""
+    [command] = [line for line in GUIDE.splitlines() if line.startswith(beginning)]
+    etcdutl = testenv.tool("etcdutl" if testenv.etcd_is("3.7") else "etcdctl", "etcd-client")
+    replacements = {"kvd move": f"{testenv.binary('kvd')} move", "etcdutl": etcdutl, "etcdctl": testenv.tool("etcdctl", "etcd-client"),
+                    "/var/lib/etcd": server.data_dir, **replacements}
+    command = re.sub("|".join(map(re.escape, replacements)), lambda found: str(replacements[found[0]]), command)
+    return subprocess.Popen(["sh", "-c", command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                            cwd=server.directory.parent, env=testenv.environment())
+
+
+def output_of(process: subprocess.Popen) -> str:
+    output = process.communicate(timeout=60 * testenv.time_scale())[0]
+    assert process.returncode == 0, f"{process.args}: exit {process.returncode}: {output}"
+    return output
+
+
+def from_guide(beginning: str, server, replacements: dict | None = None) -> str:
+    return output_of(start_from_guide(beginning, server, replacements or {}))
+
+
+def move_running(server) -> None:
+    from_guide("kvd move --pid", server, {"$(pidof etcd)": server.process.pid, "systemctl restart etcd": "true"})
+
+
+def move_stopped(server, *more, code: int = 0) -> str:
+    return run("kvd", "move", *server.command()[1:], *more, code=code)
+
+
+def become(kind: str, *servers) -> None:
+    for server in servers:
+        server.kill()
+        server.kind = kind
+        server.start()
+
+
+def wait_healthy(*servers) -> None:
+    for server in servers:
+        server.wait_healthy(60)
+
+
+def state(server) -> dict:
+    with Api(server.endpoint) as api:
+        return state_of(api)
+
+
+def put(server, prefix: bytes, count: int) -> None:
+    with Api(server.endpoint) as api:
+        for number in range(count):
+            api.put(prefix + b"%d" % number, b"v")
+
+
+def files_in(directory: Path) -> dict:
+    return {path.relative_to(directory): path.stat().st_mtime_ns for path in directory.rglob("*") if path.is_file()}
+
+
+class OneMember(unittest.TestCase):
+    def setUp(self):
+        self.cluster = Cluster("etcd", 1)
+        [self.server] = self.cluster.servers
+
+    def test_requests_that_only_a_separate_log_has_are_kept_and_the_way_back_works(self):
+        server = self.server
+        server.flags = (*ONLY_IN_THE_LOG, f"--wal-dir={server.directory / 'other disk'}")
+        with self.cluster:
+            for seed in (1, 2):
+                random_requests(server.endpoint, seed, 200)
+                before = state(server)
+                put(server, b"last%d" % seed, 3)
+                with Api(server.endpoint) as api:
+                    keys = api.range(**EVERYTHING)
+                move_running(server)
+                become("kvd", server)
+                wait_healthy(server)
+                found = re.findall(r"converted revision=(\d+) hash=\d+ hash_revision=(\d+)", server.log())[-1]
+                self.assertEqual(int(found[0]), keys.header.revision)
+                self.assertLess(int(found[1]), keys.header.revision, "the database was behind")
+                after = state(server)
+                self.assertEqual((after["keys"], after["leases"]), ([str(kv) for kv in keys.kvs], before["leases"]))
+                printed = move_stopped(server)
+
+                server.kill()
+                from_guide("rm -r", server)
+                self.assertIn(f"rm -r {server.data_dir}/member && mv {server.data_dir}/member.of-etcd-1 ", printed)
+                become("etcd", server)
+                wait_healthy(server)
+                self.assertEqual(state(server)["keys"], after["keys"])
+
+    def test_users_move_and_rejected_writes_stay_rejected(self):
+        server = self.server
+        server.flags = flags_for_users("etcd") or ONLY_IN_THE_LOG
+        with self.cluster:
+            def etcdctl(user: str, *arguments, code: int = 0) -> str:
+                return run("etcdctl", "--endpoints", server.endpoint, *(("--user", user) if user else ()), *arguments, code=code)
+
+            for arguments in (*USERS, ("auth", "enable")):
+                etcdctl("", *arguments)
+            lease = etcdctl("alice:secret", "lease", "grant", "600").split()[1]
+            etcdctl("alice:secret", "put", "a", "allowed", "--lease", lease)
+            etcdctl("alice:secret", "put", "z", "denied", code=1)
+            move_running(server)
+            become("kvd", server)
+            wait_healthy(server)
+            self.assertEqual(etcdctl("root:r", "get", "", "--prefix"), "a\nallowed\n")
+            self.assertIn("keys([a])", etcdctl("alice:secret", "lease", "timetolive", lease, "--keys"))
+            self.assertIn("permission denied", etcdctl("alice:secret", "get", "z", code=1))
+            self.assertIn("user name is empty", etcdctl("", "get", "a", code=1))
+
+    def test_what_cannot_be_moved_is_left_as_it_is(self):
+        server = self.server
+        server.flags = ONLY_IN_THE_LOG
+        with self.cluster:
+            put(server, b"key", 20)
+            server.kill()
+            before = files_in(server.data_dir)
+            self.assertIn("kvd move", run("kvd", *server.command()[1:], code=CONFIG))
+            self.assertIn("unsafe-no-fsync", move_stopped(server, "--unsafe-no-fsync", code=CONFIG))
+            self.assertIn("belongs to member 'n1'", move_stopped(server, "--name=x", "--initial-advertise-peer-urls=http://x:1", code=CONFIG))
+            self.assertIn("no data of etcd", move_stopped(server, f"--data-dir={self.cluster.directory}", code=NO_INPUT))
+            run("kvd", "move", "--pid", "1 2", code=USAGE)
+            run("kvd", "move", "--image", "kvd", code=USAGE)
+            self.assertIn("is not the manifest", run("kvd", "move", "--manifest", __file__, code=CONFIG))
+            self.assertEqual(files_in(server.data_dir), before)
+
+            [log] = (server.data_dir / "member/wal").glob("*.wal")
+            with log.open("r+b") as file:
+                file.seek(file.read(1 << 20).index(b"key10"))
+                file.write(b"K")
+            self.assertIn("is damaged", move_stopped(server, code=DATA))
+            log.unlink()
+            self.assertIn("--wal-dir", move_stopped(server, code=NO_INPUT))
+            self.assertEqual([path.name for path in server.data_dir.iterdir()], ["member"])
+
+
+class ThreeMembers(unittest.TestCase):
+    def test_static_pods_move_one_by_one_while_clients_write(self):
+        with Cluster("etcd", 3, tls=True) as cluster:
+            servers = cluster.servers
+            for number, server in enumerate(servers):  # as kubeadm has added them
+                server.initial_cluster = ",".join(server.initial_cluster.split(",")[: number + 1])
+                server.flags = ("--initial-cluster-state=existing",) if number else ()
+            with Client(servers) as client:
+                for server in reversed(servers):
+                    client.wait_for_writes(30)
+                    manifest = server.directory / "etcd.yaml"
+                    text = f"spec:\n  containers:\n  - command: {json.dumps(server.command())}\n    image: etcd:3  # old\n"
+                    manifest.write_text(text)
+                    command = start_from_guide("kvd move --manifest", server, {"/etc/kubernetes/manifests/etcd.yaml": manifest})
+                    self.addCleanup(command.kill)
+                    moved = text.replace("etcd:3", "registry.example/etcd:kvd")
+                    wait_until(lambda m=manifest, t=moved, c=command: m.read_text() == t or c.poll() is not None)
+                    become("kvd", server)
+                    self.assertIn("both have the hash", output_of(command))
+                wait_healthy(*servers)
+                client.wait_for_writes(30)
+            self.assertEqual([revision for revision, _ in client.watched], list(range(2, len(client.watched) + 2)),
+                             "each revision once, in order")
+            watched = {number: revision for revision, number in client.watched}
+            written = {number: revision for number, revision in client.written.items() if number <= max(watched)}
+            self.assertEqual({number: watched.get(number) for number in written}, written, "no write is lost")
+
+    def test_the_newest_log_of_a_majority_counts_after_any_interruption(self):
+        with Cluster("etcd", 3, (*ONLY_IN_THE_LOG, "--snapshot-count=20")) as cluster:
+            down, (lagging, newest) = cluster.leader(), (s for s in cluster.servers if s is not cluster.leader())
+            put(down, b"early", 50)
+            for server in cluster.servers:
+                move_running(server)
+            lagging.kill()
+            put(down, b"late", 50)
+            before = state(down)
+            down.kill()
+            newest.kill()
+            become("kvd", lagging)
+            wait_for_log(lagging, "waiting until a majority has moved")
+            for name in ("converted-from-etcd", "founding", "member.of-etcd-1", "first-start", "identity", "wal", "snap", "moved-from-etcd"):
+                become("kvd", newest)
+                deadline = time.monotonic() + 30 * testenv.time_scale()
+                while not (newest.data_dir / name).exists():
+                    self.assertLess(time.monotonic(), deadline, name)
+                    time.sleep(0.001)
+            become("kvd", newest, lagging)
+            wait_healthy(newest, lagging)
+            self.assertEqual(state(lagging), before)
+
+            put(lagging, b"new", 1)
+            become("kvd", down)
+            wait_healthy(down)
+            lose_disk(newest)
+            serve(newest)
+            self.assertEqual([state(down), state(newest)], [state(lagging)] * 2)
+
+    def test_the_members_are_the_voters_after_all_changes(self):
+        with Cluster("etcd", 3, (*ONLY_IN_THE_LOG, "--strict-reconfig-check=false")) as cluster:
+            leader = cluster.leader()
+            learner, removed = (server for server in cluster.servers if server is not leader)
+
+            def member(*arguments) -> str:
+                return run("etcdctl", "--endpoints", leader.endpoint, "member", *arguments)
+
+            for server in (removed, learner):
+                member("remove", re.search(rf"(\w+), started, {server.name},", member("list"))[1])
+                server.kill()
+            shutil.rmtree(learner.data_dir)
+            member("add", learner.name, "--learner", f"--peer-urls=http://127.0.0.1:{learner.peer_port}")
+            learner.initial_cluster = ",".join(f"{s.name}=http://127.0.0.1:{s.peer_port}" for s in (leader, learner))
+            learner.flags = ("--initial-cluster-state=existing",)
+            wait_for_log(learner.start(), "ready to serve client requests")
+            put(leader, b"key", 3)
+            learner.kill()
+            self.assertIn("learner", move_stopped(learner, code=CONFIG))
+            move_running(leader)
+            become("kvd", leader)
+            wait_healthy(leader)
+            self.assertEqual((len(member("list").splitlines()), len(state(leader)["keys"])), (1, 3))
+
+    def test_restored_directories_move_at_once_and_go_back_with_later_writes(self):
+        with Cluster("etcd", 3) as cluster:
+            servers = cluster.servers
+
+            def restore_everywhere() -> None:
+                from_guide("etcdctl --endpoints", servers[0], {"10.0.0.1:2379": servers[0].endpoint})
+                for server in servers:
+                    server.kill()
+                    server.peer_port = free_port()  # so that the members in the snapshot are outdated
+                members = ",".join(f"{s.name}=http://127.0.0.1:{s.peer_port}" for s in servers)
+                for server in servers:
+                    server.initial_cluster = members
+                    shutil.rmtree(f"{server.data_dir}.kvd", ignore_errors=True)
+                    from_guide("mv /var", server)
+                    from_guide("etcdutl", server, {
+                        "--name a": f"--name {server.name}",
+                        "a=https://10.0.0.1:2380,b=https://10.0.0.2:2380,c=https://10.0.0.3:2380": members,
+                        "https://10.0.0.1:2380": f"http://127.0.0.1:{server.peer_port}"})
+
+            random_requests(servers[0].endpoint, 3, 100)
+            before = state(servers[0])
+            restore_everywhere()
+            for server in servers:
+                file = server.directory / "etcd.yml"
+                file.write_text("".join(option[2:].replace("=", ": ", 1) + "\n" for option in server.command()[1:]))
+                printed = from_guide("kvd move --config-file", server, {"/etc/etcd/etcd.yml": file})
+                self.assertIn(f"up to revision {before['revision']}.", printed)
+            become("kvd", *servers)
+            wait_healthy(*servers)
+            self.assertEqual([state(server)["keys"] for server in servers], [before["keys"]] * 3)
+            self.assertIn(f"have the hash {state(servers[0])['hash']}.", printed)
+
+            put(servers[0], b"new", 3)
+            after = state(servers[0])
+            restore_everywhere()
+            become("etcd", *servers)
+            wait_healthy(*servers)
+            self.assertEqual(state(servers[1])["keys"], after["keys"])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

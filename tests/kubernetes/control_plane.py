@@ -155,7 +155,7 @@ class ControlPlane:
         return next(self.nodes[name] for name, one in status.items() if one["header"]["member_id"] == one["leader"])
 
     def voters(self) -> list:
-        members = json.loads(self.first.type("kvctl member list -w json"))["members"]
+        members = json.loads(self.first.type("kvctl --timeout 60s member list -w json"))["members"]
         return sorted(member.get("name", "") for member in members if not member.get("isLearner"))
 
 

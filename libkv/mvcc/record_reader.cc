@@ -70,6 +70,11 @@ raft::Result<void> RecordReader::read(std::span<const WantedRecord> wanted, Reco
   return {};
 }
 
+raft::Result<void> RecordReader::read_once(const WantedRecord& wanted, RecordMemory& memory) const {
+  if (find_pending(wanted) || find_cached(wanted, memory)) return {};
+  return read_scattered(wanted, memory);
+}
+
 bool RecordReader::find_pending(const WantedRecord& wanted) const {
   if (pending_ != nullptr && !pending_->empty() && wanted.revision >= pending_->front().revision) {
     const auto at =

@@ -55,6 +55,8 @@ class RecordReader {
   /// damaged; damaged data is never returned. The values are valid as long as `memory` and, for pending
   /// records, until the next change.
   [[nodiscard]] raft::Result<void> read(std::span<const WantedRecord> wanted, RecordMemory& memory) const;
+  /// The same for records that will hardly be read again, such as previous values: they are not cached.
+  [[nodiscard]] raft::Result<void> read_once(const WantedRecord& wanted, RecordMemory& memory) const;
 
  private:
   // These two set the fields if they find the record.

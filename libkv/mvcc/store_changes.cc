@@ -23,7 +23,7 @@ void Store::collect_change(const Record& record, const Revision& revision, const
     KeyValueView previous{.key = record.key};
     RecordMemory memory;
     const WantedRecord wanted{.revision = earlier->revision(), .key = record.key, .out = &previous};
-    if (auto read = context().records.read({&wanted, 1}, memory); !read && !collect_fault_) {
+    if (auto read = context().records.read_once(wanted, memory); !read && !collect_fault_) {
       collect_fault_ = std::move(read.error());
     }
     change.previous = previous.copy();

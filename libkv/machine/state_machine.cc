@@ -98,7 +98,10 @@ CollectedChanges KvStateMachine::take_changes() {
 
 raft::Result<bool> KvStateMachine::compact_some() {
   if (fault_) return raft::fail(*fault_);
-  auto more = state_->store->compact_some();
+  Store& store = *state_->store;
+  // The index comes first: until it is saved, the compaction waits for its view.
+  auto more = options_.use_saved_index ? store.save_index_some(*options_.env) : false;
+  if (more && !*more) more = store.compact_some();
   if (auto swept = delete_retired_states(); !swept) more = raft::fail(std::move(swept.error()));
   if (!more) fault_ = more.error();
   return more;

@@ -140,7 +140,7 @@ std::uint64_t Database::bytes_on_disk() const {
   std::uint64_t total = 0;
   for (const std::string& file : files) {
     std::uint64_t bytes = 0;
-    if (file == "." || file == ".." || file == kSavedIndexName) continue;
+    if (file == "." || file == ".." || file.starts_with(kSavedIndexName)) continue;
     // A file that LevelDB has just deleted counts as empty.
     if (env_->GetFileSize(path_ + "/" + file, &bytes).ok()) total += bytes;
   }

@@ -39,7 +39,8 @@ Recovery::Recovery(const EndMark& last, StoreMetadata earlier, KeyIndex& index)
       before_{.main = metadata_.mark.revision, .sub = 0},
       records_(metadata_.mark.records),
       chain_(metadata_.mark.chain),
-      chain_known_(true) {
+      chain_known_(metadata_.mark.revision >= compacted_),
+      resumed_(true) {
   metadata_.marks.pop_back();  // it will be added again, or has been replaced by one of the same revision
 }
 
@@ -52,11 +53,25 @@ raft::Result<void> Recovery::add_row(std::string_view key, std::string_view valu
 raft::Result<StoreMetadata> Recovery::finish() {
   if (!closed_) return corrupt(location_of(before_), "the end mark of the last batch is missing");
   const EndMark& last = metadata_.mark;
+  if (resumed_ && records_ > last.records) drop_compacted();
   const std::uint64_t live = index_.view().totals().live;
   if (records_ != last.records) return corrupt("r/", differs("records", records_, last.records));
   if (reached() != last.revision) return corrupt("r/" + std::to_string(last.revision), "missing");
   if (live != last.live_keys) return corrupt("r/", differs("live keys", live, last.live_keys));
   return std::move(metadata_);
+}
+
+/// The earlier state has versions that were deleted since. The totals match again if their compaction was
+/// completed.
+void Recovery::drop_compacted() {
+  std::vector<OldVersion> removed;
+  for (IndexCursor at = index_.view().seek_compactable({}); at.valid();) {
+    const std::string key(at.key());
+    index_.compact_key(key, compacted_, removed);
+    at = index_.view().seek_compactable(key + '\0');
+  }
+  records_ -= removed.size();
+  for (const OldVersion& version : removed) metadata_.bytes_in_use -= version.size;
 }
 
 raft::Result<void> Recovery::add_record(const Revision& revision, std::string_view bytes) {

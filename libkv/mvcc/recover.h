@@ -45,6 +45,7 @@ class KV_EXPORT Recovery {
  private:
   raft::Result<void> add_record(const Revision& revision, std::string_view bytes);
   raft::Result<void> add_end_mark(const ParsedKey& key, std::string_view bytes);
+  void drop_compacted();
   [[nodiscard]] raft::Result<void> check_sequence(const Revision& revision) const;
   /// The main revision up to which no record is missing.
   [[nodiscard]] std::int64_t reached() const;
@@ -57,7 +58,8 @@ class KV_EXPORT Recovery {
   std::uint64_t records_ = 0;
   std::uint64_t chain_ = 0;
   bool chain_known_;
-  bool closed_ = false;  // the last row was an end mark
+  bool resumed_ = false;  // it began with an earlier state
+  bool closed_ = false;   // the last row was an end mark
 };
 
 }  // namespace kv

@@ -16,37 +16,12 @@ namespace kv {
 namespace {
 
 constexpr std::uint8_t kSavedIndexVersion = 1;
-constexpr std::size_t kBlockBytes = 1U << 20U;  // a block is ended when it is this large
+constexpr std::size_t kBlockBytes = 128U << 10U;  // a block is ended when it is this large
 constexpr std::size_t kBlockHeaderBytes = 4 + 8;
 
 std::string path_of(const std::string& directory) {
   return directory + "/" + std::string(kSavedIndexName);
 }
-
-/// Writes blocks whose checksums are chained, and an empty one at the end.
-class BlockWriter {
- public:
-  explicit BlockWriter(leveldb::WritableFile& file) : file_(file) {}
-
-  /// The content of the current block.
-  [[nodiscard]] std::string& content() { return content_; }
-  leveldb::Status end_block() {
-    std::string header;
-    raft::ByteWriter writer(header);
-    chain_ = raft::checksum(content_, chain_);
-    writer.u32(static_cast<std::uint32_t>(content_.size()));
-    writer.u64(chain_);
-    leveldb::Status status = file_.Append(header);
-    if (status.ok()) status = file_.Append(content_);
-    content_.clear();
-    return status;
-  }
-
- private:
-  leveldb::WritableFile& file_;
-  std::string content_;
-  std::uint64_t chain_ = 0;
-};
 
 class BlockReader {
  public:
@@ -152,20 +127,6 @@ void decode_key(raft::ByteReader& reader, Epoch epoch, IndexBuilder& builder) {
   builder.add(key, entry, first_revision);  // even if the reader has failed, so that the history is freed
 }
 
-leveldb::Status write_blocks(leveldb::WritableFile& file, const StoreMetadata& metadata,
-                             const IndexView& index) {
-  BlockWriter blocks(file);
-  encode_metadata(metadata, blocks.content());
-  leveldb::Status status = blocks.end_block();
-  for (IndexCursor at = index.seek({}); at.valid() && status.ok(); at.next()) {
-    encode_key(at.key(), at.entry(), blocks.content());
-    if (blocks.content().size() >= kBlockBytes) status = blocks.end_block();
-  }
-  if (status.ok() && !blocks.content().empty()) status = blocks.end_block();
-  if (status.ok()) status = blocks.end_block();
-  return status.ok() ? file.Close() : status;
-}
-
 std::optional<StoreMetadata> read_blocks(BlockReader& blocks, NodePool& pool, KeyIndex& index) {
   const auto first = blocks.next();
   if (!first) return std::nullopt;
@@ -187,13 +148,45 @@ std::optional<StoreMetadata> read_blocks(BlockReader& blocks, NodePool& pool, Ke
 
 }  // namespace
 
-raft::Result<void> save_index(leveldb::Env& env, const std::string& directory, const StoreMetadata& metadata,
-                              const IndexView& index) {
-  const std::string path = path_of(directory);
-  leveldb::WritableFile* opened = nullptr;
-  RETURN_IF_ERROR(raft::to_result(env.NewWritableFile(path, &opened), path));
-  const std::unique_ptr<leveldb::WritableFile> file(opened);
-  return raft::to_result(write_blocks(*file, metadata, index), path);
+IndexWriter::IndexWriter(leveldb::Env& env, const StoreMetadata& metadata,
+                         std::shared_ptr<const ReadView::Impl> view)
+    : env_(env),
+      view_(std::move(view)),
+      path_(path_of(view_->core()->database->path())),
+      temporary_(path_ + ".new"),
+      next_(view_->context().index.seek({})) {
+  encode_metadata(metadata, content_);
+}
+
+IndexWriter::~IndexWriter() = default;
+
+raft::Result<void> IndexWriter::end_block() {
+  std::string header;
+  raft::ByteWriter writer(header);
+  chain_ = raft::checksum(content_, chain_);
+  writer.u32(static_cast<std::uint32_t>(content_.size()));
+  writer.u64(chain_);
+  leveldb::Status status = file_->Append(header);
+  if (status.ok()) status = file_->Append(content_);
+  content_.clear();
+  return raft::to_result(status, temporary_);
+}
+
+raft::Result<bool> IndexWriter::step() {
+  if (file_ == nullptr) {
+    leveldb::WritableFile* opened = nullptr;
+    RETURN_IF_ERROR(raft::to_result(env_.NewWritableFile(temporary_, &opened), temporary_));
+    file_.reset(opened);
+    RETURN_IF_ERROR(end_block());
+  }
+  for (; next_.valid() && content_.size() < kBlockBytes; next_.next())
+    encode_key(next_.key(), next_.entry(), content_);
+  const bool is_last = content_.empty();
+  RETURN_IF_ERROR(end_block());
+  if (!is_last) return true;
+  RETURN_IF_ERROR(raft::to_result(file_->Close(), temporary_));
+  RETURN_IF_ERROR(raft::to_result(env_.RenameFile(temporary_, path_), path_));
+  return false;
 }
 
 std::optional<StoreMetadata> load_index(leveldb::Env& env, const std::string& directory, NodePool& pool,

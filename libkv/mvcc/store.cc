@@ -24,6 +24,7 @@ Store::Store(std::shared_ptr<StoreCore> core, StoreMetadata metadata, RowHashes 
       batch_(std::make_unique<Batch>()),
       unverified_(std::move(unverified)) {
   if (metadata_.mark.compacted > kNeverCompacted) compaction_.start(metadata_.mark.compacted);
+  if (!unverified_) bytes_unsaved_ = metadata_.bytes_in_use;
   bytes_on_disk_ = core_->database->bytes_on_disk();
   publish();
 }
@@ -231,6 +232,7 @@ void Store::publish() {
 void Store::measure(std::uint64_t bytes_written) {
   bytes_unmeasured_ += bytes_written;
   bytes_written_ += bytes_written;
+  bytes_unsaved_ += bytes_written;
   if (bytes_unmeasured_ < kMeasureEveryBytes) return;
   bytes_on_disk_ = core_->database->bytes_on_disk();
   bytes_unmeasured_ = 0;

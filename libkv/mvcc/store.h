@@ -18,6 +18,7 @@
 #include "libkv/mvcc/record.h"
 #include "libkv/mvcc/record_check.h"
 #include "libkv/mvcc/row_hashes.h"
+#include "libkv/mvcc/saved_index.h"
 #include "libkv/mvcc/state_hash.h"
 #include "libkv/mvcc/view_impl.h"
 #include "libraft/base/result.h"
@@ -116,7 +117,11 @@ class Store {
   /// done, or while readers of an older view need the records.
   [[nodiscard]] raft::Result<bool> compact_some();
   /// Saves the index for the next start. Does nothing while compacted records are being deleted.
-  [[nodiscard]] raft::Result<void> save_index(leveldb::Env& env) const;
+  [[nodiscard]] raft::Result<void> save_index(leveldb::Env& env);
+  /// Performs one small step of the same, if it is due: after `interval_bytes` were written, or much more
+  /// than the index has if it is larger. Returns true if another step can follow at once.
+  [[nodiscard]] raft::Result<bool> save_index_some(leveldb::Env& env,
+                                                   std::uint64_t interval_bytes = 128U << 20U);
 
   [[nodiscard]] raft::EntryId applied() const { return metadata_.mark.applied; }
   /// The hash chain over all records written so far. It is the same on all members that have applied the same
@@ -184,6 +189,9 @@ class Store {
   std::uint64_t bytes_on_disk_ = 1;
   std::uint64_t bytes_unmeasured_ = 0;
   std::uint64_t bytes_written_ = 0;  // since the store was opened
+  std::uint64_t bytes_unsaved_ = 0;  // that a start would read, besides the saved index
+  std::int64_t saved_revision_ = 0;  // of that index
+  std::optional<IndexWriter> index_writer_;
   PublishedView published_ = std::make_shared<Published<ReadView::Impl>>();
 };
 

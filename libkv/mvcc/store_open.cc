@@ -8,6 +8,12 @@
 namespace kv {
 namespace {
 
+/// Estimates of what a key and each of its versions take in the saved index.
+constexpr std::uint64_t kSavedKeyBytes = 64;
+constexpr std::uint64_t kSavedVersionBytes = 8;
+/// Limits the share of the saved index in all that is written.
+constexpr std::uint64_t kWrittenPerSavedByte = 16;
+
 /// Writes the format version, the first rows of the other tables and the first end mark in one batch.
 raft::Result<StoreMetadata> create(const StoreOptions& options, Database& database) {
   StoreMetadata metadata;
@@ -83,9 +89,28 @@ raft::Result<std::unique_ptr<Store>> Store::open_in(std::unique_ptr<Database> da
   return std::make_unique<Store>(std::move(core), std::move(*metadata), std::move(hashes), std::nullopt);
 }
 
-raft::Result<void> Store::save_index(leveldb::Env& env) const {
-  if (compaction_.has_work()) return {};
-  return kv::save_index(env, core_->database->path(), metadata_, core_->index.view());
+raft::Result<void> Store::save_index(leveldb::Env& env) {
+  if (!compaction_.has_work()) index_writer_.emplace(env, metadata_, published_->load());
+  while (index_writer_) RETURN_IF_ERROR(save_index_some(env));
+  return {};
+}
+
+raft::Result<bool> Store::save_index_some(leveldb::Env& env, std::uint64_t interval_bytes) {
+  if (!index_writer_) {
+    const EndMark& mark = metadata_.mark;
+    const std::uint64_t index_bytes = mark.live_keys * kSavedKeyBytes + mark.records * kSavedVersionBytes;
+    // Without the tombstones that this compaction deletes, a start cannot bring the old index up to date.
+    const bool is_overtaken = mark.compacted > saved_revision_ && metadata_.bytes_in_use >= interval_bytes;
+    const bool is_due = bytes_unsaved_ >= kWrittenPerSavedByte * index_bytes &&
+                        (bytes_unsaved_ >= interval_bytes || is_overtaken);
+    if (!is_due || compaction_.has_work()) return false;
+    index_writer_.emplace(env, metadata_, published_->load());
+    bytes_unsaved_ = 0;
+    saved_revision_ = mark.revision;
+  }
+  const auto more = index_writer_->step();
+  if (!more.value_or(false)) index_writer_.reset();
+  return more;
 }
 
 }  // namespace kv

@@ -2,6 +2,7 @@
 #include <leveldb/env.h>
 #include <leveldb/write_batch.h>
 
+#include <random>
 #include <string>
 
 #include "tests/unit/mvcc/store_fixture.h"
@@ -81,14 +82,64 @@ TEST_F(SavedIndex, LaterRecordsAreRead) {
   EXPECT_TRUE(leveldb::Env::Default()->FileExists(index_path()));
 }
 
-TEST_F(SavedIndex, IsIgnoredAfterACompaction) {
+TEST_F(SavedIndex, IsUsedAfterACompaction) {
+  write_keys(1500);
+  save();
+  const std::int64_t saved = store_->revision();
+  write_keys(100);
+  compact(saved);
+  compact_all();
+  expect_same();
+  EXPECT_TRUE(leveldb::Env::Default()->FileExists(index_path()));
+}
+
+TEST_F(SavedIndex, IsIgnoredIfACompactionHasDeletedLaterTombstones) {
   write_keys(500);
   save();
-  write_keys(100);
-  compact(store_->revision() - 10);
+  remove("k499");
+  put("k1", "later");
+  compact(store_->revision());
   compact_all();
   expect_same();
   EXPECT_FALSE(leveldb::Env::Default()->FileExists(index_path()));
+}
+
+TEST_F(SavedIndex, GivesTheSameStateWhereverWritesCompactionsAndSavingAreInterrupted) {
+  int used = 0;
+  for (std::uint32_t seed = 1; seed <= 40; ++seed) {
+    SCOPED_TRACE(seed);
+    std::mt19937 random(seed);
+    for (int step = 0; step < 40; ++step) {
+      const std::string key = "k" + std::to_string(random() % 12);
+      const auto choice = random() % 20;
+      if (choice < 9) put(key, std::string(2000, 'v'));
+      if (choice == 9) remove(key);
+      if (const std::int64_t at = store_->revision() - static_cast<std::int64_t>(random() % 12);
+          choice == 10 && at > std::max<std::int64_t>(0, store_->compacted_revision())) {
+        compact(at);
+      }
+      const auto more =
+          choice < 16 ? store_->compact_some() : store_->save_index_some(*leveldb::Env::Default(), 1);
+      ASSERT_TRUE(more) << more.error().text();
+    }
+    expect_same();
+    used += leveldb::Env::Default()->FileExists(index_path()) ? 1 : 0;
+    store_ = *Store::open(options(directory_.path(), true));
+  }
+  EXPECT_GT(used, 10);
+}
+
+TEST_F(SavedIndex, IsSavedWhileTheStoreIsWrittenButOnlyAfterEnoughBytes) {
+  leveldb::Env& env = *leveldb::Env::Default();
+  put("a", std::string(50000, 'v'));
+  EXPECT_FALSE(*store_->save_index_some(env, 100000));
+  put("b", std::string(50000, 'v'));
+  EXPECT_TRUE(*store_->save_index_some(env, 100000));
+  EXPECT_FALSE(env.FileExists(index_path()));
+  remove("a");
+  while (*store_->save_index_some(env, 100000)) put("c", "between the steps");
+  expect_same();
+  EXPECT_TRUE(env.FileExists(index_path()));
 }
 
 TEST_F(SavedIndex, IsIgnoredIfItIsDamaged) {

@@ -11,6 +11,8 @@ namespace {
 
 /// WatchResponse.events: field 11, length-delimited.
 constexpr char kEventTag = 11 << 3 | 2;
+/// All watchers share one copy of an event of this size.
+constexpr std::size_t kSharedBytesMin = 4096;
 
 std::string reason_of(WatchRefusal refusal) {
   switch (refusal) {
@@ -39,31 +41,48 @@ std::size_t size_of(std::string_view event) {
   return 1 + varint_size(event.size()) + event.size();
 }
 
-void append_event(std::string_view event, std::string& out) {
+void append_length(std::uint64_t size, std::string& out) {
   out += kEventTag;
-  std::uint64_t size = event.size();
   for (; size >= 0x80; size >>= 7U) out += static_cast<char>(size | 0x80U);
   out += static_cast<char>(size);
-  out += event;
 }
 
 /// Appends the encoded events to the other fields. Protobuf accepts fields in any order.
-std::string with_events(etcdserverpb::WatchResponse& head, bool fragment,
-                        std::span<const std::string_view> events) {
+void send_response(etcdserverpb::WatchResponse& head, bool fragment, std::span<const Event* const> events,
+                   bool with_previous, rpc::ServerCall& call) {
   head.set_fragment(fragment);
   std::string bytes = head.SerializeAsString();
   std::size_t size = bytes.size();
-  for (const std::string_view event : events) size += size_of(event);
+  for (const Event* event : events) {
+    if (const auto message = event->message(with_previous); message.size() < kSharedBytesMin)
+      size += size_of(message);
+  }
   bytes.reserve(size);
-  for (const std::string_view event : events) append_event(event, bytes);
-  return bytes;
+  std::vector<std::shared_ptr<const std::string>> parts;
+  const auto end_part = [&] {
+    parts.push_back(std::make_shared<const std::string>(std::exchange(bytes, {})));
+  };
+  for (const Event* event : events) {
+    const std::string_view message = event->message(with_previous);
+    append_length(message.size(), bytes);
+    if (message.size() < kSharedBytesMin) {
+      bytes += message;
+    } else {
+      end_part();
+      parts.push_back(event->shared_message(with_previous));
+    }
+  }
+  if (parts.empty()) return call.send(std::move(bytes));
+  if (!bytes.empty()) end_part();
+  call.send_parts(std::move(parts));
 }
 
 /// Returns how many of `events` fit into one fragment; at least one.
-std::size_t fragment_of(std::span<const std::string_view> events, std::size_t head_bytes, std::size_t limit) {
+std::size_t fragment_of(std::span<const Event* const> events, bool with_previous, std::size_t head_bytes,
+                        std::size_t limit) {
   std::size_t bytes = head_bytes;
   for (std::size_t count = 0; count < events.size(); ++count) {
-    bytes += size_of(events[count]);
+    bytes += size_of(events[count]->message(with_previous));
     if (count > 0 && bytes >= limit) return count;
   }
   return events.size();
@@ -93,25 +112,20 @@ std::string encode_progress(const Header& header, std::int64_t watch_id) {
   return response_of(header, watch_id).SerializeAsString();
 }
 
-void encode_events(const Header& header, const WatchEvents& events, std::size_t fragment_bytes,
-                   const std::function<void(std::string)>& send) {
-  std::vector<std::string_view> messages;
-  messages.reserve(events.events.size());
-  std::size_t size = 0;
-  for (const Event* event : events.events) {
-    messages.push_back(event->message(events.request->prev_kv));
-    size += size_of(messages.back());
-  }
+void send_events(const Header& header, const WatchEvents& events, std::size_t fragment_bytes,
+                 rpc::ServerCall& call) {
+  const bool with_previous = events.request->prev_kv;
   etcdserverpb::WatchResponse head = response_of(header, events.watch_id);
   const std::size_t head_bytes = head.ByteSizeLong();
-  if (!events.request->fragment || head_bytes + size < fragment_bytes) {
-    return send(with_events(head, false, messages));
-  }
+  std::span<const Event* const> left = events.events;
+  if (!events.request->fragment ||
+      fragment_of(left, with_previous, head_bytes, fragment_bytes) == left.size())
+    return send_response(head, false, left, with_previous, call);
   constexpr std::size_t kFragmentFlagBytes = 2;
-  std::span<const std::string_view> left = messages;
   while (!left.empty()) {
-    const std::size_t count = fragment_of(left, head_bytes + kFragmentFlagBytes, fragment_bytes);
-    send(with_events(head, count < left.size(), left.first(count)));
+    const std::size_t count =
+        fragment_of(left, with_previous, head_bytes + kFragmentFlagBytes, fragment_bytes);
+    send_response(head, count < left.size(), left.first(count), with_previous, call);
     left = left.subspan(count);
   }
 }

@@ -2,10 +2,10 @@
 #pragma once
 
 #include <cstddef>
-#include <functional>
 #include <string>
 
 #include "libkv/api/encode.h"
+#include "libkv/rpc/server.h"
 #include "libkv/watch/watches.h"
 
 namespace kv::api {
@@ -15,9 +15,9 @@ std::string encode(const Header& header, const WatchCanceled& canceled);
 /// Encodes a progress notification for one watch, or for all watches of the stream with kNoWatchId.
 std::string encode_progress(const Header& header, std::int64_t watch_id);
 
-/// Encodes events and passes the response to `send`. If the watch asked for fragments and the response has at
+/// Encodes events and sends the response. If the watch asked for fragments and the response has at
 /// least `fragment_bytes`, it is split into fragments below that size; a single event is never split.
-void encode_events(const Header& header, const WatchEvents& events, std::size_t fragment_bytes,
-                   const std::function<void(std::string)>& send);
+void send_events(const Header& header, const WatchEvents& events, std::size_t fragment_bytes,
+                 rpc::ServerCall& call);
 
 }  // namespace kv::api

@@ -37,8 +37,7 @@ class CallSink final : public WatchSink {
     call_->send(encode(header(created.revision), created));
   }
   void events(const WatchEvents& events) override {
-    encode_events(header(events.revision), events, context_.options.watch_fragment_bytes,
-                  [this](std::string message) { call_->send(std::move(message)); });
+    send_events(header(events.revision), events, context_.options.watch_fragment_bytes, *call_);
   }
   void canceled(const WatchCanceled& canceled) override {
     call_->send(encode(header(canceled.revision), canceled));

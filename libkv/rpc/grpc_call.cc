@@ -95,6 +95,13 @@ void GrpcCall::send(std::string message) {
   pass_to_loop(SendMessage{std::move(message)});
 }
 
+void GrpcCall::send_parts(std::vector<std::shared_ptr<const std::string>> parts) {
+  std::size_t bytes = 0;
+  for (const auto& part : parts) bytes += part->size();
+  queued_bytes_.fetch_add(kFramePrefixBytes + bytes, std::memory_order_relaxed);
+  pass_to_loop(SendParts{std::move(parts), bytes});
+}
+
 void GrpcCall::finish(Status status) {
   pass_to_loop(std::move(status));
 }
@@ -231,10 +238,12 @@ void GrpcCall::end_of_requests() {
 
 void GrpcCall::deliver(InboxItem&& item) {
   if (auto* reply = std::get_if<ReplyMessage>(&item)) {
-    queue(std::move(reply->bytes));
+    queue(reply->bytes.size(), std::move(reply->bytes));
     finish_on_loop({});
   } else if (auto* message = std::get_if<SendMessage>(&item)) {
-    queue(std::move(message->bytes));
+    queue(message->bytes.size(), std::move(message->bytes));
+  } else if (auto* shared = std::get_if<SendParts>(&item)) {
+    queue(shared->bytes, std::move(shared->parts));
   } else if (auto* status = std::get_if<Status>(&item)) {
     finish_on_loop(std::move(*status));
   }
@@ -244,17 +253,18 @@ void GrpcCall::run(Work&& work) {
   if (!is_over()) server_->run(*this, std::move(work));
 }
 
-void GrpcCall::queue(std::string message) {
-  const std::size_t size = kFramePrefixBytes + message.size();
+template <class Message>
+void GrpcCall::queue(std::size_t bytes, Message&& message) {
+  const std::size_t size = kFramePrefixBytes + bytes;
   if (finished_ || server_ == nullptr) {
     queued_bytes_.fetch_sub(size, std::memory_order_relaxed);
     return;
   }
-  server_->worker().count_bytes(0, message.size());
+  server_->worker().count_bytes(0, bytes);
   method_.observer->sent();
   server_->output_queued(size);
   const bool idle = output.size() == 0;
-  output.push_message(std::move(message));
+  output.push_message(std::forward<Message>(message));
   if (!headers_sent_) {
     submit_headers();
   } else if (idle) {

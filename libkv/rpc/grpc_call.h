@@ -55,6 +55,7 @@ class GrpcCall final : public ServerCall,
   [[nodiscard]] std::string_view certificate_name() const override;
   [[nodiscard]] bool cancelled() const override { return cancelled_.load(std::memory_order_relaxed); }
   void send(std::string message) override;
+  void send_parts(std::vector<std::shared_ptr<const std::string>> parts) override;
   void finish(Status status) override;
   void reply(std::string message) override;
   void post(std::function<void()> work) override;
@@ -90,7 +91,8 @@ class GrpcCall final : public ServerCall,
   void dispatch(std::string_view message);
   void end_of_requests();
   [[nodiscard]] bool must_pause_input() const;
-  void queue(std::string message);
+  template <class Message>
+  void queue(std::size_t bytes, Message&& message);
   void finish_on_loop(Status status);
   void mark_finished(Code code);
   void submit_headers();

@@ -21,12 +21,17 @@ struct SendMessage {
 struct ReplyMessage {
   std::string bytes;
 };
+struct SendParts {
+  std::vector<std::shared_ptr<const std::string>> parts;
+  std::size_t bytes = 0;
+};
 struct StartCall {};
 struct HalfClose {};
 struct CancelCall {};
 
 /// A Status finishes the call.
-using InboxItem = std::variant<Work, SendMessage, ReplyMessage, Status, StartCall, HalfClose, CancelCall>;
+using InboxItem =
+    std::variant<Work, SendMessage, ReplyMessage, SendParts, Status, StartCall, HalfClose, CancelCall>;
 
 /// Receives messages from an inbox. Used on the event loop's thread only.
 class InboxReceiver {

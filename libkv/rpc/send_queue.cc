@@ -18,6 +18,15 @@ void SendQueue::push_message(std::string message) {
   items_.push_back({std::move(message), true});
 }
 
+void SendQueue::push_message(std::vector<std::shared_ptr<const std::string>> parts) {
+  std::size_t bytes = 0;
+  for (const auto& part : parts) bytes += part->size();
+  const auto prefix = frame_prefix(bytes);
+  push_raw({prefix.data(), prefix.size()});
+  size_ += bytes;
+  for (auto& part : parts) items_.push_back({{}, false, std::move(part)});
+}
+
 void SendQueue::push_raw(std::string bytes) {
   size_ += bytes.size();
   items_.push_back({std::move(bytes), false});
@@ -40,12 +49,14 @@ void SendQueue::take(std::size_t count, std::string& out) {
     count -= take_prefix(item, count, out);
     const std::size_t prefix = item.prefixed ? kFramePrefixBytes : 0;
     if (offset_ < prefix) return;
-    const std::size_t taken = std::min(count, item.bytes.size() - (offset_ - prefix));
-    out.append(item.bytes, offset_ - prefix, taken);
+    const std::string& bytes = item.shared ? *item.shared : item.bytes;
+    const std::size_t taken = std::min(count, bytes.size() - (offset_ - prefix));
+    out.append(bytes, offset_ - prefix, taken);
     offset_ += taken;
     count -= taken;
-    if (offset_ == prefix + item.bytes.size()) {
-      item.bytes = {};
+    if (offset_ == prefix + bytes.size()) {
+      std::string().swap(item.bytes);
+      item.shared.reset();
       offset_ = 0;
       ++first_;
     }

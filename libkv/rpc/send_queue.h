@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,8 @@ class SendQueue {
  public:
   /// Appends a message with gRPC's prefix. Requires message.size() < 2^32.
   void push_message(std::string message);
+  /// The same for a message in parts, which are not copied.
+  void push_message(std::vector<std::shared_ptr<const std::string>> parts);
   /// Appends bytes without a prefix.
   void push_raw(std::string bytes);
   /// Moves the first `count` bytes to the end of `out`. Requires count <= size().
@@ -28,6 +31,7 @@ class SendQueue {
   struct Item {
     std::string bytes;
     bool prefixed;
+    std::shared_ptr<const std::string> shared = nullptr;  // instead of `bytes`; never prefixed
   };
   std::size_t take_prefix(const Item& item, std::size_t count, std::string& out);
   void drop_taken();

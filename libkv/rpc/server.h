@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "libkv/export.h"
@@ -47,6 +48,12 @@ class ServerCall {
 
   /// Queues a response message. Has no effect after finish().
   virtual void send(std::string message) = 0;
+  /// The same for a message that consists of parts, which other calls may send too.
+  virtual void send_parts(std::vector<std::shared_ptr<const std::string>> parts) {
+    std::string message;
+    for (auto& part : parts) message += *std::exchange(part, nullptr);
+    send(std::move(message));
+  }
   /// Finishes the call. Further calls have no effect.
   virtual void finish(Status status) = 0;
   /// Sends a message and finishes the call with status OK. Unary calls usually end with this.

@@ -1,8 +1,10 @@
 // A change in the form in which it is sent to watchers. It is encoded once for all of them.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,9 +24,18 @@ struct Event {
   /// prev_kv; the first `plain_bytes` bytes are the message without it.
   std::string encoded;
   std::size_t plain_bytes = 0;
+  /// For shared_message().
+  mutable std::array<std::weak_ptr<const std::string>, 2> copies = {};
 
   [[nodiscard]] std::string_view message(bool with_previous) const {
     return std::string_view(encoded).substr(0, with_previous ? encoded.size() : plain_bytes);
+  }
+  /// Returns a copy of message(), which all callers share as long as one of them has it. Not thread-safe.
+  [[nodiscard]] std::shared_ptr<const std::string> shared_message(bool with_previous) const {
+    auto& known = copies[with_previous ? 1 : 0];
+    auto copy = known.lock();
+    if (copy == nullptr) known = copy = std::make_shared<const std::string>(message(with_previous));
+    return copy;
   }
   /// Approximate memory usage in bytes.
   [[nodiscard]] std::size_t bytes() const { return sizeof(Event) + key.size() + encoded.size(); }

@@ -124,11 +124,14 @@ TEST(SendQueue, ReturnsPiecesOfAnySize) {
     queue.push_message("");
     queue.push_raw("raw");
     queue.push_message(std::string(20, 's'));
-    whole = framed("first") + framed("") + "raw" + framed(std::string(20, 's'));
+    const auto part = std::make_shared<const std::string>("shared");
+    queue.push_message(std::vector{part, std::make_shared<const std::string>(","), part});
+    whole = framed("first") + framed("") + "raw" + framed(std::string(20, 's')) + framed("shared,shared");
     std::string out;
     EXPECT_EQ(queue.size(), whole.size());
     while (queue.size() > 0) queue.take(std::min(piece, queue.size()), out);
     EXPECT_EQ(out, whole) << piece;
+    EXPECT_EQ(part.use_count(), 1);
   }
 }
 

@@ -131,5 +131,6 @@ function(kvd_use_mimalloc target)
   if(NOT KVD_SANITIZE)
     find_package(mimalloc REQUIRED)
     target_link_options(${target} PRIVATE LINKER:--push-state,--no-as-needed $<TARGET_FILE:mimalloc> LINKER:--pop-state)
+    target_link_libraries(${target} PRIVATE mimalloc)  # for its header
   endif()
 endfunction()

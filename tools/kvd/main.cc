@@ -19,6 +19,7 @@
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/listen.h"
 #include "tools/common/error_exit.h"
+#include "tools/kvd/allocator.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/config_file.h"
 #include "tools/kvd/contradictions.h"
@@ -365,6 +366,7 @@ int main_with(std::vector<std::string> arguments) {
 }  // namespace tools::kvd
 
 int main(int argc, char** argv) {
+  tools::kvd::tune_allocator();
   // protobuf would write a line to standard error for every invalid string that a client sends.
   google::protobuf::SetLogHandler(nullptr);
   return tools::kvd::main_with(std::vector<std::string>(argv + 1, argv + argc));

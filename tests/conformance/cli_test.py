@@ -341,6 +341,15 @@ class Bench(KvctlTestCase):
         for call, measured in result["calls"].items():
             self.assertGreater(measured["per_second"], 0, call)
             self.assertEqual(measured["errors"], {}, call)
+        self.assertNotIn("compact", result["calls"])
+
+    def test_the_control_plane_of_kubernetes_compacts_on_request(self):
+        with Cluster("kvd", 1) as own:
+            done = self.run_raw([testenv.binary("kvctl"), "bench", "kubernetes", "--endpoints", own.endpoints, "--nodes", "100",
+                                 "--duration", "2s", "--compact-every", "700ms", "-w", "json"])
+        measured = json.loads(done.stdout)["calls"]["compact"]
+        self.assertGreater(measured["per_second"], 0)
+        self.assertEqual(measured["errors"], {})
 
     def test_failures_are_counted(self):
         # Every call fails, because the values exceed the maximum size of a request.

@@ -6,6 +6,7 @@
 #include <memory>
 #include <mutex>
 #include <queue>
+#include <random>
 #include <thread>
 #include <unordered_map>
 #include <utility>
@@ -37,7 +38,10 @@ constexpr std::chrono::seconds kListInterval{10};
 constexpr std::int64_t kListPage = 500;
 constexpr std::int64_t kEventTtl = 3600;  // seconds
 constexpr std::size_t kLeaseBytes = 300;
-constexpr std::size_t kPodBytes = 2000;
+constexpr std::size_t kPodBytes = 8000;
+constexpr std::size_t kNodeBytes = 10000;
+constexpr std::chrono::minutes kNodeInterval{5};
+constexpr std::array<std::string_view, 4> kResources = {"leases", "minions", "pods", "events"};
 constexpr std::size_t kEventBytes = 700;
 
 constexpr milliseconds kLatencyMax{100};
@@ -89,7 +93,7 @@ class ControlPlane {
     return plan_.prefix + std::string(resource) + "/";
   }
   std::unordered_map<std::uint64_t, std::int64_t>& revisions_of(const DueCall& due) {
-    return due.call == kRenewLease ? leases_ : pods_;
+    return due.call == kRenewLease ? leases_ : due.call == kUpdateNode ? nodes_ : pods_;
   }
 
   const BenchPlan& plan_;
@@ -101,6 +105,9 @@ class ControlPlane {
   std::priority_queue<DueCall, std::vector<DueCall>, std::greater<>> due_;
   std::unordered_map<std::uint64_t, std::int64_t> leases_;  // the revisions of the nodes' leases
   std::unordered_map<std::uint64_t, std::int64_t> pods_;    // and of the pods
+  std::unordered_map<std::uint64_t, std::int64_t> nodes_;
+  std::int64_t newest_revision_ = 0;
+  std::int64_t next_compaction_ = 0;  // the newest revision at the time of the previous one
   std::uint64_t oldest_pod_ = 0;
   std::uint64_t next_pod_ = 0;
   std::uint64_t next_event_ = 0;
@@ -122,7 +129,7 @@ Outcome<void> ControlPlane::connect() {
     TRY_ASSIGN(auto channel, driver_.connect(i, i % plan_.threads));
     channels_.push_back(std::move(channel));
   }
-  for (const std::string_view resource : {"leases", "pods", "events"}) {
+  for (const std::string_view resource : kResources) {
     watch(*channels_[watches_.size() % channels_.size()], prefix_of(resource));
   }
   return grant_event_lease();
@@ -132,6 +139,7 @@ void ControlPlane::watch(kv::rpc::Channel& channel, const std::string& prefix) {
   etcdserverpb::WatchRequest request;
   request.mutable_create_request()->set_key(prefix);
   request.mutable_create_request()->set_range_end(prefix_range(prefix).range_end);
+  request.mutable_create_request()->set_prev_kv(true);
   watches_.push_back(channel.stream(etcdserverpb::Watch::Watch, token_.options(),
                                     {.on_message = [this](const std::string& bytes) { on_events(bytes); },
                                      .on_done =
@@ -178,10 +186,14 @@ Outcome<void> ControlPlane::grant_event_lease() {
 
 Outcome<void> ControlPlane::fill(std::uint64_t nodes) {
   std::vector<DueCall> missing;
-  for (std::uint64_t node = leases_.size(); node < nodes; ++node)
+  for (std::uint64_t node = 0; node < nodes; ++node) {
     missing.push_back({.call = kRenewLease, .object = node});
+    missing.push_back({.call = kUpdateNode, .object = node});
+  }
   while (next_pod_ - oldest_pod_ < kPodsPerNode * nodes)
     missing.push_back({.call = kUpdatePod, .object = next_pod_++});
+  // In a real cluster, objects with adjacent keys were not written one after the other.
+  std::ranges::shuffle(missing, std::mt19937(nodes));
   for (std::size_t i = 0; i < missing.size(); ++i) {
     if (i % kFillWindow == 0) TRY(await_responses(kFillWindow));
     send(missing[i]);
@@ -189,13 +201,16 @@ Outcome<void> ControlPlane::fill(std::uint64_t nodes) {
   return await_responses(0);
 }
 
-/// Spreads the leases evenly over their interval.
+/// Spreads the reports of the nodes evenly over their intervals.
 void ControlPlane::schedule_start(std::uint64_t nodes) {
   const auto now = PlaneClock::now();
   due_ = {};
   for (std::uint64_t node = 0; node < nodes; ++node) {
     due_.push({now + std::chrono::nanoseconds(kLeaseInterval) * node / nodes, kRenewLease, node});
+    due_.push({now + std::chrono::nanoseconds(kNodeInterval) * node / nodes, kUpdateNode, node});
   }
+  next_compaction_ = newest_revision_;
+  if (plan_.compact_every.count() > 0) due_.push({now + plan_.compact_every, kCompact, 0});
   pod_interval_ = std::chrono::nanoseconds(std::chrono::seconds(kNodesPerNewPod)) / nodes;
   due_.push({now, kCreatePod, next_pod_++});
   due_.push({now + plan_.warm_up, kListPods, 0});
@@ -249,6 +264,7 @@ void ControlPlane::send(const DueCall& due) {
     ++unanswered_;
   }
   const std::string_view path = due.call == kListPods      ? etcdserverpb::KV::Range.path
+                                : due.call == kCompact     ? etcdserverpb::KV::Compact.path
                                 : due.call == kRecordEvent ? etcdserverpb::KV::Put.path
                                                            : etcdserverpb::KV::Txn.path;
   channels_[next_channel_++ % channels_.size()]->unary(
@@ -258,6 +274,7 @@ void ControlPlane::send(const DueCall& due) {
 
 std::string ControlPlane::key_of(const DueCall& due) const {
   const std::string_view resource = due.call == kRenewLease    ? "leases"
+                                    : due.call == kUpdateNode  ? "minions"
                                     : due.call == kRecordEvent ? "events"
                                                                : "pods";
   std::string number = std::to_string(due.object);
@@ -265,9 +282,12 @@ std::string ControlPlane::key_of(const DueCall& due) const {
 }
 
 /// Every value begins with the time at which it was written, so that a watch can tell how old an event is.
+/// Half of the rest cannot be compressed.
 std::string make_object(std::size_t size) {
   const std::int64_t now = PlaneClock::now().time_since_epoch().count();
   std::string value(size, 'x');
+  std::minstd_rand random(now);
+  for (std::size_t i = 0; i < size / 2; ++i) value[i] = static_cast<char>(random() >> 8U);
   std::memcpy(value.data(), &now, sizeof(now));
   return value;
 }
@@ -284,6 +304,12 @@ std::string ControlPlane::list_request() {
 /// An API server replaces and deletes an object only if nobody has changed it since it was read.
 std::string ControlPlane::request_for(const DueCall& due) {
   if (due.call == kListPods) return list_request();
+  if (due.call == kCompact) {
+    etcdserverpb::CompactionRequest request;
+    request.set_revision(
+        std::exchange(next_compaction_, list_revision_ != 0 ? list_revision_ : newest_revision_));
+    return request.SerializeAsString();
+  }
   if (due.call == kRecordEvent) {
     etcdserverpb::PutRequest request;
     request.set_key(key_of(due));
@@ -305,7 +331,9 @@ std::string ControlPlane::request_for(const DueCall& due) {
   } else {
     auto& put = *request.add_success()->mutable_request_put();
     put.set_key(key);
-    put.set_value(make_object(due.call == kRenewLease ? kLeaseBytes : kPodBytes));
+    put.set_value(make_object(due.call == kRenewLease   ? kLeaseBytes
+                              : due.call == kUpdateNode ? kNodeBytes
+                                                        : kPodBytes));
   }
   request.add_failure()->mutable_request_range()->set_key(key);
   return request.SerializeAsString();
@@ -324,19 +352,21 @@ void ControlPlane::on_response(const DueCall& due, const kv::rpc::UnaryResult& r
 
 /// Returns the reason if the call had no success.
 std::string ControlPlane::parse_response(const DueCall& due, const std::string& response) {
-  if (due.call == kRecordEvent) return {};
+  if (due.call == kRecordEvent || due.call == kCompact) return {};
   if (due.call != kListPods) return parse_update(due, response);
   etcdserverpb::RangeResponse page;
   if (!page.ParseFromString(response)) return std::string(kInvalidResponse);
   const bool is_last = !page.more() || page.kvs().empty();
   list_from_ = is_last ? prefix_of("pods") : page.kvs().rbegin()->key() + '\0';
-  list_revision_ = is_last ? 0 : page.header().revision();
+  if (list_revision_ == 0) list_revision_ = page.header().revision();
+  if (is_last) list_revision_ = 0;
   return {};
 }
 
 std::string ControlPlane::parse_update(const DueCall& due, const std::string& response) {
   etcdserverpb::TxnResponse txn;
   if (!txn.ParseFromString(response)) return std::string(kInvalidResponse);
+  newest_revision_ = std::max(newest_revision_, txn.header().revision());
   auto& revisions = revisions_of(due);
   if (txn.succeeded()) {
     revisions[due.object] = txn.header().revision();
@@ -355,6 +385,10 @@ void ControlPlane::schedule_next(const DueCall& due) {
   switch (due.call) {
     case kRenewLease:
       return due_.push({std::max(now, due.due + kLeaseInterval), kRenewLease, due.object});
+    case kUpdateNode:
+      return due_.push({due.due + kNodeInterval, kUpdateNode, due.object});
+    case kCompact:
+      return due_.push({now + plan_.compact_every, kCompact, 0});
     case kCreatePod:
       add_event();
       return due_.push({now + kSchedulingTime, kBindPod, due.object});
@@ -402,11 +436,17 @@ std::string in_ms(std::uint64_t nanoseconds) {
   return tenths.size() == 1 ? "0." + tenths : tenths.substr(0, tenths.size() - 1) + "." + tenths.back();
 }
 
+bool is_left_out(const ControlPlaneResult& result, std::size_t call) {
+  const BenchResult& calls = result.calls[call];
+  return call == static_cast<std::size_t>(kCompact) && calls.per_second() == 0 && calls.failures == 0;
+}
+
 void print_table(std::ostream& out, const ControlPlaneResult& result) {
   std::vector<std::vector<std::string>> rows;
   std::string failures;
   for (std::size_t i = 0; i < result.calls.size(); ++i) {
     const BenchResult& calls = result.calls[i];
+    if (is_left_out(result, i)) continue;
     const Histogram& latency = calls.latency_ns;
     rows.push_back({std::string(kControlPlaneCallNames[i]), std::to_string(std::llround(calls.per_second())),
                     in_ms(latency.quantile(0.5)), in_ms(latency.quantile(0.99)), in_ms(latency.maximum()),
@@ -427,6 +467,7 @@ void print_json(std::ostream& out, const ControlPlaneResult& result) {
   json.key("served_well").boolean(result.is_served_well()).key("calls").begin_object();
   for (std::size_t i = 0; i < result.calls.size(); ++i) {
     const BenchResult& calls = result.calls[i];
+    if (is_left_out(result, i)) continue;
     json.key(kControlPlaneCallNames[i]).begin_object().key("per_second").real(calls.per_second(), 1);
     json.key("p50_ms").real(static_cast<double>(calls.latency_ns.quantile(0.5)) / 1e6, 3);
     json.key("p99_ms").real(static_cast<double>(calls.latency_ns.quantile(0.99)) / 1e6, 3);
@@ -436,6 +477,20 @@ void print_json(std::ostream& out, const ControlPlaneResult& result) {
     json.end_object().end_object();
   }
   out << json.end_object().end_object().text() << '\n';
+}
+
+/// Each trial begins without the objects of the previous one, which may have been larger.
+Outcome<void> remove_objects(const BenchPlan& plan, Client& client) {
+  etcdserverpb::CompactionRequest compaction;
+  for (const std::string_view resource : kResources) {
+    etcdserverpb::DeleteRangeRequest request;
+    request.set_key(plan.prefix + std::string(resource) + "/");
+    request.set_range_end(prefix_range(request.key()).range_end);
+    TRY_ASSIGN(const auto response, client.call(request));
+    compaction.set_revision(response.header().revision());
+  }
+  if (plan.compact_every.count() > 0) TRY(client.call(compaction));
+  return {};
 }
 
 }  // namespace
@@ -448,12 +503,20 @@ bool ControlPlaneResult::is_served_well() const {
 
 Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(
     const BenchPlan& plan, Client& client, const std::function<void(std::uint64_t)>& progress) {
-  ControlPlane plane(plan, client);
-  TRY(plane.connect());
-  const auto try_nodes = [&](std::uint64_t nodes) -> Outcome<std::unique_ptr<ControlPlaneResult>> {
+  bool is_first = true;
+  const auto trial = [&](std::uint64_t nodes) -> Outcome<std::unique_ptr<ControlPlaneResult>> {
     progress(nodes);
+    if (!std::exchange(is_first, false)) TRY(remove_objects(plan, client));
+    ControlPlane plane(plan, client);
+    TRY(plane.connect());
     TRY(plane.fill(nodes));
     return plane.run(nodes);
+  };
+  // One disturbance must not end the search, so a number is too large only if it fails twice.
+  const auto try_nodes = [&](std::uint64_t nodes) {
+    auto result = trial(nodes);
+    if (plan.find_max && result && !(*result)->is_served_well()) result = trial(nodes);
+    return result;
   };
   TRY_ASSIGN(auto best, try_nodes(plan.nodes));
   if (!plan.find_max || !best->is_served_well()) return best;

@@ -15,7 +15,7 @@
 
 namespace tools::kvctl {
 
-/// What is measured: the calls of the API servers and, last, how long after a write its event arrives.
+/// What is measured: the calls of the API servers, and how long after a write its event arrives.
 enum class ControlPlaneCall : std::uint8_t {
   kRenewLease,  ///< a node renews its lease
   kCreatePod,
@@ -25,10 +25,12 @@ enum class ControlPlaneCall : std::uint8_t {
   kRecordEvent,
   kListPods,  ///< one page of a list of all pods
   kWatch,
+  kUpdateNode,  ///< a node reports its state
+  kCompact,     ///< only with BenchPlan::compact_every
 };
-inline constexpr std::array<std::string_view, 8> kControlPlaneCallNames = {
-    "renew lease", "create pod",   "bind pod",  "update pod",
-    "delete pod",  "record event", "list pods", "watch"};
+inline constexpr std::array<std::string_view, 10> kControlPlaneCallNames = {
+    "renew lease",  "create pod", "bind pod", "update pod",  "delete pod",
+    "record event", "list pods",  "watch",    "update node", "compact"};
 
 struct ControlPlaneResult {
   std::uint64_t nodes = 0;
@@ -43,7 +45,7 @@ struct ControlPlaneResult {
 /// Plays the control plane of `plan.nodes` nodes for `plan.duration`. With `plan.find_max`, looks for the
 /// largest number of nodes, from `plan.nodes` on, that is served well, and returns its result, or that of the
 /// first number if not even this is. Calls `progress` with each number of nodes before it is tried. The keys
-/// remain in the store. Fails like run_bench.
+/// of the last trial remain in the store. Fails like run_bench.
 Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(
     const BenchPlan& plan, Client& client, const std::function<void(std::uint64_t nodes)>& progress);
 

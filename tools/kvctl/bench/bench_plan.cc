@@ -100,6 +100,11 @@ constexpr std::array kBenchPlanOptions = {
                .default_value = "1000"},
     OptionSpec{.name = "find-max",
                .help = "find the largest number of nodes, from --nodes on, that is served well"},
+    OptionSpec{.name = "compact-every",
+               .kind = kDuration,
+               .placeholder = "TIME",
+               .help = "in the kubernetes benchmark, compact the history of ALL keys at this interval",
+               .default_value = "0s"},
 };
 
 struct OptionLimit {
@@ -282,6 +287,7 @@ Outcome<BenchPlan> read_bench_plan(const ParsedOptions& options) {
   plan.writers = count("writers");
   plan.nodes = count("nodes");
   plan.find_max = options.is_on("find-max");
+  plan.compact_every = options.duration("compact-every");
   plan.sequential = options.is_on("sequential");
   plan.serializable = options.text("consistency") == "s";
   plan.prefix = options.text("prefix");

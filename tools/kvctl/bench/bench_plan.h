@@ -38,9 +38,10 @@ struct BenchPlan {
   std::int64_t revision = 0;  ///< at which keys are read; 0: the newest
   std::uint64_t rate = 0;  ///< calls per second that begin, whether the others have ended or not; 0: no limit
   std::int64_t ttl = 60;   ///< of leases, in seconds
-  std::size_t writers = 1;     ///< concurrent puts in the watch benchmark
-  std::uint64_t nodes = 1000;  ///< in the Kubernetes benchmark
-  bool find_max = false;       ///< find the largest number of nodes
+  std::size_t writers = 1;                   ///< concurrent puts in the watch benchmark
+  std::uint64_t nodes = 1000;                ///< in the Kubernetes benchmark
+  bool find_max = false;                     ///< find the largest number of nodes
+  std::chrono::nanoseconds compact_every{};  ///< 0: never
   bool sequential = false;
   bool serializable = false;
   std::string prefix = "bench/";

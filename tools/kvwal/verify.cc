@@ -79,9 +79,8 @@ Outcome<void> verify(const ParsedOptions& parsed) {
     return all;
   }
   TRY_ASSIGN(const std::string directory, wal_directory(given));
-  const std::string states = directory != given
-                                 ? kv::DataDirectory(given).states()
-                                 : (std::filesystem::path(directory) / "../snap").lexically_normal().string();
+  const std::string root = directory != given ? given : (std::filesystem::path(directory) / "..").string();
+  const std::string states = std::filesystem::path(kv::DataDirectory(root).states()).lexically_normal();
   const auto env = raft::make_posix_env({});
   TRY_ASSIGN(const raft::InspectedLog inspected, inspect_with_states(*env, given, directory, states));
   if (inspected.damage) return refuse(damage_failure(given, inspected));

@@ -34,7 +34,8 @@ def measure(table: Table, settings: Settings, rounds: int) -> dict:
     print("\r\033[K", end="", file=sys.stderr, flush=True)
 
     def median(figures: list) -> Figure:
-        return replace(figures[0], value=statistics.median(figure.value for figure in figures))
+        values = [figure.value for figure in figures]
+        return replace(figures[0], value=statistics.median(values), spread=(min(values), max(values)) if rounds > 1 else None)
 
     return {key: (median(found["etcd"][key]), median(found["kvd"][key])) for key in found["etcd"]}
 
@@ -62,6 +63,9 @@ def print_table(table: Table, found: dict) -> None:
         better = "no answer" if factor == inf else f"{number(factor)}x"
         verdict = "" if target is None else f"  target {target}x: {'reached' if factor >= target else 'MISSED'}"
         print(f"{text:46} {number(etcd.value):>9} {number(kvd.value):>9} {etcd.unit:4} {better:>9}{verdict}")
+        if etcd.spread:
+            for word, of_etcd, of_kvd in zip(("lowest", "highest"), etcd.spread, kvd.spread):
+                print(f"{word:>46} {number(of_etcd):>9} {number(of_kvd):>9}")
     sys.stdout.flush()
 
 
@@ -92,13 +96,15 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=Settings.seconds, help="of each load (default: %(default)s)")
     parser.add_argument("--keys", type=int, default=Settings.keys,
                         help="of the tables large and keys, up to 10000000 (default: %(default)s)")
+    parser.add_argument("--gigabytes", type=float, default=Settings.gigabytes, help="of the table size (default: %(default)s)")
     parser.add_argument("--members", type=int, nargs="+", default=Settings.sizes, help="in the table requests (default: 1 3)")
-    parser.add_argument("--rounds", type=int, default=1, help="measure several times in turns, and print medians")
+    parser.add_argument("--rounds", type=int, default=1, help="measure several times in turns, and print medians with their spread")
     parser.add_argument("--plot", type=Path, metavar="DIR", help="also draw the tables with curves as SVG files")
     options = parser.parse_args()
     if options.bin:
         os.environ["KVD_BIN_DIR"] = str(Path(options.bin).resolve())
-    settings = Settings(seconds=options.seconds, keys=options.keys, sizes=tuple(options.members), etcd=options.etcd)
+    settings = Settings(seconds=options.seconds, keys=options.keys, gigabytes=options.gigabytes, sizes=tuple(options.members),
+                        etcd=options.etcd)
     for subject in TABLES if "all" in options.tables else options.tables:
         table = TABLES[subject]
         found = measure(table, settings, options.rounds)

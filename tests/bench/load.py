@@ -18,6 +18,7 @@ class Figure:
     value: float
     unit: str
     x: int | None = None
+    spread: tuple | None = None  # the lowest and the highest value of several rounds
 
     @property
     def more_is_better(self) -> bool:

@@ -12,9 +12,11 @@ import failover
 import fairness
 import floods
 import impaired
+import objects
 from api import Api, rpc_pb2
 from cluster import Cluster
 from load import Figure, bench, fill, resident_mib
+from objects import seconds_to_start
 from server import Server
 
 QUOTA = "--quota-backend-bytes=17179869184"  # 16 GiB: more than any table writes
@@ -29,6 +31,7 @@ class Settings:
 
     seconds: float = 5  # of each load
     keys: int = 1_000_000  # of the table "large"
+    gigabytes: float = 5  # of the table "size"
     sizes: tuple = (1, 3)  # members of the clusters in the table "requests"
     etcd: str = ""  # path of another etcd than Debian's
 
@@ -66,15 +69,6 @@ def requests(kind: str, settings: Settings) -> Iterator[Figure]:
                     yield Figure(name, found["calls_per_second"], "/s")
                     yield Figure(f"{name}: p99", found["latency_ms"]["p99"], "ms")
                     yield Figure(f"{name}: processor time", found["cpu_us"], "us")
-
-
-def seconds_to_start(server: Server) -> float:
-    """Starts the server, and returns the time until it is healthy."""
-    began = time.monotonic()
-    server.start()
-    while not server.is_healthy():
-        time.sleep(0.002)
-    return time.monotonic() - began
 
 
 def newest_revision(server: Server) -> int:
@@ -115,21 +109,6 @@ def kubernetes(kind: str, settings: Settings) -> Iterator[Figure]:
                 name = f"{operation}, {shape_text(connections, streams)}"
                 yield Figure(name, found["calls_per_second"], "/s")
                 yield Figure(f"{name}: p99", found["latency_ms"]["p99"], "ms")
-
-
-def objects(kind: str, settings: Settings) -> Iterator[Figure]:
-    """Lists follow updates in random order: in a store that was loaded in the order of its keys, neighbours are also adjacent on disk."""
-    count = 20000
-    for kib in (4, 16):
-        with cluster_of(kind, 3, settings) as cluster:
-            load = {"key_space": count, "val_size": kib << 10}
-            bench(cluster, "put", sequential=True, total=count, warm_up="0s", **load)
-            found = bench(cluster, "put", total=2 * count, warm_up="0s", **load)
-            yield Figure(f"{kib} KiB: puts", found["calls_per_second"], "/s")
-            yield Figure(f"{kib} KiB: puts: processor time", found["cpu_us"], "us")
-            found = bench(cluster, "range", connections=1, streams=1, limit=PAGE, span=PAGE, duration=f"{settings.seconds}s", **load)
-            yield Figure(f"{kib} KiB: page of {PAGE} objects", found["latency_ms"]["p50"], "ms")
-            yield Figure(f"{kib} KiB: memory of a member", max(map(resident_mib, cluster.servers)), "MiB")
 
 
 def leader_failures(kind: str, settings: Settings) -> Iterator[Figure]:
@@ -267,10 +246,14 @@ def faster(factor: float, *names: str) -> dict:
 
 
 TABLES = {
+    "objects": Table("20,000 objects that 128 writers update at random; three members, mutual TLS, etcd's Go client", objects.pods,
+                     {f"{kib} KiB{name}": factor for kib, cpu in ((4, 5), (16, 4)) for name, factor in (
+                         (": updates", 3), (": processor time of an update", cpu), (": list of all", 2), (", 1,000/s: list of all", 2),
+                         (": a member's disk, for an update", 1.5), (": peak memory of a member", 4), (", 1,000/s: processor time", 3))}
+                     | {"300 watchers of 6 x 500 kB: peak memory": 4}),
     "requests": Table("Puts and gets of 256-byte values; load: connections x concurrent requests on each", requests),
     "kubernetes": Table("The storage layer of the API server of Kubernetes, three members, 1,000-byte objects", kubernetes,
                         faster(2, *(f"{name}, {shape}" for name in ("create", "update", "get") for shape in ("1 x 1", "8 x 16")))),
-    "objects": Table("20,000 large objects that are updated at random, three members, 128 writers", objects),
     "large": Table("A store with many keys", large,
                    {f"page of {PAGE} keys, older revision": 300, f"range of {RANGE} keys": 5, "memory after the writes": 4, "start": 10}),
     "failures": Table("Failures of the leader of three members", leader_failures),
@@ -278,6 +261,7 @@ TABLES = {
     "disturbances": Table("Three members at half of the highest rate of puts of etcd", disturbances,
                           faster(2, "p99 of puts, during compactions", "p99 of puts, during snapshots",
                                  "p99 of puts, while a member catches up")),
+    "size": Table("One member with many objects", objects.large_store, {"start after kill -9": 10}, is_long=True),
     "floods": Table("A client while others flood the server", flooded, is_long=True),
     "keys": Table("By the number of keys", by_keys, is_long=True),
     "connections": Table("By the number of connections", by_connections, is_long=True),

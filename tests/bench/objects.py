@@ -1,0 +1,103 @@
+"""The tables of `tools/dev bench` with objects as large as Kubernetes' pods. The load is clients/objects, over mutual TLS."""
+
+import json
+import os
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import cache
+from pathlib import Path
+
+import failover
+from cluster import Cluster
+from load import Figure, cpu_seconds
+
+OBJECTS = 20000
+MODERATE_RATE = 1000  # updates per second
+
+
+@cache
+def program() -> Path:
+    path = failover.BUILT / "objects"
+    subprocess.run([failover.installed("go"), "build", "-o", path, "./objects"], cwd=failover.CLIENTS, check=True)
+    return path
+
+
+def run(cluster: Cluster, command: str, **options) -> dict:
+    """Returns the client's result, with the processor time of all servers in `cpu`."""
+    files = cluster.servers[0].tls
+    endpoints = ",".join(f"https://{server.ip_address}:{server.tls_port}" for server in cluster.servers)
+    options |= {"endpoints": endpoints, "cacert": files.authority, "cert": files.certificate, "key": files.key}
+    words = [program(), *(f"-{name}={value}" for name, value in options.items()), command]
+    used = cpu_seconds(cluster.servers)
+    return json.loads(subprocess.check_output(words)) | {"cpu": cpu_seconds(cluster.servers) - used}
+
+
+def device_bytes(directory: Path) -> int:
+    """Returns how much was written to the disk of a directory, by all processes. /proc/PID/io overstates small writes."""
+    os.sync()
+    device = directory.stat().st_dev
+    counters = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    return int(counters.read_text().split()[6]) * 512 if counters.exists() else 0
+
+
+def peak_mib(cluster: Cluster) -> float:
+    statuses = (Path(f"/proc/{server.process.pid}/status").read_text() for server in cluster.servers)
+    return max(int(status.split("VmHWM:")[1].split()[0]) for status in statuses) / 1024
+
+
+def seconds_to_start(server) -> float:
+    """Starts the server, and returns the time until it is healthy."""
+    began = time.monotonic()
+    server.start()
+    while not server.is_healthy():
+        time.sleep(0.002)
+    return time.monotonic() - began
+
+
+@contextmanager
+def cluster_of(kind: str, members: int, settings) -> Iterator[Cluster]:
+    with Cluster(kind, members, flags=(f"--quota-backend-bytes={1 << 40}",), tls=True,
+                 program=settings.etcd if kind == "etcd" else "") as cluster:
+        yield cluster
+
+
+def updates(cluster: Cluster, name: str, **load) -> Iterator[Figure]:
+    """Lists follow the updates, because objects that were written in the order of their keys are also adjacent on disk."""
+    written = device_bytes(cluster.directory)
+    found = run(cluster, "update", **load)
+    yield Figure(f"{name}: list of all", run(cluster, "list", **load)["seconds"], "s")
+    written = device_bytes(cluster.directory) - written
+    yield Figure(f"{name}: updates", found["updates"] / found["seconds"], "/s")
+    yield Figure(f"{name}: processor time of an update", 1e6 * found["cpu"] / found["updates"], "us")
+    yield Figure(f"{name}: a member's disk, for an update", written / found["updates"] / len(cluster.servers) / 1000, "kB")
+    yield Figure(f"{name}: peak memory of a member", peak_mib(cluster), "MiB")
+
+
+def pods(kind: str, settings) -> Iterator[Figure]:
+    for kib in (4, 16):
+        with cluster_of(kind, 3, settings) as cluster:
+            name, load = f"{kib} KiB", {"objects": OBJECTS, "size": kib << 10}
+            run(cluster, "create", **load)
+            yield from updates(cluster, name, duration=f"{5 * settings.seconds}s", **load)
+            load |= {"rate": MODERATE_RATE, "duration": f"{settings.seconds}s"}
+            name += f", {MODERATE_RATE:,}/s"
+            if kib == 4:
+                found = run(cluster, "update", **load)
+                yield Figure(f"{name}: processor time", 1e6 * found["cpu"] / found["updates"], "us")
+                yield Figure(f"{name}: p99", 1000 * found["p99"], "ms")
+            yield Figure(f"{name}: list of all", run(cluster, "update", list="0.5s", **load)["list"], "s")
+    with cluster_of(kind, 1, settings) as cluster:
+        run(cluster, "watch", watchers=300, objects=6, size=500_000)
+        yield Figure("300 watchers of 6 x 500 kB: peak memory", peak_mib(cluster), "MiB")
+
+
+def large_store(kind: str, settings) -> Iterator[Figure]:
+    """One member. Each 16 KiB of the size are one object."""
+    load = {"objects": int(settings.gigabytes * 1e9) >> 14, "size": 16 << 10}
+    with cluster_of(kind, 1, settings) as cluster:
+        yield Figure("creation", run(cluster, "create", **load)["seconds"], "s")
+        yield from updates(cluster, "16 KiB", duration=f"{5 * settings.seconds}s", **load)
+        cluster.servers[0].kill()
+        yield Figure("start after kill -9", seconds_to_start(cluster.servers[0]), "s")

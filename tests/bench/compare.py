@@ -17,6 +17,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import testenv  # noqa: E402
 from load import Figure  # noqa: E402
 from tables import TABLES, Settings, Table  # noqa: E402
 
@@ -92,7 +93,7 @@ def main() -> int:
                         help="\n".join(f"{name}: {table.title}{' (long)' * table.is_long}" for name, table in TABLES.items())
                         + "\nall; default: those that are not long")
     parser.add_argument("--bin", metavar="DIR", help="where kvd and kvctl are (default: build/release/bin)")
-    parser.add_argument("--etcd", default="", metavar="FILE", help="another etcd than Debian's")
+    parser.add_argument("--etcd", default="", metavar="FILE", help="another etcd than 3.7, or without Go, than Debian's")
     parser.add_argument("--seconds", type=float, default=Settings.seconds, help="of each load (default: %(default)s)")
     parser.add_argument("--keys", type=int, default=Settings.keys,
                         help="of the tables large and keys, up to 10000000 (default: %(default)s)")
@@ -105,9 +106,15 @@ def main() -> int:
         os.environ["KVD_BIN_DIR"] = str(Path(options.bin).resolve())
     settings = Settings(seconds=options.seconds, keys=options.keys, gigabytes=options.gigabytes, sizes=tuple(options.members),
                         etcd=options.etcd)
+    etcd = options.etcd or testenv.tool("etcd", "etcd-server")
+    print(subprocess.check_output([etcd, "--version"], text=True).splitlines()[0])
     for subject in TABLES if "all" in options.tables else options.tables:
         table = TABLES[subject]
-        found = measure(table, settings, options.rounds)
+        try:
+            found = measure(table, settings, options.rounds)
+        except testenv.MissingTool as missing:
+            print(f"\n{table.title}\nnot measured: {missing}")
+            continue
         print_table(table, found)
         if options.plot:
             options.plot.mkdir(parents=True, exist_ok=True)

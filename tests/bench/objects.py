@@ -10,6 +10,7 @@ from functools import cache
 from pathlib import Path
 
 import failover
+import testenv
 from cluster import Cluster
 from load import Figure, cpu_seconds
 
@@ -20,7 +21,7 @@ MODERATE_RATE = 1000  # updates per second
 @cache
 def program() -> Path:
     path = failover.BUILT / "objects"
-    subprocess.run([failover.installed("go"), "build", "-o", path, "./objects"], cwd=failover.CLIENTS, check=True)
+    subprocess.run([testenv.tool("go", "golang"), "build", "-o", path, "./objects"], cwd=failover.CLIENTS, check=True)
     return path
 
 

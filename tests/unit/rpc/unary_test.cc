@@ -35,7 +35,15 @@ TEST(SlowTasks, OfClosedConnectionsAreDropped) {
   {
     TestClient gone(server.port);
     for (int i = 0; i < 10; ++i) gone.channel->unary("/test.Echo/Slow", "", {}, [](const UnaryResult&) {});
+    gone.channel->unary("/test.Echo/Hang", "", {}, [](const UnaryResult&) {});
     ASSERT_TRUE(server.slow_tasks.wait(1));
+    ASSERT_TRUE(server.hanging.wait());
+  }
+  // The first task must not end before the server has noticed that the client has gone.
+  const auto limit = std::chrono::steady_clock::now() + raft::testing::kWaitLimit;
+  while (!server.hung_calls().front()->cancelled()) {
+    ASSERT_LT(std::chrono::steady_clock::now(), limit);
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
   server.slow_tasks_end.raise();
   TestClient client(server.port);

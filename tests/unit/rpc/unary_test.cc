@@ -40,13 +40,9 @@ TEST(SlowTasks, OfClosedConnectionsAreDropped) {
     ASSERT_TRUE(server.hanging.wait());
   }
   // The first task must not end before the server has noticed that the client has gone.
-  const auto limit = std::chrono::steady_clock::now() + raft::testing::kWaitLimit;
-  while (!server.hung_calls().front()->cancelled()) {
-    ASSERT_LT(std::chrono::steady_clock::now(), limit);
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
-  }
-  server.slow_tasks_end.raise();
   TestClient client(server.port);
+  while (!server.hung_calls().front()->cancelled()) ASSERT_TRUE(client.call("Unary", "").status.ok());
+  server.slow_tasks_end.raise();
   EXPECT_EQ(client.call("Slow", "").response, "done");
   EXPECT_EQ(server.slow_tasks.count(), 2);
 }

@@ -143,7 +143,8 @@ class OneMember(unittest.TestCase):
             before = files_in(server.data_dir)
             self.assertIn("kvd move", run("kvd", *server.command()[1:], code=CONFIG))
             self.assertIn("unsafe-no-fsync", move_stopped(server, "--unsafe-no-fsync", code=CONFIG))
-            self.assertIn("belongs to member 'n1'", move_stopped(server, "--name=x", "--initial-advertise-peer-urls=http://x:1", code=CONFIG))
+            of_another = ("--name=x", "--initial-advertise-peer-urls=http://x:1")
+            self.assertIn("belongs to member 'n1'", move_stopped(server, *of_another, code=CONFIG))
             self.assertIn("no data of etcd", move_stopped(server, f"--data-dir={self.cluster.directory}", code=NO_INPUT))
             run("kvd", "move", "--pid", "1 2", code=USAGE)
             run("kvd", "move", "--image", "kvd", code=USAGE)
@@ -200,7 +201,8 @@ class ThreeMembers(unittest.TestCase):
             newest.kill()
             become("kvd", lagging)
             wait_for_log(lagging, "waiting until a majority has moved")
-            for name in ("converted-from-etcd", "founding", "member.of-etcd-1", "first-start", "identity", "wal", "snap", "moved-from-etcd"):
+            for name in ("converted-from-etcd", "founding", "member.of-etcd-1", "first-start",
+                         "identity", "wal", "snap", "moved-from-etcd"):
                 become("kvd", newest)
                 deadline = time.monotonic() + 30 * testenv.time_scale()
                 while not (newest.data_dir / name).exists():

@@ -32,7 +32,8 @@ std::shared_ptr<Sender> Peer::make_sender(void (Peer::*established)()) {
 }
 
 void Peer::send(ConnectionKind kind, std::vector<Message>&& messages) {
-  (kind == ConnectionKind::kEntries && separates_entries_ ? entries_ : main_)->send(std::move(messages));
+  const bool is_data = kind == ConnectionKind::kEntries && separates_entries_ && !bypass_.admits(messages);
+  (is_data ? entries_ : main_)->send(std::move(messages));
 }
 
 void Peer::start() {

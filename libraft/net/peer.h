@@ -12,6 +12,7 @@
 
 #include "libraft/net/backoff.h"
 #include "libraft/net/net_context.h"
+#include "libraft/net/proposal_bypass.h"
 #include "libraft/net/sender.h"
 #include "libraft/socket/lookup.h"
 
@@ -75,6 +76,7 @@ class Peer : public std::enable_shared_from_this<Peer> {
   const std::shared_ptr<Sender> main_;  // both are shared with their pending operations
   const std::shared_ptr<Sender> entries_;
   std::atomic<bool> separates_entries_ = false;  // the peer supports the connection for entries
+  ProposalBypass bypass_;
 
   // Used only by the I/O thread.
   PeerAddress address_;

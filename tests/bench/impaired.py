@@ -2,7 +2,8 @@
 
 Each of these members has a client that writes and reads linearizably, and retries; one that renews a lease; and a watch that
 requires a leader. The links go through proxies (tests/support/peer_network.py), and strace delays the calls of the disks, for
-which it must be allowed to attach to other processes. The cases of the leader and of a follower run at the same time.
+which it must be allowed to attach to other processes. The cases of the leader and of a follower run at the same time,
+but neither starts or removes its cluster while the other measures.
 """
 
 import multiprocessing
@@ -22,7 +23,8 @@ from load import Figure
 from peer_network import Direction, PeerNetwork
 from watch_stream import Ended, WatchStream
 
-USUAL, FAULT, SETTLED = 1.0, 5.5, 3.0  # seconds before the fault, of the fault, and of the fault until clients should be back
+FAULT, SETTLED = 5.5, 3.0  # seconds of the fault, and of the fault until clients should be back
+USUAL = FAULT - SETTLED  # seconds before the fault; two percentiles are only comparable with as many samples for each
 LEASE_TTL = 3  # seconds; short enough to expire during the fault
 ATTEMPTS = (0.25, 0.5, 1.0, 2.0)  # seconds for each attempt of a request; the last is repeated
 PACE = 0.02  # seconds between the requests of a client
@@ -191,18 +193,20 @@ def p99(seconds: list) -> float:
     return 1000 * sorted(seconds)[int(len(seconds) * 0.99)]
 
 
-def run(kind: str, program: str, fault: str, role: str) -> dict:
+def run(kind: str, program: str, fault: str, role: str, both: threading.Barrier) -> dict:
     """Returns a value for each of COLUMNS."""
     cluster = Cluster(kind, 3, program=program)
     with PeerNetwork(cluster) as network, cluster, ExitStack() as stack:
         impaired = cluster.leader() if role == "leader" else cluster.follower()
         others = [server for server in cluster.servers if server is not impaired]
+        both.wait()
         clients = [stack.enter_context(Clients(server)) for server in others]
         time.sleep(USUAL)
         began = time.monotonic()
         with FAULTS[fault](impaired, network, others[0]):
             time.sleep(FAULT)
             ended = time.monotonic()
+            both.wait()
         network.heal(impaired)
         leases, watches = zip(*(client.losses() for client in clients), strict=True)
     requests = [(start, min(end, ended)) for client in clients for start, end in client.requests if start < ended]
@@ -213,11 +217,14 @@ def run(kind: str, program: str, fault: str, role: str) -> dict:
 
 
 def measure(kind: str, program: str, faults=FAULTS) -> Iterator[Figure]:
-    cases = [(fault, role) for fault in faults for role in ("leader", "follower")]
-    with ProcessPoolExecutor(2, multiprocessing.get_context("spawn")) as pool:
-        for (fault, role), result in [(case, pool.submit(run, kind, program, *case)) for case in cases]:
-            for column, value in result.result().items():
-                yield Figure(f"{role}: {fault}: {column}", value, COLUMNS[column])
+    context = multiprocessing.get_context("spawn")
+    with context.Manager() as manager, ProcessPoolExecutor(2, context) as pool:
+        both = manager.Barrier(2, timeout=120)
+        for fault in faults:
+            results = {role: pool.submit(run, kind, program, fault, role, both) for role in ("leader", "follower")}
+            for role, result in results.items():
+                for column, value in result.result().items():
+                    yield Figure(f"{role}: {fault}: {column}", value, COLUMNS[column])
 
 
 def missed_targets(etcd: dict, kvd: dict) -> list:

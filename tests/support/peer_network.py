@@ -115,7 +115,8 @@ class PeerNetwork:
 
     async def _forward(self, to, reader, writer) -> None:
         try:
-            opener = self._opener(writer.get_extra_info("peername")[1], to)
+            # This takes many milliseconds, in which the other connections must not wait.
+            opener = await asyncio.to_thread(self._opener, writer.get_extra_info("peername")[1], to)
             if opener is None:
                 raise ConnectionResetError
             far_reader, far_writer = await asyncio.open_connection("127.0.0.1", self._ports[to])

@@ -134,6 +134,12 @@ raft::Result<void> DataDirectory::remove(const std::string& path) const {
   return disk_ != nullptr ? raft::Result<void>() : raft::sync_path(root_);
 }
 
+raft::Result<void> DataDirectory::rename(const std::string& from, const std::string& to) const {
+  if (!exists(from, true)) return {};
+  return disk_ != nullptr ? raft::to_result(disk_->RenameFile(from, to), from)
+                          : raft::rename_durably(from, to);
+}
+
 raft::Result<void> DataDirectory::begin_first_start() const {
   RETURN_IF_ERROR(prepare());
   RETURN_IF_ERROR(remove(last_start_file()));
@@ -304,10 +310,10 @@ raft::Result<void> DataDirectory::set_aside_if_ordered() const {
     for (const char* part : {kEtcdSegment, kEtcdLog}) std::filesystem::remove(root_ + part, ignored);
     std::filesystem::remove_all(root_ + kEtcdStates, ignored);
   }
-  if (const std::string log = real_path(log_); !log.empty()) RETURN_IF_ERROR(set_log_aside(log, *suffix));
-  for (const std::string& part : {states(), resync_file(), identity_file()}) {
-    if (exists(part)) RETURN_IF_ERROR(raft::rename_durably(part, part + *suffix));
-  }
+  const std::string log = disk_ != nullptr ? "" : real_path(log_);
+  RETURN_IF_ERROR(log.empty() ? rename(log_, log_ + *suffix) : set_log_aside(log, *suffix));
+  for (const std::string& part : {states(), resync_file(), identity_file()})
+    RETURN_IF_ERROR(rename(part, part + *suffix));
   return remove(root_ + kSetAside);
 }
 

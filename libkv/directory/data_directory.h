@@ -109,6 +109,7 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] bool has_placeholder() const;
   [[nodiscard]] bool has_log_among_etcd_data() const;
   raft::Result<void> remove(const std::string& path) const;
+  raft::Result<void> rename(const std::string& from, const std::string& to) const;
   raft::Result<void> check_log_owner(const Identity& identity) const;
 
   std::string root_;

@@ -130,7 +130,7 @@ raft::Result<MemberList> FirstStart::wait(const std::stop_token& stop) {
       return url.host == "localhost" || url.host == "127.0.0.1" || url.host == "::1";
     };
     if (!std::ranges::all_of(config_.initial_advertise_peer_urls, is_local))
-      config_.environment.sleep(2 * raft::TransportLimits().reconnect_delay_max);
+      config_.environment.sleep(scaled(config_, 2 * raft::TransportLimits().reconnect_delay_max));
     if (former_cluster_ != 0)
       return raft::fail(raft::ErrorCode::kMismatch, config_.data_dir,
                         describe_former_cluster(former_cluster_));

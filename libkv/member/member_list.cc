@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 
 #include "libkv/machine/ids.h"
 #include "libkv/machine/member_rows.h"
@@ -25,8 +26,11 @@ constexpr std::chrono::milliseconds kPropagationTimeout{3000};
 constexpr std::chrono::milliseconds kRequestInterval{200};
 
 raft::Result<MemberList> member_list_for_joining(const Config& config) {
-  ASSIGN_OR_RETURN(MemberList member_list, fetch_member_list(config));
   const std::vector<std::string> own = raft::sorted(texts(config.initial_advertise_peer_urls));
+  const auto has_own_urls = [&own](const MemberList& list) {
+    return find_lost_member(list.members, own) != nullptr;
+  };
+  ASSIGN_OR_RETURN(MemberList member_list, fetch_member_list(config, has_own_urls));
   const kv::MemberInfo* started = nullptr;
   for (const kv::MemberInfo& member : member_list.members) {
     if (raft::sorted(member.peer_urls) != own) continue;
@@ -54,11 +58,6 @@ std::vector<std::string> peer_urls_in_settings(const Config& config) {
   return all;
 }
 
-const kv::MemberInfo* find(const MemberList& member_list, std::uint64_t id) {
-  const auto found = std::ranges::find(member_list.members, raft::NodeId(id), &kv::MemberInfo::id);
-  return found == member_list.members.end() ? nullptr : &*found;
-}
-
 std::string hex(std::uint64_t id) {
   return raft::describe(raft::NodeId(id));
 }
@@ -75,36 +74,41 @@ raft::Error unknown_member_error(const Identity& token, const Config& config) {
 /// addition yet, so all are asked repeatedly for a while.
 raft::Result<MemberList> member_list_for_token(const Config& config) {
   const Identity& token = *config.join_token;
+  const auto now = config.environment.now;
+  const auto until = now() + scaled(config, kPropagationTimeout);
   bool has_successor = false;
-  const auto until = config.environment.now() + scaled(config, kPropagationTimeout);
-  for (;;) {
-    raft::Error error = unknown_member_error(token, config);
-    for (const std::string& url : config.join_peers) {
-      auto member_list = fetch_member_list_from(config, url);
-      if (!member_list) {
-        error = std::move(member_list.error());
-        continue;
-      }
-      if (member_list->cluster != token.cluster) {
-        return fail(ErrorCode::kMismatch, "--token",
-                    "is for cluster " + hex(token.cluster) + ", but " + url + " belongs to cluster " +
-                        hex(member_list->cluster));
-      }
-      const kv::MemberInfo* const self = find(*member_list, token.member);
-      // After an earlier loss, another member has the place of the one in the token.
-      const auto* const current =
-          self != nullptr ? self
-                          : find_lost_member(member_list->members, texts(config.initial_advertise_peer_urls));
-      const bool started = current != nullptr && !current->name.empty();
-      if (started && self != nullptr) return MemberList{.is_lost = true};
-      has_successor |= started;
-      member_list->self = raft::NodeId(token.member);
-      if (self != nullptr) return member_list;
+  std::map<std::string, raft::Error> errors;  // of those whose last response was one
+  MemberListQuery query(config);
+  for (auto ask_at = now(); now() < until || !(has_successor || query.is_done());) {
+    if (ask_at <= now() && ask_at < until) {
+      RETURN_IF_ERROR(query.ask(config.join_peers));
+      ask_at = now() + kRequestInterval;
     }
-    if (config.environment.now() >= until)
-      return has_successor ? raft::Result<MemberList>(MemberList{.is_lost = true}) : fail(std::move(error));
-    config.environment.sleep(kRequestInterval);
+    auto response = query.next(kRequestInterval);
+    if (!response) continue;
+    auto& [url, list] = *response;
+    errors.erase(url);
+    if (!list) {
+      errors.emplace(url, list.error());
+      continue;
+    }
+    if (list->cluster != token.cluster) {
+      return fail(ErrorCode::kMismatch, "--token",
+                  "is for cluster " + hex(token.cluster) + ", but " + url + " belongs to cluster " +
+                      hex(list->cluster));
+    }
+    list->self = raft::NodeId(token.member);
+    if (const MemberInfo* const self = find_member(list->members, list->self))
+      return self->name.empty() ? *list : MemberList{.is_lost = true};
+    // After an earlier loss, another member has the place of the one in the token. It has no name yet if the
+    // start that asked for it was interrupted.
+    const MemberInfo* const successor =
+        find_lost_member(list->members, texts(config.initial_advertise_peer_urls));
+    has_successor |= successor != nullptr &&
+                     (!successor->name.empty() || successor->replaces || config.directory().is_first_start());
   }
+  if (has_successor) return MemberList{.is_lost = true};
+  return fail(errors.empty() ? unknown_member_error(token, config) : errors.begin()->second);
 }
 
 /// Returns the member that a data directory in use belongs to, even if the options for the first start have
@@ -164,15 +168,30 @@ MemberList initial_member_list(const Config& config) {
   return member_list;
 }
 
-raft::Result<MemberList> fetch_member_list_from(const Config& config, const std::string& peer_url,
-                                                std::chrono::milliseconds timeout) {
-  ASSIGN_OR_RETURN(const Url url, raft::parse_url(peer_url));
-  ASSIGN_OR_RETURN(const auto client, config.environment.member_list_client(peer_tls_of(config)));
-  std::optional<raft::Result<std::string>> bytes;
-  client->request({url.host, url.port}, "", scaled(config, timeout),
-                  [&bytes](auto response) { bytes = std::move(response); });
-  while (!bytes) client->run_until(config.environment.now() + timeout);
-  return *bytes ? decode_member_list(**bytes) : fail(bytes->error());
+raft::Result<void> MemberListQuery::ask(const std::vector<std::string>& peer_urls,
+                                        std::chrono::milliseconds timeout) {
+  if (!client_) {
+    ASSIGN_OR_RETURN(client_, config_.environment.member_list_client(peer_tls_of(config_)));
+  }
+  for (const std::string& text : peer_urls) {
+    ASSIGN_OR_RETURN(const Url url, raft::parse_url(text));
+    if (!asked_.insert(text).second) continue;
+    client_->request({.host = url.host, .port = url.port}, "", scaled(config_, timeout),
+                     [this, text](const raft::Result<std::string>& bytes) {
+                       responses_.push_back(
+                           {.url = text, .list = bytes ? decode_member_list(*bytes) : fail(bytes.error())});
+                     });
+  }
+  return {};
+}
+
+std::optional<MemberListQuery::Response> MemberListQuery::next(std::chrono::milliseconds limit) {
+  if (responses_.empty()) client_->run_until(config_.environment.now() + limit);
+  if (responses_.empty()) return std::nullopt;
+  Response response = std::move(responses_.front());
+  responses_.pop_front();
+  asked_.erase(response.url);
+  return response;
 }
 
 std::string encode_member_list(std::uint64_t cluster, const std::vector<kv::MemberInfo>& members) {
@@ -209,36 +228,27 @@ raft::Result<MemberList> decode_member_list(std::string_view bytes) {
   return member_list;
 }
 
-raft::Result<MemberList> fetch_first_member_list(const Config& config,
-                                                 const std::vector<std::string>& peer_urls) {
-  ASSIGN_OR_RETURN(const auto client, config.environment.member_list_client(peer_tls_of(config)));
-  std::optional<raft::Result<MemberList>> first;
+raft::Result<MemberList> fetch_member_list(const Config& config,
+                                           const std::function<bool(const MemberList&)>& suffices) {
+  MemberListQuery query(config);
+  RETURN_IF_ERROR(query.ask(peer_urls_in_settings(config)));
+  std::optional<raft::Result<MemberList>> last;  // a list, or else a response that was not understood
   std::string errors;
-  std::size_t failures = 0;
-  const auto on_response = [&](const raft::Result<std::string>& bytes) {
-    if (!bytes && bytes.error().code == ErrorCode::kUnavailable) {
-      errors += (failures++ == 0 ? "" : "; ") + bytes.error().text();
-    } else if (!first) {
-      first = bytes ? decode_member_list(*bytes) : fail(bytes.error());
+  while (!query.is_done()) {
+    auto response = query.next(kRequestTimeout);
+    if (!response) continue;
+    raft::Result<MemberList>& list = response->list;
+    if (list && (!suffices || suffices(*list))) return std::move(list);
+    if (!list && list.error().code == ErrorCode::kUnavailable) {
+      errors += (errors.empty() ? "" : "; ") + list.error().text();
+    } else if (list || !last) {
+      last = std::move(list);
     }
-  };
-  for (std::size_t asked = 0; !first && failures < peer_urls.size(); ++asked) {
-    if (asked < peer_urls.size()) {
-      ASSIGN_OR_RETURN(const Url url, raft::parse_url(peer_urls[asked]));
-      client->request({url.host, url.port}, "", scaled(config, kRequestTimeout), on_response);
-    }
-    client->run_until(config.environment.now() + scaled(config, kRequestTimeout) / 4);
   }
-  return first ? std::move(*first) : fail(ErrorCode::kUnavailable, "no member responded", errors);
-}
-
-raft::Result<MemberList> fetch_member_list(const Config& config) {
-  const std::vector<std::string> urls = peer_urls_in_settings(config);
-  auto member_list = fetch_first_member_list(config, urls);
-  if (member_list || member_list.error().code != ErrorCode::kUnavailable) return member_list;
+  if (last) return std::move(*last);
   const std::string source = config.join_token ? "--peer" : "--initial-cluster";
   return fail(ErrorCode::kUnavailable, "no member listed in " + source + " responded",
-              urls.empty() ? "it lists only this member" : member_list.error().what);
+              errors.empty() ? "it lists only this member" : errors);
 }
 
 raft::Result<MemberList> find_member_list(const Config& config) {

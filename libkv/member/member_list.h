@@ -3,6 +3,8 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -40,16 +42,37 @@ std::string encode_member_list(std::uint64_t cluster, const std::vector<kv::Memb
 /// not part of the encoding.
 raft::Result<MemberList> decode_member_list(std::string_view bytes);
 
-/// Asks the other members in the settings, and returns the first response. Returns kUnavailable if none
-/// responds.
-raft::Result<MemberList> fetch_member_list(const Config& config);
-/// The same for the members at `peer_urls`. They are asked in order, but one that is slow, or whose name is
-/// slow to resolve, delays the next one only for a moment.
-raft::Result<MemberList> fetch_first_member_list(const Config& config,
-                                                 const std::vector<std::string>& peer_urls);
-/// The same for the member at one peer URL.
-raft::Result<MemberList> fetch_member_list_from(const Config& config, const std::string& peer_url,
-                                                std::chrono::milliseconds timeout = kRequestTimeout);
+/// Asks several members for the list of members at the same time, so that one that is silent, or whose name
+/// is slow to resolve, does not delay the others. Used by one thread.
+class MemberListQuery {
+ public:
+  struct Response {
+    std::string url;
+    raft::Result<MemberList> list;
+  };
+
+  /// `config` must exist longer than this object.
+  explicit MemberListQuery(const Config& config) : config_(config) {}
+
+  /// Asks those members that are not being asked already. Each request gets one response, at least an error.
+  raft::Result<void> ask(const std::vector<std::string>& peer_urls,
+                         std::chrono::milliseconds timeout = kRequestTimeout);
+  /// Returns the next response, or nothing if none arrives within `limit`. Only after ask() has succeeded.
+  std::optional<Response> next(std::chrono::milliseconds limit);
+  /// Whether next() has returned all responses.
+  [[nodiscard]] bool is_done() const { return asked_.empty(); }
+
+ private:
+  const Config& config_;
+  std::set<std::string> asked_;
+  std::deque<Response> responses_;
+  std::unique_ptr<raft::MemberListClient> client_;  // last, because its requests refer to this object
+};
+
+/// Asks the other members in the settings, and returns the first list that `suffices`, or else the last one.
+/// Returns kUnavailable if none responds.
+raft::Result<MemberList> fetch_member_list(const Config& config,
+                                           const std::function<bool(const MemberList&)>& suffices = nullptr);
 
 /// Returns the members of a new cluster according to the settings. The cluster has no ID yet.
 MemberList initial_member_list(const Config& config);

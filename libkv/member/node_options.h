@@ -1,6 +1,7 @@
 // Converts the configuration to the options of libraft and libkv.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string_view>
 
@@ -10,6 +11,14 @@
 #include "libraft/net/asio_transport.h"
 
 namespace kv::member {
+
+/// Changes the options of the parts of a member before they are opened. kvd adds its metrics and monitors
+/// here, and the simulator its small limits and its checks.
+struct Adjustments {
+  std::function<void(raft::LogOptions&)> log = [](auto&) {};
+  std::function<void(KvStateMachineOptions&)> state = [](auto&) {};
+  std::function<void(ReplicaServerOptions&, ReplicaServerParts&)> server = [](auto&, auto&) {};
+};
 
 /// Fills in what follows from other fields. Returns kInvalidArgument if a member cannot run with `config`.
 raft::Result<void> complete_config(Config& config);

@@ -298,10 +298,13 @@ void log_recovery(const Recovery& recovery, const raft::LogSink& log) {
 
 RecoveryOptions recovery_options(const Config& config, RecoveryProgress progress) {
   const auto is_running = [&config](std::uint64_t cluster, const kv::MemberInfo& member) {
-    return std::ranges::any_of(member.peer_urls, [&](const std::string& url) {
-      const auto list = fetch_member_list_from(config, url, kProbeTimeout);
-      return list && list->cluster == cluster;
-    });
+    MemberListQuery query(config);
+    if (!query.ask(member.peer_urls, kProbeTimeout)) return false;
+    while (!query.is_done()) {
+      const auto response = query.next(kProbeTimeout);
+      if (response && response->list && response->list->cluster == cluster) return true;
+    }
+    return false;
   };
   return {config.data_dir, config.directory().log(), is_running, std::move(progress)};
 }

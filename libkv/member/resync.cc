@@ -10,7 +10,9 @@
 
 #include "libkv/client/snapshot.h"
 #include "libkv/machine/state_directory.h"
+#include "libkv/member/node_options.h"
 #include "libkv/snapshot/state_sink.h"
+#include "libraft/base/detached.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 
@@ -91,7 +93,8 @@ raft::Result<raft::EntryId> fetch(const Config& config, std::uint64_t cluster, l
                                   const Progress& progress) {
   ASSIGN_OR_RETURN(client::Settings settings, client_settings(config, url, token));
   client::Client source(std::move(settings));
-  client::SnapshotDownload download(source, {.idle_timeout = kReceiveTimeout});
+  client::SnapshotDownload download(
+      source, {.idle_timeout = std::chrono::ceil<std::chrono::seconds>(scaled(config, kReceiveTimeout))});
   kv::StateSink sink(
       {.env = &env, .path = path, .cluster_id = cluster, .file_checksum = kv::FileChecksum::kAllowed});
   auto reported_at = std::chrono::steady_clock::now();
@@ -116,7 +119,7 @@ raft::Result<raft::EntryId> fetch_from_any(const Config& config, std::uint64_t c
                                            const ResyncOrder& order, raft::Index base,
                                            const raft::LogSink& log, const Progress& progress) {
   const std::string path = config.directory().states() + "/incoming";
-  const auto until = std::chrono::steady_clock::now() + kResyncTimeout;
+  const auto until = std::chrono::steady_clock::now() + scaled(config, kResyncTimeout);
   for (;;) {
     std::string errors;
     for (const std::string& url : order.from) {
@@ -159,13 +162,9 @@ raft::Result<void> order_resync(const std::string& data_dir, raft::Index applied
   return raft::write_durably(DataDirectory(data_dir).resync_file(), order);
 }
 
-/// How long to wait for a token before the main thread continues and tries again later.
-constexpr std::chrono::milliseconds kTokenTimeout{2000};
-
-/// Returns a token for requests to other members. Returns nothing if it was not created in time, and an empty
-/// string if none can be created.
-std::optional<std::string> request_own_token(kv::ReplicaServer& server) {
-  // Shared with the callback, which may be called after the timeout.
+/// Creates a token for requests to other members. The result is nothing if the request should be repeated,
+/// and an empty string if no token can be created.
+std::future<std::optional<std::string>> request_own_token(kv::ReplicaServer& server) {
   const auto promise = std::make_shared<std::promise<std::optional<std::string>>>();
   auto token = promise->get_future();
   server.make_own_token([promise](const std::expected<std::string, kv::AuthRefusal>& made) {
@@ -175,8 +174,7 @@ std::optional<std::string> request_own_token(kv::ReplicaServer& server) {
     const bool refused = std::holds_alternative<kv::KvError>(made.error());
     promise->set_value(refused ? std::optional<std::string>("") : std::nullopt);
   });
-  if (token.wait_for(kTokenTimeout) != std::future_status::ready) return std::nullopt;
-  return token.get();
+  return token;
 }
 
 }  // namespace
@@ -192,7 +190,9 @@ bool StateRecovery::must_restart(kv::ReplicaServer& server, const std::string& d
   const std::optional<kv::Divergence> found = divergence_;
   lock.unlock();
   if (!found) return false;
-  const auto token = server.auth_enabled() ? request_own_token(server) : std::string();
+  if (!token_.valid() && server.auth_enabled()) token_ = request_own_token(server);
+  if (token_.valid() && !raft::is_ready(token_)) return false;
+  const auto token = token_.valid() ? token_.get() : std::string();
   if (!token) return false;  // the next call tries again
   lock.lock();
   divergence_.reset();

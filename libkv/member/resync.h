@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -37,12 +38,13 @@ class StateRecovery {
  private:
   std::mutex mutex_;  // guards divergence_
   std::optional<kv::Divergence> divergence_;
+  std::future<std::optional<std::string>> token_;  // valid while one is being created
 };
 
 /// Carries out the order, if there is one. Returns true if the state was replaced; `wal` must then be opened
 /// again. If the process crashes, the next call continues. Returns kUnavailable if no member sends a snapshot
-/// within kResyncTimeout. Nothing may have the state open. `progress` is called with a description of how
-/// much has been received.
+/// within kResyncTimeout (see scaled()). Nothing may have the state open. `progress` is called with a
+/// description of how much has been received.
 raft::Result<bool> resync_if_ordered(const Config& config, std::uint64_t cluster, leveldb::Env& env,
                                      raft::LogStore& wal, const raft::LogSink& log,
                                      const std::function<void(const std::string&)>& progress);

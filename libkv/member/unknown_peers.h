@@ -3,12 +3,12 @@
 
 #include <atomic>
 #include <chrono>
-#include <future>
 #include <optional>
 #include <vector>
 
 #include "libkv/machine/member_info.h"
 #include "libkv/member/config.h"
+#include "libkv/member/member_list.h"
 
 namespace kv::member {
 
@@ -26,15 +26,15 @@ class UnknownPeers {
   /// An unknown server has connected. May be called by any thread; does not block.
   void on_connected() { must_ask_.store(true, std::memory_order_relaxed); }
 
-  /// If necessary, asks one of the `known` members for all members, on another thread and at most every few
-  /// seconds. Returns the answer once it has arrived. Used by the main thread.
+  /// If necessary, asks the `known` members for all members, at most every few seconds. Returns the first
+  /// answer once it has arrived, and waits for it only for a moment. Used by the main thread.
   std::optional<Members> poll(const Members& known, Clock::time_point now);
 
  private:
   const Config& config_;
   std::atomic<bool> must_ask_ = false;
   Clock::time_point next_request_;
-  std::future<std::optional<Members>> answer_;  // valid while a request is in progress
+  std::optional<MemberListQuery> query_;  // while requests are in progress
 };
 
 }  // namespace kv::member

@@ -66,7 +66,9 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
         events_(std::move(events)),
         log_(std::move(log)),
         divergence_(options.first_sequence, *this,
-                    {.state = [this] { return machine().state_hash(); }, .diverged = events_.diverged}),
+                    {.state = [this] { return machine().state_hash(); },
+                     .diverged = events_.diverged,
+                     .election_timeout = election_timeout(options)}),
         watches_(watch_options(options, parts.runner), {.view = [this] { return local_view(); },
                                                         .has_leader = [this] { return has_leader(); },
                                                         .has_diverged = [this] { return has_diverged(); }}),
@@ -81,11 +83,13 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
         peer_urls_(options.peer_urls, *this,
                    {.urls_reported = [this](raft::NodeId id,
                                             const auto& urls) { peers_.set_reported_urls(id, urls); },
-                    .updated = events_.peer_urls_updated}),
+                    .updated = events_.peer_urls_updated,
+                    .peers = [this] { return peers_.all(); }}),
         auth_(auth_options(options), *this),
         space_({.quota_bytes = options.quota_bytes,
                 .disk_space = options.disk_space,
-                .auto_compaction = options.auto_compaction},
+                .auto_compaction = options.auto_compaction,
+                .election_timeout = election_timeout(options)},
                *this, machine()),
         leader_(options.request_timeout, options.replica.core.heartbeat_ticks * options.replica.tick),
         requests_(options_, {.machine = machine(),
@@ -387,7 +391,9 @@ void Member::receive(raft::NodeId from, std::vector<raft::Message> messages) {
     if (peer_message != nullptr && peer_message->bytes != nullptr)
       components_.on_message(from, peers_.is_member(from), *peer_message->bytes);
   }
-  driver->receive(from, std::move(messages));
+  std::erase_if(messages,
+                [](const raft::Message& one) { return std::holds_alternative<raft::PeerMessage>(one); });
+  if (!messages.empty()) driver->receive(from, std::move(messages));
 }
 
 bool Member::alive() {

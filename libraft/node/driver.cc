@@ -1,10 +1,12 @@
 #include "libraft/node/driver.h"
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <mutex>
 #include <thread>
 #include <utility>
+#include <variant>
 
 #include "libraft/base/log_event.h"
 #include "libraft/base/queue.h"
@@ -45,6 +47,7 @@ void log_loss(const LogSink& log, const LostEntries& lost) {
 }
 
 using Clock = std::chrono::steady_clock;
+using LogJob = std::variant<Persist, LogReadRequest>;
 
 /// Maximum number of ticks that the replica receives at once after a pause. More could cause needless
 /// elections.
@@ -74,19 +77,20 @@ struct Driver::Impl {
   void run_snapshots();
 
   // What the threads do with one batch of input.
-  void step(ReplicaInput input);
-  void write();
+  void step(ReplicaInput& input);
+  void read_and_write();
   void report_writes();
   BackgroundWork apply(std::vector<ApplyItem>& items);
   void run_jobs(std::vector<SnapshotJob>& jobs);
 
   void begin_steps();
+  void write();
   void store_commit();
   [[nodiscard]] std::chrono::nanoseconds wait_limit() const;
   void add_due_ticks(ReplicaInput& input, BootClock::time_point now);
   void add_membership_target(ReplicaInput& input);
   [[nodiscard]] RoundTrip round_trip_to_quorum() const;
-  bool dispatch(ReplicaWork work);
+  bool dispatch(ReplicaWork& work);
   void publish_status();
   void publish_membership();
   void fail_stop(const Error& error);
@@ -100,6 +104,7 @@ struct Driver::Impl {
   BootClock::time_point next_tick;  // raft thread only
 
   // Log thread only.
+  std::vector<LogJob> taken_jobs;
   std::vector<Persist> taken_writes;
   Index stored_commit = parts.log->initial_state().commit;
   Index last_written;
@@ -108,7 +113,7 @@ struct Driver::Impl {
   SleepingWaiter sleeping_waiter;
   const std::shared_ptr<Inbox> inbox = std::make_shared<Inbox>(
       options.inbox_items_max, parts.waiter != nullptr ? *parts.waiter : sleeping_waiter);
-  BatchQueue<Persist> writes{kQueuedItemsMax};
+  BatchQueue<LogJob> log_jobs{kQueuedItemsMax};
   BatchQueue<ApplyItem> apply_items{kQueuedItemsMax};
   BatchQueue<SnapshotJob> snapshot_jobs{kQueuedItemsMax};
   SnapshotWorker snapshot_worker{*parts.machine};
@@ -171,7 +176,7 @@ void Driver::stop() {
   std::lock_guard lock(impl_->stop_mutex);
   impl_->inbox->close();
   if (impl_->raft_thread.joinable()) impl_->raft_thread.join();
-  impl_->writes.close();
+  impl_->log_jobs.close();
   if (impl_->log_thread.joinable()) impl_->log_thread.join();
   impl_->apply_items.close();
   if (impl_->apply_thread.joinable()) impl_->apply_thread.join();
@@ -240,7 +245,7 @@ std::uint64_t Driver::peer_losses() const {
 void Driver::Impl::run_raft() {
   set_thread_name("raft");
   begin_steps();
-  for (ReplicaInput input; inbox->take(input, wait_limit());) step(std::exchange(input, {}));
+  for (ReplicaInput input; inbox->take(input, wait_limit());) step(input);
 }
 
 void Driver::Impl::begin_steps() {
@@ -248,7 +253,7 @@ void Driver::Impl::begin_steps() {
   events.membership_changed(replica.membership());
 }
 
-void Driver::Impl::step(ReplicaInput input) {
+void Driver::Impl::step(ReplicaInput& input) {
   add_due_ticks(input, parts.now());
   if (failed.load(std::memory_order_relaxed)) return;
   input.applied = applier.applied();
@@ -256,14 +261,13 @@ void Driver::Impl::step(ReplicaInput input) {
   if (input.synced && parts.retained) input.retained = parts.retained();
   const bool ticked = input.ticks > 0;
   if (ticked) {
-    add_membership_target(input);
+    if (replica.status().role == RoleName::kLeader) add_membership_target(input);
     input.round_trip = round_trip_to_quorum();
   }
-  auto work = replica.step(std::move(input));
-  if (!work) return fail_stop(work.error());
+  ReplicaWork work = replica.step(std::move(input));
   publish_status();
   // Late, because the threads that continue the work may interrupt this one.
-  if (!dispatch(std::move(*work))) return;
+  if (!dispatch(work)) return;
   // With learners, publish after every step, so that a learner can be promoted as soon as it has caught up.
   if (ticked || !replica.membership().learners.empty()) publish_membership();
   if (ticked) events.ticked(Clock::now());
@@ -272,8 +276,7 @@ void Driver::Impl::step(ReplicaInput input) {
 
 /// Returns how long the raft thread may wait for input.
 std::chrono::nanoseconds Driver::Impl::wait_limit() const {
-  const bool at_once = !failed.load(std::memory_order_relaxed) && replica.has_more_work();
-  return at_once ? std::chrono::nanoseconds(0) : next_tick - parts.now();
+  return next_tick - parts.now();
 }
 
 void Driver::Impl::add_due_ticks(ReplicaInput& input, BootClock::time_point now) {
@@ -304,7 +307,7 @@ RoundTrip Driver::Impl::round_trip_to_quorum() const {
 }
 
 /// Passes the work of a step on to the other threads and to the transport.
-bool Driver::Impl::dispatch(ReplicaWork work) {
+bool Driver::Impl::dispatch(ReplicaWork& work) {
   bool queued = true;
   for (const LostEntries& lost : work.lost_entries) {
     log_loss(log, lost);
@@ -316,7 +319,8 @@ bool Driver::Impl::dispatch(ReplicaWork work) {
   // Send messages before the disk write is queued, so that the followers receive the entries while the leader
   // writes them (thesis 10.2.1).
   for (auto& [to, messages] : work.outgoing) parts.transport->send(to, std::move(messages));
-  if (work.persist) queued = writes.push(std::move(*work.persist)) && queued;
+  for (const LogReadRequest& read : work.log_reads) queued = log_jobs.push(read) && queued;
+  if (work.persist) queued = log_jobs.push(std::move(*work.persist)) && queued;
   if (work.sync) queued = apply_items.push(SyncState{}) && queued;
   for (SnapshotJob& job : work.jobs) queued = snapshot_jobs.push(std::move(job)) && queued;
   for (ReadyReads& reads : work.reads) {
@@ -348,8 +352,9 @@ void Driver::Impl::publish_status() {
 /// Called on ticks and not after every step, because it needs a lock and usually finds no change.
 void Driver::Impl::publish_membership() {
   std::vector<NodeId> caught_up;
-  for (NodeId peer : replica.membership().peers_of(options.self)) {
-    if (replica.is_caught_up(peer)) caught_up.push_back(peer);
+  if (replica.status().role == RoleName::kLeader) {
+    caught_up = replica.membership().peers_of(options.self);
+    std::erase_if(caught_up, [this](NodeId peer) { return !replica.is_caught_up(peer); });
   }
   bool changed = false;
   {
@@ -366,12 +371,12 @@ void Driver::Impl::publish_membership() {
 
 void Driver::Impl::run_log() {
   set_thread_name("log");
-  const auto wait_for_writes = [&] {
-    if (stored_commit >= last_written) return writes.pop_all(taken_writes);
-    return writes.pop_all_until(taken_writes, Clock::now() + kCommitDelay);
+  const auto wait_for_jobs = [&] {
+    if (stored_commit >= last_written) return log_jobs.pop_all(taken_jobs);
+    return log_jobs.pop_all_until(taken_jobs, Clock::now() + kCommitDelay);
   };
-  while (wait_for_writes()) {
-    write();
+  while (wait_for_jobs()) {
+    read_and_write();
     report_writes();
   }
   store_commit();
@@ -387,9 +392,25 @@ void Driver::Impl::store_commit() {
   stored_commit = applied;
 }
 
+/// Reads first, because a later write may remove the entries. A read needs none of the earlier writes, since
+/// it only asks for durable entries.
+void Driver::Impl::read_and_write() {
+  taken_writes.clear();
+  if (taken_jobs.empty()) return store_commit();
+  for (LogJob& job : taken_jobs) {
+    if (failed.load(std::memory_order_relaxed)) return;
+    if (const auto* const read = std::get_if<LogReadRequest>(&job)) {
+      auto entries = parts.log->read(read->first, read->last, read->bytes_max);
+      if (!entries) return fail_stop(entries.error());
+      inbox->add_entries_read({.request = *read, .entries = std::move(*entries)});
+    } else {
+      taken_writes.push_back(std::move(std::get<Persist>(job)));
+    }
+  }
+  if (!taken_writes.empty()) write();
+}
+
 void Driver::Impl::write() {
-  if (taken_writes.empty()) return store_commit();
-  if (failed.load(std::memory_order_relaxed)) return;
   for (const Persist& one : taken_writes) {
     if (!one.entries.empty()) last_written = one.entries.back().index;
     // Without either, the write only compacts the log, which does not store the commit index.
@@ -472,16 +493,21 @@ std::chrono::nanoseconds DriverStages::time_to_next_step() const {
 }
 
 void DriverStages::step() {
-  if (ReplicaInput input; impl_->inbox->take(input, {})) impl_->step(std::move(input));
+  if (ReplicaInput input; impl_->inbox->take(input, {})) impl_->step(input);
 }
 
-bool DriverStages::take_writes() {
-  impl_->writes.pop_all_until(impl_->taken_writes, {});
-  return !impl_->taken_writes.empty();
+bool DriverStages::take_log_jobs() {
+  impl_->log_jobs.pop_all_until(impl_->taken_jobs, {});
+  return !impl_->taken_jobs.empty();
 }
 
-void DriverStages::write() {
-  impl_->write();
+bool DriverStages::has_taken_writes() const {
+  return std::ranges::any_of(impl_->taken_jobs,
+                             [](const LogJob& job) { return std::holds_alternative<Persist>(job); });
+}
+
+void DriverStages::read_and_write() {
+  impl_->read_and_write();
 }
 
 void DriverStages::report_writes() {

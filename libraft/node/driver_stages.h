@@ -23,10 +23,12 @@ class RAFT_EXPORT DriverStages {
   [[nodiscard]] std::chrono::nanoseconds time_to_next_step() const;
   void step();
 
-  // The log thread, which calls these three in turn.
-  /// Takes all waiting writes. Returns false if there are none; write() then stores the commit index.
-  bool take_writes();
-  void write();
+  // The log thread, which calls these in turn.
+  /// Takes all waiting reads and writes. Returns false if there are none; read_and_write() then stores the
+  /// commit index.
+  bool take_log_jobs();
+  [[nodiscard]] bool has_taken_writes() const;
+  void read_and_write();
   /// Tells the replica that the writes are durable.
   void report_writes();
 

@@ -73,12 +73,15 @@ void Inbox::add_snapshot_result(SnapshotResult result) {
   change_and_wake([&] { input_.snapshots.push_back(std::move(result)); });
 }
 
+void Inbox::add_entries_read(EntriesRead read) {
+  change_and_wake([&] { input_.entries_read.push_back(std::move(read)); });
+}
+
 void Inbox::close() {
   change_and_wake([&] { closed_ = true; });
 }
 
 bool Inbox::take(ReplicaInput& input, std::chrono::nanoseconds limit) {
-  input = {};
   const auto deadline = std::chrono::steady_clock::now() + limit;
   std::unique_lock lock(mutex_);
   do {
@@ -89,7 +92,7 @@ bool Inbox::take(ReplicaInput& input, std::chrono::nanoseconds limit) {
     waiter_.wait(std::max(left, std::chrono::nanoseconds(0)));
     lock.lock();
   } while (!has_input_ && std::chrono::steady_clock::now() < deadline);
-  std::swap(input, input_);
+  input = std::exchange(input_, {});
   messages_ = 0;
   has_input_ = false;
   is_woken_ = false;

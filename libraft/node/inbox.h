@@ -31,6 +31,7 @@ class Inbox final : public WakeableQueue {
   /// The state machine is durable up to this entry.
   void synced(Index upto);
   void add_snapshot_result(SnapshotResult result);
+  void add_entries_read(EntriesRead read);
   void close();
   void wake() override;
 

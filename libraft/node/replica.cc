@@ -12,6 +12,8 @@ namespace raft {
 
 namespace {
 
+constexpr std::size_t kUsualEvents = 6;  // of a step
+
 /// Returns the configuration of the state machine, followed by the later ones in the log.
 std::vector<Configuration> known_configurations(const Configuration& applied, const LogState& log) {
   std::vector<Configuration> known = {applied};
@@ -63,7 +65,6 @@ Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& l
 
 Replica::Replica(const ReplicaOptions& options, const LogStore& log, Index applied, CoreStart start)
     : options_(options),
-      log_(&log),
       core_(std::move(start)),
       reads_(options.read_retry_ticks, options.held_reads_max, options.seed),
       to_apply_(applied),
@@ -153,8 +154,7 @@ std::optional<Index> Replica::match_of_late_peer(NodeId peer) const {
   return found->second.match();
 }
 
-std::vector<Event> Replica::events_from(ReplicaInput& input) {
-  std::vector<Event> events;
+void Replica::add_events(ReplicaInput& input, std::vector<Event>& events) {
   events.emplace_back(WallTime{input.wall_time});
   if (input.paused) events.emplace_back(Paused{});
   if (input.persisted) events.emplace_back(Persisted{*input.persisted});
@@ -193,7 +193,6 @@ std::vector<Event> Replica::events_from(ReplicaInput& input) {
   if (has_new_reads || input.ticks > 0) {
     if (const auto id = reads_.begin_request(leader_known)) events.emplace_back(ReadIndex{*id});
   }
-  return events;
 }
 
 void Replica::hold_proposals(std::vector<SharedBytes> proposals) {
@@ -203,7 +202,7 @@ void Replica::hold_proposals(std::vector<SharedBytes> proposals) {
   }
 }
 
-Result<ReplicaWork> Replica::step(ReplicaInput input) {
+ReplicaWork Replica::step(ReplicaInput input) {
   ReplicaWork work;
   if (input.persisted) {
     outbox_.release(*input.persisted, work.outgoing);
@@ -217,12 +216,14 @@ Result<ReplicaWork> Replica::step(ReplicaInput input) {
       applying_.pop_front();
     }
   }
-  ASSIGN_OR_RETURN(std::vector<Event> events, read_log_for_peer());
-  std::ranges::move(events_from(input), std::back_inserter(events));
+  std::vector<Event> events;
+  events.reserve(kUsualEvents);
+  process_entries_read(input, events, work);
+  add_events(input, events);
   Effects effects = core_.step(std::move(events));
   handle_restore_result(effects);
   handle_effects(std::move(effects), work);
-  RETURN_IF_ERROR(schedule_entries(work));
+  schedule_entries(work);
   work.sync = compaction_.is_due(applied_);
   work.jobs = std::exchange(snapshot_output_.jobs, {});
   for (auto& [to, messages] : snapshot_output_.outgoing) {
@@ -260,57 +261,51 @@ void Replica::handle_effects(Effects effects, ReplicaWork& work) {
   if (!effects.reads_failed.empty()) reads_.retry();
   work.lost_entries.insert(work.lost_entries.end(), effects.lost_entries.begin(), effects.lost_entries.end());
   for (NodeId peer : effects.snapshot_peers) senders_.begin(peer, snapshot_output_);
-  if (core_.status().role != RoleName::kLeader) log_reads_.clear();
-  log_reads_.insert(log_reads_.end(), effects.log_reads.begin(), effects.log_reads.end());
+  work.log_reads = std::move(effects.log_reads);
   hold_proposals(std::move(effects.rejected_proposals));
   to_apply_ = std::max(to_apply_, effects.apply);
 }
 
-/// Reads entries from disk for one of the peers that need older ones than are in memory. One such read in
-/// each step delays heartbeats only for a short time.
-Result<std::vector<Event>> Replica::read_log_for_peer() {
-  std::vector<Event> events;
-  if (log_reads_.empty()) return events;
-  const LogReadRequest wanted = log_reads_.front();
-  log_reads_.pop_front();
-  LogReadResult result{.peer = wanted.peer, .entries = {}};
-  const bool compacted_meanwhile = wanted.first <= core_.log().base().index;
-  if (!compacted_meanwhile) {
-    ASSIGN_OR_RETURN(result.entries, log_->read(wanted.first, wanted.last, wanted.bytes_max));
-  }
-  events.emplace_back(std::move(result));
-  return events;
-}
-
-bool Replica::has_more_work() const {
-  return !log_reads_.empty() || may_schedule_entries();
-}
-
-bool Replica::may_schedule_entries() const {
-  return !receiver_.installing() && scheduled_ < to_apply_ && applying_bytes_ < options_.applying_bytes_max;
-}
-
-Result<void> Replica::schedule_entries(ReplicaWork& work) {
-  bool has_read_disk = false;
-  while (may_schedule_entries() && !has_read_disk) {
-    const std::size_t room = options_.applying_bytes_max - applying_bytes_;
-    auto entries = core_.log().cached(scheduled_.next(), to_apply_, room);
-    if (!entries) {
-      const std::size_t bytes_max = std::min(room, options_.core.append_bytes_max);
-      ASSIGN_OR_RETURN(entries, log_->read(scheduled_.next(), to_apply_, bytes_max));
-      has_read_disk = true;
+/// The core checks whether the entries for a peer are still those of its log, and still needed.
+void Replica::process_entries_read(ReplicaInput& input, std::vector<Event>& events, ReplicaWork& work) {
+  for (auto& [request, entries] : input.entries_read) {
+    if (request.peer != options_.self) {
+      if (request.first <= core_.log().base().index) entries.clear();  // compacted meanwhile
+      events.emplace_back(LogReadResult{.peer = request.peer, .entries = std::move(entries)});
+      continue;
     }
-    RAFT_CHECK(!entries->empty());
-    std::size_t bytes = 0;
-    for (const Entry& entry : *entries) bytes += entry.bytes().size();
-    scheduled_ = entries->back().index;
-    compaction_.add_entries(scheduled_, bytes);
-    applying_.emplace_back(scheduled_, bytes);
-    applying_bytes_ += bytes;
-    work.apply.insert(work.apply.end(), std::make_move_iterator(entries->begin()),
-                      std::make_move_iterator(entries->end()));
+    is_reading_ = false;
+    // A snapshot may include them by now.
+    if (request.first == scheduled_.next()) schedule(std::move(entries), work);
   }
-  return {};
+}
+
+void Replica::schedule_entries(ReplicaWork& work) {
+  while (!is_reading_ && !receiver_.installing() && scheduled_ < to_apply_ &&
+         applying_bytes_ < options_.applying_bytes_max) {
+    const std::size_t room = options_.applying_bytes_max - applying_bytes_;
+    if (auto entries = core_.log().cached(scheduled_.next(), to_apply_, room)) {
+      schedule(std::move(*entries), work);
+      continue;
+    }
+    is_reading_ = true;
+    work.log_reads.push_back({.peer = options_.self,
+                              .first = scheduled_.next(),
+                              .last = to_apply_,
+                              .bytes_max = std::min(room, options_.core.append_bytes_max)});
+  }
+}
+
+void Replica::schedule(std::vector<Entry> entries, ReplicaWork& work) {
+  RAFT_CHECK(!entries.empty());
+  std::size_t bytes = 0;
+  for (const Entry& entry : entries) bytes += entry.bytes().size();
+  scheduled_ = entries.back().index;
+  compaction_.add_entries(scheduled_, bytes);
+  applying_.emplace_back(scheduled_, bytes);
+  applying_bytes_ += bytes;
+  work.apply.insert(work.apply.end(), std::make_move_iterator(entries.begin()),
+                    std::make_move_iterator(entries.end()));
 }
 
 }  // namespace raft

@@ -22,6 +22,12 @@
 
 namespace raft {
 
+/// The result of one of ReplicaWork::log_reads.
+struct EntriesRead {
+  LogReadRequest request;
+  std::vector<Entry> entries;
+};
+
 /// Everything that has happened since the last step.
 struct ReplicaInput {
   std::uint32_t ticks = 0;
@@ -40,6 +46,7 @@ struct ReplicaInput {
   std::vector<SnapshotResult> snapshots;    ///< the results of ReplicaWork::jobs
   bool paused = false;                      ///< time has passed without ticks
   std::optional<RetainedEntries> retained;  ///< only used together with `synced`
+  std::vector<EntriesRead> entries_read;
 };
 
 /// Reads that may be served as soon as `index` is applied.
@@ -63,22 +70,21 @@ struct ReplicaWork {
   std::optional<TransferId> install;
   std::vector<SnapshotJob> jobs;
   std::vector<LostEntries> lost_entries;  ///< see Effects
+  /// Entries that are no longer in memory, for a peer, or for this member to apply. They must be read before
+  /// the writes of this step and of later ones begin.
+  std::vector<LogReadRequest> log_reads;
 };
 
 /// Thread: one.
 class Replica {
  public:
-  /// `log` must outlive the replica, which only reads it. `state` is the position of the state machine. Fails
+  /// `log` is only used in this call. `state` is the position of the state machine. Fails
   /// with kInvalidArgument for invalid options, and with kCorruption if the log and the state do not belong
   /// together.
   static Result<Replica> create(const ReplicaOptions& options, const LogStore& log,
                                 const SnapshotInfo& state);
 
-  /// An error means that the log on disk cannot be read: the member must stop taking part in the cluster.
-  Result<ReplicaWork> step(ReplicaInput input);
-  /// Whether step() must be called again at once, even without input. A step reads only a limited number of
-  /// entries from disk, so that heartbeats are not delayed.
-  [[nodiscard]] bool has_more_work() const;
+  ReplicaWork step(ReplicaInput input);
 
   [[nodiscard]] CoreStatus status() const { return core_.status(); }
   [[nodiscard]] const Core& core() const { return core_; }
@@ -91,7 +97,7 @@ class Replica {
  private:
   Replica(const ReplicaOptions& options, const LogStore& log, Index applied, CoreStart start);
 
-  std::vector<Event> events_from(ReplicaInput& input);
+  void add_events(ReplicaInput& input, std::vector<Event>& events);
   void hold_proposals(std::vector<SharedBytes> proposals);
   void handle_effects(Effects effects, ReplicaWork& work);
   void process_snapshot_results(std::vector<SnapshotResult> results, std::vector<Event>& events);
@@ -100,12 +106,11 @@ class Replica {
   void compact_log(const ReplicaInput& input, std::vector<Event>& events);
   void handle_restore_result(const Effects& effects);
   std::optional<Index> match_of_late_peer(NodeId peer) const;
-  Result<std::vector<Event>> read_log_for_peer();
-  [[nodiscard]] bool may_schedule_entries() const;
-  Result<void> schedule_entries(ReplicaWork& work);
+  void process_entries_read(ReplicaInput& input, std::vector<Event>& events, ReplicaWork& work);
+  void schedule_entries(ReplicaWork& work);
+  void schedule(std::vector<Entry> entries, ReplicaWork& work);
 
   ReplicaOptions options_;
-  const LogStore* log_;
   Core core_;
   Outbox outbox_;
   PendingReads reads_;
@@ -116,7 +121,7 @@ class Replica {
   };
   std::deque<HeldProposal> held_proposals_;  // proposals that wait for a leader, oldest first
   std::uint64_t tick_ = 0;
-  std::deque<LogReadRequest> log_reads_;                // at most one for each peer
+  bool is_reading_ = false;                             // entries to apply were requested from the log
   Index to_apply_;                                      // the last entry that is committed and durable
   Index scheduled_;                                     // the last entry that was passed to the state machine
   std::deque<std::pair<Index, std::size_t>> applying_;  // batches that are not applied yet: last index, bytes

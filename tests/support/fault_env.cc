@@ -221,6 +221,11 @@ void FaultEnv::power_on(Loss loss, Random& random, std::size_t zeros) {
   }
 }
 
+void FaultEnv::hold_faults(bool on) {
+  std::lock_guard lock(mutex_);
+  holds_faults_ = on;
+}
+
 std::uint64_t FaultEnv::steps() const {
   std::lock_guard lock(mutex_);
   return steps_;
@@ -278,6 +283,7 @@ bool FaultEnv::has_background_work() {
 
 Status FaultEnv::step(const std::string& path, StepKind kind) {
   if (recording_) recorded_states_.push_back(current_state_locked());
+  if (holds_faults_ && !power_off_) return Status::OK();
   const std::uint64_t number = steps_++;
   if (power_off_at_ && number >= *power_off_at_) power_off_ = true;
   if (power_off_) return Status::IOError(path, "the power is off");
@@ -314,7 +320,7 @@ Status FaultEnv::read(const File& file, std::uint64_t offset, std::size_t count,
   std::lock_guard lock(mutex_);
   out = Slice();
   if (power_off_) return Status::IOError("read", "the power is off");
-  if (fail_read_at_ == reads_++) {
+  if (!holds_faults_ && fail_read_at_ == reads_++) {
     fault_happened_ = true;
     return Status::IOError("read", "Input/output error");
   }
@@ -404,11 +410,15 @@ Status FaultEnv::RenameFile(const std::string& from, const std::string& to) {
   std::lock_guard lock(mutex_);
   Status status = step(from);
   if (!status.ok()) return status;
-  const auto file = find(from);
-  if (file == nullptr) return Status::NotFound(from, "no such file");
-  files_.erase(from);
-  files_[to] = file;
-  return status;
+  std::vector<std::string> paths;  // the file, or those in the directory
+  for (auto file = files_.lower_bound(from); file != files_.end() && file->first.starts_with(from); ++file) {
+    if (file->first == from || file->first[from.size()] == '/') paths.push_back(file->first);
+  }
+  for (const std::string& path : paths) {
+    const std::shared_ptr<File> file = files_.extract(path).mapped();
+    files_[to + path.substr(from.size())] = file;
+  }
+  return paths.empty() ? Status::NotFound(from, "no such file") : status;
 }
 
 Status FaultEnv::LockFile(const std::string& path, leveldb::FileLock** result) {

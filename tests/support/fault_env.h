@@ -63,6 +63,8 @@ class FaultEnv final : public leveldb::EnvWrapper {
   /// Restarts the process after a crash. Unsynced data is kept, but a later power failure can still destroy
   /// it. Like power_on(), cancels all faults that have not happened yet.
   void restart_process();
+  /// While this is on, steps and reads are not counted, so the faults that were ordered wait for later ones.
+  void hold_faults(bool on);
   /// Number of steps so far.
   [[nodiscard]] std::uint64_t steps() const;
   /// Number of file syncs so far.
@@ -154,6 +156,7 @@ class FaultEnv final : public leveldb::EnvWrapper {
   mutable bool fault_happened_ = false;
   mutable std::uint64_t reads_ = 0;
   std::optional<std::uint64_t> fail_read_at_;
+  bool holds_faults_ = false;
   bool recording_ = false;
   std::vector<DiskState> recorded_states_;
   std::optional<std::uint64_t> power_off_at_;

@@ -132,8 +132,8 @@ void DivergenceDetector::report_divergence(const Comparison& found) {
 void DivergenceDetector::report_missing_majority(Clock::time_point now, const Comparison& found) {
   if (!context_.is_leader()) return no_majority_since_.reset();
   if (!no_majority_since_) no_majority_since_ = now;
-  if (now - *no_majority_since_ < kNoMajorityTimeout || (next_proposal_at_ && now < *next_proposal_at_))
-    return;
+  const auto timeout = std::max<Clock::duration>(kNoMajorityTimeout, 10 * options_.election_timeout);
+  if (now - *no_majority_since_ < timeout || (next_proposal_at_ && now < *next_proposal_at_)) return;
   for (const raft::NodeId other : found.others) {
     if (context_.find_alarm(other, AlarmType::kCorrupt)) continue;
     next_proposal_at_ = now + kAlarmPause;

@@ -27,7 +27,7 @@ inline constexpr std::chrono::milliseconds kComparisonInterval{1000};
 inline constexpr std::chrono::milliseconds kFirstComparisonInterval{100};
 inline constexpr std::chrono::seconds kFirstComparisonPeriod{10};
 /// If states differ and no majority agrees, the time to wait for the hashes of further members before an
-/// alarm is raised.
+/// alarm is raised. It is at least ten election timeouts.
 inline constexpr std::chrono::seconds kNoMajorityTimeout{10};
 
 /// This member's state differs from that of a majority.
@@ -44,6 +44,7 @@ struct DivergenceDetectorOptions {
   /// Called once, when the alarm is active or could not be raised in time. May be null.
   std::function<void(const Divergence&)> diverged;
   std::uint32_t hash_version = kStateHashVersion;  ///< of the hashes that `state` returns; tests change it
+  std::chrono::milliseconds election_timeout{1000};
 };
 
 /// Thread-safe.

@@ -22,8 +22,7 @@ void PeerDirectory::update(AppliedState applied) {
   removed_.store(applied.removed, std::memory_order_relaxed);
   std::lock_guard lock(mutex_);
   std::erase_if(reported_urls_, [&](const auto& one) {
-    return urls_in(applied.members, one.first) != urls_in(applied_.members, one.first) ||
-           raft::is_in(applied.removed_members, one.first);
+    return urls_in(applied.members, one.first) != urls_in(applied_.members, one.first);
   });
   applied_ = std::move(applied);
   notify();
@@ -31,7 +30,6 @@ void PeerDirectory::update(AppliedState applied) {
 
 void PeerDirectory::set_reported_urls(raft::NodeId member, const std::vector<std::string>& urls) {
   std::lock_guard lock(mutex_);
-  if (raft::is_in(applied_.removed_members, member)) return;
   if (reported_urls_.size() >= raft::kMembersMax && !reported_urls_.contains(member)) return;
   reported_urls_[member] = urls;
   notify();
@@ -45,28 +43,45 @@ void PeerDirectory::configured(const raft::Membership& membership) {
 
 bool PeerDirectory::is_member(raft::NodeId id) const {
   const std::lock_guard lock(mutex_);
-  return find_member(applied_.members, id) != nullptr || membership_.has(id) ||
-         applied_.configuration.has(id);
+  return find_member(applied_.members, id) != nullptr || is_configured(id);
+}
+
+std::vector<MemberInfo> PeerDirectory::all() const {
+  const std::lock_guard lock(mutex_);
+  return list();
+}
+
+/// Requires the lock.
+bool PeerDirectory::is_configured(raft::NodeId id) const {
+  return membership_.has(id) || applied_.configuration.has(id);
+}
+
+/// Requires the lock.
+std::vector<MemberInfo> PeerDirectory::list() const {
+  std::vector<MemberInfo> members;
+  members.reserve(peers_.size());
+  for (const auto& [id, member] : peers_) members.push_back(member);
+  return members;
 }
 
 /// Members that were removed from the table remain peers while they are part of the current or the last
 /// applied configuration. Until then their votes may be needed, and they must still be informed of their
 /// removal. Requires the lock.
 void PeerDirectory::notify() {
+  std::erase_if(reported_urls_, [this](const auto& one) {
+    return raft::is_in(applied_.removed_members, one.first) && !is_configured(one.first);
+  });
   std::map<raft::NodeId, MemberInfo> peers;
   for (const MemberInfo& member : applied_.members) peers.emplace(member.id, member);
   for (const auto& [id, member] : peers_) {
-    if (membership_.has(id) || applied_.configuration.has(id)) peers.emplace(id, member);
+    if (is_configured(id)) peers.emplace(id, member);
   }
   for (const auto& [id, urls] : reported_urls_) {
     std::vector<std::string>& known = peers.try_emplace(id, MemberInfo{.id = id}).first->second.peer_urls;
     std::erase_if(known, [&](const std::string& url) { return std::ranges::find(urls, url) != urls.end(); });
     known.insert(known.begin(), urls.begin(), urls.end());
   }
-  if (peers == std::exchange(peers_, peers) || !peers_changed_) return;
-  std::vector<MemberInfo> all;
-  for (const auto& [id, member] : peers_) all.push_back(member);
-  peers_changed_(all);
+  if (peers != std::exchange(peers_, peers) && peers_changed_) peers_changed_(list());
 }
 
 }  // namespace kv

@@ -38,6 +38,8 @@ class PeerDirectory {
   /// table yet, but may already be the leader, whom this member must answer to catch up.
   void set_reported_urls(raft::NodeId member, const std::vector<std::string>& urls);
 
+  /// All members to connect to, including this one if its URLs are known.
+  [[nodiscard]] std::vector<MemberInfo> all() const;
   /// Whether this server is in the member table or in the configuration, also if it is being removed.
   [[nodiscard]] bool is_member(raft::NodeId id) const;
   [[nodiscard]] bool is_learner() const { return learner_.load(std::memory_order_relaxed); }
@@ -45,6 +47,8 @@ class PeerDirectory {
 
  private:
   void notify();
+  [[nodiscard]] bool is_configured(raft::NodeId id) const;
+  [[nodiscard]] std::vector<MemberInfo> list() const;
 
   const raft::NodeId self_;
   const PeersChanged peers_changed_;

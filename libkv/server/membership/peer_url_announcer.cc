@@ -40,7 +40,7 @@ void PeerUrlAnnouncer::on_tick(Clock::time_point now) {
   if (now - sent_at_ < kPeerUrlsInterval) return;
   sent_at_ = now;
   process_received_urls();
-  send_urls(context_.members());
+  send_urls();
   if (is_update_due_ && context_.has_leader() && !is_updating_.exchange(true)) announce();
 }
 
@@ -57,10 +57,12 @@ void PeerUrlAnnouncer::process_received_urls() {
 
 /// Reports the configured URLs until the member table was updated. After that it reports those in the table,
 /// because an administrator may have changed them.
-void PeerUrlAnnouncer::send_urls(const std::vector<MemberInfo>& members) {
+void PeerUrlAnnouncer::send_urls() {
+  const std::vector<MemberInfo> members = callbacks_.peers();
   const MemberInfo* const self = find_member(members, context_.self());
-  if (self == nullptr) return;
-  const std::string body = encode_peer_urls_message(is_update_due_ ? own_.urls : self->peer_urls);
+  const Urls& urls = is_update_due_ || self == nullptr ? own_.urls : self->peer_urls;
+  if (urls.empty()) return;
+  const std::string body = encode_peer_urls_message(urls);
   context_.send_to_others(members, {.kind = ComponentMessageKind::kPeerUrls, .body = body});
 }
 

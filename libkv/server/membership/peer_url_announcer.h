@@ -21,12 +21,16 @@ struct PeerUrlAnnouncerCallbacks {
   /// The member table contains this member's new URLs, or others that an administrator has set.
   /// OwnPeerUrls::replaces can be cleared. Called once. May be null.
   std::function<void()> updated;
+  /// Returns the members, and those that are being removed as far as their URLs are known.
+  std::function<std::vector<MemberInfo>()> peers;
 };
 
 /// When the configured peer URLs of this member have changed, updates them in the member table, through the
 /// log. This requires a leader, but a member at a new address cannot be reached by the others, and so does
 /// not learn of the leader. Therefore every member also sends its URLs to all others once a second. They use
-/// them to reach members to which they have no connection. Thread-safe.
+/// them to reach members to which they have no connection. That includes members that are being removed:
+/// their votes may still be needed, but before kRemovedUrlsVersion, the state has lost their URLs.
+/// Thread-safe.
 class PeerUrlAnnouncer final : public MemberComponent {
  public:
   PeerUrlAnnouncer(OwnPeerUrls own, MemberContext& context, PeerUrlAnnouncerCallbacks callbacks)
@@ -40,7 +44,7 @@ class PeerUrlAnnouncer final : public MemberComponent {
   void on_tick(Clock::time_point now) override;
 
  private:
-  void send_urls(const std::vector<MemberInfo>& members);
+  void send_urls();
   void process_received_urls();
   void announce();
   void propose_unless_changed();

@@ -15,7 +15,8 @@ namespace {
 constexpr std::chrono::milliseconds kCompactionWaitMax{60000};
 constexpr std::chrono::milliseconds kCompactionPollInterval{10};
 
-/// The time after which the report of a full disk is no longer valid. Members repeat it twice a second.
+/// The time after which the report of a full disk is no longer valid, unless three election timeouts are
+/// longer. Members repeat it twice a second.
 constexpr std::chrono::milliseconds kFullDiskReportLifetime{3000};
 
 /// The minimum time between two warnings that there is little space left.
@@ -27,6 +28,7 @@ SpaceMonitor::SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& co
                            KvStateMachine& machine)
     : quota_(options.quota_bytes),
       disk_space_(options.disk_space),
+      report_lifetime_(std::max(kFullDiskReportLifetime, 3 * options.election_timeout)),
       context_(context),
       machine_(machine),
       compaction_(options.auto_compaction, Clock::now()),
@@ -110,7 +112,7 @@ void SpaceMonitor::check_disks(bool is_own_full, Clock::time_point now) {
   std::size_t with_space = 0;
   {
     const std::lock_guard lock(full_disks_mutex_);
-    std::erase_if(full_disks_, [now](const auto& one) { return now - one.second > kFullDiskReportLifetime; });
+    std::erase_if(full_disks_, [&](const auto& one) { return now - one.second > report_lifetime_; });
     for (const MemberInfo& member : members) {
       if (member.learner) continue;
       ++voters;

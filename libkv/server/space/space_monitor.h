@@ -24,6 +24,7 @@ struct SpaceMonitorOptions {
   std::optional<std::uint64_t> quota_bytes;
   std::function<std::optional<raft::DiskSpace>()> disk_space;  ///< see ReplicaServerOptions
   AutoCompactionOptions auto_compaction;
+  std::chrono::milliseconds election_timeout{1000};
 };
 
 /// Thread-safe.
@@ -74,6 +75,7 @@ class SpaceMonitor final : public MemberComponent {
 
   const std::optional<std::uint64_t> quota_;
   const std::function<std::optional<raft::DiskSpace>()> disk_space_;
+  const std::chrono::milliseconds report_lifetime_;  // of the report of a full disk
   MemberContext& context_;
   KvStateMachine& machine_;
   /// The size of the files minus the bytes written since the state was opened, so that the current size can

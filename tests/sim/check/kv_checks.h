@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -56,6 +57,12 @@ class KvChecks {
   [[nodiscard]] const KvModel& model() const { return model_; }
   [[nodiscard]] raft::Index highest_applied() const { return raft::Index(entries_.size() - 1); }
 
+  /// The states do not keep the addresses of these members (kv::kRemovedUrlsVersion).
+  void record_removals_by_old_commands(const std::vector<raft::NodeId>& ids) {
+    old_removals_.insert(ids.begin(), ids.end());
+  }
+  [[nodiscard]] bool was_removed_by_old_command(raft::NodeId id) const { return old_removals_.contains(id); }
+
  private:
   struct AppliedEntry {
     std::uint64_t fingerprint = 0;  // hash of the entry and its result
@@ -83,6 +90,7 @@ class KvChecks {
   std::map<std::uint64_t, std::uint64_t> sequences_;  // by client operation
   std::map<std::uint64_t, raft::Term> abandoned_;     // by sequence number
   std::map<raft::Index, std::uint64_t> hashes_;       // state hashes of the members, by log index
+  std::set<raft::NodeId> old_removals_;
 };
 
 }  // namespace sim

@@ -3,7 +3,7 @@ target_sources(sim_lib PRIVATE
   clients.cc
   deposed_faults.cc
   faults.cc
-  first_starts.cc
+  fiber.cc
   history.cc
   lease_clients.cc
   membership_faults.cc
@@ -11,7 +11,13 @@ target_sources(sim_lib PRIVATE
   node.cc
   node_stages.cc
   node_watches.cc
+  peer_port.cc
   process_clock.cc
+  server.cc
+  servers.cc
   session_clients.cc
   watch_clients.cc
   cluster.cc)
+if(NOT KVD_SANITIZE)
+  target_sources(sim_lib PRIVATE allocator.cc)
+endif()

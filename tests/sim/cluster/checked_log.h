@@ -1,8 +1,6 @@
 // The log of a member, which reports every write to the checks.
 #pragma once
 
-#include <memory>
-#include <utility>
 #include <vector>
 
 #include "libraft/log/log_store.h"
@@ -13,8 +11,8 @@ namespace sim {
 
 class CheckedLog final : public raft::LogStore {
  public:
-  CheckedLog(std::unique_ptr<raft::LogStore> log, raft::NodeId self, RaftChecks& checks, Coverage& coverage)
-      : log_(std::move(log)), self_(self), checks_(checks), coverage_(coverage) {}
+  CheckedLog(raft::LogStore& log, raft::NodeId self, RaftChecks& checks, Coverage& coverage)
+      : log_(&log), self_(self), checks_(checks), coverage_(coverage) {}
 
   [[nodiscard]] const raft::LogState& initial_state() const override { return log_->initial_state(); }
   [[nodiscard]] raft::Result<void> append(const raft::LogBatch& batch) override {
@@ -41,7 +39,7 @@ class CheckedLog final : public raft::LogStore {
     return {};
   }
 
-  const std::unique_ptr<raft::LogStore> log_;
+  raft::LogStore* const log_;
   const raft::NodeId self_;
   RaftChecks& checks_;
   Coverage& coverage_;

@@ -9,9 +9,18 @@ namespace sim {
 namespace {
 
 constexpr std::uint64_t kClusterRandomStream = 3;
+constexpr Micros kGrowthMax = 600 * kSecond;
 constexpr Micros kRestartTypical = 500 * kMillisecond;
 
 }  // namespace
+
+kv::AddMemberOp addition_of(raft::NodeId id) {
+  kv::AddMemberOp add;
+  add.member = {.id = id, .peer_urls = peer_urls_of(id), .learner = true};
+  add.member.promote_when_caught_up = true;
+  add.learners_max = 2;
+  return add;
+}
 
 Cluster::Cluster(const SimOptions& options, EventQueue& queue, Trace& trace, Coverage& coverage,
                  Cluster* earlier)
@@ -26,27 +35,23 @@ Cluster::Cluster(const SimOptions& options, EventQueue& queue, Trace& trace, Cov
                  deliver(from, to, std::move(messages));
                }),
       random_(options.seed, kClusterRandomStream),
-      clients_({options_, queue_, network_, trace_, coverage_, verdict_, raft_, kv_},
-               [this](Random& random) { return choose(random); }),
-      lease_clients_({options_, queue_, network_, trace_, coverage_, verdict_, raft_, kv_},
-                     [this](Random& random) { return choose(random); }),
-      session_clients_({options_, queue_, network_, trace_, coverage_, verdict_, raft_, kv_},
-                       [this](Random& random) { return choose(random); }),
-      auth_clients_({options_, queue_, network_, trace_, coverage_, verdict_, raft_, kv_},
-                    [this](Random& random) { return choose(random); }),
+      clients_(context_, [this](Random& random) { return choose(random); }),
+      lease_clients_(context_, [this](Random& random) { return choose(random); }),
+      session_clients_(context_, [this](Random& random) { return choose(random); }),
+      auth_clients_(context_, [this](Random& random) { return choose(random); }),
       watch_clients_(
-          {options_, queue_, network_, trace_, coverage_, verdict_, raft_, kv_},
-          [this](Random& random) { return choose(random); }, [this](raft::NodeId id) { return node(id); }),
-      first_starts_(*this) {
+          context_, [this](Random& random) { return choose(random); },
+          [this](raft::NodeId id) { return node(id); }),
+      servers_(*this) {
   std::vector<raft::NodeId> founders;
-  for (std::uint32_t i = 0; i < options.members; ++i) founders.push_back(next_id());
+  for (std::uint32_t i = 0; i < (options.grown ? 1 : options.members); ++i) founders.push_back(next_id());
   std::vector<raft::NodeId> later;
   if (earlier != nullptr) {
     other_ = earlier;
     earlier->other_ = this;
     for (const Node* node : earlier->nodes()) later.push_back(node->self());
   }
-  first_starts_.start(founders, later);
+  servers_.start(founders, later);
 }
 
 Cluster::~Cluster() {
@@ -63,31 +68,40 @@ void Cluster::deliver(raft::NodeId from, raft::NodeId to, std::vector<raft::Mess
     target = other_->node(to);
   }
   if (target == nullptr || !target->running()) return;
-  const raft::Hello hello{.cluster_id = first_starts_.cluster_id(), .sender = from, .receiver = to};
-  if (raft::check_hello(hello, {.cluster_id = at->first_starts_.cluster_id(), .self = to, .peer = {}})) {
+  const raft::Hello hello{.cluster_id = servers_.cluster_id(), .sender = from, .receiver = to};
+  if (raft::check_hello(hello, {.cluster_id = at->servers_.cluster_id(), .self = to, .peer = {}})) {
     coverage_.hit(CoverageEvent::kOtherClusterRejected);
     return;
   }
   target->receive(from, std::move(messages));
 }
 
-void Cluster::start_member(raft::NodeId id, std::vector<kv::MemberInfo> founders,
-                           std::shared_ptr<raft::testing::FaultEnv> disk) {
-  const SimContext context{options_, queue_, network_, trace_, coverage_, verdict_, raft_, kv_};
-  auto made = std::make_unique<Node>(id, first_starts_.cluster_id(), std::move(founders), std::move(disk),
-                                     context, [this, id] { on_node_stopped(id); });
-  Node& added = *made;
-  nodes_.emplace(id, std::move(made));
-  added.start();
+Node& Cluster::add_node(raft::NodeId id, Server& host) {
+  return *(nodes_[id] = std::make_unique<Node>(id, host, [this, id] { on_node_stopped(id); }));
 }
 
-Node& Cluster::join(raft::NodeId id) {
-  start_member(id, {}, std::make_shared<raft::testing::FaultEnv>());
-  return *nodes_.at(id);
+Server* Cluster::server_at(const std::string& host) {
+  Server* const own = servers_.find(host);
+  if (other_ == nullptr || (own != nullptr && own->port() != nullptr)) return own;
+  Server* const others = other_->servers_.find(host);
+  return others != nullptr ? others : own;
 }
 
-Node& Cluster::join() {
-  return join(next_id());
+void Cluster::grow() {
+  const Micros until = now() + kGrowthMax;
+  for (std::uint32_t members = 1; members < options_.members;) {
+    if (now() > until || failed()) return fail("the cluster does not grow");
+    run_for(options_.election_timeout());
+    Node* const lead = leader();
+    if (lead == nullptr) continue;
+    const raft::NodeId id(members + 1);
+    if (node(id) == nullptr) join(next_id());
+    if (lead->membership().is_voter(id)) {
+      ++members;
+    } else if (!lead->membership().has(id)) {
+      clients_.write(*lead, addition_of(id), options_.request_timeout());
+    }
+  }
 }
 
 void Cluster::run_for(Micros duration) {
@@ -158,19 +172,18 @@ void Cluster::on_node_stopped(raft::NodeId id) {
 }
 
 void Cluster::restart(Node& node) {
-  if (node.running() || retired_.contains(node.self())) return;
-  node.start();
+  if (!retired_.contains(node.self())) node.host().start();
 }
 
 void Cluster::stop_earlier_members() {
   if (other_ == nullptr) return;
   for (const Node* node : other_->nodes()) other_->retire(node->self());
-  first_starts_.start_all();
+  servers_.start_all();
 }
 
 void Cluster::retire(raft::NodeId id) {
-  retired_.insert(id);
-  if (Node* leaving = node(id); leaving != nullptr && leaving->running()) leaving->crash(false);
+  const Node* const leaving = node(id);
+  if (retired_.insert(id).second && leaving != nullptr) leaving->host().stop(false);
 }
 
 void Cluster::isolate(raft::NodeId id) {

@@ -10,13 +10,15 @@
 
 #include "tests/sim/cluster/auth_clients.h"
 #include "tests/sim/cluster/clients.h"
-#include "tests/sim/cluster/first_starts.h"
 #include "tests/sim/cluster/lease_clients.h"
-#include "tests/sim/cluster/node.h"
+#include "tests/sim/cluster/servers.h"
 #include "tests/sim/cluster/session_clients.h"
 #include "tests/sim/cluster/watch_clients.h"
 
 namespace sim {
+
+/// Adds a member that becomes a voter when it has caught up.
+kv::AddMemberOp addition_of(raft::NodeId id);
 
 /// Not thread-safe.
 class Cluster {
@@ -43,25 +45,31 @@ class Cluster {
   [[nodiscard]] std::vector<Node*> running();
   /// The leader with the highest term, or null if there is none.
   [[nodiscard]] Node* leader();
-  /// Starts a member that was not started before. `founders` are the initial members if it is one of them.
-  void start_member(raft::NodeId id, std::vector<kv::MemberInfo> founders,
-                    std::shared_ptr<raft::testing::FaultEnv> disk);
-  /// Starts a new, empty member with a new id. It is not one of the initial members.
-  Node& join();
+  /// For the server that is about to run a member for the first time.
+  Node& add_node(raft::NodeId id, Server& host);
   /// An id that was never used before.
   raft::NodeId next_id() { return raft::NodeId(next_id_++); }
-  Node& join(raft::NodeId id);
+  /// Starts a server with an empty disk, which runs this member once it has been added.
+  void join(raft::NodeId id) { servers_.join(id); }
+  /// With SimOptions::grown: adds members one after the other, until there are SimOptions::members.
+  void grow();
+  /// The server with this name whose peer port is open, of this cluster or of the other one; else any.
+  [[nodiscard]] Server* server_at(const std::string& host);
   /// Whether members that stopped start again by themselves after some time.
   void set_auto_restart(bool on) { auto_restart_ = on; }
   void restart(Node& node);
   void stop_earlier_members();
   /// Stops a member forever.
   void retire(raft::NodeId id);
+  [[nodiscard]] bool is_retired(raft::NodeId id) const { return retired_.contains(id); }
+  /// Undoes retire(), for a member whose volume is back.
+  void bring_back(raft::NodeId id) { retired_.erase(id); }
   /// Cuts all connections of the member, in both directions.
   void isolate(raft::NodeId id);
   void reconnect(raft::NodeId id);
 
-  [[nodiscard]] FirstStarts& first_starts() { return first_starts_; }
+  [[nodiscard]] Servers& servers() { return servers_; }
+  [[nodiscard]] const SimContext& context() const { return context_; }
   [[nodiscard]] Network& network() { return network_; }
   [[nodiscard]] Clients& clients() { return clients_; }
   [[nodiscard]] LeaseClients& lease_clients() { return lease_clients_; }
@@ -102,6 +110,7 @@ class Cluster {
   RaftChecks raft_;
   KvChecks kv_;
   Network network_;
+  const SimContext context_{options_, queue_, network_, trace_, coverage_, verdict_, raft_, kv_};
   Random random_;
   std::map<raft::NodeId, std::unique_ptr<Node>> nodes_;
   std::set<raft::NodeId> retired_;
@@ -113,7 +122,7 @@ class Cluster {
   SessionClients session_clients_;
   AuthClients auth_clients_;
   WatchClients watch_clients_;
-  FirstStarts first_starts_;
+  Servers servers_;
 };
 
 }  // namespace sim

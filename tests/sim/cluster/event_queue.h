@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <utility>
@@ -14,6 +15,10 @@ using Micros = std::uint64_t;
 inline constexpr Micros kMillisecond = 1000;
 inline constexpr Micros kSecond = 1000 * kMillisecond;
 
+inline Micros micros_of(std::chrono::nanoseconds duration) {
+  return static_cast<Micros>(std::chrono::ceil<std::chrono::microseconds>(duration).count());
+}
+
 /// Events that are due at the same time run in the order in which they were added.
 class EventQueue {
  public:
@@ -23,7 +28,13 @@ class EventQueue {
   [[nodiscard]] std::uint64_t event_count() const { return event_count_; }
 
   void after(Micros delay, Event event) {
-    heap_.push_back({now_ + delay, number_++, std::move(event)});
+    if (free_places_.empty()) {
+      free_places_.push_back(events_.size());
+      events_.emplace_back();
+    }
+    events_[free_places_.back()] = std::move(event);
+    heap_.push_back({now_ + delay, number_++, free_places_.back()});
+    free_places_.pop_back();
     std::push_heap(heap_.begin(), heap_.end());
   }
 
@@ -35,11 +46,13 @@ class EventQueue {
       return false;
     }
     std::pop_heap(heap_.begin(), heap_.end());
-    ScheduledEvent due = std::move(heap_.back());
+    const ScheduledEvent due = heap_.back();
     heap_.pop_back();
     now_ = due.when;
     ++event_count_;
-    due.event();
+    const Event event = std::move(events_[due.place]);
+    free_places_.push_back(due.place);
+    event();
     return true;
   }
 
@@ -47,7 +60,7 @@ class EventQueue {
   struct ScheduledEvent {
     Micros when;
     std::uint64_t number;
-    Event event;
+    std::size_t place;  // in events_, so that the heap has less to move
 
     /// Reversed, because std::push_heap keeps the largest element at the front, and the earliest event must
     /// be there.
@@ -57,6 +70,8 @@ class EventQueue {
   };
 
   std::vector<ScheduledEvent> heap_;
+  std::vector<Event> events_;
+  std::vector<std::size_t> free_places_;
   Micros now_ = 0;
   std::uint64_t number_ = 0;
   std::uint64_t event_count_ = 0;

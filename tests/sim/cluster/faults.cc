@@ -92,7 +92,8 @@ void Faults::crash_in_disk_call() {
   std::vector<Node*> all = cluster_.nodes();
   if (all.empty()) return;
   Node* victim = random_.percent(60) ? choose_victim() : random_.pick(all);
-  if (victim != nullptr) victim->crash_in_disk_call(random_.below(kStepsMax));
+  if (victim != nullptr)
+    victim->crash_in_disk_call(random_.below(victim->running() ? kStepsMax : 2 * kStepsMax));
   note("power failure in a disk call", victim);
 }
 
@@ -257,18 +258,28 @@ void Faults::fetch_state() {
 void Faults::empty_disk() {
   const Node* victim = choose_victim();
   if (victim == nullptr) return;
-  FirstStarts& servers = cluster_.first_starts();
-  if (random_.percent(40)) {
-    if (servers.empty_disk(victim->self())) note("empty a disk", victim);
-    return;
+  Servers& servers = cluster_.servers();
+  if (servers.mount_again()) return note("mount a volume again", nullptr);
+  const raft::NodeId id = victim->self();
+  const std::uint64_t kind = random_.below(100);
+  if (kind < 25) {
+    if (servers.unmount(id)) note("start without a volume", victim);
+  } else if (kind < 55) {
+    if (servers.empty_disk(id)) note("empty a disk", victim);
+  } else if (servers.remove_parts(id, random_.between(1, (1U << Servers::kDirectoryParts) - 1))) {
+    note("remove parts of a data directory", victim);
   }
-  const std::uint64_t parts = random_.between(1, (1U << FirstStarts::kDirectoryParts) - 1);
-  if (servers.remove_parts(victim->self(), parts)) note("remove parts of a data directory", victim);
+  // If its peers cannot connect in time, the first member founds another cluster.
+  if (!cluster_.options().grown || !cluster_.is_retired(id) || random_.percent(40)) return;
+  cluster_.isolate(id);
+  cluster_.queue().after(random_.between(kPartitionMax / 2, kPartitionMax), [this, id] {
+    if (!stopped_) cluster_.reconnect(id);
+  });
 }
 
 void Faults::interrupt_first_start() {
   const bool may_empty = cluster_.options().faults.emptied_disk > 0;
-  cluster_.first_starts().interrupt(random_, may_empty && random_.percent(50));
+  cluster_.servers().interrupt(random_, may_empty && random_.percent(50));
 }
 
 void Faults::transfer() {

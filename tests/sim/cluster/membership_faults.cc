@@ -13,8 +13,7 @@ constexpr Micros kTimeout = 5 * kSecond;
 
 void Faults::change_members() {
   Node* at = cluster_.leader();
-  // With older commands, a member that restarts forgets the addresses of those that are being removed.
-  if (at == nullptr || at->machine().command_version() < kv::kRemovedUrlsVersion) return;
+  if (at == nullptr) return;
   const auto all = at->machine().members();
   const std::size_t members = all.size();
   const std::uint64_t what = random_.below(10);
@@ -49,10 +48,8 @@ void Faults::request_change(const kv::Operation& operation) {
 
 void Faults::add_member() {
   const raft::NodeId id = cluster_.next_id();
-  kv::AddMemberOp add;
-  add.member = {.id = id, .name = name_of(id), .peer_urls = peer_urls_of(id), .learner = true};
+  kv::AddMemberOp add = addition_of(id);
   add.member.promote_when_caught_up = random_.percent(80);
-  add.learners_max = 2;
   note("add a member", nullptr);
   request_change(add);
   cluster_.join(id);
@@ -77,11 +74,8 @@ void Faults::replace_member() {
   Node* at = cluster_.leader();
   const auto members = at->machine().members();
   const raft::NodeId id = cluster_.next_id();
-  kv::AddMemberOp add;
-  add.member = {.id = id, .name = name_of(id), .peer_urls = peer_urls_of(id), .learner = true};
-  add.member.promote_when_caught_up = true;
+  kv::AddMemberOp add = addition_of(id);
   add.member.replaces = random_.pick(members).id;
-  add.learners_max = 2;
   note("replace a member", nullptr);
   request_change(add);
   cluster_.join(id);

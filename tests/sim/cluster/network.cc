@@ -174,6 +174,13 @@ Micros Network::until_all_arrived(raft::NodeId from, raft::NodeId to) const {
   return last - queue_.now();
 }
 
+Micros Network::until_all_arrived() const {
+  Micros longest = 0;
+  for (const auto& [link, unused] : connections_)
+    longest = std::max(longest, until_all_arrived(link.first, link.second));
+  return longest;
+}
+
 void Network::deliver_after(Packet packet, Micros delay) {
   queue_.after(delay, [this, sent = std::move(packet)]() mutable {
     if (is_cut(sent.link.first, sent.link.second)) return;

@@ -46,6 +46,8 @@ class Network {
   void lose_connections(raft::NodeId id);
   /// The time until everything that `from` has sent to `to` has arrived.
   [[nodiscard]] Micros until_all_arrived(raft::NodeId from, raft::NodeId to) const;
+  /// The same for all members.
+  [[nodiscard]] Micros until_all_arrived() const;
   [[nodiscard]] bool is_cut(raft::NodeId from, raft::NodeId to) const { return cut_.contains({from, to}); }
   [[nodiscard]] bool is_connected(raft::NodeId from, raft::NodeId to) const {
     return listening_.contains(to) && !is_cut(from, to) && !is_cut(to, from);

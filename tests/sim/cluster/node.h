@@ -1,6 +1,5 @@
-// A member of the simulated cluster: the production code of the server (libkv/server/replica_server.h) with
-// everything below it, on a simulated disk. This class does the work of its threads in virtual time, and is
-// its transport.
+// A member of the simulated cluster, while a process on its server (server.h) runs it. This class does the
+// work of the threads of its replica in virtual time, checks it, and passes requests and messages to it.
 #pragma once
 
 #include <cstdint>
@@ -12,15 +11,13 @@
 #include <string>
 #include <vector>
 
-#include "libkv/directory/data_directory.h"
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/replica_server.h"
 #include "libkv/server/server_runner.h"
-#include "libraft/disk/fail_stop_env.h"
-#include "libraft/log/log_store.h"
 #include "libraft/node/driver_stages.h"
 #include "tests/sim/check/kv_checks.h"
 #include "tests/sim/check/raft_checks.h"
+#include "tests/sim/cluster/checked_log.h"
 #include "tests/sim/cluster/network.h"
 #include "tests/sim/cluster/process_clock.h"
 #include "tests/sim/cluster/trace.h"
@@ -52,22 +49,28 @@ std::string name_of(raft::NodeId id);
 /// The peer URLs of a member that is the first one at its address.
 std::vector<std::string> peer_urls_of(raft::NodeId id);
 
-/// Not thread-safe.
-class Node final : private kv::ServerRunner, private raft::Transport, private raft::Waiter {
- public:
-  /// `founders` are the initial members of the cluster, including this one. Empty for a member that joins
-  /// later. `on_stopped` is called when the member has stopped or crashed; it then answers no earlier
-  /// request.
-  Node(raft::NodeId self, std::uint64_t cluster_id, std::vector<kv::MemberInfo> founders,
-       std::shared_ptr<raft::testing::FaultEnv> disk, const SimContext& context,
-       std::function<void()> on_stopped);
-  ~Node() override;
+class Server;
 
-  /// Opens the disk and joins the cluster. The member stays down if its disk fails or it crashes during
-  /// recovery.
-  void start();
-  /// The same after parts of the data directory were removed. Returns false if the member refuses to start.
-  bool start_unless_refused();
+/// Not thread-safe.
+class Node final : private kv::ServerRunner {
+ public:
+  /// `on_stopped` is called when the member has stopped or crashed; it then answers no earlier request.
+  Node(raft::NodeId self, Server& host, std::function<void()> on_stopped);
+
+  // For its server and the peer port of that.
+
+  /// A process is about to start the replica with these parts, and has done so.
+  void attach(kv::ReplicaServerParts& parts);
+  void begin_running();
+  /// The process is about to end, and has done so.
+  void drop_clients();
+  void detach();
+  void send(raft::NodeId to, std::vector<raft::Message> messages);
+  void schedule_step();
+
+  // Faults.
+
+  [[nodiscard]] Server& host() const { return host_; }
   /// Stops the member immediately. With `power_loss`, unsynced data may be lost or partly written.
   void crash(bool power_loss);
   /// Lets the power fail, and loses all unsynced data: nothing of the log, but the end of the state.
@@ -86,10 +89,13 @@ class Node final : private kv::ServerRunner, private raft::Transport, private ra
   /// Replaces the state by that of `other`, as libkv/member/resync.cc does. This member must be down, the
   /// other one running.
   void take_state_of(const Node& other);
+  /// Makes the state durable, as the kernel does after a while. Returns false if the disk has failed.
+  bool sync_state();
   /// Lets the power fail during a disk call, after `steps` more calls.
-  void crash_in_disk_call(std::uint64_t steps) { disk_->cut_power(steps); }
+  void crash_in_disk_call(std::uint64_t steps) { disk().cut_power(steps); }
   /// Suspends the member. Messages and requests wait until the pause is over.
   void pause(Micros duration);
+  [[nodiscard]] bool is_paused() const { return context_.queue.now() < paused_until_; }
   /// Sets the length of a tick, in thousandths of its normal length.
   void set_clock_rate(std::uint32_t permille) { clock_.set_rate(permille); }
   /// Writes to the log that begin before `until` complete about two seconds after it.
@@ -110,7 +116,6 @@ class Node final : private kv::ServerRunner, private raft::Transport, private ra
   void write(kv::Operation operation, const kv::WriteOptions& options, kv::WriteDone done,
              std::optional<std::uint64_t> number = std::nullopt);
   void change_members(kv::Operation operation, kv::WriteDone done);
-  void replace_lost_member(raft::NodeId lost, std::uint64_t nonce);
   void read(kv::ReadDone done);
   void keep_alive(std::int64_t lease, kv::LeaseDone done);
   void transfer(std::optional<raft::NodeId> target);
@@ -122,7 +127,7 @@ class Node final : private kv::ServerRunner, private raft::Transport, private ra
 
   [[nodiscard]] raft::NodeId self() const { return self_; }
   [[nodiscard]] bool running() const { return server_ != nullptr; }
-  [[nodiscard]] raft::testing::FaultEnv& disk() { return *disk_; }
+  [[nodiscard]] raft::testing::FaultEnv& disk() const;
   /// The following functions require running().
   [[nodiscard]] raft::CoreStatus status() const { return driver_->replica().status(); }
   [[nodiscard]] const raft::Membership& membership() const { return driver_->replica().membership(); }
@@ -133,7 +138,9 @@ class Node final : private kv::ServerRunner, private raft::Transport, private ra
   [[nodiscard]] std::optional<kv::Principal> principal_of(const std::string& user) const;
   [[nodiscard]] kv::WriteOptions as_root() const { return {.principal = principal_of("root")}; }
   /// Whether the member is receiving a snapshot.
-  [[nodiscard]] bool is_receiving_snapshot() const { return receiving_; }
+  [[nodiscard]] bool is_receiving_snapshot() const;
+  [[nodiscard]] bool has_pending_writes() const { return server_->status().proposals_pending > 0; }
+  [[nodiscard]] bool knows_address_of(raft::NodeId peer) const;
 
  private:
   struct DiskSpeed {
@@ -146,17 +153,7 @@ class Node final : private kv::ServerRunner, private raft::Transport, private ra
   void on_started(Stages stages) override;
   void on_applied(const kv::AppliedBatch& batch) override;
   void on_snapshot_installed() override;
-  // raft::Transport
-  void send(raft::NodeId to, std::vector<raft::Message> messages) override;
-  bool connected(raft::NodeId peer) const override;
-  // raft::Waiter
-  void wait(std::chrono::nanoseconds /*limit*/) override {}
-  void wake() override { schedule_step(); }
 
-  raft::Result<void> open();
-  void begin_running();
-  [[nodiscard]] kv::ReplicaServerOptions draw_options();
-  void on_log_event(std::string_view event, const raft::LogFields& fields);
   /// Runs `what` after `delay`, or when the member's pause has ended. Does nothing if the member has stopped
   /// or restarted by then.
   template <class What>
@@ -168,19 +165,19 @@ class Node final : private kv::ServerRunner, private raft::Transport, private ra
   /// Runs `what` at once, or when the member's pause has ended.
   template <class What>
   void when_awake(What what) {
-    if (context_.queue.now() < paused_until_)
-      return schedule(paused_until_ - context_.queue.now(), std::move(what));
+    if (is_paused()) return schedule(paused_until_ - context_.queue.now(), std::move(what));
     clock_.activate();
     what();
   }
   template <class Done>
   Done unless_stopped(Done done);
 
-  void schedule_step();
   void step();
+  [[nodiscard]] std::chrono::nanoseconds time_to_tick() const;
   void schedule_tick();
   void raise_command_version();
   void check_addresses();
+  void check_sender(raft::NodeId from);
 
   [[nodiscard]] Micros draw_duration(Micros typical, const DiskSpeed& speed);
   void begin_write();
@@ -200,36 +197,30 @@ class Node final : private kv::ServerRunner, private raft::Transport, private ra
   /// The caller must then return without using the member any further.
   bool survives();
   void stop(const char* how, std::uint64_t kind);
-  void shut_down();
 
   const raft::NodeId self_;
-  const std::uint64_t cluster_id_;
-  const std::vector<kv::MemberInfo> founders_;
+  Server& host_;
   const SimContext context_;
   const std::function<void()> on_stopped_;
   Random random_;
   Random watch_random_;
-  ProcessClock clock_;
-  const std::shared_ptr<raft::testing::FaultEnv> disk_;  // shared with the first start of its server
-  const kv::DataDirectory directory_{kDataDirectory, "", disk_.get()};
+  ProcessClock& clock_;
   DiskSpeed log_speed_;
   DiskSpeed state_speed_;
   Micros paused_until_ = 0;
   std::uint64_t incarnation_ = 0;
   bool opened_before_ = false;
-  bool receiving_ = false;
 
-  std::unique_ptr<raft::FailStopEnv> env_;
-  std::unique_ptr<raft::LogStore> log_;
-  std::unique_ptr<kv::KvStateMachine> machine_;
-  std::unique_ptr<kv::ReplicaServer> server_;
+  // Of the running process.
+  std::optional<CheckedLog> log_;
+  kv::KvStateMachine* machine_ = nullptr;
+  kv::ReplicaServer* server_ = nullptr;
+  std::uint32_t applied_version_ = 0;  // the command version before the batch that is being applied
   Stages stages_;
   std::optional<raft::DriverStages> driver_;
   std::map<std::uint64_t, std::unique_ptr<kv::WatchStream>> streams_;
-  std::optional<raft::Error> failure_;
-  /// The members whose addresses this one knows. Empty as long as it has no state: it then asks the other
-  /// members for their addresses when it starts.
-  std::optional<std::set<raft::NodeId>> known_peers_;
+  /// For members whose addresses are not known here: the seconds in which messages from them have arrived.
+  std::map<raft::NodeId, std::set<Micros>> heard_from_;
 
   /// Which events of the running process are scheduled.
   struct Due {

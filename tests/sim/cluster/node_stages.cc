@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "libraft/core/describe.h"
-#include "tests/sim/cluster/node.h"
+#include "tests/sim/cluster/server.h"
 
 namespace sim {
 namespace {
@@ -13,6 +13,10 @@ constexpr Micros kStepDelayMax = 100;
 /// As in the driver: the time without writes after which the log stores the commit index.
 constexpr Micros kCommitDelay = kSecond;
 constexpr Micros kBackgroundPause = 2 * kMillisecond;
+constexpr Micros kLateTicks = 2;
+constexpr Micros kReadTypical = 100;
+/// A member sends its URLs once a second, and many messages may be lost.
+constexpr std::size_t kSecondsWithoutAddressMax = 20;
 constexpr Micros kStall = 2 * kSecond;
 
 }  // namespace
@@ -27,20 +31,28 @@ void Node::schedule_step() {
   });
 }
 
+std::chrono::nanoseconds Node::time_to_tick() const {
+  const SimOptions& options = context_.options;
+  const bool may_be_late = options.late_ticks && std::holds_alternative<raft::Follower>(core().role());
+  return driver_->time_to_next_step() +
+         std::chrono::microseconds(may_be_late ? kLateTicks * options.tick : 0);
+}
+
 void Node::schedule_tick() {
-  const std::chrono::nanoseconds limit = driver_->time_to_next_step();
-  if (limit.count() <= 0) return schedule_step();
-  if (std::exchange(due_.tick, true)) return;
+  if (due_.tick) return;
+  const std::chrono::nanoseconds limit = time_to_tick();
+  if (limit.count() <= 0) return step();
+  due_.tick = true;
   schedule(clock_.virtual_duration(limit), [this] {
     due_.tick = false;
-    step();
+    schedule_tick();
   });
 }
 
 void Node::step() {
   const RaftChecks::CoreState before{status(), membership(), machine_->applied().index};
   driver_->step();
-  if (!failure_) context_.raft.check_step(self_, before, core());
+  if (host_.participant()->failure() == nullptr) context_.raft.check_step(self_, before, core());
   if (!survives()) return;
   check_addresses();
   const raft::CoreStatus after = status();
@@ -66,22 +78,29 @@ void Node::raise_command_version() {
 }
 
 /// Checks that a member can reach its whole configuration once it has applied the entries that it knows to be
-/// committed. Otherwise a majority could be running without ever electing a leader.
+/// committed. Otherwise a majority could be running without ever electing a leader. The states and logs of
+/// clusters with older commands cannot store what this needs; check_sender() covers those as well.
 void Node::check_addresses() {
-  if (!context_.options.log_stores_commit || !known_peers_) return;
-  if (machine_->applied().index < status().commit) return;
   for (const auto* peers : {&membership().voters, &membership().outgoing, &membership().learners}) {
     for (const raft::NodeId peer : *peers) {
-      if (peer == self_ || known_peers_->contains(peer)) continue;
-      // A new cluster has the oldest commands until all its members have run. They do not store these
-      // addresses.
-      if (machine_->command_version() < kv::kRemovedUrlsVersion &&
-          raft::is_in(machine_->removed_members(), peer))
-        continue;
-      context_.verdict.fail("member " + describe(self_) + ": does not know the address of member " +
-                            describe(peer));
+      if (peer == self_ || knows_address_of(peer) || machine_->applied().index < status().commit) continue;
+      if (machine_->command_version() >= kv::kRemovedUrlsVersion &&
+          !context_.kv.was_removed_by_old_command(peer))
+        context_.verdict.fail("member " + describe(self_) + ": does not know the address of member " +
+                              describe(peer));
     }
   }
+}
+
+/// Checks that a member soon knows the address of each one in its configuration from which it hears.
+void Node::check_sender(raft::NodeId from) {
+  if (knows_address_of(from) || !membership().has(from)) return;
+  context_.coverage.hit(CoverageEvent::kAddressUnknown);
+  std::set<Micros>& seconds = heard_from_[from];
+  seconds.insert(context_.queue.now() / kSecond);
+  if (seconds.size() > kSecondsWithoutAddressMax)
+    context_.verdict.fail("member " + describe(self_) + ": does not learn the address of member " +
+                          describe(from));
 }
 
 // The log thread.
@@ -94,12 +113,13 @@ Micros Node::draw_duration(Micros typical, const DiskSpeed& speed) {
 
 /// The data reaches the disk at the beginning or at the end of the time that the write takes.
 void Node::begin_write() {
-  if (due_.write || !driver_->take_writes()) return;
+  if (due_.write || !driver_->take_log_jobs()) return;
   due_.write = true;
-  const Micros duration = draw_duration(context_.options.write_typical, log_speed_);
-  const bool early = random_.percent(50);
+  const bool writes = driver_->has_taken_writes();
+  const Micros duration = draw_duration(writes ? context_.options.write_typical : kReadTypical, log_speed_);
+  const bool early = writes && random_.percent(50);
   schedule(early ? 1 : duration, [this, rest = early ? duration : 0] {
-    driver_->write();
+    driver_->read_and_write();
     if (!survives()) return;
     if (rest == 0) return end_write();
     schedule(rest, [this] { end_write(); });
@@ -119,7 +139,7 @@ void Node::store_commit_when_idle() {
   schedule(written_at_ + kCommitDelay - context_.queue.now(), [this] {
     due_.commit = false;
     if (due_.write || context_.queue.now() < written_at_ + kCommitDelay) return store_commit_when_idle();
-    driver_->write();
+    driver_->read_and_write();
     survives();
   });
 }
@@ -150,8 +170,10 @@ void Node::work_in_background() {
 }
 
 void Node::on_applied(const kv::AppliedBatch& batch) {
-  disk_->run_background();
+  raft::testing::FaultEnv::run_background();
   context_.kv.check_applied(self_, batch.entries, batch.outcomes);
+  if (std::exchange(applied_version_, machine_->command_version()) < kv::kRemovedUrlsVersion)
+    context_.kv.record_removals_by_old_commands(machine_->removed_members());
   check_state_hashes();
   const std::uint64_t last = batch.entries.back().index.value();
   context_.trace.note(context_.queue.now(), "apply", self_.value(), last, batch.entries.size(),
@@ -178,7 +200,7 @@ void Node::count_events(const kv::AppliedCommand& applied) {
 }
 
 void Node::on_snapshot_installed() {
-  disk_->run_background();
+  raft::testing::FaultEnv::run_background();
   context_.coverage.hit(CoverageEvent::kSnapshotInstalled);
   context_.kv.check_state(self_, machine_->applied(), machine_->view());
   check_state_hashes();

@@ -33,8 +33,7 @@ void ProcessClock::set_rate(std::uint32_t permille) {
 }
 
 Micros ProcessClock::virtual_duration(std::chrono::nanoseconds duration) const {
-  const auto micros = static_cast<Micros>(std::chrono::ceil<std::chrono::microseconds>(duration).count());
-  return ((micros * permille_) + 999) / 1000;
+  return ((micros_of(duration) * permille_) + 999) / 1000;
 }
 
 Micros ProcessClock::boot_time() const {

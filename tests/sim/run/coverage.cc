@@ -40,6 +40,16 @@ std::string_view name(CoverageEvent what) {
       return "incomplete data directories that were sufficient";
     case CoverageEvent::kFirstStartInterrupted:
       return "first starts interrupted";
+    case CoverageEvent::kJoinedMemberReplaced:
+      return "members that had joined later and were replaced";
+    case CoverageEvent::kSecondClusterFounded:
+      return "clusters founded alone, because no former peer could connect";
+    case CoverageEvent::kStoppedByFormerPeers:
+      return "servers stopped by former peers";
+    case CoverageEvent::kOldDataSetAside:
+      return "old data set aside";
+    case CoverageEvent::kAddressUnknown:
+      return "messages from members whose addresses were not known";
     case CoverageEvent::kOtherClusterRejected:
       return "messages rejected by members of another cluster";
     case CoverageEvent::kMessageLost:

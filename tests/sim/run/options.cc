@@ -89,6 +89,7 @@ void draw_first_starts(SimOptions& options, Random& random) {
   if (may_empty && random.percent(60)) faults.emptied_disk = random.between(5, 20) * kSecond;
   if (random.percent(70)) faults.first_start = random.between(300, 2000) * kMillisecond;
   options.founding = random.percent(50);
+  options.grown = options.founding && faults.emptied_disk > 0 && random.percent(60);
   options.restored =
       options.members > 2 && !options.founding && faults.emptied_disk == 0 && random.percent(30);
 }
@@ -124,6 +125,7 @@ SimOptions impaired_options(std::uint64_t seed, Impairment kind) {
   options.seed = seed;
   options.members = random.percent(75) ? 3 : 5;
   options.duration = 15 * kSecond;
+  options.default_limits = options.late_ticks = true;
   options.tick = static_cast<Micros>(options.replica.tick.count()) * kMillisecond;
   options.replica.core.lease_reads = random.percent(25);
   options.write_typical = kMillisecond;
@@ -192,6 +194,7 @@ SimOptions options_of_seed(std::uint64_t seed) {
     options.network.queue_bytes_max = random.between(4, 200) * 1000;
   }
   options.mixed_settings = random.percent(30);
+  options.late_ticks = !options.mixed_settings && !options.replica.core.lease_reads;
   if (has_old_commands && options.faults.emptied_disk == 0) options.command_version = kv::kTermVersion - 1;
   return options;
 }
@@ -199,7 +202,7 @@ SimOptions options_of_seed(std::uint64_t seed) {
 std::string describe(const SimOptions& o) {
   const raft::CoreOptions& core = o.replica.core;
   std::ostringstream out;
-  out << "seed=" << o.seed << " members=" << o.members << " founding=" << o.founding
+  out << "seed=" << o.seed << " members=" << o.members << " founding=" << o.founding << " grown=" << o.grown
       << " restored=" << o.restored << " duration_s=" << o.duration / kSecond << " tick_us=" << o.tick << "\n"
       << "core: election_ticks=" << core.election_ticks << "+" << core.election_jitter_ticks
       << " heartbeat_ticks=" << core.heartbeat_ticks << " append_bytes_max=" << core.append_bytes_max

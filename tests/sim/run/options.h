@@ -101,10 +101,15 @@ struct SimOptions {
   std::uint32_t members = 3;
   Micros duration = 60 * kSecond;  ///< time until the faults end
   bool founding = false;  ///< the members found the cluster at the beginning; otherwise, they have done so
+  bool grown = false;     ///< requires `founding`: one member does so, and the others join (Cluster::grow())
   /// The cluster was restored from the backup of one with the same members, some of which still run.
   bool restored = false;
   Micros tick = 50 * kMillisecond;
   raft::ReplicaOptions replica;
+  bool default_limits = false;  ///< kvd's own limits and ticks are used instead of those above
+  /// A follower without input lets two ticks pass, for which its driver makes up later. With few ticks in an
+  /// election timeout, this would shorten the promises for lease reads too much.
+  bool late_ticks = false;
   /// The newest one that the members support. Before version 4, lost writes are not proposed again.
   std::uint32_t command_version = kv::kSupportedVersion;
   bool priorities = false;  ///< members have different election priorities (their id modulo 3)
@@ -113,7 +118,6 @@ struct SimOptions {
   bool mixed_settings = false;
   kv::SessionLimits sessions;
   std::size_t wal_file_bytes = 64U << 10U;
-  bool log_stores_commit = true;  ///< false: as before an upgrade of kvd is confirmed
   Micros write_typical = 2 * kMillisecond;
   Micros apply_typical = 200;
   Micros election_timeout() const { return tick * replica.core.election_ticks; }

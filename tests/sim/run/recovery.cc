@@ -23,8 +23,7 @@ class Recovery {
   void run() {
     const Micros limit = kElectionTimeouts * cluster_.options().election_timeout() + kSlack;
     if (!cluster_.run_until(limit, [this] { return leader() != nullptr; })) return fail("there is no leader");
-    // Wait until no write of a client that has given up can still be on its way to a leader.
-    cluster_.run_for(cluster_.options().tick * cluster_.options().replica.held_ticks_max + kSlack);
+    await_last_writes();
     // The log may contain requests to change the members.
     if (!commits_log()) return fail("the leader does not commit its log");
     if (!cluster_.run_until(kCatchUp, [this] { return is_membership_settled(); }))
@@ -52,6 +51,19 @@ class Recovery {
                                  : std::string("down"));
     }
     cluster_.fail("after the faults ended: " + what + states);
+  }
+
+  /// Waits until no write of a client that has given up can still be on its way to a leader.
+  void await_last_writes() {
+    const auto is_busy = [](const Node* node) { return node->is_paused() || node->has_pending_writes(); };
+    const Micros until = cluster_.now() + kSlack;
+    const SimOptions& options = cluster_.options();
+    do {
+      cluster_.run_for(options.election_timeout());
+    } while (cluster_.now() < until && !cluster_.failed() &&
+             std::ranges::any_of(cluster_.running(), is_busy));
+    cluster_.run_for((options.tick * options.replica.held_ticks_max) +
+                     cluster_.network().until_all_arrived());
   }
 
   [[nodiscard]] bool is_restored(NodeId id) const {
@@ -94,11 +106,9 @@ class Recovery {
     if (lead == nullptr) return;
     const raft::Membership members = lead->membership();
     for (const Node* node : cluster_.nodes()) {
-      const NodeId id = node->self();
-      if (members.is_voter(id) || members.is_learner(id)) continue;
-      cluster_.retire(id);
-      std::erase(restored_, id);
+      if (!members.has(node->self())) cluster_.retire(node->self());
     }
+    std::erase_if(restored_, [&](NodeId id) { return !members.has(id); });
   }
 
   /// Whether the member serves a write and then a read. Both are retried, as clients do.

@@ -21,9 +21,9 @@ constexpr Micros kWatchesCatchUp = 900 * kSecond;
 std::vector<raft::NodeId> restore_members(Cluster& cluster) {
   Random random(cluster.options().seed, kRestoreRandomStream);
   cluster.stop_earlier_members();
-  if (!cluster.first_starts().complete()) {
+  if (!cluster.servers().complete()) {
     for (Node* node : cluster.nodes()) cluster.restart(*node);
-    if (!cluster.run_until(kFirstStarts, [&] { return cluster.first_starts().complete(); }))
+    if (!cluster.run_until(kFirstStarts, [&] { return cluster.servers().complete(); }))
       cluster.fail("after the faults ended: a server with an empty disk does not become a member");
   }
   std::vector<raft::NodeId> restored;
@@ -65,6 +65,7 @@ SeedResult run_seed(const SimOptions& options, Trace& trace, Coverage& coverage)
   std::unique_ptr<Cluster> earlier;
   if (options.restored) earlier = run_earlier_cluster(options, queue, trace, coverage);
   Cluster cluster(options, queue, trace, coverage, earlier.get());
+  if (options.grown) cluster.grow();
   Faults faults(cluster);
   AvailabilityTest availability(cluster);
   cluster.clients().start();

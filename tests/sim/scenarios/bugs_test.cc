@@ -165,10 +165,7 @@ TEST(Bugs, B49TwoLeadersThatAddTheSameMemberAddItOnce) {
   for_seeds(3, [](Scenario& s) {
     s.put_to_leader();
     const NodeId id = s.cluster().next_id();
-    kv::AddMemberOp add;
-    add.member = {.id = id, .peer_urls = {"http://n" + std::to_string(id.value())}, .learner = true};
-    add.member.promote_when_caught_up = true;
-    add.learners_max = 2;
+    const kv::AddMemberOp add = addition_of(id);
     Node& first = s.leader();
     const NodeId old = first.self();
     s.cluster().isolate(old);
@@ -191,9 +188,13 @@ TEST(Bugs, B103AdministrativeCommandsSurviveAPowerFailure) {
   for_seeds(3, [](Scenario& s) {
     s.put_to_leader();
     const kv::Alarm alarm{.member = NodeId(1), .type = kv::AlarmType::kNoSpace};
+    // This member never starts, so it does not publish another name.
+    kv::AddMemberOp add = addition_of(NodeId(4));
+    add.member.promote_when_caught_up = false;
     const std::vector<kv::Operation> commands = {
-        kv::PublishMemberOp{.member = NodeId(1), .name = "a", .client_urls = {"http://c1"}},
-        kv::UpdateMemberOp{.member = NodeId(2), .peer_urls = {"http://moved"}},
+        add,
+        kv::PublishMemberOp{.member = NodeId(4), .name = "a", .client_urls = {"http://c1"}},
+        kv::UpdateMemberOp{.member = NodeId(4), .peer_urls = {"http://moved:2380"}},
         kv::AlarmOp{.deactivate = true, .alarm = alarm},
         kv::AlarmOp{.deactivate = false, .alarm = alarm},
         kv::AlarmOp{.deactivate = true, .alarm = alarm},
@@ -210,8 +211,8 @@ TEST(Bugs, B103AdministrativeCommandsSurviveAPowerFailure) {
     }
     s.put_to_leader();
     const kv::KvStateMachine& machine = s.leader().machine();
-    EXPECT_EQ(machine.members()[0].name, "a");
-    EXPECT_EQ(machine.members()[1].peer_urls, std::vector<std::string>{"http://moved"});
+    EXPECT_EQ(machine.members().back().name, "a");
+    EXPECT_EQ(machine.members().back().peer_urls, std::vector<std::string>{"http://moved:2380"});
     EXPECT_TRUE(machine.alarms().empty());
     EXPECT_EQ(machine.view().compacted_revision(), 2);
   });

@@ -47,9 +47,31 @@ TEST(LostData, APromotionIsNotUndoneBeforeAnUpgradeIsConfirmed) {
   for_seeds_with(
       [](SimOptions& options) {
         options.members = 1;
-        options.log_stores_commit = false;
+        options.command_version = kv::kCommitIndexVersion - 1;
       },
       lose_promotion);
+}
+
+/// With these commands, the state does not keep the address of a member that is being removed. The other
+/// member needs its vote to complete the removal.
+TEST(LostData, AMemberThatRestartsLearnsTheAddressOfOneThatIsBeingRemoved) {
+  for_seeds_with(
+      [](SimOptions& options) {
+        options.members = 2;
+        options.command_version = kv::kRemovedUrlsVersion - 1;
+      },
+      [](Scenario& s) {
+        s.put_to_leader();
+        Node& leader = s.leader();
+        const NodeId leaving = s.follower().self();
+        s.cluster().clients().write(leader, kv::RemoveMemberOp{leaving}, 5 * kSecond);
+        ASSERT_TRUE(
+            s.cluster().run_until(5 * kSecond, [&] { return leader.machine().members().size() == 1; }));
+        leader.crash(false);
+        s.start_all();
+        EXPECT_FALSE(leader.knows_address_of(leaving));
+        s.put(leader);
+      });
 }
 
 TEST(LostData, AMemberWhoseDiskForgetsAcknowledgedEntriesIsSentThemAgain) {

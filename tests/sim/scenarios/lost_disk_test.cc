@@ -42,7 +42,7 @@ TEST(LostDisk, OfEveryMemberInTurnHealsWithoutLosingAWrite) {
         s.put_to_leader(5);
         for (std::uint64_t id = 1; id <= 3 && !s.cluster().failed(); ++id) {
           const bool emptied = s.cluster().run_until(
-              60 * kSecond, [&] { return s.cluster().first_starts().empty_disk(NodeId(id)); });
+              60 * kSecond, [&] { return s.cluster().servers().empty_disk(NodeId(id)); });
           if (!emptied) s.cluster().fail("a majority without member " + std::to_string(id) + " has no data");
           await_replacement(s, NodeId(id));
         }
@@ -53,11 +53,11 @@ TEST(LostDisk, ThatIsEmptiedAgainBeforeTheNewMemberCanVoteHeals) {
   for_seeds(3, [](Scenario& s) {
     s.put_to_leader(5);
     const NodeId lost = s.follower().self();
-    ASSERT_TRUE(s.cluster().first_starts().empty_disk(lost));
+    ASSERT_TRUE(s.cluster().servers().empty_disk(lost));
     const bool added = s.cluster().run_until(60 * kSecond, [&] { return members_at_leader(s).size() == 4; });
     if (!added) s.cluster().fail("the leader does not add a new member");
     Random random(1);
-    s.cluster().first_starts().interrupt(random, true);
+    s.cluster().servers().interrupt(random, true);
     await_replacement(s, lost);
   });
 }
@@ -66,7 +66,7 @@ TEST(LostDisk, ThatIsEmptiedAgainBeforeTheNewMemberCanVoteHeals) {
 TEST(LostDisk, ThatIsEmptiedAgainWhileTheNewMemberBecomesAVoterHeals) {
   for_seeds(3, [](Scenario& s) {
     s.put_to_leader(5);
-    ASSERT_TRUE(s.cluster().first_starts().empty_disk(s.follower().self()));
+    ASSERT_TRUE(s.cluster().servers().empty_disk(s.follower().self()));
     std::optional<kv::MemberInfo> learner;
     const bool added = s.cluster().run_until(60 * kSecond, [&] {
       for (const kv::MemberInfo& member : members_at_leader(s)) {
@@ -79,9 +79,9 @@ TEST(LostDisk, ThatIsEmptiedAgainWhileTheNewMemberBecomesAVoterHeals) {
     s.await_voter(learner->id);
     if (s.cluster().failed()) return;
     s.cluster().clients().write(s.leader(), *command, 5 * kSecond);
-    ASSERT_TRUE(s.cluster().first_starts().empty_disk(learner->id));
+    ASSERT_TRUE(s.cluster().servers().empty_disk(learner->id));
     const bool replaced = s.cluster().run_until(
-        120 * kSecond, [&] { return s.cluster().first_starts().complete() && !has_member(s, learner->id); });
+        120 * kSecond, [&] { return s.cluster().servers().complete() && !has_member(s, learner->id); });
     if (!replaced) s.cluster().fail("the server does not get a place in the cluster again");
   });
 }
@@ -121,7 +121,7 @@ TEST(Founding, NoMemberFoundsTheClusterBeforeAllAreReady) {
                  [](Scenario& s) {
                    Cluster& cluster = s.cluster();
                    const auto server = [&](std::size_t number) {
-                     return cluster.first_starts().address(number - 1);
+                     return cluster.servers().address(number - 1);
                    };
                    cluster.network().cut_both(server(2), server(3));
                    cluster.run_until(kSecond, [&] { return !cluster.running().empty(); });
@@ -129,17 +129,17 @@ TEST(Founding, NoMemberFoundsTheClusterBeforeAllAreReady) {
                    cluster.network().cut_both(server(1), server(3));
                    cluster.network().heal(server(2), server(3));
                    Random random(1);
-                   cluster.first_starts().interrupt(random, true);
+                   cluster.servers().interrupt(random, true);
                    cluster.run_for(10 * kSecond);
                    cluster.network().heal_all();
-                   if (!cluster.run_until(60 * kSecond, [&] { return cluster.first_starts().complete(); }))
+                   if (!cluster.run_until(60 * kSecond, [&] { return cluster.servers().complete(); }))
                      cluster.fail("the cluster is not founded");
                  });
 }
 
 /// A member that starts must have its whole log, which the checks of Raft compare with what it has written.
 TEST(LostDisk, EveryCombinationOfMissingPartsHeals) {
-  for (std::uint64_t parts = 1; parts < 1U << FirstStarts::kDirectoryParts; ++parts) {
+  for (std::uint64_t parts = 1; parts < 1U << Servers::kDirectoryParts; ++parts) {
     SCOPED_TRACE("parts " + std::to_string(parts));
     for_seeds_with(
         [](SimOptions& options) {
@@ -147,7 +147,7 @@ TEST(LostDisk, EveryCombinationOfMissingPartsHeals) {
           if (options.seed % 2 == 0) compact_often(options);
         },
         [parts](Scenario& s) {
-          FirstStarts& servers = s.cluster().first_starts();
+          Servers& servers = s.cluster().servers();
           ASSERT_TRUE(s.cluster().run_until(60 * kSecond, [&] { return servers.complete(); }));
           s.put_to_leader(15);
           ASSERT_TRUE(servers.remove_parts(s.follower().self(), parts));
@@ -155,6 +155,100 @@ TEST(LostDisk, EveryCombinationOfMissingPartsHeals) {
             s.cluster().fail("the server does not get a place in the cluster again");
         });
   }
+}
+
+/// Runs `script` with a cluster that has grown from one member to three, and the ID of that one.
+template <class Script>
+void for_grown_clusters(Script script) {
+  for_seeds_with([](SimOptions& options) { options.founding = options.grown = true; },
+                 [&](Scenario& s) {
+                   s.cluster().grow();
+                   s.put_to_leader(3);
+                   script(s, s.cluster().servers().address(0));
+                 });
+}
+
+void await(Scenario& s, const std::string& what, const std::function<bool()>& condition) {
+  if (!s.cluster().run_until(120 * kSecond, condition)) s.cluster().fail(what);
+}
+
+std::uint64_t count_of(Scenario& s, CoverageEvent event) {
+  return s.cluster().coverage().count_of(event);
+}
+
+void lose_disk(Scenario& s, NodeId member) {
+  await(s, "the others do not have the data", [&] { return s.cluster().servers().empty_disk(member); });
+}
+
+TEST(GrownCluster, ItsFirstMemberFoundsNoOtherOneAfterItHasLostItsDisk) {
+  for_grown_clusters([](Scenario& s, NodeId first) {
+    lose_disk(s, first);
+    await_replacement(s, first);
+    EXPECT_EQ(count_of(s, CoverageEvent::kStoppedByFormerPeers), 1U);
+    EXPECT_EQ(count_of(s, CoverageEvent::kSecondClusterFounded), 0U);
+  });
+}
+
+TEST(GrownCluster, FormerPeersThatConnectLaterStopTheSecondClusterForGood) {
+  for_grown_clusters([](Scenario& s, NodeId first) {
+    s.cluster().isolate(first);
+    lose_disk(s, first);
+    await(s, "no cluster is founded", [&] { return count_of(s, CoverageEvent::kSecondClusterFounded) > 0; });
+    s.cluster().reconnect(first);
+    await_replacement(s, first);
+    EXPECT_EQ(count_of(s, CoverageEvent::kStoppedByFormerPeers), 1U);
+  });
+}
+
+TEST(GrownCluster, AMemberThatHasJoinedIsReplacedAfterEachLossOfItsDisk) {
+  for_grown_clusters([](Scenario& s, NodeId /*first*/) {
+    for (int i = 0; i < 2; ++i) {
+      const NodeId joined = s.cluster().servers().address(1);
+      lose_disk(s, joined);
+      await_replacement(s, joined);
+    }
+    EXPECT_EQ(count_of(s, CoverageEvent::kJoinedMemberReplaced), 2U);
+  });
+}
+
+TEST(GrownCluster, ASilentMemberDoesNotDelayOneThatJoins) {
+  for_grown_clusters([](Scenario& s, NodeId first) {
+    s.cluster().node(first)->pause(10 * kSecond);
+    s.put(s.leader(first));
+    const Micros began = s.cluster().now();
+    const NodeId id = s.cluster().next_id();
+    const std::uint64_t write = s.cluster().clients().write(s.leader(), addition_of(id), kSecond);
+    await(s, "the member is not added", [&] { return s.cluster().clients().done(write); });
+    s.cluster().join(id);
+    await(s, "the member does not start", [&] { return s.cluster().node(id)->running(); });
+    EXPECT_LT(s.cluster().now() - began, kSecond);
+  });
+}
+
+TEST(Volume, ThatReturnsAfterItsMemberWasReplacedIsSetAside) {
+  for_grown_clusters([](Scenario& s, NodeId /*first*/) {
+    Servers& servers = s.cluster().servers();
+    const NodeId old = servers.address(s.cluster().options().seed % 3);
+    await(s, "the others do not have the data", [&] { return servers.unmount(old); });
+    await(s, "the member is not replaced", [&] { return servers.mount_again(); });
+    await(s, "the server does not join again", [&] { return servers.complete(); });
+    EXPECT_EQ(count_of(s, CoverageEvent::kOldDataSetAside), 1U);
+  });
+}
+
+TEST(Restore, MembersOfTheEarlierClusterDoNotStopASingleRestoredMember) {
+  SimOptions options = fault_free_options(1);
+  EventQueue queue;
+  Trace trace(Trace::Output::kNone);
+  Coverage coverage;
+  Cluster earlier(options, queue, trace, coverage);
+  earlier.retire(NodeId(1));
+  options.members = 1;
+  ++options.seed;  // for another ID of the cluster
+  Cluster restored(options, queue, trace, coverage, &earlier);
+  restored.run_for(10 * kSecond);
+  EXPECT_FALSE(restored.failed()) << restored.failure();
+  EXPECT_NE(restored.leader(), nullptr);
 }
 
 TEST(Restore, AMemberOfTheEarlierClusterTakesNoPartInTheRestoredOne) {

@@ -46,6 +46,7 @@ TEST(Raft, TestManyElections3A) {
 TEST(Raft, TestBasicAgree) {
   for_seeds(5, [](Scenario& s) {
     s.put_to_leader();
+    s.wait_election_timeouts(5);  // the members publish their names
     for (int i = 0; i < 3; ++i) {
       const raft::Index before = s.leader().status().commit;
       s.wait_election_timeouts(1);

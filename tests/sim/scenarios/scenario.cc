@@ -73,12 +73,12 @@ void Scenario::put_without_waiting(Node& node, int times) {
 
 raft::NodeId Scenario::add_member(bool promoted) {
   const raft::NodeId id = cluster_->next_id();
-  kv::AddMemberOp add;
-  add.member = {.id = id, .peer_urls = peer_urls_of(id), .learner = true};
+  kv::AddMemberOp add = addition_of(id);
   add.member.promote_when_caught_up = promoted;
-  add.learners_max = 2;
   cluster_->clients().write(leader(), add, 5 * kSecond);
   cluster_->join(id);
+  if (!cluster_->run_until(time_limit(), [&] { return cluster_->node(id)->running(); }))
+    cluster_->fail("member " + describe(id) + " does not join");
   return id;
 }
 

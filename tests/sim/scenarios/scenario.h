@@ -62,7 +62,7 @@ class Scenario {
  private:
   Micros time_limit() const { return 30 * cluster_->options().election_timeout(); }
 
-  Trace trace_{Trace::Output::kLast};
+  Trace trace_{Trace::Output::kNone};
   Coverage coverage_;
   EventQueue queue_;
   std::unique_ptr<Cluster> cluster_;

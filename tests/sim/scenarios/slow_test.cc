@@ -53,6 +53,27 @@ TEST(Slow, ALeaseDoesNotEndWhileItsRenewalsWaitForTheLeader) {
   });
 }
 
+/// The follower can only catch up with entries from the disk of the leader.
+TEST(Slow, ALeaderSendsHeartbeatsWhileAReadFromItsLogHangs) {
+  for_seeds_with([](SimOptions& options) { options.replica.core.cache_bytes_max = 0; },
+                 [](Scenario& s) {
+                   Cluster& cluster = s.cluster();
+                   s.put_to_leader();
+                   Node& leader = s.leader();
+                   Node& late = s.follower();
+                   const raft::Term term = leader.status().term;
+                   s.crash(late);
+                   s.put_to_leader(5);
+                   leader.stall_disk(cluster.now() + (5 * cluster.options().election_timeout()));
+                   s.start_all();
+                   s.wait_election_timeouts(4);
+                   EXPECT_LT(late.status().last.index, leader.status().last.index);
+                   EXPECT_EQ(late.status().leader, leader.self());
+                   s.await_same_state();
+                   EXPECT_EQ(s.leader().status().term, term);
+                 });
+}
+
 TEST(Slow, AHandoverGoesToAMemberThatIsAlive) {
   for_seeds(3, [](Scenario& s) {
     s.put_to_leader();

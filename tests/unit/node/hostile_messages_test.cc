@@ -77,14 +77,18 @@ class Victim {
       input.snapshots = std::exchange(results_, {});
       input.synced = std::exchange(synced_, std::nullopt);
       input.applied = applied_.index;
-      auto work = replica_.step(std::exchange(input, {}));
-      ASSERT_TRUE(work) << work.error().text();
-      complete(std::move(*work));
+      input.entries_read = std::exchange(entries_read_, {});
+      complete(replica_.step(std::exchange(input, {})));
       const auto broken = broken_invariant(core());
       ASSERT_FALSE(broken) << *broken;
-    } while (persisted_ || synced_ || !results_.empty() || replica_.has_more_work());
+    } while (persisted_ || synced_ || !results_.empty() || !entries_read_.empty());
   }
   void complete(ReplicaWork work) {
+    for (const LogReadRequest& read : work.log_reads) {
+      auto entries = log_.read(read.first, read.last, read.bytes_max);
+      ASSERT_TRUE(entries) << entries.error().text();
+      entries_read_.push_back({.request = read, .entries = std::move(*entries)});
+    }
     if (work.persist) {
       if (work.persist->base) {
         ASSERT_TRUE(log_.truncate_prefix(*work.persist->base));
@@ -122,6 +126,7 @@ class Victim {
   EntryId applied_;
   SnapshotInfo received_;
   std::optional<std::uint64_t> persisted_;
+  std::vector<EntriesRead> entries_read_;
   std::optional<Index> synced_;
   std::vector<SnapshotResult> results_;
 };

@@ -24,14 +24,18 @@ SharedBytes bytes(std::string text) {
   return std::make_shared<const std::string>(std::move(text));
 }
 
-/// Steps a replica, and makes its writes durable at once.
+/// Steps a replica, and does its reads and writes at once.
 class ReplicaHarness {
  public:
   ReplicaHarness(const ReplicaOptions& options, testing::MemoryLog& log, const SnapshotInfo& state)
       : log_(log), replica_(*Replica::create(options, log, state)) {}
 
   ReplicaWork step(ReplicaInput input) {
-    ReplicaWork work = *replica_.step(std::move(input));
+    input.entries_read = std::exchange(entries_read_, {});
+    ReplicaWork work = replica_.step(std::move(input));
+    for (const LogReadRequest& read : work.log_reads)
+      entries_read_.push_back(
+          {.request = read, .entries = *log_.read(read.first, read.last, read.bytes_max)});
     if (work.persist) {
       if (work.persist->base) {
         EXPECT_TRUE(log_.truncate_prefix(*work.persist->base));
@@ -45,7 +49,7 @@ class ReplicaHarness {
   }
   /// Steps until all completed writes were reported to the replica, and it has no more work.
   void settle() {
-    while (persisted_ || replica_.has_more_work()) {
+    while (persisted_ || !entries_read_.empty()) {
       ReplicaInput input;
       input.persisted = std::exchange(persisted_, std::nullopt);
       step(std::move(input));
@@ -62,6 +66,7 @@ class ReplicaHarness {
   testing::MemoryLog& log_;
   Replica replica_;
   std::optional<std::uint64_t> persisted_;
+  std::vector<EntriesRead> entries_read_;
   std::vector<Entry> applied_;
 };
 
@@ -195,12 +200,12 @@ TEST(Replica, AStepReadsOnlyALimitedNumberOfEntriesToApplyFromDisk) {
     harness.step(std::move(input));
   }
   EXPECT_EQ(harness.applied_.size(), 1U);
-  EXPECT_TRUE(harness.replica_.has_more_work());
+  EXPECT_EQ(harness.entries_read_.size(), 1U);
   harness.settle();
   EXPECT_EQ(harness.applied_.size(), 6U);
 }
 
-TEST(Replica, AStepReadsEntriesFromDiskForOnePeerOnly) {
+TEST(Replica, OnlyOneReadFromDiskIsInProgressForEachPeer) {
   testing::MemoryLog log;
   ReplicaOptions options = single_member_options();
   options.core.append_bytes_max = 10;
@@ -221,16 +226,16 @@ TEST(Replica, AStepReadsEntriesFromDiskForOnePeerOnly) {
   }
   harness.step(std::move(replies));
   std::size_t sent = 0;
-  while (harness.replica_.has_more_work()) {
-    std::size_t in_step = 0;
+  while (!harness.entries_read_.empty()) {
     for (const auto& [to, messages] : harness.step({}).outgoing) {
+      std::size_t in_step = 0;
       for (const Message& message : messages) {
         const auto* append = std::get_if<AppendEntries>(&message);
         if (append != nullptr) in_step += append->entries.size();
       }
+      EXPECT_LE(in_step, 1U);
+      sent += in_step;
     }
-    EXPECT_LE(in_step, 1U);
-    sent += in_step;
   }
   EXPECT_EQ(sent, 2 * 5U);
 }
@@ -249,6 +254,7 @@ TEST(Replica, AppliesCommittedEntriesAfterARestartWithoutALeader) {
   log.reopen();
   ReplicaHarness harness(single_member_options(), log, state_of(3));
   harness.step({.ticks = 1});
+  harness.settle();
   ASSERT_EQ(harness.applied_.size(), 1U) << "the second entry is not known to be committed";
   EXPECT_EQ(harness.applied_[0].bytes(), "one");
 }

@@ -32,7 +32,8 @@ class PeerUrlAnnouncerTest : public ::testing::Test {
             context_,
             {.urls_reported = [this](NodeId member,
                                      const Urls& urls) { reported_urls_.emplace_back(member, urls); },
-             .updated = [this] { ++updated_count_; }}};
+             .updated = [this] { ++updated_count_; },
+             .peers = [this] { return context_.table; }}};
   }
   /// Completes the waiting linearizable reads.
   void answer_reads() {

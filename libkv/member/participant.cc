@@ -1,0 +1,292 @@
+#include "libkv/member/participant.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "libkv/member/first_start.h"
+#include "libkv/member/founding_file.h"
+#include "libkv/member/founding_message.h"
+#include "libkv/server/membership/reconfiguration.h"
+#include "libraft/base/units.h"
+#include "libraft/core/describe.h"
+
+namespace kv::member {
+namespace {
+
+/// How soon the name and the client URLs are sent again. Each further time takes twice as long.
+constexpr std::chrono::seconds kPublishIntervalMin{1};
+
+/// How long a member that has founded a cluster alone also gives way to former peers that know it by another
+/// ID, as those of a restored cluster do. Later, a wrong URL in some other cluster must not stop it.
+constexpr std::chrono::minutes kProbation{10};
+
+raft::Result<void> check_former_cluster(const DataDirectory& directory) {
+  const auto text = directory.read(directory.former_cluster_file());
+  if (!text) return {};
+  return raft::fail(raft::ErrorCode::kMismatch, directory.former_cluster_file(),
+                    *text + " and remove this file");
+}
+
+}  // namespace
+
+raft::Result<void> prepare_start(Config& config) {
+  RETURN_IF_ERROR(config.directory().set_aside_if_ordered());
+  RETURN_IF_ERROR(complete_config(config));
+  return check_former_cluster(config.directory());
+}
+
+Participant::Participant(const Config& config, raft::LogSink log, StartProgress progress, Adjustments adjust)
+    : config_(config),
+      log_(std::move(log)),
+      progress_(std::move(progress)),
+      adjust_(std::move(adjust)),
+      publish_interval_(kPublishIntervalMin) {}
+
+raft::Result<void> Participant::start(const std::stop_token& stop) {
+  std::optional<FirstStart> first_start;
+  const bool founds = FirstStart::is_due(config_);
+  if (!founds) {
+    if (!directory_.is_in_use()) progress_.step("contacting the other members of the cluster");
+    ASSIGN_OR_RETURN(list_, find_member_list(config_));
+  }
+  if (founds || list_.is_lost) {
+    first_start.emplace(config_, log_, progress_.waiting);
+    RETURN_IF_ERROR(first_start->open());
+    ASSIGN_OR_RETURN(list_, first_start->wait(stop));
+  }
+  // The peer port comes first. If it is in use, another process may be using the data directory as well. At
+  // the first start it is open already, and answers the members that have not founded the cluster yet.
+  if (!first_start) RETURN_IF_ERROR(bind_peer_port());
+  ASSIGN_OR_RETURN(storage_, Storage::open(config_, list_, adjust_, log_, progress_.step));
+  RETURN_IF_ERROR(update_last_start());
+  RETURN_IF_ERROR(keep_earlier_promise(config_));
+  if (first_start) {
+    first_start.reset();
+    probation_end_ = config_.environment.now() + kProbation;
+    RETURN_IF_ERROR(bind_peer_port());
+  }
+  return start_replica();
+}
+
+void Participant::stop() {
+  if (server_) server_->stop();
+  if (transport_) transport_->stop();
+}
+
+raft::Result<void> Participant::bind_peer_port() {
+  ASSIGN_OR_RETURN(auto options, transport_options(config_, list_, log_));
+  const auto founding = read_founding_file(directory_);
+  if (founding && raft::founded_cluster(founding->state.founders) == list_.cluster)
+    founders_ = founding->state.founders;
+  options.member_list = [this](std::string_view request) { return respond_to_member_list_request(request); };
+  options.is_removed = [this](raft::NodeId id) { return machine().was_removed(id); };
+  options.on_other_cluster = [this](std::uint64_t cluster, raft::NodeId id) {
+    on_other_cluster(cluster, id);
+  };
+  options.on_unknown_peer = [this] { unknown_peers_.on_connected(); };
+  options.on_removed = [this](const std::string&) { removed_.store(true, std::memory_order_relaxed); };
+  auto transport = config_.environment.transport(std::move(options));
+  if (!transport) return raft::fail(with_option_name("listen-peer-urls", std::move(transport.error())));
+  transport_ = std::move(*transport);
+  return {};
+}
+
+/// Responds to a server that wants to join the cluster, or that has not founded one yet.
+std::string Participant::respond_to_member_list_request(std::string_view bytes) {
+  std::string members = encode_member_list(list_.cluster, machine().members());
+  const auto request = decode_founding_request(bytes);
+  if (!request) return members;
+  return encode_founding_response(
+      {.report = {.cluster = list_.cluster, .sender = {.member = list_.self}, .founders = founders_},
+       .token = {},
+       .initial_cluster = {},
+       .member_list = std::move(members),
+       .replacement =
+           request->replaces ? server_->replace_lost_member(*request->replaces, request->sender.nonce) : ""});
+}
+
+/// A cluster that was restored or recovered has no founders, so its former members cannot stop it.
+void Participant::on_other_cluster(std::uint64_t cluster, raft::NodeId wanted) {
+  const bool is_alone = founders_.size() == 1 && machine().members().size() == 1;
+  if (is_alone && (wanted == list_.self || config_.environment.now() < probation_end_))
+    former_cluster_ = cluster;
+}
+
+/// Saves the options of this start. Must be called before the cluster is informed of them.
+raft::Result<void> Participant::update_last_start() {
+  std::vector<std::string> known;
+  ASSIGN_OR_RETURN(const auto last, read_last_start(directory_));
+  for (const kv::MemberInfo& member : machine().members()) {
+    if (member.id != list_.self) continue;
+    known = member.peer_urls;
+    // If the last start was by a version that did not write this file, only the cluster knows which member
+    // the directory belongs to.
+    if (!last && !member.name.empty()) RETURN_IF_ERROR(check_owner(member.name, known, config_));
+  }
+  last_start_ = make_last_start(last, config_, known);
+  if (last != last_start_) write_last_start_file();
+  return {};
+}
+
+/// An error is only logged, so that a full disk does not prevent the start. The next start then compares its
+/// options with those of an earlier one, or with the table of members.
+void Participant::write_last_start_file() {
+  if (const auto written = write_last_start(directory_, last_start_); !written)
+    log_event(log_, raft::LogLevel::kError, "last-start-write-failed", {{"error", written.error().text()}});
+}
+
+raft::Result<void> Participant::start_replica() {
+  const bool urls_changed = !last_start_.peer_urls.replaces.empty();
+  peers_.emplace(config_, list_, urls_changed, *transport_, log_);
+  if (machine().members().empty() && list_.members.empty()) {
+    // This member was stopped before it received a snapshot, and does not know the addresses of its peers.
+    const auto has_members = [](const MemberList& list) { return !list.members.empty(); };
+    ASSIGN_OR_RETURN(const MemberList others, fetch_member_list(config_, has_members));
+    peers_->connect(others.members);
+  }
+  ReplicaServerOptions options = server_options(config_, list_, last_start_.peer_urls);
+  if (config_.jwt) {
+    ASSIGN_OR_RETURN(options.auth.jwt, Jwt::load(*config_.jwt));
+  }
+  options.peer_counters = [this] { return transport_->counters(); };
+  ReplicaServerParts parts{.log = &storage_->log(),
+                           .machine = &machine(),
+                           .transport = transport_.get(),
+                           .waiter = transport_.get()};
+  adjust_.server(options, parts);
+  ReplicaServerEvents events{
+      .failed =
+          [this](const raft::Error& error) {
+            failure_ = error;
+            has_failed_ = true;
+          },
+      .diverged = [this](const Divergence& found) { state_recovery_.on_diverged(found); },
+      .peers_changed = [this](const std::vector<MemberInfo>& all) { peers_->connect(all); },
+      .peer_urls_updated = [this] { peer_urls_updated_ = true; }};
+  ASSIGN_OR_RETURN(server_, ReplicaServer::start(options, parts, log_, std::move(events)));
+  return transport_->start_without_thread(
+      [this](raft::NodeId from, std::vector<raft::Message> messages) {
+        server_->receive(from, std::move(messages));
+      },
+      [this](raft::NodeId peer) { server_->disconnected(peer); });
+}
+
+raft::Result<void> Participant::tick() {
+  if (has_failed_) return raft::fail(failure_);
+  if (removed_.load(std::memory_order_relaxed) || server_->removed()) return on_removed();
+  RETURN_IF_ERROR(directory_.check_unchanged({.cluster = list_.cluster, .member = list_.self.value()}));
+  if (former_cluster_ != 0) {
+    RETURN_IF_ERROR(
+        directory_.write(directory_.former_cluster_file(), describe_former_cluster(former_cluster_)));
+    return check_former_cluster(directory_);
+  }
+  if (peer_urls_updated_.exchange(false)) {
+    // If the process crashes before this, the next start finds that the cluster already has the new URLs.
+    last_start_.peer_urls.replaces.clear();
+    write_last_start_file();
+  }
+  const auto now = config_.environment.now();
+  publish(now);
+  const std::vector<MemberInfo> known = server_->members();
+  peers_->log_names(known);
+  // A new member has no table of members until it has received a snapshot.
+  if (auto members = unknown_peers_.poll(known.empty() ? list_.members : known, now)) {
+    // Other members may not know yet that a member was removed.
+    std::erase_if(*members, [this](const MemberInfo& member) { return machine().was_removed(member.id); });
+    peers_->add(*members);
+  }
+  return {};
+}
+
+bool Participant::must_restart() {
+  return is_replaced_ || state_recovery_.must_restart(*server_, config_.data_dir, log_);
+}
+
+/// If this server has run without its volume, a member with its name and URLs has taken its place. It then
+/// replaces that one in turn.
+raft::Result<void> Participant::on_removed() {
+  if (is_replaced_) return {};
+  const auto has_successor = [this](const MemberList& list) {
+    const MemberInfo* const other =
+        find_lost_member(list.members, texts(config_.initial_advertise_peer_urls));
+    if (list.cluster != list_.cluster || other == nullptr || other->id == list_.self) return false;
+    // A voter has run, even if it was stopped before the cluster had its name.
+    return other->name.empty() ? !other->learner : other->name == config_.name;
+  };
+  if (!config_.replace_lost_members ||
+      !has_successor(fetch_member_list(config_, has_successor).value_or(MemberList()))) {
+    return raft::fail(raft::ErrorCode::kMismatch, config_.data_dir,
+                      "this member was removed from the cluster; to add it again, run kvctl member add and "
+                      "use an empty --data-dir");
+  }
+  RETURN_IF_ERROR(directory_.order_set_aside());
+  log_event(log_, raft::LogLevel::kWarning, "old-data-set-aside",
+            {{"msg", "this member was replaced, and joins again"}, {"data_dir", config_.data_dir}});
+  is_replaced_ = true;
+  return {};
+}
+
+/// Sends this member's name and client URLs to the cluster at the start, and again until the cluster has
+/// them: the message to the leader is lost if the connection breaks, and clients are not served before.
+void Participant::publish(Clock::time_point now) {
+  if (now < next_publish_ || !server_->has_leader()) return;
+  if (publish_interval_ > kPublishIntervalMin && published()) {
+    next_publish_ = Clock::time_point::max();
+    return;
+  }
+  next_publish_ = now + publish_interval_;
+  publish_interval_ *= 2;
+  kv::PublishMemberOp op{server_->status().member, config_.name, texts(config_.advertise_client_urls)};
+  server_->write(std::move(op), [](const std::expected<kv::Outcome, kv::RequestFailure>&) {});
+}
+
+bool Participant::published() const {
+  for (const kv::MemberInfo& member : server_->members()) {
+    if (member.id != list_.self) continue;
+    return member.name == config_.name && member.client_urls == texts(config_.advertise_client_urls);
+  }
+  return false;
+}
+
+std::string Participant::status_line() const {
+  const kv::ServerStatus status = server_->status();
+  if (!status.leader) return election_line();
+  const std::string leader = name_of(*status.leader);
+  const std::string applied = std::to_string(status.applied.value());
+  const std::uint64_t received = storage_->received_bytes();
+  if (received > 0)
+    return "receiving a snapshot from " + leader + ": " + raft::format_bytes(received) + " so far";
+  if (!published()) {
+    return "catching up with the leader, " + leader + ": applied " + applied + " of " +
+           std::to_string(status.commit.value()) + " log entries";
+  }
+  return (*status.leader == list_.self ? "leader" : "follower of " + leader) + ", term " +
+         std::to_string(status.term.value()) + ", applied " + applied;
+}
+
+/// Describes why there is no leader, as far as this member can tell.
+std::string Participant::election_line() const {
+  std::size_t voters = 0;
+  std::size_t connected = 0;
+  for (const kv::MemberInfo& member : server_->members()) {
+    if (member.learner) continue;
+    ++voters;
+    if (member.id == list_.self || transport_->connected(member.id)) ++connected;
+  }
+  if (voters == 0) return "waiting for the leader of the cluster to connect";
+  return (connected > voters / 2 ? "waiting for the election of a leader: "
+                                 : "waiting for a majority of the members: ") +
+         std::to_string(connected) + " of " + std::to_string(voters) + " connected";
+}
+
+/// Returns the name of a member, or its ID if the name is not known.
+std::string Participant::name_of(raft::NodeId id) const {
+  // A new member has no table of members until it has received a snapshot.
+  for (const auto& members : {server_->members(), list_.members}) {
+    const auto found = std::ranges::find(members, id, &kv::MemberInfo::id);
+    if (found != members.end() && !found->name.empty()) return found->name;
+  }
+  return raft::describe(id);
+}
+
+}  // namespace kv::member

@@ -1,0 +1,98 @@
+#include "libkv/member/storage.h"
+
+#include <leveldb/env.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "libkv/machine/command_version.h"
+#include "libkv/member/resync.h"
+#include "libraft/disk/disk_env.h"
+#include "libraft/disk/fail_stop_env.h"
+
+namespace kv::member {
+namespace {
+
+/// The first entry of a cluster, which consists of its initial members. It is not in any log. Members that
+/// join later receive a snapshot instead.
+constexpr raft::EntryId kBootstrapEntry{raft::Index(1), raft::Term(1)};
+
+/// An error is only logged, so that a full disk does not prevent the start.
+void lock_out_etcd(const DataDirectory& directory, const raft::LogSink& log) {
+  const auto renamed = directory.lock_out_etcd();
+  if (!renamed) {
+    log_event(log, raft::LogLevel::kWarning, "etcd-not-locked-out", {{"error", renamed.error().text()}});
+  } else if (!renamed->empty()) {
+    log_event(log, raft::LogLevel::kWarning, "etcd-data-set-aside",
+              {{"msg", "etcd has run in this data directory; what clients wrote to it is not in kvd"},
+               {"path", *renamed}});
+  }
+}
+
+/// Returns a different part of `bytes` for each member: 70, 100 and 130 % if there are three. All members
+/// store the same data, so with write buffers of equal size they would write their tables at the same time,
+/// and clients would have to wait for all of them.
+std::size_t spread(std::size_t bytes, const MemberList& list) {
+  const auto before_self = std::ranges::count_if(
+      list.members, [&](const kv::MemberInfo& member) { return member.id < list.self; });
+  return bytes * (40 + 120 * (static_cast<std::size_t>(before_self) + 1) / (list.members.size() + 1)) / 100;
+}
+
+}  // namespace
+
+raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const MemberList& list,
+                                                     const Adjustments& adjust, const raft::LogSink& log,
+                                                     const std::function<void(const std::string&)>& step) {
+  const DataDirectory directory = config.directory();
+  const Identity identity{.cluster = list.cluster, .member = list.self.value()};
+  if (directory.state() == DataDirectory::State::kEmpty) RETURN_IF_ERROR(directory.begin_first_start());
+  RETURN_IF_ERROR(directory.claim(identity));
+  RETURN_IF_ERROR(directory.check_log(identity));
+  auto storage = std::make_unique<Storage>();
+  Storage& self = *storage;
+  leveldb::Env* const disk = config.environment.disk;
+  self.env_ = disk != nullptr ? std::make_unique<raft::FailStopEnv>(disk) : raft::make_disk_env({});
+  const raft::EntryId first = list.is_initial_member ? kBootstrapEntry : raft::EntryId();
+  const auto from_version = [&self](std::uint32_t version) {
+    return [&self, version] { return self.machine_ && self.machine_->command_version() >= version; };
+  };
+
+  step("opening the log");
+  raft::LogOptions log_options{.env = self.env_.get(),
+                               .path = directory.log(),
+                               .first_base = first,
+                               .may_store_commit = from_version(kCommitIndexVersion),
+                               .may_use_segments = from_version(kSegmentsVersion)};
+  adjust.log(log_options);
+  ASSIGN_OR_RETURN(self.log_, raft::open_log_store(log_options));
+  ASSIGN_OR_RETURN(const bool resynced,
+                   resync_if_ordered(config, list.cluster, *self.env_, *self.log_, log, step));
+  if (resynced) {
+    self.log_.reset();
+    log_options.first_base = {};
+    ASSIGN_OR_RETURN(self.log_, raft::open_log_store(log_options));
+  }
+  RETURN_IF_ERROR(directory.end_first_start());
+  // A member must be able to start with a full disk.
+  const auto recorded = directory.record_log(identity);
+  if (!recorded && recorded.error().code != raft::ErrorCode::kNoSpace) return raft::fail(recorded.error());
+  lock_out_etcd(directory, log);
+
+  step("opening the database");
+  KvStateMachineOptions state{.env = self.env_.get(),
+                              .path = directory.states(),
+                              .members = list.is_initial_member ? list.members : std::vector<MemberInfo>(),
+                              .write_buffer_bytes = spread(KvStateMachineOptions().write_buffer_bytes, list),
+                              .use_saved_index = true,
+                              .cluster_id = list.cluster,
+                              .log_base = self.log_->initial_state().base.index,
+                              .first = first};
+  state.observer.receiving = [&self](std::uint64_t bytes) {
+    self.received_bytes_.store(bytes, std::memory_order_relaxed);
+  };
+  adjust.state(state);
+  ASSIGN_OR_RETURN(self.machine_, KvStateMachine::open(state));
+  return storage;
+}
+
+}  // namespace kv::member

@@ -1,0 +1,41 @@
+// The log and the state of a member, in a data directory that belongs to it.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "libkv/machine/state_machine.h"
+#include "libkv/member/config.h"
+#include "libkv/member/member_list.h"
+#include "libkv/member/node_options.h"
+#include "libraft/log/log_store.h"
+
+namespace kv::member {
+
+class Storage {
+ public:
+  /// Claims the data directory for the member in `list`, checks that all parts are there and belong to it,
+  /// replaces a diverged state if that was ordered, and opens both databases. `step` receives the progress.
+  /// Errors: kMismatch, kCorruption (a part is missing or damaged), and those of the disk.
+  static raft::Result<std::unique_ptr<Storage>> open(const Config& config, const MemberList& list,
+                                                     const Adjustments& adjust, const raft::LogSink& log,
+                                                     const std::function<void(const std::string&)>& step);
+
+  [[nodiscard]] raft::LogStore& log() const { return *log_; }
+  [[nodiscard]] KvStateMachine& machine() const { return *machine_; }
+  /// How much of a snapshot has arrived; 0 if none is being received. Thread-safe.
+  [[nodiscard]] std::uint64_t received_bytes() const {
+    return received_bytes_.load(std::memory_order_relaxed);
+  }
+
+ private:
+  std::atomic<std::uint64_t> received_bytes_ = 0;
+  std::unique_ptr<leveldb::Env> env_;
+  std::unique_ptr<raft::LogStore> log_;
+  std::unique_ptr<KvStateMachine> machine_;
+};
+
+}  // namespace kv::member

@@ -1,0 +1,111 @@
+#include "tests/sim/cluster/peer_port.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "libraft/net/handshake.h"
+#include "tests/sim/cluster/server.h"
+
+namespace sim {
+namespace {
+
+raft::Result<std::string> unavailable(const char* why) {
+  return raft::fail(raft::ErrorCode::kUnavailable, "peer", why);
+}
+
+}  // namespace
+
+PeerPort::PeerPort(Server& server, raft::AsioTransportOptions options)
+    : server_(server), options_(std::move(options)) {
+  for (const raft::PeerAddress& peer : options_.peers) peers_[peer.id].host = peer.endpoints.front().host;
+}
+
+raft::Result<void> PeerPort::start(raft::ReceiveHandler /*receive*/, raft::DisconnectHandler /*lost*/) {
+  server_.set_port(this);
+  return {};
+}
+
+void PeerPort::stop() {
+  if (server_.port() == this) server_.set_port(nullptr);
+}
+
+raft::Result<void> PeerPort::set_peer(raft::PeerAddress address) {
+  if (address.endpoints.empty())
+    return raft::fail(raft::ErrorCode::kInvalidArgument, "peer", "has no address");
+  peers_[address.id].host = address.endpoints.front().host;
+  return {};
+}
+
+void PeerPort::send(raft::NodeId to, std::vector<raft::Message> messages) {
+  if (server_.member() != nullptr && knows_address_of(to)) server_.member()->send(to, std::move(messages));
+}
+
+bool PeerPort::connected(raft::NodeId peer) const {
+  return knows_address_of(peer) && server_.context().network.is_connected(options_.self, peer);
+}
+
+void PeerPort::wake() {
+  if (server_.member() != nullptr) server_.member()->schedule_step();
+}
+
+/// The other side does what libraft/net/incoming_connection.cc does.
+void PeerPort::dial() {
+  const Network& network = server_.context().network;
+  for (auto& [id, peer] : peers_) {
+    const Server* const other = server_.find(peer.host);
+    if (other == nullptr || other->port() == nullptr || other->is_paused()) continue;
+    if (network.is_cut(server_.address(), other->address()) ||
+        network.is_cut(other->address(), server_.address()))
+      continue;
+    const raft::AsioTransportOptions& its = other->port()->options_;
+    const raft::Hello hello{.cluster_id = options_.cluster_id, .sender = options_.self, .receiver = id};
+    if (const auto refusal = raft::check_hello(hello, {.cluster_id = its.cluster_id, .self = its.self})) {
+      if (refusal->code == raft::RefusalCode::kCluster) its.on_other_cluster(options_.cluster_id, id);
+    } else if (its.is_removed(options_.self)) {
+      options_.on_removed("");
+    } else if (std::exchange(peer.accepted_by, other->process()) != other->process() &&
+               !other->port()->knows_address_of(options_.self)) {
+      its.on_unknown_peer();
+    }
+  }
+}
+
+void ListClient::Inbox::wake() {
+  is_woken = true;
+  if (std::exchange(is_awaited, false)) server.wake();
+}
+
+void ListClient::request(const raft::Endpoint& endpoint, const std::string& body,
+                         std::chrono::milliseconds timeout, Done done) {
+  // Shared by the response and the timeout, of which the first one counts.
+  const auto waiting = std::make_shared<Done>(std::move(done));
+  const auto finish = [waiting, weak = std::weak_ptr(inbox_)](const raft::Result<std::string>& result) {
+    const std::shared_ptr<Inbox> inbox = weak.lock();
+    if (!inbox || !*waiting) return;
+    inbox->responses.emplace_back([result, receive = std::exchange(*waiting, nullptr)] { receive(result); });
+    inbox->wake();
+  };
+  const Server& server = inbox_->server;
+  server.context().queue.after(micros_of(timeout), [finish] { finish(unavailable("no response")); });
+  Server* const other = server.find(endpoint.host);
+  if (other == nullptr) return;
+  Network& network = server.context().network;
+  network.call(server.address(), other->address(), [&network, &server, other, body, finish] {
+    if (other->is_paused()) return;
+    other->clock().activate();
+    const std::string bytes = other->port() == nullptr ? "" : other->port()->respond(body);
+    network.call(other->address(), server.address(),
+                 [finish, bytes] { finish(bytes.empty() ? unavailable("connection refused") : bytes); });
+  });
+}
+
+void ListClient::run_until(std::chrono::steady_clock::time_point time) {
+  if (!inbox_->is_woken) {
+    inbox_->is_awaited = true;
+    inbox_->server.sleep(std::max(time - std::chrono::steady_clock::now(), std::chrono::nanoseconds(1)));
+  }
+  inbox_->is_woken = inbox_->is_awaited = false;
+  for (const auto& deliver : std::exchange(inbox_->responses, {})) deliver();
+}
+
+}  // namespace sim

@@ -1,0 +1,221 @@
+#include "tests/sim/cluster/server.h"
+
+#include <utility>
+
+#include "libraft/base/check.h"
+#include "libraft/core/describe.h"
+
+namespace sim {
+namespace {
+
+constexpr std::uint64_t kServerRandomStream = 20000;
+constexpr std::size_t kValueCacheBytes = 4096;
+constexpr std::uint64_t kPriorities = 3;
+constexpr Micros kClockDifference = 300 * kMillisecond;
+constexpr Micros kServerRestartTypical = 500 * kMillisecond;
+/// Between the calls of Participant::tick(), and between handshakes.
+constexpr Micros kMainThreadInterval = 900 * kMillisecond;
+
+std::chrono::milliseconds milliseconds_of(Micros time) {
+  return std::chrono::milliseconds(time / kMillisecond);
+}
+
+}  // namespace
+
+/// For a member of a second cluster, which the checks must not see.
+class Server::IdleRunner final : public kv::ServerRunner {
+ public:
+  kv::WatchLimits watch_limits() override { return {}; }
+  void on_started(Stages /*stages*/) override {}
+  void on_applied(const kv::AppliedBatch& /*batch*/) override {}
+  void on_snapshot_installed() override {}
+};
+
+Server::Server(raft::NodeId number, const SimContext& context, Events events)
+    : context_(context),
+      events_(std::move(events)),
+      random_(context.options.seed, kServerRandomStream + number.value()),
+      clock_(context.queue, number.value() % 10 * kClockDifference),
+      address_(number) {
+  const SimOptions& all = context.options;
+  const raft::CoreOptions& core = all.replica.core;
+  settings_.name = name_of(number);
+  settings_.data_dir = kDataDirectory;
+  settings_.listen_peer_urls = {*raft::parse_url(peer_urls_of(number).front())};
+  settings_.initial_advertise_peer_urls = settings_.listen_peer_urls;
+  settings_.heartbeat_interval = milliseconds_of(all.tick * core.heartbeat_ticks);
+  const std::uint64_t more_ticks = all.mixed_settings ? random_.below(core.election_ticks) : 0;
+  settings_.election_timeout = milliseconds_of(all.election_timeout() + (all.tick * more_ticks));
+  settings_.lease_reads = all.mixed_settings ? random_.percent(50) : core.lease_reads;
+  if (all.priorities) settings_.election_priority = static_cast<std::uint8_t>(number.value() % kPriorities);
+  settings_.watch_progress_interval = std::chrono::milliseconds(random_.between(100, 5000));
+  kv::member::Environment& environment = settings_.environment;
+  environment.sleep = [this](std::chrono::milliseconds duration) { sleep(duration); };
+  environment.random = [this] { return random_.next(); };
+  environment.transport = [this](raft::AsioTransportOptions options) {
+    return std::make_unique<PeerPort>(*this, std::move(options));
+  };
+  environment.member_list_client = [this](const auto& /*tls*/) {
+    return std::make_unique<ListClient>(*this);
+  };
+  replace_disk(std::make_unique<Disk>());
+}
+
+std::unique_ptr<Server::Disk> Server::replace_disk(std::unique_ptr<Disk> disk) {
+  RAFT_CHECK(!participant_);
+  settings_.environment.disk = disk.get();
+  return std::exchange(disk_, std::move(disk));
+}
+
+void Server::set_member(Node* member) {
+  member_ = member;
+  if (member != nullptr) address_ = member->self();
+}
+
+kv::member::Adjustments Server::adjustments() {
+  const SimOptions& all = context_.options;
+  return {.log = [&all](raft::LogOptions& options) { options.file_bytes = all.wal_file_bytes; },
+          .state =
+              [&all](kv::KvStateMachineOptions& options) {
+                options.value_cache_bytes = kValueCacheBytes;
+                options.sessions = all.sessions;
+              },
+          .server = [this](auto& options, auto& parts) { adjust(options, parts); }};
+}
+
+/// kvd has no options for most limits, and its ticks are too short for long simulations.
+void Server::adjust(kv::ReplicaServerOptions& options, kv::ReplicaServerParts& parts) {
+  const SimOptions& all = context_.options;
+  if (!all.default_limits) {
+    const raft::ReplicaOptions configured = std::exchange(options.replica, all.replica);
+    options.replica.self = configured.self;
+    options.replica.seed = configured.seed;
+    options.replica.tick = milliseconds_of(all.tick);
+    options.replica.core.election_ticks =
+        static_cast<std::uint32_t>(config_.election_timeout / options.replica.tick);
+    options.replica.core.election_priority = configured.core.election_priority;
+    options.replica.core.lease_reads = configured.core.lease_reads;
+  }
+  options.leases.checkpoint_interval = std::chrono::seconds(all.load.lease_checkpoints / kSecond);
+  // No two processes of a simulation use the same numbers.
+  options.first_sequence = random_.next() >> 1U;
+  options.supported_version = all.command_version;
+  events_.identified(options.cluster_id, options.replica.self);
+  static IdleRunner idle;
+  parts.runner = &idle;
+  if (member_ != nullptr) member_->attach(parts);
+}
+
+void Server::create_directory(const kv::member::MemberList& list) {
+  clock_.activate();
+  const auto storage =
+      kv::member::Storage::open(settings_, list, adjustments(), {}, [](const std::string&) {});
+  RAFT_CHECK(storage && (*storage)->machine().sync());
+}
+
+void Server::on_log_event(std::string_view event, const raft::LogFields& fields) {
+  context_.trace.note(context_.queue.now(), "log", address_.value(), 0, 0,
+                      [&] { return raft::log_line(event, fields); });
+  if (event == "snapshot-continued") context_.coverage.hit(CoverageEvent::kSnapshotContinued);
+  if (event == "peer-lost-entries") context_.raft.check_loss(address_, fields.front().value);
+  if (event.starts_with("state-diverged"))
+    context_.verdict.fail("member " + describe(address_) + ": false alarm: " + raft::log_line(event, fields));
+}
+
+void Server::start() {
+  if (participant_) return;
+  config_ = settings_;
+  events_.configure(config_);
+  const auto ignore = [](const std::string&) {};
+  participant_ = std::make_unique<kv::member::Participant>(
+      config_,
+      raft::event_sink([this](raft::LogLevel, std::string_view event, const raft::LogFields& fields) {
+        on_log_event(event, fields);
+      }),
+      kv::member::StartProgress{.step = ignore, .waiting = ignore}, adjustments());
+  is_starting_ = true;
+  main_thread_.prepare([this] {
+    result_ = kv::member::prepare_start(config_);
+    if (result_) result_ = participant_->start({});
+  });
+  resume();
+}
+
+void Server::start_later() {
+  context_.queue.after(random_.long_tailed(kServerRestartTypical), [this, process = process_] {
+    if (process == process_) start();
+  });
+}
+
+void Server::end_process() {
+  clock_.activate();
+  disk_->cut_power(0);
+  ++process_;
+  ++turn_;
+  if (member_ != nullptr) member_->drop_clients();
+  main_thread_.cancel();
+  participant_.reset();
+  Disk::run_background();
+  if (member_ != nullptr) member_->detach();
+}
+
+void Server::stop(bool power_loss) {
+  if (member_ != nullptr && member_->running()) return member_->crash(power_loss);
+  end_process();
+  if (!power_loss) return disk_->restart_process();
+  if (disk_->power_on(random_.generator())) context_.coverage.hit(CoverageEvent::kUnsyncedBytesLost);
+}
+
+void Server::sleep(std::chrono::nanoseconds duration) {
+  resume_after(micros_of(duration));
+  main_thread_.suspend();
+}
+
+void Server::resume_after(Micros delay) {
+  context_.queue.after(delay, [this, turn = turn_] {
+    if (turn == turn_) resume();
+  });
+}
+
+/// The ticks read small files all the time, and would use up the faults that are meant for the databases.
+void Server::resume() {
+  ++turn_;
+  clock_.activate();
+  disk_->hold_faults(!is_starting_);
+  const bool is_idle = main_thread_.resume();
+  disk_->hold_faults(false);
+  Disk::run_background();
+  const bool power_loss = disk_->power_is_off();
+  if (power_loss || (is_idle && !result_ && disk_->fault_happened())) {
+    if (power_loss && member_ != nullptr) context_.coverage.hit(CoverageEvent::kCrashInRecovery);
+    stop(power_loss);
+    return start_later();
+  }
+  if (is_idle) on_main_thread_idle();
+}
+
+void Server::on_main_thread_idle() {
+  if (!result_) {
+    const raft::Error error = result_.error();
+    context_.trace.note(context_.queue.now(), "exit", address_.value(), 0, 0, [&] { return error.text(); });
+    return events_.failed(error);
+  }
+  if (participant_->must_restart()) return events_.replaced();
+  if (std::exchange(is_starting_, false)) {
+    if (member_ != nullptr) member_->begin_running();
+    events_.started();
+  }
+  port_->dial();
+  tick_later();
+}
+
+void Server::tick_later() {
+  context_.queue.after(kMainThreadInterval, [this, process = process_] {
+    if (process != process_) return;
+    if (is_paused()) return tick_later();
+    main_thread_.prepare([this] { result_ = participant_->tick(); });
+    resume();
+  });
+}
+
+}  // namespace sim

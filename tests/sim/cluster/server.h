@@ -1,0 +1,113 @@
+// A simulated machine with a disk and a clock. Its process runs the production code of a member
+// (libkv/member/participant.h), whose main thread is a fiber. A Node does the work of the other threads.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "libkv/member/participant.h"
+#include "tests/sim/cluster/fiber.h"
+#include "tests/sim/cluster/node.h"
+#include "tests/sim/cluster/peer_port.h"
+
+namespace sim {
+
+/// Not thread-safe.
+class Server {
+ public:
+  using Disk = raft::testing::FaultEnv;
+
+  struct Events {
+    /// Adds to the settings how the other members are found. Called at each start.
+    std::function<void(kv::member::Config&)> configure;
+    /// The process is about to run this member. It must call set_member(), or the replica does nothing.
+    std::function<void(std::uint64_t cluster, raft::NodeId member)> identified;
+    std::function<void()> started;
+    /// The process has failed although its disk had no fault, or must restart because its member was
+    /// replaced. It must be stopped.
+    std::function<void(const raft::Error&)> failed;
+    std::function<void()> replaced;
+    /// Returns the server with this host name, or null.
+    std::function<Server*(const std::string&)> find;
+  };
+
+  /// The host has the name_of() `number`.
+  Server(raft::NodeId number, const SimContext& context, Events events);
+  ~Server() { end_process(); }
+  Server(const Server&) = delete;
+  Server& operator=(const Server&) = delete;
+  Server(Server&&) = delete;
+  Server& operator=(Server&&) = delete;
+
+  /// Writes a data directory for an initial member of a cluster that has no founders, as a restore does.
+  void create_directory(const kv::member::MemberList& list);
+  /// Starts the process if there is none.
+  void start();
+  /// The same after a while, unless the process is ended before.
+  void start_later();
+  /// Ends the process immediately, and cuts the power of the disk.
+  void end_process();
+  /// The same, but the disk works again.
+  void stop(bool power_loss);
+  /// Puts another disk in the place of the present one, which is returned. There must be no process.
+  std::unique_ptr<Disk> replace_disk(std::unique_ptr<Disk> disk);
+
+  /// The member whose data is on the disk, or will be; may be null.
+  [[nodiscard]] Node* member() const { return member_; }
+  void set_member(Node* member);
+  /// In the network: the ID of its last member.
+  [[nodiscard]] raft::NodeId address() const { return address_; }
+  void set_address(raft::NodeId address) { address_ = address; }
+  [[nodiscard]] const kv::member::Config& settings() const { return settings_; }
+  [[nodiscard]] Disk& disk() const { return *disk_; }
+  [[nodiscard]] ProcessClock& clock() { return clock_; }
+  [[nodiscard]] const SimContext& context() const { return context_; }
+  [[nodiscard]] Server* find(const std::string& host) const { return events_.find(host); }
+
+  /// Null if there is no process.
+  [[nodiscard]] const kv::member::Participant* participant() const { return participant_.get(); }
+  /// Changes whenever a process ends, and is never 0.
+  [[nodiscard]] std::uint64_t process() const { return process_; }
+  [[nodiscard]] bool is_paused() const { return member_ != nullptr && member_->is_paused(); }
+  /// Null unless the peer port is open.
+  [[nodiscard]] PeerPort* port() const { return port_; }
+  void set_port(PeerPort* port) { port_ = port; }
+  /// Only for the main thread: waits for `duration`, or until wake() is called.
+  void sleep(std::chrono::nanoseconds duration);
+  void wake() { resume_after(1); }
+
+ private:
+  class IdleRunner;
+
+  [[nodiscard]] kv::member::Adjustments adjustments();
+  void adjust(kv::ReplicaServerOptions& options, kv::ReplicaServerParts& parts);
+  void on_log_event(std::string_view event, const raft::LogFields& fields);
+  void resume_after(Micros delay);
+  void resume();
+  void on_main_thread_idle();
+  void tick_later();
+
+  const SimContext context_;
+  const Events events_;
+  Random random_;
+  ProcessClock clock_;
+  std::unique_ptr<Disk> disk_;
+  kv::member::Config settings_;
+  raft::NodeId address_;
+  Node* member_ = nullptr;
+
+  std::uint64_t process_ = 1;
+  kv::member::Config config_;  // of the process
+  std::unique_ptr<kv::member::Participant> participant_;
+  PeerPort* port_ = nullptr;
+  Fiber main_thread_;
+  std::uint64_t turn_ = 0;     // changes whenever the main thread runs
+  bool is_starting_ = false;   // the main thread is starting the member; otherwise it calls tick()
+  raft::Result<void> result_;  // of that
+};
+
+}  // namespace sim

@@ -1,0 +1,307 @@
+#include "tests/sim/cluster/servers.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "libkv/member/founding_file.h"
+#include "libkv/server/membership/reconfiguration.h"
+#include "libraft/core/describe.h"
+#include "tests/sim/cluster/cluster.h"
+
+namespace sim {
+namespace {
+
+constexpr std::uint64_t kServersRandomStream = 7;
+/// A power failure happens within so many disk calls.
+constexpr std::uint64_t kFirstStartStepsMax = 20;
+
+}  // namespace
+
+Servers::Servers(Cluster& cluster)
+    : cluster_(cluster), random_(cluster.options().seed, kServersRandomStream) {}
+
+Servers::Machine& Servers::add(raft::NodeId number, Peers peers) {
+  Machine& machine = machines_.emplace_back(Machine{.number = number, .peers = peers});
+  Server::Events events{
+      .configure = [this, &machine](kv::member::Config& config) { configure(machine, config); },
+      .identified = [this, &machine](std::uint64_t cluster,
+                                     raft::NodeId id) { on_identified(machine, cluster, id); },
+      .started =
+          [this, &machine] {
+            if (machine.data != Data::kIncomplete) return;
+            cluster_.coverage().hit(CoverageEvent::kIncompleteDirectoryUsed);
+            machine.data = Data::kUsual;
+          },
+      .failed = [this, &machine](const raft::Error& error) { on_failed(machine, error); },
+      .replaced =
+          [this, &machine] {
+            cluster_.coverage().hit(CoverageEvent::kOldDataSetAside);
+            machine.data = Data::kUsual;
+            give_up_member(machine);
+          },
+      .find = [this](const std::string& host) { return cluster_.server_at(host); }};
+  machine.server = std::make_unique<Server>(number, cluster_.context(), std::move(events));
+  return machine;
+}
+
+void Servers::start(const std::vector<raft::NodeId>& members, const std::vector<raft::NodeId>& later) {
+  founders_ = members;
+  for (const raft::NodeId number : members) add(number, Peers::kFounders);
+  if (!cluster_.options().founding) cluster_id_ = random_.next() | 1U;
+  for (Machine& machine : machines_) {
+    if (cluster_.options().founding) {
+      kv::member::Config config = machine.server->settings();
+      configure(machine, config);
+      machine.server->set_address(kv::member::initial_member_list(config).self);
+      machine.server->start();
+    } else if (!raft::is_in(later, machine.number)) {
+      start_founder(machine);
+    }
+  }
+}
+
+void Servers::start_all() {
+  for (Machine& machine : machines_) {
+    if (cluster_.node(machine.number) == nullptr && !cluster_.options().founding) start_founder(machine);
+  }
+}
+
+void Servers::start_founder(Machine& machine) {
+  kv::member::MemberList list{.cluster = cluster_id_, .self = machine.number, .is_initial_member = true};
+  for (const raft::NodeId id : founders_)
+    list.members.push_back({.id = id, .name = name_of(id), .peer_urls = peer_urls_of(id)});
+  machine.server->create_directory(list);
+  machine.server->start();
+}
+
+void Servers::join(raft::NodeId id) {
+  Server& server = *add(id, random_.percent(50) ? Peers::kAllAsExisting : Peers::kAllWithToken).server;
+  server.set_member(&cluster_.add_node(id, server));
+  server.start();
+}
+
+void Servers::configure(const Machine& machine, kv::member::Config& config) {
+  config.joins = machine.joins();
+  if (machine.peers == Peers::kAllWithToken)
+    config.join_token = kv::Identity{.cluster = cluster_id_, .member = machine.number.value()};
+  for (const Machine& other : machines_) {
+    const Node* const member = other.server->member();
+    const bool is_listed = machine.peers == Peers::kFounders
+                               ? raft::is_in(founders_, other.number)
+                               : member == nullptr || !cluster_.is_retired(member->self());
+    if (!is_listed) continue;
+    if (!config.join_token) {
+      config.initial_cluster[name_of(other.number)] = peer_urls_of(other.number);
+    } else if (&other != &machine) {
+      config.join_peers.push_back(peer_urls_of(other.number).front());
+    }
+  }
+}
+
+bool Servers::complete() const {
+  return std::ranges::all_of(machines_, [](const Machine& one) {
+    return one.server->member() != nullptr && one.data == Data::kUsual;
+  });
+}
+
+raft::NodeId Servers::address(std::size_t server) const {
+  return std::next(machines_.begin(), static_cast<std::ptrdiff_t>(server))->server->address();
+}
+
+Server* Servers::find(const std::string& host) {
+  const auto found = std::ranges::find_if(
+      machines_, [&](const Machine& one) { return one.server->settings().name == host; });
+  return found == machines_.end() ? nullptr : found->server.get();
+}
+
+/// A member that has lost its data could vote twice in a term. A server that has lost its disk and whose
+/// settings name no other one cannot know of the cluster before its members connect.
+void Servers::on_identified(Machine& machine, std::uint64_t cluster, raft::NodeId id) {
+  Server& server = *machine.server;
+  if (cluster_id_ == 0) cluster_id_ = cluster;
+  if (cluster != cluster_id_) {
+    const bool is_alone = machine.peers == Peers::kFounders && founders_.size() == 1 && machine.lost_data;
+    if (!is_alone || machine.data == Data::kStoppedCluster)
+      return cluster_.fail("member " + describe(id) + " runs a second cluster");
+    cluster_.coverage().hit(CoverageEvent::kSecondClusterFounded);
+    machine.data = Data::kSecondCluster;
+    return;
+  }
+  if (server.member() != nullptr && server.member()->self() == id) return;
+  if (cluster_.node(id) != nullptr)
+    return cluster_.fail("member " + describe(id) + " takes part again, although it has lost its data");
+  if (server.member() != nullptr)
+    return cluster_.fail("member " + describe(server.member()->self()) + " was replaced without a reason");
+  if (machine.joins()) cluster_.coverage().hit(CoverageEvent::kJoinedMemberReplaced);
+  if (id == server.address()) machine.lost_data = false;  // the cluster was founded with its present disk
+  server.set_member(&cluster_.add_node(id, server));
+}
+
+void Servers::on_failed(Machine& machine, const raft::Error& error) {
+  const Node* const member = machine.server->member();
+  if (error.code == raft::ErrorCode::kUnavailable) return restart(machine);
+  if (machine.data == Data::kIncomplete) {
+    cluster_.coverage().hit(CoverageEvent::kIncompleteDirectoryRefused);
+    give_up_member(machine);
+    replace_disk(machine);
+  } else if (error.what.contains("expect one of theirs") && member == nullptr) {
+    on_former_peers(machine);
+  } else if (error.what.contains("was removed from the cluster") && member != nullptr) {
+    // A member that was replaced cannot know this if it reaches none of the others.
+    if (machine.data == Data::kOutdated) return restart(machine);
+    cluster_.retire(member->self());
+  } else if (machine.joins() &&
+             (error.where == "--token" || error.where == "--initial-advertise-peer-urls")) {
+    restart(machine);  // the members that have responded do not know this one yet
+  } else {
+    cluster_.fail("server " + name_of(machine.number) +
+                  " stops, although its disk had no fault: " + error.text());
+  }
+}
+
+/// The operator first tries whether a restart helps.
+void Servers::on_former_peers(Machine& machine) {
+  restart(machine);
+  if (machine.data == Data::kSecondCluster) {
+    machine.data = Data::kStoppedCluster;
+    return;
+  }
+  cluster_.coverage().hit(CoverageEvent::kStoppedByFormerPeers);
+  machine.peers = Peers::kAllAsFounders;
+  replace_disk(machine);
+}
+
+void Servers::restart(Machine& machine) {
+  machine.server->stop(false);
+  machine.server->start_later();
+}
+
+std::unique_ptr<Server::Disk> Servers::replace_disk(Machine& machine) {
+  machine.data = Data::kUsual;
+  return machine.server->replace_disk(std::make_unique<Server::Disk>());
+}
+
+void Servers::give_up_member(Machine& machine) {
+  if (const Node* const member = machine.server->member()) cluster_.retire(member->self());
+  machine.server->set_member(nullptr);
+  machine.lost_data = true;
+  restart(machine);
+}
+
+/// Whether the disk of the server, or that of the new member that has replaced it, counts for a majority.
+bool Servers::has_data(Machine& machine) {
+  const Node* const leader = cluster_.leader();
+  const Node* const member = machine.server->member();
+  if (machine.data != Data::kUsual) return false;
+  if (!machine.lost_data || member == nullptr || leader == nullptr) return !machine.lost_data;
+  const raft::Configuration& newest = leader->core().shared().configurations.newest();
+  const bool votes = newest.index <= leader->status().commit && !newest.members.joint() &&
+                     newest.members.is_voter(member->self());
+  machine.lost_data = !votes;
+  return votes;
+}
+
+/// If members are lost before a majority has founded the cluster, the others may rightly found another one.
+bool Servers::may_lose(const Machine& machine) {
+  const Node* const member = machine.server->member();
+  const auto others = std::ranges::count_if(machines_, [&](Machine& one) {
+    const bool counts = one.server->member() != nullptr || member == nullptr;
+    return &one != &machine && counts && has_data(one);
+  });
+  if (2 * static_cast<std::size_t>(others) <= machines_.size()) return false;
+  return !machine.joins() || member == nullptr || all_remember_start_of(member->self());
+}
+
+/// A server that joins learns from any one member whether it has run before (libkv/member/README.md).
+bool Servers::all_remember_start_of(raft::NodeId member) {
+  return std::ranges::all_of(cluster_.nodes(), [member](Node* node) {
+    if (!node->running()) return false;
+    const std::vector<kv::MemberInfo> table = node->machine().members();
+    const kv::MemberInfo* const entry = kv::find_member(table, member);
+    return entry != nullptr && !entry->name.empty() && node->sync_state();
+  });
+}
+
+Servers::Machine* Servers::machine_that_may_lose(raft::NodeId member) {
+  const Node* const node = cluster_.node(member);
+  const auto found =
+      std::ranges::find_if(machines_, [node](const Machine& one) { return one.server->member() == node; });
+  return found != machines_.end() && found->data == Data::kUsual && may_lose(*found) ? &*found : nullptr;
+}
+
+bool Servers::empty_disk(raft::NodeId member) {
+  Machine* const machine = machine_that_may_lose(member);
+  if (machine == nullptr) return false;
+  cluster_.coverage().hit(CoverageEvent::kDiskEmptied);
+  give_up_member(*machine);
+  replace_disk(*machine);
+  return true;
+}
+
+bool Servers::remove_parts(raft::NodeId member, std::uint64_t parts) {
+  Machine* const machine = machine_that_may_lose(member);
+  if (machine == nullptr) return false;
+  Server& server = *machine->server;
+  server.stop(false);
+  const kv::DataDirectory directory = server.settings().directory();
+  const std::array<std::string, kDirectoryParts> paths = {
+      directory.identity_file(), directory.founding_file(), directory.log(), directory.states()};
+  auto files = server.disk().image();
+  for (const std::string& path : paths) {
+    if (parts % 2 == 1) std::erase_if(files, [&](const auto& file) { return file.first.starts_with(path); });
+    parts /= 2;
+  }
+  server.disk().restore(files);
+  machine->data = Data::kIncomplete;
+  if (!files.contains(directory.identity_file())) give_up_member(*machine);
+  server.start();
+  return true;
+}
+
+bool Servers::unmount(raft::NodeId member) {
+  Machine* const machine = machine_that_may_lose(member);
+  if (machine == nullptr || machine->volume) return false;
+  machine->volume_member = machine->server->member();
+  give_up_member(*machine);
+  machine->volume = replace_disk(*machine);
+  return true;
+}
+
+bool Servers::mount_again() {
+  const Node* const leader = cluster_.leader();
+  if (leader == nullptr || !complete()) return false;
+  const auto machine = std::ranges::find_if(machines_, [&](const Machine& one) {
+    return one.volume && leader->machine().was_removed(one.volume_member->self()) && may_lose(one);
+  });
+  if (machine == machines_.end()) return false;
+  give_up_member(*machine);
+  machine->server->replace_disk(std::move(machine->volume));
+  machine->server->set_member(machine->volume_member);
+  machine->data = Data::kOutdated;
+  cluster_.bring_back(machine->volume_member->self());
+  return true;
+}
+
+void Servers::interrupt(Random& random, bool empty) {
+  std::vector<Machine*> starting;
+  for (Machine& machine : machines_) {
+    if (machine.server->member() == nullptr && machine.server->participant() != nullptr)
+      starting.push_back(&machine);
+  }
+  if (starting.empty()) return;
+  Machine& machine = *random.pick(starting);
+  cluster_.coverage().hit(CoverageEvent::kFirstStartInterrupted);
+  if (!empty && random.percent(30))
+    return machine.server->disk().cut_power(random.below(kFirstStartStepsMax));
+  restart(machine);
+  // The others may already have founded the cluster with a server that was ready.
+  const auto file = kv::member::read_founding_file(machine.server->settings().directory());
+  const bool was_ready = file && !file->state.founders.empty();
+  if (empty && (!was_ready || may_lose(machine))) {
+    machine.lost_data = machine.lost_data || was_ready;
+    replace_disk(machine);
+  }
+}
+
+}  // namespace sim

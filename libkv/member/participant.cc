@@ -210,8 +210,8 @@ raft::Result<void> Participant::on_removed() {
     const MemberInfo* const other =
         find_lost_member(list.members, texts(config_.initial_advertise_peer_urls));
     if (list.cluster != list_.cluster || other == nullptr || other->id == list_.self) return false;
-    // A voter has run, even if it was stopped before the cluster had its name.
-    return other->name.empty() ? !other->learner : other->name == config_.name;
+    // It may have been stopped before the cluster had its name. A member that was merely added has not run.
+    return other->name.empty() ? !other->learner || other->replaces.has_value() : other->name == config_.name;
   };
   if (!config_.replace_lost_members ||
       !has_successor(fetch_member_list(config_, has_successor).value_or(MemberList()))) {

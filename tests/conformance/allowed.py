@@ -104,7 +104,7 @@ GATEWAY_ERRORS = [
 
 MORE_STATUS = "newer etcds say more of themselves"
 GATEWAY_CLIENTS = [
-    Allowed("^status", "answer", "'(dbSizeQuota|downgradeInfo|storageVersion)', ", "", MORE_STATUS),
+    Allowed("^status", "answer", "'(dbSizeQuota|downgradeInfo|storageVersion)', ", "", MORE_STATUS, etcd=("3.4", "3.5")),
     *GATEWAY_ERRORS,
 ]
 

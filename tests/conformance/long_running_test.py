@@ -134,9 +134,10 @@ class Watching(LongRunningTestCase):
             with self.subTest(form=form):
                 theirs = self.start("watch", "same/", "--prefix", "--prev-kv", "--rev", first, "-w", form, tool="etcdctl")
                 ours = self.kvctl("watch", "same/", "--prefix", "--prev-kv", "--rev", first, "-w", form, "--count", "4")
-                theirs.wait_for(lambda said: len(said) >= len(ours))
+                added = b',"CancelReason":""'  # by etcdctl 3.7
+                theirs.wait_for(lambda said: len(said.replace(added, b"")) >= len(ours))
                 theirs.end(signal.SIGTERM)
-                self.assertEqual(ours, theirs.out)
+                self.assertEqual(ours, theirs.out.replace(added, b""))
 
     def test_events_as_json_lines(self):
         first = self.history("lines/")
@@ -225,7 +226,7 @@ class Watching(LongRunningTestCase):
         self.assertEqual(self.kvctl("watch", "--rev", at, "--once", "-w", "raw", ETCDCTL_WATCH_KEY="environment"), b"v")
 
     def test_progress(self):
-        cluster = Cluster(self.kind, 1, flags=("--experimental-watch-progress-notify-interval=200ms",))
+        cluster = Cluster(self.kind, 1, flags=(testenv.experimental("watch-progress-notify-interval=200ms"),))
         with cluster:
             endpoint = cluster.servers[0].endpoint
             watch = self.start("watch", "p", "--progress-notify", "-w", "jsonl", KVCTL_ENDPOINTS=endpoint)

@@ -30,6 +30,18 @@ LARGE_VALUE = 120_000
 STEPS = 60
 
 
+def avoid_differences_of_3_7(request) -> None:
+    """Changes a request that etcd 3.7 answers differently from older ones and kvd (man/guides/differences-from-etcd.md)."""
+    if isinstance(request, pb.RangeRequest) and request.sort_target != pb.RangeRequest.VALUE:
+        request.keys_only = False  # 3.7 omits the leases
+    elif isinstance(request, pb.PutRequest) and request.ignore_value and not request.ignore_lease:
+        request.lease = 0  # if both are missing, 3.7 reports the lease, and not the key
+    elif isinstance(request, pb.TxnRequest):
+        for op in (*request.success, *request.failure):
+            if kind := op.WhichOneof("request"):
+                avoid_differences_of_3_7(getattr(op, kind))
+
+
 class SeedRun:
     """Runs one seed against both servers."""
 
@@ -83,6 +95,8 @@ class SeedRun:
         """Sends a request to both servers. Returns the response, or raises Difference if they differ."""
         title = f"{type(request).__name__} {one_line(request)}"
         self._record_step(title[:2000])
+        if testenv.etcd_is("3.7"):
+            avoid_differences_of_3_7(request)
         sides = self.sides if METHODS[type(request)].gateway else self.grpc
         begun = {kind: side.begin(request) for kind, side in sides.items()}
         return self._compare(title, {kind: side.finish(begun[kind]) for kind, side in sides.items()})
@@ -166,8 +180,8 @@ class SeedRun:
         self._check()
         request = self.requests.compaction()
         request.revision = min(request.revision, *(streams.lowest_pending_start() for streams in self.streams))
-        # This etcd would lose the key, and crash when it is read.
-        if testenv.etcd_is("3.5.16") and self.log.recreates_a_key(request.revision):
+        # These versions of etcd would lose the key, and crash when it is read.
+        if testenv.etcd_is("3.5.16", "3.7.4") and self.log.recreates_a_key(request.revision):
             return
         if self._send_to_both(request) is not None:
             self.earlier_compactions.add(self.requests.compacted)

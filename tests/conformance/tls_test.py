@@ -81,7 +81,7 @@ class TlsTest(unittest.TestCase):
         """Returns a server that has the certificate "server" unless `flags` name another one. Its peers may have any name."""
         self.authority.issue("server")
         return self.server("n1", *self.files("server"), *self.files("server", "peer-"),
-                           "--experimental-peer-skip-client-san-verification", *flags).start().wait_healthy()
+                           testenv.experimental("peer-skip-client-san-verification"), *flags).start().wait_healthy()
 
     def context(self, certificate: str = "") -> ssl.SSLContext:
         context = ssl.create_default_context(cafile=self.path("ca.pem"))
@@ -137,6 +137,8 @@ class OptionsOfEtcd(TlsTest):
             wait_until(lambda port=port: self.presented(port) not in before, f"port {port} presents the new certificate")
 
     def test_revoked_certificates_are_refused(self):
+        if KIND == "etcd" and testenv.etcd_is("3.7"):
+            self.skipTest("this etcd refuses all clients with the kind of list that the test creates")
         for name in ("client", "lost"):
             self.authority.issue(name)
         self.authority.revoke()

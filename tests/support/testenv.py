@@ -54,6 +54,11 @@ def etcd_is(*versions: str) -> bool:
     return any(f"{etcd_version()}.".startswith(f"{version}.") for version in versions)
 
 
+def experimental(option: str) -> str:
+    """Returns an option that had the prefix experimental- before etcd 3.6. kvd accepts both names."""
+    return f"--experimental-{option}" if etcd_is("3.4", "3.5") else f"--{option}"
+
+
 def npm_packages(package: str) -> Path:
     """Returns the directory of the npm packages of tests/conformance/npm. `package` must be installed there."""
     directory = ROOT / "build" / "npm" / "node_modules"

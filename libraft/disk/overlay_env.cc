@@ -149,8 +149,7 @@ std::uint64_t newest_log(const std::vector<std::string>& names) {
 
 }  // namespace
 
-OverlayEnv::OverlayEnv(leveldb::Env* target, BackgroundWork work)
-    : leveldb::EnvWrapper(target), work_(work) {}
+OverlayEnv::OverlayEnv(leveldb::Env* target, OverlayWork work) : leveldb::EnvWrapper(target), work_(work) {}
 OverlayEnv::~OverlayEnv() = default;
 
 Status OverlayEnv::pin(const std::string& directory, Writer writer) {
@@ -378,7 +377,7 @@ Status OverlayEnv::NewLogger(const std::string& /*path*/, leveldb::Logger** logg
 }
 
 void OverlayEnv::Schedule(void (*function)(void*), void* argument) {
-  if (work_ == BackgroundWork::kRun) {
+  if (work_ == OverlayWork::kRun) {
     target()->Schedule(function, argument);
     return;
   }

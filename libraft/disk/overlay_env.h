@@ -15,7 +15,7 @@
 namespace raft {
 
 /// What an OverlayEnv does with LevelDB's background work.
-enum class BackgroundWork {
+enum class OverlayWork {
   kDefer,  ///< for databases that are only read: close() must be called before a database is closed
   kRun,    ///< for databases that are also written: compactions write their tables to memory
 };
@@ -28,7 +28,7 @@ enum class Writer { kMayRun, kGone };
 class RAFT_EXPORT OverlayEnv final : public leveldb::EnvWrapper {
  public:
   /// `target` is not owned and never changed.
-  explicit OverlayEnv(leveldb::Env* target, BackgroundWork work = BackgroundWork::kDefer);
+  explicit OverlayEnv(leveldb::Env* target, OverlayWork work = OverlayWork::kDefer);
   ~OverlayEnv() override;
 
   /// From now on, everything in `directory` is read as it is at this moment, whatever a running member does
@@ -83,7 +83,7 @@ class RAFT_EXPORT OverlayEnv final : public leveldb::EnvWrapper {
   bool is_pinned(const std::string& path) const;
   bool is_hidden(const std::string& path) const;
 
-  const BackgroundWork work_;
+  const OverlayWork work_;
   mutable std::mutex mutex_;               // guards everything below
   std::map<std::string, Bytes> contents_;  // written through this Env, or pinned
   std::map<std::string, OpenFile> open_files_;

@@ -30,9 +30,9 @@ struct OpenState {
 
   kv::MemberPaths paths;
   std::unique_ptr<leveldb::Env> disk = raft::make_posix_env({});
-  raft::OverlayEnv files{disk.get(), raft::BackgroundWork::kRun};  // as they were at one moment
-  raft::OverlayEnv applied{&files, raft::BackgroundWork::kRun};    // with the entries of the log
-  std::optional<NewDirectory> work;                                // for a state that is built again
+  raft::OverlayEnv files{disk.get(), raft::OverlayWork::kRun};  // as they were at one moment
+  raft::OverlayEnv applied{&files, raft::OverlayWork::kRun};    // with the entries of the log
+  std::optional<NewDirectory> work;                             // for a state that is built again
   std::unique_ptr<leveldb::Env> work_disk = raft::make_disk_env({});
   std::unique_ptr<kv::KvStateMachine> machine;
   std::string warning;

@@ -57,7 +57,7 @@ Outcome<StoredPosition> read_database(const std::string& data_dir, const kv::Ide
                                       raft::Index log_base) {
   const std::string states = kv::DataDirectory(data_dir).states();
   const auto disk = raft::make_posix_env({});
-  raft::OverlayEnv env(disk.get(), raft::BackgroundWork::kRun);
+  raft::OverlayEnv env(disk.get(), raft::OverlayWork::kRun);
   if (auto pinned = kv::pin_member(env, {.states = states, .log = states}); !pinned)
     return refuse(failure_of(pinned.error()));
   const auto machine = kv::KvStateMachine::open({.env = &env,

@@ -94,7 +94,7 @@ Outcome<void> Importer::add(ImportLine line, std::size_t line_number) {
 Outcome<void> Importer::enqueue_batch() {
   if (current_batch_.lines.empty()) return {};
   std::unique_lock lock(mutex_);
-  changed_.wait(lock, [this] { return failure_ || batches_in_flight_ < kBatchesInFlightMax; });
+  changed_.wait(lock, [this] { return batches_in_flight_ < (failure_ ? 1 : kBatchesInFlightMax); });
   if (failure_) return refuse(*failure_);
   // The set can be cleared only when no batch is in progress. Wait for that here before the set becomes too
   // large.
@@ -113,7 +113,8 @@ Outcome<void> Importer::enqueue_batch() {
 
 Outcome<void> Importer::wait_until_idle() {
   std::unique_lock lock(mutex_);
-  changed_.wait(lock, [this] { return failure_ || batches_in_flight_ == 0; });
+  // Also after a failure, so that the counts include the batches that were being written.
+  changed_.wait(lock, [this] { return batches_in_flight_ == 0; });
   if (failure_) return refuse(*failure_);
   unwritten_keys_.clear();
   return {};

@@ -47,8 +47,8 @@ Config accepted(const Lines& arguments, const Variables& variables = {}, const s
 
 std::string plain(const std::string& option, const std::string& value) {
   Lines warnings;
-  return with_plain_values({{option, {.value = value, .origin = option}}}, warnings).at(option).value +
-         (warnings.empty() ? "" : " and a warning");
+  const Settings settings = with_plain_values({{option, {.value = value, .origin = option}}}, warnings);
+  return settings.at(option).value + (warnings.empty() ? "" : " and a warning");
 }
 
 TEST(EtcdSettings, SwitchesAreSpelledAsInGo) {

@@ -71,16 +71,13 @@ Catalog BackupDirectory::read_backups() const {
 Outcome<Catalog> BackupDirectory::read() {
   TRY(check_readable(archive()));
   Catalog catalog = read_backups();
-  auto files = list_archive(archive());
-  if (!files) return refuse(failure_of(files.error()));
-  catalog.confirmations = std::move(files->confirmations);
+  TRY_ASSIGN(auto files, list_archive(archive()));
+  catalog.confirmations = std::move(files.confirmations);
   std::map<std::string, ScannedSegment> before = std::exchange(scanned_, {});
-  for (const StoredSegment& segment : files->segments) {
+  for (const StoredSegment& segment : files.segments) {
     ScannedSegment& scanned = before[segment.path];
     if (scanned.state != file_state(segment.path)) {
-      auto again = scan_segment(segment);
-      if (!again) return refuse(failure_of(again.error()));
-      scanned = std::move(*again);
+      TRY_ASSIGN(scanned, scan_segment(segment));
     }
     catalog.pieces.insert(catalog.pieces.end(), scanned.pieces.begin(), scanned.pieces.end());
     catalog.damage.insert(catalog.damage.end(), scanned.damage.begin(), scanned.damage.end());

@@ -32,8 +32,7 @@ Outcome<void> ask_for_confirmation(const std::string& data_dir) {
 Outcome<kv::Confirmation> confirm(const std::string& data_dir, std::chrono::milliseconds start_limit,
                                   std::chrono::milliseconds limit) {
   TRY(check_readable(data_dir));
-  const auto identity = kv::DataDirectory(data_dir).identity();
-  if (!identity) return refuse(failure_of(identity.error()));
+  TRY_ASSIGN(const auto identity, kv::DataDirectory(data_dir).identity());
   const std::string request = data_dir + kv::kConfirmRequestFile;
   const std::uint64_t asked = raft::wall_clock_now();
   const auto start = std::chrono::steady_clock::now();
@@ -47,7 +46,7 @@ Outcome<kv::Confirmation> confirm(const std::string& data_dir, std::chrono::mill
     std::this_thread::sleep_for(kAnswerPollInterval);
     runs = runs || ::access(request.c_str(), F_OK) != 0;
     const auto answer = kv::read_confirmation(data_dir + kv::kConfirmationFile);
-    if (answer && answer->cluster == identity->cluster && answer->time >= asked &&
+    if (answer && answer->cluster == identity.cluster && answer->time >= asked &&
         answer->time <= raft::wall_clock_now())
       return *answer;
   }

@@ -212,8 +212,7 @@ Outcome<void> backup(const ParsedOptions& parsed) {
   // Another member, or the last run, may have taken the name of this second.
   for (int attempt = 1;; ++attempt) {
     TRY_ASSIGN(confirmed, confirm_member(data_dir, parsed));
-    if (auto created = raft::create_directories_durably(to); !created)
-      return refuse(failure_of(created.error()));
+    TRY(raft::create_directories_durably(to));
     path = to + "/" + backup_name(confirmed.time);
     Outcome<void> opened = file.emplace(path).open();
     if (opened && ::access(path.c_str(), F_OK) == 0)

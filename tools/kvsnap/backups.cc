@@ -117,8 +117,7 @@ Outcome<std::string> Backups::fetch(const Backup& backup, const std::string& ide
                                     const std::string& work) const {
   std::string file = remote_ ? work + "/" + backup_name(backup.time) : backup.path;
   if (remote_) {
-    if (auto created = raft::create_directories_durably(work); !created)
-      return refuse(failure_of(created.error()));
+    TRY(raft::create_directories_durably(work));
     TRY(remote_->download({backup.path}, work));
     TRY(unpack(work + "/" + backup.path, file, identity));
   }
@@ -145,10 +144,7 @@ Outcome<void> Backups::fetch_log(const Backup& backup, Target& target, const std
   }
   const kv::Confirmation newest =
       *std::ranges::max_element(target.confirmations, {}, &kv::Confirmation::index);
-  if (auto noted = kv::write_confirmation(confirmation_path(target.archive, backup.cluster, 0), newest);
-      !noted)
-    return refuse(failure_of(noted.error()));
-  return {};
+  return outcome_of(kv::write_confirmation(confirmation_path(target.archive, backup.cluster, 0), newest));
 }
 
 }  // namespace tools::kvsnap

@@ -86,11 +86,7 @@ class DirectoryInput final : public Input {
                  std::string name)
       : state_(std::move(state)), source_(std::move(source)), name_(std::move(name)) {}
 
-  Outcome<std::string> read(std::size_t bytes_max) override {
-    auto bytes = source_->read(bytes_max);
-    if (!bytes) return refuse(failure_of(bytes.error()));
-    return std::move(*bytes);
-  }
+  Outcome<std::string> read(std::size_t bytes_max) override { return outcome_of(source_->read(bytes_max)); }
   Outcome<void> verify_rest() override {
     const raft::Result<void> log =
         state_->log_fault ? raft::fail(*state_->log_fault) : verify_files(state_->paths.log);
@@ -100,9 +96,8 @@ class DirectoryInput final : public Input {
     if (const auto identity = directory.identity(); identity && log) {
       if (const auto own = directory.check_log(*identity); !own) return refuse(kExitData, own.error().text());
     }
-    const auto states = kv::stored_states(state_->files, state_->paths.states);
-    if (!states) return refuse(failure_of(states.error()));
-    for (const kv::StoredState& one : *states) {
+    TRY_ASSIGN(const auto states, kv::stored_states(state_->files, state_->paths.states));
+    for (const kv::StoredState& one : states) {
       const auto whole = verify_files(one.path);
       if (whole) continue;
       Failure failure = failure_of(whole.error());
@@ -112,9 +107,7 @@ class DirectoryInput final : public Input {
     return {};
   }
   Outcome<void> rewind() override {
-    auto source = state_->machine->open_snapshot();
-    if (!source) return refuse(failure_of(source.error()));
-    source_ = std::move(*source);
+    TRY_ASSIGN(source_, state_->machine->open_snapshot());
     return {};
   }
   [[nodiscard]] std::uint64_t bytes_total() const override { return 0; }
@@ -134,13 +127,11 @@ class DirectoryInput final : public Input {
 
 /// Builds a new state in `state.work`.
 Outcome<void> rebuild(OpenState& state, const kv::Identity& identity, SalvagedDirectory& salvaged) {
-  if (auto pinned = kv::pin_member(state.files, state.paths); !pinned)
-    return refuse(failure_of(pinned.error()));
-  auto rebuilt =
-      kv::rebuild_state(state.files, state.paths, identity.cluster, *state.work_disk, state.work->partial());
-  if (!rebuilt) return refuse(failure_of(rebuilt.error()));
-  state.machine = std::move(rebuilt->machine);
-  salvaged.rebuilt = std::move(rebuilt->content);
+  TRY(kv::pin_member(state.files, state.paths));
+  TRY_ASSIGN(auto rebuilt, kv::rebuild_state(state.files, state.paths, identity.cluster, *state.work_disk,
+                                             state.work->partial()));
+  state.machine = std::move(rebuilt.machine);
+  salvaged.rebuilt = std::move(rebuilt.content);
   return {};
 }
 
@@ -152,11 +143,10 @@ Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory) {
   if (!identity) return refuse(damage_in(directory, identity.error()));
   auto state = open_state(directory, *identity);
   if (!state) return refuse(damage_in(directory, state.error()));
-  auto source = (*state)->machine->open_snapshot();
-  if (!source) return refuse(failure_of(source.error()));
+  TRY_ASSIGN(auto source, (*state)->machine->open_snapshot());
   if (const std::string& warning = (*state)->warning; !warning.empty())
     std::fprintf(stderr, "kvsnap: warning: %s: %s\n", directory.c_str(), warning.c_str());
-  return std::make_unique<DirectoryInput>(std::move(*state), std::move(*source), directory);
+  return std::make_unique<DirectoryInput>(std::move(*state), std::move(source), directory);
 }
 
 Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, const std::string& work) {
@@ -177,13 +167,10 @@ Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, 
   }
   OpenState& open = **state;
   const raft::Index before = open.machine->applied().index;
-  if (!salvaged.damage.empty() && before.value() > 0) {
-    if (auto applied = kv::apply_damaged_log(*open.machine, open.files, open.paths.log); !applied)
-      return refuse(failure_of(applied.error()));
-  }
-  auto source = open.machine->open_snapshot();
-  if (!source) return refuse(failure_of(source.error()));
-  salvaged.input = std::make_unique<DirectoryInput>(std::move(*state), std::move(*source), directory);
+  if (!salvaged.damage.empty() && before.value() > 0)
+    TRY(kv::apply_damaged_log(*open.machine, open.files, open.paths.log));
+  TRY_ASSIGN(auto source, open.machine->open_snapshot());
+  salvaged.input = std::make_unique<DirectoryInput>(std::move(*state), std::move(source), directory);
   return salvaged;
 }
 

@@ -32,11 +32,10 @@ std::string etcd_directory_of(const std::string& path) {
 
 /// A member that was not stopped properly applies the rest of its log when it starts again.
 Outcome<void> check_log(const std::string& directory, const kv::bbolt::Database& database) {
-  const auto missing = kv::missing_requests(directory + kLog, database);
-  if (!missing) return refuse(failure_of(missing.error()));
-  if (!*missing) return {};
-  const std::string first = std::to_string((*missing)->first);
-  const std::string last = std::to_string((*missing)->last);
+  TRY_ASSIGN(const auto missing, kv::missing_requests(directory + kLog, database));
+  if (!missing) return {};
+  const std::string first = std::to_string(missing->first);
+  const std::string last = std::to_string(missing->last);
   return refuse(kExitData,
                 directory + ": the log of this member contains requests that its database may lack (" +
                     (first == last ? "entry " + first : "entries " + first + " to " + last) +
@@ -55,19 +54,12 @@ Outcome<std::unique_ptr<raft::SnapshotSource>> open_source(const std::string& pa
   }
   if (!file) return refuse(failure_of(file.error()));
   const bool has_checksum = (*file)->size() % kv::kFileChecksumAlignment == kv::kDigestBytes;
-  if (auto verified = kv::verify_etcd_checksum(**file); !verified)
-    return refuse(failure_of(verified.error()));
-  auto database = kv::bbolt::Database::open(std::move(*file));
-  if (!database) return refuse(failure_of(database.error()));
+  TRY(kv::verify_etcd_checksum(**file));
+  TRY_ASSIGN(auto database, kv::bbolt::Database::open(std::move(*file)));
   if (const std::string directory = etcd_directory_of(path); !directory.empty())
-    TRY(check_log(directory, *database));
-  if (!has_checksum) {
-    if (auto checked = kv::bbolt::check_pages(*database); !checked)
-      return refuse(failure_of(checked.error()));
-  }
-  auto source = kv::open_etcd_database(std::move(*database));
-  if (!source) return refuse(failure_of(source.error()));
-  return std::move(*source);
+    TRY(check_log(directory, database));
+  if (!has_checksum) TRY(kv::bbolt::check_pages(database));
+  return outcome_of(kv::open_etcd_database(std::move(database)));
 }
 
 class EtcdInput final : public Input {
@@ -75,11 +67,7 @@ class EtcdInput final : public Input {
   EtcdInput(std::unique_ptr<raft::SnapshotSource> source, std::string path)
       : source_(std::move(source)), path_(std::move(path)) {}
 
-  Outcome<std::string> read(std::size_t bytes_max) override {
-    auto bytes = source_->read(bytes_max);
-    if (!bytes) return refuse(failure_of(bytes.error()));
-    return std::move(*bytes);
-  }
+  Outcome<std::string> read(std::size_t bytes_max) override { return outcome_of(source_->read(bytes_max)); }
   Outcome<void> rewind() override {
     TRY_ASSIGN(source_, open_source(path_));
     return {};

@@ -27,11 +27,6 @@ constexpr const char* kUnfinished = "/unfinished-restore";
 constexpr std::string_view kInside = "restore.partial";
 constexpr std::string_view kIdentityName = "identity";
 
-Outcome<void> sync_directory(const std::string& path) {
-  if (auto synced = raft::sync_path(path); !synced) return refuse(failure_of(synced.error()));
-  return {};
-}
-
 Outcome<void> create_private_directory(const std::string& path) {
   if (auto created = raft::create_directories_durably(fs::path(path).parent_path().string()); !created)
     return refuse(kExitCantCreate, created.error().text());
@@ -132,26 +127,24 @@ Outcome<void> NewDirectory::move_up() {
   const std::string partial = std::exchange(partial_, {});
   for (const std::string& name : names) {
     if ("/" + name == kUnfinished) continue;
-    const auto moved =
-        raft::rename_durably((fs::path(partial) / name).string(), (fs::path(path_) / name).string());
-    if (!moved) return refuse(failure_of(moved.error()));
+    TRY(raft::rename_durably((fs::path(partial) / name).string(), (fs::path(path_) / name).string()));
   }
   std::error_code ignored;
   fs::remove_all(partial, ignored);
-  return sync_directory(path_);
+  return outcome_of(raft::sync_path(path_));
 }
 
 Outcome<void> NewDirectory::finish() {
   if (partial_ != path_ + ".partial") return move_up();
   const std::string marker = partial_ + kUnfinished;
   if (::unlink(marker.c_str()) != 0) return refuse(kExitIo, marker + ": " + std::strerror(errno));
-  TRY(sync_directory(partial_));
+  TRY(raft::sync_path(partial_));
   if (std::rename(partial_.c_str(), path_.c_str()) != 0) {
     return refuse(kExitCantCreate, path_ + ": " + std::strerror(errno));
   }
   partial_.clear();
   const std::string parent = fs::path(path_).parent_path().string();
-  return sync_directory(parent.empty() ? "." : parent);
+  return outcome_of(raft::sync_path(parent.empty() ? "." : parent));
 }
 
 }  // namespace tools::kvsnap

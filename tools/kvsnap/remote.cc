@@ -102,10 +102,7 @@ Outcome<void> encrypt(const std::string& file, const std::string& to, const std:
 }
 
 Outcome<void> unpack(const std::string& file, const std::string& to, const std::string& identity) {
-  if (!file.ends_with(kEncryptedSuffix)) {
-    if (auto renamed = raft::rename_durably(file, to); !renamed) return refuse(failure_of(renamed.error()));
-    return {};
-  }
+  if (!file.ends_with(kEncryptedSuffix)) return outcome_of(raft::rename_durably(file, to));
   if (identity.empty())
     return refuse_usage("the backups are encrypted; specify the file with the private key: --identity FILE");
   TRY_ASSIGN(const FinishedProgram done,

@@ -59,23 +59,19 @@ Outcome<kv::SnapshotHeader> convert(Input& input, std::uint64_t cluster, kv::Sna
     if (auto pushed = rewriter.push(bytes); !pushed) return refuse(failure_in(input, pushed.error()));
     if (rewriter.header() && rewriter.header()->cluster_id == cluster)
       return refuse_usage("--cluster-id is the ID of the old cluster; choose a new one");
-    if (auto written = sink.write(rewriter.take()); !written) return refuse(failure_of(written.error()));
+    TRY(sink.write(rewriter.take()));
     done += bytes.size();
     progress.update(done, input.bytes_total());
   }
   if (auto whole = rewriter.finish(); !whole) return refuse(failure_in(input, whole.error()));
-  if (auto written = sink.write(rewriter.take()); !written) return refuse(failure_of(written.error()));
-  auto header = sink.finish();
-  if (!header) return refuse(failure_of(header.error()));
-  return std::move(*header);
+  TRY(sink.write(rewriter.take()));
+  return outcome_of(sink.finish());
 }
 
 Outcome<void> create_member(const NewCluster& cluster, const std::string& name,
                             const std::string& directory) {
-  if (auto claimed = kv::DataDirectory(directory).claim({cluster.id, cluster.member_id(name)}); !claimed)
-    return refuse(failure_of(claimed.error()));
-  if (auto locked = kv::DataDirectory(directory).lock_out_etcd(); !locked)
-    return refuse(failure_of(locked.error()));
+  TRY(kv::DataDirectory(directory).claim({cluster.id, cluster.member_id(name)}));
+  TRY(kv::DataDirectory(directory).lock_out_etcd());
   return {};
 }
 
@@ -111,14 +107,12 @@ Outcome<kv::SnapshotHeader> create_members(PeekedInput& input, const ParsedOptio
   for (std::size_t i = 1; i < directories.size(); ++i) {
     TRY(create_member(cluster, cluster.restored[i], directories[i]));
     const kv::DataDirectory other(directories[i]);
-    auto linked = kv::link_tree(first.states(), other.states());
-    if (linked) linked = kv::link_tree(first.log(), other.log());
-    if (!linked) return refuse(failure_of(linked.error()));
+    TRY(kv::link_tree(first.states(), other.states()));
+    TRY(kv::link_tree(first.log(), other.log()));
   }
   for (std::size_t i = 0; i < directories.size(); ++i) {
     const kv::Identity owner{cluster.id, cluster.member_id(cluster.restored[i])};
-    if (auto recorded = kv::DataDirectory(directories[i], log).record_log(owner); !recorded)
-      return refuse(failure_of(recorded.error()));
+    TRY(kv::DataDirectory(directories[i], log).record_log(owner));
   }
   return header;
 }
@@ -216,8 +210,7 @@ Outcome<void> finish_directories(const ParsedOptions& parsed, NewDirectory& data
   if (log) {
     TRY(log->finish());
     const kv::DataDirectory restored(data.partial());
-    if (auto placed = restored.record_log_place(parsed.text("data-dir"), parsed.text("wal-dir")); !placed)
-      return refuse(failure_of(placed.error()));
+    TRY(restored.record_log_place(parsed.text("data-dir"), parsed.text("wal-dir")));
   }
   return data.finish();
 }

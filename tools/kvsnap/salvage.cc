@@ -97,14 +97,13 @@ Outcome<void> salvage_file(const std::string& path, AtomicFile& output, std::ost
   const kv::ReadFileAt read = [&](std::uint64_t offset, std::size_t bytes) {
     return file.read(offset, bytes);
   };
-  auto header = kv::read_intact_header(read);
-  if (!header) return refuse(failure_of(header.error()));
+  TRY_ASSIGN(auto header, kv::read_intact_header(read));
   kv::DamagedSnapshot found;
   kv::StateSalvager salvager({.read = [&](const kv::DamagedStateVisitor& visit) -> raft::Result<void> {
                                 ASSIGN_OR_RETURN(found, kv::read_damaged_snapshot(read, visit));
                                 return {};
                               },
-                              .header = *header});
+                              .header = header});
   if (const auto surveyed = salvager.survey(); !surveyed)
     return refuse(kExitData, path + ": " + surveyed.error().text());
   Outcome<void> written;

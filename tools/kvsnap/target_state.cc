@@ -81,14 +81,12 @@ class WorkingState {
 
  private:
   Outcome<void> open() {
-    auto machine = kv::KvStateMachine::open({.env = env_.get(),
-                                             .path = directory_,
-                                             .members = {},
-                                             .cluster_id = cluster_,
-                                             .log_base = last_.index,
-                                             .first = {}});
-    if (!machine) return refuse(failure_of(machine.error()));
-    machine_ = std::move(*machine);
+    TRY_ASSIGN(machine_, kv::KvStateMachine::open({.env = env_.get(),
+                                                   .path = directory_,
+                                                   .members = {},
+                                                   .cluster_id = cluster_,
+                                                   .log_base = last_.index,
+                                                   .first = {}}));
     return {};
   }
 
@@ -120,7 +118,7 @@ class RollForward {
 
   Outcome<void> finish() {
     apply();
-    return fault_ ? refuse(failure_of(*fault_)) : Outcome<void>();
+    return fault_ ? refuse(*fault_) : Outcome<void>();
   }
 
   /// Whether the archive has later entries than the target.
@@ -165,12 +163,6 @@ std::string describe_problem(const std::string& archive, const ArchiveContent& c
   return text;
 }
 
-Outcome<Archive> open_archive(const std::string& directory, std::uint64_t cluster) {
-  auto archive = Archive::open(directory, cluster);
-  if (!archive) return refuse(failure_of(archive.error()));
-  return std::move(*archive);
-}
-
 /// Passes the entries after `last` to `visit`. If the archive has the entry `last` itself, it must be the
 /// same, and its time is stored in `last_time`.
 Outcome<ArchiveContent> read_after(const Archive& archive, const std::string& directory,
@@ -188,9 +180,7 @@ Outcome<ArchiveContent> read_after(const Archive& archive, const std::string& di
                                  number(term->value()) + ", but to term " + number(last.term.value()) +
                                  " in the snapshot, so they do not fit together");
   }
-  auto content = archive.read(last.index, visit);
-  if (!content) return refuse(failure_of(content.error()));
-  return std::move(*content);
+  return outcome_of(archive.read(last.index, visit));
 }
 
 /// What is known about the time of a state, apart from its history. 0 stands for nothing.
@@ -217,7 +207,7 @@ void warn_of_later_history(const std::string& directory, std::uint64_t cluster) 
 }
 
 Outcome<void> roll_forward(WorkingState& state, const Target& target, Evidence& evidence) {
-  TRY_ASSIGN(const Archive archive, open_archive(target.archive, state.cluster()));
+  TRY_ASSIGN(const Archive archive, Archive::open(target.archive, state.cluster()));
   warn_of_later_history(target.archive, state.cluster());
   RollForward roll(state.machine(), target);
   Progress progress(WorkingState::terminal(), "applying the archive", "entries");
@@ -263,11 +253,11 @@ Outcome<std::optional<std::int64_t>> revision_at(const kv::ReadView& view, const
                                                  const Evidence& evidence) {
   const std::uint64_t time = *target.time;
   const auto around = view.revisions_around(time);
-  if (!around) return refuse(failure_of(*around.error().storage_error));
+  if (!around) return refuse(*around.error().storage_error);
   if (around->before && around->after) return std::optional(around->before->revision);
   const auto oldest = view.revisions_around(1);
   const auto newest = view.revisions_around(std::numeric_limits<std::uint64_t>::max());
-  if (!oldest || !newest) return refuse(failure_of(*(oldest ? newest : oldest).error().storage_error));
+  if (!oldest || !newest) return refuse(*(oldest ? newest : oldest).error().storage_error);
   const std::uint64_t from = oldest->after ? oldest->after->time : evidence.from;
   const std::uint64_t until = std::max(evidence.until, newest->before ? newest->before->time : 0);
   const bool has_begun = around->before || view.revision() == kv::kRevisionOfEmptyStore ||
@@ -304,11 +294,7 @@ class StateInput final : public Input {
              std::string name)
       : state_(std::move(state)), source_(std::move(source)), name_(std::move(name)) {}
 
-  Outcome<std::string> read(std::size_t bytes_max) override {
-    auto bytes = source_->read(bytes_max);
-    if (!bytes) return refuse(failure_of(bytes.error()));
-    return std::move(*bytes);
-  }
+  Outcome<std::string> read(std::size_t bytes_max) override { return outcome_of(source_->read(bytes_max)); }
   [[nodiscard]] std::uint64_t bytes_total() const override { return 0; }
   [[nodiscard]] const std::string& name() const override { return name_; }
 
@@ -347,7 +333,7 @@ Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, const Target& targe
 
 Outcome<std::string> check_archive(const std::string& directory, std::uint64_t cluster,
                                    const raft::EntryId& last) {
-  TRY_ASSIGN(const Archive archive, open_archive(directory, cluster));
+  TRY_ASSIGN(const Archive archive, Archive::open(directory, cluster));
   std::uint64_t time = 0;
   TRY_ASSIGN(const ArchiveContent content,
              read_after(archive, directory, last, [&](const raft::Entry& entry) {

@@ -139,9 +139,8 @@ class Uploader {
     }
     const auto range = IndexSet(local.pieces, cluster).first_not_in(known, after);
     if (!range) return false;
-    const auto archive = Archive::open(directory_.archive(), cluster);
-    if (!archive) return refuse(failure_of(archive.error()));
-    TRY_ASSIGN(const auto runs, read_runs(*archive, *range));
+    TRY_ASSIGN(const auto archive, Archive::open(directory_.archive(), cluster));
+    TRY_ASSIGN(const auto runs, read_runs(archive, *range));
     const raft::Entry& last = runs.back().back();
     Piece piece{.cluster = cluster, .first = range->first, .last = last.index.value(), .time = last.time};
     for (const kv::Confirmation& one : local.confirmations) {
@@ -249,9 +248,7 @@ Outcome<void> upload(const ParsedOptions& parsed) {
   TRY(lock_work_directory(settings.work, parsed.is_on("follow")));
   // From now on, the remote counts as incomplete until the opposite is noted, even if this process fails.
   const std::string note = BackupDirectory(directory).archive() + kUploadedFile;
-  if (parsed.is_on("follow") && !kv::read_note(note, 2)) {
-    if (auto noted = kv::write_note(note, {0, 0}); !noted) return refuse(failure_of(noted.error()));
-  }
+  if (parsed.is_on("follow") && !kv::read_note(note, 2)) TRY(kv::write_note(note, {0, 0}));
   // A wrong key is reported at once.
   if (!settings.recipients.empty())
     TRY(encrypt(settings.work + "/lock", settings.work + "/piece.age", settings.recipients));

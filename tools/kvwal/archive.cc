@@ -111,17 +111,16 @@ class Archiver {
 
   /// Also what other members have missed, and what is damaged, is copied if this log still has it.
   Outcome<void> find_first_missing(const Archive& archive, raft::Index base) {
-    auto pieces = archive.pieces(base);
-    if (!pieces) return refuse(failure_of(pieces.error()));
+    TRY_ASSIGN(auto pieces, archive.pieces(base));
     const std::uint64_t begin = std::max(base, archive.segments().front().id.first.previous()).value();
-    const IndexSet intact(*pieces, identity_.cluster);
+    const IndexSet intact(pieces, identity_.cluster);
     for (const StoredSegment& segment : archive.segments()) {
       // An own segment whose first entry is lost is replaced as a whole.
       const std::uint64_t before = segment.id.first.previous().value();
       if (segment.id.member == identity_.member && before >= begin && intact.reach(before) == before)
-        std::erase_if(*pieces, [&](const Piece& piece) { return piece.path == segment.path; });
+        std::erase_if(pieces, [&](const Piece& piece) { return piece.path == segment.path; });
     }
-    archived_ = IndexSet(*pieces, identity_.cluster);
+    archived_ = IndexSet(pieces, identity_.cluster);
     if (archived_.last() > 0) last_ = std::min(archived_.last(), archived_.reach(begin));
     return {};
   }
@@ -132,14 +131,13 @@ class Archiver {
     const auto polled = log_->poll([this](const raft::Entry& entry) { add(entry); });
     flush();
     if (failed_) return refuse(*failed_);
-    if (!polled) return refuse(failure_of(polled.error()));
+    if (!polled) return refuse(polled.error());
     return {};
   }
 
   [[nodiscard]] Outcome<void> check_identity() const {
-    const auto now = kv::DataDirectory(places_.data_dir).identity();
-    if (!now) return refuse(failure_of(now.error()));
-    if (*now == identity_) return {};
+    TRY_ASSIGN(const auto now, kv::DataDirectory(places_.data_dir).identity());
+    if (now == identity_) return {};
     return refuse(kExitTemporary,
                   places_.data_dir + ": belongs to another cluster now; start the command again");
   }
@@ -221,7 +219,7 @@ class Archiver {
     std::error_code ignored;
     const auto written = kv::write_archiver_report(
         places_.data_dir, std::filesystem::canonical(places_.archive, ignored).string(), report);
-    if (!written) warn_once(refuse(failure_of(written.error())));
+    if (!written) warn_once(refuse(written.error()));
   }
 
   void warn_once(const Outcome<void>& told) {
@@ -264,13 +262,11 @@ Outcome<void> archive(const ParsedOptions& parsed) {
   const bool is_log =
       wal == given && !kv::DataDirectory(given).identity() && kv::DataDirectory(given + "/..").identity();
   const std::string data_dir = is_log ? given + "/.." : given;
-  const auto identity = kv::DataDirectory(data_dir).identity();
-  if (!identity) return refuse(failure_of(identity.error()));
+  TRY_ASSIGN(const auto identity, kv::DataDirectory(data_dir).identity());
   TRY_ASSIGN(const raft::InspectedLog log, inspect(wal));
   TRY(check_commit_index(wal, log));
-  if (auto created = raft::create_directories_durably(to); !created)
-    return refuse(failure_of(created.error()));
-  Archiver archiver({.data_dir = data_dir, .archive = to, .cluster = identity->cluster}, wal, *identity);
+  TRY(raft::create_directories_durably(to));
+  Archiver archiver({.data_dir = data_dir, .archive = to, .cluster = identity.cluster}, wal, identity);
   TRY(archiver.open(log.log.state.base.index));
   return parsed.is_on("follow") ? archiver.follow() : archiver.run_once();
 }

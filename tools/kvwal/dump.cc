@@ -25,7 +25,7 @@ Outcome<void> follow(const std::string& given, raft::Index from, const raft::Ent
   const auto env = raft::make_posix_env({});
   raft::LogFollower log(*env, directory, raft::Index(std::max<std::uint64_t>(from.value(), 1) - 1));
   while (std::ferror(stdout) == 0) {
-    if (const auto polled = log.poll(visit); !polled) return refuse(failure_of(polled.error()));
+    TRY(log.poll(visit));
     std::fflush(stdout);
     std::this_thread::sleep_for(kPollInterval);
   }

@@ -58,8 +58,7 @@ Outcome<StoredPosition> read_database(const std::string& data_dir, const kv::Ide
   const std::string states = kv::DataDirectory(data_dir).states();
   const auto disk = raft::make_posix_env({});
   raft::OverlayEnv env(disk.get(), raft::OverlayWork::kRun);
-  if (auto pinned = kv::pin_member(env, {.states = states, .log = states}); !pinned)
-    return refuse(failure_of(pinned.error()));
+  TRY(kv::pin_member(env, {.states = states, .log = states}));
   const auto machine = kv::KvStateMachine::open({.env = &env,
                                                  .path = states,
                                                  .members = {},
@@ -80,10 +79,9 @@ Outcome<StoredPosition> read_database(const std::string& data_dir, const kv::Ide
 /// The directory of the newest state, for a log that does not say where it begins.
 Outcome<raft::Index> newest_state(const std::string& data_dir) {
   const auto env = raft::make_posix_env({});
-  const auto states = kv::stored_states(*env, kv::DataDirectory(data_dir).states());
-  if (!states) return refuse(failure_of(states.error()));
-  if (states->empty()) return refuse(kExitNoInput, data_dir + ": contains no database");
-  return states->back().installed_at;
+  TRY_ASSIGN(const auto states, kv::stored_states(*env, kv::DataDirectory(data_dir).states()));
+  if (states.empty()) return refuse(kExitNoInput, data_dir + ": contains no database");
+  return states.back().installed_at;
 }
 
 Outcome<RepairPlan> make_plan(const std::string& data_dir, const std::string& wal,
@@ -170,7 +168,7 @@ Outcome<void> write_log(const std::string& from, const std::string& to, const Re
                if (bytes >= kCopiedBytes) flush();
              }));
   flush();
-  return written ? Outcome<void>() : refuse(failure_of(written.error()));
+  return outcome_of(written);
 }
 
 /// root must not create files that the server cannot read.
@@ -203,9 +201,7 @@ Outcome<void> swap_logs(const std::string& wal, const std::string& repaired, con
                                  : std::rename(wal.c_str(), copy.c_str()) == 0 &&
                                        std::rename(repaired.c_str(), wal.c_str()) == 0;
   if (!renamed) return refuse(kExitIo, wal + ": " + std::strerror(errno));
-  if (auto synced = raft::sync_path(fs::path(wal).parent_path().string()); !synced)
-    return refuse(failure_of(synced.error()));
-  return {};
+  return outcome_of(raft::sync_path(fs::path(wal).parent_path().string()));
 }
 
 /// A log on another disk may be a mount point, or in a directory that this user cannot change.
@@ -218,9 +214,8 @@ bool can_be_renamed(const std::string& wal) {
 
 /// Like swap_logs(), for a directory that has to stay.
 Outcome<void> swap_files(const std::string& wal, const std::string& repaired, const std::string& copy) {
-  auto moved = kv::move_log_files(wal, copy);
-  if (moved) moved = kv::move_log_files(repaired, wal);
-  if (!moved) return refuse(failure_of(moved.error()));
+  TRY(kv::move_log_files(wal, copy));
+  TRY(kv::move_log_files(repaired, wal));
   ::rmdir(repaired.c_str());
   return {};
 }
@@ -233,18 +228,17 @@ Outcome<void> repair(const ParsedOptions& parsed) {
   const std::string wal =
       parsed.text("wal-dir").empty() ? kv::DataDirectory::find(data_dir).log() : parsed.text("wal-dir");
   TRY(check_readable(wal));
-  const auto identity = kv::DataDirectory(data_dir).identity();
-  if (!identity) return refuse(failure_of(identity.error()));
+  TRY_ASSIGN(const auto identity, kv::DataDirectory(data_dir).identity());
   const auto lock = parsed.is_on("yes") ? kv::DataDirectory(data_dir, wal).lock_log() : nullptr;
   if (!lock) return refuse(kExitUnavailable, lock.error().text());
-  TRY_ASSIGN(const RepairPlan plan, make_plan(data_dir, wal, *identity));
+  TRY_ASSIGN(const RepairPlan plan, make_plan(data_dir, wal, identity));
   if (plan.problem.empty()) {
     std::printf("%s: not damaged, so there is nothing to repair\n", wal.c_str());
     return {};
   }
   print_plan(plan);
   std::fflush(stdout);
-  TRY(check_only_voter(plan, *identity));
+  TRY(check_only_voter(plan, identity));
   if (*lock == nullptr) {
     return refuse(
         kExitData,

@@ -38,9 +38,8 @@ Outcome<void> read_archive(const Archive& archive, raft::Index from, const raft:
 
 Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, raft::Index from,
                            const raft::EntryVisitor& visit) {
-  const auto archive = Archive::open(directory, cluster);
-  if (!archive) return refuse(failure_of(archive.error()));
-  return read_archive(*archive, from, visit);
+  TRY_ASSIGN(const auto archive, Archive::open(directory, cluster));
+  return read_archive(archive, from, visit);
 }
 
 Outcome<std::string> wal_directory(const std::string& given) {
@@ -54,9 +53,7 @@ Outcome<std::string> wal_directory(const std::string& given) {
 
 Outcome<raft::InspectedLog> inspect(const std::string& path, const raft::EntryVisitor& visit) {
   const auto env = raft::make_posix_env({});
-  auto inspected = raft::inspect_log(*env, path, visit);
-  if (!inspected) return refuse(failure_of(inspected.error()));
-  return std::move(*inspected);
+  return outcome_of(raft::inspect_log(*env, path, visit));
 }
 
 Failure damage_failure(const std::string& given, const raft::InspectedLog& log) {

@@ -28,11 +28,10 @@ Outcome<raft::InspectedLog> inspect_with_states(leveldb::Env& env, const std::st
                                                 const std::string& directory, const std::string& states) {
   for (int attempt = 1;; ++attempt) {
     // The states come first, because the log of a running member must be at least as new.
-    const auto stored = kv::stored_states(env, states);
-    if (!stored) return refuse(failure_of(stored.error()));
+    TRY_ASSIGN(const auto stored, kv::stored_states(env, states));
     TRY_ASSIGN(raft::InspectedLog inspected, inspect(directory));
     if (inspected.damage) return inspected;
-    const auto compared = kv::compare_with_log(*stored, inspected.log.state);
+    const auto compared = kv::compare_with_log(stored, inspected.log.state);
     if (compared) return inspected;
     if (attempt == kAttempts) {
       Failure failure = failure_of(compared.error());
@@ -46,11 +45,9 @@ Outcome<raft::InspectedLog> inspect_with_states(leveldb::Env& env, const std::st
 /// Reads the tables completely, because LevelDB skips some bytes when it reads entries. Only the root
 /// database of a log has tables.
 Outcome<void> verify_files(leveldb::Env& env, const std::string& directory) {
-  const auto database =
-      raft::ReadOnlyDatabase::open(env, directory, raft::LogRecoveryMode::kTolerateTornTail);
-  if (!database) return refuse(failure_of(database.error()));
-  if (const auto verified = (*database)->verify(); !verified) return refuse(failure_of(verified.error()));
-  return {};
+  TRY_ASSIGN(const auto database,
+             raft::ReadOnlyDatabase::open(env, directory, raft::LogRecoveryMode::kTolerateTornTail));
+  return outcome_of(database->verify());
 }
 
 Outcome<void> verify_history(const std::string& directory, std::uint64_t cluster) {

@@ -70,12 +70,12 @@ Outcome<raft::NewCertificate> open_authority(const fs::path& directory, std::chr
     TRY_ASSIGN(existing.key, read_pem_file(key));
     return existing;
   }
-  auto created = raft::create_certificate(
-      {.common_name = "certificate authority", .hosts = {}, .is_authority = true}, validity);
-  if (!created) return refuse(failure_of(created.error()));
-  TRY(create_file(key, created->key));
-  TRY(create_file(certificate, created->certificate));
-  return std::move(*created);
+  TRY_ASSIGN(auto created,
+             raft::create_certificate(
+                 {.common_name = "certificate authority", .hosts = {}, .is_authority = true}, validity));
+  TRY(create_file(key, created.key));
+  TRY(create_file(certificate, created.certificate));
+  return created;
 }
 
 /// Creates a new directory with the certificate of the authority, a certificate that it has signed, and the
@@ -83,16 +83,15 @@ Outcome<raft::NewCertificate> open_authority(const fs::path& directory, std::chr
 Outcome<void> create_identity(const fs::path& directory, const std::string& name,
                               const raft::CertificateSubject& subject, std::chrono::days validity,
                               const raft::NewCertificate& authority) {
-  const auto created = raft::create_certificate(subject, validity, &authority);
-  if (!created) return refuse(failure_of(created.error()));
+  TRY_ASSIGN(const auto created, raft::create_certificate(subject, validity, &authority));
   std::error_code error;
   if (!fs::create_directory(directory, error)) {
     return refuse(kExitCantCreate, directory.string() + ": " + (error ? error.message() : "File exists") +
                                        "; to replace its certificate, move the directory away");
   }
   TRY(create_file(directory / "ca.crt", authority.certificate));
-  TRY(create_file(directory / (name + ".crt"), created->certificate));
-  return create_file(directory / (name + ".key"), created->key);
+  TRY(create_file(directory / (name + ".crt"), created.certificate));
+  return create_file(directory / (name + ".key"), created.key);
 }
 
 struct CertifiedMember {

@@ -140,9 +140,8 @@ Outcome<ExitCode> run_snapshot_status(Context& context) {
                         .keys = mark.live_keys,
                         .bytes = verifier.bytes()};
   if (verifier.format() == SnapshotFormat::kEtcd) {
-    const auto found = kv::read_etcd_status(path);
-    if (!found) return refuse(failure_of(found.error()));
-    status = {.hash = found->hash, .revision = found->revision, .keys = found->keys, .bytes = found->bytes};
+    TRY_ASSIGN(const auto found, kv::read_etcd_status(path));
+    status = {.hash = found.hash, .revision = found.revision, .keys = found.keys, .bytes = found.bytes};
   }
   TRY(print_snapshot_status(context, status));
   return kExitOk;

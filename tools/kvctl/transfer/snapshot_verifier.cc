@@ -12,10 +12,7 @@ Outcome<void> SnapshotVerifier::push(std::string_view bytes) {
     format_ = kv::bbolt::decode_meta_page(bytes) ? SnapshotFormat::kEtcd : SnapshotFormat::kKvd;
   }
   bytes_ += bytes.size();
-  if (format_ == SnapshotFormat::kKvd) {
-    if (auto pushed = reader_.push(bytes); !pushed) return refuse(failure_of(pushed.error()));
-    return {};
-  }
+  if (format_ == SnapshotFormat::kKvd) return outcome_of(reader_.push(bytes));
   checksum_ += bytes;
   if (checksum_.size() > kv::kDigestBytes) {
     const std::size_t before = checksum_.size() - kv::kDigestBytes;
@@ -27,7 +24,7 @@ Outcome<void> SnapshotVerifier::push(std::string_view bytes) {
 
 Outcome<void> SnapshotVerifier::finish() const {
   if (format_ != SnapshotFormat::kEtcd) {
-    if (auto whole = reader_.finish(); !whole) return refuse(failure_of(whole.error()));
+    TRY(reader_.finish());
     return {};
   }
   if (digest_.value() != checksum_)

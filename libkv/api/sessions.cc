@@ -1,6 +1,5 @@
 #include "libkv/api/sessions.h"
 
-#include <charconv>
 #include <cstdio>
 #include <string_view>
 #include <utility>
@@ -9,6 +8,7 @@
 #include "libkv/api/caller.h"
 #include "libkv/api/errors.h"
 #include "libkv/api/unary.h"
+#include "libraft/base/units.h"
 
 namespace kv::api {
 namespace {
@@ -20,13 +20,6 @@ std::unexpected<rpc::Status> malformed(std::string text) {
   return std::unexpected(rpc::Status{rpc::Code::kInvalidArgument, std::move(text)});
 }
 
-std::optional<std::uint64_t> parse_number(std::string_view text, int base) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
-  if (text.empty() || error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
-
 struct ParsedSession {
   std::uint64_t cluster = 0;
   SessionId session;
@@ -34,9 +27,9 @@ struct ParsedSession {
 
 std::optional<ParsedSession> parse_session(std::string_view text) {
   if (text.size() != 3 * kNumberDigits) return std::nullopt;
-  const auto cluster = parse_number(text.substr(0, kNumberDigits), 16);
-  const auto opened_index = parse_number(text.substr(kNumberDigits, kNumberDigits), 16);
-  const auto nonce = parse_number(text.substr(2 * kNumberDigits), 16);
+  const auto cluster = raft::parse_number<std::uint64_t>(text.substr(0, kNumberDigits), 16);
+  const auto opened_index = raft::parse_number<std::uint64_t>(text.substr(kNumberDigits, kNumberDigits), 16);
+  const auto nonce = raft::parse_number<std::uint64_t>(text.substr(2 * kNumberDigits), 16);
   if (!cluster || !opened_index || !nonce) return std::nullopt;
   return ParsedSession{.cluster = *cluster, .session = {.opened_index = *opened_index, .nonce = *nonce}};
 }
@@ -77,11 +70,11 @@ std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Meta
   }
   const auto parsed = parse_session(*values.session);
   if (!parsed) return malformed("kvd: kvd-session is not a session returned by kvd.Sessions/Open");
-  const auto sequence = parse_number(values.sequence.value_or(""), 10);
+  const auto sequence = raft::parse_number<std::uint64_t>(values.sequence.value_or(""), 10);
   if (!sequence || *sequence == 0) {
     return malformed("kvd: kvd-session requires kvd-sequence, a number of at least 1");
   }
-  const auto acknowledged = parse_number(values.acknowledged.value_or("0"), 10);
+  const auto acknowledged = raft::parse_number<std::uint64_t>(values.acknowledged.value_or("0"), 10);
   if (!acknowledged || *acknowledged >= *sequence) {
     return malformed("kvd: kvd-acknowledged must be a number below kvd-sequence");
   }

@@ -1,8 +1,8 @@
 #include "libkv/client/endpoint.h"
 
-#include <charconv>
 #include <utility>
 
+#include "libraft/base/units.h"
 #include "libraft/base/url.h"
 
 namespace kv::client {
@@ -13,13 +13,6 @@ constexpr std::uint16_t kDefaultPort = 2379;
 std::unexpected<Error> invalid_endpoint(std::string_view text, std::string_view why) {
   return fail(ErrorCode::kInvalidArgument,
               "invalid endpoint \"" + std::string(text) + "\": " + std::string(why));
-}
-
-std::optional<std::uint16_t> parse_port(std::string_view text) {
-  std::uint16_t port = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  if (error != std::errc() || end != text.data() + text.size() || port == 0) return std::nullopt;
-  return port;
 }
 
 /// Removes the scheme from the beginning of `rest`, and the path of a Unix socket. Returns false if the
@@ -60,8 +53,10 @@ Result<Endpoint> parse_endpoint(std::string_view text) {
   if (endpoint.host.empty()) return invalid_endpoint(text, "the host is missing");
   if (endpoint.host.find('/') != std::string::npos) return invalid_endpoint(text, "an endpoint has no path");
   if (!port.empty()) {
-    const auto number = port.starts_with(':') ? parse_port(port.substr(1)) : std::nullopt;
-    if (!number) return invalid_endpoint(text, "invalid port (write an IPv6 address in brackets)");
+    const auto number =
+        port.starts_with(':') ? raft::parse_number<std::uint16_t>(port.substr(1)) : std::nullopt;
+    if (!number || *number == 0)
+      return invalid_endpoint(text, "invalid port (write an IPv6 address in brackets)");
     endpoint.port = *number;
   }
   return endpoint;

@@ -2,13 +2,13 @@
 
 #include <boost/json/parse_options.hpp>
 #include <boost/json/stream_parser.hpp>
-#include <charconv>
 #include <cstdint>
 #include <limits>
 #include <optional>
 
 #include "libkv/gateway/json.h"
 #include "libraft/base/base64.h"
+#include "libraft/base/units.h"
 
 namespace kv::gateway {
 namespace {
@@ -58,9 +58,7 @@ template <class Number>
 std::expected<Number, JsonError> read_number(const json::value& value) {
   if (value.is_string()) {
     const std::string_view text(value.get_string().data(), value.get_string().size());
-    Number number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if (error == std::errc() && end == text.data() + text.size()) return number;
+    if (const auto number = raft::parse_number<Number>(text)) return *number;
     return unmarshal_error("number " + std::string(text), go_name<Number>());
   }
   if (value.is_int64() || value.is_uint64()) {

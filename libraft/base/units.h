@@ -1,6 +1,7 @@
 // Converts numbers, durations and sizes to and from text.
 #pragma once
 
+#include <charconv>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -10,6 +11,14 @@
 #include "libraft/export.h"
 
 namespace raft {
+
+/// Parses all of `text` with std::from_chars, to which `format` is passed: a base, or a std::chars_format.
+template <class Number>
+std::optional<Number> parse_number(std::string_view text, auto... format) {
+  Number number{};
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, format...);
+  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+}
 
 /// Parses a decimal integer. Returns nothing for anything else, including white space around it.
 RAFT_EXPORT std::optional<std::int64_t> parse_integer(std::string_view text);

@@ -3,7 +3,6 @@
 #include <zstd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cinttypes>
 #include <cstdio>
 #include <memory>
@@ -11,6 +10,7 @@
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
 #include "libraft/base/checksum.h"
+#include "tools/common/units.h"
 
 namespace tools {
 namespace {
@@ -24,12 +24,6 @@ constexpr std::size_t kIndexDigits = 20;
 constexpr int kCompressionLevel = 3;
 /// A run has at most this many bytes: less than kRunBytes, and one more entry.
 constexpr std::size_t kRunBytesMax = raft::kPayloadBytesMax + kRunBytes;
-
-std::optional<std::uint64_t> parse_digits(std::string_view text, int base) {
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);
-  return error == std::errc() && end == text.data() + text.size() ? std::optional(value) : std::nullopt;
-}
 
 std::uint64_t seed_of(const SegmentId& segment) {
   return segment.first.value();
@@ -47,9 +41,10 @@ std::string segment_name(const SegmentId& id) {
 std::optional<SegmentId> parse_segment_name(std::string_view name) {
   if (name.size() != kClusterDigits + 1 + kIndexDigits + 1 + kClusterDigits + kSuffix.size())
     return std::nullopt;
-  const auto cluster = parse_digits(name.substr(0, kClusterDigits), 16);
-  const auto first = parse_digits(name.substr(kClusterDigits + 1, kIndexDigits), 10);
-  const auto member = parse_digits(name.substr(kClusterDigits + kIndexDigits + 2, kClusterDigits), 16);
+  const auto cluster = parse_number<std::uint64_t>(name.substr(0, kClusterDigits), 16);
+  const auto first = parse_number<std::uint64_t>(name.substr(kClusterDigits + 1, kIndexDigits), 10);
+  const auto member =
+      parse_number<std::uint64_t>(name.substr(kClusterDigits + kIndexDigits + 2, kClusterDigits), 16);
   if (!cluster || !first || !member) return std::nullopt;
   const SegmentId id{.cluster = *cluster, .first = raft::Index(*first), .member = *member};
   return segment_name(id) == name ? std::optional(id) : std::nullopt;

@@ -6,12 +6,13 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
 #include <optional>
 #include <utility>
+
+#include "tools/common/units.h"
 
 namespace tools {
 namespace {
@@ -37,10 +38,7 @@ fs::path follow_links(fs::path path) {
 std::optional<int> own_descriptor(const fs::path& path) {
   std::error_code error;
   if (!fs::equivalent(path.parent_path(), "/proc/self/fd", error)) return std::nullopt;
-  const std::string name = path.filename();
-  int fd = -1;
-  const auto [end, fault] = std::from_chars(name.data(), name.data() + name.size(), fd);
-  return fault == std::errc() && end == name.data() + name.size() ? std::optional(fd) : std::nullopt;
+  return parse_number<int>(path.filename().string());
 }
 
 bool is_special(const std::string& path) {

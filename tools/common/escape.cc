@@ -4,17 +4,12 @@
 #include <charconv>
 #include <cstdint>
 
+#include "tools/common/units.h"
+
 namespace tools {
 namespace {
 
 constexpr std::string_view kHexDigits = "0123456789abcdef";
-
-int digit_value(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
 
 std::uint8_t byte(char c) {
   return static_cast<std::uint8_t>(c);
@@ -28,13 +23,8 @@ void append_hex_byte(std::string& out, char c) {
 /// Reads `count` digits of base `base` from the front of `text` and removes them.
 std::optional<std::uint32_t> take_number(std::string_view& text, std::size_t count, int base) {
   if (text.size() < count) return std::nullopt;
-  std::uint32_t value = 0;
-  for (std::size_t i = 0; i < count; ++i) {
-    const int digit = digit_value(text[i]);
-    if (digit < 0 || digit >= base) return std::nullopt;
-    value = value * static_cast<std::uint32_t>(base) + static_cast<std::uint32_t>(digit);
-  }
-  text.remove_prefix(count);
+  const auto value = parse_number<std::uint32_t>(text.substr(0, count), base);
+  if (value) text.remove_prefix(count);
   return value;
 }
 

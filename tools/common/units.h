@@ -9,5 +9,6 @@ using raft::format_bytes;
 using raft::format_duration;
 using raft::parse_duration;
 using raft::parse_integer;
+using raft::parse_number;
 
 }  // namespace tools

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <chrono>
 #include <cstdint>
 #include <limits>
@@ -51,11 +50,10 @@ std::optional<std::int64_t> parse_go_integer(std::string text) {
   const std::string prefix = in_lower_case(text.substr(0, 2));
   const int base = prefix == "0x" ? 16 : prefix == "0b" ? 2 : prefix.starts_with('0') ? 8 : 10;
   if (is_listed(prefix, "0x,0b,0o")) text.erase(0, 2);
-  std::uint64_t size = 0;
-  const auto parsed = std::from_chars(text.data(), text.data() + text.size(), size, base);
-  if (parsed.ec != std::errc() || parsed.ptr != text.data() + text.size()) return std::nullopt;
+  const auto size = parse_number<std::uint64_t>(text, base);
+  if (!size) return std::nullopt;
   const auto number =
-      static_cast<std::int64_t>(std::min<std::uint64_t>(size, std::numeric_limits<std::int64_t>::max()));
+      static_cast<std::int64_t>(std::min<std::uint64_t>(*size, std::numeric_limits<std::int64_t>::max()));
   return negative ? -number : number;
 }
 

@@ -1,13 +1,13 @@
 #include "tools/kvsnap/new_cluster.h"
 
 #include <algorithm>
-#include <charconv>
 #include <iostream>
 #include <sstream>
 
 #include "libkv/directory/data_directory.h"
 #include "libkv/machine/ids.h"
 #include "tools/common/escape.h"
+#include "tools/common/units.h"
 #include "tools/common/url.h"
 
 namespace tools::kvsnap {
@@ -95,10 +95,8 @@ Outcome<std::uint64_t> read_cluster_id(const ParsedOptions& parsed, const Initia
     TRY_ASSIGN(const kv::SnapshotHeader backup, read_header());
     return derive_cluster_id(parsed, members, backup);
   }
-  std::uint64_t id = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id, 16);
-  if (error != std::errc() || end != text.data() + text.size() || id == 0)
-    return refuse_usage("--cluster-id must be a hexadecimal number of up to 16 digits, and not 0");
+  const std::uint64_t id = parse_number<std::uint64_t>(text, 16).value_or(0);
+  if (id == 0) return refuse_usage("--cluster-id must be a hexadecimal number of up to 16 digits, and not 0");
   return id;
 }
 

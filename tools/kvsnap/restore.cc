@@ -2,7 +2,6 @@
 #include <leveldb/env.h>
 #include <unistd.h>
 
-#include <charconv>
 #include <cinttypes>
 #include <cstdio>
 #include <filesystem>
@@ -20,6 +19,7 @@
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
 #include "tools/common/progress.h"
+#include "tools/common/units.h"
 #include "tools/kvsnap/backups.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/etcd_input.h"
@@ -158,11 +158,8 @@ Outcome<std::unique_ptr<PeekedInput>> open_snapshot(const ParsedOptions& parsed,
 Outcome<std::optional<std::uint64_t>> read_history_option(const ParsedOptions& parsed) {
   const std::string text = parsed.text("history");
   if (text.empty()) return std::optional<std::uint64_t>();
-  std::uint64_t id = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id, 16);
-  if (error != std::errc() || end != text.data() + text.size())
-    return refuse_usage("--history must be the hexadecimal ID of a cluster; kvsnap status lists them");
-  return std::optional(id);
+  if (const auto id = parse_number<std::uint64_t>(text, 16)) return id;
+  return refuse_usage("--history must be the hexadecimal ID of a cluster; kvsnap status lists them");
 }
 
 Outcome<std::unique_ptr<PeekedInput>> open_wanted_state(Input& snapshot, const Target& target,

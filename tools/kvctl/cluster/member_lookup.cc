@@ -1,25 +1,14 @@
 #include "tools/kvctl/cluster/member_lookup.h"
 
-#include <charconv>
-#include <optional>
 #include <vector>
 
 #include "tools/common/escape.h"
+#include "tools/common/units.h"
 
 namespace tools::kvctl {
 namespace {
 
 using etcdserverpb::Member;
-
-/// Parses the whole of `text` as a number. `format` is a base for integers, and a std::chars_format for
-/// floating-point numbers.
-template <class Number>
-std::optional<Number> parse_as(const std::string& text, auto format) {
-  Number number{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, format);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
 
 std::string describe(const Member& member) {
   if (member.name().empty()) return id_text(member.id()) + " (not started)";
@@ -36,8 +25,8 @@ std::string list(const Members& members) {
 }  // namespace
 
 Outcome<Member> find_member(const etcdserverpb::MemberListResponse& members, const std::string& text) {
-  const auto hexadecimal = parse_as<std::uint64_t>(text, 16);
-  const auto decimal = parse_as<double>(text, std::chars_format::fixed);
+  const auto hexadecimal = parse_number<std::uint64_t>(text, 16);
+  const auto decimal = parse_number<double>(text, std::chars_format::fixed);
   std::vector<Member> matches;
   for (const Member& member : members.members()) {
     const bool named = !text.empty() && member.name() == text;

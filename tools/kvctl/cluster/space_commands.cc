@@ -1,9 +1,9 @@
 // alarm list, alarm disarm, compaction, defrag.
 #include <array>
-#include <charconv>
 #include <optional>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "tools/common/units.h"
 #include "tools/kvctl/cluster/endpoint_query.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/message_json.h"
@@ -92,17 +92,13 @@ Outcome<ExitCode> run_defrag(Context& context) {
 
 Outcome<ExitCode> run_compaction(Context& context) {
   const std::string& text = context.options.arguments()[0];
-  std::int64_t revision = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), revision);
-  if (error != std::errc() || end != text.data() + text.size()) {
-    return refuse_usage("invalid REVISION \"" + text + "\": must be an integer");
-  }
+  const auto revision = parse_number<std::int64_t>(text);
+  if (!revision) return refuse_usage("invalid REVISION \"" + text + "\": must be an integer");
   etcdserverpb::CompactionRequest request;
-  request.set_revision(revision);
+  request.set_revision(*revision);
   request.set_physical(context.options.is_on("physical"));
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  static_cast<void>(response);
-  context.io.out << "compacted revision " << revision << '\n';
+  TRY(context.client.call(request));
+  context.io.out << "compacted revision " << *revision << '\n';
   return kExitOk;
 }
 

@@ -1,7 +1,8 @@
 #include "tools/kvctl/diagnosis/metric_values.h"
 
-#include <charconv>
 #include <limits>
+
+#include "tools/common/units.h"
 
 namespace tools::kvctl {
 namespace {
@@ -48,10 +49,7 @@ bool take_labels(std::string_view& line, MetricSeries& series) {
 
 std::optional<double> parse_value(std::string_view text) {
   if (text == "+Inf") return std::numeric_limits<double>::infinity();
-  double value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
+  return parse_number<double>(text);
 }
 
 }  // namespace

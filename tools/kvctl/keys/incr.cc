@@ -1,8 +1,8 @@
 // incr: atomically adds a number to the integer that a key contains.
-#include <charconv>
 #include <limits>
 #include <optional>
 
+#include "tools/common/units.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/conditions.h"
 #include "tools/kvctl/keys/request_options.h"
@@ -16,10 +16,7 @@ constexpr int kIncrAttempts = 100;
 
 std::optional<std::int64_t> parse_integer(std::string_view text) {
   if (text.ends_with('\n')) text.remove_suffix(1);
-  std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
+  return parse_number<std::int64_t>(text);
 }
 
 struct Counter {

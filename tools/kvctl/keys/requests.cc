@@ -1,9 +1,8 @@
 #include "tools/kvctl/keys/requests.h"
 
-#include <charconv>
-
 #include "libraft/base/base64.h"
 #include "tools/common/escape.h"
+#include "tools/common/units.h"
 
 namespace tools::kvctl {
 namespace {
@@ -31,9 +30,7 @@ RangeRequest::SortOrder sort_order(const ParsedOptions& options) {
 
 Outcome<std::int64_t> parse_lease_id(const std::string& text) {
   const std::string_view digits = std::string_view(text).substr(text.starts_with("0x") ? 2 : 0);
-  std::int64_t id = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), id, 16);
-  if (error == std::errc() && end == digits.data() + digits.size()) return id;
+  if (const auto id = parse_number<std::int64_t>(digits, 16)) return *id;
   return refuse_usage("invalid lease ID \"" + text +
                       "\": must be hexadecimal, as printed by kvctl lease list");
 }

@@ -1,11 +1,11 @@
 #include "tools/kvctl/keys/txn_parser.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 
 #include "tools/common/escape.h"
 #include "tools/common/line_reader.h"
+#include "tools/common/units.h"
 #include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 
@@ -57,14 +57,12 @@ bool set_operand(Compare& compare, const std::string& text) {
     compare.set_value(text);
     return true;
   }
-  std::int64_t number = 0;
-  const int base = compare.target() == Compare::LEASE ? 16 : 10;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
-  if (error != std::errc() || end != text.data() + text.size()) return false;
-  if (compare.target() == Compare::VERSION) compare.set_version(number);
-  if (compare.target() == Compare::CREATE) compare.set_create_revision(number);
-  if (compare.target() == Compare::MOD) compare.set_mod_revision(number);
-  if (compare.target() == Compare::LEASE) compare.set_lease(number);
+  const auto number = parse_number<std::int64_t>(text, compare.target() == Compare::LEASE ? 16 : 10);
+  if (!number) return false;
+  if (compare.target() == Compare::VERSION) compare.set_version(*number);
+  if (compare.target() == Compare::CREATE) compare.set_create_revision(*number);
+  if (compare.target() == Compare::MOD) compare.set_mod_revision(*number);
+  if (compare.target() == Compare::LEASE) compare.set_lease(*number);
   return true;
 }
 

@@ -1,7 +1,6 @@
 // lease grant, revoke, timetolive, list and keep-alive.
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <chrono>
 #include <thread>
 
@@ -45,19 +44,12 @@ Outcome<ExitCode> print_lease_response(Context& context, const google::protobuf:
   }
 }
 
-Outcome<std::int64_t> parse_ttl(const std::string& text) {
-  std::int64_t ttl = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), ttl);
-  if (error != std::errc() || end != text.data() + text.size()) {
-    return refuse_usage("invalid TTL \"" + text + "\": must be a number of seconds");
-  }
-  return ttl;
-}
-
 Outcome<ExitCode> run_lease_grant(Context& context) {
   etcdserverpb::LeaseGrantRequest request;
-  TRY_ASSIGN(const std::int64_t ttl, parse_ttl(context.options.arguments()[0]));
-  request.set_ttl(ttl);
+  const std::string& text = context.options.arguments()[0];
+  const auto ttl = parse_number<std::int64_t>(text);
+  if (!ttl) return refuse_usage("invalid TTL \"" + text + "\": must be a number of seconds");
+  request.set_ttl(*ttl);
   if (context.options.is_set("id")) {
     TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.text("id")));
     request.set_id(id);

@@ -1,6 +1,5 @@
 #include "libkv/api/sessions.h"
 
-#include <cstdio>
 #include <string_view>
 #include <utility>
 
@@ -54,11 +53,8 @@ struct SessionMetadata {
 }  // namespace
 
 std::string session_text(std::uint64_t cluster, const SessionId& session) {
-  char text[3 * kNumberDigits + 1];
-  std::snprintf(text, sizeof(text), "%016llx%016llx%016llx", static_cast<unsigned long long>(cluster),
-                static_cast<unsigned long long>(session.opened_index),
-                static_cast<unsigned long long>(session.nonce));
-  return text;
+  return raft::format_hex(cluster, kNumberDigits) + raft::format_hex(session.opened_index, kNumberDigits) +
+         raft::format_hex(session.nonce, kNumberDigits);
 }
 
 std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Metadata& metadata,

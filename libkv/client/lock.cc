@@ -1,10 +1,8 @@
 #include "libkv/client/lock.h"
 
-#include <array>
-#include <charconv>
-
 #include "libkv/client/watcher.h"
 #include "libraft/base/thread_name.h"
+#include "libraft/base/units.h"
 
 namespace kv::client {
 namespace {
@@ -88,9 +86,7 @@ Result<RangeResponse> Lock::acquire(const Until& until) {
 }
 
 Result<void> Lock::join_queue(const Until& until) {
-  std::array<char, 17> id{};
-  std::to_chars(id.begin(), id.end(), static_cast<std::uint64_t>(lease_.id()), 16);
-  key_ = options_.name + "/" + id.data();
+  key_ = options_.name + "/" + raft::format_hex(static_cast<std::uint64_t>(lease_.id()));
   TxnRequest request = put_if_created_at(0, key_, options_.value, lease_.id());
   request.add_failure()->mutable_request_range()->set_key(key_);
   // The key is written only if it does not exist, so the transaction can be retried.

@@ -12,6 +12,7 @@
 
 #include "libkv/directory/link_tree.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/units.h"
 #include "libraft/disk/database.h"
 
 namespace kv {
@@ -75,13 +76,11 @@ raft::Result<void> set_log_aside(const std::string& log, const std::string& suff
 
 raft::Result<void> compare(const std::string& path, const Identity& found, const Identity& identity) {
   if (found == identity) return {};
-  char text[160];
-  std::snprintf(
-      text, sizeof(text), "belongs to member %llx of cluster %llx, but this is member %llx of cluster %llx",
-      static_cast<unsigned long long>(found.member), static_cast<unsigned long long>(found.cluster),
-      static_cast<unsigned long long>(identity.member), static_cast<unsigned long long>(identity.cluster));
+  const auto describe = [](const Identity& one) {
+    return "member " + raft::format_hex(one.member) + " of cluster " + raft::format_hex(one.cluster);
+  };
   return fail(ErrorCode::kMismatch, path,
-              std::string(text) +
+              "belongs to " + describe(found) + ", but this is " + describe(identity) +
                   "; use another --data-dir, or the --initial-cluster and --initial-cluster-token that it "
                   "was created with");
 }

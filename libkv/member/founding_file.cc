@@ -1,10 +1,10 @@
 #include "libkv/member/founding_file.h"
 
 #include <charconv>
-#include <cstdio>
 #include <string_view>
 
 #include "libraft/base/checksum.h"
+#include "libraft/base/units.h"
 #include "libraft/base/url.h"
 
 namespace kv::member {
@@ -22,9 +22,7 @@ constexpr std::string_view kNewerWord = "newer";
 constexpr std::string_view kChecksumWord = "checksum";
 
 std::string padded_hex(std::uint64_t number) {
-  char digits[17];
-  std::snprintf(digits, sizeof digits, "%016llx", static_cast<unsigned long long>(number));
-  return digits;
+  return raft::format_hex(number, 16);
 }
 
 std::uint64_t number(std::string_view digits) {

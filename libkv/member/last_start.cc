@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstdio>
 #include <utility>
 
 #include "libraft/base/checksum.h"
+#include "libraft/base/units.h"
 
 namespace kv::member {
 namespace {
@@ -47,8 +47,7 @@ std::string render(const LastStart& start) {
   text.append(kPeerUrls).append(raft::comma_list(start.peer_urls.urls)).append("\n");
   for (const Urls& urls : start.peer_urls.replaces)
     text.append(kReplaces).append(raft::comma_list(urls)).append("\n");
-  char checksum[17];
-  std::snprintf(checksum, sizeof(checksum), "%016llx", static_cast<unsigned long long>(raft::checksum(text)));
+  const std::string checksum = raft::format_hex(raft::checksum(text), 16);
   return text.append(kChecksum).append(checksum).append("\n");
 }
 

@@ -12,6 +12,7 @@
 #include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/escape.h"
+#include "libraft/base/units.h"
 #include "libraft/core/describe.h"
 #include "libraft/net/member_list.h"
 
@@ -58,15 +59,11 @@ std::vector<std::string> peer_urls_in_settings(const Config& config) {
   return all;
 }
 
-std::string hex(std::uint64_t id) {
-  return raft::describe(raft::NodeId(id));
-}
-
 raft::Error unknown_member_error(const Identity& token, const Config& config) {
   return {ErrorCode::kMismatch, "--token",
-          "is for member " + hex(token.member) + ", which is no longer in cluster " + hex(token.cluster) +
-              "; add it again: kvctl member add " + raft::shell_word(config.name) +
-              " --promote --peer-urls=" +
+          "is for member " + raft::format_hex(token.member) + ", which is no longer in cluster " +
+              raft::format_hex(token.cluster) + "; add it again: kvctl member add " +
+              raft::shell_word(config.name) + " --promote --peer-urls=" +
               raft::shell_word(raft::comma_list(texts(config.initial_advertise_peer_urls)))};
 }
 
@@ -94,8 +91,8 @@ raft::Result<MemberList> member_list_for_token(const Config& config) {
     }
     if (list->cluster != token.cluster) {
       return fail(ErrorCode::kMismatch, "--token",
-                  "is for cluster " + hex(token.cluster) + ", but " + url + " belongs to cluster " +
-                      hex(list->cluster));
+                  "is for cluster " + raft::format_hex(token.cluster) + ", but " + url +
+                      " belongs to cluster " + raft::format_hex(list->cluster));
     }
     list->self = raft::NodeId(token.member);
     if (const MemberInfo* const self = find_member(list->members, list->self))
@@ -119,9 +116,10 @@ raft::Result<MemberList> member_list_for_identity(const Config& config, const Id
   const bool replaces = token && founding && founding->state.self.member.value() == token->member;
   if (token && (token->cluster != identity.cluster || (token->member != identity.member && !replaces))) {
     return fail(ErrorCode::kMismatch, config.data_dir,
-                "belongs to member " + hex(identity.member) + " of cluster " + hex(identity.cluster) +
-                    ", but --token is for member " + hex(token->member) + " of cluster " +
-                    hex(token->cluster) + "; use another --data-dir");
+                "belongs to member " + raft::format_hex(identity.member) + " of cluster " +
+                    raft::format_hex(identity.cluster) + ", but --token is for member " +
+                    raft::format_hex(token->member) + " of cluster " + raft::format_hex(token->cluster) +
+                    "; use another --data-dir");
   }
   ASSIGN_OR_RETURN(const auto last, read_last_start(config.directory()));
   if (last) RETURN_IF_ERROR(check_owner(last->name, last->peer_urls.urls, config));

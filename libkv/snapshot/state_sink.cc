@@ -5,6 +5,7 @@
 #include "libkv/mvcc/configuration_row.h"
 #include "libkv/mvcc/record.h"
 #include "libraft/base/check.h"
+#include "libraft/base/units.h"
 
 namespace kv {
 namespace {
@@ -13,16 +14,6 @@ using raft::ErrorCode;
 
 /// Rows are written in batches of about this size, which limits memory use and the number of writes.
 constexpr std::size_t kBatchBytes = 1U << 20U;
-
-std::string hex(std::uint64_t value) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text;
-  do {
-    text.insert(text.begin(), kDigits[value & 15U]);
-    value >>= 4U;
-  } while (value != 0);
-  return text;
-}
 
 }  // namespace
 
@@ -53,9 +44,9 @@ raft::Result<void> StateSink::write(std::string_view bytes) {
 
 raft::Result<void> StateSink::begin(const SnapshotHeader& header) {
   if (header.cluster_id != options_.cluster_id) {
-    return raft::fail(
-        ErrorCode::kMismatch, "the snapshot",
-        "belongs to cluster " + hex(header.cluster_id) + ", not to cluster " + hex(options_.cluster_id));
+    return raft::fail(ErrorCode::kMismatch, "the snapshot",
+                      "belongs to cluster " + raft::format_hex(header.cluster_id) + ", not to cluster " +
+                          raft::format_hex(options_.cluster_id));
   }
   began_ = true;
   RETURN_IF_ERROR(remove_database(*options_.env, options_.path));

@@ -29,15 +29,9 @@ bool starts_number(char c) {
   return (c >= '0' && c <= '9') || c == '.';
 }
 
-std::string fixed(double value, int digits) {
-  std::array<char, 64> text{};
-  std::snprintf(text.data(), text.size(), "%.*f", digits, value);
-  return text.data();
-}
-
 /// Formats a number without zeros at the end of the fraction.
 std::string trimmed(double value, int digits) {
-  std::string text = fixed(value, digits);
+  std::string text = format_fixed(value, digits);
   text.erase(text.find_last_not_of('0') + 1);
   if (text.ends_with('.')) text.pop_back();
   return text;
@@ -72,6 +66,19 @@ std::optional<nanoseconds> parse_duration(std::string_view text) {
   return nanoseconds(std::llround(total));
 }
 
+std::string format_hex(std::uint64_t value, std::size_t digits_min) {
+  std::array<char, 16> digits{};
+  const std::string text(digits.data(),
+                         std::to_chars(digits.data(), digits.data() + digits.size(), value, 16).ptr);
+  return text.size() < digits_min ? std::string(digits_min - text.size(), '0') + text : text;
+}
+
+std::string format_fixed(double value, int digits) {
+  std::array<char, 64> text{};
+  std::snprintf(text.data(), text.size(), "%.*f", digits, value);
+  return text.data();
+}
+
 std::string format_duration(nanoseconds duration) {
   const auto count = duration.count();
   if (count == 0) return "0s";
@@ -95,7 +102,7 @@ std::string format_bytes(std::uint64_t bytes) {
     ++power;
   }
   value = std::floor(value * 10 + 0.5) / 10;
-  return fixed(value, value < 10 ? 1 : 0) + ' ' + std::string(kNames[power]);
+  return format_fixed(value, value < 10 ? 1 : 0) + ' ' + std::string(kNames[power]);
 }
 
 }  // namespace raft

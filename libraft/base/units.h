@@ -27,6 +27,12 @@ RAFT_EXPORT std::optional<std::int64_t> parse_integer(std::string_view text);
 /// Returns nothing for anything else, including negative durations and those of more than 100 years.
 RAFT_EXPORT std::optional<std::chrono::nanoseconds> parse_duration(std::string_view text);
 
+/// Formats a number in lower-case hexadecimal, with leading zeros up to `digits_min`.
+RAFT_EXPORT std::string format_hex(std::uint64_t value, std::size_t digits_min = 0);
+
+/// Formats a number with `digits` digits after the decimal point.
+RAFT_EXPORT std::string format_fixed(double value, int digits);
+
 /// Formats a duration like Go, e.g. "1.983306ms", "5.000957465s", "2m3s".
 RAFT_EXPORT std::string format_duration(std::chrono::nanoseconds duration);
 

@@ -1,24 +1,11 @@
 #include "tools/common/escape.h"
 
-#include <array>
-#include <charconv>
 #include <cstdint>
 
 #include "tools/common/units.h"
 
 namespace tools {
 namespace {
-
-constexpr std::string_view kHexDigits = "0123456789abcdef";
-
-std::uint8_t byte(char c) {
-  return static_cast<std::uint8_t>(c);
-}
-
-void append_hex_byte(std::string& out, char c) {
-  out += kHexDigits[byte(c) >> 4];
-  out += kHexDigits[byte(c) & 15];
-}
 
 /// Reads `count` digits of base `base` from the front of `text` and removes them.
 std::optional<std::uint32_t> take_number(std::string_view& text, std::size_t count, int base) {
@@ -71,10 +58,7 @@ bool append_escape(std::string& out, std::string_view& text) {
 std::string hex_escape(std::string_view bytes) {
   std::string out;
   out.reserve(bytes.size() * 4);
-  for (const char c : bytes) {
-    out += "\\x";
-    append_hex_byte(out, c);
-  }
+  for (const char c : bytes) out += "\\x" + format_hex(static_cast<std::uint8_t>(c), 2);
   return out;
 }
 
@@ -97,9 +81,7 @@ void append_utf8(std::string& out, std::uint32_t point) {
 }
 
 std::string id_text(std::uint64_t id) {
-  std::array<char, 16> text{};
-  const auto [end, error] = std::to_chars(text.data(), text.data() + text.size(), id, 16);
-  return {text.data(), end};
+  return format_hex(id);
 }
 
 std::optional<std::string> hex_decode(std::string_view text) {

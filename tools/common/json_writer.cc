@@ -1,12 +1,11 @@
 #include "tools/common/json_writer.h"
 
 #include <algorithm>
-#include <array>
-#include <cstdio>
 
 #include "libraft/base/base64.h"
 #include "libraft/base/utf8.h"
 #include "tools/common/escape.h"
+#include "tools/common/units.h"
 
 namespace tools {
 
@@ -29,9 +28,7 @@ JsonWriter& JsonWriter::id(std::uint64_t value) {
 }
 
 JsonWriter& JsonWriter::real(double value, int digits) {
-  std::array<char, 64> text{};
-  std::snprintf(text.data(), text.size(), "%.*f", digits, value);
-  return raw(text.data());
+  return raw(format_fixed(value, digits));
 }
 
 JsonWriter& JsonWriter::open(char bracket) {
@@ -59,7 +56,6 @@ void JsonWriter::comma() {
 }
 
 void JsonWriter::append_ascii(char c) {
-  constexpr std::string_view kHex = "0123456789abcdef";
   const bool html = c == '<' || c == '>' || c == '&';
   if (c == '"' || c == '\\') {
     out_ += '\\';
@@ -71,9 +67,7 @@ void JsonWriter::append_ascii(char c) {
   } else if (c == '\t') {
     out_ += "\\t";
   } else if (static_cast<unsigned char>(c) < 0x20 || (html && escapes_ == JsonEscapes::kGo)) {
-    out_ += "\\u00";
-    out_ += kHex[static_cast<unsigned char>(c) >> 4];
-    out_ += kHex[static_cast<unsigned char>(c) & 15];
+    out_ += "\\u" + format_hex(static_cast<unsigned char>(c), 4);
   } else {
     out_ += c;
   }

@@ -7,6 +7,8 @@ namespace tools {
 
 using raft::format_bytes;
 using raft::format_duration;
+using raft::format_fixed;
+using raft::format_hex;
 using raft::parse_duration;
 using raft::parse_integer;
 using raft::parse_number;

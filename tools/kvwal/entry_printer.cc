@@ -10,6 +10,7 @@
 #include "tools/common/escape.h"
 #include "tools/common/json_writer.h"
 #include "tools/common/timestamp.h"
+#include "tools/common/units.h"
 #include "tools/kvwal/operations.h"
 #include "tools/kvwal/source.h"
 
@@ -21,12 +22,8 @@ using Values = EntryPrinter::Values;
 constexpr auto kNodeText = [](raft::NodeId id) { return raft::describe(id); };
 
 std::string plain_hex(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
   std::string out;
-  for (const char c : bytes) {
-    out += kDigits[static_cast<std::uint8_t>(c) >> 4U];
-    out += kDigits[static_cast<std::uint8_t>(c) & 15U];
-  }
+  for (const char c : bytes) out += format_hex(static_cast<std::uint8_t>(c), 2);
   return out;
 }
 
@@ -197,11 +194,7 @@ std::optional<raft::Membership> membership_of(const raft::Entry& entry) {
 
 /// Returns the ID of a session as clients know it, but without the ID of the cluster at its beginning.
 std::string session_text(const kv::SessionTag& tag) {
-  char text[33];
-  std::snprintf(text, sizeof(text), "%016llx%016llx",
-                static_cast<unsigned long long>(tag.session.opened_index),
-                static_cast<unsigned long long>(tag.session.nonce));
-  return text;
+  return format_hex(tag.session.opened_index, 16) + format_hex(tag.session.nonce, 16);
 }
 
 /// Returns why the command had no effect, if the log alone shows it.

@@ -1,9 +1,9 @@
 #include "tools/kvctl/bench/bench_report.h"
 
 #include <array>
-#include <cstdio>
 
 #include "tools/common/json_writer.h"
+#include "tools/common/units.h"
 
 namespace tools::kvctl {
 namespace {
@@ -19,23 +19,17 @@ double in_milliseconds(std::uint64_t nanoseconds) {
   return static_cast<double>(nanoseconds) / 1e6;
 }
 
-std::string fixed(double value, int digits) {
-  std::array<char, 64> text{};
-  std::snprintf(text.data(), text.size(), "%.*f", digits, value);
-  return text.data();
-}
-
 void print_simple(std::ostream& out, const BenchPlan& plan, const BenchResult& result) {
   const Histogram& latency = result.latency_ns;
   const std::string_view what = unit_name(plan.operation);
   out << name(plan.operation) << ": " << latency.count() << ' ' << what << " in "
-      << fixed(result.elapsed.count(), 3) << " s, " << fixed(result.per_second(), 0) << ' ' << what << "/s, "
-      << result.failures << " failed\n";
-  out << "latency ms: mean " << fixed(latency.mean() / 1e6, 3);
+      << format_fixed(result.elapsed.count(), 3) << " s, " << format_fixed(result.per_second(), 0) << ' '
+      << what << "/s, " << result.failures << " failed\n";
+  out << "latency ms: mean " << format_fixed(latency.mean() / 1e6, 3);
   for (const auto& [quantile_name, fraction] : kQuantiles) {
-    out << ", " << quantile_name << ' ' << fixed(in_milliseconds(latency.quantile(fraction)), 3);
+    out << ", " << quantile_name << ' ' << format_fixed(in_milliseconds(latency.quantile(fraction)), 3);
   }
-  out << ", max " << fixed(in_milliseconds(latency.maximum()), 3) << '\n';
+  out << ", max " << format_fixed(in_milliseconds(latency.maximum()), 3) << '\n';
   for (const auto& [text, count] : result.failure_texts)
     out << "failed " << count << " times: " << text << '\n';
 }

@@ -18,19 +18,13 @@ using Row = std::vector<std::string>;
 constexpr std::size_t kRequestsShown = 8;
 constexpr std::string_view kNoValue = "-";
 
-std::string with_digits(double value, int digits, std::string_view unit = "") {
-  char text[64];
-  const int size = std::snprintf(text, sizeof(text), "%.*f", digits, value);
-  return std::string(text, static_cast<std::size_t>(size)) + std::string(unit);
-}
-
 std::string rate_text(double rate) {
-  return with_digits(rate, rate > 0 && rate < 10 ? 1 : 0);
+  return format_fixed(rate, rate > 0 && rate < 10 ? 1 : 0);
 }
 
 std::string duration_text(double seconds) {
-  if (seconds >= 1) return with_digits(seconds, 1, "s");
-  return with_digits(seconds * 1000, seconds < 0.01 ? 2 : 0, "ms");
+  if (seconds >= 1) return format_fixed(seconds, 1) + "s";
+  return format_fixed(seconds * 1000, seconds < 0.01 ? 2 : 0) + "ms";
 }
 
 /// Formats the bound of a bucket, which has few digits.
@@ -122,7 +116,7 @@ Row member_row(const ClusterReport& before, const MemberReport& member, double s
   const MemberActivity change(before, member, seconds);
   const auto number = [&](std::string_view name) {
     const auto value = member.metrics.sum(name);
-    return value ? with_digits(*value, 0) : std::string(kNoValue);
+    return value ? format_fixed(*value, 0) : std::string(kNoValue);
   };
   const DurationCounts requests = change.durations("grpc_server_handling_seconds", is_unary);
   return {printable(member.name()),
@@ -233,7 +227,7 @@ std::vector<std::string> prefix_lines(const Outcome<std::vector<PrefixShare>>& p
   }
   std::vector<Row> rows{{"PREFIX", "WRITES"}};
   for (const auto& [prefix, share] : *prefixes)
-    rows.push_back({quote(prefix), with_digits(share * 100, 0, "%")});
+    rows.push_back({quote(prefix), format_fixed(share * 100, 0) + "%"});
   append_table(lines, rows, 1);
   return lines;
 }

@@ -36,8 +36,7 @@ Outcome<std::int64_t> parse_lease_id(const std::string& text) {
 }
 
 std::string lease_text(std::int64_t lease) {
-  const std::string digits = id_text(static_cast<std::uint64_t>(lease));
-  return std::string(16 - digits.size(), '0') + digits;
+  return format_hex(static_cast<std::uint64_t>(lease), 16);
 }
 
 bool covers_all_keys(const KeyRange& range) {

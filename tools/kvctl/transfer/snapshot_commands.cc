@@ -74,8 +74,7 @@ struct SnapshotStatus {
 };
 
 Outcome<void> print_snapshot_status(Context& context, const SnapshotStatus& status) {
-  char hex[16];
-  std::snprintf(hex, sizeof(hex), "%08x", status.hash);
+  const std::string hex = format_hex(status.hash, 8);
   std::ostream& out = context.io.out;
   switch (context.settings.format) {
     case Format::kSimple:

@@ -9,6 +9,7 @@
 #include "libkv/client/pause.h"
 #include "libkv/client/token_cache.h"
 #include "libkv/client/write_session.h"
+#include "libraft/base/text.h"
 #include "libraft/base/units.h"
 
 namespace kv::client {
@@ -57,9 +58,7 @@ std::string advice(const Settings& settings, std::string_view fault) {
 }
 
 std::string join(const std::map<std::size_t, std::string>& descriptions) {
-  std::string text;
-  for (const auto& [index, description] : descriptions) text += (text.empty() ? "" : "; ") + description;
-  return text;
+  return raft::joined(descriptions, "; ", [](const auto& one) { return one.second; });
 }
 
 }  // namespace

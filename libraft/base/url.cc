@@ -6,14 +6,10 @@
 #include <cctype>
 #include <charconv>
 
+#include "libraft/base/text.h"
+
 namespace raft {
 namespace {
-
-std::string lower_case(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return lower;
-}
 
 /// A host name, an IPv4 address, or, in brackets, an IPv6 address.
 bool is_host(std::string_view text, bool bracketed) {
@@ -43,7 +39,7 @@ Result<Url> parse_url(std::string_view text, UrlUse use) {
   const auto colon = text.find("://");
   if (colon == std::string_view::npos) return refuse("is not a URL; it must be like http://10.0.0.1:2380");
   Url url;
-  url.scheme = lower_case(text.substr(0, colon));
+  url.scheme = lower_case(std::string(text.substr(0, colon)));
   std::string_view address = text.substr(colon + 3);
   if (use == UrlUse::kClients && (url.scheme == "unix" || url.scheme == "unixs")) {
     if (address.empty()) return refuse("has no path; it must be like unix:///run/kvd.sock");
@@ -98,9 +94,7 @@ std::vector<std::string_view> split_list(std::string_view list, char separator) 
 }
 
 std::string comma_list(const std::vector<std::string>& items) {
-  std::string list;
-  for (const std::string& item : items) list += (list.empty() ? "" : ",") + item;
-  return list;
+  return joined(items, ",");
 }
 
 }  // namespace raft

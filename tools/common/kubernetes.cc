@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "libraft/base/base64.h"
+#include "libraft/base/text.h"
 #include "tools/common/escape.h"
 #include "tools/common/timestamp.h"
 
@@ -287,8 +288,7 @@ void write_json(JsonWriter& json, const Decoded& value) {
 std::string yaml_string(const std::string& text) {
   constexpr auto kKeywords =
       std::to_array<std::string_view>({"true", "false", "null", "yes", "no", "on", "off", "y", "n"});
-  std::string lower = text;
-  for (char& c : lower) c = static_cast<char>(c >= 'A' && c <= 'Z' ? c + 32 : c);
+  const std::string lower = raft::lower_case(text);
   const bool is_plain =
       !lower.empty() && lower[0] >= 'a' && std::ranges::count(kKeywords, lower) == 0 &&
       lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_./") == std::string::npos;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "libraft/base/check.h"
+#include "libraft/base/text.h"
 #include "tools/common/option_tables.h"
 #include "tools/common/suggestion.h"
 #include "tools/common/units.h"
@@ -11,15 +12,10 @@
 namespace tools {
 namespace {
 
-bool equals_ignoring_case(std::string_view a, std::string_view b) {
-  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; };
-  return std::ranges::equal(a, b, {}, lower, lower);
-}
-
 /// Returns the element of `choices` that equals `text`, ignoring case, or an empty string if there is none.
 std::string_view find_choice(std::string_view text, std::string_view choices) {
   for (const std::string_view choice : split_list(choices, '|')) {
-    if (equals_ignoring_case(choice, text)) return choice;
+    if (raft::lower_case(std::string(choice)) == raft::lower_case(std::string(text))) return choice;
   }
   return {};
 }
@@ -45,9 +41,9 @@ std::string find_value_error(const OptionSpec& spec, std::string_view text) {
 }
 
 std::string variable_name(std::string_view prefix, std::string_view option) {
-  std::string name(prefix);
-  for (const char c : option) name += c == '-' ? '_' : static_cast<char>(c >= 'a' && c <= 'z' ? c - 32 : c);
-  return name;
+  std::string name = raft::upper_case(std::string(option));
+  std::ranges::replace(name, '-', '_');
+  return std::string(prefix) + name;
 }
 
 Failure describe(const CommandLineError& error, const OptionTables& tables) {

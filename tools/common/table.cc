@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libraft/base/text.h"
 #include "libraft/base/utf8.h"
 #include "tools/common/escape.h"
 
@@ -16,11 +17,6 @@ std::size_t width_of(std::string_view text) {
   std::size_t width = 0;
   for (; !text.empty(); ++width) text.remove_prefix(std::max<std::size_t>(raft::utf8_length(text), 1));
   return width;
-}
-
-std::string upper(std::string text) {
-  for (char& c : text) c = static_cast<char>(c >= 'a' && c <= 'z' ? c - 32 : c);
-  return text;
 }
 
 std::string rule(const std::vector<std::size_t>& widths) {
@@ -43,7 +39,8 @@ std::string draw_table(const std::vector<std::string>& heading,
   std::string out = rule(widths) + '|';
   for (std::size_t i = 0; i < widths.size(); ++i) {
     const std::size_t space = widths[i] - width_of(heading[i]);
-    out += ' ' + std::string(space / 2, ' ') + upper(heading[i]) + std::string(space - space / 2, ' ') + " |";
+    out += ' ' + std::string(space / 2, ' ') + raft::upper_case(heading[i]) +
+           std::string(space - space / 2, ' ') + " |";
   }
   out += '\n' + rule(widths);
   for (const auto& row : rows) {

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "libraft/base/text.h"
 #include "tools/common/line_reader.h"
 
 namespace tools {
@@ -239,11 +240,6 @@ constexpr auto kTimeZones = std::to_array<TimeZone>({{"z", 0},
                                                      {"mdt", -6},
                                                      {"pdt", -7}});
 
-std::string lower_case(std::string text) {
-  for (char& c : text) c = static_cast<char>(c >= 'A' && c <= 'Z' ? c + 32 : c);
-  return text;
-}
-
 /// Returns the offsets to UTC, in seconds, with which the local clocks have shown the time, and its zone if
 /// it has one. `shown` is the time as if it were UTC. When the clocks are changed, there are none or two.
 std::vector<std::int64_t> local_offsets(std::time_t shown, const std::string& zone) {
@@ -257,7 +253,7 @@ std::vector<std::int64_t> local_offsets(std::time_t shown, const std::string& zo
   for (const std::time_t day : {-86400, 86400}) {
     const std::int64_t offset = local(shown + day).tm_gmtoff;
     const std::tm then = local(shown - offset);
-    if (then.tm_gmtoff == offset && (zone.empty() || zone == lower_case(then.tm_zone)) &&
+    if (then.tm_gmtoff == offset && (zone.empty() || zone == raft::lower_case(then.tm_zone)) &&
         std::ranges::count(offsets, offset) == 0)
       offsets.push_back(offset);
   }
@@ -289,7 +285,7 @@ std::string normal_form(std::string_view text) {
     text.remove_prefix(text.rfind('/') + 1);
   }
   std::string normal;
-  for (const char c : lower_case(with_plain_spaces(text))) {
+  for (const char c : raft::lower_case(with_plain_spaces(text))) {
     const bool is_space = std::string_view(" \t\r\n").contains(c);
     if (!is_space || (!normal.empty() && normal.back() != ' ')) normal += is_space ? ' ' : c;
   }

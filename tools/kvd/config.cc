@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "libkv/server/space/space_policy.h"
+#include "libraft/base/text.h"
 #include "tools/common/initial_cluster.h"
 #include "tools/common/units.h"
 #include "tools/kvd/etcd_values.h"
@@ -32,12 +33,8 @@ std::optional<milliseconds> parse_milliseconds(std::string_view text) {
 
 /// Returns what is wrong with a value if it is not one of the option's choices.
 std::string find_choice_error(const OptionSpec& option, std::string_view value) {
-  std::string list;
-  for (const std::string_view choice : split_list(option.choices, '|')) {
-    if (choice == value) return "";
-    list.append(list.empty() ? "" : ", ").append(choice);
-  }
-  return "must be one of: " + list;
+  const auto choices = split_list(option.choices, '|');
+  return std::ranges::count(choices, value) > 0 ? "" : "must be one of: " + raft::joined(choices, ", ");
 }
 
 /// Returns what is wrong with a value, or an empty string. As in etcd, a duration needs a unit, and the case

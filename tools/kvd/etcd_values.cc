@@ -1,13 +1,13 @@
 #include "tools/kvd/etcd_values.h"
 
 #include <algorithm>
-#include <cctype>
 #include <chrono>
 #include <cstdint>
 #include <limits>
 #include <optional>
 #include <string_view>
 
+#include "libraft/base/text.h"
 #include "tools/common/units.h"
 #include "tools/common/url.h"
 #include "tools/kvd/options.h"
@@ -35,11 +35,6 @@ bool is_listed(std::string_view word, std::string_view list) {
   return std::ranges::count(split_list(list), word) > 0;
 }
 
-std::string in_lower_case(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return text;
-}
-
 /// Parses an integer as Go writes it: 1_000, 0x10, 0b10, and 0o10 or 010 in octal. Numbers that need all 64
 /// bits become the largest one with a sign.
 std::optional<std::int64_t> parse_go_integer(std::string text) {
@@ -47,7 +42,7 @@ std::optional<std::int64_t> parse_go_integer(std::string text) {
   if (negative || text.starts_with('+')) text.erase(0, 1);
   if (text.starts_with('_') || text.ends_with('_') || text.contains("__")) return std::nullopt;
   std::erase(text, '_');
-  const std::string prefix = in_lower_case(text.substr(0, 2));
+  const std::string prefix = raft::lower_case(text.substr(0, 2));
   const int base = prefix == "0x" ? 16 : prefix == "0b" ? 2 : prefix.starts_with('0') ? 8 : 10;
   if (is_listed(prefix, "0x,0b,0o")) text.erase(0, 2);
   const auto size = parse_number<std::uint64_t>(text, base);
@@ -107,7 +102,7 @@ PlainValue plain_cipher_suites(const std::string& text) {
 }
 
 std::string plain_log_level(const OptionSpec& option, const std::string& text) {
-  const std::string level = in_lower_case(text);
+  const std::string level = raft::lower_case(text);
   if (level == "warning") return "warn";
   if (level == "dpanic") return "panic";
   return std::ranges::count(split_list(option.choices, '|'), level) > 0 ? level : text;

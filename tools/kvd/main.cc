@@ -16,6 +16,7 @@
 #include "libkv/member/member.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/log_event.h"
+#include "libraft/base/text.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/listen.h"
 #include "tools/common/error_exit.h"
@@ -215,9 +216,7 @@ raft::Result<std::unique_ptr<Member>> start_node(const Config& config, Process& 
 }
 
 std::string list_of(const std::vector<std::string_view>& names) {
-  std::string list;
-  for (const std::string_view name : names) list.append(list.empty() ? "" : ",").append(name);
-  return list.empty() ? "none" : list;
+  return names.empty() ? "none" : raft::joined(names, ",");
 }
 
 /// Reads the settings again. Returns an error if the member could not start with them.

@@ -1,6 +1,7 @@
 // kvsnap info: prints a summary of a snapshot.
 #include <cstdio>
 
+#include "libraft/base/text.h"
 #include "libraft/core/describe.h"
 #include "tools/common/escape.h"
 #include "tools/common/format.h"
@@ -16,12 +17,6 @@ namespace tools::kvsnap {
 namespace {
 
 constexpr auto kNodeText = [](raft::NodeId id) { return raft::describe(id); };
-
-std::string ids(const std::vector<raft::NodeId>& nodes) {
-  std::string text;
-  for (const raft::NodeId id : nodes) text += (text.empty() ? "" : ", ") + raft::describe(id);
-  return text;
-}
 
 void line(const char* name, const std::string& text) {
   if (!text.empty()) std::printf("%-14s %s\n", name, printable(text).c_str());
@@ -46,9 +41,9 @@ void print_text(const std::string& name, const SnapshotSummary& found) {
   line("auth", std::string(found.auth.enabled ? "enabled" : "disabled") + ", " + count(found.users) +
                    " users, " + count(found.roles) + " roles, auth revision " + count(found.auth.revision));
   line("configuration", "entry " + count(header.configuration.index.value()));
-  line("  voters", ids(header.configuration.members.voters));
-  line("  outgoing", ids(header.configuration.members.outgoing));
-  line("  learners", ids(header.configuration.members.learners));
+  line("  voters", raft::joined(header.configuration.members.voters, ", ", kNodeText));
+  line("  outgoing", raft::joined(header.configuration.members.outgoing, ", ", kNodeText));
+  line("  learners", raft::joined(header.configuration.members.learners, ", ", kNodeText));
   for (const kv::MemberInfo& member : found.members) {
     line("member", raft::describe(member.id) + " " + (member.name.empty() ? "(unnamed)" : member.name) + " " +
                        comma_list(member.peer_urls));

@@ -2,6 +2,7 @@
 #include <array>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libraft/base/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/auth_output.h"
@@ -38,10 +39,8 @@ Outcome<KeyRange> permission_range(const ParsedOptions& options, std::size_t fir
 }
 
 Outcome<authpb::Permission::Type> permission_type(const std::string& word) {
-  std::string upper = word;
-  for (char& c : upper) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
   authpb::Permission::Type type{};
-  if (authpb::Permission::Type_Parse(upper, &type)) return type;
+  if (authpb::Permission::Type_Parse(raft::upper_case(word), &type)) return type;
   return refuse_usage("invalid permission type: " + word + "; it must be read, write or readwrite");
 }
 

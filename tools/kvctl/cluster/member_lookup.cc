@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "libraft/base/text.h"
 #include "tools/common/escape.h"
 #include "tools/common/units.h"
 
@@ -10,16 +11,9 @@ namespace {
 
 using etcdserverpb::Member;
 
-std::string describe(const Member& member) {
+std::string describe_member(const Member& member) {
   if (member.name().empty()) return id_text(member.id()) + " (not started)";
   return member.name() + " (" + id_text(member.id()) + ")";
-}
-
-template <class Members>
-std::string list(const Members& members) {
-  std::string text;
-  for (const Member& member : members) text += (text.empty() ? "" : ", ") + describe(member);
-  return text;
 }
 
 }  // namespace
@@ -35,11 +29,12 @@ Outcome<Member> find_member(const etcdserverpb::MemberListResponse& members, con
     }
   }
   if (matches.empty()) {
-    return refuse(kExitNo, "there is no member \"" + text + "\"; the members are " + list(members.members()));
+    return refuse(kExitNo, "there is no member \"" + text + "\"; the members are " +
+                               raft::joined(members.members(), ", ", describe_member));
   }
   if (matches.size() > 1) {
-    return refuse_usage("\"" + text + "\" matches " + std::to_string(matches.size()) +
-                        " members: " + list(matches) + "; use a complete ID or another name");
+    return refuse_usage("\"" + text + "\" matches " + std::to_string(matches.size()) + " members: " +
+                        raft::joined(matches, ", ", describe_member) + "; use a complete ID or another name");
   }
   return std::move(matches.front());
 }

@@ -1,5 +1,6 @@
 #include "tools/kvctl/output/endpoint_output.h"
 
+#include "libraft/base/text.h"
 #include "tools/common/escape.h"
 #include "tools/common/table.h"
 #include "tools/common/terminal.h"
@@ -13,12 +14,6 @@ using etcdserverpb::StatusResponse;
 
 std::string bool_text(bool value) {
   return value ? "true" : "false";
-}
-
-std::string join(const google::protobuf::RepeatedPtrField<std::string>& items) {
-  std::string out;
-  for (const std::string& item : items) out += (out.empty() ? "" : ", ") + item;
-  return out;
 }
 
 std::string unused_percent(const StatusResponse& status) {
@@ -59,7 +54,7 @@ std::vector<std::string> status_row(const EndpointStatus& endpoint) {
           std::to_string(status.raftterm()),
           std::to_string(status.raftindex()),
           std::to_string(status.raftappliedindex()),
-          join(status.errors()),
+          raft::joined(status.errors(), ", "),
           status.downgradeinfo().targetversion(),
           bool_text(status.downgradeinfo().enabled())};
 }
@@ -102,7 +97,7 @@ void print_fields(std::ostream& out, const EndpointStatus& endpoint) {
   out << "\"RaftIndex\" : " << status.raftindex() << '\n';
   out << "\"RaftTerm\" : " << status.raftterm() << '\n';
   out << "\"RaftAppliedIndex\" : " << status.raftappliedindex() << '\n';
-  out << "\"Errors\" : [" << join(status.errors()) << "]\n";
+  out << "\"Errors\" : [" << raft::joined(status.errors(), ", ") << "]\n";
   out << "\"Endpoint\" : " << quote(endpoint.endpoint) << '\n';
   out << "\"DowngradeTargetVersion\" : " << quote(status.downgradeinfo().targetversion()) << '\n';
   out << "\"DowngradeEnabled\" : " << bool_text(status.downgradeinfo().enabled()) << "\n\n";

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cstdio>
 
+#include "libraft/base/text.h"
 #include "tools/common/escape.h"
 #include "tools/common/join_token.h"
 #include "tools/common/table.h"
@@ -16,12 +17,6 @@ namespace {
 using etcdserverpb::Member;
 using etcdserverpb::MemberListResponse;
 
-std::string joined(const google::protobuf::RepeatedPtrField<std::string>& items) {
-  std::string out;
-  for (const std::string& item : items) out += (out.empty() ? "" : ",") + item;
-  return out;
-}
-
 /// Formats an ID like Go's %16x, with leading spaces.
 std::string padded(std::uint64_t id) {
   std::array<char, 24> text{};
@@ -33,8 +28,8 @@ std::vector<std::string> member_row(const Member& member) {
   return {id_text(member.id()),
           member.name().empty() ? "unstarted" : "started",
           member.name(),
-          joined(member.peerurls()),
-          joined(member.clienturls()),
+          raft::joined(member.peerurls(), ","),
+          raft::joined(member.clienturls(), ","),
           member.islearner() ? "true" : "false"};
 }
 
@@ -126,7 +121,7 @@ std::string join_command(const etcdserverpb::MemberAddResponse& response, const 
   std::string peers;
   for (const Member& member : response.members()) {
     if (member.id() == token.member || member.name().empty()) continue;
-    peers += (peers.empty() ? "" : ",") + joined(member.peerurls());
+    peers += (peers.empty() ? "" : ",") + raft::joined(member.peerurls(), ",");
   }
   return "# kvd join --peer " + shell_word(peers) + " --token " + encode_join_token(token) + '\n';
 }

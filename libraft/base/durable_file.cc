@@ -26,13 +26,7 @@ Result<void> sync_parent(const std::string& path) {
 /// Returns 0 or the number of the error.
 int write_and_sync(int fd, std::string_view text) {
   if (::fchmod(fd, S_IRUSR | S_IWUSR) != 0) return errno;  // the file may have existed
-  while (!text.empty()) {
-    const ssize_t count = ::write(fd, text.data(), text.size());
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return errno;
-    text.remove_prefix(static_cast<std::size_t>(count));
-  }
-  return ::fsync(fd) == 0 ? 0 : errno;
+  return write_all(fd, text) && ::fsync(fd) == 0 ? 0 : errno;
 }
 
 }  // namespace
@@ -69,6 +63,15 @@ Result<void> create_directories_durably(const std::string& path) {
   std::filesystem::create_directory(path, error);
   if (error) return system_error(path, error.value());
   return sync_parent(path);
+}
+
+bool write_all(int fd, std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t count = ::write(fd, bytes.data(), bytes.size());
+    if (count < 0 && errno != EINTR) return false;
+    if (count > 0) bytes.remove_prefix(static_cast<std::size_t>(count));
+  }
+  return true;
 }
 
 }  // namespace raft

@@ -65,14 +65,8 @@ raft::Result<void> ArchiveWriter::open_segment(raft::Index first) {
 
 raft::Result<void> ArchiveWriter::append(std::string_view bytes) {
   const std::string path = directory_ + "/" + segment_name(segment_);
-  while (!bytes.empty()) {
-    const ssize_t count = ::write(fd_, bytes.data(), bytes.size());
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return errno_error(path);
-    bytes.remove_prefix(static_cast<std::size_t>(count));
-    size_ += static_cast<std::uint64_t>(count);
-  }
-  return ::fdatasync(fd_) == 0 ? raft::Result<void>() : errno_error(path);
+  size_ += bytes.size();
+  return raft::write_all(fd_, bytes) && ::fdatasync(fd_) == 0 ? raft::Result<void>() : errno_error(path);
 }
 
 void ArchiveWriter::close() {

@@ -12,6 +12,7 @@
 #include <optional>
 #include <utility>
 
+#include "libraft/base/durable_file.h"
 #include "tools/common/units.h"
 
 namespace tools {
@@ -101,12 +102,7 @@ Outcome<void> AtomicFile::open_partial() {
 }
 
 Outcome<void> AtomicFile::write(std::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t count = ::write(fd_, bytes.data(), bytes.size());
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return refuse(failure(kExitIo));
-    bytes.remove_prefix(static_cast<std::size_t>(count));
-  }
+  if (!raft::write_all(fd_, bytes)) return refuse(failure(kExitIo));
   return {};
 }
 

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <system_error>
 
+#include "libraft/base/durable_file.h"
 #include "tools/common/escape.h"
 #include "tools/kvctl/output/output.h"
 
@@ -24,12 +25,7 @@ class MemoryFile {
   MemoryFile& operator=(const MemoryFile&) = delete;
 
   Outcome<void> fill(std::string_view bytes) {
-    while (handle_ >= 0 && !bytes.empty()) {
-      const ssize_t written = write(handle_, bytes.data(), bytes.size());
-      if (written < 0) break;
-      bytes.remove_prefix(static_cast<std::size_t>(written));
-    }
-    if (bytes.empty() && lseek(handle_, 0, SEEK_SET) == 0) return {};
+    if (handle_ >= 0 && raft::write_all(handle_, bytes) && lseek(handle_, 0, SEEK_SET) == 0) return {};
     return refuse(kExitOs, "cannot pass the event to the command: " + std::generic_category().message(errno));
   }
   [[nodiscard]] int handle() const { return handle_; }

@@ -72,7 +72,22 @@ Outcome<void> set(const OptionSpec& spec, Setting setting, const OptionTables& t
   return {};
 }
 
+ArgumentCount count_arguments(std::string_view usage) {
+  if (usage.empty()) return {};
+  const auto words = split_list(usage, ' ');
+  const auto required = std::ranges::count_if(words, [](auto word) { return !word.starts_with('['); });
+  return {.min = static_cast<std::size_t>(required), .max = words.size()};
+}
+
 }  // namespace
+
+Outcome<void> check_arguments(std::string_view program, const CommandSpec& command, std::size_t count) {
+  const auto [min, max] = command.argument_count.value_or(count_arguments(command.arguments));
+  if (count >= min && count <= max) return {};
+  std::string usage = std::string(program) + " " + std::string(command.name);
+  if (!command.arguments.empty()) usage += " " + std::string(command.arguments);
+  return refuse_usage((count < min ? "missing arguments; usage: " : "too many arguments; usage: ") + usage);
+}
 
 std::optional<Setting> find_variable(const Environment& environment,
                                      std::span<const std::string_view> prefixes, std::string_view option) {

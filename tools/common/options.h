@@ -70,6 +70,12 @@ constexpr auto concat(const std::array<OptionSpec, kSizes>&... tables) {
   return all;
 }
 
+/// How many arguments a command accepts.
+struct ArgumentCount {
+  std::size_t min = 0;
+  std::size_t max = 0;
+};
+
 /// Describes a command for the parser, --help and the shell completion.
 struct CommandSpec {
   std::string_view name;       ///< e.g. "get", "member list"
@@ -78,10 +84,13 @@ struct CommandSpec {
   std::string_view details;    ///< paragraphs, for --help
   std::span<const OptionSpec> options;
   std::string_view examples;  ///< lines, for --help
-  std::size_t arguments_min = 0;
-  std::size_t arguments_max = 0;
+  /// By default, one argument for each word of `arguments`, where those in brackets are optional.
+  std::optional<ArgumentCount> argument_count;
   bool runs_command = false;  ///< the words after the first -- are a command that it runs
 };
+
+/// Fails with kExitUsage, and shows the usage, unless the command accepts `count` arguments.
+Outcome<void> check_arguments(std::string_view program, const CommandSpec& command, std::size_t count);
 
 /// Returns the value of an environment variable, or nothing if it is not set.
 using Environment = std::function<std::optional<std::string>(const std::string& name)>;

@@ -94,15 +94,8 @@ class ProgramRunner {
       std::fputs(command_help(name_, command.spec, hint).c_str(), stdout);
       return kExitOk;
     }
-    const std::size_t given = parsed->arguments().size();
-    if (given < command.spec.arguments_min || given > command.spec.arguments_max) {
-      const std::string command_name(command.spec.name);
-      return print_error(
-          {kExitUsage, std::string(given < command.spec.arguments_min ? "missing" : "too many") +
-                           " arguments; usage: " + name_ + " " + command_name + " " +
-                           std::string(command.spec.arguments)});
-    }
-    const auto done = command.run(*parsed);
+    auto done = check_arguments(name_, command.spec, parsed->arguments().size());
+    if (done) done = command.run(*parsed);
     return done ? kExitOk : print_error(done.error());
   } catch (const std::bad_alloc&) {
     return print_error({kExitOs, "out of memory"});

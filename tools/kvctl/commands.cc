@@ -113,7 +113,7 @@ Command help_command() {
   return {.spec = {.name = "help",
                    .arguments = "[COMMAND]",
                    .summary = "Print help for kvctl or for a command",
-                   .arguments_max = 2},
+                   .argument_count = ArgumentCount{.min = 0, .max = 2}},
           .run = run_help,
           .offline = true};
 }

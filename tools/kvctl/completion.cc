@@ -83,9 +83,7 @@ Command completion_command() {
                    .summary = "Print the script that completes kvctl's command lines in a shell.",
                    .details = "The Debian package installs it. Keys and members come from the cluster.",
                    .examples = "source <(kvctl completion bash)\n"
-                               "kvctl completion fish | source",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                               "kvctl completion fish | source"},
           .run = run_completion,
           .offline = true};
 }

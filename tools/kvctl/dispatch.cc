@@ -131,14 +131,6 @@ bool asks_for_help(const std::vector<std::string>& words) {
   return false;
 }
 
-Outcome<void> check_arguments(const CommandSpec& spec, std::size_t count) {
-  if (count >= spec.arguments_min && count <= spec.arguments_max) return {};
-  const std::string name(spec.name);
-  return refuse_usage((count < spec.arguments_min ? "missing arguments; usage: kvctl "
-                                                  : "too many arguments; usage: kvctl ") +
-                      name + (spec.arguments.empty() ? "" : " " + std::string(spec.arguments)));
-}
-
 /// Removes the first -- and everything after it from `words`. Returns the words after it.
 std::vector<std::string> split_off_command(std::vector<std::string>& words) {
   const auto dashes = std::ranges::find(words, "--");
@@ -154,7 +146,7 @@ Outcome<ExitCode> run_command(const Command& command, std::vector<std::string> w
   if (command.spec.runs_command) to_run = split_off_command(words);
   const OptionParser parser(command.spec.options, common_options());
   TRY_ASSIGN(const ParsedOptions parsed, parser.parse(words, environment, kClientPrefixes));
-  TRY(check_arguments(command.spec, parsed.arguments().size()));
+  TRY(check_arguments("kvctl", command.spec, parsed.arguments().size()));
   TRY_ASSIGN(Settings settings, read_settings(parsed));
   if (!command.offline) TRY(read_credentials(parsed, "user", "password", io.ask_secret, settings));
   Client client(settings, settings.debug ? &io.err : nullptr);

@@ -120,9 +120,7 @@ Command role_add_command() {
   return {.spec = {.name = "role add",
                    .arguments = "ROLE",
                    .summary = "Add a role",
-                   .examples = "kvctl role add deploy",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl role add deploy"},
           .run = run_role_add};
 }
 
@@ -130,9 +128,7 @@ Command role_delete_command() {
   return {.spec = {.name = "role delete",
                    .arguments = "ROLE",
                    .summary = "Delete a role, and revoke it from all users",
-                   .examples = "kvctl role delete deploy",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl role delete deploy"},
           .run = run_role_delete};
 }
 
@@ -140,9 +136,7 @@ Command role_get_command() {
   return {.spec = {.name = "role get",
                    .arguments = "ROLE",
                    .summary = "Print the permissions of a role",
-                   .examples = "kvctl role get deploy",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl role get deploy"},
           .run = run_role_get};
 }
 
@@ -159,9 +153,7 @@ Command role_grant_permission_command() {
                        "With RANGE_END, the permission covers the keys from KEY up to, but not including,\n"
                        "RANGE_END. It replaces an earlier permission for the same keys.",
                    .options = kPermissionOptions,
-                   .examples = "kvctl role grant-permission deploy readwrite app/ --prefix",
-                   .arguments_min = 3,
-                   .arguments_max = 4},
+                   .examples = "kvctl role grant-permission deploy readwrite app/ --prefix"},
           .run = run_grant_permission};
 }
 
@@ -171,9 +163,7 @@ Command role_revoke_permission_command() {
                    .summary = "Revoke a permission from a role",
                    .details = "KEY, RANGE_END and options must be those of the permission that was granted.",
                    .options = kPermissionOptions,
-                   .examples = "kvctl role revoke-permission deploy app/ --prefix",
-                   .arguments_min = 2,
-                   .arguments_max = 3},
+                   .examples = "kvctl role revoke-permission deploy app/ --prefix"},
           .run = run_revoke_permission};
 }
 

@@ -190,9 +190,7 @@ Command user_add_command() {
                    .options = kUserAddOptions,
                    .examples = "kvctl user add alice\n"
                                "kvctl user add alice --interactive=false < password\n"
-                               "kvctl user add machine --no-password",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                               "kvctl user add machine --no-password"},
           .run = run_user_add};
 }
 
@@ -200,9 +198,7 @@ Command user_delete_command() {
   return {.spec = {.name = "user delete",
                    .arguments = "NAME",
                    .summary = "Delete a user",
-                   .examples = "kvctl user delete alice",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl user delete alice"},
           .run = run_user_delete};
 }
 
@@ -211,9 +207,7 @@ Command user_get_command() {
                    .arguments = "NAME",
                    .summary = "Print the roles of a user",
                    .options = kUserGetOptions,
-                   .examples = "kvctl user get alice --detail",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl user get alice --detail"},
           .run = run_user_get};
 }
 
@@ -227,9 +221,7 @@ Command user_passwd_command() {
                    .arguments = "NAME",
                    .summary = "Change the password of a user",
                    .options = kPasswdOptions,
-                   .examples = "kvctl user passwd alice",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl user passwd alice"},
           .run = run_user_passwd};
 }
 
@@ -237,9 +229,7 @@ Command user_grant_role_command() {
   return {.spec = {.name = "user grant-role",
                    .arguments = "NAME ROLE",
                    .summary = "Grant a role to a user",
-                   .examples = "kvctl user grant-role alice deploy",
-                   .arguments_min = 2,
-                   .arguments_max = 2},
+                   .examples = "kvctl user grant-role alice deploy"},
           .run = run_grant_role};
 }
 
@@ -247,9 +237,7 @@ Command user_revoke_role_command() {
   return {.spec = {.name = "user revoke-role",
                    .arguments = "NAME ROLE",
                    .summary = "Revoke a role from a user",
-                   .examples = "kvctl user revoke-role alice deploy",
-                   .arguments_min = 2,
-                   .arguments_max = 2},
+                   .examples = "kvctl user revoke-role alice deploy"},
           .run = run_revoke_role};
 }
 

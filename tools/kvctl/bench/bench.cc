@@ -66,9 +66,7 @@ Command bench_command() {
                            "kvctl bench get --consistency s --duration 30s -w json\n"
                            "kvctl bench watch --connections 100 --streams 10 --writers 4\n"
                            "kvctl bench kubernetes --nodes 1000\n"
-                           "kvctl del bench/ --prefix",
-               .arguments_min = 1,
-               .arguments_max = 1},
+                           "kvctl del bench/ --prefix"},
       .run = measure};
 }
 

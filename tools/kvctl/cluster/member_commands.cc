@@ -184,9 +184,7 @@ Command member_add_command() {
                .details = "Prints the settings to start the new member with: as environment variables, like\n"
                           "etcdctl, and as a kvd join command.",
                .options = kAddOptions,
-               .examples = "kvctl member add n4 --peer-urls http://10.0.0.4:2380 --promote",
-               .arguments_min = 1,
-               .arguments_max = 1},
+               .examples = "kvctl member add n4 --peer-urls http://10.0.0.4:2380 --promote"},
       .run = run_add};
 }
 
@@ -199,9 +197,7 @@ Command member_remove_command() {
                           "The ID of a removed member is never used again. To bring the server back, delete\n"
                           "its data and add it as a new member.",
                .options = kRemoveOptions,
-               .examples = "kvctl member remove n3",
-               .arguments_min = 1,
-               .arguments_max = 1},
+               .examples = "kvctl member remove n3"},
       .run = run_remove};
 }
 
@@ -211,9 +207,7 @@ Command member_update_command() {
                    .summary = "Change the peer URLs of a member",
                    .details = kMemberHelp,
                    .options = kUrlOptions,
-                   .examples = "kvctl member update n3 --peer-urls http://10.0.0.9:2380",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl member update n3 --peer-urls http://10.0.0.9:2380"},
           .run = run_update};
 }
 
@@ -223,9 +217,7 @@ Command member_promote_command() {
                    .summary = "Make a learner a voting member",
                    .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.\n"
                               "The learner must have caught up with the leader.",
-                   .examples = "kvctl member promote n4",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl member promote n4"},
           .run = run_promote};
 }
 
@@ -238,9 +230,7 @@ Command member_replace_command() {
                           "member and MEMBER is removed, in a single change. NAME may have the peer URLs of\n"
                           "MEMBER, which is the name or the ID of a current member.",
                .options = kReplaceOptions,
-               .examples = "kvctl member replace n3 n4 --peer-urls http://10.0.0.4:2380",
-               .arguments_min = 2,
-               .arguments_max = 2},
+               .examples = "kvctl member replace n3 n4 --peer-urls http://10.0.0.4:2380"},
       .run = run_replace};
 }
 

@@ -57,9 +57,7 @@ Command move_leader_command() {
                    .summary = "Transfer leadership to another member",
                    .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.\n"
                               "It must be a voting member.",
-                   .examples = "kvctl move-leader n2",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl move-leader n2"},
           .run = run_move_leader};
 }
 

@@ -140,9 +140,7 @@ Command compaction_command() {
                        "discarded, and reading these revisions fails from then on. Current values are not\n"
                        "affected.",
                    .options = kCompactionOptions,
-                   .examples = "kvctl compaction 12345",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl compaction 12345"},
           .run = run_compaction};
 }
 

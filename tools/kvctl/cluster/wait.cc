@@ -121,9 +121,7 @@ Command wait_member_command() {
                               "\n"
                               "Exits with code 1 if there is no such member.",
                    .options = kTimeoutOption,
-                   .examples = "kvctl wait member n4 synced --timeout 10m",
-                   .arguments_min = 1,
-                   .arguments_max = 2},
+                   .examples = "kvctl wait member n4 synced --timeout 10m"},
           .run = run_member};
 }
 

@@ -54,9 +54,7 @@ Command cas_command() {
                           "may also be @FILE or -.",
                .options = kCasOptions,
                .examples = "kvctl cas leader node1 node2\n"
-                           "kvctl cas cfg/x @old.json @new.json || [ $? -eq 2 ]",
-               .arguments_min = 3,
-               .arguments_max = 3},
+                           "kvctl cas cfg/x @old.json @new.json || [ $? -eq 2 ]"},
       .run = run_cas};
 }
 

@@ -63,9 +63,7 @@ Command del_command() {
                    .options = kDelOptions,
                    .examples = "kvctl del cfg/x\n"
                                "kvctl del app/ --prefix\n"
-                               "kvctl del lock/a --if-value \"$me\"",
-                   .arguments_min = 1,
-                   .arguments_max = 2},
+                               "kvctl del lock/a --if-value \"$me\""},
           .run = run_del};
 }
 

@@ -39,8 +39,7 @@ Command du_command() {
                        "does not include older revisions. Exits with code 1 if no key was found.",
                    .options = kDuOptions,
                    .examples = "kvctl du --depth 1 | sort -n\n"
-                               "kvctl du app/ -w table",
-                   .arguments_max = 1},
+                               "kvctl du app/ -w table"},
           .run = run_du};
 }
 

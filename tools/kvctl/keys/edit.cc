@@ -135,9 +135,7 @@ Command edit_command() {
                        "Text editors end a file with a newline. It is removed if the original value did\n"
                        "not end with one.",
                    .options = kKeyOptions,
-                   .examples = "EDITOR=nano kvctl edit cfg/x",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "EDITOR=nano kvctl edit cfg/x"},
           .run = run_edit};
 }
 

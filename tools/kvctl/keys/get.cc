@@ -112,9 +112,7 @@ Command get_command() {
                                "kvctl get bin/blob -w raw | sha256sum\n"
                                "kvctl get app/ --prefix --print0 | xargs -0 -n2 printf '%s=%s\\n'\n"
                                "kvctl get cfg/x --default none --print-value-only\n"
-                               "kvctl get app/ --prefix --at '5 minutes ago'",
-                   .arguments_min = 1,
-                   .arguments_max = 2},
+                               "kvctl get app/ --prefix --at '5 minutes ago'"},
           .run = run_get};
 }
 

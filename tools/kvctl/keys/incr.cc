@@ -82,9 +82,7 @@ Command incr_command() {
                           "Exits with code 65 if the value is not an integer.",
                .options = kKeyOptions,
                .examples = "id=$(kvctl incr next-id)\n"
-                           "kvctl incr stock -- -3",
-               .arguments_min = 1,
-               .arguments_max = 2},
+                           "kvctl incr stock -- -3"},
       .run = run_incr};
 }
 

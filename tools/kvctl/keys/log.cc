@@ -94,9 +94,7 @@ Command log_command() {
                        "deleted key, use --at or --rev with a time or a revision at which it existed.",
                    .options = kLogOptions,
                    .examples = "kvctl log cfg/x --limit 5\n"
-                               "kvctl log cfg/x -w jsonl | jq -r .value",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                               "kvctl log cfg/x -w jsonl | jq -r .value"},
           .run = run_log};
 }
 

@@ -86,8 +86,7 @@ Command ls_command() {
                    .options = kTreeOptions,
                    .examples = "kvctl ls\n"
                                "kvctl ls app/cfg/\n"
-                               "kvctl ls a. --delim . -w jsonl",
-                   .arguments_max = 1},
+                               "kvctl ls a. --delim . -w jsonl"},
           .run = run_ls};
 }
 

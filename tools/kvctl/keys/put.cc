@@ -79,9 +79,7 @@ Command put_command() {
                .options = kPutCommandOptions,
                .examples = "kvctl put cfg/x v1 --if-absent\n"
                            "rev=$(kvctl put cfg/x v2 --if-version 1 --print-rev)\n"
-                           "kvctl put bin/blob @picture.png",
-               .arguments_min = 1,
-               .arguments_max = 2},
+                           "kvctl put bin/blob @picture.png"},
       .run = run_put};
 }
 

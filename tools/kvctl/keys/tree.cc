@@ -82,8 +82,7 @@ Command tree_command() {
                    .summary = "Print keys as a tree of directories",
                    .details = "Exits with code 1 if no key was found.",
                    .options = kTreeCommandOptions,
-                   .examples = "kvctl tree app/ --depth 2",
-                   .arguments_max = 1},
+                   .examples = "kvctl tree app/ --depth 2"},
           .run = run_tree};
 }
 

@@ -50,9 +50,7 @@ Command wait_key_command() {
                    .options = kWaitKeyOptions,
                    .examples = "kvctl wait key ready --timeout 60s\n"
                                "kvctl wait key job/7/state --value done\n"
-                               "kvctl wait key lock/a --absent",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                               "kvctl wait key lock/a --absent"},
           .run = run_wait_key};
 }
 

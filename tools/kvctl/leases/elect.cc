@@ -90,8 +90,7 @@ Command elect_command() {
            .options = kElectOptions,
            .examples = "kvctl elect primary \"$(hostname)\" -- ./serve\n"
                        "kvctl elect primary --listen -w jsonl | jq -r .value",
-           .arguments_min = 1,
-           .arguments_max = 2,
+           .argument_count = ArgumentCount{.min = 1, .max = 2},
            .runs_command = true},
       .run = run_elect};
 }

@@ -131,9 +131,7 @@ Command lease_grant_command() {
                        "TTL is the time to live in seconds; the server may choose a longer one. Attach keys\n"
                        "to the lease with kvctl put --lease. They are deleted when the lease expires.",
                    .options = kLeaseGrantOptions,
-                   .examples = "kvctl lease grant 60",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl lease grant 60"},
           .run = run_lease_grant};
 }
 
@@ -141,9 +139,7 @@ Command lease_revoke_command() {
   return {.spec = {.name = "lease revoke",
                    .arguments = "ID",
                    .summary = "Revoke a lease and delete the keys attached to it",
-                   .examples = "kvctl lease revoke 694d5765fc71500b",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl lease revoke 694d5765fc71500b"},
           .run = run_lease_revoke};
 }
 
@@ -152,9 +148,7 @@ Command lease_timetolive_command() {
                    .arguments = "ID",
                    .summary = "Print the remaining time of a lease",
                    .options = kLeaseTimeOptions,
-                   .examples = "kvctl lease timetolive 694d5765fc71500b --keys",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                   .examples = "kvctl lease timetolive 694d5765fc71500b --keys"},
           .run = run_lease_time};
 }
 
@@ -171,9 +165,7 @@ Command lease_keep_alive_command() {
                .details = "Renews the lease regularly until kvctl is interrupted. Exits with code 1 if the\n"
                           "lease does not exist, has expired or was revoked.",
                .options = kLeaseKeepOptions,
-               .examples = "kvctl lease keep-alive 694d5765fc71500b --once",
-               .arguments_min = 1,
-               .arguments_max = 1},
+               .examples = "kvctl lease keep-alive 694d5765fc71500b --once"},
       .run = run_lease_keep};
 }
 

@@ -43,8 +43,7 @@ Command lease_run_command() {
            .options = kLeaseRunOptions,
            .examples =
                "kvctl lease run -- sh -c 'kvctl put here \"$HOSTNAME\" --lease \"$KV_LEASE\"; exec ./serve'",
-           .arguments_min = 0,
-           .arguments_max = 1000,
+           .argument_count = ArgumentCount{.min = 0, .max = 1000},
            .runs_command = true},
       .run = run_lease_run};
 }

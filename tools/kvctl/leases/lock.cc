@@ -87,8 +87,7 @@ Command lock_command() {
                .options = kLockOptions,
                .examples = "kvctl lock deploy --ttl 15s --wait 60s -- ./deploy.sh\n"
                            "kvctl lock deploy",
-               .arguments_min = 1,
-               .arguments_max = 1000,
+               .argument_count = ArgumentCount{.min = 1, .max = 1000},
                .runs_command = true},
       .run = run_lock};
 }

@@ -119,8 +119,7 @@ Command diff_command() {
                                "kvctl diff app/ --from-rev 1200 --to-rev 1300\n"
                                "kvctl diff staging/ production/ --values\n"
                                "kvctl diff --to-endpoints 10.0.0.9:2379 -w jsonl\n"
-                               "kvctl diff --snapshot backup.kvsnap",
-                   .arguments_max = 2},
+                               "kvctl diff --snapshot backup.kvsnap"},
           .run = run_diff};
 }
 

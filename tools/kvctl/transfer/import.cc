@@ -135,8 +135,7 @@ Command import_command() {
                    "with code 65 if a line is malformed.",
                .options = kImportOptions,
                .examples = "kvctl import backup.jsonl\n"
-                           "kvctl export --endpoints old:2379 | kvctl import --mode create",
-               .arguments_max = 1},
+                           "kvctl export --endpoints old:2379 | kvctl import --mode create"},
       .run = run_import};
 }
 

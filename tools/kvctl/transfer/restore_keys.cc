@@ -190,8 +190,7 @@ Command restore_keys_command() {
                "kvctl restore-keys --exact app/a app/b --at 2026-12-17T14:00Z\n"
                "kvctl restore-keys --glob '/registry/*/shop/*' --at 1h --snapshot backup.snap --archive log\n"
                "kvctl restore-keys app/ --rev 1200 --delete-new",
-           .arguments_min = 1,
-           .arguments_max = std::numeric_limits<std::size_t>::max()},
+           .argument_count = ArgumentCount{.min = 1, .max = std::numeric_limits<std::size_t>::max()}},
       .run = run_restore_keys};
 }
 

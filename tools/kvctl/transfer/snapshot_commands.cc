@@ -162,9 +162,7 @@ Command snapshot_save_command() {
                    .options = kSaveOptions,
                    .examples = "kvctl snapshot save backup.snap\n"
                                "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"
-                               "kvctl snapshot save - | kvsnap verify -",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                               "kvctl snapshot save - | kvsnap verify -"},
           .run = run_save};
 }
 
@@ -174,9 +172,7 @@ Command snapshot_status_command() {
                    .summary = "Verify a snapshot and print its status",
                    .details = "Prints its hash, revision, number of keys and size.",
                    .examples = "kvctl snapshot status backup.snap -w table\n"
-                               "kvsnap restore backup.snap --data-dir /var/lib/kvd",
-                   .arguments_min = 1,
-                   .arguments_max = 1},
+                               "kvsnap restore backup.snap --data-dir /var/lib/kvd"},
           .run = run_snapshot_status,
           .offline = true};
 }

@@ -64,8 +64,7 @@ Command watch_command() {
                                "kvctl watch ready --once --timeout 60s\n"
                                "kvctl watch cfg/ --prefix -w jsonl | jq -r .key\n"
                                "kvctl watch cfg/ --prefix -- systemctl reload app",
-                   .arguments_min = 0,
-                   .arguments_max = 2,
+                   .argument_count = ArgumentCount{.min = 0, .max = 2},
                    .runs_command = true},
           .run = run_watch};
 }

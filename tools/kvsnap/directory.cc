@@ -84,15 +84,15 @@ class DirectoryInput final : public Input {
  public:
   DirectoryInput(std::unique_ptr<OpenState> state, std::unique_ptr<raft::SnapshotSource> source,
                  std::string name)
-      : state_(std::move(state)), source_(std::move(source)), name_(std::move(name)) {}
+      : Input(std::move(name)), state_(std::move(state)), source_(std::move(source)) {}
 
   Outcome<std::string> read(std::size_t bytes_max) override { return outcome_of(source_->read(bytes_max)); }
   Outcome<void> verify_rest() override {
     const raft::Result<void> log =
         state_->log_fault ? raft::fail(*state_->log_fault) : verify_files(state_->paths.log);
     // The log can be elsewhere (--wal-dir of kvd). The warning says that it was not found.
-    if (!log && log.error().code != raft::ErrorCode::kNotFound) return refuse(damage_in(name_, log.error()));
-    const auto directory = kv::DataDirectory::find(name_);
+    if (!log && log.error().code != raft::ErrorCode::kNotFound) return refuse(damage_in(name(), log.error()));
+    const auto directory = kv::DataDirectory::find(name());
     if (const auto identity = directory.identity(); identity && log) {
       if (const auto own = directory.check_log(*identity); !own) return refuse(kExitData, own.error().text());
     }
@@ -110,8 +110,6 @@ class DirectoryInput final : public Input {
     TRY_ASSIGN(source_, state_->machine->open_snapshot());
     return {};
   }
-  [[nodiscard]] std::uint64_t bytes_total() const override { return 0; }
-  [[nodiscard]] const std::string& name() const override { return name_; }
 
  private:
   raft::Result<void> verify_files(const std::string& path) {
@@ -122,7 +120,6 @@ class DirectoryInput final : public Input {
 
   const std::unique_ptr<OpenState> state_;
   std::unique_ptr<raft::SnapshotSource> source_;
-  const std::string name_;
 };
 
 /// Builds a new state in `state.work`.

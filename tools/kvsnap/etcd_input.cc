@@ -65,19 +65,16 @@ Outcome<std::unique_ptr<raft::SnapshotSource>> open_source(const std::string& pa
 class EtcdInput final : public Input {
  public:
   EtcdInput(std::unique_ptr<raft::SnapshotSource> source, std::string path)
-      : source_(std::move(source)), path_(std::move(path)) {}
+      : Input(std::move(path)), source_(std::move(source)) {}
 
   Outcome<std::string> read(std::size_t bytes_max) override { return outcome_of(source_->read(bytes_max)); }
   Outcome<void> rewind() override {
-    TRY_ASSIGN(source_, open_source(path_));
+    TRY_ASSIGN(source_, open_source(name()));
     return {};
   }
-  [[nodiscard]] std::uint64_t bytes_total() const override { return 0; }
-  [[nodiscard]] const std::string& name() const override { return path_; }
 
  private:
   std::unique_ptr<raft::SnapshotSource> source_;
-  const std::string path_;
 };
 
 }  // namespace

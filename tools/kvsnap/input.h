@@ -18,12 +18,13 @@ inline constexpr std::size_t kReadBytes = 1U << 20U;
 /// The bytes of a snapshot, from beginning to end.
 class Input {
  public:
+  explicit Input(std::string name) : name_(std::move(name)) {}
   virtual ~Input() = default;
 
   /// Returns the next bytes, at most `bytes_max`, or an empty string at the end.
   [[nodiscard]] virtual Outcome<std::string> read(std::size_t bytes_max) = 0;
   /// Returns the total size for a progress line, or 0 if it is not known.
-  [[nodiscard]] virtual std::uint64_t bytes_total() const = 0;
+  [[nodiscard]] virtual std::uint64_t bytes_total() const { return 0; }
   /// Continues at the beginning, with the same bytes. Fails with kExitUsage if they can only be read once.
   [[nodiscard]] virtual Outcome<void> rewind() {
     return refuse_usage(name() + ": can only be read once, and this command reads it twice; specify a file");
@@ -31,7 +32,10 @@ class Input {
   /// Checks what read() does not read. Called after the end.
   [[nodiscard]] virtual Outcome<void> verify_rest() { return {}; }
   /// Returns the name of the input in messages.
-  [[nodiscard]] virtual const std::string& name() const = 0;
+  [[nodiscard]] const std::string& name() const { return name_; }
+
+ private:
+  const std::string name_;
 };
 
 /// Returns the failure for an error in the content of a snapshot. If it is damaged, the message says how to

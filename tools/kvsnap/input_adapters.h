@@ -27,7 +27,10 @@ class PeekedInput final : public Input {
   }
   /// Only for open().
   PeekedInput(std::unique_ptr<Input> input, std::string peeked, kv::SnapshotHeader header)
-      : input_(std::move(input)), peeked_(std::move(peeked)), header_(std::move(header)) {}
+      : Input(input->name()),
+        input_(std::move(input)),
+        peeked_(std::move(peeked)),
+        header_(std::move(header)) {}
 
   [[nodiscard]] const kv::SnapshotHeader& header() const { return header_; }
   Outcome<std::string> read(std::size_t bytes_max) override {
@@ -37,7 +40,6 @@ class PeekedInput final : public Input {
     return bytes;
   }
   [[nodiscard]] std::uint64_t bytes_total() const override { return input_->bytes_total(); }
-  [[nodiscard]] const std::string& name() const override { return input_->name(); }
 
  private:
   std::unique_ptr<Input> input_;
@@ -48,7 +50,7 @@ class PeekedInput final : public Input {
 /// Writes everything that is read from another input to a file.
 class CopiedInput final : public Input {
  public:
-  CopiedInput(Input& input, AtomicFile& copy) : input_(input), copy_(copy) {}
+  CopiedInput(Input& input, AtomicFile& copy) : Input(input.name()), input_(input), copy_(copy) {}
 
   Outcome<std::string> read(std::size_t bytes_max) override {
     TRY_ASSIGN(std::string bytes, input_.read(bytes_max));
@@ -56,7 +58,6 @@ class CopiedInput final : public Input {
     return bytes;
   }
   [[nodiscard]] std::uint64_t bytes_total() const override { return input_.bytes_total(); }
-  [[nodiscard]] const std::string& name() const override { return input_.name(); }
 
  private:
   Input& input_;

@@ -14,12 +14,12 @@ constexpr auto kMemberOptions = concat(kServerOptions, kSecurityOptions);
 class MemberInput final : public Input {
  public:
   MemberInput(kv::client::Settings settings, std::string url)
-      : client_(std::move(settings)), url_(std::move(url)) {}
+      : Input(std::move(url)), client_(std::move(settings)) {}
 
   Outcome<std::string> read(std::size_t bytes_max) override {
     while (unread_.empty()) {
       auto part = outcome_of(download_.next());
-      if (!part) return refuse(part.error().exit, url_ + ": " + part.error().text);
+      if (!part) return refuse(part.error().exit, name() + ": " + part.error().text);
       if (!*part) break;
       unread_ = std::move(*(*part)->mutable_blob());
     }
@@ -27,14 +27,11 @@ class MemberInput final : public Input {
     unread_.erase(0, bytes_max);
     return bytes;
   }
-  [[nodiscard]] std::uint64_t bytes_total() const override { return 0; }
-  [[nodiscard]] const std::string& name() const override { return url_; }
 
  private:
   kv::client::Client client_;
   kv::client::SnapshotDownload download_{client_};
   std::string unread_;
-  const std::string url_;
 };
 
 }  // namespace

@@ -19,7 +19,7 @@ namespace {
 
 class FileInput final : public Input {
  public:
-  FileInput(int fd, std::string name) : fd_(fd), name_(std::move(name)) {
+  FileInput(int fd, std::string name) : Input(std::move(name)), fd_(fd) {
     struct stat found{};
     if (::fstat(fd_, &found) == 0 && S_ISREG(found.st_mode)) {
       is_file_ = true;
@@ -37,27 +37,25 @@ class FileInput final : public Input {
     for (;;) {
       const ssize_t count = ::read(fd_, bytes.data(), bytes.size());
       if (count < 0 && errno == EINTR) continue;
-      if (count < 0) return refuse(kExitIo, name_ + ": " + std::strerror(errno));
+      if (count < 0) return refuse(kExitIo, name() + ": " + std::strerror(errno));
       bytes.resize(static_cast<std::size_t>(count));
       // A file of etcd was recognised before, unless it is damaged.
       const bool is_pipe = !is_file_ || fd_ == STDIN_FILENO;
       if (!std::exchange(started_, true) && is_pipe && kv::bbolt::decode_meta_page(bytes)) {
-        return refuse(kExitUsage, name_ + ": a snapshot of etcd cannot be read from a pipe; specify a file");
+        return refuse(kExitUsage, name() + ": a snapshot of etcd cannot be read from a pipe; specify a file");
       }
       return bytes;
     }
   }
   Outcome<void> rewind() override {
     if (!is_file_) return Input::rewind();
-    if (::lseek(fd_, 0, SEEK_SET) < 0) return refuse(kExitIo, name_ + ": " + std::strerror(errno));
+    if (::lseek(fd_, 0, SEEK_SET) < 0) return refuse(kExitIo, name() + ": " + std::strerror(errno));
     return {};
   }
   [[nodiscard]] std::uint64_t bytes_total() const override { return total_; }
-  [[nodiscard]] const std::string& name() const override { return name_; }
 
  private:
   const int fd_;
-  const std::string name_;
   std::uint64_t total_ = 0;
   bool is_file_ = false;
   bool started_ = false;

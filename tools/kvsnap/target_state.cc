@@ -292,16 +292,13 @@ class StateInput final : public Input {
  public:
   StateInput(std::unique_ptr<WorkingState> state, std::unique_ptr<raft::SnapshotSource> source,
              std::string name)
-      : state_(std::move(state)), source_(std::move(source)), name_(std::move(name)) {}
+      : Input(std::move(name)), state_(std::move(state)), source_(std::move(source)) {}
 
   Outcome<std::string> read(std::size_t bytes_max) override { return outcome_of(source_->read(bytes_max)); }
-  [[nodiscard]] std::uint64_t bytes_total() const override { return 0; }
-  [[nodiscard]] const std::string& name() const override { return name_; }
 
  private:
   const std::unique_ptr<WorkingState> state_;
   const std::unique_ptr<raft::SnapshotSource> source_;
-  const std::string name_;
 };
 
 }  // namespace

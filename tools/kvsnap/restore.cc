@@ -162,7 +162,7 @@ Outcome<std::optional<std::uint64_t>> read_history_option(const ParsedOptions& p
   return refuse_usage("--history must be the hexadecimal ID of a cluster; kvsnap status lists them");
 }
 
-Outcome<std::unique_ptr<PeekedInput>> open_wanted_state(Input& snapshot, const Target& target,
+Outcome<std::unique_ptr<PeekedInput>> open_wanted_state(PeekedInput& snapshot, const Target& target,
                                                         const std::string& work) {
   TRY_ASSIGN(auto state, open_target(snapshot, target, work + "/state"));
   return PeekedInput::open(std::move(state));

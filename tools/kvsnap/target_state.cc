@@ -41,18 +41,9 @@ class WorkingState {
  public:
   explicit WorkingState(std::string directory) : directory_(std::move(directory)) {}
 
-  Outcome<void> load(Input& snapshot) {
-    // The header says where the state belongs, so it is read first.
-    kv::StreamReader head({}, kv::FileChecksum::kAllowed);
-    std::string first;
-    while (!head.header()) {
-      TRY_ASSIGN(const std::string bytes, snapshot.read(kReadBytes));
-      if (bytes.empty()) return refuse(failure_in(snapshot, head.finish().error()));
-      if (auto read = head.push(bytes); !read) return refuse(failure_in(snapshot, read.error()));
-      first += bytes;
-    }
-    cluster_ = head.header()->cluster_id;
-    last_ = head.header()->last;
+  Outcome<void> load(PeekedInput& snapshot) {
+    cluster_ = snapshot.header().cluster_id;
+    last_ = snapshot.header().last;
     std::error_code error;
     std::filesystem::create_directories(directory_, error);
     kv::StateSink sink({.env = env_.get(),
@@ -61,11 +52,12 @@ class WorkingState {
                         .file_checksum = kv::FileChecksum::kAllowed});
     Progress progress(terminal(), "reading", "bytes");
     std::uint64_t done = 0;
-    for (std::string bytes = std::move(first); !bytes.empty();) {
+    for (;;) {
+      TRY_ASSIGN(const std::string bytes, snapshot.read(kReadBytes));
+      if (bytes.empty()) break;
       if (auto written = sink.write(bytes); !written) return refuse(failure_in(snapshot, written.error()));
       done += bytes.size();
       progress.update(done, snapshot.bytes_total());
-      TRY_ASSIGN(bytes, snapshot.read(kReadBytes));
     }
     if (const auto finished = sink.finish(); !finished) return refuse(failure_in(snapshot, finished.error()));
     sink.take().reset();
@@ -314,7 +306,8 @@ Outcome<Target> Target::make(const ParsedOptions& parsed) {
   return target;
 }
 
-Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, const Target& target, const std::string& work) {
+Outcome<std::unique_ptr<Input>> open_target(PeekedInput& snapshot, const Target& target,
+                                            const std::string& work) {
   auto state = std::make_unique<WorkingState>(work);
   TRY(state->load(snapshot));
   Evidence evidence{.from = target.backup_time.value_or(0), .until = target.backup_time.value_or(0)};

@@ -12,7 +12,7 @@
 #include "libkv/directory/backup_notes.h"
 #include "tools/common/options.h"
 #include "tools/common/outcome.h"
-#include "tools/kvsnap/input.h"
+#include "tools/kvsnap/input_adapters.h"
 
 namespace tools::kvsnap {
 
@@ -51,7 +51,8 @@ struct Target {
 /// result is not used any more. Exit codes of failures: 65 if the archive has a gap before the target, 66 if
 /// it has nothing of this cluster, 79 if the recorded times and revisions do not show that the target is
 /// reached.
-Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, const Target& target, const std::string& work);
+Outcome<std::unique_ptr<Input>> open_target(PeekedInput& snapshot, const Target& target,
+                                            const std::string& work);
 
 /// Checks that the archive continues from a snapshot whose last entry is `last`, without a gap. Returns what
 /// it contains, as a sentence.

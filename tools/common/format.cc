@@ -24,6 +24,10 @@ Format parse_format(std::string_view name) {
   return found == kFormatNames.end() ? Format::kSimple : found->first;
 }
 
+std::string_view format_name(Format format) {
+  return std::ranges::find(kFormatNames, format, [](const auto& known) { return known.first; })->second;
+}
+
 Outcome<void> require_format(std::string_view command, Format format,
                              std::initializer_list<Format> supported) {
   if (std::ranges::find(supported, format) != supported.end()) return {};

@@ -38,12 +38,9 @@ Outcome<void> print_alarms(std::ostream& out, const Style& style, const AlarmRes
             << "\n\n";
       }
       return {};
-    case Format::kTable:
-      return unsupported_format("table");
-    case Format::kRaw:
-      break;
+    default:
+      return unsupported_format(style.format);
   }
-  return unsupported_format("raw");
 }
 
 Outcome<ExitCode> run_alarm_list(Context& context) {

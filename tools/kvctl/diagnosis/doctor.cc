@@ -86,11 +86,9 @@ Outcome<void> print_findings(const Context& context, const std::vector<Finding>&
         out << line.text() << '\n';
       }
       return {};
-    case Format::kFields:
-    case Format::kRaw:
-      break;
+    default:
+      return unsupported_format(context.settings.format);
   }
-  return unsupported_format(context.settings.format == Format::kRaw ? "raw" : "fields");
 }
 
 Outcome<ExitCode> run_doctor(Context& context) {

@@ -74,10 +74,7 @@ Outcome<ExitCode> print_versions(Context& context, const std::string& key) {
 }
 
 Outcome<ExitCode> run_log(Context& context) {
-  const Format format = context.settings.format;
-  if (format != Format::kSimple && format != Format::kJsonl) {
-    return refuse_usage("kvctl log supports the output formats simple and jsonl");
-  }
+  TRY(require_format("kvctl log", context.settings.format, {Format::kSimple, Format::kJsonl}));
   TRY_ASSIGN(const std::string key, read_key(context.options, context.options.arguments()[0]));
   return print_versions(context, key);
 }

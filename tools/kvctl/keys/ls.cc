@@ -30,7 +30,6 @@ class NamePrinter {
   void end() {
     if (format_ == Format::kJson) out_ << (any_ ? "]\n" : "[]\n");
   }
-  [[nodiscard]] bool any() const { return any_; }
 
  private:
   std::ostream& out_;
@@ -40,9 +39,7 @@ class NamePrinter {
 
 Outcome<ExitCode> run_ls(Context& context) {
   const Format format = context.settings.format;
-  if (format != Format::kSimple && format != Format::kJson && format != Format::kJsonl) {
-    return refuse_usage("kvctl ls supports the output formats simple, json and jsonl");
-  }
+  TRY(require_format("kvctl ls", format, {Format::kSimple, Format::kJson, Format::kJsonl}));
   TRY_ASSIGN(const TreeOptions tree, tree_options(context));
   Pages pages(context.client, {.range = prefix_range(tree.prefix),
                                .revision = tree.revision,

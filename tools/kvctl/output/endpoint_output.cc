@@ -12,10 +12,6 @@ namespace {
 
 using etcdserverpb::StatusResponse;
 
-std::string bool_text(bool value) {
-  return value ? "true" : "false";
-}
-
 std::string unused_percent(const StatusResponse& status) {
   if (status.dbsize() <= 0) return "0%";
   return std::to_string(100 - status.dbsizeinuse() * 100 / status.dbsize()) + "%";
@@ -79,11 +75,6 @@ void write_hash(JsonWriter& json, const EndpointHash& endpoint) {
   json.end_object();
 }
 
-void print_row(std::ostream& out, const std::vector<std::string>& row) {
-  for (std::size_t i = 0; i < row.size(); ++i) out << (i == 0 ? "" : ", ") << name_for(out, row[i]);
-  out << '\n';
-}
-
 void print_fields(std::ostream& out, const EndpointStatus& endpoint) {
   const StatusResponse& status = endpoint.status;
   fields::print_header(out, status.header());
@@ -107,6 +98,15 @@ void write_status(JsonWriter& json, const EndpointStatus& endpoint) {
   json.begin_object().key("Endpoint").string(endpoint.endpoint).key("Status");
   write_json(json, endpoint.status);
   json.end_object();
+}
+
+std::vector<std::string> health_row(const EndpointHealth& health) {
+  return {health.endpoint, bool_text(health.healthy), format_duration(health.took), health.error};
+}
+
+void print_fields(std::ostream& out, const EndpointHealth& health) {
+  out << "\"Endpoint\" : " << quote(health.endpoint) << "\n\"Health\" : " << bool_text(health.healthy)
+      << "\n\"Took\" : " << format_duration(health.took) << "\n\"Error\" : " << health.error << "\n\n";
 }
 
 void write_health(JsonWriter& json, const EndpointHealth& health) {
@@ -155,10 +155,9 @@ Outcome<void> print_endpoint_responses(std::ostream& out, const Style& style,
     case Format::kFields:
       for (const Item& endpoint : endpoints) print_fields(out, endpoint);
       return {};
-    case Format::kRaw:
-      break;
+    default:
+      return unsupported_format(style.format);
   }
-  return unsupported_format("raw");
 }
 
 void print_simple(std::ostream& out, std::ostream& err, const EndpointHealth& health) {
@@ -182,32 +181,11 @@ Outcome<void> print(std::ostream& out, const Style& style, const std::vector<End
 
 Outcome<void> print(std::ostream& out, std::ostream& err, const Style& style,
                     const std::vector<EndpointHealth>& endpoints) {
-  std::vector<std::vector<std::string>> rows;
-  switch (style.format) {
-    case Format::kSimple:
-      for (const EndpointHealth& health : endpoints) print_simple(out, err, health);
-      return {};
-    case Format::kTable:
-      for (const EndpointHealth& health : endpoints) {
-        rows.push_back(
-            {health.endpoint, bool_text(health.healthy), format_duration(health.took), health.error});
-      }
-      out << draw_table({"endpoint", "health", "took", "error"}, rows);
-      return {};
-    case Format::kJson:
-    case Format::kJsonl:
-      print_json(out, style, endpoints, write_health);
-      return {};
-    case Format::kFields:
-      for (const EndpointHealth& health : endpoints) {
-        out << "\"Endpoint\" : " << quote(health.endpoint) << "\n\"Health\" : " << bool_text(health.healthy)
-            << "\n\"Took\" : " << format_duration(health.took) << "\n\"Error\" : " << health.error << "\n\n";
-      }
-      return {};
-    case Format::kRaw:
-      break;
-  }
-  return unsupported_format("raw");
+  if (style.format != Format::kSimple)
+    return print_endpoint_responses(out, style, endpoints, {"endpoint", "health", "took", "error"},
+                                    health_row, write_health);
+  for (const EndpointHealth& health : endpoints) print_simple(out, err, health);
+  return {};
 }
 
 }  // namespace tools::kvctl

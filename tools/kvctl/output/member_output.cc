@@ -30,14 +30,14 @@ std::vector<std::string> member_row(const Member& member) {
           member.name(),
           raft::joined(member.peerurls(), ","),
           raft::joined(member.clienturls(), ","),
-          member.islearner() ? "true" : "false"};
+          bool_text(member.islearner())};
 }
 
 void print_fields(std::ostream& out, const Member& member) {
   out << "\"ID\" : " << member.id() << "\n\"Name\" : " << quote(member.name()) << '\n';
   for (const std::string& url : member.peerurls()) out << "\"PeerURL\" : " << quote(url) << '\n';
   for (const std::string& url : member.clienturls()) out << "\"ClientURL\" : " << quote(url) << '\n';
-  out << "\"IsLearner\" : " << (member.islearner() ? "true" : "false") << "\n\n";
+  out << "\"IsLearner\" : " << bool_text(member.islearner()) << "\n\n";
 }
 
 /// In double quotes, as etcdctl prints it, unless a shell would read that as something else.
@@ -53,10 +53,7 @@ Outcome<void> print_members(std::ostream& out, const Style& style, const MemberL
   for (const Member& member : response.members()) rows.push_back(member_row(member));
   switch (style.format) {
     case Format::kSimple:
-      for (const auto& row : rows) {
-        for (std::size_t i = 0; i < row.size(); ++i) out << (i == 0 ? "" : ", ") << name_for(out, row[i]);
-        out << '\n';
-      }
+      for (const auto& row : rows) print_row(out, row);
       return {};
     case Format::kTable:
       out << draw_table({"ID", "status", "name", "peer addrs", "client addrs", "is learner"}, rows);
@@ -71,10 +68,9 @@ Outcome<void> print_members(std::ostream& out, const Style& style, const MemberL
       fields::print_header(out, response.header());
       for (const Member& member : response.members()) print_fields(out, member);
       return {};
-    case Format::kRaw:
-      break;
+    default:
+      return unsupported_format(style.format);
   }
-  return unsupported_format("raw");
 }
 
 Outcome<void> print(std::ostream& out, const Style& style, const MemberChange& change) {
@@ -91,12 +87,9 @@ Outcome<void> print(std::ostream& out, const Style& style, const MemberChange& c
       fields::print_header(out, change.header);
       out << "\"ID\" : " << change.member << '\n';
       return {};
-    case Format::kTable:
-      return unsupported_format("table");
-    case Format::kRaw:
-      break;
+    default:
+      return unsupported_format(style.format);
   }
-  return unsupported_format("raw");
 }
 
 std::string start_settings(const etcdserverpb::MemberAddResponse& response, const std::string& name,

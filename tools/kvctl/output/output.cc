@@ -1,5 +1,6 @@
 #include "tools/kvctl/output/output.h"
 
+#include "tools/common/terminal.h"
 #include "tools/kvctl/output/message_json.h"
 
 namespace tools::kvctl {
@@ -21,10 +22,9 @@ Outcome<void> print_as(std::ostream& out, const Style& style, const Response& re
     case Format::kFields:
       fields::show(out, response);
       return {};
-    case Format::kTable:
-      break;
+    default:
+      return unsupported_format(style.format);
   }
-  return unsupported_format("table");
 }
 
 /// Like Go's JSON encoding of clientv3.WatchResponse, whose fields have no JSON names of their own.
@@ -49,19 +49,14 @@ std::string watch_json(const etcdserverpb::WatchResponse& response, bool hex_ids
 
 }  // namespace
 
-std::unexpected<Failure> unsupported_format(std::string_view name) {
-  return refuse_usage("this command does not support the output format " + std::string(name));
+std::unexpected<Failure> unsupported_format(Format format) {
+  return refuse_usage("this command does not support the output format " + std::string(format_name(format)));
 }
 
 Outcome<void> check_response_format(const Settings& settings) {
-  switch (settings.format) {
-    case Format::kTable:
-      return unsupported_format("table");
-    case Format::kRaw:
-      return unsupported_format("raw");
-    default:
-      return {};
-  }
+  if (settings.format == Format::kTable || settings.format == Format::kRaw)
+    return unsupported_format(settings.format);
+  return {};
 }
 
 Style style_of(const Settings& settings) {
@@ -93,6 +88,11 @@ Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::W
 
 std::string_view event_type(const mvccpb::Event& event) {
   return event.type() == mvccpb::Event::DELETE ? "DELETE" : "PUT";
+}
+
+void print_row(std::ostream& out, const std::vector<std::string>& row) {
+  for (std::size_t i = 0; i < row.size(); ++i) out << (i == 0 ? "" : ", ") << name_for(out, row[i]);
+  out << '\n';
 }
 
 }  // namespace tools::kvctl

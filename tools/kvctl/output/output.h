@@ -49,12 +49,27 @@ Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::W
 std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode = false);
 std::string_view event_type(const mvccpb::Event& event);
 
+inline std::string bool_text(bool value) {
+  return value ? "true" : "false";
+}
+
+/// Prints a row of a table in the simple format.
+void print_row(std::ostream& out, const std::vector<std::string>& row);
+
 /// The failure for an output format that a command does not support.
-std::unexpected<Failure> unsupported_format(std::string_view name);
+std::unexpected<Failure> unsupported_format(Format format);
 
 /// Fails with kExitUsage if the responses to changes of users or members cannot be printed in the selected
 /// format. Called before such a change is made.
 Outcome<void> check_response_format(const Settings& settings);
+
+/// Calls `visit` with the response in `op`, if there is one.
+void visit_response(const etcdserverpb::ResponseOp& op, const auto& visit) {
+  if (op.has_response_range()) visit(op.response_range());
+  if (op.has_response_put()) visit(op.response_put());
+  if (op.has_response_delete_range()) visit(op.response_delete_range());
+  if (op.has_response_txn()) visit(op.response_txn());
+}
 
 // One namespace per format: see output_simple.cc, output_fields.cc and output_lines.cc.
 namespace simple {

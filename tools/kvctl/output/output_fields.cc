@@ -7,10 +7,6 @@
 namespace tools::kvctl::fields {
 namespace {
 
-std::string_view bool_text(bool value) {
-  return value ? "true" : "false";
-}
-
 void print_kv(std::ostream& out, std::string_view prefix, const mvccpb::KeyValue& kv) {
   out << '"' << prefix << "Key\" : " << quote(kv.key()) << '\n';
   out << '"' << prefix << "CreateRevision\" : " << kv.create_revision() << '\n';
@@ -18,21 +14,6 @@ void print_kv(std::ostream& out, std::string_view prefix, const mvccpb::KeyValue
   out << '"' << prefix << "Version\" : " << kv.version() << '\n';
   out << '"' << prefix << "Value\" : " << quote(kv.value()) << '\n';
   out << '"' << prefix << "Lease\" : " << kv.lease() << '\n';
-}
-
-void print_response(std::ostream& out, const etcdserverpb::ResponseOp& op) {
-  switch (op.response_case()) {
-    case etcdserverpb::ResponseOp::kResponseRange:
-      return show(out, op.response_range());
-    case etcdserverpb::ResponseOp::kResponsePut:
-      return show(out, op.response_put());
-    case etcdserverpb::ResponseOp::kResponseDeleteRange:
-      return show(out, op.response_delete_range());
-    case etcdserverpb::ResponseOp::kResponseTxn:
-      return show(out, op.response_txn());
-    case etcdserverpb::ResponseOp::RESPONSE_NOT_SET:
-      return;
-  }
 }
 
 }  // namespace
@@ -65,7 +46,7 @@ void show(std::ostream& out, const etcdserverpb::DeleteRangeResponse& response) 
 void show(std::ostream& out, const etcdserverpb::TxnResponse& response) {
   print_header(out, response.header());
   out << "\"Succeeded\" : " << bool_text(response.succeeded()) << '\n';
-  for (const auto& op : response.responses()) print_response(out, op);
+  for (const auto& op : response.responses()) visit_response(op, [&](const auto& one) { show(out, one); });
 }
 
 void show(std::ostream& out, const etcdserverpb::WatchResponse& response) {

@@ -17,21 +17,6 @@ void print_bytes(std::ostream& out, const Style& style, const std::string& bytes
   }
 }
 
-void print_response(std::ostream& out, const Style& style, const etcdserverpb::ResponseOp& op) {
-  switch (op.response_case()) {
-    case etcdserverpb::ResponseOp::kResponseRange:
-      return show(out, style, op.response_range());
-    case etcdserverpb::ResponseOp::kResponsePut:
-      return show(out, style, op.response_put());
-    case etcdserverpb::ResponseOp::kResponseDeleteRange:
-      return show(out, style, op.response_delete_range());
-    case etcdserverpb::ResponseOp::kResponseTxn:
-      return show(out, style, op.response_txn());
-    case etcdserverpb::ResponseOp::RESPONSE_NOT_SET:
-      return;
-  }
-}
-
 }  // namespace
 
 void print_kv(std::ostream& out, const Style& style, const mvccpb::KeyValue& kv) {
@@ -63,7 +48,7 @@ void show(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse
   out << (response.succeeded() ? "SUCCESS\n" : "FAILURE\n");
   for (const auto& op : response.responses()) {
     out << '\n';
-    print_response(out, style, op);
+    visit_response(op, [&](const auto& one) { show(out, style, one); });
   }
 }
 

@@ -16,7 +16,7 @@ constexpr std::array kInteractiveOptions = {
 constexpr auto kCommandOptions = concat(kWatchOptions, kInteractiveOptions);
 
 Outcome<ExitCode> run_watch(Context& context) {
-  if (context.settings.format == Format::kTable) return unsupported_format("table");
+  if (context.settings.format == Format::kTable) return unsupported_format(Format::kTable);
   if (context.options.is_on("interactive")) return run_interactive_watch(context);
   TRY_ASSIGN(const WatchArguments arguments, parse_watch(context.options, context.notices()));
   const std::int64_t limit = arguments.limit;

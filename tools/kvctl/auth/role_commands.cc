@@ -48,18 +48,14 @@ Outcome<ExitCode> run_role_add(Context& context) {
   TRY(check_response_format(context.settings));
   etcdserverpb::AuthRoleAddRequest request;
   request.set_name(context.options.arguments()[0]);
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response, "Role " + request.name() + " created\n");
-  return kExitOk;
+  return call_and_show(context, request, "Role " + request.name() + " created\n");
 }
 
 Outcome<ExitCode> run_role_delete(Context& context) {
   TRY(check_response_format(context.settings));
   etcdserverpb::AuthRoleDeleteRequest request;
   request.set_role(context.options.arguments()[0]);
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response, "Role " + request.role() + " deleted\n");
-  return kExitOk;
+  return call_and_show(context, request, "Role " + request.role() + " deleted\n");
 }
 
 Outcome<ExitCode> run_role_get(Context& context) {
@@ -88,9 +84,7 @@ Outcome<ExitCode> run_grant_permission(Context& context) {
   request.mutable_perm()->set_permtype(type);
   request.mutable_perm()->set_key(std::move(range.key));
   request.mutable_perm()->set_range_end(std::move(range.range_end));
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response, "Role " + request.name() + " updated\n");
-  return kExitOk;
+  return call_and_show(context, request, "Role " + request.name() + " updated\n");
 }
 
 /// `key` is the argument as given. It is empty if the range starts with the first key.
@@ -107,11 +101,9 @@ Outcome<ExitCode> run_revoke_permission(Context& context) {
   TRY_ASSIGN(const KeyRange range, permission_range(context.options, 1));
   request.set_key(range.key);
   request.set_range_end(range.range_end);
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response,
-                "Permission of " + revoked_text(context.options.arguments()[1], range) +
-                    " is revoked from role " + request.role() + "\n");
-  return kExitOk;
+  return call_and_show(context, request,
+                       "Permission of " + revoked_text(context.options.arguments()[1], range) +
+                           " is revoked from role " + request.role() + "\n");
 }
 
 }  // namespace

@@ -98,18 +98,14 @@ Outcome<etcdserverpb::AuthUserAddRequest> new_user_request(Context& context) {
 Outcome<ExitCode> run_user_add(Context& context) {
   TRY(check_response_format(context.settings));
   TRY_ASSIGN(const auto request, new_user_request(context));
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response, "User " + request.name() + " created\n");
-  return kExitOk;
+  return call_and_show(context, request, "User " + request.name() + " created\n");
 }
 
 Outcome<ExitCode> run_user_delete(Context& context) {
   TRY(check_response_format(context.settings));
   etcdserverpb::AuthUserDeleteRequest request;
   request.set_name(context.options.arguments()[0]);
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response, "User " + request.name() + " deleted\n");
-  return kExitOk;
+  return call_and_show(context, request, "User " + request.name() + " deleted\n");
 }
 
 /// Like etcdctl, prints the name, and then each role after an empty line, whatever the output format.
@@ -152,9 +148,7 @@ Outcome<ExitCode> run_user_passwd(Context& context) {
   etcdserverpb::AuthUserChangePasswordRequest request;
   request.set_name(context.options.arguments()[0]);
   TRY_ASSIGN(*request.mutable_password(), new_password(context, request.name()));
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response, "Password updated\n");
-  return kExitOk;
+  return call_and_show(context, request, "Password updated\n");
 }
 
 Outcome<ExitCode> run_grant_role(Context& context) {
@@ -162,9 +156,8 @@ Outcome<ExitCode> run_grant_role(Context& context) {
   etcdserverpb::AuthUserGrantRoleRequest request;
   request.set_user(context.options.arguments()[0]);
   request.set_role(context.options.arguments()[1]);
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response, "Role " + request.role() + " is granted to user " + request.user() + "\n");
-  return kExitOk;
+  return call_and_show(context, request,
+                       "Role " + request.role() + " is granted to user " + request.user() + "\n");
 }
 
 Outcome<ExitCode> run_revoke_role(Context& context) {
@@ -172,10 +165,8 @@ Outcome<ExitCode> run_revoke_role(Context& context) {
   etcdserverpb::AuthUserRevokeRoleRequest request;
   request.set_name(context.options.arguments()[0]);
   request.set_role(context.options.arguments()[1]);
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response,
-                "Role " + request.role() + " is revoked from user " + request.name() + "\n");
-  return kExitOk;
+  return call_and_show(context, request,
+                       "Role " + request.role() + " is revoked from user " + request.name() + "\n");
 }
 
 }  // namespace

@@ -2,8 +2,6 @@
 
 #include "tools/common/escape.h"
 #include "tools/kvctl/keys/requests.h"
-#include "tools/kvctl/output/message_json.h"
-#include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
@@ -25,15 +23,6 @@ bool allows(const authpb::Permission& permission, authpb::Permission::Type type)
 }
 
 }  // namespace
-
-void show_json(Context& context, const google::protobuf::Message& response) {
-  context.io.out << to_json(response, context.settings.hex) << '\n';
-}
-
-void show_fields(Context& context, const etcdserverpb::ResponseHeader& header, const std::string& fields) {
-  fields::print_header(context.io.out, header);
-  context.io.out << fields;
-}
 
 std::string role_text(std::ostream& out, const std::string& role,
                       const etcdserverpb::AuthRoleGetResponse& response) {

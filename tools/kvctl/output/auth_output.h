@@ -6,6 +6,8 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/terminal.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/output/message_json.h"
+#include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 
@@ -13,7 +15,25 @@ namespace tools::kvctl {
 /// prints its header followed by `fields`, and all other formats print `text`.
 template <class Response>
 void show_response(Context& context, const Response& response, const std::string& text,
-                   const std::string& fields = {});
+                   const std::string& fields = {}) {
+  std::ostream& out = context.io.out;
+  if (context.settings.format == Format::kJson || context.settings.format == Format::kJsonl) {
+    out << to_json(response, context.settings.hex) << '\n';
+  } else if (context.settings.format == Format::kFields) {
+    kvctl::fields::print_header(out, response.header());
+    out << fields;
+  } else {
+    out << value_for(out, text);
+  }
+}
+
+/// Sends a request, and prints the response like show_response().
+template <class Request>
+Outcome<ExitCode> call_and_show(Context& context, const Request& request, const std::string& text) {
+  TRY_ASSIGN(const auto response, context.client.call(request));
+  show_response(context, response, text);
+  return kExitOk;
+}
 
 /// The permissions of a role in the simple format, to be written to `out`.
 std::string role_text(std::ostream& out, const std::string& role,
@@ -24,23 +44,5 @@ void show_role(Context& context, const std::string& role, const etcdserverpb::Au
 std::string names_text(std::ostream& out, const google::protobuf::RepeatedPtrField<std::string>& names);
 std::string names_field(const std::string& name,
                         const google::protobuf::RepeatedPtrField<std::string>& names);
-
-// Used by the template below.
-void show_json(Context& context, const google::protobuf::Message& response);
-void show_fields(Context& context, const etcdserverpb::ResponseHeader& header, const std::string& fields);
-
-template <class Response>
-void show_response(Context& context, const Response& response, const std::string& text,
-                   const std::string& fields) {
-  switch (context.settings.format) {
-    case Format::kJson:
-    case Format::kJsonl:
-      return show_json(context, response);
-    case Format::kFields:
-      return show_fields(context, response.header(), fields);
-    default:
-      context.io.out << value_for(context.io.out, text);
-  }
-}
 
 }  // namespace tools::kvctl

@@ -18,22 +18,9 @@ constexpr std::array kPermissionOptions = {
 
 /// Returns the range for the arguments from index `first` on. As with etcdctl, an empty KEY with --prefix or
 /// --from-key means all keys.
-Outcome<KeyRange> permission_range(const ParsedOptions& options, std::size_t first) {
+Outcome<KeyRange> permission_range(const ParsedOptions& options, std::ptrdiff_t first) {
   const std::vector<std::string>& arguments = options.arguments();
-  KeyRange range{.key = arguments[first], .range_end = {}};
-  const bool prefix = options.is_on("prefix");
-  const bool from_key = options.is_on("from-key");
-  const bool has_end = arguments.size() > first + 1;
-  if (prefix && from_key) return refuse_usage("--prefix and --from-key cannot be used together");
-  if (has_end && (prefix || from_key))
-    return refuse_usage("RANGE_END cannot be used with --prefix or --from-key");
-  if (has_end) {
-    range.range_end = arguments[first + 1];
-  } else if (from_key || (prefix && range.key.empty())) {
-    range.range_end = std::string(1, '\0');
-  } else if (prefix) {
-    range.range_end = prefix_range(range.key).range_end;
-  }
+  TRY_ASSIGN(KeyRange range, key_range(options, {arguments.begin() + first, arguments.end()}));
   if (range.key.empty()) range.key = std::string(1, '\0');
   return range;
 }

@@ -44,6 +44,7 @@ bool covers_all_keys(const KeyRange& range) {
 }
 
 Outcome<std::string> read_key(const ParsedOptions& options, const std::string& argument) {
+  if (!options.exists("key-hex")) return argument;
   const bool hex = options.is_on("key-hex");
   if (hex && options.is_on("key-b64")) return refuse_usage("--key-hex and --key-b64 cannot be used together");
   if (!hex && !options.is_on("key-b64")) return argument;

@@ -19,6 +19,7 @@
 #include "tools/common/table.h"
 #include "tools/kvctl/bench/bench_driver.h"
 #include "tools/kvctl/bench/bench_token.h"
+#include "tools/kvctl/keys/conditions.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {
@@ -319,13 +320,9 @@ std::string ControlPlane::request_for(const DueCall& due) {
   }
   etcdserverpb::TxnRequest request;
   const std::string key = key_of(due);
-  auto& compare = *request.add_compare();
-  compare.set_key(key);
-  compare.set_target(etcdserverpb::Compare::MOD);
-  compare.set_result(etcdserverpb::Compare::EQUAL);
   const auto& revisions = revisions_of(due);
   const auto known = revisions.find(due.object);
-  compare.set_mod_revision(known == revisions.end() ? 0 : known->second);
+  *request.add_compare() = mod_revision_is(key, known == revisions.end() ? 0 : known->second);
   if (due.call == kDeletePod) {
     request.add_success()->mutable_request_delete_range()->set_key(key);
   } else {

@@ -6,6 +6,7 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/client.h"
 #include "libraft/base/random.h"
+#include "tools/kvctl/keys/conditions.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {
@@ -159,11 +160,7 @@ std::string make_value(std::size_t size) {
 /// the key if it has a certain modification revision, 0 for a new one, and reads it otherwise.
 std::string conditional_put(const BenchPlan& plan, const std::string& key) {
   etcdserverpb::TxnRequest request;
-  auto& compare = *request.add_compare();
-  compare.set_key(key);
-  compare.set_target(etcdserverpb::Compare::MOD);
-  compare.set_result(etcdserverpb::Compare::EQUAL);
-  compare.set_mod_revision(0);
+  *request.add_compare() = mod_revision_is(key, 0);
   auto& put = *request.add_success()->mutable_request_put();
   put.set_key(key);
   put.set_value(make_value(plan.value_bytes));
@@ -185,11 +182,8 @@ std::string serialize(const BenchPlan& plan, const std::string& key) {
   }
   if (plan.operation == BenchOperation::kTxns) {
     etcdserverpb::TxnRequest request;
-    auto& compare = *request.add_compare();
-    compare.set_key(key);
-    compare.set_target(etcdserverpb::Compare::VERSION);
-    compare.set_result(etcdserverpb::Compare::GREATER);
-    compare.set_version(-1);  // always true: only the cost of the comparison is measured
+    // Always true: only the cost of the comparison is measured.
+    *request.add_compare() = version_is(key, etcdserverpb::Compare::GREATER, -1);
     auto& put = *request.add_success()->mutable_request_put();
     put.set_key(key);
     put.set_value(make_value(plan.value_bytes));

@@ -18,12 +18,6 @@ Compare compare(const std::string& key, Compare::CompareTarget target, Compare::
   return condition;
 }
 
-Compare version_is(const std::string& key, Compare::CompareResult result, std::int64_t version) {
-  Compare condition = compare(key, Compare::VERSION, result);
-  condition.set_version(version);
-  return condition;
-}
-
 Failure conflict(const std::string& key, const TxnResponse& response) {
   std::string text = "conflict: " + quote(key);
   const bool has_range = response.responses_size() == 1 && response.responses(0).has_response_range();
@@ -45,6 +39,18 @@ Compare value_is(const std::string& key, std::string value) {
   return condition;
 }
 
+Compare version_is(const std::string& key, Compare::CompareResult result, std::int64_t version) {
+  Compare condition = compare(key, Compare::VERSION, result);
+  condition.set_version(version);
+  return condition;
+}
+
+Compare mod_revision_is(const std::string& key, std::int64_t revision) {
+  Compare condition = compare(key, Compare::MOD, Compare::EQUAL);
+  condition.set_mod_revision(revision);
+  return condition;
+}
+
 std::vector<Compare> conditions(const ParsedOptions& options, const std::string& key) {
   std::vector<Compare> all;
   if (options.is_on("if-absent")) all.push_back(version_is(key, Compare::EQUAL, 0));
@@ -52,10 +58,7 @@ std::vector<Compare> conditions(const ParsedOptions& options, const std::string&
   if (options.is_set("if-version")) {
     all.push_back(version_is(key, Compare::EQUAL, options.number("if-version")));
   }
-  if (options.is_set("if-mod-rev")) {
-    all.push_back(compare(key, Compare::MOD, Compare::EQUAL));
-    all.back().set_mod_revision(options.number("if-mod-rev"));
-  }
+  if (options.is_set("if-mod-rev")) all.push_back(mod_revision_is(key, options.number("if-mod-rev")));
   if (options.is_set("if-create-rev")) {
     all.push_back(compare(key, Compare::CREATE, Compare::EQUAL));
     all.back().set_create_revision(options.number("if-create-rev"));

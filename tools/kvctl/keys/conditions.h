@@ -15,6 +15,9 @@ namespace tools::kvctl {
 std::vector<etcdserverpb::Compare> conditions(const ParsedOptions& options, const std::string& key);
 
 etcdserverpb::Compare value_is(const std::string& key, std::string value);
+etcdserverpb::Compare version_is(const std::string& key, etcdserverpb::Compare::CompareResult result,
+                                 std::int64_t version);
+etcdserverpb::Compare mod_revision_is(const std::string& key, std::int64_t revision);
 
 /// Runs `write` in a transaction if all `compares` are true. Otherwise fails with kExitConflict; the text
 /// contains the version and the revisions of the key.

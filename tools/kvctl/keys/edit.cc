@@ -75,16 +75,12 @@ std::string edited_value(std::string text, const std::string& before) {
 
 Outcome<ExitCode> write_back(Context& context, const std::string& key, std::int64_t mod_revision,
                              std::string value) {
-  etcdserverpb::Compare unchanged;
-  unchanged.set_key(key);
-  unchanged.set_target(etcdserverpb::Compare::MOD);
-  unchanged.set_mod_revision(mod_revision);
   etcdserverpb::RequestOp write;
   auto& put = *write.mutable_request_put();
   put.set_key(key);
   put.set_value(std::move(value));
   put.set_ignore_lease(mod_revision != 0);
-  TRY(write_if(context.client, key, {unchanged}, std::move(write)));
+  TRY(write_if(context.client, key, {mod_revision_is(key, mod_revision)}, std::move(write)));
   context.io.out << "OK\n";
   return kExitOk;
 }

@@ -43,10 +43,7 @@ Outcome<std::optional<std::int64_t>> add_once(Client& client, const std::string&
     return refuse(kExitData, "the new value of \"" + key + "\" would not fit in 64 bits");
   }
   etcdserverpb::TxnRequest request;
-  auto& unchanged = *request.add_compare();
-  unchanged.set_key(key);
-  unchanged.set_target(etcdserverpb::Compare::MOD);
-  unchanged.set_mod_revision(before.mod_revision);
+  *request.add_compare() = mod_revision_is(key, before.mod_revision);
   auto& put = *request.add_success()->mutable_request_put();
   put.set_key(key);
   put.set_value(std::to_string(after));

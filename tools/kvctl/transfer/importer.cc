@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "libkv/client/client.h"
+#include "tools/kvctl/keys/conditions.h"
 
 namespace tools::kvctl {
 namespace {
@@ -22,11 +23,7 @@ void add_put(TxnRequest& request, const ImportLine& line) {
 TxnRequest create_request(const std::vector<const ImportLine*>& lines) {
   TxnRequest request;
   for (const ImportLine* line : lines) {
-    Compare& absent = *request.add_compare();
-    absent.set_key(line->key);
-    absent.set_target(Compare::VERSION);
-    absent.set_result(Compare::EQUAL);
-    absent.set_version(0);
+    *request.add_compare() = version_is(line->key, Compare::EQUAL, 0);
     add_put(request, *line);
     request.add_failure()->mutable_request_range()->set_key(line->key);
   }

@@ -1,5 +1,7 @@
 #include "tools/kvctl/transfer/key_restorer.h"
 
+#include "tools/kvctl/keys/conditions.h"
+
 namespace tools::kvctl {
 
 Outcome<bool> KeyRestorer::leaves_out(const KeyState& past) {
@@ -57,11 +59,7 @@ etcdserverpb::TxnRequest KeyRestorer::transaction(std::span<const Change> change
   for (const Change& change : changes) {
     const bool is_lost = has_lost_lease(change.past);
     if (is_lost && lost_.are_left_out()) continue;
-    auto& unchanged = *request.add_compare();
-    unchanged.set_key(change.past.key);
-    unchanged.set_target(etcdserverpb::Compare::MOD);
-    unchanged.set_result(etcdserverpb::Compare::EQUAL);
-    unchanged.set_mod_revision(change.current_revision);
+    *request.add_compare() = mod_revision_is(change.past.key, change.current_revision);
     etcdserverpb::RequestOp& operation = *request.add_success();
     if (!change.existed) {
       operation.mutable_request_delete_range()->set_key(change.past.key);

@@ -10,30 +10,22 @@ namespace {
 
 using kv::rpc::Channel;
 using kv::rpc::Status;
-using CallDone = std::function<void(const Status&)>;
 
 class UnaryCaller final : public BenchCaller {
  public:
-  UnaryCaller(const RequestTemplate& request_template, const BenchToken& token, CallDone done)
-      : template_(request_template), token_(token), done_(std::move(done)) {}
+  using BenchCaller::BenchCaller;
 
   void call(Channel& channel, std::uint64_t key) override {
     channel.unary(template_.path(), template_.make(key), token_.options(),
                   [this](const kv::rpc::UnaryResult& result) { done_(result.status); });
   }
-
- private:
-  const RequestTemplate& template_;
-  const BenchToken& token_;
-  const CallDone done_;
 };
 
 /// Updates one key again and again, as the API server of Kubernetes does: if the key has the revision that
 /// the last response contained.
 class UpdateCaller final : public BenchCaller {
  public:
-  UpdateCaller(const RequestTemplate& request_template, const BenchToken& token, CallDone done)
-      : template_(request_template), token_(token), done_(std::move(done)) {}
+  using BenchCaller::BenchCaller;
 
   void call(Channel& channel, std::uint64_t key) override {
     if (request_.compare().empty()) request_.ParseFromString(template_.make(key));
@@ -57,9 +49,6 @@ class UpdateCaller final : public BenchCaller {
     done_({});
   }
 
-  const RequestTemplate& template_;
-  const BenchToken& token_;
-  const CallDone done_;
   etcdserverpb::TxnRequest request_;
 };
 
@@ -67,8 +56,7 @@ class UpdateCaller final : public BenchCaller {
 /// the stream.
 class KeepAliveCaller final : public BenchCaller {
  public:
-  KeepAliveCaller(const RequestTemplate& request_template, const BenchToken& token, CallDone done)
-      : template_(request_template), token_(token), done_(std::move(done)) {}
+  using BenchCaller::BenchCaller;
 
   void call(Channel& channel, std::uint64_t) override {
     if (stream_) return send_keep_alive();
@@ -113,9 +101,6 @@ class KeepAliveCaller final : public BenchCaller {
     }
   }
 
-  const RequestTemplate& template_;
-  const BenchToken& token_;
-  const CallDone done_;
   std::string request_;
   std::shared_ptr<kv::rpc::ClientStream> stream_;  // shared with its channel
   bool waiting_ = false;
@@ -124,7 +109,7 @@ class KeepAliveCaller final : public BenchCaller {
 }  // namespace
 
 std::unique_ptr<BenchCaller> make_bench_caller(const BenchPlan& plan, const RequestTemplate& request_template,
-                                               const BenchToken& token, CallDone done) {
+                                               const BenchToken& token, BenchCaller::Done done) {
   if (plan.operation == BenchOperation::kLeaseKeepAlives) {
     return std::make_unique<KeepAliveCaller>(request_template, token, std::move(done));
   }

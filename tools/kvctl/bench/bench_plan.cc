@@ -14,7 +14,10 @@ namespace {
 
 using enum ValueKind;
 
-constexpr std::string_view kLeaseGrantPath = etcdserverpb::Lease::LeaseGrant;
+/// In the order of BenchOperation.
+constexpr auto kOperationNames =
+    std::to_array<std::string_view>({"put", "get", "txn", "create", "update", "range", "lease-grant",
+                                     "lease-keep-alive", "watch", "kubernetes"});
 
 constexpr std::array kBenchPlanOptions = {
     OptionSpec{.name = "connections",
@@ -133,11 +136,8 @@ Outcome<void> check_limits(const ParsedOptions& options) {
 }
 
 Outcome<BenchOperation> parse_operation_name(const std::string& text) {
-  using enum BenchOperation;
-  for (const auto operation : {kPuts, kGets, kTxns, kCreates, kUpdates, kRanges, kLeaseGrants,
-                               kLeaseKeepAlives, kWatches, kKubernetes}) {
-    if (text == name(operation)) return operation;
-  }
+  const auto* const found = std::ranges::find(kOperationNames, text);
+  if (found != kOperationNames.end()) return static_cast<BenchOperation>(found - kOperationNames.begin());
   return refuse_usage(
       "unknown benchmark \"" + text +
       "\"; must be put, get, txn, create, update, range, lease-grant, lease-keep-alive, watch or kubernetes");
@@ -217,7 +217,7 @@ std::string_view path_of(BenchOperation operation) {
       return etcdserverpb::KV::Range.path;
     case BenchOperation::kLeaseGrants:
     case BenchOperation::kLeaseKeepAlives:
-      return kLeaseGrantPath;
+      return etcdserverpb::Lease::LeaseGrant.path;
     case BenchOperation::kKubernetes:
       break;
   }
@@ -227,29 +227,7 @@ std::string_view path_of(BenchOperation operation) {
 }  // namespace
 
 std::string_view name(BenchOperation operation) {
-  switch (operation) {
-    case BenchOperation::kPuts:
-      return "put";
-    case BenchOperation::kGets:
-      return "get";
-    case BenchOperation::kTxns:
-      return "txn";
-    case BenchOperation::kCreates:
-      return "create";
-    case BenchOperation::kUpdates:
-      return "update";
-    case BenchOperation::kRanges:
-      return "range";
-    case BenchOperation::kLeaseGrants:
-      return "lease-grant";
-    case BenchOperation::kLeaseKeepAlives:
-      return "lease-keep-alive";
-    case BenchOperation::kWatches:
-      return "watch";
-    case BenchOperation::kKubernetes:
-      return "kubernetes";
-  }
-  return {};
+  return kOperationNames[static_cast<std::size_t>(operation)];
 }
 
 std::string_view unit_name(BenchOperation operation) {

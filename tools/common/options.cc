@@ -1,6 +1,7 @@
 #include "tools/common/options.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "libraft/base/check.h"
 #include "libraft/base/text.h"
@@ -87,6 +88,11 @@ Outcome<void> check_arguments(std::string_view program, const CommandSpec& comma
   std::string usage = std::string(program) + " " + std::string(command.name);
   if (!command.arguments.empty()) usage += " " + std::string(command.arguments);
   return refuse_usage((count < min ? "missing arguments; usage: " : "too many arguments; usage: ") + usage);
+}
+
+std::optional<std::string> process_environment(const std::string& name) {
+  const char* const value = std::getenv(name.c_str());
+  return value == nullptr ? std::nullopt : std::optional<std::string>(value);
 }
 
 std::optional<Setting> find_variable(const Environment& environment,

@@ -95,6 +95,9 @@ Outcome<void> check_arguments(std::string_view program, const CommandSpec& comma
 /// Returns the value of an environment variable, or nothing if it is not set.
 using Environment = std::function<std::optional<std::string>(const std::string& name)>;
 
+/// The Environment of this process.
+std::optional<std::string> process_environment(const std::string& name);
+
 /// A value and its source, which is named in error messages: "--name", "KVD_NAME", "kvd.conf line 3: name".
 struct Setting {
   std::string value;

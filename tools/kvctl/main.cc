@@ -3,7 +3,6 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include <cstdlib>
 #include <iostream>
 #include <string>
 #include <string_view>
@@ -11,15 +10,6 @@
 
 #include "tools/common/password.h"
 #include "tools/kvctl/dispatch.h"
-
-namespace {
-
-std::optional<std::string> environment(const std::string& name) {
-  const char* value = std::getenv(name.c_str());
-  return value == nullptr ? std::nullopt : std::optional<std::string>(value);
-}
-
-}  // namespace
 
 int main(int argc, char** argv) {
   // protobuf would write to standard error that a name is not UTF-8; the server reports it.
@@ -36,5 +26,5 @@ int main(int argc, char** argv) {
                       .in_is_terminal = isatty(STDIN_FILENO) == 1,
                       .out_is_terminal = isatty(STDOUT_FILENO) == 1,
                       .is_called_etcdctl = std::string_view(argv[0]).ends_with("etcdctl")};
-  return tools::kvctl::run(std::vector<std::string>(argv + 1, argv + argc), environment, io);
+  return tools::kvctl::run(std::vector<std::string>(argv + 1, argv + argc), tools::process_environment, io);
 }

@@ -4,7 +4,6 @@
 
 #include <csignal>
 #include <cstdio>
-#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -89,11 +88,6 @@ std::string repair_advice(const raft::Error& error, const Config& config) {
          (in_log ? "kvwal repair " + directory : "kvsnap salvage " + directory + " salvaged.snap");
 }
 
-std::optional<std::string> from_environment(const std::string& name) {
-  const char* value = std::getenv(name.c_str());
-  return value == nullptr ? std::nullopt : std::optional<std::string>(value);
-}
-
 std::vector<std::string> environment_list() {
   std::vector<std::string> all;
   for (char** variable = environ; *variable != nullptr; ++variable) all.emplace_back(*variable);
@@ -142,11 +136,11 @@ struct Collected {
 std::expected<Collected, StartError> collect_settings(const std::vector<std::string>& arguments) {
   auto settings = parse_arguments(arguments);
   if (!settings) return std::unexpected(StartError{settings.error().text(), kExitUsage});
-  add_environment(*settings, from_environment);
+  add_environment(*settings, process_environment);
   auto of_file = read_config_file(*settings);
   if (!of_file) return std::unexpected(std::move(of_file.error()));
   settings->insert(of_file->begin(), of_file->end());
-  add_service_defaults(*settings, from_environment);
+  add_service_defaults(*settings, process_environment);
   return Collected{.settings = std::move(*settings), .of_file = std::move(*of_file)};
 }
 

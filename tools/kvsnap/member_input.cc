@@ -1,6 +1,5 @@
 #include "tools/kvsnap/member_input.h"
 
-#include <cstdlib>
 #include <utility>
 
 #include "libkv/client/snapshot.h"
@@ -37,12 +36,9 @@ class MemberInput final : public Input {
 }  // namespace
 
 Outcome<std::unique_ptr<Input>> open_member(const std::string& url) {
-  const Environment environment = [](const std::string& name) {
-    const char* const value = std::getenv(name.c_str());
-    return value == nullptr ? std::nullopt : std::optional<std::string>(value);
-  };
-  TRY_ASSIGN(const auto parsed,
-             OptionParser({}, kMemberOptions).parse({"--endpoints", url}, environment, kClientPrefixes));
+  TRY_ASSIGN(
+      const auto parsed,
+      OptionParser({}, kMemberOptions).parse({"--endpoints", url}, process_environment, kClientPrefixes));
   kv::client::Settings settings;
   TRY(read_connection(parsed, settings));
   TRY(read_credentials(parsed, "user", "password", read_password_from_terminal, settings));

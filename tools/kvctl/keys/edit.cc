@@ -3,7 +3,6 @@
 
 #include <cerrno>
 #include <csignal>
-#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -46,8 +45,7 @@ class TemporaryFile {
 
 std::string editor() {
   for (const char* const name : {"KVCTL_EDITOR", "VISUAL", "EDITOR"}) {
-    const char* const value = std::getenv(name);
-    if (value != nullptr && *value != '\0') return value;
+    if (std::string value = process_environment(name).value_or(""); !value.empty()) return value;
   }
   return "vi";
 }

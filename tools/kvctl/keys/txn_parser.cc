@@ -103,8 +103,7 @@ Outcome<std::vector<std::string>> split_at_blanks(std::string_view line) {
 
 Outcome<ParsedOptions> parse_line(std::span<const OptionSpec> options,
                                   const std::vector<std::string>& words) {
-  const Environment nothing = [](const std::string&) { return std::nullopt; };
-  return OptionParser(options, {}).parse(words, nothing, {});
+  return OptionParser(options, {}).parse(words, {}, {});
 }
 
 Outcome<RequestOp> make_operation(const std::string& verb, const std::vector<std::string>& words) {

@@ -11,6 +11,7 @@
 #include <map>
 
 #include "libraft/base/url.h"
+#include "tools/common/line_reader.h"
 
 namespace tools::kvd {
 namespace {
@@ -21,10 +22,9 @@ Outcome<std::string> read_settings_file(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
   if (!in)
     return refuse(errno == EACCES ? kExitNoPermission : kExitNoInput, path + ": " + std::strerror(errno));
-  std::string text(kSettingsBytesMax + 1, '\0');
-  in.read(text.data(), static_cast<std::streamsize>(text.size()));
-  text.resize(static_cast<std::size_t>(in.gcount()));
-  if (text.size() > kSettingsBytesMax) return refuse(kExitConfig, path + ": is larger than 1 MiB");
+  std::string text;
+  if (read_all(in, kSettingsBytesMax, text) == ReadAll::kTooLong)
+    return refuse(kExitConfig, path + ": is larger than 1 MiB");
   return text;
 }
 

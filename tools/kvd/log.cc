@@ -9,6 +9,7 @@
 #define SD_JOURNAL_SUPPRESS_LOCATION
 #include <systemd/sd-journal.h>
 
+#include <array>
 #include <boost/json.hpp>
 #include <cctype>
 #include <cstdlib>
@@ -22,33 +23,20 @@ namespace {
 
 constexpr std::size_t kLogQueueBytesMax = 4U << 20U;
 
-spdlog::level::level_enum level_of(raft::LogLevel level) {
-  switch (level) {
-    case raft::LogLevel::kDebug:
-      return spdlog::level::debug;
-    case raft::LogLevel::kInfo:
-      return spdlog::level::info;
-    case raft::LogLevel::kWarning:
-      return spdlog::level::warn;
-    case raft::LogLevel::kError:
-      return spdlog::level::err;
-  }
-  return spdlog::level::err;
-}
+struct OutputLevel {
+  spdlog::level::level_enum level;
+  std::string_view priority;
+};
+
+/// In the order of raft::LogLevel.
+constexpr auto kOutputLevels = std::to_array<OutputLevel>({{spdlog::level::debug, "<7>"},
+                                                           {spdlog::level::info, "<6>"},
+                                                           {spdlog::level::warn, "<4>"},
+                                                           {spdlog::level::err, "<3>"}});
 
 /// Returns the syslog priority, which journald reads at the beginning of a line.
 std::string_view priority(raft::LogLevel level) {
-  switch (level) {
-    case raft::LogLevel::kDebug:
-      return "<7>";
-    case raft::LogLevel::kInfo:
-      return "<6>";
-    case raft::LogLevel::kWarning:
-      return "<4>";
-    case raft::LogLevel::kError:
-      return "<3>";
-  }
-  return "<3>";
+  return kOutputLevels[static_cast<std::size_t>(level)].priority;
 }
 
 /// `msg` is the event's own `msg` field, or else its name.
@@ -106,7 +94,7 @@ void write_event(spdlog::logger& logger, const LogOptions& options, const Event&
   const std::string line =
       options.json ? to_json(name, fields).substr(1)
                    : std::string(options.journal ? priority(level) : "") + raft::log_line(name, fields);
-  logger.log(time, {}, level_of(level), spdlog::string_view_t(line));
+  logger.log(time, {}, kOutputLevels[static_cast<std::size_t>(level)].level, spdlog::string_view_t(line));
 }
 
 std::shared_ptr<LogQueue> make_queue(const std::shared_ptr<spdlog::logger>& logger,

@@ -19,6 +19,7 @@
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/listen.h"
 #include "tools/common/error_exit.h"
+#include "tools/common/line_reader.h"
 #include "tools/kvd/allocator.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/config_file.h"
@@ -115,10 +116,8 @@ std::expected<Settings, StartError> read_config_file(const Settings& settings) {
   std::error_code error;
   if (!in || std::filesystem::is_directory(path, error))
     return std::unexpected(StartError{path + ": cannot be read; see --config-file", kExitNoInput});
-  std::string text(kConfigFileBytesMax + 1, '\0');
-  in.read(text.data(), static_cast<std::streamsize>(text.size()));
-  text.resize(static_cast<std::size_t>(in.gcount()));
-  if (text.size() > kConfigFileBytesMax)
+  std::string text;
+  if (read_all(in, kConfigFileBytesMax, text) == ReadAll::kTooLong)
     return std::unexpected(StartError{path + ": is larger than 1 MiB; see --config-file", kExitConfig});
   if (auto added = add_file(of_file, text, path); !added) {
     return std::unexpected(StartError{added.error().text(), kExitConfig});

@@ -23,13 +23,6 @@ const Command* find_command(std::string_view name) {
   return found == commands().end() ? nullptr : &*found;
 }
 
-/// Whether `noun` is the first word of a two-word command, such as "member" in "member list".
-bool is_noun(std::string_view noun) {
-  return std::ranges::any_of(commands(), [noun](const Command& command) {
-    return command.spec.name.starts_with(std::string(noun) + " ");
-  });
-}
-
 std::string verbs_of(std::string_view noun) {
   std::string verbs;
   for (const Command& command : commands()) {
@@ -79,7 +72,7 @@ std::unexpected<Failure> no_such_subcommand(const std::string& noun, const std::
 Outcome<const Command*> resolve(const std::vector<std::string>& words) {
   if (words.empty()) return refuse_usage("no command was given; run \"kvctl help\" for a list of commands");
   if (const Command* command = find_command(words[0])) return command;
-  if (!is_noun(words[0])) return no_such_command(words[0]);
+  if (verbs_of(words[0]).empty()) return no_such_command(words[0]);
   if (words.size() < 2) return refuse_usage("\"" + words[0] + "\" needs a subcommand: " + verbs_of(words[0]));
   const Command* command = find_command(words[0] + " " + words[1]);
   if (command == nullptr) return no_such_subcommand(words[0], words[1]);

@@ -60,20 +60,13 @@ class JsonOperations {
     value(op.value);
     if (op.lease != 0) json_.key("lease").number(op.lease);
   }
-  void operator()(const kv::DeleteRangeOp& op) {
-    bytes("key", op.key);
-    if (!op.range_end.empty()) bytes("range_end", op.range_end);
-  }
-  void operator()(const kv::RangeOp& op) {
-    bytes("key", op.key);
-    if (!op.range_end.empty()) bytes("range_end", op.range_end);
-  }
+  void operator()(const kv::DeleteRangeOp& op) { key_range(op); }
+  void operator()(const kv::RangeOp& op) { key_range(op); }
   void operator()(const kv::TxnOp& op) {
     json_.key("compares").begin_array();
     for (const kv::Compare& compare : op.compares) {
       json_.begin_object();
-      bytes("key", compare.key);
-      if (!compare.range_end.empty()) bytes("range_end", compare.range_end);
+      key_range(compare);
       json_.key("target").string(name_in(kCompareTargets, compare.target));
       json_.key("operator").string(name_in(kCompareOperators, compare.result));
       if (compare.target == kv::Compare::Target::kValue) {
@@ -154,18 +147,21 @@ class JsonOperations {
   void operator()(const kv::RoleGrantPermissionOp& op) {
     bytes("role", op.role);
     json_.key("permission").string(kv::describe(op.permission.type));
-    bytes("key", op.permission.key);
-    if (!op.permission.range_end.empty()) bytes("range_end", op.permission.range_end);
+    key_range(op.permission);
   }
   void operator()(const kv::RoleRevokePermissionOp& op) {
     bytes("role", op.role);
-    bytes("key", op.key);
-    if (!op.range_end.empty()) bytes("range_end", op.range_end);
+    key_range(op);
   }
   void operator()(const kv::AuthenticateOp& op) { bytes("user", op.user); }
 
  private:
   void bytes(const std::string& name, std::string_view value) { json_.member(name, value); }
+  void key_range(const auto& range) {
+    bytes("key", range.key);
+    if (!range.range_end.empty()) bytes("range_end", range.range_end);
+  }
+
   void value(std::string_view value) {
     if (values_ == Values::kEscaped || values_ == Values::kDecoded) bytes("value", value);
     if (values_ == Values::kDecoded) write_decoded(json_, value);

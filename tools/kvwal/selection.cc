@@ -5,6 +5,7 @@
 
 #include "tools/common/timestamp.h"
 #include "tools/kvwal/operations.h"
+#include "tools/kvwal/source.h"
 
 namespace tools::kvwal {
 namespace {
@@ -74,14 +75,7 @@ LogEntry::LogEntry(const raft::Entry& of) : entry(of) {
 }
 
 std::string_view type_of(const LogEntry& entry) {
-  switch (entry.entry.type) {
-    case raft::EntryType::kNoop:
-      return "noop";
-    case raft::EntryType::kConfiguration:
-      return "configuration";
-    case raft::EntryType::kCommand:
-      break;
-  }
+  if (entry.entry.type != raft::EntryType::kCommand) return name_of(entry.entry.type);
   return entry.command ? name_of(entry.command->operation) : "unknown";
 }
 

@@ -8,44 +8,19 @@
 namespace tools {
 
 inline constexpr std::array kServerOptions = {
-    OptionSpec{.name = "endpoints",
-               .kind = ValueKind::kText,
-               .placeholder = "LIST",
-               .help = "addresses of the servers, separated by commas",
-               .default_value = "127.0.0.1:2379"},
-    OptionSpec{.name = "timeout",
-               .kind = ValueKind::kDuration,
-               .placeholder = "TIME",
-               .help = "time limit for a request, including retries; 0 disables it",
-               .default_value = "5s"},
+    text_option("endpoints", "LIST", "addresses of the servers, separated by commas", "127.0.0.1:2379"),
+    duration_option("timeout", "time limit for a request, including retries; 0 disables it", "5s"),
     OptionSpec{.name = "command-timeout", .placeholder = "TIME", .alias_of = "timeout"},
-    OptionSpec{.name = "dial-timeout",
-               .kind = ValueKind::kDuration,
-               .placeholder = "TIME",
-               .help = "time limit for connecting to a server",
-               .default_value = "2s"},
+    duration_option("dial-timeout", "time limit for connecting to a server", "2s"),
 };
 inline constexpr std::array kSecurityOptions = {
-    OptionSpec{.name = "cacert",
-               .kind = ValueKind::kText,
-               .placeholder = "FILE",
-               .help = "verify the server's certificate with these CA certificates"},
-    OptionSpec{.name = "cert",
-               .kind = ValueKind::kText,
-               .placeholder = "FILE",
-               .help = "TLS certificate of the client"},
-    OptionSpec{.name = "key",
-               .kind = ValueKind::kText,
-               .placeholder = "FILE",
-               .help = "private key of the client's certificate"},
+    text_option("cacert", "FILE", "verify the server's certificate with these CA certificates"),
+    text_option("cert", "FILE", "TLS certificate of the client"),
+    text_option("key", "FILE", "private key of the client's certificate"),
     OptionSpec{.name = "insecure-skip-tls-verify",
                .help = "do not verify the server's certificate (insecure)"},
-    OptionSpec{.name = "user",
-               .kind = ValueKind::kText,
-               .placeholder = "NAME[:PASSWORD]",
-               .help = "user name; prompts for the password if none is given"},
-    OptionSpec{
-        .name = "password", .kind = ValueKind::kText, .placeholder = "TEXT", .help = "password of --user"},
+    text_option("user", "NAME[:PASSWORD]", "user name; prompts for the password if none is given"),
+    text_option("password", "TEXT", "password of --user"),
 };
 /// The prefixes of the environment variables for these options.
 inline constexpr std::array<std::string_view, 2> kClientPrefixes = {"KVCTL_", "ETCDCTL_"};

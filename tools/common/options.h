@@ -58,6 +58,28 @@ struct OptionSpec {
   bool only_on_command_line = false;  ///< cannot be set in the environment or the configuration file
 };
 
+/// These describe an option with a value, and without a one-letter form.
+constexpr OptionSpec text_option(std::string_view name, std::string_view placeholder, std::string_view help,
+                                 std::string_view default_value = {}) {
+  return {.name = name,
+          .kind = ValueKind::kText,
+          .placeholder = placeholder,
+          .help = help,
+          .default_value = default_value};
+}
+constexpr OptionSpec count_option(std::string_view name, std::string_view placeholder, std::string_view help,
+                                  std::string_view default_value = {}) {
+  OptionSpec option = text_option(name, placeholder, help, default_value);
+  option.kind = ValueKind::kCount;
+  return option;
+}
+constexpr OptionSpec duration_option(std::string_view name, std::string_view help,
+                                     std::string_view default_value = {}) {
+  OptionSpec option = text_option(name, "TIME", help, default_value);
+  option.kind = ValueKind::kDuration;
+  return option;
+}
+
 /// Concatenates tables of options.
 template <std::size_t... kSizes>
 constexpr auto concat(const std::array<OptionSpec, kSizes>&... tables) {

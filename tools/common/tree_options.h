@@ -12,18 +12,11 @@ namespace tools {
 inline constexpr std::uint64_t kLevelsMax = 256;
 
 inline constexpr std::array kDelimiterOption = {
-    OptionSpec{.name = "delim",
-               .kind = ValueKind::kText,
-               .placeholder = "TEXT",
-               .help = "delimiter between the parts of a key",
-               .default_value = "/"},
+    text_option("delim", "TEXT", "delimiter between the parts of a key", "/"),
 };
 
 inline constexpr std::array kDepthOptions = {
-    OptionSpec{.name = "depth",
-               .kind = ValueKind::kCount,
-               .placeholder = "N",
-               .help = "show at most N levels of directories (0: all)"},
+    count_option("depth", "N", "show at most N levels of directories (0: all)"),
 };
 
 }  // namespace tools

@@ -13,18 +13,9 @@ namespace {
 constexpr std::size_t kColumn = 36;  // where the descriptions begin
 
 constexpr auto kMoveOptions = std::to_array<OptionSpec>({
-    {.name = "pid",
-     .kind = ValueKind::kText,
-     .placeholder = "PID",
-     .help = "take the settings of this process of etcd"},
-    {.name = "manifest",
-     .kind = ValueKind::kText,
-     .placeholder = "FILE",
-     .help = "take the settings of this static pod"},
-    {.name = "image",
-     .kind = ValueKind::kText,
-     .placeholder = "IMAGE",
-     .help = "put this image of kvd in the manifest, and wait for it"},
+    text_option("pid", "PID", "take the settings of this process of etcd"),
+    text_option("manifest", "FILE", "take the settings of this static pod"),
+    text_option("image", "IMAGE", "put this image of kvd in the manifest, and wait for it"),
 });
 
 std::string line_of(const OptionSpec& option) {

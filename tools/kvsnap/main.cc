@@ -26,23 +26,13 @@ constexpr auto kCommon = std::to_array<OptionSpec>({
     {.name = "output", .help = "the same as --write-out", .alias_of = "write-out"},
 });
 
-constexpr OptionSpec kPrefix{.name = "prefix",
-                             .kind = ValueKind::kText,
-                             .placeholder = "PREFIX",
-                             .help = "only keys that start with PREFIX"};
+constexpr OptionSpec kPrefix = text_option("prefix", "PREFIX", "only keys that start with PREFIX");
 constexpr OptionSpec kValueOnly{.name = "print-value-only", .help = "print values without keys"};
 
-constexpr OptionSpec kRevision{.name = "rev",
-                               .kind = ValueKind::kCount,
-                               .placeholder = "N",
-                               .help = "read the data as of revision N (0: latest)"};
+constexpr OptionSpec kRevision = count_option("rev", "N", "read the data as of revision N (0: latest)");
 
 constexpr std::array kList = {kPrefix, kRevision,
-                              OptionSpec{.name = "limit",
-                                         .kind = ValueKind::kCount,
-                                         .placeholder = "N",
-                                         .help = "print at most N keys (0: no limit)",
-                                         .default_value = "0"}};
+                              count_option("limit", "N", "print at most N keys (0: no limit)", "0")};
 constexpr std::array kGet = {kRevision, kValueOnly, kDecodeOption[0]};
 constexpr std::array kDump = {kPrefix, kRevision, kValueOnly, kDecodeOption[0]};
 constexpr auto kUsageOptions = concat(std::array{kRevision}, kDelimiterOption, kDepthOptions);
@@ -58,49 +48,25 @@ constexpr std::array kConvert = {OptionSpec{.name = "format",
                                             .choices = "kvd|etcd"}};
 
 constexpr std::array kVerify = {kArchiveOption};
-constexpr OptionSpec kKeepDays{.name = "keep-days",
-                               .kind = ValueKind::kCount,
-                               .placeholder = "N",
-                               .help = "delete what is not needed to restore the last N days"};
-constexpr OptionSpec kTimeout{.name = "timeout",
-                              .kind = ValueKind::kDuration,
-                              .placeholder = "TIME",
-                              .help = "how long to wait until the member confirms that it is current",
-                              .default_value = "10s"};
+constexpr OptionSpec kKeepDays =
+    count_option("keep-days", "N", "delete what is not needed to restore the last N days");
+constexpr OptionSpec kTimeout =
+    duration_option("timeout", "how long to wait until the member confirms that it is current", "10s");
 constexpr std::array kBackup = {
-    OptionSpec{.name = "to",
-               .kind = ValueKind::kText,
-               .placeholder = "DIR",
-               .help = "directory of the backups; it is created if it does not exist"},
-    kKeepDays, kTimeout};
+    text_option("to", "DIR", "directory of the backups; it is created if it does not exist"), kKeepDays,
+    kTimeout};
 constexpr std::array kPrune = {kKeepDays};
 constexpr auto kStatus = std::to_array<OptionSpec>({
-    {.name = "data-dir",
-     .kind = ValueKind::kText,
-     .placeholder = "DIR",
-     .help = "compare with the cluster of the running member in DIR"},
-    {.name = "max-loss",
-     .kind = ValueKind::kDuration,
-     .placeholder = "TIME",
-     .help = "fail if more is at risk (default: 1m, or 26h without an archive)"},
+    text_option("data-dir", "DIR", "compare with the cluster of the running member in DIR"),
+    duration_option("max-loss", "fail if more is at risk (default: 1m, or 26h without an archive)"),
     kTimeout,
 });
 constexpr auto kTest = concat(kStatus, std::array{kIdentityOption});
 constexpr auto kUpload = std::to_array<OptionSpec>({
-    {.name = "remote",
-     .kind = ValueKind::kText,
-     .placeholder = "PATH",
-     .help = "where to, as a path of rclone: s3:bucket/kvd"},
-    {.name = "encrypt-to",
-     .kind = ValueKind::kText,
-     .placeholder = "KEYS",
-     .help = "public keys of age, separated by commas, or a file with them"},
+    text_option("remote", "PATH", "where to, as a path of rclone: s3:bucket/kvd"),
+    text_option("encrypt-to", "KEYS", "public keys of age, separated by commas, or a file with them"),
     {.name = "follow", .letter = 'f', .help = "go on with new backups and entries"},
-    {.name = "interval",
-     .kind = ValueKind::kDuration,
-     .placeholder = "TIME",
-     .help = "with --follow: how often new entries are uploaded",
-     .default_value = "5s"},
+    duration_option("interval", "with --follow: how often new entries are uploaded", "5s"),
     kKeepDays,
 });
 

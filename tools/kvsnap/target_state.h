@@ -16,21 +16,12 @@
 
 namespace tools::kvsnap {
 
-inline constexpr OptionSpec kArchiveOption{
-    .name = "archive",
-    .kind = ValueKind::kText,
-    .placeholder = "DIR",
-    .help = "continue with the log that kvwal archive has written to DIR, or DIR1,DIR2"};
+inline constexpr OptionSpec kArchiveOption = text_option(
+    "archive", "DIR", "continue with the log that kvwal archive has written to DIR, or DIR1,DIR2");
 inline constexpr std::array kTargetOptions = {
     kArchiveOption,
-    OptionSpec{.name = "at",
-               .kind = ValueKind::kText,
-               .placeholder = "TIME",
-               .help = "restore the state at this time: \"2026-12-17T14:00Z\" or \"5 minutes ago\""},
-    OptionSpec{.name = "rev",
-               .kind = ValueKind::kCount,
-               .placeholder = "N",
-               .help = "restore the state at revision N"},
+    text_option("at", "TIME", "restore the state at this time: \"2026-12-17T14:00Z\" or \"5 minutes ago\""),
+    count_option("rev", "N", "restore the state at revision N"),
 };
 
 struct Target {

@@ -28,17 +28,11 @@ constexpr auto kDump = concat(kSelectionOptions, kPrinterOptions, kFollow);
 
 constexpr auto kRepair = std::to_array<OptionSpec>({
     {.name = "yes", .help = "repair the log; without this option, only show what would be lost"},
-    {.name = "wal-dir",
-     .kind = ValueKind::kText,
-     .placeholder = "DIR",
-     .help = "the directory of the log, if it is not in the data directory"},
+    text_option("wal-dir", "DIR", "the directory of the log, if it is not in the data directory"),
 });
 
 constexpr auto kArchive = std::to_array<OptionSpec>({
-    {.name = "to",
-     .kind = ValueKind::kText,
-     .placeholder = "ARCHIVE",
-     .help = "directory of the archive; it is created if it does not exist"},
+    text_option("to", "ARCHIVE", "directory of the archive; it is created if it does not exist"),
     {.name = "follow", .letter = 'f', .help = "go on with new entries, every second"},
 });
 

@@ -21,20 +21,9 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::array kCreateOptions = {
-    OptionSpec{.name = "initial-cluster",
-               .kind = ValueKind::kText,
-               .placeholder = "LIST",
-               .help = "the members and their peer URLs, as for kvd"},
-    OptionSpec{.name = "output-dir",
-               .kind = ValueKind::kText,
-               .placeholder = "DIR",
-               .help = "directory for the files",
-               .default_value = "certs"},
-    OptionSpec{.name = "days",
-               .kind = ValueKind::kCount,
-               .placeholder = "N",
-               .help = "validity of the certificates",
-               .default_value = "3650"},
+    text_option("initial-cluster", "LIST", "the members and their peer URLs, as for kvd"),
+    text_option("output-dir", "DIR", "directory for the files", "certs"),
+    count_option("days", "N", "validity of the certificates", "3650"),
 };
 constexpr std::int64_t kDaysMax = 36500;
 constexpr std::string_view kClient = "client";

@@ -16,10 +16,8 @@ constexpr OptionSpec kInteractive{.name = "interactive",
                                   .default_value = "true"};
 constexpr std::array kUserAddOptions = {
     kInteractive,
-    OptionSpec{.name = "new-user-password",
-               .kind = ValueKind::kText,
-               .placeholder = "TEXT",
-               .help = "the password (other local users can see it in the process list)"},
+    text_option("new-user-password", "TEXT",
+                "the password (other local users can see it in the process list)"),
     OptionSpec{.name = "no-password",
                .help = "the user has no password and authenticates with a certificate"},
 };

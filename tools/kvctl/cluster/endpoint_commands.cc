@@ -81,14 +81,8 @@ constexpr auto kHashOptions =
 
 constexpr auto kStatusOptions =
     concat(kEndpointOptions, std::array{
-                                 OptionSpec{.name = "watch",
-                                            .kind = ValueKind::kDuration,
-                                            .placeholder = "TIME",
-                                            .help = "print the status again every TIME"},
-                                 OptionSpec{.name = "times",
-                                            .kind = ValueKind::kCount,
-                                            .placeholder = "N",
-                                            .help = "with --watch: exit after N times (0: never)"},
+                                 duration_option("watch", "print the status again every TIME"),
+                                 count_option("times", "N", "with --watch: exit after N times (0: never)"),
                              });
 
 constexpr CommandSpec status_spec(std::string_view name, std::string_view examples) {

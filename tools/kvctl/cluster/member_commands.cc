@@ -13,17 +13,12 @@ namespace {
 using etcdserverpb::MemberAddRequest;
 using etcdserverpb::MemberAddResponse;
 
-constexpr OptionSpec kPeerUrls{.name = "peer-urls",
-                               .kind = ValueKind::kText,
-                               .placeholder = "URLS",
-                               .help = "peer URLs of the member, separated by commas"};
+constexpr OptionSpec kPeerUrls =
+    text_option("peer-urls", "URLS", "peer URLs of the member, separated by commas");
 /// The default is higher than for other requests. After a start, a member counts as healthy only when it has
 /// been connected for 5 seconds, and until then the cluster refuses changes of its voting members.
-constexpr OptionSpec kTimeout{.name = "timeout",
-                              .kind = ValueKind::kDuration,
-                              .placeholder = "TIME",
-                              .help = "time limit for a request, including retries; 0 disables it",
-                              .default_value = "10s"};
+constexpr OptionSpec kTimeout =
+    duration_option("timeout", "time limit for a request, including retries; 0 disables it", "10s");
 constexpr std::array kUrlOptions = {kPeerUrls};
 constexpr std::array kReplaceOptions = {kPeerUrls, kTimeout};
 constexpr std::array kRemoveOptions = {kTimeout};

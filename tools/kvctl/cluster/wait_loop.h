@@ -14,11 +14,8 @@ namespace tools::kvctl {
 using ConditionCheck = std::function<Outcome<std::optional<std::string>>(Client& client)>;
 
 /// The option --timeout of commands that wait. By default, they have no time limit.
-inline constexpr OptionSpec kWaitTimeout{.name = "timeout",
-                                         .kind = ValueKind::kDuration,
-                                         .placeholder = "TIME",
-                                         .help = "exit with code 124 after this time; 0: never",
-                                         .default_value = "0s"};
+inline constexpr OptionSpec kWaitTimeout =
+    duration_option("timeout", "exit with code 124 after this time; 0: never", "0s");
 
 /// Repeats the check until the condition is met, for at most --timeout (0: no limit). Fails with
 /// kExitTimeout; the text says why the condition is not met. After some seconds, a notice says the same, and

@@ -121,15 +121,8 @@ Outcome<ExitCode> run_top(Context& context) {
 }
 
 constexpr std::array kTopOptions = {
-    OptionSpec{.name = "interval",
-               .kind = ValueKind::kDuration,
-               .placeholder = "TIME",
-               .help = "time between two updates",
-               .default_value = "2s"},
-    OptionSpec{.name = "count",
-               .kind = ValueKind::kCount,
-               .placeholder = "N",
-               .help = "exit after N updates (0: never)"},
+    duration_option("interval", "time between two updates", "2s"),
+    count_option("count", "N", "exit after N updates (0: never)"),
     OptionSpec{.name = "prefixes",
                .help = "also show which prefixes are written most; needs permission to read all keys"},
 };

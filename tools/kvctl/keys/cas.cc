@@ -11,10 +11,7 @@ namespace {
 using etcdserverpb::TxnResponse;
 
 constexpr std::array kOwnCasOptions = {
-    OptionSpec{.name = "lease",
-               .kind = ValueKind::kText,
-               .placeholder = "ID",
-               .help = "attach the key to this lease (hexadecimal)"},
+    text_option("lease", "ID", "attach the key to this lease (hexadecimal)"),
     OptionSpec{.name = "ignore-lease", .help = "keep the current lease"},
     OptionSpec{.name = "prev-kv", .help = "also print the previous key and value"},
     OptionSpec{.name = "literal", .help = "use OLD and NEW as given, even if they are - or start with @"},

@@ -16,10 +16,7 @@ constexpr std::array kOutputOptions = {
     OptionSpec{.name = "print0", .help = "simple format: end keys and values with a NUL byte, not a newline"},
     OptionSpec{.name = "stream", .help = "read a large range in several parts, all at the same revision"},
     OptionSpec{.name = "allow-missing", .help = "exit with code 0 even if no key was found"},
-    OptionSpec{.name = "default",
-               .kind = ValueKind::kText,
-               .placeholder = "VALUE",
-               .help = "print VALUE if KEY does not exist, and exit with code 0"},
+    text_option("default", "VALUE", "print VALUE if KEY does not exist, and exit with code 0"),
 };
 constexpr auto kGetOptions = concat(kGetRequestOptions, kTimeOption, kOutputOptions);
 

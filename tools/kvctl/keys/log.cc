@@ -14,10 +14,7 @@ namespace tools::kvctl {
 namespace {
 
 constexpr std::array kLogOwnOptions = {
-    OptionSpec{.name = "limit",
-               .kind = ValueKind::kCount,
-               .placeholder = "N",
-               .help = "print at most N versions (0: all)"},
+    count_option("limit", "N", "print at most N versions (0: all)"),
 };
 constexpr auto kLogOptions = concat(kLogOwnOptions, kPastStateOptions, kKeyOptions);
 

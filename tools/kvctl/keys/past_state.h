@@ -12,16 +12,10 @@
 namespace tools::kvctl {
 
 inline constexpr std::array kRevisionOption = {
-    OptionSpec{.name = "rev",
-               .kind = ValueKind::kCount,
-               .placeholder = "N",
-               .help = "read the data as of revision N (0: latest)"},
+    count_option("rev", "N", "read the data as of revision N (0: latest)"),
 };
 inline constexpr std::array kTimeOption = {
-    OptionSpec{.name = "at",
-               .kind = ValueKind::kText,
-               .placeholder = "TIME",
-               .help = "read the data as of TIME, e.g. \"5 minutes ago\""},
+    text_option("at", "TIME", "read the data as of TIME, e.g. \"5 minutes ago\""),
 };
 inline constexpr auto kPastStateOptions = concat(kRevisionOption, kTimeOption);
 

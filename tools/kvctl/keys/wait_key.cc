@@ -9,10 +9,7 @@ namespace tools::kvctl {
 namespace {
 
 constexpr std::array kConditionsOfKey = {
-    OptionSpec{.name = "value",
-               .kind = ValueKind::kText,
-               .placeholder = "VALUE",
-               .help = "wait until the key has this value"},
+    text_option("value", "VALUE", "wait until the key has this value"),
     OptionSpec{.name = "absent", .help = "wait until the key does not exist"},
     kWaitTimeout,
 };

@@ -10,11 +10,7 @@ constexpr std::array kElectOptions = {
     OptionSpec{.name = "listen",
                .letter = 'l',
                .help = "do not campaign; print the current leader and every change"},
-    OptionSpec{.name = "ttl",
-               .kind = ValueKind::kText,
-               .placeholder = "TIME",
-               .help = "elect another leader this long after kvctl dies (seconds, or 1m30s)",
-               .default_value = "60"},
+    text_option("ttl", "TIME", "elect another leader this long after kvctl dies (seconds, or 1m30s)", "60"),
 };
 
 /// Prints the key and value of a leader like kvctl get.

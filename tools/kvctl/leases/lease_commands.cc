@@ -18,10 +18,7 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr std::array kLeaseGrantOptions = {
-    OptionSpec{.name = "id",
-               .kind = ValueKind::kText,
-               .placeholder = "ID",
-               .help = "ID of the lease, in hexadecimal (default: chosen by the server)"},
+    text_option("id", "ID", "ID of the lease, in hexadecimal (default: chosen by the server)"),
 };
 constexpr std::array kLeaseTimeOptions = {
     OptionSpec{.name = "keys", .help = "also print the keys attached to the lease"}};

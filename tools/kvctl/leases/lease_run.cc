@@ -6,11 +6,7 @@ namespace tools::kvctl {
 namespace {
 
 constexpr std::array kLeaseRunOptions = {
-    OptionSpec{.name = "ttl",
-               .kind = ValueKind::kText,
-               .placeholder = "TIME",
-               .help = "expire the lease this long after kvctl dies (seconds, or 1m30s)",
-               .default_value = "10"},
+    text_option("ttl", "TIME", "expire the lease this long after kvctl dies (seconds, or 1m30s)", "10"),
 };
 
 Outcome<ExitCode> run_lease_run(Context& context) {

@@ -7,16 +7,9 @@ namespace tools::kvctl {
 namespace {
 
 constexpr std::array kLockOptions = {
-    OptionSpec{.name = "ttl",
-               .kind = ValueKind::kText,
-               .placeholder = "TIME",
-               .help = "release the lock this long after kvctl dies (seconds, or 1m30s)",
-               .default_value = "10"},
+    text_option("ttl", "TIME", "release the lock this long after kvctl dies (seconds, or 1m30s)", "10"),
     OptionSpec{.name = "no-wait", .help = "exit with code 1 if another client holds the lock"},
-    OptionSpec{.name = "wait",
-               .kind = ValueKind::kDuration,
-               .placeholder = "TIME",
-               .help = "exit with code 124 if the lock is not acquired in time"},
+    duration_option("wait", "exit with code 124 if the lock is not acquired in time"),
 };
 
 std::vector<std::string> command_words(const Context& context) {

@@ -11,10 +11,7 @@ namespace tools::kvctl {
 namespace {
 
 constexpr std::array kExportOwnOptions = {
-    OptionSpec{.name = "prefix",
-               .kind = ValueKind::kText,
-               .placeholder = "PREFIX",
-               .help = "only keys that start with PREFIX"},
+    text_option("prefix", "PREFIX", "only keys that start with PREFIX"),
     OptionSpec{.name = "metadata", .help = "include revisions, version and lease; import ignores them"},
 };
 constexpr auto kExportOptions = concat(kExportOwnOptions, kPastStateOptions);

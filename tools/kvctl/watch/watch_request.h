@@ -13,10 +13,7 @@
 namespace tools::kvctl {
 
 inline constexpr std::array kWatchOnlyOptions = {
-    OptionSpec{.name = "rev",
-               .kind = ValueKind::kCount,
-               .placeholder = "N",
-               .help = "start at revision N (0: with the next change)"},
+    count_option("rev", "N", "start at revision N (0: with the next change)"),
     OptionSpec{.name = "prev-kv", .help = "also print the key and value before the change"},
     OptionSpec{.name = "filter",
                .kind = ValueKind::kChoice,
@@ -26,10 +23,7 @@ inline constexpr std::array kWatchOnlyOptions = {
     OptionSpec{.name = "progress-notify",
                .help = "also print regularly which revision the watch has reached"},
     OptionSpec{.name = "once", .help = "exit after one event"},
-    OptionSpec{.name = "count",
-               .kind = ValueKind::kCount,
-               .placeholder = "N",
-               .help = "exit after N events (0: never)"},
+    count_option("count", "N", "exit after N events (0: never)"),
 };
 /// All options of a single watch.
 inline constexpr auto kWatchOptions = concat(kKeyRangeOptions, kWatchOnlyOptions, kKeyOptions);

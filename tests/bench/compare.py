@@ -24,11 +24,11 @@ from tables import TABLES, Settings, Table  # noqa: E402
 KINDS = ("etcd", "kvd")
 
 
-def measure(table: Table, settings: Settings, rounds: int) -> dict:
-    """Measures both servers in turns. Returns (figure of etcd, figure of kvd) by name and x, with the medians of all rounds."""
-    found = {kind: {} for kind in KINDS}
+def measure(table: Table, settings: Settings, rounds: int, kinds: tuple) -> dict:
+    """Measures the servers in turns. Returns a figure for each of them by name and x, with the medians of all rounds."""
+    found = {kind: {} for kind in kinds}
     for _ in range(rounds):
-        for kind in KINDS:
+        for kind in kinds:
             for figure in table.measure(kind, settings):
                 print(f"\r\033[K{kind}: {figure.name} ...", end="", file=sys.stderr, flush=True)
                 found[kind].setdefault((figure.name, figure.x), []).append(figure)
@@ -38,7 +38,7 @@ def measure(table: Table, settings: Settings, rounds: int) -> dict:
         values = [figure.value for figure in figures]
         return replace(figures[0], value=statistics.median(values), spread=(min(values), max(values)) if rounds > 1 else None)
 
-    return {key: (median(found["etcd"][key]), median(found["kvd"][key])) for key in found["etcd"]}
+    return {key: tuple(median(found[kind][key]) for kind in kinds) for key in found["kvd"]}
 
 
 def times_better(etcd: Figure, kvd: Figure) -> float:
@@ -70,6 +70,13 @@ def print_table(table: Table, found: dict) -> None:
     sys.stdout.flush()
 
 
+def print_alone(table: Table, found: dict) -> None:
+    print(f"\n{table.title}")
+    for (name, x), (kvd,) in found.items():
+        spread = f"  {number(kvd.spread[0])} to {number(kvd.spread[1])}" if kvd.spread else ""
+        print(f"{name if x is None else f'{x:>10,} {name}':46} {number(kvd.value):>9} {kvd.unit:4}{spread}", flush=True)
+
+
 def plot(directory: Path, subject: str, table: Table, found: dict) -> None:
     """Draws the curves of the table with gnuplot, each in a diagram of its own."""
     names = list(dict.fromkeys(name for name, x in found if x is not None))
@@ -97,7 +104,9 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=Settings.seconds, help="of each load (default: %(default)s)")
     parser.add_argument("--keys", type=int, default=Settings.keys,
                         help="of the tables large and keys, up to 10000000 (default: %(default)s)")
-    parser.add_argument("--gigabytes", type=float, default=Settings.gigabytes, help="of the table size (default: %(default)s)")
+    parser.add_argument("--gigabytes", type=float, default=Settings.gigabytes, help="of size and size3 (default: %(default)s)")
+    parser.add_argument("--minutes", type=float, default=Settings.minutes, help="of the table long (default: %(default)s)")
+    parser.add_argument("--alone", action="store_true", help="measure only kvd")
     parser.add_argument("--members", type=int, nargs="+", default=Settings.sizes, help="in the table requests (default: 1 3)")
     parser.add_argument("--rounds", type=int, default=1, help="measure several times in turns, and print medians with their spread")
     parser.add_argument("--plot", type=Path, metavar="DIR", help="also draw the tables with curves as SVG files")
@@ -105,18 +114,18 @@ def main() -> int:
     if options.bin:
         os.environ["KVD_BIN_DIR"] = str(Path(options.bin).resolve())
     settings = Settings(seconds=options.seconds, keys=options.keys, gigabytes=options.gigabytes, sizes=tuple(options.members),
-                        etcd=options.etcd)
+                        minutes=options.minutes, etcd=options.etcd)
     etcd = options.etcd or testenv.tool("etcd", "etcd-server")
     print(subprocess.check_output([etcd, "--version"], text=True).splitlines()[0])
     for subject in TABLES if "all" in options.tables else options.tables:
         table = TABLES[subject]
         try:
-            found = measure(table, settings, options.rounds)
+            found = measure(table, settings, options.rounds, ("kvd",) if options.alone else KINDS)
         except testenv.MissingTool as missing:
             print(f"\n{table.title}\nnot measured: {missing}")
             continue
-        print_table(table, found)
-        if options.plot:
+        (print_alone if options.alone else print_table)(table, found)
+        if options.plot and not options.alone:
             options.plot.mkdir(parents=True, exist_ok=True)
             plot(options.plot, subject, table, found)
     return 0

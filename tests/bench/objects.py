@@ -68,12 +68,21 @@ def updates(cluster: Cluster, name: str, **load) -> Iterator[Figure]:
     """Lists follow the updates, because objects that were written in the order of their keys are also adjacent on disk."""
     written = device_bytes(cluster.directory)
     found = run(cluster, "update", **load)
-    yield Figure(f"{name}: list of all", run(cluster, "list", **load)["seconds"], "s")
+    listed = run(cluster, "list", **load)
     written = device_bytes(cluster.directory) - written
     yield Figure(f"{name}: updates", found["updates"] / found["seconds"], "/s")
     yield Figure(f"{name}: processor time of an update", 1e6 * found["cpu"] / found["updates"], "us")
+    yield Figure(f"{name}: the same in the client", 1e6 * found["own_cpu"] / found["updates"], "us")
     yield Figure(f"{name}: a member's disk, for an update", written / found["updates"] / len(cluster.servers) / 1000, "kB")
+    yield Figure(f"{name}: list of all", listed["seconds"], "s")
+    yield Figure(f"{name}: its processor time in the client", listed["own_cpu"], "s")
     yield Figure(f"{name}: peak memory of a member", peak_mib(cluster), "MiB")
+
+
+def floor(cluster: Cluster, name: str, **load) -> Figure:
+    """The processor time of TLS, one write and one sync for each member, without a server (clients/objects/floor.go)."""
+    found = run(cluster, "floor", **load | {"directory": cluster.directory, "duration": "1s"})
+    return Figure(f"{name}: floor of that time", 1e6 * len(cluster.servers) * found["own_cpu"] / found["updates"], "us")
 
 
 def pods(kind: str, settings) -> Iterator[Figure]:
@@ -82,23 +91,15 @@ def pods(kind: str, settings) -> Iterator[Figure]:
             name, load = f"{kib} KiB", {"objects": OBJECTS, "size": kib << 10}
             run(cluster, "create", **load)
             yield from updates(cluster, name, duration=f"{5 * settings.seconds}s", **load)
+            yield floor(cluster, f"{name}, an update", **load)
             load |= {"rate": MODERATE_RATE, "duration": f"{settings.seconds}s"}
             name += f", {MODERATE_RATE:,}/s"
             if kib == 4:
                 found = run(cluster, "update", **load)
                 yield Figure(f"{name}: processor time", 1e6 * found["cpu"] / found["updates"], "us")
+                yield floor(cluster, name, **load)
                 yield Figure(f"{name}: p99", 1000 * found["p99"], "ms")
             yield Figure(f"{name}: list of all", run(cluster, "update", list="0.5s", **load)["list"], "s")
     with cluster_of(kind, 1, settings) as cluster:
         run(cluster, "watch", watchers=300, objects=6, size=500_000)
         yield Figure("300 watchers of 6 x 500 kB: peak memory", peak_mib(cluster), "MiB")
-
-
-def large_store(kind: str, settings) -> Iterator[Figure]:
-    """One member. Each 16 KiB of the size are one object."""
-    load = {"objects": int(settings.gigabytes * 1e9) >> 14, "size": 16 << 10}
-    with cluster_of(kind, 1, settings) as cluster:
-        yield Figure("creation", run(cluster, "create", **load)["seconds"], "s")
-        yield from updates(cluster, "16 KiB", duration=f"{5 * settings.seconds}s", **load)
-        cluster.servers[0].kill()
-        yield Figure("start after kill -9", seconds_to_start(cluster.servers[0]), "s")

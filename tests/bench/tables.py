@@ -5,12 +5,13 @@ import threading
 import time
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from functools import cache
+from functools import cache, partial
 from typing import Callable, Iterator
 
 import failover
 import fairness
 import floods
+import growth
 import impaired
 import objects
 from api import Api, rpc_pb2
@@ -31,7 +32,8 @@ class Settings:
 
     seconds: float = 5  # of each load
     keys: int = 1_000_000  # of the table "large"
-    gigabytes: float = 5  # of the table "size"
+    gigabytes: float = 5  # of the tables "size" and "size3"
+    minutes: float = 30  # of the table "long"
     sizes: tuple = (1, 3)  # members of the clusters in the table "requests"
     etcd: str = ""  # path of another etcd than Debian's
 
@@ -261,7 +263,9 @@ TABLES = {
     "disturbances": Table("Three members at half of the highest rate of puts of etcd", disturbances,
                           faster(2, "p99 of puts, during compactions", "p99 of puts, during snapshots",
                                  "p99 of puts, while a member catches up")),
-    "size": Table("One member with many objects", objects.large_store, {"start after kill -9": 10}, is_long=True),
+    "size": Table("One member with many objects", partial(growth.large_store, 1), {"start after kill -9": 10}, is_long=True),
+    "size3": Table("Three members with many objects", partial(growth.large_store, 3), is_long=True),
+    "long": Table("Three members at 500 updates per second with compaction, by period", growth.long_run, is_long=True),
     "floods": Table("A client while others flood the server", flooded, is_long=True),
     "keys": Table("By the number of keys", by_keys, is_long=True),
     "connections": Table("By the number of connections", by_connections, is_long=True),

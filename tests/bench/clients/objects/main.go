@@ -1,10 +1,11 @@
 // Uses a cluster as Kubernetes' API server does, with etcd's Go client, and prints the result as JSON.
 //
-// usage: objects [OPTION...] create|update|list|watch
+// usage: objects [OPTION...] create|update|list|watch|floor
 package main
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
@@ -40,6 +42,7 @@ var (
 	compactEvery = flag.Duration("compact", 7*time.Second, "time between compactions")
 	listEvery    = flag.Duration("list", 0, "pause between lists during the updates; 0: no lists")
 	watchers     = flag.Int("watchers", 300, "for watch: each has a connection of its own")
+	directory    = flag.String("directory", "", "for floor: where its file is")
 
 	background = context.Background()
 )
@@ -53,9 +56,18 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+func tlsConfig() *tls.Config {
+	return must(transport.TLSInfo{TrustedCAFile: *authority, CertFile: *certificate, KeyFile: *privateKey}.ClientConfig())
+}
+
 func connect() *clientv3.Client {
-	files := transport.TLSInfo{TrustedCAFile: *authority, CertFile: *certificate, KeyFile: *privateKey}
-	return must(clientv3.New(clientv3.Config{Endpoints: strings.Split(*endpoints, ","), TLS: must(files.ClientConfig())}))
+	return must(clientv3.New(clientv3.Config{Endpoints: strings.Split(*endpoints, ","), TLS: tlsConfig()}))
+}
+
+func processorSeconds() float64 {
+	var usage syscall.Rusage
+	must(0, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e9
 }
 
 func keyOf(object int) string {
@@ -134,6 +146,11 @@ func list(client *clientv3.Client, visit func(key []byte, revision int64), optio
 
 func timeList(client *clientv3.Client) time.Duration { return list(client, func([]byte, int64) {}) }
 
+func listOnce(client *clientv3.Client) result {
+	used := processorSeconds()
+	return result{"seconds": timeList(client).Seconds(), "own_cpu": processorSeconds() - used}
+}
+
 func percentile(times []time.Duration, share float64) float64 {
 	if len(times) == 0 {
 		return 0
@@ -184,7 +201,7 @@ func update(client *clientv3.Client) result {
 	var seen, last, begun, updates atomic.Int64
 	seen.Store(first)
 	var lists []time.Duration
-	latencies, began := make([][]time.Duration, writers), time.Now()
+	latencies, began, used := make([][]time.Duration, writers), time.Now(), processorSeconds()
 	ended, cancel := context.WithTimeout(background, *duration)
 	defer cancel()
 	writeUntilEnd := func(writer int) {
@@ -221,7 +238,7 @@ func update(client *clientv3.Client) result {
 		},
 	}
 	inParallel(len(tasks), func(task int) { tasks[task]() })
-	return result{"updates": float64(updates.Load()), "seconds": time.Since(began).Seconds(),
+	return result{"updates": float64(updates.Load()), "seconds": time.Since(began).Seconds(), "own_cpu": processorSeconds() - used,
 		"p99": percentile(slices.Concat(latencies...), 0.99), "list": percentile(lists, 0.5)}
 }
 
@@ -248,10 +265,10 @@ func watch(client *clientv3.Client) result {
 func main() {
 	flag.Parse()
 	commands := map[string]func(*clientv3.Client) result{"create": create, "update": update, "watch": watch,
-		"list": func(client *clientv3.Client) result { return result{"seconds": timeList(client).Seconds()} }}
+		"list": listOnce, "floor": func(*clientv3.Client) result { return floor() }}
 	command, known := commands[flag.Arg(0)]
 	if !known {
-		log.Fatal("usage: objects [OPTION...] create|update|list|watch")
+		log.Fatal("usage: objects [OPTION...] create|update|list|watch|floor")
 	}
 	must(0, json.NewEncoder(os.Stdout).Encode(command(connect())))
 }

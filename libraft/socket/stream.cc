@@ -6,6 +6,7 @@
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <boost/asio/error.hpp>
 #include <boost/asio/ssl/error.hpp>
 #include <cerrno>
@@ -27,6 +28,10 @@ constexpr char kTlsHandshakeRecord = 0x16;
 /// After so many bytes, write_some() returns, so that other connections are served as well.
 constexpr std::size_t kTlsWriteBytesMax = 256 * 1024;
 
+/// A flag of our BIO. The kernel then collects the records of one write, instead of sending a packet for
+/// each.
+constexpr int kMoreRecordsFollow = 1 << 20;
+
 void set_option(int socket, int level, int option, int value) {
   // These options are optimisations, so errors are ignored. TCP options always fail on Unix domain sockets.
   static_cast<void>(setsockopt(socket, level, option, &value, sizeof value));
@@ -35,7 +40,8 @@ void set_option(int socket, int level, int option, int value) {
 int send_without_signal(BIO* bio, const char* data, int size) {
   BIO_clear_retry_flags(bio);
   const auto socket = static_cast<int>(BIO_get_fd(BIO_next(bio), nullptr));
-  const auto sent = static_cast<int>(::send(socket, data, static_cast<std::size_t>(size), MSG_NOSIGNAL));
+  const int flags = MSG_NOSIGNAL | (BIO_test_flags(bio, kMoreRecordsFollow) != 0 ? MSG_MORE : 0);
+  const auto sent = static_cast<int>(::send(socket, data, static_cast<std::size_t>(size), flags));
   if (sent < 0 && BIO_sock_should_retry(sent) != 0) BIO_set_retry_write(bio);
   return sent;
 }
@@ -64,7 +70,7 @@ const BIO_METHOD* socket_without_signal() {
 /// OpenSSL reports errors through the thread's error queue and errno. Old ones must not be mistaken for new
 /// ones.
 void forget_errors() {
-  ERR_clear_error();
+  if (ERR_peek_error() != 0) ERR_clear_error();  // which is slow even if there are none
   errno = 0;
 }
 
@@ -211,10 +217,21 @@ std::size_t Stream::read_some(std::span<char> into, error_code& error) {
     more_input_expected_ = count == into.size();
     return count;
   }
-  forget_errors();
-  const int result = SSL_read_ex(tls_.get(), into.data(), into.size(), &count);
-  error = result == 1 ? error_code() : explain(tls_.get(), result, read_waits_for_);
-  more_input_expected_ = result == 1 && SSL_has_pending(tls_.get()) == 1;
+  error = std::exchange(read_error_, {});
+  more_input_expected_ = !error;
+  // Each call returns one record at most.
+  while (more_input_expected_ && count < into.size()) {
+    std::size_t more = 0;
+    forget_errors();
+    const int result = SSL_read_ex(tls_.get(), into.data() + count, into.size() - count, &more);
+    if (result != 1) error = explain(tls_.get(), result, read_waits_for_);
+    more_input_expected_ = result == 1 && SSL_has_pending(tls_.get()) == 1;
+    count += more;
+  }
+  if (error && count > 0) {
+    read_error_ = std::exchange(error, {});
+    more_input_expected_ = true;
+  }
   return count;
 }
 
@@ -226,11 +243,14 @@ std::size_t Stream::write_some(std::string_view bytes, error_code& error) {
   }
   error.clear();
   std::size_t written = 0;
-  while (written < bytes.size() && written < kTlsWriteBytesMax) {
+  BIO* const bio = SSL_get_wbio(tls_.get());
+  for (const std::size_t end = std::min(bytes.size(), kTlsWriteBytesMax); written < end;) {
     const std::string_view rest = bytes.substr(written);
     std::size_t count = 0;
     forget_errors();
+    if (end - written > SSL3_RT_MAX_PLAIN_LENGTH) BIO_set_flags(bio, kMoreRecordsFollow);
     const int result = SSL_write_ex(tls_.get(), rest.data(), rest.size(), &count);
+    BIO_clear_flags(bio, kMoreRecordsFollow);
     if (result != 1) {
       error = explain(tls_.get(), result, write_waits_for_);
       break;

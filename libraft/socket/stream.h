@@ -152,6 +152,7 @@ class RAFT_EXPORT Stream {
   StreamSocket::wait_type read_waits_for_ = StreamSocket::wait_read;
   StreamSocket::wait_type write_waits_for_ = StreamSocket::wait_write;
   bool more_input_expected_ = false;  // the last read has not returned everything that had arrived
+  error_code read_error_;             // followed the bytes that the last read has returned
 };
 
 /// Returns true if a read failed because the other side closed the connection, with or without a TLS

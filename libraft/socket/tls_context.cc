@@ -67,6 +67,7 @@ Result<void> apply(const TlsPolicy& policy, SSL_CTX* context) {
                                 SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
   // Reads as much as is available, instead of first the length of each record.
   SSL_CTX_set_read_ahead(context, 1);
+  SSL_CTX_set_default_read_buffer_len(context, 4 * SSL3_RT_MAX_PACKET_SIZE);
   if (!policy.ciphers.empty() && SSL_CTX_set_cipher_list(context, policy.ciphers.c_str()) != 1) {
     return fail(ErrorCode::kInvalidArgument, policy.ciphers, "has no cipher suite that OpenSSL supports");
   }

@@ -90,6 +90,17 @@ TEST_P(StreamTest, ContinuesAWriteThatDidNotFitIntoTheSocket) {
   EXPECT_TRUE(received == sent);
 }
 
+TEST_P(StreamTest, OneReadReturnsAllThatHasArrivedAndTheNextOneTheEnd) {
+  error_code error;
+  for (const char* record : {"one ", "two ", "three"}) client_.write_some(record, error);
+  client_.close();
+  const std::size_t count = server_.read_some(buffer_, error);
+  EXPECT_FALSE(error) << error.message();
+  EXPECT_EQ(std::string_view(buffer_.data(), count), "one two three");
+  EXPECT_EQ(server_.read_some(buffer_, error), 0U);
+  EXPECT_TRUE(closed_by_peer(error)) << error.message();
+}
+
 TEST_P(StreamTest, AWriteToALostConnectionFailsWithoutASignal) {
   server_.close();
   error_code error;
@@ -97,6 +108,23 @@ TEST_P(StreamTest, AWriteToALostConnectionFailsWithoutASignal) {
   EXPECT_EQ(error, boost::asio::error::broken_pipe);
 }
 
+class TlsStreamTest : public StreamTest {};
+
+TEST_P(TlsStreamTest, ADamagedRecordIsReportedAfterTheDataBeforeIt) {
+  error_code error;
+  client_.write_some("intact", error);
+  const std::string damaged = std::string("\x17\x03\x03\x00\x20", 5) + std::string(32, 'x');
+  client_.socket().write_some(boost::asio::buffer(damaged));
+  EXPECT_EQ(server_.read_some(buffer_, error), 6U);
+  EXPECT_FALSE(error) << error.message();
+  error_code reported;
+  server_.async_read_some(buffer_, [&reported](const error_code& found, std::size_t) { reported = found; });
+  io_.run();
+  EXPECT_TRUE(reported);
+  EXPECT_FALSE(closed_by_peer(reported)) << reported.message();
+}
+
+INSTANTIATE_TEST_SUITE_P(Tls, TlsStreamTest, ::testing::Values(Encryption::kTls));
 INSTANTIATE_TEST_SUITE_P(Plain, StreamTest, ::testing::Values(Encryption::kNone));
 INSTANTIATE_TEST_SUITE_P(Tls, StreamTest,
                          ::testing::Values(Encryption::kTls, Encryption::kTlsWithHandshakeThread));

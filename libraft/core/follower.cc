@@ -90,7 +90,13 @@ RoleChange on_leader_disconnected(Follower& follower, SharedState& shared) {
   if (!shared.false_alarms.trusts_disconnects(shared.tick)) return std::nullopt;
   shared.priorities.announced.erase(*follower.leader);
   shared.early_elections_from = shared.tick + shared.granted_lease_ticks;
-  return make_follower(shared, std::nullopt);
+  // All followers notice it at the same moment, so they can take turns instead of waiting for a random time.
+  const auto turns_before = std::ranges::count_if(
+      shared.membership().voters, [&](NodeId id) { return id < shared.self && id != follower.leader; });
+  Follower next = make_follower(shared, std::nullopt);
+  next.timeout_ticks =
+      shared.granted_lease_ticks + 1 + static_cast<std::uint32_t>(turns_before) * shared.election_duration();
+  return next;
 }
 
 RoleChange on_propose(Follower& follower, SharedState& shared, std::vector<SharedBytes> payloads) {

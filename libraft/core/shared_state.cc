@@ -181,12 +181,18 @@ Effects SharedState::finish_step() {
   return effects;
 }
 
+std::uint32_t SharedState::election_duration() const {
+  const std::uint64_t two_round_trips = 4 * link_delay_ms / std::max<std::uint64_t>(1, to_ms(1));
+  return 1 + static_cast<std::uint32_t>(std::min<std::uint64_t>(options.election_ticks / 50 + two_round_trips,
+                                                                options.election_ticks / 8));
+}
+
 std::uint32_t SharedState::random_election_timeout() {
   const std::uint64_t from = early_elections_from.value_or(0);
   if (early_elections_from && tick < from + options.election_ticks) {
     const std::uint64_t wait = from - std::min(from, tick);
     const std::uint64_t grown = (tick - std::min(from, tick)) / 2;
-    return static_cast<std::uint32_t>(wait + 1 + grown +
+    return static_cast<std::uint32_t>(wait + election_duration() + grown +
                                       random.below(1 + options.election_ticks / 8 + grown));
   }
   return options.election_ticks + static_cast<std::uint32_t>(random.below(options.election_jitter_ticks));

@@ -103,6 +103,8 @@ struct SharedState {
   /// Returns a random election timeout in ticks. With early_elections_from it is short, and grows with the
   /// time since then, so that on slow disks and networks an election is not disturbed by the next one.
   std::uint32_t random_election_timeout();
+  /// The ticks in which an election succeeds if nothing disturbs it.
+  [[nodiscard]] std::uint32_t election_duration() const;
 
  private:
   struct PendingWrite {

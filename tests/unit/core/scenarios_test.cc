@@ -233,10 +233,25 @@ TEST_F(Scenario, AfterTheEndOfTheLeadersProcessThereIsANewLeaderAtOnce) {
     for (NodeId id : {kB, kC}) cluster.disconnect(id, kA);
     std::uint32_t ticks = 0;
     for (; !cluster.leads(kB) && !cluster.leads(kC); ++ticks) {
-      ASSERT_LT(ticks, options.election_ticks / 2) << "seed " << seed;
+      ASSERT_LT(ticks, 1U) << "seed " << seed;
       cluster.tick_all(1);
     }
     EXPECT_EQ(cluster.violation, std::nullopt);
+  }
+}
+
+TEST_F(Scenario, IfTheFirstFollowerLacksEntriesTheSecondIsElectedInItsTurn) {
+  for (std::uint64_t seed = 1; seed <= 50; ++seed) {
+    CoreCluster cluster(3, CoreOptions(), seed);
+    ASSERT_TRUE(cluster.elect(kA));
+    cluster.isolate(kB, true);
+    cluster.propose(kA, "only for C");
+    cluster.settle();
+    cluster.crash(kA);
+    cluster.heal();
+    for (NodeId id : {kB, kC}) cluster.disconnect(id, kA);
+    cluster.tick_all(4);
+    EXPECT_TRUE(cluster.leads(kC)) << "seed " << seed;
   }
 }
 

@@ -18,7 +18,7 @@ namespace {
 using leveldb::Slice;
 using leveldb::Status;
 
-constexpr std::size_t kBufferBytes = 64U << 10U;
+constexpr std::size_t kBufferBytes = 256U << 10U;
 /// The kernel starts to write a file to the disk each time that this much was appended.
 constexpr std::uint64_t kWritebackBytes = 512U << 10U;
 /// When a small write is synced, this much space after it is filled with zeros, for the next writes. A larger
@@ -224,8 +224,8 @@ std::optional<FileSystemSpace> space_at(const std::string& path) {
 std::uint64_t space_to_keep(const std::string& directory, const DiskOptions& options) {
   std::uint64_t tables = 0;
   std::error_code ignored;  // files may be removed at the same time
-  for (std::filesystem::recursive_directory_iterator file(directory, ignored), end; file != end && !ignored;
-       file.increment(ignored)) {
+  for (std::filesystem::recursive_directory_iterator file(directory, ignored), end;
+       file != end && !ignored && tables < kCompactionBytesMax; file.increment(ignored)) {
     std::error_code removed;
     const std::uintmax_t bytes = file->path().extension() == ".ldb" ? file->file_size(removed) : 0;
     if (!removed) tables += bytes;

@@ -21,7 +21,11 @@ const std::string kPlace = "command";
 std::size_t size_hint(const Operation& operation) {
   constexpr std::size_t kFixed = 64;
   if (const auto* put = std::get_if<PutOp>(&operation)) return kFixed + put->key.size() + put->value.size();
-  return kFixed;
+  const auto* const txn = std::get_if<TxnOp>(&operation);
+  const auto* const put =
+      txn != nullptr && !txn->success.empty() ? std::get_if<PutOp>(&txn->success[0].value) : nullptr;
+  // Kubernetes compares the key, puts it, and otherwise reads it.
+  return put == nullptr ? kFixed : 2 * kFixed + 3 * put->key.size() + put->value.size();
 }
 
 std::unexpected<raft::Error> explain(Fault fault) {

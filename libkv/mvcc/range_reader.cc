@@ -18,8 +18,9 @@ constexpr auto kAll = std::numeric_limits<std::size_t>::max();
 struct Row {
   Revision revision;
   KeyValueView kv;
-  bool known = false;   ///< create revision, version and lease are set
-  bool loaded = false;  ///< the value is set as well
+  std::uint32_t bytes = 0;  ///< of its record
+  bool known = false;       ///< create revision, version and lease are set
+  bool loaded = false;      ///< the value is set as well
 };
 
 bool has_bounds(const RangeOp& op) {
@@ -43,6 +44,18 @@ SortOrder effective_order(const RangeOp& op) {
     return op.sort_order == SortOrder::kAscend ? SortOrder::kNone : op.sort_order;
   }
   return op.sort_order == SortOrder::kNone ? SortOrder::kAscend : op.sort_order;
+}
+
+/// Returns how many rows are read at once. Fewer than kRowsMin would pass through the cache of records.
+std::size_t rows_of_part(std::span<const Row> rest) {
+  constexpr std::size_t kRowsMin = 32;
+  constexpr std::size_t kRowsMax = 256;
+  constexpr std::size_t kBytes = 256U << 10U;
+  std::size_t count = 0;
+  for (std::size_t bytes = 0;
+       count < std::min(kRowsMax, rest.size()) && (count < kRowsMin || bytes < kBytes);)
+    bytes += rest[count++].bytes;
+  return rest.size() - count < kRowsMin ? rest.size() : count;
 }
 
 class RangeRead {
@@ -69,15 +82,15 @@ class RangeRead {
     return result;
   }
 
-  [[nodiscard]] std::size_t size() const { return rows_.size(); }
+  [[nodiscard]] std::span<const Row> rows() const { return rows_; }
 
   /// Passes the rows of the result to `use` in parts, whose values fit into the processor's cache. They are
   /// valid during the call.
   template <class Use>
   std::expected<void, ReadFault> for_each_part(Use use) {
-    constexpr std::size_t kPartRows = 256;
-    for (std::size_t begin = 0; begin < rows_.size(); begin += kPartRows) {
-      const auto part = std::span(rows_).subspan(begin, std::min(kPartRows, rows_.size() - begin));
+    for (std::span<Row> rest(rows_); !rest.empty();) {
+      const auto part = rest.first(rows_of_part(rest));
+      rest = rest.subspan(part.size());
       RecordMemory memory;
       if (auto loaded = load(part, op_.keys_only ? &Row::known : &Row::loaded, memory); !loaded)
         return storage_error(std::move(loaded.error()));
@@ -114,6 +127,7 @@ class RangeRead {
   void add_newest(std::string_view key, const Entry& entry) {
     Row& row = rows_.emplace_back();
     row.revision = entry.revision();
+    row.bytes = entry.size;
     row.kv.key = key;
     row.kv.mod_revision = entry.main;
     row.kv.create_revision = entry.create;
@@ -136,6 +150,7 @@ class RangeRead {
       }
       Row& row = rows_.emplace_back();
       row.revision = version->revision();
+      row.bytes = version->size;
       row.kv.key = at.key();
       row.kv.mod_revision = version->main;
     }
@@ -219,7 +234,7 @@ std::expected<RangeResult, ReadFault> read_range(const ReadContext& context, con
   RangeRead read(context, op, counting);
   auto result = read.run();
   if (!result) return result;
-  result->kvs.reserve(read.size());
+  result->kvs.reserve(read.rows().size());
   auto done = read.for_each_part([&](std::span<const Row> rows) {
     for (const Row& row : rows) result->kvs.push_back(row.kv.copy());
   });
@@ -232,14 +247,14 @@ std::expected<RangeResult, ReadFault> append_range(const ReadContext& context, c
   RangeRead read(context, op, Counting::kAll);
   auto result = read.run();
   if (!result) return result;
-  std::size_t rows_left = read.size();
+  std::size_t expected = out.size() + kKeyValueOverheadMax;  // and the fields that follow
+  for (const Row& row : read.rows())
+    expected += kKeyValueOverheadMax + (op.keys_only ? row.kv.key.size() : row.bytes);
+  out.reserve(expected);
   auto done = read.for_each_part([&](std::span<const Row> rows) {
     const std::size_t before = out.size();
     std::size_t bytes_max = 0;
     for (const Row& row : rows) bytes_max += kKeyValueOverheadMax + row.kv.key.size() + row.kv.value.size();
-    // The other parts are probably about as large.
-    if (before + bytes_max > out.capacity()) out.reserve(before + bytes_max * rows_left / rows.size());
-    rows_left -= rows.size();
     out.resize_and_overwrite(before + bytes_max, [&](char* to, std::size_t) {
       WriteSink sink(to + before);
       for (const Row& row : rows) sink.message<2>([&row](auto& inner) { describe(row.kv, inner); });

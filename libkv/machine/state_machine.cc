@@ -96,12 +96,13 @@ CollectedChanges KvStateMachine::take_changes() {
   return state_->store->take_changes();
 }
 
-raft::Result<bool> KvStateMachine::compact_some() {
+raft::Result<bool> KvStateMachine::compact_some(bool may_postpone) {
   if (fault_) return raft::fail(*fault_);
   Store& store = *state_->store;
   // The index comes first: until it is saved, the compaction waits for its view.
   auto more = options_.use_saved_index ? store.save_index_some(*options_.env) : false;
-  if (more && !*more) more = store.compact_some();
+  if (more && !*more)
+    more = store.compact_some(may_postpone ? options_.postpone_deletion_from_bytes : UINT64_MAX);
   if (auto swept = delete_retired_states(); !swept) more = raft::fail(std::move(swept.error()));
   if (!more) fault_ = more.error();
   return more;
@@ -244,6 +245,10 @@ bool KvStateMachine::compacting() const {
   return state_->view->load()->stats().compacting;
 }
 
+std::int64_t KvStateMachine::deleted_revision() const {
+  return state_->view->load()->stats().deleted;
+}
+
 std::uint64_t KvStateMachine::bytes_written() const {
   return state_->view->load()->stats().bytes_written;
 }
@@ -255,6 +260,12 @@ std::uint64_t KvStateMachine::measure_bytes_on_disk() const {
 raft::Result<void> KvStateMachine::reclaim(const std::function<bool()>& should_continue) {
   const OperationTimer timer(options_.observer, options_.observer.reclaimed);
   const std::shared_ptr<StoreCore> core = state_->view->load()->core();
+  const std::int64_t compacted = view().compacted_revision();
+  if (bytes_on_disk() >= options_.postpone_deletion_from_bytes) {
+    RETURN_IF_ERROR(core->database->reclaim(should_continue, compacted, Database::Files::kUnmerged));
+    if (measure_bytes_on_disk() <= bytes_in_use() + bytes_in_use() / 10) return {};
+    return core->database->reclaim(should_continue, compacted);
+  }
   return core->database->reclaim(should_continue);
 }
 

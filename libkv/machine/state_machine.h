@@ -78,6 +78,8 @@ struct KvStateMachineOptions {
   /// Must be the same on every member, and must never change.
   SessionLimits sessions;
   StateMachineObserver observer;
+  /// A state of this size may keep compacted records until they are a third of it; see compact_some().
+  std::uint64_t postpone_deletion_from_bytes = UINT64_MAX;
 };
 
 /// The outcome of an applied command, for the member that proposed it.
@@ -125,8 +127,9 @@ class KV_EXPORT KvStateMachine {
   [[nodiscard]] CollectedChanges take_changes();
 
   /// Deletes a limited number of compacted records. Returns false if there are none, and also while readers
-  /// of an older view need them; compacting() tells the difference.
-  [[nodiscard]] raft::Result<bool> compact_some();
+  /// of an older view need them; compacting() tells the difference. With `may_postpone`, a large state leaves
+  /// few records to a later compaction.
+  [[nodiscard]] raft::Result<bool> compact_some(bool may_postpone = false);
 
   /// Makes everything that was applied durable. Must be called before the corresponding log entries are
   /// deleted.
@@ -186,6 +189,8 @@ class KV_EXPORT KvStateMachine {
   [[nodiscard]] std::uint64_t bytes_on_disk() const;
   /// Whether compacted records are still being deleted.
   [[nodiscard]] bool compacting() const;
+  /// The last compacted revision whose records were deleted.
+  [[nodiscard]] std::int64_t deleted_revision() const;
   /// The number of bytes that were written to the current state since it was opened.
   [[nodiscard]] std::uint64_t bytes_written() const;
   /// The size of the files on disk, in bytes, as currently reported by the file system.

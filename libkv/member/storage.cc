@@ -17,6 +17,9 @@ namespace {
 /// join later receive a snapshot instead.
 constexpr raft::EntryId kBootstrapEntry{raft::Index(1), raft::Term(1)};
 
+/// A smaller state is rewritten in a moment.
+constexpr std::uint64_t kLargeStateBytes = 64U << 20U;
+
 /// An error is only logged, so that a full disk does not prevent the start.
 void lock_out_etcd(const DataDirectory& directory, const raft::LogSink& log) {
   const auto renamed = directory.lock_out_etcd();
@@ -86,7 +89,8 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
                               .use_saved_index = true,
                               .cluster_id = list.cluster,
                               .log_base = self.log_->initial_state().base.index,
-                              .first = first};
+                              .first = first,
+                              .postpone_deletion_from_bytes = kLargeStateBytes};
   state.observer.receiving = [&self](std::uint64_t bytes) {
     self.received_bytes_.store(bytes, std::memory_order_relaxed);
   };

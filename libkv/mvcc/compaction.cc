@@ -2,6 +2,7 @@
 // small steps that do not block readers.
 #include <algorithm>
 
+#include "libkv/mvcc/history.h"
 #include "libkv/mvcc/store.h"
 #include "libkv/mvcc/store_batch.h"
 
@@ -13,10 +14,22 @@ constexpr std::size_t kKeysPerSlice = 1024;
 constexpr std::size_t kRecordsPerSlice = 1024;
 constexpr std::size_t kMarksPerSlice = 1024;
 
+/// Compacted records are deleted if they have this share of all stored bytes. So at most two bytes are
+/// rewritten for each one that is released.
+constexpr std::uint64_t kCompactedShare = 3;
+/// They are also deleted if there are so many for each key, because they remain in the index until then.
+constexpr std::uint64_t kCompactedRecordsPerKey = 4;
+
 }  // namespace
 
-raft::Result<bool> Store::compact_some() {
+raft::Result<bool> Store::compact_some(std::uint64_t postpone_from_bytes) {
+  if ((compaction_.is_postponed() || compaction_.counting) && metadata_.bytes_in_use < postpone_from_bytes)
+    compaction_.begin_deleting();
   if (!compaction_.has_work()) return verify_some();
+  if (compaction_.counting) {
+    count_compacted();
+    return true;
+  }
   core_->epochs.sweep();
   // Readers of an older epoch may still read the records that would be deleted.
   if (core_->epochs.oldest_compacted() < compaction_.target) return false;
@@ -27,6 +40,7 @@ raft::Result<bool> Store::compact_some() {
   }
   if (compaction_.to_delete.empty()) compact_index();
   RETURN_IF_ERROR(delete_records());
+  if (!compaction_.has_work()) compaction_.completed = compaction_.target;
   publish();
   return compaction_.has_work() || unverified_;
 }
@@ -36,6 +50,26 @@ raft::Result<bool> Store::verify_some() {
   ASSIGN_OR_RETURN(const bool more, unverified_->step(*core_->database, metadata_.mark.compacted));
   if (!more) unverified_.reset();
   return more;
+}
+
+void Store::count_compacted() {
+  for (std::size_t looked_at = 0; looked_at < kKeysPerSlice; ++looked_at) {
+    const IndexCursor at = core_->index.view().seek_compactable(compaction_.cursor);
+    if (!at.valid()) {
+      compaction_.counting = compaction_.scanning = false;
+      compaction_.postponed_bytes = compaction_.counted_bytes;
+      return publish();
+    }
+    const std::vector<OldVersion> versions = all_versions(at.entry());
+    const std::size_t removable = count_removable(versions, compaction_.target);
+    compaction_.counted_records += removable;
+    for (std::size_t i = 0; i < removable; ++i) compaction_.counted_bytes += versions[i].size;
+    if (compaction_.counted_bytes >= metadata_.bytes_in_use / kCompactedShare ||
+        compaction_.counted_records >= metadata_.mark.live_keys * kCompactedRecordsPerKey) {
+      return compaction_.begin_deleting();
+    }
+    compaction_.cursor = std::string(at.key()) + '\0';
+  }
 }
 
 void Store::compact_index() {
@@ -61,6 +95,8 @@ raft::Result<void> Store::delete_records() {
     --metadata_.mark.records;
     ++counts_.compacted;
     metadata_.bytes_in_use -= version.size;
+    compaction_.postponed_bytes -= std::min<std::uint64_t>(compaction_.postponed_bytes, version.size);
+    has_deleted_since_saving_ = true;
     compaction_.to_delete.pop_front();
   }
   // Below the compacted revision records are missing, so the end marks there cannot be used for verification

@@ -19,6 +19,10 @@ namespace {
 /// it is.
 constexpr std::uint64_t kReclaimSliceBytes = 32U << 20U;
 
+/// LevelDB ends a table where it would overlap ten others. With larger tables, the deletions of old records
+/// would share one with new records, and all history between them would be rewritten.
+constexpr std::size_t kTableBytes = 8U << 20U;
+
 /// Options for scans. They read each block only once, so caching these blocks would only evict others.
 leveldb::ReadOptions scan_options() {
   leveldb::ReadOptions options = raft::read_options();
@@ -38,6 +42,7 @@ raft::Result<std::unique_ptr<Database>> Database::open(leveldb::Env* env, const 
   // Whatever follows the last complete batch in the logs can be dropped: the Raft log still has the entries.
   leveldb::Options options = raft::database_options(env);
   options.write_buffer_size = write_buffer_bytes;
+  options.max_file_size = kTableBytes;
   ASSIGN_OR_RETURN(auto db, raft::open_database(options, path, raft::LogRecoveryMode::kPointInTime));
   return std::make_unique<Database>(env, path, std::move(db));
 }
@@ -102,20 +107,22 @@ raft::Result<std::optional<Database::Revisions>> Database::revisions() const {
   return std::optional(Revisions{.first = first.revision.main, .last = last.revision.main});
 }
 
-/// Rewrites all files between two keys. LevelDB leaves the files of the lowest level as they are unless newer
-/// data is merged into them, so this first deletes rows that do not exist at both ends of the range.
-raft::Result<void> Database::rewrite(const std::string& begin, const std::string& end) {
-  leveldb::WriteBatch nothing;
-  nothing.Delete(slice(begin + '\0'));
-  nothing.Delete(slice(end + '\0'));
-  RETURN_IF_ERROR(write(nothing));
+/// LevelDB leaves the files of the lowest level as they are unless newer data is merged into them. To rewrite
+/// all files between two keys, this first deletes rows that do not exist at both ends of the range.
+raft::Result<void> Database::rewrite(const std::string& begin, const std::string& end, Files files) {
+  if (files == Files::kAll) {
+    leveldb::WriteBatch nothing;
+    nothing.Delete(slice(begin + '\0'));
+    nothing.Delete(slice(end + '\0'));
+    RETURN_IF_ERROR(write(nothing));
+  }
   const leveldb::Slice from = slice(begin);
   const leveldb::Slice to = slice(end);
   db_->CompactRange(&from, &to);
   return {};
 }
 
-raft::Result<void> Database::reclaim(const std::function<bool()>& go_on) {
+raft::Result<void> Database::reclaim(const std::function<bool()>& go_on, std::int64_t last, Files files) {
   ASSIGN_OR_RETURN(const auto all, revisions());
   if (!all) return {};
   // Flush the data in memory to a file, so that it is rewritten with the others.
@@ -126,9 +133,9 @@ raft::Result<void> Database::reclaim(const std::function<bool()>& go_on) {
   const auto slices = static_cast<std::int64_t>(bytes_on_disk() / kReclaimSliceBytes + 1);
   const std::int64_t step = (all->last - all->first) / slices + 1;
   std::string begin(kRecordPrefix);
-  for (std::int64_t at = all->first; at <= all->last && go_on(); at += step) {
+  for (std::int64_t at = all->first; at <= std::min(last, all->last) && go_on(); at += step) {
     const std::string end = record_key({at + step, 0});
-    RETURN_IF_ERROR(rewrite(begin, end));
+    RETURN_IF_ERROR(rewrite(begin, end, files));
     begin = end;
   }
   return {};

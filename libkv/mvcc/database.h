@@ -58,10 +58,17 @@ class Database {
   /// error.
   [[nodiscard]] raft::Result<void> scan(std::string_view from, const Visit& visit) const;
 
-  /// Rewrites the files, so that deleted rows no longer use disk space. Works in steps and calls `go_on`
-  /// before each one; false ends the work. Requires an Env with a background thread. Thread: any, but only
-  /// one call at a time; writes may continue.
-  [[nodiscard]] raft::Result<void> reclaim(const std::function<bool()>& go_on);
+  enum class Files : std::uint8_t {
+    kAll,
+    /// Those that LevelDB has not merged with the deletions yet. Others contain deleted rows only if a
+    /// snapshot needed them at that time.
+    kUnmerged,
+  };
+  /// Rewrites the files with the revisions up to `last`, so that deleted rows no longer use disk space. Works
+  /// in steps and calls `go_on` before each one; false ends the work. Requires an Env with a background
+  /// thread. Thread: any, but only one call at a time; writes may continue.
+  [[nodiscard]] raft::Result<void> reclaim(const std::function<bool()>& go_on, std::int64_t last = INT64_MAX,
+                                           Files files = Files::kAll);
 
   /// The total size of the files without the saved index, as reported by the file system.
   [[nodiscard]] std::uint64_t bytes_on_disk() const;
@@ -75,7 +82,7 @@ class Database {
     std::int64_t last = 0;
   };
   [[nodiscard]] raft::Result<std::optional<Revisions>> revisions() const;
-  [[nodiscard]] raft::Result<void> rewrite(const std::string& begin, const std::string& end);
+  [[nodiscard]] raft::Result<void> rewrite(const std::string& begin, const std::string& end, Files files);
   /// Converts a status. LevelDB's corruption errors do not name the damaged table file, so this function
   /// looks for it.
   [[nodiscard]] raft::Result<void> check_status(const leveldb::Status& status) const;

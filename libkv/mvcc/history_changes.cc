@@ -64,7 +64,7 @@ raft::Result<void> add_previous(const ReadContext& context, std::vector<Change>&
   };
   std::vector<Previous> found;
   for (Change& change : changes) {
-    if (change.is_create()) continue;
+    if (change.is_create() || change.revision.main <= context.compacted) continue;
     const Entry* const entry = context.index.find(change.kv.key);
     if (entry == nullptr) continue;
     const auto before = version_at(*entry, change.revision.main - 1);

@@ -10,9 +10,11 @@
 namespace kv {
 namespace {
 
-/// The size of the files is measured again after this many bytes were written. In between, the written bytes
-/// are added to the last measurement.
+/// The size of the files is measured again after this many bytes were written, or this share of the size if
+/// that is more, as it takes a system call for each file. In between, the written bytes are added to the last
+/// measurement.
 constexpr std::uint64_t kMeasureEveryBytes = 4U << 20U;
+constexpr std::uint64_t kMeasureEveryShare = 64;
 
 }  // namespace
 
@@ -220,9 +222,11 @@ void Store::publish() {
       .revision = metadata_.mark.revision,
       .compacted = metadata_.mark.compacted,
       .compacting = compaction_.has_work(),
+      .deleted = compaction_.completed,
       .bytes_written = bytes_written_,
       .bytes_on_disk = std::max<std::uint64_t>(1, bytes_on_disk_ + bytes_unmeasured_),
-      .bytes_in_use = std::min(metadata_.bytes_in_use, bytes_on_disk_ + bytes_unmeasured_),
+      .bytes_in_use =
+          std::min(metadata_.bytes_in_use - compaction_.postponed_bytes, bytes_on_disk_ + bytes_unmeasured_),
       .writes = counts_,
       .state = {.index = metadata_.mark.applied.index, .hash = state_hash()}};
   published_->store(std::make_shared<const ReadView::Impl>(core_, index, std::move(pin), stats));
@@ -233,7 +237,7 @@ void Store::measure(std::uint64_t bytes_written) {
   bytes_unmeasured_ += bytes_written;
   bytes_written_ += bytes_written;
   bytes_unsaved_ += bytes_written;
-  if (bytes_unmeasured_ < kMeasureEveryBytes) return;
+  if (bytes_unmeasured_ < std::max(kMeasureEveryBytes, bytes_on_disk_ / kMeasureEveryShare)) return;
   bytes_on_disk_ = core_->database->bytes_on_disk();
   bytes_unmeasured_ = 0;
 }

@@ -114,8 +114,9 @@ class Store {
   [[nodiscard]] raft::Result<void> sync() { return core_->database->sync(); }
   /// Performs one small step of the physical compaction, or verifies some of the records that were not read
   /// when the store was opened. Returns true if another step can follow at once, and false if everything is
-  /// done, or while readers of an older view need the records.
-  [[nodiscard]] raft::Result<bool> compact_some();
+  /// done, or while readers of an older view need the records. A store with `postpone_from_bytes` or more
+  /// keeps compacted records as long as they are few (compaction.h).
+  [[nodiscard]] raft::Result<bool> compact_some(std::uint64_t postpone_from_bytes = UINT64_MAX);
   /// Saves the index for the next start. Does nothing while compacted records are being deleted.
   [[nodiscard]] raft::Result<void> save_index(leveldb::Env& env);
   /// Performs one small step of the same, if it is due: after `interval_bytes` were written, or much more
@@ -164,6 +165,9 @@ class Store {
   [[nodiscard]] raft::Result<void> write_batch();
   void publish();
   void measure(std::uint64_t bytes_written);
+  /// Counts the compacted records of a limited number of keys, and at the end decides whether they are
+  /// deleted.
+  void count_compacted();
   /// Removes compacted versions from the index, for a limited number of keys.
   void compact_index();
   [[nodiscard]] raft::Result<void> delete_records();
@@ -188,9 +192,10 @@ class Store {
   WriteCounts counts_;
   std::uint64_t bytes_on_disk_ = 1;
   std::uint64_t bytes_unmeasured_ = 0;
-  std::uint64_t bytes_written_ = 0;  // since the store was opened
-  std::uint64_t bytes_unsaved_ = 0;  // that a start would read, besides the saved index
-  std::int64_t saved_revision_ = 0;  // of that index
+  std::uint64_t bytes_written_ = 0;       // since the store was opened
+  std::uint64_t bytes_unsaved_ = 0;       // that a start would read, besides the saved index
+  std::int64_t saved_revision_ = 0;       // of that index
+  bool has_deleted_since_saving_ = true;  // not known after a start
   std::optional<IndexWriter> index_writer_;
   PublishedView published_ = std::make_shared<Published<ReadView::Impl>>();
 };

@@ -101,12 +101,15 @@ raft::Result<bool> Store::save_index_some(leveldb::Env& env, std::uint64_t inter
     const std::uint64_t index_bytes = mark.live_keys * kSavedKeyBytes + mark.records * kSavedVersionBytes;
     // Without the tombstones that this compaction deletes, a start cannot bring the old index up to date.
     const bool is_overtaken = mark.compacted > saved_revision_ && metadata_.bytes_in_use >= interval_bytes;
-    const bool is_due = bytes_unsaved_ >= kWrittenPerSavedByte * index_bytes &&
-                        (bytes_unsaved_ >= interval_bytes || is_overtaken);
+    // Nor can it if only some of the compacted records were deleted since.
+    const bool is_useless = has_deleted_since_saving_ && compaction_.is_postponed();
+    const bool is_due = is_useless || (bytes_unsaved_ >= kWrittenPerSavedByte * index_bytes &&
+                                       (bytes_unsaved_ >= interval_bytes || is_overtaken));
     if (!is_due || compaction_.has_work()) return false;
     index_writer_.emplace(env, metadata_, published_->load());
     bytes_unsaved_ = 0;
     saved_revision_ = mark.revision;
+    has_deleted_since_saving_ = false;
   }
   const auto more = index_writer_->step();
   if (!more.value_or(false)) index_writer_.reset();

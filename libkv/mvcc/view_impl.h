@@ -33,8 +33,9 @@ class ReadView::Impl {
   struct Stats {
     std::int64_t revision = kRevisionOfEmptyStore;
     std::int64_t compacted = kNeverCompacted;
-    bool compacting = false;          // compacted records are still being deleted
-    std::uint64_t bytes_written = 0;  // since the store was opened
+    bool compacting = false;                 // compacted records are still being deleted
+    std::int64_t deleted = kNeverCompacted;  // the last compaction whose records were deleted
+    std::uint64_t bytes_written = 0;         // since the store was opened
     std::uint64_t bytes_on_disk = 1;
     std::uint64_t bytes_in_use = 0;
     WriteCounts writes;

@@ -343,11 +343,13 @@ raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
 
 raft::Result<raft::BackgroundWork> Member::background_work() {
   health_.on_apply_thread();
-  ASSIGN_OR_RETURN(const bool more, machine().compact_some());
-  const bool compacting = machine().compacting();
-  if (!compacting) space_.all_deleted();  // records may still have to be verified
+  ASSIGN_OR_RETURN(const bool more, machine().compact_some(!space_.wants_deletion()));
+  if (!space_.is_deleting()) space_.all_deleted();  // records may still have to be verified
   if (more) return raft::BackgroundWork::kMore;
-  return compacting ? raft::BackgroundWork::kBlocked : raft::BackgroundWork::kNone;
+  // A deletion that was postponed may be wanted at any time.
+  const bool is_done =
+      !machine().compacting() && machine().deleted_revision() >= machine().view().compacted_revision();
+  return is_done ? raft::BackgroundWork::kNone : raft::BackgroundWork::kBlocked;
 }
 
 raft::Result<void> Member::install(std::unique_ptr<raft::SnapshotSink> received) {

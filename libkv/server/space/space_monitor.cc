@@ -77,8 +77,16 @@ void SpaceMonitor::measure() {
 /// Adds the request before it checks whether a compaction is running. Otherwise it could miss the end of the
 /// compaction.
 void SpaceMonitor::await_compaction(CompactionDone done) {
+  want_deletion();
   compaction_waiters_.add(std::move(done));
-  if (!machine_.compacting()) compaction_waiters_.release();
+  if (!is_deleting()) compaction_waiters_.release();
+}
+
+std::int64_t SpaceMonitor::want_deletion() {
+  const std::int64_t compacted = machine_.view().compacted_revision();
+  for (std::int64_t before = deletion_wanted_.load(); before < compacted;)
+    deletion_wanted_.compare_exchange_weak(before, compacted);
+  return compacted;
 }
 
 void SpaceMonitor::on_message(raft::NodeId from, const ComponentMessage& /*message*/) {
@@ -172,11 +180,11 @@ bool SpaceMonitor::check_disk_space(Clock::time_point now) {
 /// space.
 void SpaceMonitor::reclaim_now(const std::function<bool()>& should_continue) {
   const auto until = Clock::now() + kCompactionWaitMax;
-  while (machine_.compacting() && should_continue() && Clock::now() < until) {
+  const std::int64_t compacted = want_deletion();
+  while (is_deleting() && should_continue() && Clock::now() < until) {
     std::this_thread::sleep_for(kCompactionPollInterval);
   }
-  const std::int64_t compacted = machine_.view().compacted_revision();
-  const bool is_deleted = !machine_.compacting();
+  const bool is_deleted = !is_deleting();
   if (!policy_.reclaimable(compacted)) return;
   if (const auto reclaimed = machine_.reclaim(should_continue); !reclaimed) {
     context_.report(raft::LogLevel::kError, "disk-space-not-released", {{"error", reclaimed.error().text()}});

@@ -57,6 +57,9 @@ class SpaceMonitor final : public MemberComponent {
   void reclaim(std::function<void()> done) { maintenance_thread_.reclaim(std::move(done)); }
   /// All compacted records have been deleted.
   void all_deleted() { compaction_waiters_.release(); }
+  /// Whether a client or the lack of space requires that compacted records are deleted, however few they are.
+  [[nodiscard]] bool wants_deletion() const { return deletion_wanted_.load() > machine_.deleted_revision(); }
+  [[nodiscard]] bool is_deleting() const { return wants_deletion() || machine_.compacting(); }
 
   // MemberComponent
   void on_message(raft::NodeId from, const ComponentMessage& message) override;
@@ -72,6 +75,8 @@ class SpaceMonitor final : public MemberComponent {
   void check_disks(bool is_own_full, Clock::time_point now);
   void warn_if_low(const std::optional<raft::DiskSpace>& disk, Clock::time_point now);
   void reclaim_now(const std::function<bool()>& should_continue);
+  /// Wants the records of the last compaction deleted, and returns its revision.
+  std::int64_t want_deletion();
 
   const std::optional<std::uint64_t> quota_;
   const std::function<std::optional<raft::DiskSpace>()> disk_space_;
@@ -89,6 +94,7 @@ class SpaceMonitor final : public MemberComponent {
   SpacePolicy policy_;              // only for the background thread
   Clock::time_point next_warning_;  // no warning is logged before this time; only for the background thread
   CompactionWaiters compaction_waiters_;
+  std::atomic<std::int64_t> deletion_wanted_ = kNeverCompacted;
   MaintenanceThread maintenance_thread_;  // last, because its thread uses all other members
 };
 

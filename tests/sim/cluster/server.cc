@@ -76,7 +76,8 @@ kv::member::Adjustments Server::adjustments() {
   const SimOptions& all = context_.options;
   return {.log = [&all](raft::LogOptions& options) { options.file_bytes = all.wal_file_bytes; },
           .state =
-              [&all](kv::KvStateMachineOptions& options) {
+              [this, &all](kv::KvStateMachineOptions& options) {
+                if (address_.value() % 2 == 0) options.postpone_deletion_from_bytes = 1;
                 options.value_cache_bytes = kValueCacheBytes;
                 options.sessions = all.sessions;
               },

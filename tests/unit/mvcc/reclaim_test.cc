@@ -1,5 +1,6 @@
 // Releasing the disk space of deleted rows: the result, and the number of syncs that it takes.
 #include <gtest/gtest.h>
+#include <leveldb/db.h>
 #include <leveldb/write_batch.h>
 
 #include <memory>
@@ -58,6 +59,27 @@ TEST_F(Reclaim, ReleasesTheSpaceIfThereAreRowsOfOtherTablesBehindTheRecords) {
   remove(1, 190);
   reclaim();
   EXPECT_LT(database_->bytes_on_disk(), 200'000U);
+}
+
+TEST_F(Reclaim, OfUnmergedFilesWritesNoneIfAllAreMerged) {
+  const auto merge = [this] {
+    ASSERT_TRUE(database_->reclaim([] { return true; }, 200, Database::Files::kUnmerged));
+  };
+  const auto tables = [this] {
+    std::string list;
+    database_->rows().GetProperty("leveldb.sstables", &list);
+    return list;
+  };
+  fill(200, 10'000);
+  merge();
+  remove(1, 190);
+  merge();
+  EXPECT_LT(database_->bytes_on_disk(), 200'000U);
+  const std::string before = tables();
+  merge();
+  EXPECT_EQ(tables(), before);
+  reclaim();
+  EXPECT_NE(tables(), before);
 }
 
 TEST_F(Reclaim, OfASmallStoreTakesFewSyncs) {

@@ -39,6 +39,50 @@ TEST(SpaceMonitor, LogsWhyDiskSpaceWasNotReleased) {
   EXPECT_TRUE(context.lines[0].starts_with("event=disk-space-not-released error=")) << context.lines[0];
 }
 
+TEST(SpaceMonitor, HasPostponedRecordsDeletedForAPhysicalCompactionAndForDefragmentation) {
+  raft::testing::FaultEnv env(raft::testing::FaultEnv::Background::kThread);
+  const auto machine =
+      *KvStateMachine::open({.env = &env, .path = "/snap", .postpone_deletion_from_bytes = 1});
+  testing::FakeMemberContext context(raft::NodeId(1));
+  SpaceMonitor monitor({}, context, *machine);
+  const auto step = [&] { return *machine->compact_some(!monitor.wants_deletion()); };
+  const auto has_compacted_records = [&] {
+    return machine->deleted_revision() < machine->view().compacted_revision();
+  };
+  const auto apply = [&](const Operation& operation) {
+    const raft::Entry entry{
+        .index = machine->applied().index.next(),
+        .term = raft::Term(1),
+        .type = raft::EntryType::kCommand,
+        .payload = std::make_shared<const std::string>(encode_command(raft::NodeId(1), 1, operation))};
+    ASSERT_TRUE(machine->apply({&entry, 1}));
+    while (step()) {
+    }
+  };
+  const auto leave_a_compacted_record = [&] {
+    for (const char* value : {"1", "2"}) apply(PutOp{.key = "small", .value = value});
+    apply(CompactOp{machine->view().revision()});
+    EXPECT_TRUE(has_compacted_records());
+    EXPECT_FALSE(monitor.is_deleting());
+  };
+  apply(PutOp{.key = "large", .value = std::string(10000, 'v')});
+
+  leave_a_compacted_record();
+  bool is_answered = false;
+  monitor.await_compaction([&is_answered](const auto&) { is_answered = true; });
+  EXPECT_FALSE(is_answered);
+  while (monitor.is_deleting()) step();
+  EXPECT_FALSE(has_compacted_records());
+
+  leave_a_compacted_record();
+  monitor.start();
+  std::atomic<bool> is_done = false;
+  monitor.reclaim([&is_done] { is_done = true; });
+  while (!is_done) step();
+  EXPECT_FALSE(has_compacted_records());
+  monitor.stop_threads();
+}
+
 class FullDisks : public ::testing::Test {
  protected:
   FullDisks() {

@@ -62,7 +62,7 @@ def remove_follower(cluster: Cluster) -> None:
     cluster.servers.remove(follower)
 
 
-def join(cluster: Cluster) -> Figure:
+def join(cluster: Cluster, seconds_max: float) -> Figure:
     """Until a learner has all data. It takes the place of a follower, if there is one, so that the disk needs no more room."""
     if len(cluster.servers) > 1:
         remove_follower(cluster)
@@ -73,7 +73,9 @@ def join(cluster: Cluster) -> Figure:
     kvctl(leader, "member", "add", new.name, "--learner", "--peer-urls", peer_url(new))
     revision = revision_of(leader)
     try:
-        return timed("a new member", lambda: new.start() and wait_until(lambda: revision_of(new) >= revision, seconds=HOUR))
+        return timed("a new member", lambda: new.start() and wait_until(lambda: revision_of(new) >= revision, seconds=seconds_max))
+    except AssertionError:
+        return Figure("a new member", 0, "s")  # printed as "no answer"
     finally:
         destroy(new)
 
@@ -101,7 +103,7 @@ def large_store(members: int, kind: str, settings) -> Iterator[Figure]:
         yield Figure("size on disk", megabytes_on_disk(server), "MB")
         server.kill()
         yield Figure("start after kill -9", objects.seconds_to_start(server), "s")
-        yield join(cluster)
+        yield join(cluster, 30 + 30 * settings.gigabytes)
         backup = cluster.directory / "backup"
         yield timed("backup", lambda: kvctl(cluster.leader(), "snapshot", "save", backup))
         for server in cluster.servers:
@@ -112,7 +114,7 @@ def large_store(members: int, kind: str, settings) -> Iterator[Figure]:
 def long_run(kind: str, settings) -> Iterator[Figure]:
     """Each period has five compactions. The figures are from its end, apart from the p99."""
     period = 60 * settings.minutes / PERIODS
-    load = {"objects": objects.OBJECTS, "size": 4 << 10, "rate": 500, "duration": f"{period}s", "compact": f"{period / 5.1}s"}
+    load = {"objects": objects.OBJECTS, "size": 16 << 10, "rate": 200, "duration": f"{period}s", "compact": f"{period / 5.1}s"}
     with objects.cluster_of(kind, 3, settings) as cluster:
         objects.run(cluster, "create", **load)
         for number in range(1, PERIODS + 1):

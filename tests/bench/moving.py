@@ -33,7 +33,7 @@ def write(server: Server, acknowledged: list, stopped: threading.Event) -> None:
 
 
 def move(server: Server) -> None:
-    subprocess.run([testenv.binary("kvd"), "move", "--pid", str(server.process.pid)], stdout=subprocess.DEVNULL, check=True)
+    subprocess.run([testenv.binary("kvd"), "move", "--pid", str(server.process.pid)], capture_output=True, check=True)
     server.terminate()
     server.kind = "kvd"
     server.start()

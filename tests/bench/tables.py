@@ -265,7 +265,7 @@ TABLES = {
                                  "p99 of puts, while a member catches up")),
     "size": Table("One member with many objects", partial(growth.large_store, 1), {"start after kill -9": 10}, is_long=True),
     "size3": Table("Three members with many objects", partial(growth.large_store, 3), is_long=True),
-    "long": Table("Three members at 500 updates per second with compaction, by period", growth.long_run, is_long=True),
+    "long": Table("Three members at 200 updates of 16 KiB per second with compaction, by period", growth.long_run, is_long=True),
     "floods": Table("A client while others flood the server", flooded, is_long=True),
     "keys": Table("By the number of keys", by_keys, is_long=True),
     "connections": Table("By the number of connections", by_connections, is_long=True),

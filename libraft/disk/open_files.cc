@@ -9,9 +9,9 @@
 namespace raft {
 namespace {
 
-/// LevelDB's minimum, and the tables of a state of 32 GiB.
+/// LevelDB's minimum and default.
 constexpr std::size_t kDatabaseFilesMin = 74;
-constexpr std::size_t kDatabaseFilesMax = 4096;
+constexpr std::size_t kDatabaseFilesMax = 1000;
 /// The log, the state, and the state that is being received from another member.
 constexpr std::size_t kDatabases = 3;
 /// Directories, snapshots and other files that are open for a short time.

@@ -14,17 +14,20 @@
 namespace kv {
 namespace {
 
+void apply_next(KvStateMachine& machine, const Operation& operation) {
+  const raft::Entry entry{
+      .index = machine.applied().index.next(),
+      .term = raft::Term(1),
+      .type = raft::EntryType::kCommand,
+      .payload = std::make_shared<const std::string>(encode_command(raft::NodeId(1), 1, operation))};
+  ASSERT_TRUE(machine.apply({&entry, 1}));
+}
+
 TEST(SpaceMonitor, LogsWhyDiskSpaceWasNotReleased) {
   raft::testing::FaultEnv env(raft::testing::FaultEnv::Background::kThread);
   const auto machine = *KvStateMachine::open({.env = &env, .path = "/snap"});
-  for (const Operation& operation : {Operation(PutOp{.key = "k", .value = "v"}), Operation(CompactOp{2})}) {
-    const raft::Entry entry{
-        .index = machine->applied().index.next(),
-        .term = raft::Term(1),
-        .type = raft::EntryType::kCommand,
-        .payload = std::make_shared<const std::string>(encode_command(raft::NodeId(1), 1, operation))};
-    ASSERT_TRUE(machine->apply({&entry, 1}));
-  }
+  apply_next(*machine, PutOp{.key = "k", .value = "v"});
+  apply_next(*machine, CompactOp{2});
   while (*machine->compact_some()) {
   }
   env.cut_power(0);
@@ -50,12 +53,7 @@ TEST(SpaceMonitor, HasPostponedRecordsDeletedForAPhysicalCompactionAndForDefragm
     return machine->deleted_revision() < machine->view().compacted_revision();
   };
   const auto apply = [&](const Operation& operation) {
-    const raft::Entry entry{
-        .index = machine->applied().index.next(),
-        .term = raft::Term(1),
-        .type = raft::EntryType::kCommand,
-        .payload = std::make_shared<const std::string>(encode_command(raft::NodeId(1), 1, operation))};
-    ASSERT_TRUE(machine->apply({&entry, 1}));
+    apply_next(*machine, operation);
     while (step()) {
     }
   };

@@ -12,6 +12,8 @@
 #include <system_error>
 #include <utility>
 
+#include "libraft/disk/log_fragment.h"
+
 namespace raft {
 namespace {
 
@@ -45,6 +47,8 @@ class PosixWritableFile final : public leveldb::WritableFile {
   }
 
   Status Append(const Slice& data) override {
+    const auto last_byte = data.size() == kLogHeaderBytes ? data[kLogHeaderBytes - 1] : '\0';
+    fragment_type_ = std::exchange(header_type_, static_cast<std::uint8_t>(last_byte));
     if (buffer_.size() + data.size() <= kBufferBytes) {
       buffer_.append(data.data(), data.size());
       return Status::OK();
@@ -56,8 +60,13 @@ class PosixWritableFile final : public leveldb::WritableFile {
     return status;
   }
 
-  /// LevelDB calls this after each block of a table.
-  Status Flush() override { return use_ == FileUse::kTable ? Status::OK() : write_buffer(); }
+  /// LevelDB calls this after each block of a table. In a log, it does so after appending the header and the
+  /// payload of each fragment, but nobody can use a record before its last one.
+  Status Flush() override {
+    const bool record_continues =
+        use_ == FileUse::kLog && (fragment_type_ == kFirst || fragment_type_ == kMiddle);
+    return use_ == FileUse::kTable || record_continues ? Status::OK() : write_buffer();
+  }
 
   Status Sync() override {
     Status status = write_buffer();
@@ -168,6 +177,9 @@ class PosixWritableFile final : public leveldb::WritableFile {
   std::uint64_t zeroed_ = 0;          // of a log file: the space before this was written, with data or zeros
   std::uint64_t writeback_from_ = 0;  // the kernel was asked to write the part before this
   std::uint64_t allocated_ = 0;       // of a log file: the size up to which space was allocated
+  std::uint8_t header_type_ =
+      kUnwritten;  // of a log file: the type in the last Append(), if that was a header
+  std::uint8_t fragment_type_ = kUnwritten;  // the same of the Append() before it
 };
 
 class PosixRandomFile final : public leveldb::RandomAccessFile {

@@ -21,6 +21,9 @@
 
 #include "libraft/disk/database.h"
 #include "libraft/disk/gradual_release.h"
+#include "libraft/disk/log_fragment.h"
+#include "libraft/disk/log_tail.h"
+#include "libraft/disk/repair.h"
 #include "tests/support/descriptor_limit.h"
 #include "tests/support/temporary_directory.h"
 #include "tests/support/wait_limit.h"
@@ -40,6 +43,31 @@ std::unique_ptr<leveldb::WritableFile> create(leveldb::Env& env, const std::stri
 std::string content(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
   return {std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
+}
+
+// Other processes read the log file of a running member, and it must survive the end of the process.
+TEST(DiskEnv, ARecordIsInTheFileAfterAnUnsyncedWriteWhereverItEndsInABlock) {
+  TemporaryDirectory directory;
+  const auto env = make_disk_env({});
+  for (const std::size_t blocks : {1U, 2U, 9U}) {
+    const std::string path = directory.path() + "/" + std::to_string(blocks);
+    const auto database = open_database(database_options(env.get()), path, LogRecoveryMode::kPointInTime);
+    ASSERT_TRUE(database);
+    const std::string file = list_log_files(*env, path)->front().path;
+    std::uint64_t end = 0;
+    for (std::size_t written = 1; written <= 20; ++written) {
+      // From 10 bytes before the end of a block to 9 after it. The value looks like headers of fragments.
+      const std::size_t room = log_block_end(next_fragment(end)) - next_fragment(end);
+      const std::size_t record =
+          room + blocks * (kLogBlockBytes - kLogHeaderBytes) - kLogHeaderBytes - 11 + written;
+      constexpr std::size_t kBatchOverhead = 12 + 1 + 2 + 3;
+      ASSERT_TRUE((*database)->Put({}, "k", std::string(record - kBatchOverhead, kFirst)).ok());
+      const LogTail tail =
+          read_log_tail(content(file), RecordEnd::kNeverZero, [](std::string_view, std::uint64_t) {});
+      ASSERT_EQ(tail.records, written);
+      end = tail.valid_bytes;
+    }
+  }
 }
 
 TEST(DiskEnv, WritesOfEverySizeArriveInOrder) {

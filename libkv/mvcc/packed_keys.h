@@ -10,8 +10,8 @@
 
 namespace kv {
 
-/// Maximum number of entries in a leaf, and of children in an inner node.
-inline constexpr std::size_t kFanout = 32;
+/// Maximum number of entries in a leaf, and of children in an inner node. A write copies a whole leaf.
+inline constexpr std::size_t kFanout = 16;
 
 /// Up to kFanout byte strings in ascending order. Thread: one while the node is changed; after that any, for
 /// reads.

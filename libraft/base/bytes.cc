@@ -33,7 +33,7 @@ std::uint64_t read_big_endian(std::string_view bytes) {
 }
 
 void ByteWriter::u8(std::uint8_t value) {
-  append_raw(out_, value);
+  out_.push_back(static_cast<char>(value));
 }
 void ByteWriter::u32(std::uint32_t value) {
   append_raw(out_, value);

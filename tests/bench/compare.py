@@ -30,7 +30,7 @@ def measure(table: Table, settings: Settings, rounds: int, kinds: tuple) -> dict
     for _ in range(rounds):
         for kind in kinds:
             for figure in table.measure(kind, settings):
-                print(f"\r\033[K{kind}: {figure.name} ...", end="", file=sys.stderr, flush=True)
+                print(f"\r\033[K{kind}: {figure.name}: {number(figure.value)} {figure.unit}", end="", file=sys.stderr, flush=True)
                 found[kind].setdefault((figure.name, figure.x), []).append(figure)
     print("\r\033[K", end="", file=sys.stderr, flush=True)
 

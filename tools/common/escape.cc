@@ -58,7 +58,8 @@ bool append_escape(std::string& out, std::string_view& text) {
 std::string hex_escape(std::string_view bytes) {
   std::string out;
   out.reserve(bytes.size() * 4);
-  for (const char c : bytes) out += "\\x" + format_hex(static_cast<std::uint8_t>(c), 2);
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  for (const unsigned char c : bytes) out += {'\\', 'x', kDigits[c >> 4U], kDigits[c & 15U]};
   return out;
 }
 

@@ -81,6 +81,25 @@ TEST(SpaceMonitor, HasPostponedRecordsDeletedForAPhysicalCompactionAndForDefragm
   monitor.stop_threads();
 }
 
+TEST(SpaceMonitor, ALargeStateReleasesDeletedRecordsThatASnapshotHasKeptInTheOldestTables) {
+  raft::testing::FaultEnv env(raft::testing::FaultEnv::Background::kThread);
+  const auto machine =
+      *KvStateMachine::open({.env = &env, .path = "/snap", .postpone_deletion_from_bytes = 1});
+  constexpr std::size_t kValueBytes = 50'000;
+  for (int i = 0; i < 10; ++i)
+    apply_next(*machine, PutOp{.key = "k", .value = std::string(kValueBytes, 'v')});
+  auto snapshot = machine->open_rows();
+  apply_next(*machine, CompactOp{machine->view().revision()});
+  while (*machine->compact_some(false)) {
+  }
+  ASSERT_TRUE(machine->reclaim([] { return true; }));
+  ASSERT_GT(machine->measure_bytes_on_disk(), 10 * kValueBytes);
+
+  snapshot.reset();
+  ASSERT_TRUE(machine->reclaim([] { return true; }));
+  EXPECT_LT(machine->measure_bytes_on_disk(), 2 * kValueBytes);
+}
+
 class FullDisks : public ::testing::Test {
  protected:
   FullDisks() {

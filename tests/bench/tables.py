@@ -1,6 +1,8 @@
 """The tables of `tools/dev bench`: what each one measures, and how much better than etcd kvd should be."""
 
+import json
 import statistics
+import subprocess
 import threading
 import time
 from contextlib import contextmanager
@@ -14,9 +16,10 @@ import floods
 import growth
 import impaired
 import objects
+import testenv
 from api import Api, rpc_pb2
 from cluster import Cluster
-from load import Figure, bench, fill, resident_mib
+from load import Figure, arguments, bench, fill, resident_mib
 from objects import seconds_to_start
 from server import Server
 
@@ -111,6 +114,16 @@ def kubernetes(kind: str, settings: Settings) -> Iterator[Figure]:
                 name = f"{operation}, {shape_text(connections, streams)}"
                 yield Figure(name, found["calls_per_second"], "/s")
                 yield Figure(f"{name}: p99", found["latency_ms"]["p99"], "ms")
+
+
+def nodes(kind: str, settings: Settings) -> Iterator[Figure]:
+    """By default, each step of the search takes a minute, and has two compactions."""
+    with cluster_of(kind, 3, settings) as cluster:
+        command = arguments("kubernetes", cluster.endpoints, {"find_max": True, "nodes": 1000, "command_timeout": "60s",
+                                                              "duration": f"{12 * settings.seconds}s",
+                                                              "compact_every": f"{5 * settings.seconds}s"})
+        found = json.loads(subprocess.run(command, stdout=subprocess.PIPE, env=testenv.environment(), check=False).stdout)
+        yield Figure("served with a p99 of 100 ms", found["nodes"] if found["served_well"] else 0, "nodes")
 
 
 def leader_failures(kind: str, settings: Settings) -> Iterator[Figure]:
@@ -266,6 +279,7 @@ TABLES = {
     "size": Table("One member with many objects", partial(growth.large_store, 1), {"start after kill -9": 10}, is_long=True),
     "size3": Table("Three members with many objects", partial(growth.large_store, 3), is_long=True),
     "long": Table("Three members at 200 updates of 16 KiB per second with compaction, by period", growth.long_run, is_long=True),
+    "nodes": Table("The largest cluster of Kubernetes that three members serve", nodes, is_long=True),
     "floods": Table("A client while others flood the server", flooded, is_long=True),
     "keys": Table("By the number of keys", by_keys, is_long=True),
     "connections": Table("By the number of connections", by_connections, is_long=True),

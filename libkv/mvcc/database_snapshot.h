@@ -53,6 +53,7 @@ class KV_EXPORT DatabaseSnapshot {
   const std::string path_;
   const leveldb::Snapshot* const snapshot_;  // belongs to the database; released by the destructor
   std::unique_ptr<leveldb::Iterator> at_;
+  std::size_t bytes_read_ = 0;  // with this iterator
 };
 
 }  // namespace kv

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "libkv/mvcc/database.h"
+#include "libkv/mvcc/database_snapshot.h"
 #include "libkv/mvcc/record.h"
 #include "libkv/mvcc/slice.h"
 #include "tests/support/fault_env.h"
@@ -59,6 +60,29 @@ TEST_F(Reclaim, ReleasesTheSpaceIfThereAreRowsOfOtherTablesBehindTheRecords) {
   remove(1, 190);
   reclaim();
   EXPECT_LT(database_->bytes_on_disk(), 200'000U);
+}
+
+TEST_F(Reclaim, ASnapshotThatIsBeingReadReleasesRewrittenTablesAndKeepsItsRows) {
+  constexpr std::int64_t kRows = 100;
+  constexpr std::size_t kValueBytes = 100'000;
+  fill(kRows, kValueBytes);
+  reclaim();
+  DatabaseSnapshot rows(database_->rows(), database_->path(), nullptr);
+  rows.seek("");
+  remove(kRows - 5, kRows);
+  reclaim();
+  EXPECT_GT(database_->bytes_on_disk(), 2 * kRows * kValueBytes);
+
+  for (std::int64_t revision = 1; revision <= kRows; ++revision, rows.next()) {
+    ASSERT_TRUE(rows.valid());
+    ASSERT_EQ(rows.key(), record_key({revision, 0}));
+  }
+  EXPECT_FALSE(rows.valid());
+  EXPECT_TRUE(rows.status());
+  // LevelDB looks for unused files whenever it has written a table.
+  const leveldb::Slice nowhere;
+  database_->rows().CompactRange(&nowhere, &nowhere);
+  EXPECT_LT(database_->bytes_on_disk(), (kRows + 5) * kValueBytes);
 }
 
 TEST_F(Reclaim, OfUnmergedFilesWritesNoneIfAllAreMerged) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "libkv/mvcc/database_snapshot.h"
+#include "libkv/mvcc/long_scan.h"
 #include "libkv/mvcc/record.h"
 #include "libkv/mvcc/slice.h"
 #include "libraft/disk/database.h"
@@ -80,14 +81,18 @@ raft::Result<void> Database::sync() {
 }
 
 raft::Result<void> Database::scan(std::string_view from, const Visit& visit) const {
-  const std::unique_ptr<leveldb::Iterator> rows(db_->NewIterator(scan_options()));
+  const auto new_iterator = [this] {
+    return std::unique_ptr<leveldb::Iterator>(db_->NewIterator(scan_options()));
+  };
+  auto rows = new_iterator();
+  std::size_t bytes_read = 0;
   rows->Seek(slice(from));
   while (rows->Valid()) {
     ASSIGN_OR_RETURN(const Step step, visit(view(rows->key()), view(rows->value())));
     // LevelDB skips blocks that it cannot read, and reports this only in the iterator's status.
     if (step.stop) return check_status(rows->status());
     if (step.seek.empty()) {
-      rows->Next();
+      step_in_long_scan(rows, bytes_read, new_iterator);
     } else {
       rows->Seek(slice(step.seek));
     }

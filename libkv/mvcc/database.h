@@ -55,7 +55,7 @@ class Database {
   };
   using Visit = std::function<raft::Result<Step>(std::string_view key, std::string_view value)>;
   /// Calls `visit` for the rows in key order, beginning at `from`, until the last row, Step::stop or an
-  /// error.
+  /// error. It may or may not see writes that are made meanwhile.
   [[nodiscard]] raft::Result<void> scan(std::string_view from, const Visit& visit) const;
 
   enum class Files : std::uint8_t {

@@ -3,17 +3,11 @@
 #include <leveldb/db.h>
 #include <leveldb/iterator.h>
 
+#include "libkv/mvcc/long_scan.h"
 #include "libkv/mvcc/slice.h"
 #include "libraft/disk/database.h"
 
 namespace kv {
-namespace {
-
-/// An iterator keeps all tables that existed when it was created, and reading makes LevelDB rewrite those
-/// with deleted rows. A single one for all rows could double the size on disk.
-constexpr std::size_t kBytesPerIterator = 8U << 20U;
-
-}  // namespace
 
 DatabaseSnapshot::DatabaseSnapshot(leveldb::DB& database, std::string path, std::shared_ptr<const void> owner)
     : owner_(std::move(owner)),
@@ -66,12 +60,7 @@ void DatabaseSnapshot::seek(std::string_view key) {
 }
 
 void DatabaseSnapshot::next() {
-  bytes_read_ += at_->key().size() + at_->value().size();
-  at_->Next();
-  if (bytes_read_ < kBytesPerIterator || !at_->Valid() || !at_->status().ok()) return;
-  bytes_read_ = 0;
-  const auto previous = std::exchange(at_, iterator());
-  at_->Seek(previous->key());
+  step_in_long_scan(at_, bytes_read_, [this] { return iterator(); });
 }
 
 bool DatabaseSnapshot::valid() const {

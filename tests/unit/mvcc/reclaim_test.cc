@@ -38,6 +38,16 @@ class Reclaim : public ::testing::Test {
     const auto done = database_->reclaim([] { return true; });
     ASSERT_TRUE(done) << done.error().text();
   }
+  /// LevelDB removes the others whenever it has written a table.
+  std::uint64_t bytes_of_used_files() {
+    const leveldb::Slice nowhere;
+    database_->rows().CompactRange(&nowhere, &nowhere);
+    return database_->bytes_on_disk();
+  }
+
+  // More than one iterator reads.
+  static constexpr std::int64_t kRows = 100;
+  static constexpr std::size_t kValueBytes = 100'000;
 
   raft::testing::FaultEnv env_{raft::testing::FaultEnv::Background::kThread};
   std::unique_ptr<Database> database_;
@@ -63,8 +73,6 @@ TEST_F(Reclaim, ReleasesTheSpaceIfThereAreRowsOfOtherTablesBehindTheRecords) {
 }
 
 TEST_F(Reclaim, ASnapshotThatIsBeingReadReleasesRewrittenTablesAndKeepsItsRows) {
-  constexpr std::int64_t kRows = 100;
-  constexpr std::size_t kValueBytes = 100'000;
   fill(kRows, kValueBytes);
   reclaim();
   DatabaseSnapshot rows(database_->rows(), database_->path(), nullptr);
@@ -79,10 +87,25 @@ TEST_F(Reclaim, ASnapshotThatIsBeingReadReleasesRewrittenTablesAndKeepsItsRows) 
   }
   EXPECT_FALSE(rows.valid());
   EXPECT_TRUE(rows.status());
-  // LevelDB looks for unused files whenever it has written a table.
-  const leveldb::Slice nowhere;
-  database_->rows().CompactRange(&nowhere, &nowhere);
-  EXPECT_LT(database_->bytes_on_disk(), (kRows + 5) * kValueBytes);
+  EXPECT_LT(bytes_of_used_files(), (kRows + 5) * kValueBytes);
+}
+
+TEST_F(Reclaim, ALongScanReleasesRewrittenTables) {
+  fill(kRows, kValueBytes);
+  reclaim();
+  std::int64_t revision = 0;
+  ASSERT_TRUE(
+      database_->scan("", [&](std::string_view key, std::string_view) -> raft::Result<Database::Step> {
+        EXPECT_EQ(key, record_key({++revision, 0}));
+        if (revision == 1) {
+          reclaim();
+          EXPECT_GT(bytes_of_used_files(), 2 * kRows * kValueBytes);
+        } else if (revision == kRows) {
+          EXPECT_LT(bytes_of_used_files(), (kRows + 5) * kValueBytes);
+        }
+        return Database::Step{};
+      }));
+  EXPECT_EQ(revision, kRows);
 }
 
 TEST_F(Reclaim, OfUnmergedFilesWritesNoneIfAllAreMerged) {

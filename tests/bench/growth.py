@@ -91,7 +91,8 @@ def restore(kind: str, backup: Path, settings) -> None:
 
 
 def large_store(members: int, kind: str, settings) -> Iterator[Figure]:
-    """Each 16 KiB of the size are one object. The disk needs room for as many copies as there are members, and at least two."""
+    """Each 16 KiB of the size are one object. The disk needs room for as many copies as there are members, at least two,
+    and for half a copy more: a new member keeps the compressed snapshot until it is complete."""
     load = {"objects": int(settings.gigabytes * 1e9) >> 14, "size": 16 << 10}
     with objects.cluster_of(kind, members, settings) as cluster:
         yield Figure("creation", objects.run(cluster, "create", **load)["seconds"], "s")

@@ -50,7 +50,7 @@ constexpr std::size_t kFillWindow = 512;  // objects that are being created at t
 constexpr std::size_t kUnansweredMax =
     1 << 15;  // calls without a response, after which the server is overloaded
 constexpr std::chrono::microseconds kStep{500};  // calls that are due in this time are sent together
-constexpr double kSearchPrecision = 1.05;
+constexpr std::uint64_t kSearchPrecisionShare = 20;
 
 /// A call that becomes due at some time.
 struct DueCall {
@@ -498,6 +498,31 @@ bool ControlPlaneResult::is_served_well() const {
   });
 }
 
+Outcome<std::unique_ptr<ControlPlaneResult>> find_most_nodes(std::uint64_t first,
+                                                             const ControlPlaneTrial& trial) {
+  // One disturbance must not end the search, so a number is too large only if it fails twice.
+  const auto try_nodes = [&](std::uint64_t nodes) {
+    auto result = trial(nodes);
+    if (result && !(*result)->is_served_well()) result = trial(nodes);
+    return result;
+  };
+  TRY_ASSIGN(auto best, try_nodes(first));
+  if (!best->is_served_well()) return best;
+  // The maximum is at least best->nodes and, once one number was too large, below `too_many`.
+  std::optional<std::uint64_t> too_many;
+  while (!too_many ||
+         *too_many - best->nodes > std::max<std::uint64_t>(1, best->nodes / kSearchPrecisionShare)) {
+    const std::uint64_t next = too_many ? (best->nodes + *too_many) / 2 : 2 * best->nodes;
+    TRY_ASSIGN(auto result, try_nodes(next));
+    if (result->is_served_well()) {
+      best = std::move(result);
+    } else {
+      too_many = next;
+    }
+  }
+  return best;
+}
+
 Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(
     const BenchPlan& plan, Client& client, const std::function<void(std::uint64_t)>& progress) {
   bool is_first = true;
@@ -509,26 +534,7 @@ Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(
     TRY(plane.fill(nodes));
     return plane.run(nodes);
   };
-  // One disturbance must not end the search, so a number is too large only if it fails twice.
-  const auto try_nodes = [&](std::uint64_t nodes) {
-    auto result = trial(nodes);
-    if (plan.find_max && result && !(*result)->is_served_well()) result = trial(nodes);
-    return result;
-  };
-  TRY_ASSIGN(auto best, try_nodes(plan.nodes));
-  if (!plan.find_max || !best->is_served_well()) return best;
-  // The maximum is at least best->nodes and, once one number was too large, below `too_many`.
-  std::optional<std::uint64_t> too_many;
-  while (!too_many || static_cast<double>(*too_many) > kSearchPrecision * static_cast<double>(best->nodes)) {
-    const std::uint64_t next = too_many ? (best->nodes + *too_many) / 2 : 2 * best->nodes;
-    TRY_ASSIGN(auto result, try_nodes(next));
-    if (result->is_served_well()) {
-      best = std::move(result);
-    } else {
-      too_many = next;
-    }
-  }
-  return best;
+  return plan.find_max ? find_most_nodes(plan.nodes, trial) : trial(plan.nodes);
 }
 
 Outcome<void> print(std::ostream& out, const Settings& settings, const ControlPlaneResult& result) {

@@ -42,10 +42,16 @@ struct ControlPlaneResult {
   [[nodiscard]] bool is_served_well() const;
 };
 
-/// Plays the control plane of `plan.nodes` nodes for `plan.duration`. With `plan.find_max`, looks for the
-/// largest number of nodes, from `plan.nodes` on, that is served well, and returns its result, or that of the
-/// first number if not even this is. Calls `progress` with each number of nodes before it is tried. The keys
-/// of the last trial remain in the store. Fails like run_bench.
+using ControlPlaneTrial = std::function<Outcome<std::unique_ptr<ControlPlaneResult>>(std::uint64_t nodes)>;
+
+/// Looks for the largest number of nodes, from `first` on, that is served well, to within 5 %. Returns its
+/// result, or that of the first number if not even this is.
+Outcome<std::unique_ptr<ControlPlaneResult>> find_most_nodes(std::uint64_t first,
+                                                             const ControlPlaneTrial& trial);
+
+/// Plays the control plane of `plan.nodes` nodes for `plan.duration`, or with `plan.find_max`, of those that
+/// find_most_nodes() tries. Calls `progress` with each number of nodes before it is tried. The keys of the
+/// last trial remain in the store. Fails like run_bench.
 Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(
     const BenchPlan& plan, Client& client, const std::function<void(std::uint64_t nodes)>& progress);
 

@@ -8,4 +8,4 @@ services() { find /etc /usr/sbin -path '*.wants/*' -o -path '/etc/rc?.d/S*' -o -
 had_packages=$(packages) had_services=$(services) output=$(mktemp)
 bash -ec "$1" 2>&1 </dev/null | tee "$output"
 diff <(echo "$had_services") <(services)
-diff <({ echo "$had_packages" && sed -n '/ in build/d; s/ (upgrade)//g; s/^installing //p' "$output" | xargs -rn 1; } | sort -u) <(packages)
+diff <({ echo "$had_packages" && sed -n '/ in build\|npm packages/d; s/ (upgrade)//g; s/^installing //p' "$output" | xargs -rn 1; } | sort -u) <(packages)

@@ -177,9 +177,9 @@ class PosixWritableFile final : public leveldb::WritableFile {
   std::uint64_t zeroed_ = 0;          // of a log file: the space before this was written, with data or zeros
   std::uint64_t writeback_from_ = 0;  // the kernel was asked to write the part before this
   std::uint64_t allocated_ = 0;       // of a log file: the size up to which space was allocated
-  std::uint8_t header_type_ =
-      kUnwritten;  // of a log file: the type in the last Append(), if that was a header
-  std::uint8_t fragment_type_ = kUnwritten;  // the same of the Append() before it
+  // Of a log file: the type in the last Append() and in the one before it, if they were headers of fragments.
+  std::uint8_t header_type_ = kUnwritten;
+  std::uint8_t fragment_type_ = kUnwritten;
 };
 
 class PosixRandomFile final : public leveldb::RandomAccessFile {

@@ -36,9 +36,10 @@ class Unsorted final : public leveldb::Comparator {
 Result<std::unique_ptr<Segment>> Segment::create(leveldb::Env& env, const std::string& log,
                                                  std::uint64_t number) {
   const std::string path = segment_path(log, number);
-  static const Unsorted unsorted;
+  // Never destroyed, because threads may still write while the program exits.
+  static const Unsorted* const unsorted = std::make_unique<Unsorted>().release();
   leveldb::Options options = database_options(&env);
-  options.comparator = &unsorted;
+  options.comparator = unsorted;
   options.write_buffer_size = kSegmentWriteBufferBytes;
   options.error_if_exists = true;
   ASSIGN_OR_RETURN(auto database, open_database(options, path, LogRecoveryMode::kTolerateTornTail));

@@ -65,7 +65,8 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
                                .path = directory.log(),
                                .first_base = first,
                                .may_store_commit = from_version(kCommitIndexVersion),
-                               .may_use_segments = from_version(kSegmentsVersion)};
+                               .may_use_segments = from_version(kSegmentsVersion),
+                               .has_segment_thread = disk == nullptr};
   adjust.log(log_options);
   ASSIGN_OR_RETURN(self.log_, raft::open_log_store(log_options));
   ASSIGN_OR_RETURN(const bool resynced,

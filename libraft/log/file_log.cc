@@ -136,7 +136,7 @@ Result<void> FileLog::start() {
   }
   files_->use_root(root_.get());
   RETURN_IF_ERROR(remove_unlisted_segments());
-  worker_.emplace(*options_.env, options_.path, files_->numbers());
+  worker_.emplace(*options_.env, options_.path, files_->numbers(), options_.has_segment_thread);
   return {};
 }
 

@@ -92,6 +92,10 @@ struct LogOptions {
   /// a single database, which is slower. Called when a log is created, and after each write until it has
   /// segments. If it is empty, a new log has segments, and an existing one remains as it is.
   std::function<bool()> may_use_segments;
+  /// Whether segments are created and removed on a thread of the log. Otherwise the background thread of
+  /// `env` does it, and the newest segment keeps growing in memory while that thread compacts another
+  /// database.
+  bool has_segment_thread = false;
 };
 
 /// Opens the log, or creates it if there is none. Removes an incomplete last write, which was never

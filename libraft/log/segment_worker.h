@@ -1,5 +1,5 @@
-// Creates, closes and removes the segments of a log on the background thread of an Env. Each of these needs
-// several syncs, for which appends must not wait.
+// Creates, closes and removes the segments of a log in the background. Each of these needs several
+// syncs, for which appends must not wait.
 #pragma once
 
 #include <condition_variable>
@@ -10,6 +10,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "libraft/base/result.h"
@@ -24,7 +25,8 @@ namespace raft {
 class SegmentWorker {
  public:
   /// `numbers` are the segments that the log in the directory `log` has. `env` is not owned.
-  SegmentWorker(leveldb::Env& env, std::string log, std::vector<std::uint64_t> numbers);
+  /// `has_thread`: see LogOptions::has_segment_thread.
+  SegmentWorker(leveldb::Env& env, std::string log, std::vector<std::uint64_t> numbers, bool has_thread);
   /// Waits until all work is done.
   ~SegmentWorker();
   SegmentWorker(const SegmentWorker&) = delete;
@@ -45,6 +47,7 @@ class SegmentWorker {
 
   void schedule(Job job);
   void run_jobs();
+  void run_thread(const std::stop_token& stop);
 
   leveldb::Env& env_;
   const std::string log_;
@@ -52,11 +55,13 @@ class SegmentWorker {
   bool requested_ = false;              // only used by the caller
 
   std::mutex mutex_;  // guards the following members
-  std::condition_variable finished_;
+  std::condition_variable_any running_changed_;
   std::deque<Job> jobs_;  // at most three for each segment
   bool running_ = false;
   std::unique_ptr<Segment> next_;
   std::optional<Error> failed_;
+
+  std::jthread thread_;  // last, because it uses all other members
 };
 
 }  // namespace raft

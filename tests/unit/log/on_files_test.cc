@@ -9,6 +9,7 @@
 #include "libraft/log/follower.h"
 #include "libraft/log/inspect.h"
 #include "libraft/log/log_store.h"
+#include "libraft/log/segment_list.h"
 #include "tests/support/log_script.h"
 #include "tests/support/temporary_directory.h"
 
@@ -56,6 +57,36 @@ TEST(LogStoreOnFiles, KeepsItsContentAndCannotBeOpenedTwice) {
     EXPECT_NE(second.error().text().find("in use"), std::string::npos) << second.error().text();
     EXPECT_FALSE(env->failed());
   }
+}
+
+TEST(LogStoreOnFiles, WithAThreadOfItsOwnSegmentsDoNotWaitForCompactions) {
+  class BusyEnv final : public leveldb::EnvWrapper {
+   public:
+    using leveldb::EnvWrapper::EnvWrapper;
+    void Schedule(void (*function)(void*), void* argument) override {
+      ++scheduled;
+      target()->Schedule(function, argument);
+    }
+    std::atomic<int> scheduled = 0;
+  };
+  const testing::TemporaryDirectory directory;
+  const auto disk = make_disk_env({});
+  BusyEnv env(disk.get());
+  const LogOptions options{
+      .env = &env, .path = directory.path() + "/wal", .file_bytes = 4'096, .has_segment_thread = true};
+  auto log = open_log_store(options);
+  ASSERT_TRUE(log) << log.error().text();
+  env.scheduled = 0;
+  std::uint64_t last = 0;
+  while (!std::filesystem::exists(segment_path(options.path, 4))) {
+    ASSERT_LT(++last, 100'000U);
+    ASSERT_TRUE((*log)->append({.entries = {entry(last, 1, std::string(1'000, 'p'))}}));
+  }
+  ASSERT_TRUE((*log)->truncate_prefix({Index(last), Term(1)}));
+  log->reset();
+  EXPECT_EQ(env.scheduled, 0);
+  EXPECT_FALSE(std::filesystem::exists(segment_path(options.path, 1)));
+  EXPECT_EQ(verify_log(env, options.path)->state.last, Index(last));
 }
 
 TEST(LogStoreOnFiles, CanBeReadWhileSegmentsAreBegunAndRemoved) {

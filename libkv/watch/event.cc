@@ -24,10 +24,12 @@ Event to_event(Change&& change) {
   describe_plain(change, size);
   event.plain_bytes = size.bytes();
   describe_previous(change, size);
-  event.encoded.resize(size.bytes());
-  WriteSink write(event.encoded.data());
-  describe_plain(change, write);
-  describe_previous(change, write);
+  event.encoded.resize_and_overwrite(size.bytes(), [&](char* to, std::size_t) {
+    WriteSink write(to);
+    describe_plain(change, write);
+    describe_previous(change, write);
+    return size.bytes();
+  });
   event.key = std::move(change.kv.key);
   return event;
 }

@@ -36,9 +36,9 @@ struct WatchLimits {
   std::size_t stream_bytes_max = 1U << 20U;
   std::size_t streams_bytes_max = 256U << 20U;
   std::size_t stream_bytes_min = 32U << 10U;
-  std::size_t recent_bytes_max = 16U << 20U;
+  std::size_t recent_bytes_max = 8U << 20U;
   /// Maximum size of the cached history from disk.
-  std::size_t history_bytes_max = 16U << 20U;
+  std::size_t history_bytes_max = 8U << 20U;
   /// Maximum size of a slice of history. Revisions are not split to meet the limit.
   std::size_t slice_revisions_max = 1000;
   std::size_t slice_bytes_max = 1U << 20U;

@@ -65,6 +65,7 @@ class RunningNode final : public Member {
   void serve_clients();
   void check_certificates();
   void report_expiries(const std::vector<CertificateExpiry>& expiries);
+  [[nodiscard]] bool may_serve() const;
   void save_index();
   std::optional<raft::DiskSpace> measure_disk_space();
 
@@ -93,7 +94,7 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
   RETURN_IF_ERROR(
       client_servers_->listen(participant_->server(), [this] { return participant_->peers().metrics(); }));
   serve_deadline_ = config_.environment.now() + scaled(config_, kPublishWaitMax);
-  if (participant_->published()) serve_clients();
+  if (may_serve()) serve_clients();
   return {};
 }
 
@@ -117,6 +118,16 @@ Adjustments RunningNode::monitors() {
                 options.disk_space = [this] { return measure_disk_space(); };
                 options.retained = [this] { return backups_->retained(); };
               }};
+}
+
+/// A crash can take entries from the state that clients have seen, so these are applied first. A single
+/// member has committed all that it has written.
+bool RunningNode::may_serve() const {
+  const raft::LogState& log = participant_->storage().log().initial_state();
+  const raft::Index applied = participant_->server().status().applied;
+  if (applied < log.commit) return false;
+  const bool is_complete = applied >= log.last || participant_->server().members().size() > 1;
+  return (is_complete && participant_->published()) || config_.environment.now() >= serve_deadline_;
 }
 
 void RunningNode::serve_clients() {
@@ -180,7 +191,7 @@ raft::Result<void> RunningNode::run_until(const std::function<bool()>& done) {
 raft::Result<void> RunningNode::tick() {
   RETURN_IF_ERROR(participant_->tick());
   const auto now = config_.environment.now();
-  if (!serving_ && (participant_->published() || now >= serve_deadline_)) serve_clients();
+  if (!serving_ && may_serve()) serve_clients();
   if (backups_) backups_->poll(participant_->server(), *metrics_, now);
   if (now >= next_certificate_check_) {
     next_certificate_check_ = now + kCertificateCheckInterval;

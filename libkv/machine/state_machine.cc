@@ -129,6 +129,21 @@ raft::Result<void> KvStateMachine::sync() {
   return synced;
 }
 
+raft::Result<std::optional<raft::Index>> KvStateMachine::try_sync() {
+  if (!fault_ && state_->store->core()->database->log().skips()) return state_->store->poll_sync();
+  RETURN_IF_ERROR(sync());
+  return applied().index;
+}
+
+raft::Result<void> KvStateMachine::skip_log(bool skips) {
+  if (fault_) return raft::fail(*fault_);
+  Database& database = *state_->store->core()->database;
+  if (skips == database.log().skips()) return {};
+  if (!skips) return sync();
+  database.log().skip();
+  return {};
+}
+
 raft::Result<void> KvStateMachine::save_index() const {
   return fault_ ? raft::Result<void>() : state_->store->save_index(*options_.env);
 }

@@ -92,8 +92,8 @@ struct AppliedCommand {
   bool is_retry = false;
 };
 
-/// open(), apply(), state_hashes(), collect(), take_changes(), install(), compact_some() and sync() must be
-/// called from one thread. All other methods are thread-safe, except where noted.
+/// open(), apply(), state_hashes(), collect(), take_changes(), install(), compact_some(), sync(), try_sync()
+/// and skip_log() must be called from one thread. All other methods are thread-safe, except where noted.
 class KV_EXPORT KvStateMachine {
  public:
   /// Opens the newest state from which the log continues and deletes all others, or creates a new state.
@@ -134,6 +134,11 @@ class KV_EXPORT KvStateMachine {
   /// Makes everything that was applied durable. Must be called before the corresponding log entries are
   /// deleted.
   [[nodiscard]] raft::Result<void> sync();
+  /// See raft::StateMachine::try_sync().
+  [[nodiscard]] raft::Result<std::optional<raft::Index>> try_sync();
+  /// Sets whether the state skips LevelDB's log files (libkv/mvcc/FORMAT.md#skipping-the-log-files). The end
+  /// of this waits for the disk. sync(), save_index() and install() also end it.
+  [[nodiscard]] raft::Result<void> skip_log(bool skips);
 
   /// Saves the key index, so that the next start with use_saved_index is much faster. To be called before the
   /// state machine is destroyed.

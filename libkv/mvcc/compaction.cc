@@ -33,7 +33,8 @@ raft::Result<bool> Store::compact_some(std::uint64_t postpone_from_bytes) {
   core_->epochs.sweep();
   // Readers of an older epoch may still read the records that would be deleted.
   if (core_->epochs.oldest_compacted() < compaction_.target) return false;
-  if (!compaction_.synced) {
+  // Tables contain whole batches, in their order, so they need no sync.
+  if (!compaction_.synced && !core_->database->log().skips()) {
     RETURN_IF_ERROR(core_->database->sync());
     compaction_.synced = true;
     return true;

@@ -33,19 +33,21 @@ leveldb::ReadOptions scan_options() {
 
 }  // namespace
 
-Database::Database(leveldb::Env* env, std::string path, std::unique_ptr<leveldb::DB> db)
-    : env_(env), path_(std::move(path)), db_(std::move(db)) {}
+Database::Database(std::unique_ptr<raft::SkippableLogEnv> env, std::string path,
+                   std::unique_ptr<leveldb::DB> db)
+    : env_(std::move(env)), path_(std::move(path)), db_(std::move(db)) {}
 
 Database::~Database() = default;
 
 raft::Result<std::unique_ptr<Database>> Database::open(leveldb::Env* env, const std::string& path,
                                                        std::size_t write_buffer_bytes) {
+  auto own_env = std::make_unique<raft::SkippableLogEnv>(env);
   // Whatever follows the last complete batch in the logs can be dropped: the Raft log still has the entries.
-  leveldb::Options options = raft::database_options(env);
+  leveldb::Options options = raft::database_options(own_env.get());
   options.write_buffer_size = write_buffer_bytes;
   options.max_file_size = kTableBytes;
   ASSIGN_OR_RETURN(auto db, raft::open_database(options, path, raft::LogRecoveryMode::kPointInTime));
-  return std::make_unique<Database>(env, path, std::move(db));
+  return std::make_unique<Database>(std::move(own_env), path, std::move(db));
 }
 
 raft::Result<std::optional<std::string>> Database::get(std::string_view key) const {
@@ -70,14 +72,19 @@ raft::Result<void> Database::check_status(const leveldb::Status& status) const {
 }
 
 raft::Result<void> Database::write(leveldb::WriteBatch& batch) {
-  return raft::to_result(db_->Write(leveldb::WriteOptions(), &batch), path_);
+  return raft::to_result(env_->write(*db_, batch), path_);
 }
 
 raft::Result<void> Database::sync() {
+  RETURN_IF_ERROR(resume_log());
   leveldb::WriteOptions options;
   options.sync = true;
   leveldb::WriteBatch nothing;
   return raft::to_result(db_->Write(options, &nothing), path_);
+}
+
+raft::Result<void> Database::resume_log() {
+  return raft::to_result(env_->resume(*db_), path_);
 }
 
 raft::Result<void> Database::scan(std::string_view from, const Visit& visit) const {
@@ -149,7 +156,7 @@ raft::Result<void> Database::reclaim(const std::function<bool()>& go_on, std::in
 std::uint64_t Database::bytes_on_disk() const {
   std::vector<std::string> files;
   if (!env_->GetChildren(path_, &files).ok()) return 0;
-  std::uint64_t total = 0;
+  std::uint64_t total = env_->skipped_bytes();
   for (const std::string& file : files) {
     std::uint64_t bytes = 0;
     if (file == "." || file == ".." || file.starts_with(kSavedIndexName)) continue;

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "libraft/base/result.h"
+#include "libraft/disk/skippable_log.h"
 
 namespace leveldb {
 class DB;
@@ -32,7 +33,7 @@ class Database {
   static raft::Result<std::unique_ptr<Database>> open(leveldb::Env* env, const std::string& path,
                                                       std::size_t write_buffer_bytes = 16U << 20U);
   /// Only for open().
-  Database(leveldb::Env* env, std::string path, std::unique_ptr<leveldb::DB> db);
+  Database(std::unique_ptr<raft::SkippableLogEnv> env, std::string path, std::unique_ptr<leveldb::DB> db);
   ~Database();
   Database(const Database&) = delete;
   Database& operator=(const Database&) = delete;
@@ -45,8 +46,12 @@ class Database {
 
   /// Writes the batch atomically. It is durable after the next sync().
   [[nodiscard]] raft::Result<void> write(leveldb::WriteBatch& batch);
-  /// Makes all earlier writes durable.
+  /// Makes all earlier writes durable. Resumes the log.
   [[nodiscard]] raft::Result<void> sync();
+
+  /// Lets the writes skip LevelDB's log files (FORMAT.md#skipping-the-log-files).
+  [[nodiscard]] raft::SkippableLogEnv& log() const { return *env_; }
+  [[nodiscard]] raft::Result<void> resume_log();
 
   /// How a scan continues after a row.
   struct Step {
@@ -70,7 +75,7 @@ class Database {
   [[nodiscard]] raft::Result<void> reclaim(const std::function<bool()>& go_on, std::int64_t last = INT64_MAX,
                                            Files files = Files::kAll);
 
-  /// The total size of the files without the saved index, as reported by the file system.
+  /// The total size of the files without the saved index, and of what was left out of the log files.
   [[nodiscard]] std::uint64_t bytes_on_disk() const;
   [[nodiscard]] const std::string& path() const { return path_; }
   /// For DatabaseSnapshot.
@@ -87,7 +92,7 @@ class Database {
   /// looks for it.
   [[nodiscard]] raft::Result<void> check_status(const leveldb::Status& status) const;
 
-  leveldb::Env* const env_;
+  const std::unique_ptr<raft::SkippableLogEnv> env_;
   const std::string path_;
   const std::unique_ptr<leveldb::DB> db_;
 };

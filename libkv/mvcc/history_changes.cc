@@ -75,7 +75,7 @@ raft::Result<void> add_previous(const ReadContext& context, std::vector<Change>&
   wanted.reserve(found.size());
   for (Previous& one : found) wanted.push_back({.revision = one.revision, .key = one.kv.key, .out = &one.kv});
   RecordMemory memory;
-  RETURN_IF_ERROR(context.records.read(wanted, memory));
+  RETURN_IF_ERROR(context.records.read_once(wanted, memory));
   for (const Previous& one : found) one.change->previous = one.kv.copy();
   return {};
 }

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "libkv/mvcc/record.h"
+#include "libraft/disk/read_ahead.h"
 
 namespace kv {
 namespace {
@@ -70,9 +71,12 @@ raft::Result<void> RecordReader::read(std::span<const WantedRecord> wanted, Reco
   return {};
 }
 
-raft::Result<void> RecordReader::read_once(const WantedRecord& wanted, RecordMemory& memory) const {
-  if (find_pending(wanted) || find_cached(wanted, memory)) return {};
-  return read_scattered(wanted, memory);
+raft::Result<void> RecordReader::read_once(std::span<const WantedRecord> wanted, RecordMemory& memory) const {
+  std::vector<WantedRecord> misses;
+  for (const WantedRecord& item : wanted) {
+    if (!find_pending(item) && !find_cached(item, memory)) misses.push_back(item);
+  }
+  return misses.size() >= kOrderedScanMin ? read_in_order(misses, memory) : read_scattered(misses, memory);
 }
 
 bool RecordReader::find_pending(const WantedRecord& wanted) const {
@@ -109,13 +113,27 @@ raft::Result<void> RecordReader::read_one(const WantedRecord& wanted, RecordMemo
   return {};
 }
 
-raft::Result<void> RecordReader::read_scattered(const WantedRecord& wanted, RecordMemory& memory) const {
+/// If it fails, read_one() tells why.
+bool RecordReader::find_stored(const WantedRecord& wanted, RecordMemory& memory) const {
   auto row = database_.get_unverified(RecordKey(wanted.revision));
-  if (!row) return read_one(wanted, memory);
+  if (!row) return false;
   const auto record = decode(wanted, memory.keep(std::move(*row)));
-  if (!record) return read_one(wanted, memory);
+  if (!record) return false;
   copy_numbers(*record, wanted);
   wanted.out->value = record->value;
+  return true;
+}
+
+/// First reads the records that are in memory, so that the disk fetches all others at the same time.
+raft::Result<void> RecordReader::read_scattered(std::vector<WantedRecord>& wanted,
+                                                RecordMemory& memory) const {
+  {
+    const raft::ReadAhead without_waiting;
+    std::erase_if(wanted, [&](const WantedRecord& item) { return find_stored(item, memory); });
+  }
+  for (const WantedRecord& item : wanted) {
+    if (!find_stored(item, memory)) RETURN_IF_ERROR(read_one(item, memory));
+  }
   return {};
 }
 
@@ -125,8 +143,7 @@ raft::Result<void> RecordReader::read_in_order(std::vector<WantedRecord>& wanted
             [](const WantedRecord& a, const WantedRecord& b) { return a.revision < b.revision; });
   if (wanted.back().revision.main - wanted.front().revision.main >
       kRevisionsPerRecordMax * std::ssize(wanted)) {
-    for (const WantedRecord& item : wanted) RETURN_IF_ERROR(read_scattered(item, memory));
-    return {};
+    return read_scattered(wanted, memory);
   }
   std::size_t next = 0;
   RecordKey next_key(wanted[0].revision);

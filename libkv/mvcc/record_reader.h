@@ -56,14 +56,17 @@ class RecordReader {
   /// records, until the next change.
   [[nodiscard]] raft::Result<void> read(std::span<const WantedRecord> wanted, RecordMemory& memory) const;
   /// The same for records that will hardly be read again, such as previous values: they are not cached.
-  [[nodiscard]] raft::Result<void> read_once(const WantedRecord& wanted, RecordMemory& memory) const;
+  [[nodiscard]] raft::Result<void> read_once(std::span<const WantedRecord> wanted,
+                                             RecordMemory& memory) const;
 
  private:
-  // These two set the fields if they find the record.
+  // These three set the fields if they find the record.
   [[nodiscard]] bool find_pending(const WantedRecord& wanted) const;
   [[nodiscard]] bool find_cached(const WantedRecord& wanted, RecordMemory& memory) const;
+  [[nodiscard]] bool find_stored(const WantedRecord& wanted, RecordMemory& memory) const;
   [[nodiscard]] raft::Result<void> read_one(const WantedRecord& wanted, RecordMemory& memory) const;
-  [[nodiscard]] raft::Result<void> read_scattered(const WantedRecord& wanted, RecordMemory& memory) const;
+  [[nodiscard]] raft::Result<void> read_scattered(std::vector<WantedRecord>& wanted,
+                                                  RecordMemory& memory) const;
   [[nodiscard]] raft::Result<void> read_in_order(std::vector<WantedRecord>& wanted,
                                                  RecordMemory& memory) const;
 

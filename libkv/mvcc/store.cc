@@ -187,11 +187,25 @@ void Store::publish_to(PublishedView target) {
 
 raft::Result<void> Store::commit(raft::EntryId applied) {
   RAFT_CHECK(!in_request_);
-  if (collect_fault_) return raft::fail(*collect_fault_);
+  RETURN_IF_ERROR(read_previous());
   metadata_.mark.applied = applied;
   RETURN_IF_ERROR(write_batch());
   publish();
   return {};
+}
+
+raft::Result<void> Store::sync() {
+  awaited_sync_.reset();
+  return core_->database->sync();
+}
+
+std::optional<raft::Index> Store::poll_sync() {
+  const Database& database = *core_->database;
+  RAFT_CHECK(database.log().skips());
+  if (!awaited_sync_)
+    awaited_sync_ = {.applied = applied().index, .write_buffer = database.log().write_buffer()};
+  if (database.log().is_only_in_memory(awaited_sync_->write_buffer)) return std::nullopt;
+  return std::exchange(awaited_sync_, std::nullopt)->applied;
 }
 
 raft::Result<void> Store::write_batch() {

@@ -103,7 +103,7 @@ class Store {
   [[nodiscard]] std::vector<LeaseChange> take_lease_changes() { return std::exchange(lease_changes_, {}); }
   /// Sets which changes of this batch are collected for take_changes().
   void collect(Collect how) { collected_.how = how; }
-  /// Returns the changes that were collected since the last call.
+  /// Returns the changes that were collected since the last call. They must have been committed.
   [[nodiscard]] CollectedChanges take_changes();
   /// Calls `visit` for each key that has a lease, in ascending order.
   void for_each_leased_key(const std::function<void(std::string_view key, std::int64_t lease)>& visit) const;
@@ -111,7 +111,10 @@ class Store {
   /// Writes everything since the last commit atomically, together with `applied`, and publishes it. An error
   /// is final: nothing was published, and the store must not be used any more.
   [[nodiscard]] raft::Result<void> commit(raft::EntryId applied);
-  [[nodiscard]] raft::Result<void> sync() { return core_->database->sync(); }
+  [[nodiscard]] raft::Result<void> sync();
+  /// Replaces sync() while the database skips its log. Returns nothing until the entries that were applied at
+  /// the first call are in tables, and then the last of them.
+  [[nodiscard]] std::optional<raft::Index> poll_sync();
   /// Performs one small step of the physical compaction, or verifies some of the records that were not read
   /// when the store was opened. Returns true if another step can follow at once, and false if everything is
   /// done, or while readers of an older view need the records. A store with `postpone_from_bytes` or more
@@ -154,11 +157,18 @@ class Store {
     bool deleted = false;
   };
 
+  struct AwaitedSync {
+    raft::Index applied;
+    std::uint64_t write_buffer = 0;
+  };
+
   [[nodiscard]] ReadContext context() const;
   /// Adds the next change of the current request to the batch, the index and the cache.
   void write_change(std::string_view key, std::string value, const Write& write);
   /// Adds a change to those for take_changes(). `before` is the current entry of the key; it may be null.
   void collect_change(const Record& record, const Revision& revision, const Entry* before);
+  /// Reads the previous values of the collected changes together, so that their waits for the disk overlap.
+  [[nodiscard]] raft::Result<void> read_previous();
   /// Adds the record to the batch and to the totals, and sets the size in `version`.
   void append_record(const Record& record, NewVersion& version);
   /// Ends the batch with its end mark, writes it and starts the next one.
@@ -182,8 +192,9 @@ class Store {
   std::vector<LeaseChange> lease_changes_;
   CollectedChanges collected_;
   std::size_t collected_bytes_ = 0;
-  std::optional<RecordCheck> unverified_;     // the records that were not read when the store was opened
-  std::optional<raft::Error> collect_fault_;  // the previous value of a key could not be read
+  std::vector<std::pair<std::size_t, Revision>>
+      unread_previous_;                    // positions in collected_, and their records
+  std::optional<RecordCheck> unverified_;  // the records that were not read when the store was opened
   std::string scratch_;
   std::uint64_t time_ = 0;
   bool in_request_ = false;
@@ -197,6 +208,8 @@ class Store {
   std::int64_t saved_revision_ = 0;       // of that index
   bool has_deleted_since_saving_ = true;  // not known after a start
   std::optional<IndexWriter> index_writer_;
+  std::uint64_t index_write_buffer_ = 0;  // has the end mark of that index
+  std::optional<AwaitedSync> awaited_sync_;
   PublishedView published_ = std::make_shared<Published<ReadView::Impl>>();
 };
 

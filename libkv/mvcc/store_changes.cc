@@ -1,8 +1,18 @@
 // Collects the changes of a batch for watches.
+#include <algorithm>
+#include <span>
+
 #include "libkv/mvcc/history.h"
 #include "libkv/mvcc/store.h"
+#include "libraft/base/check.h"
 
 namespace kv {
+namespace {
+
+/// Enough to keep a disk busy. Their records are in memory twice for a moment.
+constexpr std::size_t kPreviousAtOnce = 32;
+
+}  // namespace
 
 void Store::collect_change(const Record& record, const Revision& revision, const Entry* before) {
   Change& change = collected_.changes.emplace_back();
@@ -20,20 +30,36 @@ void Store::collect_change(const Record& record, const Revision& revision, const
       collected_.how == Collect::kWithPrevious && before != nullptr && !change.is_create();
   const auto earlier = wants_previous ? version_at(*before, revision.main - 1) : std::nullopt;
   if (earlier && earlier->deleted == 0) {
-    KeyValueView previous{.key = record.key};
-    RecordMemory memory;
-    const WantedRecord wanted{.revision = earlier->revision(), .key = record.key, .out = &previous};
-    if (auto read = context().records.read_once(wanted, memory); !read && !collect_fault_) {
-      collect_fault_ = std::move(read.error());
-    }
-    change.previous = previous.copy();
+    unread_previous_.emplace_back(collected_.changes.size() - 1, earlier->revision());
+    collected_bytes_ += earlier->size;
   }
   collected_bytes_ += change.bytes();
   if (collected_bytes_ <= kCollectBytesMax) return;
   collected_ = {};
+  unread_previous_.clear();
+}
+
+raft::Result<void> Store::read_previous() {
+  for (std::span rest(unread_previous_); !rest.empty();) {
+    const auto part = rest.first(std::min(rest.size(), kPreviousAtOnce));
+    rest = rest.subspan(part.size());
+    std::vector<KeyValueView> found(part.size());
+    std::vector<WantedRecord> wanted;
+    for (std::size_t i = 0; i < part.size(); ++i) {
+      found[i].key = collected_.changes[part[i].first].kv.key;
+      wanted.push_back({.revision = part[i].second, .key = found[i].key, .out = &found[i]});
+    }
+    RecordMemory memory;
+    RETURN_IF_ERROR(context().records.read_once(wanted, memory));
+    for (std::size_t i = 0; i < part.size(); ++i)
+      collected_.changes[part[i].first].previous = found[i].copy();
+  }
+  unread_previous_.clear();
+  return {};
 }
 
 CollectedChanges Store::take_changes() {
+  RAFT_CHECK(unread_previous_.empty());
   collected_bytes_ = 0;
   return std::exchange(collected_, {});
 }

@@ -90,6 +90,7 @@ raft::Result<std::unique_ptr<Store>> Store::open_in(std::unique_ptr<Database> da
 }
 
 raft::Result<void> Store::save_index(leveldb::Env& env) {
+  RETURN_IF_ERROR(core_->database->resume_log());
   if (!compaction_.has_work()) index_writer_.emplace(env, metadata_, published_->load());
   while (index_writer_) RETURN_IF_ERROR(save_index_some(env));
   return {};
@@ -107,10 +108,14 @@ raft::Result<bool> Store::save_index_some(leveldb::Env& env, std::uint64_t inter
                                        (bytes_unsaved_ >= interval_bytes || is_overtaken));
     if (!is_due || compaction_.has_work()) return false;
     index_writer_.emplace(env, metadata_, published_->load());
+    index_write_buffer_ = core_->database->log().write_buffer();
     bytes_unsaved_ = 0;
     saved_revision_ = mark.revision;
     has_deleted_since_saving_ = false;
   }
+  // An index that is ahead of the database would be useless after a crash, and would have replaced a good
+  // one.
+  if (core_->database->log().is_only_in_memory(index_write_buffer_)) return false;
   const auto more = index_writer_->step();
   if (!more.value_or(false)) index_writer_.reset();
   return more;

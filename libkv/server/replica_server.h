@@ -18,6 +18,7 @@
 #include "libkv/server/membership/own_peer_urls.h"
 #include "libkv/server/server.h"
 #include "libkv/server/space/auto_compaction.h"
+#include "libkv/server/space/write_load.h"
 #include "libraft/base/log_sink.h"
 #include "libraft/base/waiter.h"
 #include "libraft/disk/disk_env.h"
@@ -70,6 +71,7 @@ struct ReplicaServerOptions {
   std::function<raft::TransportCounters()> peer_counters = nullptr;
   /// See raft::DriverParts::retained.
   std::function<std::optional<raft::RetainedEntries>()> retained = nullptr;
+  HighLoad high_load = {};
 };
 
 /// Not owned. They must exist longer than the server.

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,6 +14,7 @@
 #include <utility>
 
 #include "libraft/disk/log_fragment.h"
+#include "libraft/disk/read_ahead.h"
 
 namespace raft {
 namespace {
@@ -72,7 +74,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
     Status status = write_buffer();
     if (status.ok()) status = write_zeros();
     if (!status.ok()) return status;
-    synced_ = written_;
+    synced_ = writeback_from_ = written_;
     // Must not be retried: after a failed sync, the kernel may mark pages as clean that were never written.
     return ::fdatasync(fd_) == 0 ? status : errno_status(path_, errno);
   }
@@ -182,6 +184,8 @@ class PosixWritableFile final : public leveldb::WritableFile {
   std::uint8_t fragment_type_ = kUnwritten;
 };
 
+thread_local bool reads_ahead = false;
+
 class PosixRandomFile final : public leveldb::RandomAccessFile {
  public:
   PosixRandomFile(std::string path, int fd) : path_(std::move(path)), fd_(fd) {}
@@ -189,6 +193,15 @@ class PosixRandomFile final : public leveldb::RandomAccessFile {
 
   Status Read(std::uint64_t offset, std::size_t n, Slice* result, char* scratch) const override {
     std::size_t done = 0;
+    if (ReadAhead::is_active()) {
+      const iovec into{.iov_base = scratch, .iov_len = n};
+      const ssize_t got = ::preadv2(fd_, &into, 1, static_cast<off_t>(offset), RWF_NOWAIT);
+      done = static_cast<std::size_t>(std::max<ssize_t>(got, 0));
+      if (done < n && (got >= 0 || errno == EAGAIN)) {
+        (void)::posix_fadvise(fd_, static_cast<off_t>(offset), static_cast<off_t>(n), POSIX_FADV_WILLNEED);
+        return Status::NotFound(path_, "not in the page cache yet");
+      }
+    }
     while (done < n) {
       const ssize_t got = ::pread(fd_, scratch + done, n - done, static_cast<off_t>(offset + done));
       if (got == 0) break;
@@ -206,6 +219,18 @@ class PosixRandomFile final : public leveldb::RandomAccessFile {
 };
 
 }  // namespace
+
+ReadAhead::ReadAhead() {
+  reads_ahead = true;
+}
+
+ReadAhead::~ReadAhead() {
+  reads_ahead = false;
+}
+
+bool ReadAhead::is_active() {
+  return reads_ahead;
+}
 
 Status errno_status(const std::string& path, int error) {
   const std::string text = std::strerror(error);

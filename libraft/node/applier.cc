@@ -52,8 +52,15 @@ Result<void> Applier::apply(std::vector<Entry>& entries) {
 }
 
 Result<void> Applier::sync() {
-  RETURN_IF_ERROR(machine_.sync());
-  events_.synced(applied());
+  wants_sync_ = true;
+  return continue_sync();
+}
+
+Result<void> Applier::continue_sync() {
+  if (!wants_sync_) return {};
+  ASSIGN_OR_RETURN(const auto durable, machine_.try_sync());
+  wants_sync_ = !durable;
+  if (durable) events_.synced(*durable);
   return {};
 }
 

@@ -40,6 +40,8 @@ class Applier {
   /// Processes items in order. Consecutive entries are applied in batches, and clients are answered after
   /// each of them. An error is final.
   [[nodiscard]] Result<void> process(std::vector<ApplyItem>& items);
+  /// Asks the state machine again if it has postponed a sync. An error is final.
+  [[nodiscard]] Result<void> continue_sync();
   /// Reports the reads whose index has been applied by now.
   void serve_reads();
 
@@ -58,6 +60,7 @@ class Applier {
   const LogSink log_;
   std::atomic<std::uint64_t> applied_;
   std::atomic<std::uint64_t> batches_ = 0;
+  bool wants_sync_ = false;
   std::vector<ReadyReads> waiting_;  // reads that wait for their index
 };
 

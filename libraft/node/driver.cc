@@ -439,14 +439,18 @@ void Driver::Impl::run_apply() {
 
 BackgroundWork Driver::Impl::apply(std::vector<ApplyItem>& items) {
   if (failed.load(std::memory_order_relaxed)) return BackgroundWork::kNone;
-  if (items.empty()) {
-    const auto remaining = parts.machine->background_work();
-    if (!remaining) fail_stop(remaining.error());
-    return remaining.value_or(BackgroundWork::kNone);
+  const auto remaining = [&]() -> Result<BackgroundWork> {
+    if (items.empty()) return parts.machine->background_work();
+    RETURN_IF_ERROR(applier.process(items));
+    return BackgroundWork::kMore;
+  }();
+  if (!remaining) {
+    fail_stop(remaining.error());
+  } else if (const auto synced = applier.continue_sync(); !synced) {
+    fail_stop(synced.error());
   }
-  if (const auto done = applier.process(items); !done) fail_stop(done.error());
   applier.serve_reads();
-  return BackgroundWork::kMore;
+  return remaining.value_or(BackgroundWork::kNone);
 }
 
 void Driver::Impl::run_snapshots() {

@@ -44,6 +44,14 @@ class StateMachine {
   /// Makes all applied entries durable. Only then are they removed from the log.
   [[nodiscard]] virtual Result<void> sync() = 0;
 
+  /// For a state machine that can do this with less work if it may choose the moment. Returns the last
+  /// durable entry, which was applied at the first call or later. Until then it returns nothing, and is
+  /// called again after each batch and after background_work().
+  [[nodiscard]] virtual Result<std::optional<Index>> try_sync() {
+    RETURN_IF_ERROR(sync());
+    return applied().index;
+  }
+
   /// Opens a snapshot of the current state. Thread: any.
   [[nodiscard]] virtual Result<std::unique_ptr<SnapshotSource>> open_snapshot() = 0;
 

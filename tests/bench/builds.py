@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """Compares the rate of small requests of this build with that of another build of kvd.
 
-The speed of a machine can change more within seconds than two builds differ. So both clusters keep running, and take many short turns.
+The speed of a machine can change more within seconds than two builds differ. So both clusters keep running, and take short turns.
 Two clusters of the same build also differ as long as they run, so each round has new ones.
 """
 
 import argparse
 import statistics
 import sys
+import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
@@ -16,6 +17,7 @@ from cluster import Cluster
 from load import bench, fill
 
 KEYS = 20000
+PAUSE_SECONDS = 0.7  # after a turn, so that the work that it leaves behind does not slow down the other cluster
 
 
 def one_round(other: str, members: int, operation: str, turns: int) -> tuple[float, float]:
@@ -26,8 +28,9 @@ def one_round(other: str, members: int, operation: str, turns: int) -> tuple[flo
             fill(cluster, KEYS)
         for turn in range(turns):
             for cluster in (before, now) if turn % 2 else (now, before):
-                found = bench(cluster, operation, connections=8, streams=32, key_space=KEYS, duration="0.6s", warm_up="0.1s")
+                found = bench(cluster, operation, connections=8, streams=32, key_space=KEYS, duration="2s", warm_up="0.1s")
                 rates[cluster].append(found["calls_per_second"])
+                time.sleep(PAUSE_SECONDS)
     return statistics.mean(rates[before]), statistics.mean(rates[now])
 
 
@@ -43,7 +46,7 @@ if __name__ == "__main__":
     parser.add_argument("other", help="the kvd of the other build")
     parser.add_argument("--operation", default="put", choices=("put", "get"))
     parser.add_argument("--rounds", type=int, default=6)
-    parser.add_argument("--turns", type=int, default=8, help="of each round")
+    parser.add_argument("--turns", type=int, default=2, help="of each round")
     options = parser.parse_args()
     for size in (1, 3):
         results = [one_round(options.other, size, options.operation, options.turns) for _ in range(options.rounds)]

@@ -97,8 +97,9 @@ std::string dump_content(const kv::KvStateMachine& machine) {
          std::to_string(machine.applied().term.value());
 }
 
-StateMachineUnderTest::StateMachineUnderTest(std::uint64_t seed, int steps, std::size_t value_bytes_max)
-    : script_(make_state_script(seed, steps, value_bytes_max)) {
+StateMachineUnderTest::StateMachineUnderTest(std::uint64_t seed, int steps, std::size_t value_bytes_max,
+                                             StateLog log)
+    : script_(make_state_script(seed, steps, value_bytes_max, log)) {
   FaultEnv disk;
   raft::FailStopEnv env(&disk);
   auto machine = kv::KvStateMachine::open(state_options(env, kFirst.index));
@@ -155,9 +156,17 @@ raft::Result<void> StateMachineUnderTest::take(kv::KvStateMachine& machine, cons
     auto applied = machine.apply(*entries);
     return applied ? raft::Result<void>() : raft::fail(std::move(applied.error()));
   }
-  RETURN_IF_ERROR(machine.sync());
+  if (const auto* log = std::get_if<SkipLog>(&step)) return machine.skip_log(log->skips);
+  if (std::holds_alternative<TrySync>(step)) {
+    ASSIGN_OR_RETURN(const auto durable, machine.try_sync());
+    if (!durable) return {};
+    progress.durable = durable->value();
+  } else {
+    RETURN_IF_ERROR(machine.sync());
+    progress.durable = machine.applied().index.value();
+  }
   // Entries that are durable in the state machine may be removed from the raft log.
-  progress.durable = progress.log_base = machine.applied().index.value();
+  progress.log_base = progress.durable;
   progress_log.record(progress);
   return {};
 }

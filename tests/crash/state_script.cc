@@ -23,9 +23,12 @@ class StateScriptWriter {
     script_.keys[last_] = {};
   }
 
-  StateScript write(int steps) {
+  StateScript write(int steps, StateLog log) {
     for (int i = 0; i < steps; ++i) {
-      script_.steps.push_back(i == steps / 3 || i == 2 * steps / 3 ? install() : next());
+      StateStep step = i == steps / 3 || i == 2 * steps / 3 ? install() : next();
+      if (log == StateLog::kSkipped && std::holds_alternative<Sync>(step)) step = TrySync{};
+      script_.steps.push_back(std::move(step));
+      if (log == StateLog::kSkipped && i % 4 == 0) script_.steps.emplace_back(SkipLog{random_.below(8) != 0});
     }
     return std::move(script_);
   }
@@ -157,8 +160,8 @@ class StateScriptWriter {
 
 }  // namespace
 
-StateScript make_state_script(std::uint64_t seed, int steps, std::size_t value_bytes_max) {
-  return StateScriptWriter(seed, value_bytes_max).write(steps);
+StateScript make_state_script(std::uint64_t seed, int steps, std::size_t value_bytes_max, StateLog log) {
+  return StateScriptWriter(seed, value_bytes_max).write(steps, log);
 }
 
 }  // namespace crash

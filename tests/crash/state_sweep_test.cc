@@ -9,6 +9,7 @@ namespace {
 
 constexpr std::uint64_t kCrashStatesMin = 12'000;
 constexpr std::uint64_t kFailureStatesMin = 1'500;
+constexpr std::uint64_t kSkippingStatesMin = 1'500;
 
 TEST(StateSweep, ACrashAtEveryCallLosesNothingDurable) {
   StateMachineUnderTest database(21, 330, 3'000);
@@ -20,6 +21,18 @@ TEST(StateSweep, AnErrorAtEveryCallIsFinalAndLosesNothingDurable) {
   StateMachineUnderTest database(22, 60, 3'000);
   ASSERT_EQ(database.model_difference(), "");
   report("state", sweep_failures(database, 2, 1), kFailureStatesMin);
+}
+
+TEST(StateSweep, ACrashWhileTheLogFilesAreSkippedLosesNothingDurable) {
+  StateMachineUnderTest database(24, 120, 16'000, StateLog::kSkipped);
+  ASSERT_EQ(database.model_difference(), "");
+  report("state", sweep_crashes(database, 4, 19), kSkippingStatesMin);
+}
+
+TEST(StateSweep, AnErrorWhileTheLogFilesAreSkippedIsFinalAndLosesNothingDurable) {
+  StateMachineUnderTest database(25, 50, 16'000, StateLog::kSkipped);
+  ASSERT_EQ(database.model_difference(), "");
+  report("state", sweep_failures(database, 5, 1), kSkippingStatesMin);
 }
 
 TEST(StateSweep, AFlippedBitInAnyFileIsReportedWithItsPlaceOrHarmless) {

@@ -19,6 +19,9 @@ constexpr std::chrono::milliseconds kCompactionPollInterval{10};
 /// longer. Members repeat it twice a second.
 constexpr std::chrono::milliseconds kFullDiskReportLifetime{3000};
 
+/// More than a member writes between two checks of its disk.
+constexpr std::uint64_t kRoomBytes = 1U << 30U;
+
 /// The minimum time between two warnings that there is little space left.
 constexpr std::chrono::hours kWarningInterval{1};
 
@@ -143,6 +146,7 @@ bool SpaceMonitor::check_disk_space(Clock::time_point now) {
   const auto disk = disk_space_ ? disk_space_() : std::nullopt;
   check_disks(disk && disk->is_nearly_full(), now);
   warn_if_low(disk, now);
+  disk_has_room_.store(!disk || disk->free >= disk->low + kRoomBytes, std::memory_order_relaxed);
   const ReadView view = machine_.view();
   const auto ignored = [](const auto&) {};
   const AutoCompaction::Observation history{.now = now,

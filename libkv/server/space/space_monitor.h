@@ -40,6 +40,9 @@ class SpaceMonitor final : public MemberComponent {
   /// Whether the disks of so many voters are nearly full that the others are not a majority. Clients must
   /// then add no data. Otherwise the members would end one after the other, and nobody could delete anything.
   [[nodiscard]] bool disks_are_full() const { return disks_are_full_.load(std::memory_order_relaxed); }
+  /// Whether this member's disk is far from full. Only then may the state skip its log files, as these are
+  /// what stops growing in time (libraft/disk/README.md#rules).
+  [[nodiscard]] bool disk_has_room() const { return disk_has_room_.load(std::memory_order_relaxed); }
   /// This member's NOSPACE alarm, if it is active.
   [[nodiscard]] std::optional<Alarm> alarm() const {
     return context_.find_alarm(context_.self(), AlarmType::kNoSpace);
@@ -87,6 +90,7 @@ class SpaceMonitor final : public MemberComponent {
   /// be computed without asking the file system.
   std::atomic<std::int64_t> bytes_before_ = 0;
   std::atomic<bool> disks_are_full_ = false;
+  std::atomic<bool> disk_has_room_ = !disk_space_;
   std::mutex full_disks_mutex_;  // guards the next member
   /// When the members reported that their disks were nearly full.
   std::map<raft::NodeId, Clock::time_point> full_disks_;

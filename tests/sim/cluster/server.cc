@@ -78,6 +78,7 @@ kv::member::Adjustments Server::adjustments() {
           .state =
               [this, &all](kv::KvStateMachineOptions& options) {
                 if (address_.value() % 2 == 0) options.postpone_deletion_from_bytes = 1;
+                if (skips_state_log()) options.write_buffer_bytes = 1;  // LevelDB's minimum is used
                 options.value_cache_bytes = kValueCacheBytes;
                 options.sessions = all.sessions;
               },
@@ -98,6 +99,8 @@ void Server::adjust(kv::ReplicaServerOptions& options, kv::ReplicaServerParts& p
     options.replica.core.lease_reads = configured.core.lease_reads;
   }
   options.leases.checkpoint_interval = std::chrono::seconds(all.load.lease_checkpoints / kSecond);
+  // The rates are near the usual one, so that the skipping begins and ends many times.
+  if (skips_state_log()) options.high_load = {.bytes = 1, .bytes_per_second = 2'000U << (process_ % 4)};
   // No two processes of a simulation use the same numbers.
   options.first_sequence = random_.next() >> 1U;
   options.supported_version = all.command_version;

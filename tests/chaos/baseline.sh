@@ -30,7 +30,8 @@ mkdir -p "$WORK/source"
 repository archive "$COMMIT" | tar --extract --directory "$WORK/source"
 common_headers >"$WORK/headers.h"
 hidden=()
-! grep -q VISIBILITY_PRESET "$WORK/source/CMakeLists.txt" || hidden=(-fvisibility=hidden -fvisibility-inlines-hidden)
+! grep -qs VISIBILITY_PRESET "$WORK"/source/{CMakeLists.txt,libraft/cmake/settings.cmake} ||
+  hidden=(-fvisibility=hidden -fvisibility-inlines-hidden)
 clang++-19 -std=c++23 -fPIC -w -isystem "$SOURCE/build/deps/usr/include" "${hidden[@]}" \
   -Xclang -fno-pch-timestamp -fpch-instantiate-templates -x c++-header "$WORK/headers.h" -o "$WORK/headers.pch"
 # raft_core and the programs are compiled with other options, so they cannot use the precompiled headers.

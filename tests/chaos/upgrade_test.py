@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Upgrades a cluster under load from an older build, one member at a time, rolls it back, and upgrades it again.
 
-Then the upgrade is confirmed: the logs get segments, and the older build refuses to start.
+Then the upgrade is confirmed: the logs get segments if they had none, and the older build refuses to start.
 
 Usage: upgrade_test.py --from KVD
 
@@ -29,6 +29,7 @@ from waiting import wait_until  # noqa: E402
 FLAGS = ("--snapshot-count=100", "--snapshot-catchup-entries=10")
 MISSED_WRITES = 300
 VERSION = "kvd_command_version"  # the metric with the version that the cluster uses (libkv/machine/command_version.h)
+SEGMENTS_VERSION = 6
 
 
 def revision(chaos_run: ChaosRun, server) -> int:
@@ -70,13 +71,14 @@ def replace_all(chaos_run: ChaosRun, program: str, version: int, what: str) -> N
         chaos_run.faults.append(f"{what}: not confirmed, and the cluster uses commands of version {versions}, not {version}")
 
 
-def confirm(chaos_run: ChaosRun, old: str) -> None:
+def confirm(chaos_run: ChaosRun, old: str, version: int) -> None:
     servers = chaos_run.cluster.servers
     lists = [server.data_dir / "wal" / "SEGMENTS" for server in servers]
-    if any(path.exists() for path in lists):
+    if version < SEGMENTS_VERSION and any(path.exists() for path in lists):
         chaos_run.faults.append("a log has segments before the upgrade is confirmed")
     command = [testenv.binary("kvctl"), "--endpoints", servers[0].endpoint, "downgrade", "cancel"]
     wait_until(lambda: subprocess.run(command, env=testenv.environment(), check=False).returncode == 0, "it is confirmed")
+    wait_until(lambda: all(server.metric(VERSION) > version for server in servers), "all members use the new commands")
     wait_until(lambda: all(path.exists() for path in lists), "all logs have segments")
     chaos_run.expect_writes("confirmed", limit=1)
     server = servers[0]
@@ -100,7 +102,7 @@ def run(old: str) -> None:
             replace_all(chaos_run, new, version, "upgrade")
             replace_all(chaos_run, old, version, "rollback")
             replace_all(chaos_run, new, version, "second upgrade")
-            confirm(chaos_run, old)
+            confirm(chaos_run, old, version)
         finally:
             operations = chaos_run.end()
         for fault in check_results(chaos_run, operations)[:20]:

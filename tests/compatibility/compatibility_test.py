@@ -22,7 +22,7 @@ RELEASES = Path(__file__).resolve().parent / "releases"
 class Interface(unittest.TestCase):
     def test_all_that_was_recorded_still_holds(self):
         facts = observe()
-        for release in (Of290e736, Of588fb1c):
+        for release in (Of290e736, Of588fb1c, OfFead8ac):
             with self.subTest(release.commit):
                 recorded = (RELEASES / f"{release.commit}.txt").read_text().splitlines()
                 if lost := [fact for fact in recorded if fact not in facts and not is_hidden_option(fact)]:
@@ -106,6 +106,24 @@ class Of588fb1c(Of290e736):
 
     def test_an_archive(self):
         self.assert_restores("base --archive archive")
+
+
+class OfFead8ac(Of588fb1c):
+    commit = "fead8ac"
+
+    def test_the_log_keeps_its_format_until_the_upgrade_is_confirmed(self):
+        """It has segments already. What this release could not read are the commands of a later version."""
+        (self.directory / "stopped").rename(self.server.data_dir)
+        for _ in range(2):
+            self.server.start().wait_healthy()
+            self.do("kvctl put new 1")
+            self.assertEqual(self.server.metric("kvd_command_version"), 6)
+            self.server.terminate()
+
+    def test_an_emptied_log_is_not_taken_for_a_new_one(self):
+        for path in self.directory.glob("stopped/wal/segment-*/*.log"):
+            path.write_bytes(b"")
+        self.assertEqual(run("kvwal verify stopped", self.server).returncode, 65)
 
 
 if __name__ == "__main__":

@@ -90,6 +90,12 @@ int main() {
         printed = run(self.work / "old", self.work, free_port(), LD_LIBRARY_PATH=str(self.lib))
         self.assertEqual(printed, "echo\nrevision 2\nlogged\n")
 
+    def test_a_program_that_embeds_a_released_build_works(self):
+        self.build("kvd-kv", ROOT / "tests/compatibility/program_of_fead8ac.cc", self.work / "embeds")
+        urls = [f"http://127.0.0.1:{free_port()}" for _ in range(2)]
+        printed = run(self.work / "embeds", self.work / "embedded", *urls, LD_LIBRARY_PATH=str(self.lib))
+        self.assertEqual(printed, "swapped to 2\nwatched 1\nlisted k/a\nremoved 1\nheld by me\n1 member\ndownloaded\nrevision 6\n")
+
     def libraries(self) -> dict:
         return {name: self.lib / f"lib{name}.so.0.1" for name in ("raft", "kv")}
 

@@ -7,9 +7,15 @@
 namespace kv {
 namespace {
 
-// Most keys have few versions, and some have thousands, so each chunk is larger than the one before it.
 constexpr std::uint32_t kFirstChunk = 4;
-constexpr std::uint32_t kLargestChunk = 256;
+constexpr std::uint32_t kDoubledChunkMax = 256;
+
+/// Most keys have few versions, and some have millions. Each chunk is larger than the one before by a factor,
+/// so that a search visits O(log n) chunks. Large ones grow by only a quarter, to leave less memory unused.
+std::uint32_t capacity_after(const HistoryChunk* older) {
+  if (older == nullptr) return kFirstChunk;
+  return older->capacity + (older->capacity < kDoubledChunkMax ? older->capacity : older->capacity / 4);
+}
 
 OldVersion newest_of(const Entry& entry) {
   return {.main = entry.main, .sub = entry.sub, .size = entry.size, .deleted = entry.deleted};
@@ -17,9 +23,7 @@ OldVersion newest_of(const Entry& entry) {
 
 void append(Entry& entry, const OldVersion& version, Epoch epoch) {
   if (entry.history == nullptr || entry.history_count == entry.history->capacity) {
-    const std::uint32_t capacity =
-        entry.history == nullptr ? kFirstChunk : std::min(entry.history->capacity * 2, kLargestChunk);
-    entry.history = NodePool::make_chunk(epoch, entry.history, capacity);
+    entry.history = NodePool::make_chunk(epoch, entry.history, capacity_after(entry.history));
     entry.history_count = 0;
   }
   entry.history->versions[entry.history_count++] = version;

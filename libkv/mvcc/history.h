@@ -22,7 +22,7 @@ struct Retired {
 void push_history(Entry& entry, Epoch epoch);
 
 /// Returns the version that was the newest at revision `main`; it may be a tombstone. Returns nothing if the
-/// key did not exist yet, or if that version has been compacted.
+/// key did not exist yet, or if that version has been compacted. O(log n).
 std::optional<OldVersion> version_at(const Entry& entry, std::int64_t main);
 
 /// Returns all versions in ascending order, including the newest.

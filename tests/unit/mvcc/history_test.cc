@@ -37,6 +37,20 @@ TEST(History, FindsTheVersionOfEveryRevision) {
   EXPECT_EQ(all_versions(key.entry).size(), 3000U);
 }
 
+TEST(History, AMillionVersionsAreInFewChunksWithLittleUnusedSpace) {
+  const Key key(1'000'000);
+  std::size_t chunks = 0;
+  std::size_t capacity = 0;
+  for (const HistoryChunk* chunk = key.entry.history; chunk != nullptr; chunk = chunk->older) {
+    ++chunks;
+    capacity += chunk->capacity;
+  }
+  EXPECT_LE(chunks, 40U) << "a search for an old version visits all of them";
+  EXPECT_LE(capacity, 1'250'000U);
+  for (std::int64_t main = 10; main <= 10'000'000; main += 9970)
+    ASSERT_EQ(version_at(key.entry, main + 5)->main, main);
+}
+
 TEST(History, AnOlderCopyOfAnEntryDoesNotSeeLaterVersions) {
   Key key(3);
   const Entry before = key.entry;

@@ -327,6 +327,11 @@ class Bench(KvctlTestCase):
             out = self.kvctl("bench", operation, "--total", "500", "--key-space", "100", "-w", "json")
             self.assertEqual(json.loads(out)["calls"], 500, operation)
 
+    def test_streams_and_runs_draw_different_keys(self):
+        for _ in range(2):
+            self.kvctl("bench", "put", "--total", "300", "--key-space", "100000000", "--prefix", "drawn/", "--warm-up", "0s")
+        self.assertGreater(len(self.kvctl("get", "drawn/", "--prefix", "--keys-only").split()), 590)
+
     def test_every_watcher_has_every_event_once(self):
         out = self.kvctl("bench", "watch", "--total", "100", "--warm-up", "0s", "--connections", "3", "--streams", "5",
                          "--writers", "2", "--threads", "2", "-w", "json")

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <deque>
 #include <mutex>
+#include <random>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -218,13 +219,13 @@ Outcome<void> Bench::connect() {
   TRY(token_.renew());
   for (std::size_t i = 0; i < plan_.threads; ++i) records_.push_back(std::make_unique<LoopRecord>());
   channels_.resize(plan_.connections);
+  // Neither two streams nor two runs may draw the same keys: the server would find them in its caches.
+  raft::Random seeds(std::random_device{}());
   for (std::size_t i = 0; i < plan_.connections; ++i) {
     TRY(dial(i));
-    for (std::size_t j = 0; j < plan_.streams; ++j) {
-      const std::uint64_t seed = i * plan_.streams + j + 1;
-      streams_.push_back(std::make_unique<Stream>(*this, state_, *records_[i % plan_.threads], i,
-                                                  seed * 0x9e3779b97f4a7c15ULL));
-    }
+    for (std::size_t j = 0; j < plan_.streams; ++j)
+      streams_.push_back(
+          std::make_unique<Stream>(*this, state_, *records_[i % plan_.threads], i, seeds.next()));
   }
   return {};
 }

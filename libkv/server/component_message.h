@@ -25,6 +25,7 @@ enum class ComponentMessageKind : std::uint8_t {
   kStateHashes = 5,
   kPeerUrls = 6,
   kDiskNearlyFull = 7,  ///< has no body
+  kClock = 8,
 };
 
 /// A message with its kind. Refers to the encoded bytes and does not own them.

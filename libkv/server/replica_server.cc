@@ -259,7 +259,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
       {members_, {kPromotion}},  // a new member can connect
       {peer_urls_, {kPeerUrls}},
       {auth_},  // a new token is valid
-      {space_, {kDiskNearlyFull}},
+      {space_, {kDiskNearlyFull, kClock}},
       {health_},
       {leader_},
       {election_},

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 
 #include "libkv/export.h"
@@ -30,6 +31,9 @@ class KV_EXPORT AutoCompaction {
     std::int64_t revision = 0;
     std::int64_t compacted = 0;
     bool leads = false;
+    /// Returns a revision that is at least `age` old according to the stored times, or 0. This dates the
+    /// revisions from before the first observation. May be empty; only called if a compaction may be due.
+    std::function<std::int64_t(std::chrono::milliseconds age)> stored_revision = nullptr;
   };
 
   AutoCompaction(const AutoCompactionOptions& options, Time now);
@@ -45,13 +49,14 @@ class KV_EXPORT AutoCompaction {
   };
 
   void sample(const Observation& observation);
-  [[nodiscard]] std::optional<std::int64_t> target(const Observation& observation) const;
+  [[nodiscard]] std::int64_t target(const Observation& observation) const;
 
   const AutoCompactionOptions options_;
-  const std::chrono::milliseconds
-      sample_interval_;  ///< the interval between samples, and before a compaction is retried
   const std::chrono::milliseconds compaction_interval_;  ///< the interval between compactions
-  std::deque<Sample> samples_;      ///< once possible, the first one is as old as the period
+  const std::chrono::milliseconds sample_interval_;
+  const std::chrono::milliseconds
+      age_;                         ///< revisions are compacted when they have not been needed for so long
+  std::deque<Sample> samples_;      ///< once possible, the first one is as old as `age_`
   std::optional<Sample> proposed_;  ///< the last returned revision, until it is compacted
   Time next_sample_;
   Time next_compaction_;

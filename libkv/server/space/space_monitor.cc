@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "libkv/machine/alarm_table.h"
+#include "libraft/base/wall_clock.h"
 
 namespace kv {
 namespace {
@@ -34,7 +35,7 @@ SpaceMonitor::SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& co
       report_lifetime_(std::max(kFullDiskReportLifetime, 3 * options.election_timeout)),
       context_(context),
       machine_(machine),
-      compaction_(options.auto_compaction, Clock::now()),
+      compactor_(options.auto_compaction, context, machine, Clock::now()),
       policy_(options.quota_bytes),
       maintenance_thread_(
           {.check_disk_space = [this](Clock::time_point now) { return check_disk_space(now); },
@@ -92,7 +93,8 @@ std::int64_t SpaceMonitor::want_deletion() {
   return compacted;
 }
 
-void SpaceMonitor::on_message(raft::NodeId from, const ComponentMessage& /*message*/) {
+void SpaceMonitor::on_message(raft::NodeId from, const ComponentMessage& message) {
+  if (message.kind == ComponentMessageKind::kClock) return compactor_.on_message(from, message);
   const std::lock_guard lock(full_disks_mutex_);
   full_disks_[from] = Clock::now();
 }
@@ -149,11 +151,7 @@ bool SpaceMonitor::check_disk_space(Clock::time_point now) {
   disk_has_room_.store(!disk || disk->free >= disk->low + kRoomBytes, std::memory_order_relaxed);
   const ReadView view = machine_.view();
   const auto ignored = [](const auto&) {};
-  const AutoCompaction::Observation history{.now = now,
-                                            .revision = view.revision(),
-                                            .compacted = view.compacted_revision(),
-                                            .leads = context_.is_leader()};
-  if (const auto revision = compaction_.due(history)) context_.propose(CompactOp{*revision}, ignored);
+  compactor_.check(now, raft::wall_clock_now());
   const std::optional<Alarm> raised = alarm();
   std::vector<Alarm> of_absent = context_.is_leader() ? context_.alarms() : std::vector<Alarm>();
   std::erase_if(of_absent, [this](const Alarm& one) {

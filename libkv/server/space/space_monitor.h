@@ -12,8 +12,8 @@
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/member_component.h"
 #include "libkv/server/member_context.h"
-#include "libkv/server/space/auto_compaction.h"
 #include "libkv/server/space/compaction_waiters.h"
+#include "libkv/server/space/history_compactor.h"
 #include "libkv/server/space/maintenance_thread.h"
 #include "libkv/server/space/space_policy.h"
 #include "libraft/disk/disk_env.h"
@@ -66,7 +66,10 @@ class SpaceMonitor final : public MemberComponent {
 
   // MemberComponent
   void on_message(raft::NodeId from, const ComponentMessage& message) override;
-  void on_snapshot_installed() override { measure(); }
+  void on_snapshot_installed() override {
+    measure();
+    compactor_.on_snapshot_installed();
+  }
   void fail_requests() override { compaction_waiters_.stop(); }
   void stop_threads() override { maintenance_thread_.stop(); }
 
@@ -94,7 +97,7 @@ class SpaceMonitor final : public MemberComponent {
   std::mutex full_disks_mutex_;  // guards the next member
   /// When the members reported that their disks were nearly full.
   std::map<raft::NodeId, Clock::time_point> full_disks_;
-  AutoCompaction compaction_;       // only for the background thread
+  HistoryCompactor compactor_;
   SpacePolicy policy_;              // only for the background thread
   Clock::time_point next_warning_;  // no warning is logged before this time; only for the background thread
   CompactionWaiters compaction_waiters_;

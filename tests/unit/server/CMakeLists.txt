@@ -9,6 +9,7 @@ kvd_test(server_test
     condition_tracker_test.cc
     divergence_detector_test.cc
     forwarded_requests_test.cc
+    history_compactor_test.cc
     leader_tracker_test.cc
     lease_timers_test.cc
     jwt_test.cc

@@ -77,10 +77,9 @@ TEST(AutoCompaction, AFollowerRecordsRevisionsAndDoesNotPropose) {
 TEST(AutoCompaction, RetriesAFailedCompaction) {
   History history({.mode = Mode::kPeriodic, .period = 1h});
   history.carried_out = false;
-  const Done done = history.run(73);
-  ASSERT_EQ(done.size(), 3U);
-  EXPECT_EQ(done[1].first - done[0].first, 6);
+  EXPECT_EQ(history.run(63), (Done{{60, 1}, {61, 1}, {62, 1}}));
   history.carried_out = true;
+  EXPECT_EQ(history.run(30), (Done{{63, 1}}));
 }
 
 TEST(AutoCompaction, KeepsTheConfiguredNumberOfRevisions) {

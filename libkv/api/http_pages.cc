@@ -86,6 +86,10 @@ void health(const Context& context, Metrics& metrics, const Query& query, const 
     const std::string_view name = name_of(alarm.type);
     if (!query.has("exclude", name)) return count_and_answer("ALARM " + std::string(name));
   }
+  for (const Condition& condition : context.server.conditions()) {
+    if (condition.kind == Condition::Kind::kDisksFull && !query.has("exclude", "NOSPACE"))
+      return count_and_answer("NOSPACE: " + condition.text());
+  }
   const bool serializable = query.has("serializable", "true");
   if (!serializable && !context.server.has_leader()) return count_and_answer("RAFT NO LEADER");
   check_read(context, serializable, [count_and_answer](const std::optional<std::string>& fault) {
@@ -143,15 +147,18 @@ void probe(const Context& context, Metrics& metrics, bool ready, std::string_vie
       checks.emplace_back("serializable_read", std::move(fault));
     });
   }
-  // etcd does not have this check, so it is listed only when it fails.
-  for (const Condition& condition : context.server.conditions()) {
-    if (condition.is_fatal() && only.empty() && !query.has("exclude", "progress"))
+  // etcd does not have these checks, so they are listed only when they fail.
+  for (const Condition& condition : only.empty() ? context.server.conditions() : std::vector<Condition>()) {
+    if (condition.is_fatal() && !query.has("exclude", "progress"))
       checks.emplace_back("progress", condition.text());
+    if (condition.kind == Condition::Kind::kDisksFull && ready && !query.has("exclude", "disk_space"))
+      checks.emplace_back("disk_space", condition.text());
   }
   const auto finish = [&metrics, ready, answer,
                        verbose = query.has("verbose")](const std::vector<Check>& all) {
     for (const auto& [check, fault] : all) {
-      if (check != "progress") metrics.count_check(ready ? "readyz" : "livez", check, !fault);
+      if (check != "progress" && check != "disk_space")
+        metrics.count_check(ready ? "readyz" : "livez", check, !fault);
     }
     answer(checks_page(all, verbose));
   };

@@ -433,6 +433,10 @@ class PrometheusMetrics final : public Metrics {
     page.gauge("kvd_disk_required_bytes",
                "Free space below which clients cannot add data, in bytes; a majority must have more.",
                number(disk_space_->required));
+    if (!disk_space_->free_inodes) return;
+    page.gauge("kvd_disk_free_inodes",
+               "Free inodes on the disk of the data or that of the log, whichever has fewer.",
+               number(*disk_space_->free_inodes));
   }
 
   void add_backups(MetricsPage& page) {

@@ -166,13 +166,17 @@ void RunningNode::report_expiries(const std::vector<CertificateExpiry>& expiries
   metrics_->set_certificates(std::move(metrics));
 }
 
-/// Returns the space on the disk of the data or that of the log, whichever is fuller.
+/// Returns the space on the disk of the data or that of the log, whichever is fuller, and the fewer inodes.
 std::optional<raft::DiskSpace> RunningNode::measure_disk_space() {
   std::optional<raft::DiskSpace> fuller;
+  std::optional<std::uint64_t> inodes;
   for (const std::string& directory : {config_.data_dir, config_.wal_dir}) {
     const auto space = raft::disk_space(directory, {});
     if (space && (!fuller || space->free + fuller->required < fuller->free + space->required)) fuller = space;
+    if (space && space->free_inodes && (!inodes || *space->free_inodes < *inodes))
+      inodes = space->free_inodes;
   }
+  if (fuller) fuller->free_inodes = inodes;
   if (fuller) metrics_->set_disk_space(*fuller);
   if (fuller) backups_->set_disk_space(*fuller);
   return fuller;

@@ -242,7 +242,8 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   HealthMonitor health_{{.election_timeout = election_timeout(options_),
                          .request_timeout = options_.request_timeout,
                          .disk_delays = [this] { return started_driver()->disk_delays(); },
-                         .peer_counters = options_.peer_counters},
+                         .peer_counters = options_.peer_counters,
+                         .disks_are_full = [this] { return space_.disks_are_full(); }},
                         *this};
   LeaderTracker leader_;
   ElectionWaiters election_{election_timeout(options_)};

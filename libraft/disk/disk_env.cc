@@ -132,7 +132,8 @@ std::optional<DiskSpace> disk_space(const std::string& path, const DiskOptions& 
       space_to_keep(path, options) + std::min(kNearlyFullBytesMax, space->total / kNearlyFullShare);
   return DiskSpace{.free = space->free,
                    .required = required,
-                   .low = required + std::min(kLowBytesMax, space->total / kLowShare)};
+                   .low = required + std::min(kLowBytesMax, space->total / kLowShare),
+                   .free_inodes = space->free_inodes};
 }
 
 std::unique_ptr<leveldb::Env> make_posix_env(const DiskOptions& options) {

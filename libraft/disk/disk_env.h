@@ -33,9 +33,18 @@ struct DiskSpace {
   std::uint64_t required = 0;
   /// If less is free, it is time to warn that the disk will be full.
   std::uint64_t low = 0;
+  /// How many more files can be created. Not set if the file system has no limit.
+  std::optional<std::uint64_t> free_inodes = std::nullopt;
 
-  [[nodiscard]] bool is_nearly_full() const { return free < required; }
-  [[nodiscard]] bool is_low() const { return free < low; }
+  /// The same limits for inodes. A new segment of the log, or a restart, takes about ten.
+  static constexpr std::uint64_t kRequiredInodes = 32;
+  static constexpr std::uint64_t kLowInodes = 256;
+
+  [[nodiscard]] bool has_few_inodes() const { return free_inodes && *free_inodes < kLowInodes; }
+  [[nodiscard]] bool is_nearly_full() const {
+    return free < required || (free_inodes && *free_inodes < kRequiredInodes);
+  }
+  [[nodiscard]] bool is_low() const { return free < low || has_few_inodes(); }
 };
 
 /// Returns the space in the file system of `path`, or nullopt if it cannot be determined.

@@ -254,8 +254,10 @@ std::optional<FileSystemSpace> space_at(const std::string& path) {
   struct statvfs space{};
   // ramfs, tmpfs without a limit and many FUSE file systems report a size of 0.
   if (::statvfs(path.c_str(), &space) != 0 || space.f_blocks == 0) return std::nullopt;
-  return FileSystemSpace{.free = static_cast<std::uint64_t>(space.f_bavail) * space.f_frsize,
-                         .total = static_cast<std::uint64_t>(space.f_blocks) * space.f_frsize};
+  return FileSystemSpace{
+      .free = static_cast<std::uint64_t>(space.f_bavail) * space.f_frsize,
+      .total = static_cast<std::uint64_t>(space.f_blocks) * space.f_frsize,
+      .free_inodes = space.f_files == 0 ? std::nullopt : std::optional<std::uint64_t>(space.f_favail)};
 }
 
 std::uint64_t space_to_keep(const std::string& directory, const DiskOptions& options) {

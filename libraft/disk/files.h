@@ -20,6 +20,7 @@ leveldb::Status sync_directory(const std::string& directory);
 struct FileSystemSpace {
   std::uint64_t free = 0;
   std::uint64_t total = 0;
+  std::optional<std::uint64_t> free_inodes;  ///< not set if the file system has no limit
 };
 /// Returns the space in the file system of `path` in bytes, or nullopt if it cannot be determined.
 std::optional<FileSystemSpace> space_at(const std::string& path);

@@ -6,7 +6,9 @@ writes again when there is. If other programs have used up the disk, the server 
 """
 
 import contextlib
+import http.client
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -64,7 +66,7 @@ class FullDisk(unittest.TestCase):
                 acknowledged += keys
                 self.assert_cause_is_logged(server)
                 server.kill()
-                server.start().wait_healthy()
+                self.start_on_full_disk(server)
                 self.assert_keys_exist(server, acknowledged)
             self.assertGreater(len(acknowledged), 100)
             self.assertIn("event=space-low", server.log())
@@ -77,6 +79,52 @@ class FullDisk(unittest.TestCase):
             self.assert_keys_exist(server, acknowledged)
             server.terminate()
             subprocess.run([testenv.tool("umount", "mount"), str(disk)], check=True)
+
+    def test_a_member_that_refuses_writes_is_neither_healthy_nor_ready(self):
+        with Cluster("kvd", 1) as cluster:
+            server = cluster.servers[0]
+            server.kill()
+            disks = [cluster.directory / "data-disk", cluster.directory / "log-disk"]
+            for disk in disks:
+                disk.mkdir()
+                self.mount(disk, 96, "nr_inodes=400")
+            server.flags += (f"--data-dir={disks[0]}/data", f"--wal-dir={disks[1]}/wal")
+            server.start().wait_healthy()
+            for disk in disks:
+                for lacking in ("inodes", "B"):
+                    with self.subTest(disk=disk.name, lacking=lacking):
+                        other = disk / "other"
+                        other.mkdir()
+                        if lacking == "inodes":
+                            for number in range(os.statvfs(disk).f_favail - 20):
+                                (other / str(number)).touch()
+                        else:
+                            with (other / "large").open("wb") as file:
+                                os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(disk).free - 26 * 2**20)
+                        wait_until(lambda: self.statuses(server) == [503, 503, 200], "it is alive, but not healthy or ready")
+                        self.assertFalse(self.is_accepted(server))
+                        diagnosis = self.diagnosis(server)
+                        self.assertRegex(diagnosis, "(?m)^error: n1: it refuses writes")
+                        self.assertRegex(diagnosis, f"(?m)^error: n1: its disk is nearly full: .*{lacking} are free")
+                        shutil.rmtree(other)
+                        wait_until(lambda: self.statuses(server) == [200, 200, 200], "it is healthy again")
+                        self.assertTrue(self.is_accepted(server))
+            server.terminate()
+            subprocess.run([testenv.tool("umount", "mount"), *disks], check=True)
+
+    @staticmethod
+    def statuses(server) -> list:
+        return [server.http(path)[0] for path in ("/health", "/readyz", "/livez")]
+
+    @staticmethod
+    def start_on_full_disk(server) -> None:
+        def serves() -> bool:
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                return server.http("/health?exclude=NOSPACE")[0] == 200
+            return False
+
+        server.start()
+        wait_until(serves, server.log_tail)
 
     @staticmethod
     def diagnosis(server) -> str:
@@ -94,7 +142,7 @@ class FullDisk(unittest.TestCase):
         self.assertEqual(server.start().wait_exit(), 74, server.log_tail())
         self.assertRegex(server.log(), r"No space left on device.*; free space on this disk, or enlarge it, and start this member again")
         other.unlink()
-        server.start().wait_healthy()
+        self.start_on_full_disk(server)
 
     @staticmethod
     def is_accepted(server) -> bool:

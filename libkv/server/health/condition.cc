@@ -17,6 +17,8 @@ std::vector<std::pair<std::string_view, std::string>> Condition::labels() const 
       return {{"condition", kind == Kind::kLinkDown ? "link-down" : "link-slow"},
               {"direction", part},
               {"peer", raft::describe(member)}};
+    case Kind::kDisksFull:
+      return {{"condition", "disks-full"}};
     case Kind::kPaused:
     case Kind::kRaftStalled:
       break;
@@ -40,6 +42,8 @@ std::string Condition::text() const {
     case Kind::kLinkSlow:
       return (part == "to" ? "entries for " + other + " take " : "a round trip to " + other + " takes ") +
              time;
+    case Kind::kDisksFull:
+      return "writes are refused, because too few voting members have free space and inodes on their disks";
     case Kind::kPaused:
     case Kind::kRaftStalled:
       break;

@@ -22,6 +22,7 @@ struct KV_EXPORT Condition {
     kLinkSlow,     ///< "both": the round trip; "to": entries wait, because the bandwidth is too low
     kPaused,       ///< the raft thread has not run for a while
     kRaftStalled,  ///< it still does not, and is not expected to
+    kDisksFull,    ///< writes that add data are refused, because too few voters have space or inodes
   };
 
   Kind kind = Kind::kAlarm;

@@ -58,6 +58,7 @@ std::vector<Condition> ConditionTracker::find_symptoms(const Observation& observ
   }
   for (const Alarm& alarm : observation.alarms)
     found.push_back({.kind = kAlarm, .part = std::string(name_of(alarm.type)), .member = alarm.member});
+  if (observation.disks_are_full) found.push_back({.kind = kDisksFull});
   return found;
 }
 

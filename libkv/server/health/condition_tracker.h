@@ -37,6 +37,7 @@ class ConditionTracker {
     std::chrono::nanoseconds state_work{};
     std::vector<Link> links;
     std::vector<Alarm> alarms;
+    bool disks_are_full = false;  ///< see SpaceMonitor
   };
   struct Change {
     Condition condition;  ///< at its end: with its highest delay

@@ -40,7 +40,8 @@ ConditionTracker::Observation HealthMonitor::observe(Clock::time_point now) cons
       .log_delay = disks.log,
       .state_delay = disks.state,
       .state_work = std::chrono::seconds(work.tv_sec) + std::chrono::nanoseconds(work.tv_nsec),
-      .alarms = context_.alarms()};
+      .alarms = context_.alarms(),
+      .disks_are_full = options_.disks_are_full && options_.disks_are_full()};
   const auto peers =
       options_.peer_counters ? options_.peer_counters().peers : std::vector<raft::PeerCounters>();
   for (const MemberInfo& member : context_.members()) {

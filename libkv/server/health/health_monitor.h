@@ -17,9 +17,10 @@ namespace kv {
 struct HealthMonitorOptions {
   std::chrono::milliseconds election_timeout{};
   std::chrono::milliseconds request_timeout{};
-  /// Both are called on the raft thread.
+  /// These are called on the raft thread.
   std::function<raft::DiskDelays()> disk_delays;
   std::function<raft::TransportCounters()> peer_counters;  ///< may be null
+  std::function<bool()> disks_are_full = nullptr;          ///< see SpaceMonitor; may be null
 };
 
 /// Works on the raft thread, which writes to no disk. Thread-safe.

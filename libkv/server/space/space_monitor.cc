@@ -105,11 +105,17 @@ void SpaceMonitor::warn_if_low(const std::optional<raft::DiskSpace>& disk, Clock
   if (now < next_warning_ || !((disk && disk->is_low()) || is_quota_near)) return;
   next_warning_ = now + kWarningInterval;
   const auto megabytes = [](std::uint64_t bytes) { return std::to_string(bytes / 1'000'000) + " MB"; };
-  const std::string reason =
-      is_quota_near
-          ? "the database has " + megabytes(bytes_on_disk()) + " of " + megabytes(*quota_) + ", its maximum"
-          : "only " + megabytes(disk->free) + " are free on the disk; with less than " +
-                megabytes(disk->required) + ", clients cannot add data";
+  std::string reason;
+  if (is_quota_near) {
+    reason = "the database has " + megabytes(bytes_on_disk()) + " of " + megabytes(*quota_) + ", its maximum";
+  } else if (disk->has_few_inodes()) {
+    reason = "only " + std::to_string(disk->free_inodes.value_or(0)) +
+             " inodes are free on the disk; with fewer than " +
+             std::to_string(raft::DiskSpace::kRequiredInodes) + ", clients cannot add data";
+  } else {
+    reason = "only " + megabytes(disk->free) + " are free on the disk; with less than " +
+             megabytes(disk->required) + ", clients cannot add data";
+  }
   const char* const action = is_quota_near
                                  ? "compact the history, delete keys, or raise --quota-backend-bytes"
                                  : "free space on the disk, or enlarge it";

@@ -89,6 +89,15 @@ TEST_F(HttpPagesTest, OnlyAConditionThatNeedsARestartFailsLiveness) {
   EXPECT_TRUE(get("/metrics").body.contains(R"(kvd_condition_seconds{condition="disk-hung",disk="log"} 30)"));
 }
 
+TEST_F(HttpPagesTest, AMemberThatRefusesWritesForFullDisksIsAliveButNeitherHealthyNorReady) {
+  member_.present_conditions = {{.kind = Condition::Kind::kDisksFull}};
+  EXPECT_EQ(get("/livez").status, 200);
+  EXPECT_TRUE(get("/health").body.contains(R"("health":"false","reason":"NOSPACE: writes are refused)"));
+  EXPECT_EQ(get("/health?exclude=NOSPACE&serializable=true").status, 200);
+  EXPECT_TRUE(get("/readyz").body.contains("[-]disk_space failed: writes are refused"));
+  EXPECT_EQ(get("/readyz?exclude=disk_space").status, 200);
+}
+
 TEST_F(HttpPagesTest, OtherMethodsThanGetAreRefused) {
   const rpc::HttpResponse response = get("/health", "POST");
   EXPECT_EQ(response.status, 405);

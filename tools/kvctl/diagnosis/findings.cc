@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "libraft/disk/disk_env.h"
 #include "tools/common/escape.h"
 #include "tools/common/units.h"
 
@@ -335,6 +336,10 @@ class Examination {
     if (name == "disk-hung")
       add(Severity::kError, member.name(), "a write to " + disk + " has hung for " + time,
           on_machine + "dmesg");
+    if (name == "disks-full")
+      add(Severity::kError, member.name(),
+          "it refuses writes that add data, because too few voting members have free space and inodes",
+          "on the machines of the members: df -h; df -i");
     if (name == "raft-stalled")
       add(Severity::kError, member.name(), "its raft thread has not run for " + time,
           on_machine + "systemctl restart kvd");
@@ -366,6 +371,14 @@ class Examination {
               "; when the quota is reached, clients cannot add data",
           "kvctl compaction " + std::to_string(member.status->header().revision()) +
               " && kvctl defrag --cluster; or raise --quota-backend-bytes");
+    }
+    const double inodes = metrics.sum("kvd_disk_free_inodes").value_or(raft::DiskSpace::kLowInodes);
+    if (inodes < raft::DiskSpace::kLowInodes) {
+      add(inodes < raft::DiskSpace::kRequiredInodes ? Severity::kError : Severity::kWarning, member.name(),
+          "its disk is nearly full: " + std::to_string(std::llround(inodes)) +
+              " inodes are free, and with fewer than " + std::to_string(raft::DiskSpace::kRequiredInodes) +
+              " on a majority of the members, clients cannot add data",
+          "delete files on the machine of " + member.name() + ": df -i");
     }
     const double free = metrics.sum("kvd_disk_free_bytes").value_or(0);
     const double required = metrics.sum("kvd_disk_required_bytes").value_or(0);

@@ -91,8 +91,9 @@ spec:
             httpGet: {path: /livez, port: metrics}
             timeoutSeconds: 10
             failureThreshold: 6
+          # With full disks, clients must still reach the members, to read and to delete.
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
+            httpGet: {path: "/readyz?exclude=disk_space", port: metrics}
             periodSeconds: 2
             timeoutSeconds: 5
           volumeMounts:

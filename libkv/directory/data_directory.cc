@@ -173,7 +173,8 @@ raft::Result<void> DataDirectory::check_log_owner(const Identity& identity) cons
   if (text.empty()) return {};
   ASSIGN_OR_RETURN(const Identity owner, parse(log_ + kLogOwner, text));
   // A recovery changes the cluster, and keeps the log.
-  if (owner == identity || (owner.member == identity.member && exists(last_recovery_file()))) return {};
+  if (owner == identity) return {};
+  if (owner.member == identity.member && (exists(recovery_file()) || exists(last_recovery_file()))) return {};
   return fail(ErrorCode::kMismatch, log_,
               "is the log of another member or cluster than " + root_ +
                   "; check --wal-dir; after a restore without --wal-dir, replace it by " +

@@ -102,12 +102,24 @@ raft::Error missing_entries(const StoredState& state, const raft::LogState& log)
 
 }  // namespace
 
+raft::Result<std::unique_ptr<KvStateMachine>> open_state_for_log(const CompleteStateOptions& options,
+                                                                 raft::Index log_base) {
+  KvStateMachineOptions machine = machine_options(options, log_base);
+  if (log_base == kBootstrapEntry.index && !options.initial_members.empty()) {
+    machine.members = options.initial_members;
+    machine.first = kBootstrapEntry;
+  } else {
+    RETURN_IF_ERROR(newest_directory(options));
+  }
+  return KvStateMachine::open(machine);
+}
+
 raft::Result<CompleteState> open_complete_state(const CompleteStateOptions& options) {
-  RETURN_IF_ERROR(newest_directory(options));
+  if (options.initial_members.empty()) RETURN_IF_ERROR(newest_directory(options));
   ASSIGN_OR_RETURN(raft::RecoveredLog found, raft::verify_log(*options.env, options.paths.log));
   CompleteState state;
   state.log = std::move(found.state);
-  ASSIGN_OR_RETURN(state.machine, KvStateMachine::open(machine_options(options, state.log.base.index)));
+  ASSIGN_OR_RETURN(state.machine, open_state_for_log(options, state.log.base.index));
   const raft::EntryId applied = state.machine->applied();
   if (applied.index > state.log.last) {
     return raft::fail(

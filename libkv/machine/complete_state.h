@@ -35,6 +35,8 @@ struct CompleteStateOptions {
   MemberPaths paths;
   std::uint64_t cluster_id = 0;
   raft::NodeId self;
+  /// See member::members_of_first_state(). With them, a first state that is empty or missing is created anew.
+  std::vector<MemberInfo> initial_members = {};
   /// Also apply the entries that are not known to be committed.
   bool uncommitted = false;
   /// Called after each batch with the last entry in it, and the last one that will be applied. May be empty.
@@ -53,6 +55,10 @@ struct CompleteState {
 /// Opens the database of a member, and applies the entries of its log. Fails with kCorruption if one of them
 /// is damaged, or if they do not fit together.
 KV_EXPORT raft::Result<CompleteState> open_complete_state(const CompleteStateOptions& options);
+
+/// Opens the database from which a member would start if its log began after the entry `log_base`.
+KV_EXPORT raft::Result<std::unique_ptr<KvStateMachine>> open_state_for_log(
+    const CompleteStateOptions& options, raft::Index log_base);
 
 /// Opens the newest database of a member without its log.
 KV_EXPORT raft::Result<std::unique_ptr<KvStateMachine>> open_state_without_log(

@@ -14,6 +14,10 @@ class Env;
 
 namespace kv {
 
+/// The first entry of a cluster, which consists of its initial members. It is not in any log. Members that
+/// join later receive a snapshot instead.
+inline constexpr raft::EntryId kBootstrapEntry{raft::Index(1), raft::Term(1)};
+
 /// Returns `<path>/<N>`, with N as 20 decimal digits.
 KV_EXPORT std::string state_path(const std::string& path, raft::Index installed_at);
 

@@ -87,6 +87,13 @@ std::optional<FoundingFile> read_founding_file(const DataDirectory& directory) {
   return text == render(file) ? std::optional(std::move(file)) : std::nullopt;
 }
 
+std::vector<kv::MemberInfo> members_of_first_state(const DataDirectory& directory, const Identity& owner) {
+  auto file = read_founding_file(directory);
+  const bool is_founder = file && !file->etcd && file->state.self.member.value() == owner.member &&
+                          raft::founded_cluster(file->state.founders) == owner.cluster;
+  return is_founder ? std::move(file->members) : std::vector<kv::MemberInfo>();
+}
+
 raft::Result<void> write_founding_file(const DataDirectory& directory, const FoundingFile& file) {
   return directory.write(directory.founding_file(), render(file));
 }

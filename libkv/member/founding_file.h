@@ -40,4 +40,9 @@ struct FoundingFile {
 std::optional<FoundingFile> read_founding_file(const DataDirectory& directory);
 raft::Result<void> write_founding_file(const DataDirectory& directory, const FoundingFile& file);
 
+/// Returns the members from which the owner of the directory creates its first state. Empty unless it has
+/// founded its cluster without data: the first state of all others comes from a leader, a backup or etcd.
+KV_EXPORT std::vector<kv::MemberInfo> members_of_first_state(const DataDirectory& directory,
+                                                             const Identity& owner);
+
 }  // namespace kv::member

@@ -134,13 +134,10 @@ raft::Result<MemberList> member_list_for_identity(const Config& config, const Id
   if (config.joins) return known;
   // The first start may have failed before the initial state was written.
   if (founding) {
-    const bool is_founder = founding->state.self.member == known.self &&
-                            raft::founded_cluster(founding->state.founders) == known.cluster;
-    if (!is_founder) return known;
-    return MemberList{.cluster = known.cluster,
-                      .self = known.self,
-                      .members = std::move(founding->members),
-                      .is_initial_member = true};
+    MemberList list = known;
+    list.members = members_of_first_state(config.directory(), identity);
+    list.is_initial_member = !list.members.empty();
+    return list;
   }
   // Versions that did not write this file computed the ID of the cluster from those of its members.
   MemberList initial = initial_member_list(config);

@@ -16,6 +16,7 @@
 #include "libkv/machine/member_rows.h"
 #include "libkv/machine/state_directory.h"
 #include "libkv/machine/state_machine.h"
+#include "libkv/member/founding_file.h"
 #include "libkv/member/member_list.h"
 #include "libkv/snapshot/snapshot_rewriter.h"
 #include "libkv/snapshot/state_sink.h"
@@ -126,6 +127,7 @@ raft::Result<kv::CompleteState> apply_log(const RecoveryOptions& options, leveld
                                   .paths = {.states = directory.states(), .log = directory.log()},
                                   .cluster_id = identity.cluster,
                                   .self = raft::NodeId(identity.member),
+                                  .initial_members = members_of_first_state(directory, identity),
                                   .uncommitted = true,
                                   .progress = [&options](raft::Index applied, raft::Index last) {
                                     options.progress("applying the log: entry " +
@@ -172,7 +174,8 @@ raft::Result<void> copy_old_data(const RecoveryOptions& options) {
   fs::create_directory(copy, error);
   if (error) return fail(ErrorCode::kIo, copy, error.message());
   const DataDirectory old(options.data_dir);
-  for (const std::string& part : {old.identity_file(), old.last_start_file(), old.states()}) {
+  for (const std::string& part :
+       {old.identity_file(), old.founding_file(), old.last_start_file(), old.states()}) {
     if (fs::exists(part, error)) RETURN_IF_ERROR(link_tree(part, copy + part.substr(old.root().size())));
   }
   RETURN_IF_ERROR(link_tree(options.wal_dir, DataDirectory(copy).log()));
@@ -261,6 +264,7 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   recovery.old_revision = state.machine->view().revision();
   // The new log begins behind all old entries, in the current term.
   const raft::EntryId base{recovery.last.next(), state.log.hard_state.term};
+  RETURN_IF_ERROR(raft::create_directories_durably(DataDirectory(data_dir).states()));
   // Like a snapshot from a leader, the new state is not used before the log accepts it
   // (libkv/machine/FORMAT.md).
   ASSIGN_OR_RETURN(const kv::SnapshotHeader header,

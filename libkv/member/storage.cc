@@ -6,16 +6,13 @@
 #include <vector>
 
 #include "libkv/machine/command_version.h"
+#include "libkv/machine/state_directory.h"
 #include "libkv/member/resync.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
 
 namespace kv::member {
 namespace {
-
-/// The first entry of a cluster, which consists of its initial members. It is not in any log. Members that
-/// join later receive a snapshot instead.
-constexpr raft::EntryId kBootstrapEntry{raft::Index(1), raft::Term(1)};
 
 /// A smaller state is rewritten in a moment.
 constexpr std::uint64_t kLargeStateBytes = 64U << 20U;

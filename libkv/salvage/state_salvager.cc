@@ -46,6 +46,8 @@ raft::Result<void> StateSalvager::survey(std::int64_t revision_max) {
   if (!history_began_ && tables_.empty()) {
     return raft::fail(raft::ErrorCode::kCorruption, "", "nothing can be read; use another backup");
   }
+  if (!at_mark_)
+    found_.tables_damaged = true;  // the end of the history is lost, and users are stored after it
   const EndMark last = mark_.value_or(EndMark{});
   history_->finish(std::min(std::max(known_.revision, last.revision), revision_max),
                    std::max(known_.compacted, last.compacted));

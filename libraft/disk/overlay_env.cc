@@ -299,7 +299,7 @@ Status OverlayEnv::GetChildren(const std::string& directory, std::vector<std::st
   Status status;
   if (!is_pinned(prefix)) {
     status = target()->GetChildren(directory, names);
-    if (!status.ok()) return status;
+    if (!status.ok() && !status.IsNotFound()) return status;
     found.insert(names->begin(), names->end());
   }
   const auto add = [&](const std::string& path) {
@@ -310,7 +310,7 @@ Status OverlayEnv::GetChildren(const std::string& directory, std::vector<std::st
   for (const auto& [path, open] : open_files_) add(path);
   std::erase_if(found, [&](const std::string& name) { return removed_.contains(prefix + name); });
   names->assign(found.begin(), found.end());
-  return status;
+  return found.empty() ? status : Status::OK();  // the directory may exist only here
 }
 
 Status OverlayEnv::GetFileSize(const std::string& path, std::uint64_t* bytes) {

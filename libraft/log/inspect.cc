@@ -1,15 +1,19 @@
 #include "libraft/log/inspect.h"
 
 #include <leveldb/db.h>
+#include <leveldb/env.h>
 
 #include <algorithm>
 #include <memory>
+#include <ranges>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "libraft/disk/database.h"
+#include "libraft/disk/log_tail.h"
 #include "libraft/disk/read_only.h"
+#include "libraft/log/segment.h"
 #include "libraft/log/segment_list.h"
 
 namespace raft {
@@ -31,15 +35,15 @@ class Salvage {
     for (std::size_t i = databases.size(); i-- > 0;) {
       ends[i] = ends[i + 1];
       if (const auto last = read_state(databases[i]->database())) ends[i] = std::min(ends[i], last->next());
-      read_entries(databases[i]->database(), ends[i], [&](const Entry& entry) {
-        ends[i] = entry.index;
+      read_entries(databases[i]->database(), ends[i], [&](const EntryRecord& record) {
+        ends[i] = record.entry.index;
         return false;
       });
     }
     begin();
     for (std::size_t i = 0; i < databases.size(); ++i) {
-      read_entries(databases[i]->database(), ends[i + 1], [&](const Entry& entry) {
-        if (entry.index > found_.log.record.base.index) add(entry);
+      read_entries(databases[i]->database(), ends[i + 1], [&](const EntryRecord& record) {
+        if (record.entry.index > found_.log.record.base.index) add(record);
         return true;
       });
     }
@@ -56,7 +60,7 @@ class Salvage {
       const auto index = parse_key_number(bytes_of(it->key()), kEntryPrefix);
       if (!index || Index(*index) >= end) continue;
       const auto record = decode_entry(Index(*index), bytes_of(it->value()));
-      if (record && !visit(record->entry)) return;
+      if (record && !visit(*record)) return;
     }
   }
 
@@ -83,13 +87,17 @@ class Salvage {
     state.base = record.base;
     state.last = record.base.index;
     state.commit = std::max(record.base.index, record.commit.value_or(Index()));
+    hash_ = record.base_hash;
   }
 
-  void add(const Entry& entry) {
+  void add(const EntryRecord& record) {
+    const Entry& entry = record.entry;
     LogState& state = found_.log.state;
     const bool first = found_.log.entries == 0;
     if (first && found_.log.record.sequence == 0) state.last = entry.index.previous();  // unknown so far
     miss(state.last.next(), entry.index.previous());
+    if (entry.index == state.last.next() && record.previous_hash != hash_) found_.end_is_known = false;
+    hash_ = record.hash;
     if (state.runs.empty() || state.runs.back().term != entry.term)
       state.runs.push_back({entry.index, entry.term});
     if (entry.type == EntryType::kConfiguration) {
@@ -109,11 +117,14 @@ class Salvage {
   void finish() {
     LogState& state = found_.log.state;
     miss(state.last.next(), found_.log.record.last);
+    if (state.last >= found_.log.record.last && hash_ != found_.log.record.last_hash)
+      found_.end_is_known = false;
     state.last = std::max(state.last, found_.log.record.last);
   }
 
   InspectedLog& found_;
   const EntryVisitor& visit_;
+  std::uint64_t hash_ = 0;  // of the last entry that was added
 };
 
 /// Opens what is readable of the segments, oldest first. Without a valid list, all are used.
@@ -129,6 +140,26 @@ std::vector<std::unique_ptr<ReadOnlyDatabase>> open_damaged_segments(leveldb::En
     if (rest) databases.push_back(std::move(*rest));
   }
   return databases;
+}
+
+/// Every write ends with a state record. So no write followed `record` if it is the very end of a listed
+/// segment, and all later ones are intact and have only their version.
+bool is_last_write(leveldb::Env& env, const std::string& path, const StateRecord& record) {
+  const auto list = read_segment_list(env, path);
+  if (!list || !*list || record.sequence < (*list)->sequence) return false;
+  std::string end;
+  encode_state(record, end);
+  for (const std::uint64_t number : (*list)->numbers | std::views::reverse) {
+    if (number == kRootSegment) return false;  // its last write can be in any table
+    const auto file = segment_log_file(env, path, number);
+    std::string bytes;
+    if (!file || !leveldb::ReadFileToString(&env, *file, &bytes).ok()) return false;
+    bytes.resize(bytes.find_last_not_of('\0') + 1);
+    if (bytes.ends_with(end)) return true;
+    const LogTail tail = read_log_tail(bytes, RecordEnd::kNeverZero);
+    if (tail.damaged_at || tail.records != 1) return false;
+  }
+  return false;
 }
 
 }  // namespace
@@ -151,6 +182,7 @@ Result<InspectedLog> inspect_log(leveldb::Env& env, const std::string& path, con
   if (verified.error().code != ErrorCode::kCorruption) return fail(std::move(verified.error()));
   found.damage = std::move(verified.error());
   Salvage(found, visit_once).read(open_damaged_segments(env, path));
+  found.end_is_known = found.end_is_known && is_last_write(env, path, found.log.record);
   return found;
 }
 

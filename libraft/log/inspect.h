@@ -29,6 +29,9 @@ struct InspectedLog {
   std::uint64_t torn_bytes = 0;
   std::optional<Error> damage;  ///< the first damage, with the file or the entry; not set if there is none
   std::vector<EntryRange> missing;  ///< the entries that were lost with it, in ascending order
+  /// Whether the log still has the end of its last write, and the readable entries fit it. If not, an unknown
+  /// number of entries may be lost besides the `missing` ones.
+  bool end_is_known = true;
 };
 
 /// Reads the log in the directory `path`, and calls `visit`, if given, for each valid entry in order, also

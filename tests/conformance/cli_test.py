@@ -420,7 +420,7 @@ class Log(unittest.TestCase):
         self.assertRegex(self.stderr, r"entry \d+: is missing at the end of the log; .* kvwal repair")
 
         before = log.read_bytes()
-        self.assertIn("Lost: nothing.", self.kvwal("repair", directory, code=DATA))
+        self.assertIn("Lost: possibly an unknown number of entries", self.kvwal("repair", directory, code=DATA))
         self.assertIn(f"kvwal repair --yes {directory}", self.stderr)
         self.assertEqual(log.read_bytes(), before)
         self.kvwal("repair", directory, "--yes")
@@ -431,6 +431,28 @@ class Log(unittest.TestCase):
         self.kvwal("repair", directory, "--yes", code=UNAVAILABLE)
         with Api(self.server.endpoint) as api:
             self.assertEqual(api.range(b"large/9").count, 1)
+
+    def test_repair_says_that_nothing_is_lost_only_if_the_end_of_the_log_is_intact(self):
+        with Api(self.server.endpoint) as api:
+            wait_until(lambda: api.put(b"k", b"v") and "segment-000001" in self.kvwal("ls", str(self.server.data_dir / "wal")),
+                       "it has segments")
+            for key in (b"first-of-three", b"second", b"third"):
+                api.put(key, b"x" * 40_000)
+        self.server.terminate()
+        log = max((self.server.data_dir / "wal").glob("segment-*/*.log"))
+        whole = log.read_bytes()
+
+        def lost() -> str:
+            return self.kvwal("repair", str(self.server.data_dir), code=DATA).splitlines()[-1]
+
+        log.write_bytes(whole.replace(b"first-of-three", b"first-of-tHree"))
+        self.assertEqual(lost(), "Lost: nothing.")
+        log.write_bytes(whole.replace(b"first-of-three", b"first-of-tHree").rstrip(b"\0")[:-50_000])
+        self.assertIn("unknown number", lost())
+        log.unlink()
+        self.assertIn("unknown number", lost())
+        shutil.rmtree(log.parent)
+        self.assertIn("unknown number", lost())
 
     def test_a_directory_that_must_not_be_read(self):
         self.server.data_dir.chmod(0)

@@ -118,6 +118,46 @@ class Recovery(unittest.TestCase):
                 server.wait_healthy(WAIT_SECONDS)
                 self.assertEqual(values(server), {"w/key": "old"})
 
+    def test_all_tools_read_a_directory_whose_first_state_is_lost(self):
+        """The first state is not synced, and a member creates it again from its log."""
+        def tool(*words, code=OK) -> str:
+            done = subprocess.run([testenv.binary(words[0]), *map(str, words[1:])], capture_output=True, text=True,
+                                  timeout=120 * testenv.time_scale(), check=False, env=testenv.environment())
+            self.assertEqual(done.returncode, code, f"{words}: {done.stdout}{done.stderr}")
+            return done.stdout
+
+        def empty_logs(directory: Path) -> None:
+            for path in directory.glob("snap/*/*.log"):
+                path.write_bytes(b"")
+
+        with started_cluster(3) as (cluster, kvctl):
+            survivor = cluster.leader()
+            kvctl("put", "w/key", "value")
+            survivor.terminate()
+            kill_all(cluster)
+            original = survivor.data_dir.rename(cluster.directory / "original")
+            losses = {"empty": empty_logs, "half deleted": lambda directory: next(directory.glob("snap/*/CURRENT")).unlink(),
+                      "missing": lambda directory: shutil.rmtree(directory / "snap")}
+            for name, lose in losses.items():
+                with self.subTest(name):
+                    directory = shutil.copytree(original, survivor.data_dir)
+                    lose(directory)
+                    tool("kvwal", "verify", directory)
+                    self.assertIn("nothing to repair", tool("kvwal", "repair", directory))
+                    tool("kvsnap", "verify", directory)
+                    tool("kvsnap", "restore", directory, "--data-dir", cluster.directory / name)
+                    self.assertIn("value", tool("kvsnap", "get", cluster.directory / name, "w/key"))
+                    damaged = shutil.copytree(directory, cluster.directory / f"{name} damaged")
+                    (damaged / "wal" / "SEGMENTS").write_bytes(b"damaged")
+                    saved = cluster.directory / f"{name}.snap"
+                    self.assertIn("later writes may be lost", tool("kvsnap", "salvage", damaged, saved))
+                    self.assertIn("value", tool("kvsnap", "get", saved, "w/key"))
+                    recover(survivor)
+                    survivor.start().wait_healthy()
+                    self.assertEqual(values(survivor), {"w/key": "value"})
+                    survivor.kill()
+                    shutil.rmtree(directory)
+
     def test_it_is_refused_while_members_run(self):
         with started_cluster(3) as (cluster, kvctl):
             survivor, other, third = cluster.servers

@@ -8,10 +8,13 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libkv/machine/complete_state.h"
+#include "libkv/machine/state_directory.h"
+#include "libkv/member/founding_file.h"
 #include "libkv/salvage/member_salvager.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/disk/read_only.h"
+#include "libraft/log/inspect.h"
 #include "tools/common/error_exit.h"
 #include "tools/kvsnap/new_directory.h"
 
@@ -25,10 +28,12 @@ constexpr int kAttempts = 3;
 /// The files of a member and its complete state. The fields are in the order of creation, as each needs those
 /// before it.
 struct OpenState {
-  explicit OpenState(const kv::DataDirectory& directory)
-      : paths{.states = directory.states(), .log = directory.log()} {}
+  OpenState(const kv::DataDirectory& directory, const kv::Identity& identity)
+      : paths{.states = directory.states(), .log = directory.log()},
+        initial_members(kv::member::members_of_first_state(directory, identity)) {}
 
   kv::MemberPaths paths;
+  std::vector<kv::MemberInfo> initial_members;
   std::unique_ptr<leveldb::Env> disk = raft::make_posix_env({});
   raft::OverlayEnv files{disk.get(), raft::OverlayWork::kRun};  // as they were at one moment
   raft::OverlayEnv applied{&files, raft::OverlayWork::kRun};    // with the entries of the log
@@ -51,7 +56,8 @@ raft::Result<void> open_machine(OpenState& state, const kv::Identity& identity) 
   const kv::CompleteStateOptions options{.env = &state.applied,
                                          .paths = state.paths,
                                          .cluster_id = identity.cluster,
-                                         .self = raft::NodeId(identity.member)};
+                                         .self = raft::NodeId(identity.member),
+                                         .initial_members = state.initial_members};
   auto complete = kv::open_complete_state(options);
   if (complete) {
     state.machine = std::move(complete->machine);
@@ -71,7 +77,7 @@ raft::Result<void> open_machine(OpenState& state, const kv::Identity& identity) 
 raft::Result<std::unique_ptr<OpenState>> open_state(const std::string& directory,
                                                     const kv::Identity& identity) {
   for (int attempt = 1;; ++attempt) {
-    auto state = std::make_unique<OpenState>(kv::DataDirectory::find(directory));
+    auto state = std::make_unique<OpenState>(kv::DataDirectory::find(directory), identity);
     const auto opened = open_machine(*state, identity);
     const auto fault = opened ? state->log_fault : std::optional(opened.error());
     if (fault && fault->code == raft::ErrorCode::kCorruption && attempt < kAttempts) continue;
@@ -122,13 +128,36 @@ class DirectoryInput final : public Input {
   std::unique_ptr<raft::SnapshotSource> source_;
 };
 
+/// Says what is lost of a log whose entries up to `applied` are in the saved state.
+std::string describe_log_loss(OpenState& state, raft::Index applied) {
+  const auto log = raft::inspect_log(state.files, state.paths.log);
+  if (log && log->end_is_known && log->log.state.last == applied) return "";
+  return "the log is included up to entry " + std::to_string(applied.value()) +
+         (log && log->log.state.last > applied
+              ? "; the writes in later entries, at least up to entry " +
+                    std::to_string(log->log.state.last.value()) + ", are lost"
+              : "; an unknown number of later writes may be lost");
+}
+
 /// Builds a new state in `state.work`.
 Outcome<void> rebuild(OpenState& state, const kv::Identity& identity, SalvagedDirectory& salvaged) {
   TRY(kv::pin_member(state.files, state.paths));
-  TRY_ASSIGN(auto rebuilt, kv::rebuild_state(state.files, state.paths, identity.cluster, *state.work_disk,
-                                             state.work->partial()));
-  state.machine = std::move(rebuilt.machine);
-  salvaged.rebuilt = std::move(rebuilt.content);
+  auto rebuilt =
+      kv::rebuild_state(state.files, state.paths, identity.cluster, *state.work_disk, state.work->partial());
+  if (rebuilt) {
+    state.machine = std::move(rebuilt->machine);
+    salvaged.rebuilt = std::move(rebuilt->content);
+    return {};
+  }
+  if (state.initial_members.empty()) return refuse(failure_of(rebuilt.error()));
+  // The log may still begin with the first entry of the cluster.
+  TRY_ASSIGN(state.machine, kv::open_state_for_log({.env = state.work_disk.get(),
+                                                    .paths = {.states = state.work->partial() + "/first"},
+                                                    .cluster_id = identity.cluster,
+                                                    .initial_members = state.initial_members},
+                                                   kv::kBootstrapEntry.index));
+  TRY(kv::apply_damaged_log(*state.machine, state.files, state.paths.log));
+  if (state.machine->applied() == kv::kBootstrapEntry) return refuse(failure_of(rebuilt.error()));
   return {};
 }
 
@@ -156,7 +185,7 @@ Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, 
   if (!state) {
     salvaged.damage.push_back(state.error().text());
     TRY_ASSIGN(NewDirectory created, NewDirectory::make(work));
-    state = std::make_unique<OpenState>(kv::DataDirectory::find(directory));
+    state = std::make_unique<OpenState>(kv::DataDirectory::find(directory), known);
     (*state)->work.emplace(std::move(created));
     TRY(rebuild(**state, known, salvaged));
   } else if ((*state)->log_fault) {
@@ -166,6 +195,8 @@ Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, 
   const raft::Index before = open.machine->applied().index;
   if (!salvaged.damage.empty() && before.value() > 0)
     TRY(kv::apply_damaged_log(*open.machine, open.files, open.paths.log));
+  salvaged.log_loss =
+      salvaged.damage.empty() ? open.warning : describe_log_loss(open, open.machine->applied().index);
   TRY_ASSIGN(auto source, open.machine->open_snapshot());
   salvaged.input = std::make_unique<DirectoryInput>(std::move(*state), std::move(source), directory);
   return salvaged;

@@ -22,6 +22,7 @@ struct SalvagedDirectory {
   std::unique_ptr<Input> input;
   std::vector<std::string> damage;  ///< what is damaged; empty if open_directory() can read everything
   std::optional<kv::SalvagedState> rebuilt;  ///< set if the database is damaged, and a new one was built
+  std::string log_loss;  ///< what is not included of the log; empty if all of it is known to be
 };
 
 /// Reads everything that is readable in a data directory, and changes no file in it. If the database is

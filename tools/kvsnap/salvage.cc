@@ -78,7 +78,8 @@ std::string describe(const kv::MissingRevisions& missing) {
 
 /// Lists what is missing, and what was changed.
 void print_losses(std::ostream& report, const kv::SalvagedState& state) {
-  if (state.missing.empty() && !state.tables_damaged) report << "  no key, lease, user or role is missing\n";
+  if (state.missing.empty() && !state.tables_damaged && state.keys_before == state.keys)
+    report << "  no key, lease, user or role is missing\n";
   for (const kv::MissingRevisions& missing : state.missing) report << "  " << describe(missing) << '\n';
   if (!state.missing.empty()) {
     report << "  keys that were last changed in these revisions are missing or have older values, and "
@@ -136,6 +137,7 @@ Outcome<void> salvage_directory(const std::string& path, const std::string& new_
   for (const std::string& damage : salvaged.damage) report << path << ": " << damage << '\n';
   if (salvaged.damage.empty()) report << path << ": can be read without salvage\n";
   if (salvaged.rebuilt) print_losses(report, *salvaged.rebuilt);
+  if (!salvaged.log_loss.empty()) report << "  " << salvaged.log_loss << '\n';
   return {};
 }
 

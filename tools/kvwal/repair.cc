@@ -15,7 +15,9 @@
 #include "libkv/directory/data_directory.h"
 #include "libkv/directory/link_tree.h"
 #include "libkv/machine/complete_state.h"
+#include "libkv/machine/state_directory.h"
 #include "libkv/machine/state_machine.h"
+#include "libkv/member/founding_file.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
@@ -41,6 +43,7 @@ struct RepairPlan {
   raft::Term term;
   bool stores_commit = false;  // as the old log does
   std::vector<raft::EntryRange> lost;
+  bool end_is_known = false;  // otherwise, more may be lost
   raft::Membership members;
 
   [[nodiscard]] bool is_only_voter() const { return members.voters.size() == 1 && members.outgoing.empty(); }
@@ -59,12 +62,12 @@ Outcome<StoredPosition> read_database(const std::string& data_dir, const kv::Ide
   const auto disk = raft::make_posix_env({});
   raft::OverlayEnv env(disk.get(), raft::OverlayWork::kRun);
   TRY(kv::pin_member(env, {.states = states, .log = states}));
-  const auto machine = kv::KvStateMachine::open({.env = &env,
-                                                 .path = states,
-                                                 .members = {},
-                                                 .cluster_id = identity.cluster,
-                                                 .log_base = log_base,
-                                                 .first = {}});
+  const auto machine =
+      kv::open_state_for_log({.env = &env,
+                              .paths = {.states = states},
+                              .cluster_id = identity.cluster,
+                              .initial_members = kv::member::members_of_first_state(data_dir, identity)},
+                             log_base);
   if (!machine) {
     Failure failure = failure_of(machine.error());
     failure.text +=
@@ -80,8 +83,7 @@ Outcome<StoredPosition> read_database(const std::string& data_dir, const kv::Ide
 Outcome<raft::Index> newest_state(const std::string& data_dir) {
   const auto env = raft::make_posix_env({});
   TRY_ASSIGN(const auto states, kv::stored_states(*env, kv::DataDirectory(data_dir).states()));
-  if (states.empty()) return refuse(kExitNoInput, data_dir + ": contains no database");
-  return states.back().installed_at;
+  return states.empty() ? kv::kBootstrapEntry.index : states.back().installed_at;
 }
 
 Outcome<RepairPlan> make_plan(const std::string& data_dir, const std::string& wal,
@@ -107,7 +109,11 @@ Outcome<RepairPlan> make_plan(const std::string& data_dir, const std::string& wa
 
   // The entries after the database are kept up to the first one that is missing.
   plan.last = std::max(plan.base.index, log.log.state.last);
-  for (const auto& [first, last] : log.missing) {
+  plan.end_is_known = log.end_is_known && log.log.state.last >= plan.base.index;
+  std::vector<raft::EntryRange> missing = log.missing;
+  if (record.sequence == 0 && !log.log.state.runs.empty())
+    missing.insert(missing.begin(), {raft::Index(), log.log.state.runs.front().first.previous()});
+  for (const auto& [first, last] : missing) {
     if (last <= plan.base.index) continue;
     const raft::Index begin = std::max(first, plan.base.index.next());
     plan.lost.push_back({begin, plan.last});
@@ -125,7 +131,16 @@ void print_plan(const RepairPlan& plan) {
               static_cast<unsigned long long>(plan.base.index.value()));
   if (plan.last > plan.base.index)
     std::printf("Kept: %s.\n", describe({{plan.base.index.next(), plan.last}}).c_str());
-  std::printf("Lost: %s.\n", plan.lost.empty() ? "nothing" : describe(plan.lost).c_str());
+  if (plan.end_is_known) {
+    std::printf("Lost: %s.\n", plan.lost.empty() ? "nothing" : describe(plan.lost).c_str());
+    return;
+  }
+  const raft::Index known = plan.lost.empty() ? plan.last : plan.lost.back().last;
+  std::printf(
+      "Lost: %spossibly an unknown number of entries after entry %llu, because the end of the log cannot be "
+      "verified. They may include acknowledged writes.\n",
+      plan.lost.empty() ? "" : (describe(plan.lost) + ", and ").c_str(),
+      static_cast<unsigned long long>(known.value()));
 }
 
 /// A member must not forget what it has confirmed to others, and a damaged log may have lost more than is

@@ -72,6 +72,10 @@ class InspectLog : public ::testing::Test {
     const Index expected = found->log.record.last;
     std::uint64_t missing = 0;
     for (const auto& [first, last] : found->missing) missing += last - first + 1;
+    if (found->end_is_known) {
+      ++known_ends_;
+      EXPECT_EQ(seen.size() + missing, last_) << context;
+    }
     if (found->log.record.sequence > 0 && expected.value() == last_) {
       EXPECT_EQ(seen.size() + missing, last_) << context;
     }
@@ -87,6 +91,7 @@ class InspectLog : public ::testing::Test {
   std::map<std::string, std::string> image_;
   std::uint64_t last_ = 0;
   int damaged_ = 0;
+  int known_ends_ = 0;
 };
 
 TEST_F(InspectLog, AFlippedBitAnywhere) {
@@ -98,6 +103,7 @@ TEST_F(InspectLog, AFlippedBitAnywhere) {
     }
   }
   EXPECT_GT(damaged_, 100);
+  EXPECT_GT(known_ends_, damaged_ / 2);
 }
 
 TEST_F(InspectLog, ATruncatedFile) {
@@ -115,6 +121,7 @@ TEST_F(InspectLog, ATruncatedFile) {
         EXPECT_TRUE(seen.contains(index) || lost.contains(index))
             << context << ": entry " << index << " is lost";
       }
+      EXPECT_TRUE(!found->damage || !found->end_is_known || found->log.state.last == Index(last_)) << context;
       // A log file that ends between two records looks as if it was always so short.
       EXPECT_TRUE(path.ends_with(".log") || found->damage || seen.size() == last_) << context;
     }
@@ -146,6 +153,7 @@ TEST_F(InspectLog, EntriesAfterTheDamageAreVisitedAndTheMissingOnesNamed) {
   EXPECT_EQ(found->missing, (std::vector{EntryRange{Index(5), Index(8)}}));
   EXPECT_EQ(seen, (std::vector<std::uint64_t>{1, 2, 3, 4, 9, 10, 11, 12}));
   EXPECT_EQ(found->log.record.last, Index(12));
+  EXPECT_TRUE(found->end_is_known);
 }
 
 TEST_F(InspectLog, ReplacedEntriesOfOlderSegmentsAreNotSalvaged) {
@@ -161,6 +169,7 @@ TEST_F(InspectLog, ReplacedEntriesOfOlderSegmentsAreNotSalvaged) {
   ASSERT_TRUE(found && found->damage);
   EXPECT_EQ(terms, (std::vector<std::uint64_t>{1, 1, 1, 1, 1, 1, 2}));
   EXPECT_TRUE(found->missing.empty());
+  EXPECT_FALSE(found->end_is_known) << "without the list, the newest segment could be missing";
 }
 
 }  // namespace

@@ -264,6 +264,7 @@ class SalvageDirectory : public Salvage {
       const auto same = found.find(key);
       lost += same == found.end() || same->second != value ? 1 : 0;
     }
+    EXPECT_TRUE(lost == 0 || report_.contains(" lost") || report_.contains("\n  revision")) << report_;
     // Some bytes have no meaning, and nothing is lost with them.
     EXPECT_TRUE(!verified || lost == 0) << "verify did not find the damage";
     if (!verified) {

@@ -106,13 +106,13 @@ def check_order(history: dict, operations: list) -> list:
         if operation.kind == "get" or revision:
             by_key[operation.key].append((operation, revision))
     for key, mine in by_key.items():
-        faults += _check_real_time_order(mine, strictly=lambda operation: operation.kind != "get", what=repr(key))
+        faults += check_real_time_order(mine, strictly=lambda operation: operation.kind != "get", what=repr(key))
     answered = [(o, o.store_revision) for o in operations if o.done is not None]
-    faults += _check_real_time_order(answered, strictly=lambda operation: False, what="the store")
+    faults += check_real_time_order(answered, strictly=lambda operation: False, what="the store")
     return faults
 
 
-def _check_real_time_order(pairs: list, strictly, what: str) -> list:
+def check_real_time_order(pairs: list, strictly, what: str) -> list:
     """Checks the order of `pairs`, a list of (operation, revision), against the time.
 
     An operation that began after another one had ended must have at least its revision. If `strictly(operation)` is true, as

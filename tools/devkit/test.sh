@@ -105,7 +105,7 @@ selection() {
     asan-no) echo -L 'unit|conformance|clients' -LE 'threads' ;;
     asan-yes) echo -L 'unit|conformance|clients|tools|differential' ;;
     tsan-*) echo -L 'threads|chaos' ;;
-    release-no) echo -L 'sim|crash|documents|packages|tidy|tools|differential|release' ;;
+    release-no) echo -L 'sim|crash|documents|packages|tidy|tools|differential|soak|release' ;;
     release-yes) echo -LE kubernetes ;;
     upgrade-* | kubernetes-*) echo -L "$1" ;;
   esac

@@ -1,0 +1,70 @@
+"""Lost disks, and old copies and clones of a data directory."""
+
+import time
+
+from machine import copy
+from operators.members import id_of, is_settled, settle
+from operators.restarts import stop
+from schedule import operation
+from world import period
+
+
+def copy_running(machine, target) -> None:
+    """Like a snapshot of its virtual machine."""
+    machine.pause()
+    try:
+        with machine.lock:
+            machine.end_tools()
+            copy(machine.data_dir, target)
+    finally:
+        machine.resume()
+
+
+@operation(every=35)
+def lose_disk(world, numbers):
+    """The member starts with an empty directory, and the leader replaces it."""
+    with world.risk():
+        with world.claim(numbers, where=is_settled) as (machine,):
+            member = id_of(world, machine)
+            machine.is_settled = False
+            world.crashes.append(time.monotonic())
+            machine.replace_data()
+            world.linger(numbers.uniform(0, 2))
+            world.start(machine)
+        settle(world, machine, instead_of=member)
+
+
+@operation(every=40)
+def old_copy(world, numbers):
+    """A member is put back to what it was some seconds before."""
+    with world.risk(), world.scratch() as directory:
+        with world.claim(numbers, where=is_settled) as (machine,):
+            machine.is_settled = False
+            copy_running(machine, directory / "copy")
+        world.linger(numbers.uniform(1, 8))
+        with period(world.amnesias):
+            if not world.is_over.is_set():
+                with world.claim(numbers, where=lambda one: one is machine, insists=True):
+                    machine.replace_data(directory / "copy")
+                    world.start(machine)
+            settle(world, machine)
+
+
+@operation(every=50)
+def clone(world, numbers):
+    """A copy of a member runs for a while at other addresses, beside the member or while that is stopped."""
+    with world.risk(), world.scratch() as directory, period(world.amnesias):
+        with world.claim(numbers, where=is_settled) as (machine,):
+            twin, is_stopped = world.spare(like=machine), numbers.random() < 0.3
+            machine.is_settled = False
+            copy_running(machine, directory / "copy")
+            if is_stopped:
+                stop(world, machine)
+            twin.replace_data(directory / "copy")
+            world.start(twin)
+            twin.is_on = False  # it may be refused
+            world.linger(numbers.uniform(2, 8))
+            world.retire(twin)
+            if is_stopped:
+                world.start(machine)
+        settle(world, machine, "displaced")

@@ -1,0 +1,44 @@
+"""Slow and cut links between the members. Clients still reach all of them."""
+
+from contextlib import nullcontext
+
+from schedule import operation
+
+
+def directions(world, numbers, machine) -> list:
+    both = [world.network.outgoing[machine], world.network.incoming[machine]]
+    return numbers.choice((both, both, both[:1], both[1:]))
+
+
+def victim(world, numbers):
+    machine = numbers.random() < 0.5 and world.leader() or world.some_member(numbers)
+    world.note(f"hits {machine}")
+    return machine
+
+
+@operation(every=30)
+def slow_link(world, numbers):
+    ways = directions(world, numbers, victim(world, numbers))
+    for way in ways:
+        way.bytes_per_second, way.delay = numbers.choice((0, 500_000, 2_000_000)), numbers.choice((0.01, 0.03, 0.15))
+    world.linger(numbers.uniform(3, 12))
+    for way in ways:
+        way.bytes_per_second = way.delay = 0
+
+
+@operation(every=30)
+def cut_link(world, numbers):
+    machine = victim(world, numbers)
+    ways = directions(world, numbers, machine)
+    for way in ways:
+        way.is_cut = True
+    with world.trouble([machine], "is cut off") if len(world.members) > 1 else nullcontext():
+        world.linger(numbers.uniform(0.5, 9))
+    for way in ways:
+        way.is_cut = False
+
+
+@operation(every=25)
+def break_connections(world, numbers):
+    """The present connections of a member are reset, or stay open and forward nothing any more."""
+    numbers.choice((world.network.reset, world.network.silence))(victim(world, numbers))

@@ -1,0 +1,25 @@
+"""Faults of the product that are not mended yet. A run reports them, and fails because of them only with --strict."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class KnownFault:
+    seen: str
+    provoked_by: tuple  # one of these operations must have begun
+    pattern: str  # for "kind: text" of a finding
+    breaks_cluster: bool = False  # the run ends there
+
+
+JOINS = ("add-member", "replace-member", "lose-disk")
+
+KNOWN_FAULTS = (
+    KnownFault("a member that waits for its first snapshot serves an empty state, also to clients without a login", JOINS,
+               r"^leak: the joining member|^no-state: "),
+    KnownFault("defrag reports success, but deleted values stay if a reader has had an old view of the state",
+               ("defrag",), r"^not-erased: "),
+    KnownFault("a member is reported as removed while the cluster still needs it", ("remove-member", "replace-member"),
+               r"^removed-member-needed: ", breaks_cluster=True),
+    KnownFault("after a leader's clock was ahead, a restore to a time gives the state of another time", ("wrong-clock",),
+               r"^restored-wrong-time: "),
+)

@@ -1,0 +1,149 @@
+"""A machine: addresses, a disk, a server, and the tools that run beside it."""
+
+import os
+import shutil
+import signal
+import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+
+import testenv
+from disk import LoopDisk
+from ports import free_port
+from server import Server
+from user_api import UserApi
+
+ROOT, PASSWORD = "root", "rootpw"
+# A child is killed when the thread that started it ends, so this one starts them all.
+LAUNCHER = ThreadPoolExecutor(1, "launcher")
+
+
+def launch(command: list, **options) -> subprocess.Popen:
+    """Starts a program in a process group of its own. It ends with the test."""
+    guarded = [testenv.tool("setpriv", "util-linux"), "--pdeathsig", "KILL", "--", *map(str, command)]
+    return LAUNCHER.submit(subprocess.Popen, guarded, stdin=subprocess.DEVNULL, env=testenv.environment(), start_new_session=True,
+                           **options).result()
+
+
+def end(process: subprocess.Popen) -> None:
+    """Kills a program of launch() with its children."""
+    if process.poll() is None:
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+    process.wait()
+
+
+class Machine(Server):
+    """Only the operation that has claimed a machine (World.claim) starts, stops or pauses its server, or changes its disk."""
+
+    def __init__(self, directory: Path, flags: tuple = (), has_loop_disk: bool = False):
+        super().__init__("kvd", directory.name, directory, free_port(), free_port(), flags=("--bcrypt-cost=4", *flags))
+        self.api = UserApi(self.endpoint, ROOT, PASSWORD)
+        self.has_loop_disk, self.disk = has_loop_disk, None
+        self.joins = False  # whether it was added to a running cluster
+        self.votes = False
+        self.is_settled = False  # it has the cluster's state, and is neither joining nor leaving
+        self.is_on = False  # its server is expected to run
+        self.disks = 0  # counts how often the data was replaced
+        self.lock = threading.RLock()  # guards is_on, process and _tools
+        self._tools, self._has_faked_time = [], False
+
+    def __str__(self) -> str:
+        return f"{self.name} on {self.directory.name}"
+
+    @property
+    def data_dir(self) -> Path:
+        return self.directory / "disk" / "data"
+
+    @property
+    def peer_url(self) -> str:
+        return f"http://127.0.0.1:{self.peer_port}"
+
+    def command(self) -> list:
+        return [*super().command(), f"--initial-cluster-state={'existing' if self.joins else 'new'}"]
+
+    def start(self) -> "Machine":
+        with self.lock:
+            self._attach_disk()
+            self._clean_up()
+            LAUNCHER.submit(super().start).result()
+            self.is_on, self._has_faked_time = True, "FAKETIME" in self.environment
+        return self
+
+    def stop(self, number: int = signal.SIGKILL) -> None:
+        """Sends a signal that ends the server, and waits for the end if it is SIGKILL."""
+        with self.lock:
+            self.is_on = False
+            if self.process:
+                self.process.send_signal(number)
+                if number == signal.SIGKILL:
+                    self.process.wait()
+
+    def pause(self) -> None:
+        with self.lock, suppress(ChildProcessError, ProcessLookupError):  # it has ended, which the run reports
+            if self.is_running():
+                super().pause()
+
+    def resume(self) -> None:
+        self.process.send_signal(signal.SIGCONT)
+
+    def launch(self, command: list, **options) -> subprocess.Popen:
+        """Starts a tool that uses the disk. It is killed when the machine is switched off."""
+        with self.lock:
+            self._tools = [*(tool for tool in self._tools if tool.poll() is None), launch(command, **options)]
+            return self._tools[-1]
+
+    def end_tools(self) -> None:
+        with self.lock:
+            for tool in self._tools:
+                end(tool)
+
+    def switch_off(self) -> None:
+        with self.lock:
+            self.stop()
+            self.end_tools()
+
+    def cut_power(self) -> None:
+        with self.lock:
+            self.pause()  # or it would see errors of the disk
+            self.disk.cut_power()
+            self.switch_off()
+            self.disk.unmount()
+            self.disk.mount()
+
+    def replace_data(self, source: Path | None = None) -> None:
+        """Switches the machine off and empties its disk. Then it gets a copy of `source`."""
+        with self.lock:
+            self.switch_off()
+            self.disks += 1
+            self._attach_disk()
+            shutil.rmtree(self.data_dir, ignore_errors=True)
+            if source:
+                copy(source, self.data_dir)
+            if self.disk:
+                subprocess.run(["sync", "--file-system", self.disk.path], check=True)
+
+    def close(self) -> None:
+        self.switch_off()
+        self._clean_up()
+        self.api.close()
+        if self.disk:
+            self.disk.unmount()
+
+    def _clean_up(self) -> None:
+        """libfaketime leaves these files if a signal ends its process."""
+        if self._has_faked_time:
+            for name in ("faketime_shm", "sem.faketime_sem"):
+                Path(f"/dev/shm/{name}_{self.process.pid}").unlink(missing_ok=True)
+        self._has_faked_time = False
+
+    def _attach_disk(self) -> None:
+        self.data_dir.parent.mkdir(parents=True, exist_ok=True)
+        if self.has_loop_disk and not self.disk:
+            self.disk = LoopDisk(self.directory / "image", self.data_dir.parent)
+
+
+def copy(source: Path, target: Path) -> None:
+    subprocess.run(["cp", "--archive", source, target], check=True)

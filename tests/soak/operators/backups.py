@@ -1,0 +1,144 @@
+"""Backups, the archive, and restores. Whatever is reported as saved is restored, and compared with the history."""
+
+import json
+import re
+import subprocess
+import time
+from contextlib import suppress
+from datetime import UTC, datetime
+
+import testenv
+from calls import rows_of
+from checkers.record import difference, revisions_at
+from findings import Wrong
+from history import EVERYTHING
+from machine import Machine, end, launch
+from schedule import operation
+from world import Skipped
+
+MARGIN = 0.1  # seconds: times are rounded, and the clock of this machine may be adjusted
+
+
+def restore(world, source, *options) -> int:
+    """Restores a state and starts a server on it, which must have the keys of the history. Returns its revision."""
+    with world.scratch() as directory:
+        machine = Machine(directory / "restored")
+        machine.data_dir.parent.mkdir(parents=True)
+        done = world.tool("kvsnap", "restore", source, *options, "--bump-revision=0", "--data-dir", machine.data_dir,
+                          "--name", machine.name, "--initial-cluster", f"{machine.name}={machine.peer_url}")
+        if world.wrong_clocks and "--at" in options and "clock" in done.stderr:
+            raise Skipped(done.stderr)  # it says that the times cannot be trusted
+        if done.returncode != 0:
+            raise Wrong("not-restorable", f"{source} {' '.join(options)}: exit {done.returncode}: {done.stderr}")
+        info = world.tool("kvsnap", "info", machine.data_dir, "-w", "json")
+        if info.returncode != 0:
+            raise Wrong("not-restorable", f"what was restored from {source} cannot be read: {info.stderr}")
+        revision, has_logins = (json.loads(info.stdout)[name] for name in ("revision", "auth_enabled"))
+        if revision < world.record.first_revision or has_logins != world.settings.has_logins:
+            raise Wrong("no-state", f"{source} has revision {revision}; authentication: {has_logins}")
+
+        def keys():
+            if not machine.is_running():
+                raise Wrong("not-restorable", f"no server starts from {source}:\n{machine.log_tail(3)}")
+            return machine.api.range(EVERYTHING[0], world.patience, range_end=EVERYTHING[1], revision=revision)
+
+        try:
+            machine.start()
+            rows = rows_of(world.until(keys, f"a server that was restored from {source} serves"))
+        finally:
+            machine.close()
+        world.catch_up(revision)
+        if text := difference(rows, world.history.state(EVERYTHING, revision)):
+            raise Wrong("restored-wrong", f"{source} {' '.join(options)} at revision {revision}: {text}")
+        return revision
+
+
+def restore_file(world, path, named: int | None = None) -> None:
+    if named is None:
+        status = world.tool("kvctl", "snapshot", "status", path, "-w", "json")
+        if status.returncode != 0:
+            raise Wrong("not-restorable", f"{path}: {status.stderr}")
+        named = json.loads(status.stdout)["revision"]
+    if (revision := restore(world, path)) != named:
+        raise Wrong("restored-wrong", f"{path} names revision {named}, and restores revision {revision}")
+
+
+@operation(every=25)
+def backup(world, numbers):
+    with world.scratch() as directory:
+        world.kvctl("snapshot", "save", "--format", numbers.choice(("kvd", "kvd", "etcd")), directory / "backup",
+                    at=world.some_member(numbers))
+        restore_file(world, directory / "backup")
+
+
+@operation(every=10)
+def slow_backup(world, numbers):
+    """Its reader stalls after the first bytes, so the member keeps an old view of its state."""
+    with world.scratch() as directory, open(directory / "backup", "wb") as file:
+        machine = world.some_member(numbers)
+        command = world.kvctl_command("snapshot", "save", "-", at=machine)
+        with launch(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
+            try:
+                file.write(process.stdout.read(4096))
+                world.note(f"stalls at {machine}")
+                world.linger(numbers.uniform(2, 15))
+                world.note("goes on")
+                while piece := process.stdout.read(1 << 20):
+                    file.write(piece)
+                file.flush()
+                process.wait()
+            finally:
+                end(process)
+        if process.returncode != 0:
+            raise Skipped(f"exit {process.returncode}")
+        restore_file(world, directory / "backup")
+
+
+@operation(every=30)
+def local_backup(world, numbers):
+    """The daily backup of the package, from the directory of a running member. It must be current."""
+    machine, least = world.some_member(numbers), world.acknowledged
+    done = world.tool("kvsnap", "backup", machine.data_dir, "--to", world.directory / "backups", on=machine)
+    if done.returncode != 0:
+        raise Skipped(done.stderr)
+    path, revision = re.search(r"^(.*): saved and verified, revision (\d+)", done.stdout, re.MULTILINE).groups()
+    if int(revision) < least:
+        raise Wrong("stale", f"{path} has revision {revision}, but {least} was acknowledged before")
+    restore_file(world, path, int(revision))
+
+
+@operation(every=5)
+def archive(world, numbers):
+    """Archives the log of some member for a while. All use the same directory."""
+    machine = world.some_member(numbers)
+    command = [testenv.binary("kvwal"), "archive", machine.data_dir, "--to", world.directory / "backups" / "log", "--follow"]
+    with open(machine.directory / "archiver.log", "ab") as log:
+        process = machine.launch(command, stdout=log, stderr=log)
+    try:
+        world.linger(numbers.uniform(5, 20))
+        if numbers.random() < 0.5:
+            process.terminate()
+            with suppress(subprocess.TimeoutExpired):
+                process.wait(2)
+    finally:
+        end(process)
+
+
+@operation(every=15)
+def restore_archive(world, numbers):
+    """Restores a time that `kvsnap status` calls restorable."""
+    backups = world.directory / "backups"
+    periods = json.loads(world.tool("kvsnap", "status", backups, "-w", "json").stdout or "{}").get("periods", [])
+    times = [[datetime.fromisoformat(period[name]).timestamp() for name in ("from", "until")] for period in periods]
+    now, ahead = time.time(), time.time() - time.monotonic()
+    spans = [(max(first, world.began + ahead) + 0.002, min(last, now) - 0.002) for first, last in times]
+    if not (spans := [(first, last) for first, last in spans if first < last]):
+        raise Skipped("no period can be restored")
+    at = numbers.uniform(*numbers.choice(spans))
+    revision = restore(world, backups, "--at", datetime.fromtimestamp(at, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z"))
+    moment = at - ahead
+    if any(begin - MARGIN < moment < end + MARGIN for begin, end in world.wrong_clocks):
+        return  # nobody knows the right times of these revisions
+    possible = range(revisions_at(world.record, moment - MARGIN).start, revisions_at(world.record, moment + MARGIN).stop)
+    if revision not in possible:
+        raise Wrong("restored-wrong-time", f"the state at {moment - world.began:.1f} s is restored as revision {revision}, not {possible}")

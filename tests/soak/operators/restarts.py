@@ -1,0 +1,70 @@
+"""Restarts, and upgrades with rollback."""
+
+import signal
+from contextlib import suppress
+
+from findings import Wrong
+from operators.members import changing
+from schedule import operation
+from world import Skipped
+
+
+def stop(world, machine) -> None:
+    machine.stop(signal.SIGTERM)
+    world.until(lambda: not machine.is_running(), f"{machine} stops", pause=0.02)
+    if machine.exit_status() not in (0, -signal.SIGTERM) and not is_waiting_to_join(machine):
+        raise Wrong("ended", f"{machine} was asked to stop, and ended with {machine.exit_status()}:\n{machine.log_tail(3)}")
+
+
+def is_waiting_to_join(machine) -> bool:
+    """A member without data ends if no other one responds, and systemd starts it again."""
+    return machine.exit_status() == 69 and not machine.is_settled
+
+
+@operation(every=25)
+def restart(world, numbers):
+    with world.claim(numbers) as (machine,):
+        stop(world, machine)
+        with world.trouble([machine], "is down"):
+            world.linger(numbers.choice((0, 0, 3)))
+        world.start(machine)
+
+
+def command_version(machine) -> int:
+    try:
+        return machine.metric("kvd_command_version")
+    except Exception as error:  # it is down, or has no such metric yet
+        raise Skipped(str(error)) from None
+
+
+def install(world, numbers, program: str, version: int) -> None:
+    """Restarts one member after the other with this build."""
+    world.program = program
+    while any(machine.program != program for machine in world.members):
+        with world.claim(numbers, where=lambda machine: machine.program != program) as (machine,):
+            stop(world, machine)
+            machine.program = program
+            world.start(machine)
+        world.until(lambda one=machine: one not in world.members or world.revision_at(one), f"{machine} serves with another build")
+        with suppress(Skipped):
+            if (used := command_version(machine)) > version:
+                raise Wrong("upgrade", f"{machine} uses commands of version {used}, although the upgrade is not confirmed")
+        world.linger(numbers.uniform(0, 2))
+
+
+@operation(every=0, needs=("old-build",))
+def upgrade(world, numbers):
+    """Upgrades all members, rolls them back, upgrades them again, and confirms that."""
+    version = world.until(lambda: command_version(world.some_member()), "the command version is known")
+    for program in ("", world.old_program, ""):
+        install(world, numbers, program, version)
+    with changing(world):
+        install(world, numbers, "", version)  # a member that was joining meanwhile
+        for _ in range(20):  # there is nothing to confirm if both builds have the same commands
+            with suppress(Skipped):
+                world.kvctl("downgrade", "cancel")
+                break
+            world.linger(0.5)
+        else:
+            raise Skipped("the upgrade is not confirmed")
+    world.until(lambda: all(command_version(machine) > version for machine in world.members), "all members use the new commands")

@@ -1,0 +1,79 @@
+"""Compaction, defrag, hashes and doctor."""
+
+import time
+from contextlib import suppress
+
+from api import grpc, rpc_pb2 as pb
+from calls import COMPACTED, write
+from checkers.reports import check_doctor, check_hashes
+from findings import Wrong
+from history import only
+from schedule import operation
+from world import CALL_SECONDS, Skipped
+
+NOTICE_SECONDS = 5  # kvd(8): a link counts as down after three seconds
+
+
+def compact_to(world, revision: int, *options) -> None:
+    world.catch_up(revision)
+    world.compacted = max(world.compacted, revision)
+    world.kvctl("compaction", *options, revision)
+
+
+@operation(every=8)
+def compact(world, numbers):
+    revision = max(2, world.history.revision - numbers.choice((0, 0, 10, 100)))
+    compact_to(world, revision, *numbers.choice(((), ("--physical",))))
+    machine = world.some_member(numbers)
+    try:
+        machine.api.range(b"none", CALL_SECONDS, revision=revision - 1)
+    except grpc.RpcError as error:
+        if error.details() != COMPACTED:
+            raise
+    else:
+        raise Wrong("not-compacted", f"{machine} serves revision {revision - 1} after a compaction at {revision}")
+
+
+@operation(every=8)
+def defrag(world, numbers):
+    """Deletes a secret, compacts, and defragments each member. The secret must then be gone from the files of its state."""
+    secret = numbers.randbytes(24).hex()
+    write(world, world.some_member(numbers), {b"secret": secret.encode()})
+    write(world, world.some_member(numbers), deletes=only(b"secret"))
+    compact_to(world, write(world, world.some_member(numbers), {b"secret": world.value(numbers)}).revision)
+    for machine in world.members:
+        with suppress(grpc.RpcError, Skipped):
+            disks = machine.disks
+            world.revision_at(machine)  # it has applied the compaction
+            world.kvctl("defrag", at=machine)
+            found = world.run(["grep", "-rlsF", secret, machine.data_dir / "snap"], on=machine).stdout.split()
+            if found and disks == machine.disks:
+                raise Wrong("not-erased", f"defrag has succeeded at {machine}, but a deleted value is in {found}")
+
+
+def compare_hashes(world, revision: int, seconds: float) -> dict:
+    hashes = {}
+    for machine in world.members:
+        with suppress(grpc.RpcError):
+            response = machine.api.maintenance.HashKV(pb.HashKVRequest(revision=revision), timeout=seconds)
+            hashes[machine.name] = (response.compact_revision, response.hash)
+    # At the compacted revision itself, a member may return the hash that it has computed before the compaction.
+    for kind, text in check_hashes(revision, {name: pair for name, pair in hashes.items() if pair[0] < revision}):
+        raise Wrong(kind, text)
+    return hashes
+
+
+@operation(every=10)
+def hashes(world, numbers):
+    if len(compare_hashes(world, world.history.revision, CALL_SECONDS)) < min(2, len(world.members)):
+        raise Skipped("too few members have answered")
+
+
+@operation(every=4)
+def doctor(world, numbers):
+    before, members, began = set(world.troubles), world.members, time.monotonic()
+    done = world.run(world.kvctl_command("doctor"))
+    lasting = [(one.machine.name, one.what) for one in before & world.troubles
+               if one.machine.is_settled and (one.what != "is cut off" or began - one.since > NOTICE_SECONDS)]
+    for kind, text in check_doctor(done.returncode, done.stdout, lasting if members is world.members else []):
+        raise Wrong(kind, text)

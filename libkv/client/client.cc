@@ -105,6 +105,10 @@ Client::~Client() = default;
 
 Client Client::at(const Endpoint& endpoint) const {
   Settings settings = settings_;
+  // A member that is down must not delay a request to all members.
+  settings.waits_for_servers &= settings.endpoints.size() == 1 &&
+                                settings.endpoints[0].host == endpoint.host &&
+                                settings.endpoints[0].port == endpoint.port;
   settings.endpoints = {endpoint};
   return {*this, std::move(settings)};
 }
@@ -151,7 +155,7 @@ Result<std::string> Client::token(const Until& until) {
 
 Result<std::string> Client::token_until(SteadyTime began, const Until& until) {
   if (settings_.user.empty()) return settings_.token;
-  return token_->get(until, [&] { return authenticate(began, until); });
+  return token_->get(until, [&] { return authenticate(began, until); }, this);
 }
 
 void Client::forget_token(std::string_view refused) {
@@ -198,7 +202,9 @@ Result<std::string> Client::retry_until_deadline(CallState& state) {
   milliseconds pause = kFirstPause;
   for (std::size_t round = 0;; ++round) {
     if (auto outcome = try_endpoints(state, round)) return std::move(*outcome);
-    const SteadyTime limit = state.reached
+    const auto is_hopeless = [](const auto& one) { return is_tls_mismatch(one.second); };
+    const bool waits = settings_.waits_for_servers && !std::ranges::all_of(state.descriptions, is_hopeless);
+    const SteadyTime limit = state.reached || waits
                                  ? state.until.deadline
                                  : std::min(state.until.deadline, state.began + settings_.dial_timeout);
     if (hooks_.now() + pause >= limit) return std::unexpected(describe(state));

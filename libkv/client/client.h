@@ -46,9 +46,9 @@ struct ClientHooks {
 /// Makes calls to a cluster. A call goes first to the endpoint that responded last.
 ///
 /// A call that certainly had no effect is retried, also at the other endpoints, until settings.timeout has
-/// passed, or settings.dial_timeout if no endpoint can be reached. A write whose outcome is unknown is sent
-/// again only in a session, where the server recognizes it by its sequence number. Without sessions, as with
-/// etcd, it fails with kOutcomeUnknown.
+/// passed, or settings.dial_timeout if no endpoint can be reached (but see waits_for_servers). A write whose
+/// outcome is unknown is sent again only in a session, where the server recognizes it by its sequence number.
+/// Without sessions, as with etcd, it fails with kOutcomeUnknown.
 ///
 /// If settings.user is set, the client authenticates before the first call, and again when a server refuses
 /// the token.

@@ -149,6 +149,10 @@ bool determines_outcome(const Status& status, const ErrorClass& error_class) {
   }
 }
 
+bool is_tls_mismatch(std::string_view fault) {
+  return fault.contains("certificate") || fault.contains("wrong version number");
+}
+
 bool is_expired_session(const Status& status) {
   return status.message.starts_with(kSessionExpired);
 }

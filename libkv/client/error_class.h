@@ -34,6 +34,9 @@ ErrorClass classify(const rpc::Status& status, bool sent, Idempotency idempotenc
 /// error is the result of applying the write, but not if a single member has refused the attempt.
 bool determines_outcome(const rpc::Status& status, const ErrorClass& error_class);
 
+/// Whether an attempt to connect failed in a way that a restart of the server does not explain.
+bool is_tls_mismatch(std::string_view fault);
+
 /// Whether a member refused a write because it does not know the session.
 bool is_expired_session(const rpc::Status& status);
 

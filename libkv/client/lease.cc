@@ -16,6 +16,7 @@ using std::chrono::milliseconds;
 constexpr milliseconds kMarginMax{5000};
 /// The pause after a failed renewal.
 constexpr milliseconds kRenewPause{200};
+constexpr int kGrantsMax = 3;
 constexpr milliseconds kRenewMin{100};
 /// The longest wait without looking at the clock, which may have advanced while the system was suspended.
 constexpr milliseconds kWaitMax{250};
@@ -33,10 +34,16 @@ Result<void> Lease::grant(std::chrono::seconds ttl, const Until& until) {
   if (keep_alive_thread_.joinable()) return {};
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(ttl.count());
-  const BootClock::time_point sent = BootClock::now();
-  ASSIGN_OR_RETURN(const auto response, client_.call(request, until, Idempotency::kIdempotent));
-  id_ = response.id();
-  ttl_ = std::chrono::seconds(response.ttl());
+  BootClock::time_point sent;
+  // It is not known when a late response was made, so its lease may be about to expire. It is left unused.
+  for (int attempt = 0; attempt < kGrantsMax && (attempt == 0 || BootClock::now() > sent + ttl_ / 2);
+       ++attempt) {
+    sent = BootClock::now();
+    ASSIGN_OR_RETURN(const auto response, client_.call(request, until, Idempotency::kIdempotent));
+    id_ = response.id();
+    ttl_ = std::chrono::seconds(response.ttl());
+  }
+  valid_until_ = sent + ttl_;
   keep_alive_thread_ = std::thread([this, sent] { keep_alive(sent); });
   return {};
 }
@@ -78,6 +85,7 @@ void Lease::keep_alive(BootClock::time_point renewed) {
       abandon("the lease has expired or was revoked");
     } else {
       renewed = now;
+      valid_until_ = now + ttl_;
       next = now + ttl_ / 3;
     }
   }

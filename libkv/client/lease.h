@@ -1,6 +1,7 @@
 // A lease that is kept alive in the background.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <mutex>
@@ -37,6 +38,8 @@ class KV_EXPORT Lease {
   /// How long before its possible expiry the lease counts as lost: a quarter of the TTL, and at most 5
   /// seconds.
   [[nodiscard]] std::chrono::milliseconds margin() const;
+  /// The lease does not expire before this time, which advances with each renewal.
+  [[nodiscard]] raft::BootClock::time_point valid_until() const { return valid_until_; }
   /// A stop is requested when the lease is lost or revoked. Pass it to the work that depends on the lease.
   /// Its callbacks may run on an internal thread, and must not revoke or destroy the lease.
   [[nodiscard]] std::stop_token lost() const { return lost_.get_token(); }
@@ -49,6 +52,7 @@ class KV_EXPORT Lease {
   Client& client_;
   std::int64_t id_ = 0;
   std::chrono::milliseconds ttl_{0};
+  std::atomic<raft::BootClock::time_point> valid_until_{};
   std::stop_source lost_;
   mutable std::mutex mutex_;  // guards loss_reason_
   std::string loss_reason_;

@@ -1,5 +1,7 @@
 #include "libkv/client/lock.h"
 
+#include <algorithm>
+
 #include "libkv/client/watcher.h"
 #include "libraft/base/thread_name.h"
 #include "libraft/base/units.h"
@@ -37,13 +39,17 @@ TxnRequest put_if_created_at(std::int64_t revision, const std::string& key, std:
   return request;
 }
 
-/// Waits for the deletion of `key`, which existed at `revision`. Returns false if `until` ends the wait.
-Result<bool> await_deletion(Client& client, const std::string& key, std::int64_t revision,
+/// Waits for a deletion in `range` after `revision`. Returns false if `until` ends the wait.
+Result<bool> await_deletion(Client& client, const KeyRange& range, std::int64_t revision,
                             const Until& until) {
   if (until.is_over()) return false;
-  Watcher watcher(client, {.range = {key}, .revision = revision + 1, .filters = {WatchCreateRequest::NOPUT}});
+  Watcher watcher(client, {.range = range, .revision = revision + 1, .filters = {WatchCreateRequest::NOPUT}});
   ASSIGN_OR_RETURN(const auto response, watcher.next(until));
   return response.has_value();
+}
+
+std::string slots_suffix(std::int64_t slots) {
+  return slots > 1 ? "-of-" + std::to_string(slots) : "";
 }
 
 /// Reports the values of the leader until its key is deleted. Without a leader, waits until a client
@@ -86,7 +92,8 @@ Result<RangeResponse> Lock::acquire(const Until& until) {
 }
 
 Result<void> Lock::join_queue(const Until& until) {
-  key_ = options_.name + "/" + raft::format_hex(static_cast<std::uint64_t>(lease_.id()));
+  key_ = options_.name + "/" + raft::format_hex(static_cast<std::uint64_t>(lease_.id())) +
+         slots_suffix(options_.slots);
   TxnRequest request = put_if_created_at(0, key_, options_.value, lease_.id());
   request.add_failure()->mutable_request_range()->set_key(key_);
   // The key is written only if it does not exist, so the transaction can be retried.
@@ -109,11 +116,20 @@ Result<RangeResponse> Lock::wait_for_turn(const Until& until) {
   RangeRequest request = oldest_key_request(options_.name + "/");
   request.set_sort_order(RangeRequest::DESCEND);
   request.set_max_create_revision(revision_ - 1);
+  const std::int64_t slots = std::max<std::int64_t>(options_.slots, 1);
+  request.set_limit(slots);
+  const auto agrees = [suffix = slots_suffix(slots)](const auto& kv) { return kv.key().ends_with(suffix); };
   for (;;) {
-    ASSIGN_OR_RETURN(const RangeResponse predecessor, client_.call(request, stopped));
-    if (predecessor.kvs_size() == 0) return read_entry(stopped);
-    const auto gone =
-        await_deletion(client_, predecessor.kvs(0).key(), predecessor.header().revision(), until);
+    ASSIGN_OR_RETURN(const RangeResponse ahead, client_.call(request, stopped));
+    if (ahead.kvs_size() < slots && std::ranges::all_of(ahead.kvs(), agrees)) return read_entry(stopped);
+    if (options_.on_wait) {
+      ASSIGN_OR_RETURN(const RangeResponse oldest, read_holder(client_, options_.name, stopped));
+      if (oldest.kvs().empty() || oldest.kvs(0).key() == key_) continue;
+      options_.on_wait(oldest.kvs(0));
+    }
+    // Any holder of a semaphore may be the first to leave.
+    const KeyRange awaited = slots > 1 ? prefix_range(options_.name + "/") : KeyRange{ahead.kvs(0).key()};
+    const auto gone = await_deletion(client_, awaited, ahead.header().revision(), until);
     if (!gone && gone.error().code != ErrorCode::kCompacted) return std::unexpected(gone.error());
     if (until.stop.stop_requested()) return fail(ErrorCode::kCancelled, "cancelled");
     if (gone && !*gone) return fail(ErrorCode::kConflict, "another client holds the lock");
@@ -134,7 +150,7 @@ void Lock::watch_entry(std::int64_t revision) {
   raft::set_thread_name("kv-lock");
   const Until until{.stop = lease_.lost()};
   while (!until.is_over()) {
-    const auto gone = await_deletion(client_, key_, revision, until);
+    const auto gone = await_deletion(client_, {key_}, revision, until);
     if (gone) break;
     if (gone.error().is_temporary()) continue;
     if (gone.error().code != ErrorCode::kCompacted) return;  // the loss of the lease is still detected

@@ -14,9 +14,15 @@ struct LockOptions {
   std::string name;
   std::string value;             ///< what observers see while the lock is held
   std::chrono::seconds ttl{10};  ///< the lock is released this long after its holder has died
+  /// How many clients can hold the lock at the same time; more than 1 makes it a semaphore. Clients that
+  /// disagree about the number never hold it together.
+  std::int64_t slots = 1;
+  /// Optional. acquire() calls it with the oldest key in the queue each time before it waits.
+  std::function<void(const mvccpb::KeyValue& holder)> on_wait = {};
 };
 
-/// A place in the queue of a lock: a key below NAME/ with a lease of its own. The oldest key holds the lock.
+/// A place in the queue of a lock: a key below NAME/ with a lease of its own. The oldest key holds the lock,
+/// or the oldest LockOptions::slots.
 /// Used by one thread. After a release or a loss, the lock is acquired with a new object.
 class KV_EXPORT Lock {
  public:
@@ -36,7 +42,7 @@ class KV_EXPORT Lock {
 
   /// lease().lost() reports the loss of the lock, also if its key is deleted.
   [[nodiscard]] Lease& lease() { return lease_; }
-  /// NAME/ followed by the lease ID in hexadecimal.
+  /// NAME/ followed by the lease ID in hexadecimal, and for a semaphore by -of-SLOTS.
   [[nodiscard]] const std::string& key() const { return key_; }
   /// The create revision of key(), which is greater for every later holder. A transaction that compares it
   /// is applied only while the lock is held.

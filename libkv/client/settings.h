@@ -38,6 +38,9 @@ struct Settings {
   std::chrono::milliseconds keepalive_timeout = rpc::ChannelOptions().keepalive_timeout;
   std::size_t request_bytes_max = 0;   ///< larger requests fail with kLimit, and are not sent; 0: no limit
   std::size_t response_bytes_max = 0;  ///< larger responses fail with kLimit; 0: 2 GiB
+  /// If no endpoint can be reached, try again until `timeout` instead of `dial_timeout`, because a server may
+  /// be restarting.
+  bool waits_for_servers = false;
 };
 
 /// Returns the options for a connection to `endpoint`, which must be established within `timeout`.

@@ -1,6 +1,7 @@
 #include "libkv/client/snapshot.h"
 
 #include "libkv/client/error_class.h"
+#include "libkv/client/pause.h"
 #include "libkv/client/stream_connection.h"
 #include "libraft/base/units.h"
 
@@ -15,7 +16,15 @@ SnapshotDownload::~SnapshotDownload() = default;
 
 Result<void> SnapshotDownload::open(const Until& until) {
   std::string errors;
-  for (std::size_t i = 0; i < settings_.endpoints.size() && (i == 0 || !until.is_over()); ++i) {
+  const SteadyTime began = SteadyTime::clock::now();
+  for (std::size_t i = 0; !settings_.endpoints.empty() && (i == 0 || !until.is_over()); ++i) {
+    if (i > 0 && i % settings_.endpoints.size() == 0) {
+      const bool is_late =
+          settings_.timeout.count() != 0 && SteadyTime::clock::now() >= began + settings_.timeout;
+      if (is_late || !settings_.waits_for_servers || is_tls_mismatch(errors)) break;
+      pause_for(std::chrono::milliseconds(200), until);
+      errors.clear();
+    }
     const auto connected = connection_->connect();
     if (connected) {
       RETURN_IF_ERROR(connection_->open(etcdserverpb::Maintenance::Snapshot, {},

@@ -5,6 +5,7 @@
 #include <functional>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -15,9 +16,11 @@ namespace kv::client {
 /// Thread-safe.
 class TokenCache {
  public:
-  /// Returns the current token. If there is none, calls `request_token` to get one; other threads wait for
-  /// the result. Fails if `request_token` fails, or if `until` ends the wait.
-  Result<std::string> get(const Until& until, const std::function<Result<std::string>()>& request_token);
+  /// Returns the current token. If there is none, calls `request_token` to get one; other threads of the same
+  /// `requester` wait for the result. Other requesters do not, as theirs may be the only server that
+  /// responds. Fails if `request_token` fails, or if `until` ends the wait.
+  Result<std::string> get(const Until& until, const std::function<Result<std::string>()>& request_token,
+                          const void* requester = nullptr);
   /// Discards a token that a server has refused, unless it has already been replaced. The next get() requests
   /// a new one.
   void forget(std::string_view refused);
@@ -25,7 +28,7 @@ class TokenCache {
  private:
   std::mutex mutex_;  // guards the members below
   std::condition_variable_any changed_;
-  bool requesting_ = false;
+  std::set<const void*> requesting_;
   std::optional<std::string> token_;
 };
 

@@ -81,8 +81,11 @@ Result<bool> Watcher::open(const Until& until) {
     if (created) return true;
     not_before_ = Clock::now() + pause;
     if (until.is_over()) return false;
-    const bool endless = was_created_ || (reached_ && settings_.timeout.count() == 0);
-    const milliseconds timeout = reached_ ? settings_.timeout : settings_.dial_timeout;
+    const auto is_hopeless = [](const auto& one) { return is_tls_mismatch(one.second); };
+    const bool waits =
+        reached_ || (settings_.waits_for_servers && !std::ranges::all_of(errors_, is_hopeless));
+    const bool endless = was_created_ || (waits && settings_.timeout.count() == 0);
+    const milliseconds timeout = waits ? settings_.timeout : settings_.dial_timeout;
     if (!endless && not_before_ >= began + timeout) return std::unexpected(make_failure());
   }
 }

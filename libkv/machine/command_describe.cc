@@ -2,6 +2,7 @@
 
 #include "libkv/machine/command.h"
 #include "libraft/base/escape.h"
+#include "libraft/base/units.h"
 
 namespace kv {
 namespace {
@@ -24,6 +25,11 @@ void append_number(std::string& out, std::string_view label, std::int64_t value)
   out += std::to_string(value);
 }
 
+/// As etcdctl and kvctl print and read it.
+void append_lease(std::string& out, std::int64_t lease) {
+  out += " lease=" + raft::format_hex(static_cast<std::uint64_t>(lease), 16);
+}
+
 void append_keys(std::string& out, std::string_view key, std::string_view range_end) {
   append_field(out, "key", key);
   if (!range_end.empty()) append_field(out, "range_end", range_end);
@@ -42,7 +48,7 @@ struct Describer {
     out += "put";
     append_field(out, "key", op.key);
     append_number(out, "value_bytes", static_cast<std::int64_t>(op.value.size()));
-    if (op.lease != 0) append_number(out, "lease", op.lease);
+    if (op.lease != 0) append_lease(out, op.lease);
   }
 
   void operator()(const DeleteRangeOp& op) const {
@@ -93,18 +99,18 @@ struct Describer {
 
   void operator()(const LeaseGrantOp& op) const {
     out += "lease_grant";
-    append_number(out, "lease", op.lease);
+    append_lease(out, op.lease);
     append_number(out, "ttl", op.ttl);
   }
 
   void operator()(const LeaseRevokeOp& op) const {
     out += "lease_revoke";
-    append_number(out, "lease", op.lease);
+    append_lease(out, op.lease);
   }
 
   void operator()(const LeaseExpireOp& op) const {
     out += "lease_expire";
-    append_number(out, "lease", op.lease);
+    append_lease(out, op.lease);
     out += " term=" + std::to_string(op.term.value());
   }
 

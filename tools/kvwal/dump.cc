@@ -9,6 +9,7 @@
 #include "libraft/log/follower.h"
 #include "tools/common/error_exit.h"
 #include "tools/kvwal/commands.h"
+#include "tools/kvwal/deletions.h"
 #include "tools/kvwal/entry_printer.h"
 #include "tools/kvwal/revisions.h"
 #include "tools/kvwal/selection.h"
@@ -47,11 +48,13 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const std::st
                                       const Selection& selection) {
   const EntryPrinter printer(parsed);
   const auto revisions = parsed.is_on("follow") ? nullptr : open_revisions(given);
+  DeletionFinder deletions(selection);
   std::uint64_t count = 0;
   const auto visit = [&](const raft::Entry& raw) {
     const LogEntry entry(raw);
-    const Effect effect = revisions ? revisions->find(entry) : Effect();
-    if (!selection.contains(entry)) return;
+    Effect effect = revisions ? revisions->find(entry) : Effect();
+    effect.deleted = deletions.find(entry, effect);
+    if (!selection.contains(entry, !effect.deleted.empty())) return;
     printer.print(entry, effect);
     ++count;
   };

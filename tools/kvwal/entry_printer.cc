@@ -200,6 +200,14 @@ std::string reason_without_effect(const LogEntry& entry) {
   return "no effect: proposed for term " + std::to_string(term->value());
 }
 
+/// The first keys that the end of a lease has deleted. Other commands name their keys.
+std::span<const std::string> leased_keys(const kv::Operation& operation, const Effect& effect) {
+  constexpr std::size_t kShownMax = 8;
+  const bool ends_lease = std::holds_alternative<kv::LeaseRevokeOp>(operation) ||
+                          std::holds_alternative<kv::LeaseExpireOp>(operation);
+  return std::span(effect.deleted).first(ends_lease ? std::min(effect.deleted.size(), kShownMax) : 0);
+}
+
 std::string json_line(const LogEntry& entry, const Effect& effect, Values values) {
   const raft::Entry& raw = entry.entry;
   JsonWriter json;
@@ -225,6 +233,8 @@ std::string json_line(const LogEntry& entry, const Effect& effect, Values values
     if (effect.revision) json.key("revision").number(*effect.revision);
     if (effect.nothing) json.key("changed").boolean(false);
     if (effect.succeeded) json.key("succeeded").boolean(*effect.succeeded);
+    if (const auto keys = leased_keys(command.operation, effect); !keys.empty())
+      json.strings("deleted", keys);
     JsonOperations(json, values).write(command.operation);
   } else if (raw.type == raft::EntryType::kCommand) {
     json.key("op").string("unknown");
@@ -245,7 +255,9 @@ std::string comparisons_text(const kv::TxnOp& txn, Values values) {
     text += (text.empty() ? "" : "; ") + name_in(kCompareTargets, compare.target) + " " +
             name_in(kCompareOperators, compare.result) + " ";
     if (compare.target != kv::Compare::Target::kValue) {
-      text += std::to_string(compare.number);
+      text += compare.target == kv::Compare::Target::kLease
+                  ? format_hex(static_cast<std::uint64_t>(compare.number), 16)
+                  : std::to_string(compare.number);
     } else if (values == Values::kNone) {
       text += "...";
     } else {
@@ -288,6 +300,7 @@ std::string table_line(const LogEntry& entry, const Effect& effect, Values value
   line += kv::describe(command.operation);
   const auto* txn = std::get_if<kv::TxnOp>(&command.operation);
   if (txn != nullptr) line += comparisons_text(*txn, values);
+  for (const std::string& key : leased_keys(command.operation, effect)) line += " deleted=" + quote(key);
   if (command.session)
     line += " session=" + session_text(*command.session) + "/" + std::to_string(command.session->sequence);
   if (command.principal) line += " as " + quote(command.principal->user);

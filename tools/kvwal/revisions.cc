@@ -143,12 +143,16 @@ Effect RevisionFinder::find(const LogEntry& entry) {
   if (!next_ || next_->time > time || !std::visit(Matcher{next_->changes}, operation)) {
     // Of a time before the oldest revision that was not compacted, nothing is known.
     const std::int64_t oldest = std::max(mark_.compacted, kv::kRevisionOfEmptyStore) + 1;
-    const bool compacted = mark_.compacted != kv::kNeverCompacted && next_ && next_->revision == oldest;
+    const bool compacted = mark_.compacted != kv::kNeverCompacted &&
+                           (next_ ? next_->revision == oldest : mark_.revision < oldest);
     return {.nothing = !compacted};
   }
   Effect effect{.revision = next_->revision};
   if (const auto* const txn = std::get_if<kv::TxnOp>(&operation))
     effect.succeeded = Matcher{next_->changes}.is_made_by(txn->success);
+  for (Change& change : next_->changes) {
+    if (change.deleted) effect.deleted.push_back(std::move(change.key));
+  }
   read_next();
   return effect;
 }

@@ -94,11 +94,13 @@ Outcome<Selection> Selection::make(const ParsedOptions& parsed, std::optional<st
   return selection;
 }
 
-bool Selection::contains(const LogEntry& entry) const {
+bool Selection::contains(const LogEntry& entry, bool deletes) const {
   const raft::Entry& raw = entry.entry;
   if (raw.index < from_ || raw.index > to_ || raw.time < since_ || raw.time > until_) return false;
   if (term_ && raw.term != *term_) return false;
+  if (deletes && std::ranges::count(types_, "delete") != 0) return true;
   if (!types_.empty() && std::ranges::count(types_, type_of(entry)) == 0) return false;
+  if (deletes) return true;
   if (!key_ && !prefix_ && !text_) return true;
   return entry.command && names_key(*entry.command);
 }

@@ -44,13 +44,15 @@ class Selection {
   /// Reads kSelectionOptions. `text` is the argument of grep: a part of a key. Exit code of failures: 64.
   static Outcome<Selection> make(const ParsedOptions& parsed, std::optional<std::string> text = std::nullopt);
 
-  [[nodiscard]] bool contains(const LogEntry& entry) const;
+  /// `deletes`: the entry is known to delete a selected key. It then has the type delete, too.
+  [[nodiscard]] bool contains(const LogEntry& entry, bool deletes = false) const;
+  /// Whether the options and the text select a key, or one in a range.
+  [[nodiscard]] bool matches(const kv::KeyRange& range) const;
   /// The first entry that can be selected.
   [[nodiscard]] raft::Index from() const { return from_; }
 
  private:
   [[nodiscard]] bool names_key(const kv::Command& command) const;
-  [[nodiscard]] bool matches(const kv::KeyRange& range) const;
 
   raft::Index from_;
   raft::Index to_{std::numeric_limits<std::uint64_t>::max()};

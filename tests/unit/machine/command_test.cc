@@ -400,13 +400,13 @@ TEST(Command, DescriptionNeverShowsAHashOrADigest) {
 
 TEST(Command, DescriptionNamesKeysAndHidesValues) {
   EXPECT_EQ(describe(PutOp{.key = std::string("a\0\"", 3), .value = "secret", .lease = 4}),
-            "put key=\"a\\x00\\x22\" value_bytes=6 lease=4");
+            "put key=\"a\\x00\\x22\" value_bytes=6 lease=0000000000000004");
   EXPECT_EQ(describe(DeleteRangeOp{.key = "a", .range_end = "b"}), "delete_range key=\"a\" range_end=\"b\"");
   EXPECT_EQ(describe(CompactOp{.revision = 3}), "compact revision=3");
   EXPECT_EQ(describe(sample_txn()),
             "txn compares=2 if=\"k\" if=\"odd\" then=[range key=\"a\" range_end=\"b\" "
             "revision=1152921504606846976; "
-            "txn] else=[put key=\"p\" value_bytes=300 lease=-7]");
+            "txn] else=[put key=\"p\" value_bytes=300 lease=fffffffffffffff9]");
   EXPECT_EQ(describe(PublishMemberOp{.member = NodeId(5), .name = "n", .client_urls = {}}),
             "publish_member member=5 name=\"n\"");
 }

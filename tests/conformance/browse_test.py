@@ -2,6 +2,7 @@
 """kvctl's commands for browsing and editing: ls, tree, du, diff, log, edit, incr, wait key."""
 
 import json
+import re
 import subprocess
 import threading
 import unittest
@@ -187,7 +188,8 @@ class DifferencesAndRestores(KvctlTestCase):
         self.assertEqual(leased, {"back/leased": int(lease, 16), "back/lost": 0})
         self.kvctl("restore-keys", "back/", "--rev", revision, "--delete-new")
         self.assertIn(": 0 created, 0 changed, 1 deleted", self.stderr)
-        self.assertEqual(self.kvctl("export", "--prefix", "back/"), before)
+        permanent = re.sub(rb'("back/lost","value":"1"),.*}', rb"\1}", before)
+        self.assertEqual(self.kvctl("export", "--prefix", "back/"), permanent)
         self.assertEqual(self.kvctl("get", "backup", "-w", "raw"), b"1")
 
     def test_restore_keys_takes_prefixes_keys_and_patterns(self):

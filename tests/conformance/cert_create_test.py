@@ -80,11 +80,34 @@ class CertCreate(unittest.TestCase):
         refused = self.client(servers[0].client_port, "get", "a", "--timeout=2s", with_certificate=False)
         self.assertNotEqual(refused.returncode, 0, refused.stdout)
 
+        url = f"https://127.0.0.1:{free_port()}"
+        self.assertIn(f"kvctl member add n4 --peer-urls {url}", self.create(f"n4={url}"))
+        self.assertEqual(self.client(servers[0].client_port, "member", "replace", "n3", "n4", "--peer-urls", url, "--timeout=60s").returncode, 0)
+        joining = self.install("n4")
+        self.addCleanup(joining.kill)
+        joining.start()
+        joining.wait_healthy(30)
+        saved = joining.directory / "kvctl.conf"
+        saved.write_text(saved.read_text().replace(":2379", f":{joining.client_port}"))
+        self.assertEqual(self.kvctl("get", "a", KVCTL_CONFIG=str(saved)).stdout, "a\n1\n")
+
+    def test_a_renewal_and_a_user_get_only_what_they_need(self):
+        members = "n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"
+        self.create(members)
+        shutil.rmtree(self.certs / "n1")
+        self.assertIn(f"created {self.certs}/n1\nkept {self.certs}/n2", self.create(members))
+        self.assertEqual({path.name for path in (self.certs / "n1").iterdir()}, {"ca.crt", "member.crt", "member.key", "kvctl.conf"})
+        self.assertEqual(self.kvctl("cert", "create", "--client=alice,bob", f"--output-dir={self.certs}").returncode, 0)
+        subject = [testenv.tool("openssl", "openssl"), "x509", "-noout", "-subject", "-in", str(self.certs / "client-bob/client.crt")]
+        self.assertRegex(subprocess.check_output(subject, text=True), r"CN ?= ?bob$")
+
     def test_existing_files_are_kept_and_the_authority_signs_for_further_members(self):
         self.create("n1=https://10.0.0.1:2380")
         files = {path: path.read_bytes() for path in self.certs.rglob("*") if path.is_file()}
         self.assertEqual({stat.S_IMODE(path.stat().st_mode) for path in files}, {0o600})
-        self.assertIn("File exists", self.create("n1=https://10.0.0.1:2380", code=CANNOT_CREATE))
+        self.assertEqual(self.create("n1=https://10.0.0.1:2380"), f"kept {self.certs}/n1\nkept {self.certs}/client\n")
+        self.assertIn("other addresses", self.create("n0=https://10.0.0.9:2380,n1=https://10.0.0.2:2380", code=CANNOT_CREATE))
+        self.assertFalse((self.certs / "n0").exists())
         self.create("n4=https://n4.example.org:2380")
         self.assertEqual({path: path.read_bytes() for path in files}, files)
         verify = [testenv.tool("openssl", "openssl"), "verify", "-x509_strict", "-CAfile", str(self.certs / "ca.crt"),

@@ -402,7 +402,7 @@ class Locks(LongRunningTestCase):
         self.kvctl("lock", "l2", "--no-wait", "--", "true", code=NO)
         self.kvctl("lock", "l2", "--wait", "200ms", "--", "true", code=TIMEOUT)
         self.assertEqual(self.waiters("l2"), 1, "who gives up leaves the line")
-        self.assertEqual(lock.end(signal.SIGINT), 128 + signal.SIGINT)
+        self.assertEqual(lock.end(signal.SIGINT), -signal.SIGINT)
         self.assertEqual(self.waiters("l2"), 0)
 
     def test_lock_revisions_increase(self):
@@ -484,11 +484,11 @@ class Elections(LongRunningTestCase):
         theirs = self.start("elect", "e1", "-l", tool="etcdctl")
         theirs.wait_for(b"one\n")
         wait_until(lambda: self.waiters("e1") == 2, "both stand for it")
-        self.assertEqual(first.end(signal.SIGTERM), 128 + signal.SIGTERM)
+        self.assertEqual(first.end(signal.SIGTERM), -signal.SIGTERM)
         second.wait_for(b"two\ne1/")
         listener.wait_for(b"two")
         theirs.wait_for(b"two\n")
-        self.assertEqual(second.end(signal.SIGTERM), 128 + signal.SIGTERM)
+        self.assertEqual(second.end(signal.SIGTERM), -signal.SIGTERM)
         self.assertEqual(self.waiters("e1"), 0)
         third = self.start("elect", "e1", "three", tool="etcdctl")
         listener.wait_for(b"three")
@@ -524,7 +524,7 @@ class Mirrors(LongRunningTestCase):
             self.kvctl("put", "other", "not in the mirror")
             self.kvctl("put", "m/last", "-", stdin=bytes(range(256)))
             self.kvctl("wait", "key", "copy/last", "--timeout", "30s", KVCTL_ENDPOINTS=there)
-            self.assertEqual(mirror.end(signal.SIGTERM), 128 + signal.SIGTERM)
+            self.assertEqual(mirror.end(signal.SIGTERM), -signal.SIGTERM)
             self.kvctl("diff", "m/", "copy/", "--to-endpoints", there)
             count = 3000 - 1 - 1000 + 3
             self.assertEqual(self.kvctl("get", "", "--prefix", "--count-only", KVCTL_ENDPOINTS=there), b"%d\n" % count)
@@ -595,7 +595,7 @@ class Observing(LongRunningTestCase):
             self.assertEqual(len(re.findall(f"(?m)^{line}", said)), 2, said)
 
     def test_top_restores_the_terminal(self):
-        for end, code in ((lambda top: top.type(b"q"), 0), (lambda top: top.process.send_signal(signal.SIGTERM), 143)):
+        for end, code in ((lambda top: top.type(b"q"), 0), (lambda top: top.process.send_signal(signal.SIGTERM), -signal.SIGTERM)):
             top = Terminal([testenv.binary("kvctl"), "top", "--interval=100ms"], env=self.environment())
             top.wait_for(rb"^\x1b\[\?1049h(?s:.*)n1 +leader(?s:.*)n1 +leader")
             end(top)

@@ -24,6 +24,7 @@ Outcome<void> read_connection(const ParsedOptions& parsed, kv::client::Settings&
   settings.timeout = std::chrono::ceil<milliseconds>(parsed.duration("timeout"));
   settings.dial_timeout =
       std::max(milliseconds(1), std::chrono::ceil<milliseconds>(parsed.duration("dial-timeout")));
+  settings.waits_for_servers = parsed.is_set("timeout") && !parsed.is_set("dial-timeout");
   settings.advice = advice_for;
   settings.tls = {.trusted_ca_file = parsed.text("cacert"),
                   .cert_file = parsed.text("cert"),

@@ -28,8 +28,7 @@ std::string_view format_name(Format format) {
   return std::ranges::find(kFormatNames, format, [](const auto& known) { return known.first; })->second;
 }
 
-Outcome<void> require_format(std::string_view command, Format format,
-                             std::initializer_list<Format> supported) {
+Outcome<void> require_format(std::string_view command, Format format, const std::vector<Format>& supported) {
   if (std::ranges::find(supported, format) != supported.end()) return {};
   std::string names;
   std::size_t left = supported.size();
@@ -38,7 +37,10 @@ Outcome<void> require_format(std::string_view command, Format format,
     names += (names.empty() ? "" : left == 1 ? " and " : ", ") + std::string(name);
     --left;
   }
-  return refuse_usage(std::string(command) + " supports the output formats " + names);
+  return refuse_usage(
+      std::string(command) +
+      (supported.size() == 1 ? " supports only the output format " : " supports the output formats ") +
+      names);
 }
 
 }  // namespace tools

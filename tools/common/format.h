@@ -2,8 +2,8 @@
 #pragma once
 
 #include <cstdint>
-#include <initializer_list>
 #include <string_view>
+#include <vector>
 
 #include "tools/common/outcome.h"
 
@@ -17,7 +17,6 @@ std::string_view format_name(Format format);
 
 /// Fails with kExitUsage unless `format` is one of `supported`. `command` is named in the message, e.g.
 /// "kvctl du".
-Outcome<void> require_format(std::string_view command, Format format,
-                             std::initializer_list<Format> supported);
+Outcome<void> require_format(std::string_view command, Format format, const std::vector<Format>& supported);
 
 }  // namespace tools

@@ -16,6 +16,12 @@ constexpr std::size_t kDirectoryBytesMax = 4096;
 }  // namespace
 
 void KeyUsage::add(std::string_view key, std::uint64_t value_bytes, std::int64_t changes) {
+  if (options_.largest != 0) {
+    const Directory one{key.size() + value_bytes, 1, static_cast<std::uint64_t>(changes)};
+    largest_.emplace(one.bytes, std::pair(std::string(key), one));
+    if (largest_.size() > options_.largest) largest_.erase(std::prev(largest_.end()));
+    return;
+  }
   const auto count = [&](std::string_view name) {
     auto found = directories_.find(name);
     if (found == directories_.end()) found = directories_.emplace(std::string(name), Directory()).first;
@@ -56,7 +62,7 @@ Outcome<void> KeyUsage::print(std::ostream& out, std::string_view command, Forma
   TRY(require_format(command, format, {Format::kSimple, Format::kTable, Format::kJson, Format::kJsonl}));
   std::vector<std::vector<std::string>> rows;
   std::string array;
-  for (const auto& [name, directory] : directories_) {
+  const auto add_row = [&](const std::string& name, const Directory& directory) {
     if (format == Format::kJsonl) {
       out << json(name, directory) << '\n';
     } else if (format == Format::kJson) {
@@ -65,7 +71,9 @@ Outcome<void> KeyUsage::print(std::ostream& out, std::string_view command, Forma
       rows.push_back({std::to_string(directory.bytes), std::to_string(directory.keys),
                       std::to_string(directory.changes), name.empty() ? "." : utf8_name_for(out, name)});
     }
-  }
+  };
+  for (const auto& [name, directory] : directories_) add_row(name, directory);
+  for (const auto& [bytes, key] : largest_) add_row(key.first, key.second);
   if (format == Format::kTable) {
     out << draw_table({"bytes", "keys", "changes", "name"}, rows);
   } else if (format == Format::kJson) {

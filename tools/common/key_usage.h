@@ -16,6 +16,7 @@ struct KeyUsageOptions {
   std::string prefix;       ///< that all keys have
   std::string delimiter;    ///< between the parts of a key; not empty
   std::uint64_t depth = 0;  ///< levels of directories below the prefix; 0: all
+  std::size_t largest = 0;  ///< if not 0, this many keys are listed instead of directories, the largest first
 };
 
 /// Not thread-safe.
@@ -26,7 +27,7 @@ class KeyUsage {
   /// Adds a key to each directory that contains it. `changes` is its version: how often it was written since
   /// it was created.
   void add(std::string_view key, std::uint64_t value_bytes, std::int64_t changes);
-  [[nodiscard]] bool empty() const { return directories_.empty(); }
+  [[nodiscard]] bool empty() const { return directories_.empty() && largest_.empty(); }
   /// `command` is named in the error for a format that is not supported.
   Outcome<void> print(std::ostream& out, std::string_view command, Format format) const;
   /// Returns a line that names the limits if print() leaves out directories because of them.
@@ -42,6 +43,7 @@ class KeyUsage {
 
   const KeyUsageOptions options_;
   std::map<std::string, Directory, std::less<>> directories_;
+  std::multimap<std::uint64_t, std::pair<std::string, Directory>, std::greater<>> largest_;  // by bytes
   bool is_cut_ = false;
 };
 

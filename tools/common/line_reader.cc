@@ -4,6 +4,7 @@
 #include <array>
 #include <cstdint>
 #include <cstdio>
+#include <utility>
 
 #include "tools/common/escape.h"
 
@@ -17,6 +18,7 @@ constexpr auto kNoBreakSpaces = std::to_array<std::string_view>({"\u00A0", "\u20
 
 LineReader::Next LineReader::next(std::string& line) try {
   line.clear();
+  if (std::exchange(is_cut_, false)) return read_line(line);
   ++number_;
   if (empty_lines_ > 0) {
     --empty_lines_;
@@ -43,8 +45,9 @@ LineReader::Next LineReader::read_line(std::string& line) {
       ends_at_cr_ = false;
       return Next::kLine;
     }
-    if (line.size() == bytes_max_) return Next::kTooLong;
     line += static_cast<char>(c);
+    is_cut_ = line.size() > bytes_max_;
+    if (is_cut_) return Next::kTooLong;
   }
   if (in_.bad()) return Next::kFailed;
   return line.empty() ? Next::kEnd : Next::kLine;

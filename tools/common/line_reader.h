@@ -27,7 +27,7 @@ class LineReader {
       : in_(in), bytes_max_(bytes_max), content_(content), ends_at_cr_(content == Content::kText) {}
 
   /// Reads the next line into `line`, without the \n or \r\n at its end. The last line may lack it. After
-  /// kTooLong or kFailed, no more lines can be read.
+  /// kTooLong, `line` is its beginning, and the next call continues it. After kFailed, nothing can be read.
   Next next(std::string& line);
 
   /// Returns the number of the line that next() read last, starting from 1.
@@ -49,6 +49,7 @@ class LineReader {
   const std::size_t bytes_max_;
   const Content content_;
   bool ends_at_cr_;
+  bool is_cut_ = false;  // the last result was kTooLong
   Encoding encoding_ = Encoding::kUnknown;
   std::string decoded_;          // read from `in_`, and not consumed yet
   std::size_t empty_lines_ = 0;  // read from `in_`, and not returned yet

@@ -161,9 +161,13 @@ std::vector<std::size_t> find_arguments(const std::vector<std::string>& words,
       positions.push_back(i);
       continue;
     }
-    const OptionSpec* spec = word[1] == '-'     ? tables.find(std::string_view(word).substr(2))
-                             : word.size() == 2 ? tables.find(word[1])
-                                                : nullptr;
+    const OptionSpec* spec = word[1] == '-' ? tables.find(std::string_view(word).substr(2)) : nullptr;
+    // Of several letters, only the last one can have its value in the next word.
+    for (std::size_t at = 1; word[1] != '-' && at < word.size(); ++at) {
+      const OptionSpec* letter = tables.find(word[at]);
+      if (at + 1 == word.size()) spec = letter;
+      if (letter == nullptr || tables.takes_value(*letter)) break;
+    }
     if (spec != nullptr && tables.takes_value(*spec)) ++i;
   }
   return positions;

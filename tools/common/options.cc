@@ -64,6 +64,10 @@ Failure describe(const CommandLineError& error, const OptionTables& tables) {
 /// Checks a value, and adds it to `settings`.
 Outcome<void> set(const OptionSpec& spec, Setting setting, const OptionTables& tables, Settings& settings) {
   const OptionSpec& resolved = tables.resolve(spec);
+  if (resolved.kind == ValueKind::kSwitch) {  // the spellings of Go, and therefore of etcdctl
+    if (!find_choice(setting.value, "true|t|1").empty()) setting.value = "true";
+    if (!find_choice(setting.value, "false|f|0").empty()) setting.value = "false";
+  }
   if (const std::string error = find_value_error(resolved, setting.value); !error.empty()) {
     return refuse_usage("invalid value \"" + setting.value + "\" for --" + std::string(spec.name) + ": " +
                         error);

@@ -149,6 +149,8 @@ class ParsedOptions {
   [[nodiscard]] bool exists(std::string_view name) const { return settings_.contains(name); }
   /// Returns whether the option was set, and does not just have its default.
   [[nodiscard]] bool is_set(std::string_view name) const;
+  /// See Setting.
+  [[nodiscard]] const std::string& origin(std::string_view name) const { return find(name).origin; }
   [[nodiscard]] bool is_on(std::string_view name) const;
   [[nodiscard]] std::string text(std::string_view name) const;
   [[nodiscard]] std::int64_t number(std::string_view name) const;

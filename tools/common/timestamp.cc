@@ -277,6 +277,34 @@ Outcome<std::int64_t> resolve(const WrittenTime& time) {
   return refuse_usage(problem + ": write it with its offset to UTC, such as +0100");
 }
 
+/// Writes the date in place of "today" or "yesterday". A time of day without a date is its last occurrence.
+std::optional<WrittenTime> parse_recent(std::string_view text, std::uint64_t now) {
+  const bool is_yesterday = text.starts_with("yesterday");
+  const bool has_day = is_yesterday || text.starts_with("today");
+  if (has_day) text.remove_prefix(is_yesterday ? 9 : 5);
+  if (!text.contains(':') && !(has_day && text.empty())) return std::nullopt;
+  if (text.starts_with(' ')) text.remove_prefix(1);
+  auto time = parse_date(text.empty() ? "2000-01-01" : "2000-01-01 " + std::string(text));
+  if (!time) return std::nullopt;
+  ::tzset();
+  const auto seconds = static_cast<std::time_t>(now / 1000);
+  std::tm local{};
+  ::localtime_r(&seconds, &local);
+  // Today is the day in the zone of the time.
+  const auto* const zone = std::ranges::find(kTimeZones, time->zone, &TimeZone::name);
+  const std::int64_t offset = time->offset               ? *time->offset * 60
+                              : zone != kTimeZones.end() ? zone->hours * 3600
+                                                         : local.tm_gmtoff;
+  const std::int64_t shown = seconds + offset;
+  const bool is_ahead = time->hour * 3600 + time->minute * 60 + time->second > shown % 86400;
+  const std::chrono::year_month_day date(std::chrono::sys_days(
+      std::chrono::days(shown / 86400 - (is_yesterday || (!has_day && is_ahead) ? 1 : 0))));
+  time->year = static_cast<int>(date.year());
+  time->month = static_cast<int>(static_cast<unsigned>(date.month()));
+  time->day = static_cast<int>(static_cast<unsigned>(date.day()));
+  return time;
+}
+
 /// Returns the text in lower case, with single spaces between its words. Of a backup, returns the name
 /// without directory and suffix.
 std::string normal_form(std::string_view text) {
@@ -298,11 +326,14 @@ std::string normal_form(std::string_view text) {
 Outcome<std::uint64_t> parse_timestamp(std::string_view text, std::uint64_t now) {
   const std::string normal = normal_form(text);
   if (normal == "now") return now;
+  if (normal == "yesterday") return now - std::min(now, kDay);  // as for date(1)
   // "1M" could mean a month, so a capital M is not a unit.
   if (const auto age = parse_age(normal); age && !text.contains('M')) return now - std::min(now, *age);
   const std::string quoted = '"' + std::string(text) + '"';
   std::optional<std::int64_t> date = parse_epoch(normal);
-  if (const auto written = parse_date(normal)) {
+  auto written = parse_date(normal);
+  if (!written) written = parse_recent(normal, now);
+  if (written) {
     const auto resolved = resolve(*written);
     if (!resolved) return refuse_usage("the time " + quoted + " " + resolved.error().text);
     date = *resolved;

@@ -12,7 +12,8 @@ namespace tools {
 
 /// Parses a point in time that is not after `now`:
 ///
-/// - "now";
+/// - "now", "yesterday" (24 hours ago), "today" (its beginning);
+/// - a time of day: "12:16" for its last occurrence, "yesterday 12:16", "today 9:00 UTC";
 /// - a time before `now`: "5 minutes ago", "1 day 2 hours ago", "90s", "2h30m", with or without "ago";
 /// - a date and a time as in RFC 3339, with or without seconds and time zone: 2026-12-17T14:00:05+01:00,
 ///   "2026-12-17 14:00 UTC", 2026-12-17. Without a time zone, the local one applies;

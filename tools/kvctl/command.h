@@ -16,7 +16,7 @@ namespace tools::kvctl {
 struct Context {
   const Settings& settings;
   const ParsedOptions& options;
-  const std::vector<std::string>& command;  ///< the command after --, if CommandSpec::runs_command is set
+  const std::vector<std::string>& command;  ///< the command to run, if CommandSpec::runs_command is set
   Client& client;
   Io& io;
 
@@ -47,8 +47,11 @@ struct Command {
   CommandSpec spec;
   /// Returns the exit code, or a failure, which is printed as "Error: …".
   Outcome<ExitCode> (*run)(Context& context) = nullptr;
-  bool offline = false;         ///< does not need a server, and therefore no user and password
-  std::string_view group = {};  ///< heading in `kvctl help`, set by commands()
+  bool offline = false;  ///< does not need a server, and therefore no user and password
+  /// The command that it runs can also begin without --, after the most arguments that it accepts.
+  bool command_follows = false;
+  std::string_view group = {};       ///< heading in `kvctl help`, set by commands()
+  std::vector<Format> formats = {};  ///< the output formats that it accepts, set by commands()
 };
 
 /// All commands, in the order of `kvctl help`. They are listed in commands.cc.

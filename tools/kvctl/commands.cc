@@ -4,91 +4,105 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/dispatch.h"
 
-/// All commands, in the order of `kvctl help`. The functions are defined in the source files of the commands.
-#define KVCTL_COMMANDS(GROUP, COMMAND)    \
-  GROUP("Keys and values")                \
-  COMMAND(get_command)                    \
-  COMMAND(put_command)                    \
-  COMMAND(del_command)                    \
-  COMMAND(cas_command)                    \
-  COMMAND(incr_command)                   \
-  COMMAND(edit_command)                   \
-  COMMAND(txn_command)                    \
-  GROUP("Browsing and history")           \
-  COMMAND(ls_command)                     \
-  COMMAND(tree_command)                   \
-  COMMAND(du_command)                     \
-  COMMAND(log_command)                    \
-  COMMAND(diff_command)                   \
-  COMMAND(restore_keys_command)           \
-  COMMAND(compaction_command)             \
-  GROUP("Import and export")              \
-  COMMAND(export_command)                 \
-  COMMAND(import_command)                 \
-  COMMAND(make_mirror_command)            \
-  GROUP("Watching and waiting")           \
-  COMMAND(watch_command)                  \
-  COMMAND(wait_key_command)               \
-  GROUP("Locks and elections")            \
-  COMMAND(lock_command)                   \
-  COMMAND(elect_command)                  \
-  GROUP("Leases")                         \
-  COMMAND(lease_grant_command)            \
-  COMMAND(lease_revoke_command)           \
-  COMMAND(lease_timetolive_command)       \
-  COMMAND(lease_list_command)             \
-  COMMAND(lease_keep_alive_command)       \
-  COMMAND(lease_run_command)              \
-  GROUP("Cluster")                        \
-  COMMAND(status_command)                 \
-  COMMAND(endpoint_status_command)        \
-  COMMAND(endpoint_health_command)        \
-  COMMAND(endpoint_hashkv_command)        \
-  COMMAND(doctor_command)                 \
-  COMMAND(top_command)                    \
-  COMMAND(member_list_command)            \
-  COMMAND(member_add_command)             \
-  COMMAND(member_remove_command)          \
-  COMMAND(member_update_command)          \
-  COMMAND(member_promote_command)         \
-  COMMAND(member_replace_command)         \
-  COMMAND(move_leader_command)            \
-  COMMAND(downgrade_cancel_command)       \
-  COMMAND(wait_quorum_command)            \
-  COMMAND(wait_leader_command)            \
-  COMMAND(wait_member_command)            \
-  COMMAND(cert_create_command)            \
-  GROUP("Backup and maintenance")         \
-  COMMAND(snapshot_save_command)          \
-  COMMAND(snapshot_status_command)        \
-  COMMAND(alarm_list_command)             \
-  COMMAND(alarm_disarm_command)           \
-  COMMAND(defrag_command)                 \
-  COMMAND(bench_command)                  \
-  GROUP("Users and permissions")          \
-  COMMAND(auth_enable_command)            \
-  COMMAND(auth_disable_command)           \
-  COMMAND(auth_status_command)            \
-  COMMAND(user_add_command)               \
-  COMMAND(user_delete_command)            \
-  COMMAND(user_get_command)               \
-  COMMAND(user_list_command)              \
-  COMMAND(user_passwd_command)            \
-  COMMAND(user_grant_role_command)        \
-  COMMAND(user_revoke_role_command)       \
-  COMMAND(role_add_command)               \
-  COMMAND(role_delete_command)            \
-  COMMAND(role_get_command)               \
-  COMMAND(role_list_command)              \
-  COMMAND(role_grant_permission_command)  \
-  COMMAND(role_revoke_permission_command) \
-  GROUP("Other")                          \
-  COMMAND(completion_command)             \
-  COMMAND(version_command)                \
-  COMMAND(help_command)
+/// All commands in the order of `kvctl help`, with their output formats. The functions are defined in the
+/// source files of the commands.
+#define KVCTL_COMMANDS(GROUP, COMMAND)                    \
+  GROUP("Keys and values")                                \
+  COMMAND(get_command, kKeyFormats)                       \
+  COMMAND(put_command, kKeyFormats)                       \
+  COMMAND(del_command, kKeyFormats)                       \
+  COMMAND(cas_command, kKeyFormats)                       \
+  COMMAND(incr_command, kNumberFormats)                   \
+  COMMAND(edit_command, kTextFormat)                      \
+  COMMAND(txn_command, kKeyFormats)                       \
+  GROUP("Browsing and history")                           \
+  COMMAND(ls_command, kJsonFormats)                       \
+  COMMAND(tree_command, kTextFormat)                      \
+  COMMAND(du_command, kTableFormats)                      \
+  COMMAND(log_command, kJsonFormats)                      \
+  COMMAND(diff_command, kLineFormats)                     \
+  COMMAND(restore_keys_command, kJsonFormats)             \
+  COMMAND(compaction_command, kAnyFormat)                 \
+  GROUP("Import and export")                              \
+  COMMAND(export_command, kJsonFormats)                   \
+  COMMAND(import_command, kJsonFormats)                   \
+  COMMAND(make_mirror_command, kAnyFormat)                \
+  GROUP("Watching and waiting")                           \
+  COMMAND(watch_command, kKeyFormats)                     \
+  COMMAND(wait_key_command, kKeyFormats)                  \
+  GROUP("Locks and elections")                            \
+  COMMAND(lock_command, kKeyFormats)                      \
+  COMMAND(elect_command, kKeyFormats)                     \
+  GROUP("Leases")                                         \
+  COMMAND(lease_grant_command, kJsonFormats)              \
+  COMMAND(lease_revoke_command, kJsonFormats)             \
+  COMMAND(lease_timetolive_command, kJsonFormats)         \
+  COMMAND(lease_list_command, kJsonFormats)               \
+  COMMAND(lease_keep_alive_command, kJsonFormats)         \
+  COMMAND(lease_run_command, kAnyFormat)                  \
+  GROUP("Cluster")                                        \
+  COMMAND(cluster_status_command, kTextFormat)            \
+  COMMAND(status_command, kListFormats)                   \
+  COMMAND(endpoint_status_command, kListFormats)          \
+  COMMAND(endpoint_health_command, kListFormats)          \
+  COMMAND(endpoint_hashkv_command, kListFormats)          \
+  COMMAND(doctor_command, kTableFormats)                  \
+  COMMAND(top_command, kTextFormat)                       \
+  COMMAND(member_list_command, kListFormats)              \
+  COMMAND(member_add_command, kChangeFormats)             \
+  COMMAND(member_remove_command, kChangeFormats)          \
+  COMMAND(member_update_command, kChangeFormats)          \
+  COMMAND(member_promote_command, kChangeFormats)         \
+  COMMAND(member_replace_command, kChangeFormats)         \
+  COMMAND(move_leader_command, kAnyFormat)                \
+  COMMAND(downgrade_cancel_command, kAnyFormat)           \
+  COMMAND(wait_quorum_command, kAnyFormat)                \
+  COMMAND(wait_leader_command, kAnyFormat)                \
+  COMMAND(wait_member_command, kAnyFormat)                \
+  COMMAND(cert_create_command, kTextFormat)               \
+  GROUP("Backup and maintenance")                         \
+  COMMAND(snapshot_save_command, kAnyFormat)              \
+  COMMAND(snapshot_status_command, kListFormats)          \
+  COMMAND(alarm_list_command, kChangeFormats)             \
+  COMMAND(alarm_disarm_command, kChangeFormats)           \
+  COMMAND(defrag_command, kAnyFormat)                     \
+  COMMAND(bench_command, kTableFormats)                   \
+  GROUP("Users and permissions")                          \
+  COMMAND(auth_enable_command, kAnyFormat)                \
+  COMMAND(auth_disable_command, kAnyFormat)               \
+  COMMAND(auth_status_command, kChangeFormats)            \
+  COMMAND(user_add_command, kChangeFormats)               \
+  COMMAND(user_delete_command, kChangeFormats)            \
+  COMMAND(user_get_command, kChangeFormats)               \
+  COMMAND(user_list_command, kChangeFormats)              \
+  COMMAND(user_passwd_command, kChangeFormats)            \
+  COMMAND(user_grant_role_command, kChangeFormats)        \
+  COMMAND(user_revoke_role_command, kChangeFormats)       \
+  COMMAND(role_add_command, kChangeFormats)               \
+  COMMAND(role_delete_command, kChangeFormats)            \
+  COMMAND(role_get_command, kChangeFormats)               \
+  COMMAND(role_list_command, kChangeFormats)              \
+  COMMAND(role_grant_permission_command, kChangeFormats)  \
+  COMMAND(role_revoke_permission_command, kChangeFormats) \
+  GROUP("Other")                                          \
+  COMMAND(completion_command, kTextFormat)                \
+  COMMAND(version_command, kAnyFormat)                    \
+  COMMAND(help_command, kAnyFormat)
 
 namespace tools::kvctl {
 namespace {
+
+using enum Format;
+constexpr std::array kTextFormat = {kSimple};
+constexpr std::array kLineFormats = {kSimple, kJsonl};
+constexpr std::array kJsonFormats = {kSimple, kJson, kJsonl};
+constexpr std::array kNumberFormats = {kSimple, kJson, kJsonl, kRaw};
+constexpr std::array kTableFormats = {kSimple, kJson, kJsonl, kTable};
+constexpr std::array kChangeFormats = {kSimple, kJson, kJsonl, kFields};
+constexpr std::array kKeyFormats = {kSimple, kJson, kJsonl, kFields, kRaw};
+constexpr std::array kListFormats = {kSimple, kJson, kJsonl, kFields, kTable};
+/// For commands that print no result, and those for which etcdctl prints text in every format.
+constexpr std::array kAnyFormat = {kSimple, kJson, kJsonl, kFields, kRaw, kTable};
 
 Outcome<ExitCode> run_version(Context& context) {
   context.io.out << "kvctl version: " << KVCTL_VERSION << "\nAPI version: 3.7\n";
@@ -119,7 +133,7 @@ Command help_command() {
 }
 
 #define NO_GROUP(title)
-#define DECLARE_COMMAND(function) Command function();
+#define DECLARE_COMMAND(function, formats) Command function();
 KVCTL_COMMANDS(NO_GROUP, DECLARE_COMMAND)
 
 std::span<const Command> commands() {
@@ -127,7 +141,9 @@ std::span<const Command> commands() {
     std::vector<Command> list;
     std::string_view group;
 #define START_GROUP(title) group = title;
-#define ADD_COMMAND(function) list.emplace_back(function()).group = group;
+#define ADD_COMMAND(function, accepted)        \
+  list.emplace_back(function()).group = group; \
+  list.back().formats = std::vector((accepted).begin(), (accepted).end());
     KVCTL_COMMANDS(START_GROUP, ADD_COMMAND)
     return list;
   }();

@@ -3,6 +3,7 @@
 #include "libkv/client/pages.h"
 #include "tools/common/option_tables.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/saved_settings.h"
 
 namespace tools::kvctl {
 namespace {
@@ -58,8 +59,7 @@ std::vector<std::string> find_values(const std::vector<std::string>& words, cons
                                      std::string_view placeholder, const std::string& begin) {
   const bool keys = placeholder == "KEY" || placeholder == "RANGE_END" || placeholder.starts_with("PREFIX");
   if (!keys && placeholder != "MEMBER") return {};
-  const auto parsed =
-      OptionParser({}, common_options()).parse(connection_options(words), environment, kClientPrefixes);
+  const auto parsed = parse_with_saved_settings({}, connection_options(words), environment);
   if (!parsed) return {};
   auto settings = read_settings(*parsed);
   if (!settings || !read_credentials(*parsed, "user", "password", {}, *settings)) return {};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <new>
 #include <span>
 
@@ -11,6 +12,7 @@
 #include "tools/common/terminal.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/completion.h"
+#include "tools/kvctl/saved_settings.h"
 
 namespace tools::kvctl {
 namespace {
@@ -79,6 +81,32 @@ Outcome<const Command*> resolve(const std::vector<std::string>& words) {
   return command;
 }
 
+/// Returns the only one of `names` that begins with `word`; otherwise `word`.
+std::string expand(const std::string& word, const std::vector<std::string_view>& names) {
+  const auto matches = [&word](std::string_view name) { return name.starts_with(word); };
+  return std::ranges::count_if(names, matches) == 1 ? std::string(*std::ranges::find_if(names, matches))
+                                                    : word;
+}
+
+/// etcdctl accepts every beginning of a command that is unambiguous among its own commands.
+void expand_as_etcdctl(std::vector<std::string>& names) {
+  if (names.empty() || find_command(names[0]) != nullptr) return;
+  if (verbs_of(names[0]).empty()) {
+    names[0] = expand(names[0], {"alarm",     "auth",        "check",    "compaction",  "defrag", "del",
+                                 "downgrade", "elect",       "endpoint", "get",         "help",   "lease",
+                                 "lock",      "make-mirror", "member",   "move-leader", "put",    "role",
+                                 "snapshot",  "txn",         "user",     "version",     "watch"});
+  }
+  std::vector<std::string_view> verbs;
+  if (names[0] == "snapshot") verbs.emplace_back("restore");
+  for (const Command& command : commands()) {
+    const std::string_view name = command.spec.name;
+    if (name.starts_with(names[0] + " ") && name != "member replace" && name != "lease run")
+      verbs.push_back(name.substr(names[0].size() + 1));
+  }
+  if (names.size() > 1) names[1] = expand(names[1], verbs);
+}
+
 bool is_restore(const std::vector<std::string>& names) {
   return names.size() >= 2 && names[0] == "snapshot" && names[1] == "restore";
 }
@@ -104,11 +132,16 @@ std::vector<std::string> remove_words(const std::vector<std::string>& words,
 }
 
 /// Finds the command, and removes its name from the command line.
-Outcome<const Command*> take_command(std::vector<std::string>& words) {
-  const auto positions = find_arguments(words, common_options(), 2);
+Outcome<const Command*> take_command(std::vector<std::string>& words, bool as_etcdctl) {
+  // The options of a command can come before its name.
+  std::vector<OptionSpec> options(common_options().begin(), common_options().end());
+  for (const Command& command : commands())
+    std::ranges::copy(command.spec.options, std::back_inserter(options));
+  const auto positions = find_arguments(words, options, 2);
   std::vector<std::string> names;
   names.reserve(positions.size());
   for (const std::size_t position : positions) names.push_back(words[position]);
+  if (as_etcdctl) expand_as_etcdctl(names);
   if (is_restore(names)) return restore_with_kvsnap(remove_words(words, positions));
   TRY_ASSIGN(const Command* command, resolve(names));
   const bool two_words = command->spec.name.find(' ') != std::string_view::npos;
@@ -124,23 +157,44 @@ bool asks_for_help(const std::vector<std::string>& words) {
   return false;
 }
 
-/// Removes the first -- and everything after it from `words`. Returns the words after it.
-std::vector<std::string> split_off_command(std::vector<std::string>& words) {
-  const auto dashes = std::ranges::find(words, "--");
-  if (dashes == words.end()) return {};
-  std::vector<std::string> behind(dashes + 1, words.end());
-  words.erase(dashes, words.end());
-  return behind;
+/// Removes the command that is to be run from `words`, and returns it. None of its words is an option of
+/// kvctl.
+std::vector<std::string> split_off_command(const Command& command, std::vector<std::string>& words,
+                                           bool as_etcdctl) {
+  if (!command.spec.runs_command) return {};
+  std::vector<OptionSpec> options(command.spec.options.begin(), command.spec.options.end());
+  std::ranges::copy(common_options(), std::back_inserter(options));
+  const auto positions = find_arguments(words, options, words.size());
+  const std::size_t own = command.command_follows ? command.spec.argument_count->max : words.size();
+  auto end = std::ranges::find(words, "--");
+  std::vector<std::string> to_run(end == words.end() ? end : end + 1, words.end());
+  if (positions.size() > own && !as_etcdctl) {
+    end = words.begin() + static_cast<std::ptrdiff_t>(positions[own]);
+    to_run.assign(end, words.end());
+  }
+  words.erase(end, words.end());
+  // etcdctl takes its options from anywhere before --.
+  for (std::size_t i = positions.size(); as_etcdctl && i > own; --i) {
+    to_run.insert(to_run.begin(), words[positions[i - 1]]);
+    words.erase(words.begin() + static_cast<std::ptrdiff_t>(positions[i - 1]));
+  }
+  return to_run;
 }
 
-Outcome<ExitCode> run_command(const Command& command, std::vector<std::string> words,
-                              const Environment& environment, Io& io) {
-  std::vector<std::string> to_run;
-  if (command.spec.runs_command) to_run = split_off_command(words);
-  const OptionParser parser(command.spec.options, common_options());
-  TRY_ASSIGN(const ParsedOptions parsed, parser.parse(words, environment, kClientPrefixes));
+Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
+                              const std::vector<std::string>& to_run, const Environment& environment,
+                              Io& io) {
+  TRY_ASSIGN(
+      const ParsedOptions parsed,
+      command.offline
+          ? OptionParser(command.spec.options, common_options()).parse(words, environment, kClientPrefixes)
+          : parse_with_saved_settings(command.spec.options, words, environment));
   TRY(check_arguments("kvctl", command.spec, parsed.arguments().size()));
   TRY_ASSIGN(Settings settings, read_settings(parsed));
+  // A format in the environment is meant for the commands that have a choice.
+  if (command.formats.size() == 1 && parsed.origin("write-out") != "--write-out")
+    settings.format = Format::kSimple;
+  TRY(require_format("kvctl " + std::string(command.spec.name), settings.format, command.formats));
   if (!command.offline) TRY(read_credentials(parsed, "user", "password", io.ask_secret, settings));
   Client client(settings, settings.debug ? &io.err : nullptr);
   Context context{.settings = settings, .options = parsed, .command = to_run, .client = client, .io = io};
@@ -160,18 +214,18 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
     return kExitOk;
   }
   if (words == std::vector<std::string>{"--version"}) words = {"version"};
-  const bool help = asks_for_help(words);
-  if (help && find_arguments(words, common_options(), 1).empty()) {
+  if (asks_for_help(words) && find_arguments(words, common_options(), 1).empty()) {
     TRY_ASSIGN(const std::string page, help_page({}));
     io.out << page;
     return kExitOk;
   }
-  TRY_ASSIGN(const Command* command, take_command(words));
-  if (help) {
+  TRY_ASSIGN(const Command* command, take_command(words, io.is_called_etcdctl));
+  const std::vector<std::string> to_run = split_off_command(*command, words, io.is_called_etcdctl);
+  if (asks_for_help(words)) {
     io.out << command_help("kvctl", command->spec, kHint);
     return kExitOk;
   }
-  return run_command(*command, std::move(words), environment, io);
+  return run_command(*command, words, to_run, environment, io);
 } catch (const std::bad_alloc&) {
   return refuse(kExitOs, "out of memory");
 }

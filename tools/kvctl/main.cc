@@ -1,6 +1,5 @@
 // kvctl: the command-line client for kvd and etcd.
 #include <google/protobuf/stubs/logging.h>
-#include <signal.h>
 #include <unistd.h>
 
 #include <iostream>
@@ -10,14 +9,15 @@
 
 #include "tools/common/password.h"
 #include "tools/kvctl/dispatch.h"
+#include "tools/kvctl/process/signals.h"
+#include "tools/kvctl/process/supervisor.h"
 
 int main(int argc, char** argv) {
+  tools::kvctl::record_inheritance();
   // protobuf would write to standard error that a name is not UTF-8; the server reports it.
   google::protobuf::SetLogHandler(nullptr);
   std::ios::sync_with_stdio(false);
   std::cin.tie(nullptr);
-  // Like other filters, kvctl ends silently if the reader of its output has exited.
-  signal(SIGPIPE, SIG_DFL);
   tools::kvctl::Io io{.in = std::cin,
                       .out = std::cout,
                       .err = std::cerr,
@@ -26,5 +26,7 @@ int main(int argc, char** argv) {
                       .in_is_terminal = isatty(STDIN_FILENO) == 1,
                       .out_is_terminal = isatty(STDOUT_FILENO) == 1,
                       .is_called_etcdctl = std::string_view(argv[0]).ends_with("etcdctl")};
-  return tools::kvctl::run(std::vector<std::string>(argv + 1, argv + argc), tools::process_environment, io);
+  const int exit = tools::kvctl::run({argv + 1, argv + argc}, tools::process_environment, io);
+  tools::kvctl::end_by_caught_signal(exit);
+  return exit;
 }

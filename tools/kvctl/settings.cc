@@ -28,6 +28,7 @@ constexpr std::array kFormatOptions = {
                .choices = "l|s"},
 };
 constexpr std::array kTransportOptions = {
+    text_option("context", "NAME", "use these saved connection settings; see FILES in kvctl(1)"),
     text_option("auth-jwt-token", "TOKEN", "authenticate with this token instead of --user"),
     OptionSpec{.name = "insecure-transport",
                .help = "if false, use TLS for endpoints without a scheme",

@@ -114,9 +114,28 @@ TEST(Timestamps, AreInLocalTimeWithoutAZone) {
   ::tzset();
 }
 
+TEST(Timestamps, WithoutADateAreOfTheLastDay) {
+  const auto at = [](std::string_view text) {
+    const auto time = parse_timestamp(text, parse_timestamp("2026-03-01T13:00Z", UINT64_MAX).value());
+    return time ? format_timestamp(*time) : "refused";
+  };
+  ::setenv("TZ", "CET-1", 1);
+  EXPECT_EQ(at("12:16"), "2026-03-01T11:16:00Z");
+  EXPECT_EQ(at("14:01"), "2026-02-28T13:01:00Z");
+  EXPECT_EQ(at("1:30:05 PM"), "2026-03-01T12:30:05Z");
+  EXPECT_EQ(at("00:30 +1200"), "2026-03-01T12:30:00Z");
+  EXPECT_EQ(at("yesterday"), "2026-02-28T13:00:00Z");
+  EXPECT_EQ(at("Yesterday 9:00 UTC"), "2026-02-28T09:00:00Z");
+  EXPECT_EQ(at("today"), "2026-02-28T23:00:00Z");
+  EXPECT_EQ(at("today 15:00"), "refused");
+  ::unsetenv("TZ");
+  ::tzset();
+}
+
 TEST(Timestamps, AreRefusedWithExamples) {
   for (const char* text : {"",
-                           "yesterday",
+                           "yesterday 25:00",
+                           "today 2026-12-17",
                            "5",
                            "5 ago",
                            "ago",

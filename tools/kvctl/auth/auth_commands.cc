@@ -46,7 +46,6 @@ Outcome<ExitCode> run_disable(Context& context) {
 }
 
 Outcome<ExitCode> run_auth_status(Context& context) {
-  TRY(check_response_format(context.settings));
   TRY_ASSIGN(const auto status, context.client.call(etcdserverpb::AuthStatusRequest()));
   const std::string enabled = status.enabled() ? "true" : "false";
   const std::string revision = std::to_string(status.authrevision());

@@ -1,13 +1,19 @@
 // cert create: certificates and configuration files for the members of a cluster that uses TLS.
 #include <fcntl.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
+#include <map>
+#include <memory>
 
+#include "libraft/base/text.h"
 #include "libraft/socket/new_certificate.h"
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
@@ -22,6 +28,7 @@ namespace fs = std::filesystem;
 
 constexpr std::array kCreateOptions = {
     text_option("initial-cluster", "LIST", "the members and their peer URLs, as for kvd"),
+    text_option("client", "LIST", "also create certificates for the users with these names"),
     text_option("output-dir", "DIR", "directory for the files", "certs"),
     count_option("days", "N", "validity of the certificates", "3650"),
 };
@@ -67,20 +74,52 @@ Outcome<raft::NewCertificate> open_authority(const fs::path& directory, std::chr
   return created;
 }
 
-/// Creates a new directory with the certificate of the authority, a certificate that it has signed, and the
-/// key.
-Outcome<void> create_identity(const fs::path& directory, const std::string& name,
-                              const raft::CertificateSubject& subject, std::chrono::days validity,
-                              const raft::NewCertificate& authority) {
-  TRY_ASSIGN(const auto created, raft::create_certificate(subject, validity, &authority));
+/// A directory with a certificate that the authority has signed, its key, and configuration files.
+struct Identity {
+  fs::path directory;
+  std::string stem;  ///< of the names of the certificate and the key
+  raft::CertificateSubject subject;
+  std::string server_settings;  ///< empty: none
+};
+
+/// Fails unless an existing directory has what would be created: a valid certificate of `authority` for the
+/// hosts.
+Outcome<void> check_existing(const Identity& identity, const fs::path& authority) {
+  const auto text = read_pem_file(identity.directory / (identity.stem + ".crt")).value_or("");
+  const std::unique_ptr<BIO, decltype(&BIO_free)> bio(
+      BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free);
+  const std::unique_ptr<X509, decltype(&X509_free)> certificate(
+      PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr), X509_free);
+  const auto is_named = [&](const std::string& host) {
+    return X509_check_ip_asc(certificate.get(), host.c_str(), 0) == 1 ||
+           X509_check_host(certificate.get(), host.data(), host.size(), 0, nullptr) == 1;
+  };
+  const std::string problem =
+      !certificate || !read_pem_file(identity.directory / (identity.stem + ".key")) ? "is incomplete"
+      : read_pem_file(identity.directory / "ca.crt").value_or("") != read_pem_file(authority).value_or("?")
+          ? "belongs to another authority"
+      : X509_cmp_current_time(X509_get0_notAfter(certificate.get())) < 0 ? "has an expired certificate"
+      : !std::ranges::all_of(identity.subject.hosts, is_named) ? "has a certificate for other addresses"
+                                                               : "";
+  if (problem.empty()) return {};
+  return refuse(kExitCantCreate, identity.directory.string() + " " + problem +
+                                     "; to replace it, move the directory away. Nothing was written");
+}
+
+Outcome<void> create_identity(const Identity& identity, const std::string& endpoints,
+                              std::chrono::days validity, const raft::NewCertificate& authority) {
+  const fs::path& directory = identity.directory;
+  const std::string& stem = identity.stem;
+  TRY_ASSIGN(const auto created, raft::create_certificate(identity.subject, validity, &authority));
   std::error_code error;
-  if (!fs::create_directory(directory, error)) {
-    return refuse(kExitCantCreate, directory.string() + ": " + (error ? error.message() : "File exists") +
-                                       "; to replace its certificate, move the directory away");
-  }
+  fs::create_directory(directory, error);
+  if (error) return refuse(kExitCantCreate, directory.string() + ": " + error.message());
   TRY(create_file(directory / "ca.crt", authority.certificate));
-  TRY(create_file(directory / (name + ".crt"), created.certificate));
-  return create_file(directory / (name + ".key"), created.key);
+  if (!identity.server_settings.empty()) TRY(create_file(directory / "kvd.conf", identity.server_settings));
+  TRY(create_file(directory / "kvctl.conf", "endpoints = " + endpoints + "\ncacert = ca.crt\ncert = " + stem +
+                                                ".crt\nkey = " + stem + ".key\n"));
+  TRY(create_file(directory / (stem + ".crt"), created.certificate));
+  return create_file(directory / (stem + ".key"), created.key);
 }
 
 struct CertifiedMember {
@@ -123,9 +162,7 @@ std::string configuration(const CertifiedMember& member, const std::string& init
 }
 
 Outcome<std::vector<CertifiedMember>> read_members(const std::string& list) {
-  if (list.empty())
-    return refuse_usage(
-        "--initial-cluster is missing: list the members, for example n1=https://10.0.0.1:2380");
+  if (list.empty()) return std::vector<CertifiedMember>();
   const auto cluster = parse_initial_cluster(list);
   if (!cluster) return refuse_usage("--initial-cluster: " + cluster.error().text());
   std::vector<CertifiedMember> members;
@@ -146,23 +183,52 @@ Outcome<std::vector<CertifiedMember>> read_members(const std::string& list) {
   return members;
 }
 
-void print_next_steps(std::ostream& out, const std::string& directory,
-                      const std::vector<CertifiedMember>& members) {
-  out << "To set up the machines, run:\n";
-  std::vector<std::string> endpoints;
-  for (const CertifiedMember& member : members) {
-    const std::string& host = member.peer_urls.front().host;
-    const std::string target = (host.contains(':') ? "root@[" + host + "]" : "root@" + host) + ':';
-    out << "  scp " << shell_word(directory + '/' + member.name) << "/* " << shell_word(target) << kInstalled
-        << "\n  ssh " << shell_word("root@" + host) << " 'chown kvd: " << kInstalled
-        << "* && systemctl enable --now kvd'\n";
-    endpoints.push_back(member.client_url().text());
+/// Returns the members that the configuration files in `directory` list.
+std::vector<CertifiedMember> known_members(const fs::path& directory) {
+  constexpr std::string_view kSetting = "initial-cluster = ";
+  std::map<std::string, CertifiedMember> known;
+  std::error_code error;
+  for (const auto& entry : fs::directory_iterator(directory, error)) {
+    std::ifstream file(entry.path() / "kvd.conf");
+    for (std::string line; std::getline(file, line);) {
+      if (!line.starts_with(kSetting)) continue;
+      for (const auto& member :
+           read_members(line.substr(kSetting.size())).value_or(std::vector<CertifiedMember>())) {
+        if (!known.contains(member.name) || member.name == entry.path().filename())
+          known[member.name] = member;
+      }
+    }
   }
-  const std::string client = shell_word(directory + "/" + std::string(kClient) + "/");
-  out << "\nTo use the cluster:\n  export KVCTL_ENDPOINTS=" << shell_word(comma_list(endpoints))
+  std::vector<CertifiedMember> members;
+  for (auto& [name, member] : known) members.push_back(std::move(member));
+  return members;
+}
+
+std::string initial_cluster_of(const std::vector<CertifiedMember>& members) {
+  return raft::joined(members, ",", [](const CertifiedMember& member) {
+    return raft::joined(member.peer_urls, ",",
+                        [&](const Url& url) { return member.name + "=" + url.text(); });
+  });
+}
+
+/// Returns the commands that install the files of a member.
+std::string setup_commands(const Identity& identity) {
+  const std::string& host = identity.subject.hosts.front();
+  const std::string target = (host.contains(':') ? "root@[" + host + "]" : "root@" + host) + ':';
+  const std::string installed(kInstalled);
+  return "  scp " + shell_word(identity.directory.string()) + "/* " + shell_word(target) + installed +
+         "\n  ssh " + shell_word("root@" + host) + " 'chown kvd: " + installed + "*" +
+         (identity.server_settings.empty() ? "'\n" : " && systemctl enable --now kvd'\n");
+}
+
+void print_client_steps(std::ostream& out, const fs::path& directory, const std::string& endpoints) {
+  const std::string client = shell_word((directory / kClient).string() + "/");
+  out << "\nTo use the cluster:\n  export KVCTL_ENDPOINTS=" << shell_word(endpoints)
       << "\n  export KVCTL_CACERT=" << client << "ca.crt KVCTL_CERT=" << client
       << "client.crt KVCTL_KEY=" << client << "client.key\n  kvctl endpoint health\n\n"
-      << "Keep " << printable(directory)
+      << "To save these settings, copy " << client
+      << "* to ~/.config/kvd. On the members, root has them already.\n"
+      << "Keep " << printable(directory.string())
       << "/ca.key secret: whoever has it can create certificates for this cluster.\n";
 }
 
@@ -172,23 +238,68 @@ Outcome<ExitCode> run_create(Context& context) {
   const std::int64_t days = context.options.number("days");
   if (days < 1 || days > kDaysMax)
     return refuse_usage("--days: must be from 1 to " + std::to_string(kDaysMax));
-  const std::chrono::days validity(days);
-  const fs::path directory = context.options.text("output-dir");
   std::error_code error;
+  const fs::path directory =
+      (fs::absolute(context.options.text("output-dir"), error) / "").lexically_normal().parent_path();
+  if (error) return refuse_usage("--output-dir: " + error.message());
+  const bool is_new_cluster = !fs::exists(directory / "ca.crt", error);
+  const std::vector<CertifiedMember> known = known_members(directory);
+  if (members.empty() && (known.empty() || !context.options.is_set("client")))
+    return refuse_usage(
+        "--initial-cluster is missing: list the members, for example n1=https://10.0.0.1:2380");
+  std::vector<CertifiedMember> cluster = members;
+  std::ranges::copy_if(known, std::back_inserter(cluster), [&](const CertifiedMember& member) {
+    return std::ranges::count(members, member.name, &CertifiedMember::name) == 0;
+  });
+
+  std::vector<Identity> identities;
+  std::string steps;
+  for (const CertifiedMember& member : members) {
+    Identity& identity = identities.emplace_back(
+        directory / member.name, "member",
+        raft::CertificateSubject{.common_name = member.name, .hosts = member.hosts()});
+    if (fs::exists(identity.directory, error)) continue;
+    const std::string urls = comma_list(texts(member.peer_urls));
+    const bool is_renewal = std::ranges::any_of(known, [&](const CertifiedMember& other) {
+      return other.name == member.name && comma_list(texts(other.peer_urls)) == urls;
+    });
+    if (is_new_cluster) {
+      identity.server_settings = configuration(member, list);
+    } else if (!is_renewal && cluster.size() > 1) {
+      identity.server_settings =
+          configuration(member, initial_cluster_of(cluster) + "\ninitial-cluster-state = existing");
+      steps += "  kvctl member add " + shell_word(member.name) + " --peer-urls " + shell_word(urls) +
+               "  # or: member replace OLD\n";
+    }
+    steps += setup_commands(identity);
+  }
+  identities.emplace_back(directory / kClient, "client",
+                          raft::CertificateSubject{.common_name = "client", .hosts = {}});
+  const std::string users = context.options.text("client");
+  for (const std::string_view user : raft::split_list(users, ',')) {
+    if (users.empty()) break;
+    if (user.empty() || user.size() > 64 || user.contains('/'))
+      return refuse_usage("--client: a name must have from 1 to 64 bytes, and no slash");
+    identities.emplace_back(directory / ("client-" + std::string(user)), "client",
+                            raft::CertificateSubject{.common_name = std::string(user), .hosts = {}});
+  }
+  for (const Identity& identity : identities) {
+    if (fs::exists(identity.directory, error)) TRY(check_existing(identity, directory / "ca.crt"));
+  }
+
   fs::create_directories(directory, error);
   if (error) return refuse(kExitCantCreate, directory.string() + ": " + error.message());
-  const bool is_new_cluster = !fs::exists(directory / "ca.crt", error);
-  TRY_ASSIGN(const raft::NewCertificate authority, open_authority(directory, validity));
-  for (const CertifiedMember& member : members) {
-    const fs::path own = directory / member.name;
-    TRY(create_identity(own, "member", {.common_name = member.name, .hosts = member.hosts()}, validity,
-                        authority));
-    if (is_new_cluster) TRY(create_file(own / "kvd.conf", configuration(member, list)));
+  TRY_ASSIGN(const raft::NewCertificate authority, open_authority(directory, std::chrono::days(days)));
+  const std::string endpoints =
+      raft::joined(cluster, ",", [](const auto& member) { return member.client_url().text(); });
+  for (const Identity& identity : identities) {
+    const bool exists = fs::exists(identity.directory, error);
+    if (!exists) TRY(create_identity(identity, endpoints, std::chrono::days(days), authority));
+    if (auto* notices = context.notices())
+      *notices << (exists ? "kept " : "created ") << printable(identity.directory.string()) << '\n';
   }
-  if (!fs::exists(directory / kClient, error))
-    TRY(create_identity(directory / kClient, "client", {.common_name = "client", .hosts = {}}, validity,
-                        authority));
-  if (is_new_cluster) print_next_steps(context.io.out, directory.string(), members);
+  if (!steps.empty()) context.io.out << "To set up the machines, run:\n" << steps;
+  if (is_new_cluster) print_client_steps(context.io.out, directory, endpoints);
   return kExitOk;
 }
 
@@ -202,8 +313,8 @@ Command cert_create_command() {
                        "and a configuration file for kvd. The directory client is for kvctl. Prints the\n"
                        "commands that set up the machines.\n"
                        "\n"
-                       "If DIR has an authority already, it signs certificates for further members.\n"
-                       "Existing files are never replaced.",
+                       "If DIR has an authority already, only what is missing is created: for members that\n"
+                       "join, for users, or for a member whose directory was moved away to renew it.",
                    .options = kCreateOptions,
                    .examples = "kvctl cert create \\\n"
                                "  --initial-cluster n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"},

@@ -32,21 +32,18 @@ Outcome<authpb::Permission::Type> permission_type(const std::string& word) {
 }
 
 Outcome<ExitCode> run_role_add(Context& context) {
-  TRY(check_response_format(context.settings));
   etcdserverpb::AuthRoleAddRequest request;
   request.set_name(context.options.arguments()[0]);
   return call_and_show(context, request, "Role " + request.name() + " created\n");
 }
 
 Outcome<ExitCode> run_role_delete(Context& context) {
-  TRY(check_response_format(context.settings));
   etcdserverpb::AuthRoleDeleteRequest request;
   request.set_role(context.options.arguments()[0]);
   return call_and_show(context, request, "Role " + request.role() + " deleted\n");
 }
 
 Outcome<ExitCode> run_role_get(Context& context) {
-  TRY(check_response_format(context.settings));
   etcdserverpb::AuthRoleGetRequest request;
   request.set_role(context.options.arguments()[0]);
   TRY_ASSIGN(const auto response, context.client.call(request));
@@ -55,7 +52,6 @@ Outcome<ExitCode> run_role_get(Context& context) {
 }
 
 Outcome<ExitCode> run_role_list(Context& context) {
-  TRY(check_response_format(context.settings));
   TRY_ASSIGN(const auto response, context.client.call(etcdserverpb::AuthRoleListRequest()));
   show_response(context, response, names_text(context.io.out, response.roles()),
                 names_field("Roles", response.roles()));
@@ -63,7 +59,6 @@ Outcome<ExitCode> run_role_list(Context& context) {
 }
 
 Outcome<ExitCode> run_grant_permission(Context& context) {
-  TRY(check_response_format(context.settings));
   etcdserverpb::AuthRoleGrantPermissionRequest request;
   request.set_name(context.options.arguments()[0]);
   TRY_ASSIGN(const auto type, permission_type(context.options.arguments()[1]));
@@ -82,7 +77,6 @@ std::string revoked_text(const std::string& key, const KeyRange& range) {
 }
 
 Outcome<ExitCode> run_revoke_permission(Context& context) {
-  TRY(check_response_format(context.settings));
   etcdserverpb::AuthRoleRevokePermissionRequest request;
   request.set_role(context.options.arguments()[0]);
   TRY_ASSIGN(const KeyRange range, permission_range(context.options, 1));

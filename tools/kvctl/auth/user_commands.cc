@@ -94,13 +94,11 @@ Outcome<etcdserverpb::AuthUserAddRequest> new_user_request(Context& context) {
 }
 
 Outcome<ExitCode> run_user_add(Context& context) {
-  TRY(check_response_format(context.settings));
   TRY_ASSIGN(const auto request, new_user_request(context));
   return call_and_show(context, request, "User " + request.name() + " created\n");
 }
 
 Outcome<ExitCode> run_user_delete(Context& context) {
-  TRY(check_response_format(context.settings));
   etcdserverpb::AuthUserDeleteRequest request;
   request.set_name(context.options.arguments()[0]);
   return call_and_show(context, request, "User " + request.name() + " deleted\n");
@@ -121,7 +119,6 @@ Outcome<ExitCode> show_details(Context& context, const std::string& user,
 }
 
 Outcome<ExitCode> run_user_get(Context& context) {
-  TRY(check_response_format(context.settings));
   etcdserverpb::AuthUserGetRequest request;
   request.set_name(context.options.arguments()[0]);
   TRY_ASSIGN(const auto response, context.client.call(request));
@@ -134,7 +131,6 @@ Outcome<ExitCode> run_user_get(Context& context) {
 }
 
 Outcome<ExitCode> run_user_list(Context& context) {
-  TRY(check_response_format(context.settings));
   TRY_ASSIGN(const auto response, context.client.call(etcdserverpb::AuthUserListRequest()));
   show_response(context, response, names_text(context.io.out, response.users()),
                 names_field("Users", response.users()));
@@ -142,7 +138,6 @@ Outcome<ExitCode> run_user_list(Context& context) {
 }
 
 Outcome<ExitCode> run_user_passwd(Context& context) {
-  TRY(check_response_format(context.settings));
   etcdserverpb::AuthUserChangePasswordRequest request;
   request.set_name(context.options.arguments()[0]);
   TRY_ASSIGN(*request.mutable_password(), new_password(context, request.name()));
@@ -150,7 +145,6 @@ Outcome<ExitCode> run_user_passwd(Context& context) {
 }
 
 Outcome<ExitCode> run_grant_role(Context& context) {
-  TRY(check_response_format(context.settings));
   etcdserverpb::AuthUserGrantRoleRequest request;
   request.set_user(context.options.arguments()[0]);
   request.set_role(context.options.arguments()[1]);
@@ -159,7 +153,6 @@ Outcome<ExitCode> run_grant_role(Context& context) {
 }
 
 Outcome<ExitCode> run_revoke_role(Context& context) {
-  TRY(check_response_format(context.settings));
   etcdserverpb::AuthUserRevokeRoleRequest request;
   request.set_name(context.options.arguments()[0]);
   request.set_role(context.options.arguments()[1]);

@@ -41,6 +41,8 @@ Outcome<ExitCode> print_endpoint_status(Context& context) {
 
 /// Prints the status once, or repeatedly with --watch. The last status then determines the exit code.
 Outcome<ExitCode> run_endpoint_status(Context& context) {
+  if (context.options.is_set("times") && !context.options.is_set("watch"))
+    return refuse_usage("--times needs --watch");
   if (!context.options.is_set("watch")) return print_endpoint_status(context);
   const std::int64_t times = context.options.number("times");
   for (std::int64_t printed = 1;; ++printed) {

@@ -39,7 +39,6 @@ Outcome<std::string> peer_urls(const Context& context) {
 
 /// Returns the ID of the member that the first argument names, for a request that changes this member.
 Outcome<std::uint64_t> member_to_change(Context& context) {
-  TRY(check_response_format(context.settings));
   const auto member = find_member(context.client, context.options.arguments()[0]);
   if (!member) return refuse(mark_not_applied(member.error()));
   return member->id();
@@ -90,7 +89,6 @@ Outcome<ExitCode> run_list(Context& context) {
 }
 
 Outcome<ExitCode> run_add(Context& context) {
-  TRY(check_response_format(context.settings));
   TRY_ASSIGN(const std::string urls, peer_urls(context));
   const bool promote = context.options.is_on("promote");
   MemberAddRequest request;

@@ -43,7 +43,11 @@ TerminalScreen::TerminalScreen(std::ostream& out)
     : out_(out), has_keys_(tcgetattr(STDIN_FILENO, &settings_before_) == 0) {
   sigset_t caught;
   sigemptyset(&caught);
-  for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGWINCH}) sigaddset(&caught, number);
+  sigaddset(&caught, SIGWINCH);
+  for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM}) {
+    struct sigaction action{};
+    if (sigaction(number, nullptr, &action) == 0 && action.sa_handler != SIG_IGN) sigaddset(&caught, number);
+  }
   pthread_sigmask(SIG_BLOCK, &caught, &signals_before_);
   signals_ = signalfd(-1, &caught, SFD_CLOEXEC | SFD_NONBLOCK);
   if (has_keys_) {
@@ -79,7 +83,7 @@ TerminalScreen::Event TerminalScreen::wait_until(std::chrono::steady_clock::time
     signalfd_siginfo caught{};
     if (sources[0].revents != 0 && read(signals_, &caught, sizeof(caught)) == sizeof(caught)) {
       if (caught.ssi_signo == SIGWINCH) return Event::kResized;
-      signal_ = static_cast<int>(caught.ssi_signo);
+      raise(static_cast<int>(caught.ssi_signo));  // stays pending while it is blocked
       return Event::kQuit;
     }
     char key = 0;

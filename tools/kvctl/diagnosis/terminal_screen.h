@@ -27,19 +27,15 @@ class TerminalScreen {
   void show(const std::vector<std::string>& lines);
 
   /// Waits until `time`, or until the size of the terminal changes, the user presses q or Ctrl-C, or a signal
-  /// asks the program to end.
+  /// asks the program to end. Such a signal has its effect once the screen is closed.
   Event wait_until(std::chrono::steady_clock::time_point time);
-
-  /// The signal that asked the program to end; 0: none.
-  [[nodiscard]] int signal() const { return signal_; }
 
  private:
   std::ostream& out_;
-  const bool has_keys_;
   termios settings_before_{};
+  const bool has_keys_;  // its initializer fills settings_before_
   sigset_t signals_before_{};
   int signals_ = -1;  // a signalfd
-  int signal_ = 0;
 };
 
 }  // namespace tools::kvctl

@@ -23,6 +23,7 @@ constexpr std::chrono::milliseconds kDialTimeoutMax{1000};
 /// Returns settings with which members that do not respond hardly delay an update.
 Settings settings_for_updates(Settings settings) {
   settings.dial_timeout = std::min(settings.dial_timeout, kDialTimeoutMax);
+  settings.waits_for_servers = false;
   return settings;
 }
 
@@ -91,33 +92,43 @@ Outcome<ExitCode> show_screen(Context& context, std::int64_t count) {
   Observer observer(context);
   std::future<std::vector<std::string>> pending;  // before the screen, which is then closed first
   TerminalScreen screen(context.io.out);
-  const auto exit = [&screen] {
-    return static_cast<ExitCode>(screen.signal() == 0 ? 0 : 128 + screen.signal());
-  };
   screen.show({"Asking the members ..."});
   for (std::int64_t shown = 0; count == 0 || shown <= count; ++shown) {
     const auto next = std::chrono::steady_clock::now() + context.options.milliseconds("interval");
     pending = std::async(std::launch::async, [&observer] { return observe_or_explain(observer); });
     while (pending.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
-      if (screen.wait_until(std::chrono::steady_clock::now() + kKeyInterval) == Event::kQuit) return exit();
+      if (screen.wait_until(std::chrono::steady_clock::now() + kKeyInterval) == Event::kQuit) return kExitOk;
     }
     const std::vector<std::string> lines = pending.get();
     for (auto event = Event::kResized; event == Event::kResized;) {
       screen.show(lines);
       event = screen.wait_until(next);
-      if (event == Event::kQuit) return exit();
+      if (event == Event::kQuit) return kExitOk;
     }
   }
   return kExitOk;
 }
 
 Outcome<ExitCode> run_top(Context& context) {
-  if (context.settings.format != Format::kSimple)
-    return refuse_usage("top has no other output format; programs can read the page /metrics of each member");
   if (context.options.duration("interval") < std::chrono::milliseconds(100))
     return refuse_usage("--interval must be at least 100ms");
   const std::int64_t count = context.options.number("count");
   return context.io.out_is_terminal ? show_screen(context, count) : print_lines(context, count);
+}
+
+Outcome<ExitCode> run_cluster_status(Context& context) {
+  // The lag is measured against what was committed at the first report.
+  const Settings settings = settings_for_updates(context.settings);
+  TRY_ASSIGN(const ClusterReport before, read_cluster(context));
+  const auto responds = [](const MemberReport& member) { return member.status.has_value(); };
+  Client client(context.client, settings);
+  TRY_ASSIGN(const ClusterReport now,
+             read_cluster({settings, context.options, context.command, client, context.io}));
+  for (const std::string& line : overview_lines(before, now)) context.io.out << line << '\n';
+  const bool is_well =
+      now.leader() != nullptr && now.alarms.empty() && std::ranges::all_of(now.members, responds);
+  if (is_well) return kExitOk;
+  return refuse(kExitNo, "the cluster is not well; for details, run: kvctl doctor");
 }
 
 constexpr std::array kTopOptions = {
@@ -128,6 +139,16 @@ constexpr std::array kTopOptions = {
 };
 
 }  // namespace
+
+Command cluster_status_command() {
+  return {
+      .spec =
+          {.name = "cluster status",
+           .summary = "Print the name, role, version and lag of each member",
+           .details =
+               "Exits with code 1 if a member does not respond, there is no leader, or an alarm is active."},
+      .run = run_cluster_status};
+}
 
 Command top_command() {
   return {

@@ -219,6 +219,30 @@ std::vector<std::string> top_lines(const ClusterReport& before, const ClusterRep
   return lines;
 }
 
+std::vector<std::string> overview_lines(const ClusterReport& before, const ClusterReport& now) {
+  const auto shorten = [](std::string text, std::size_t size) {
+    return text.size() <= size ? text : text.substr(0, size - 3) + "...";
+  };
+  std::vector<std::string> lines{top_lines(now, now).front(), ""};
+  std::vector<Row> rows{{"MEMBER", "ID", "ROLE", "VERSION", "LAG", "SIZE"}};
+  for (const MemberReport& member : now.members) {
+    Row& row = rows.emplace_back(Row{shorten(printable(member.name()), 30), id_text(member.member.id())});
+    if (!member.status) {
+      row.push_back(member.member.name().empty() ? "has not started" : "does not respond");
+      continue;
+    }
+    const auto& builds = member.metrics.series("kvd_build_info");
+    const std::string version =
+        builds.empty() ? "etcd " + member.status->version() : "kvd " + builds.front().label("version");
+    row.insert(
+        row.end(),
+        {role_of(member), shorten(printable(version), 18), std::to_string(missing_entries(before, member)),
+         format_bytes(static_cast<std::uint64_t>(std::max<std::int64_t>(0, member.status->dbsize())))});
+  }
+  append_table(lines, rows, 4);
+  return lines;
+}
+
 std::vector<std::string> prefix_lines(const Outcome<std::vector<PrefixShare>>& prefixes) {
   std::vector<std::string> lines{""};
   if (!prefixes) {

@@ -11,10 +11,7 @@ using etcdserverpb::DeleteRangeRequest;
 using etcdserverpb::DeleteRangeResponse;
 using etcdserverpb::TxnResponse;
 
-constexpr std::array kOwnDelOptions = {
-    OptionSpec{.name = "all", .help = "confirm that all keys in the store are to be deleted"},
-};
-constexpr auto kDelOptions = concat(kDeleteRequestOptions, kConditionOptions, kOwnDelOptions);
+constexpr auto kDelOptions = concat(kDeleteRequestOptions, kConditionOptions);
 
 Outcome<DeleteRangeResponse> delete_if(Context& context, DeleteRangeRequest request,
                                        std::vector<etcdserverpb::Compare> compares) {
@@ -31,9 +28,6 @@ Outcome<DeleteRangeResponse> delete_if(Context& context, DeleteRangeRequest requ
 Outcome<ExitCode> run_del(Context& context) {
   TRY_ASSIGN(DeleteRangeRequest request, delete_request(context.options));
   const KeyRange range{request.key(), request.range_end()};
-  if (covers_all_keys(range) && !context.options.is_on("all")) {
-    return refuse_usage("this would delete all keys in the store; add --all to confirm");
-  }
   auto compares = conditions(context.options, range.key);
   if (!compares.empty() && !range.range_end.empty())
     return refuse_usage("the --if options can only be used with a single key");

@@ -4,7 +4,9 @@
 #include "tools/common/json_writer.h"
 #include "tools/common/kubernetes.h"
 #include "tools/common/terminal.h"
+#include "tools/common/timestamp.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/keys/past_state.h"
 #include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
@@ -15,65 +17,108 @@ namespace {
 
 constexpr std::array kLogOwnOptions = {
     count_option("limit", "N", "print at most N versions (0: all)"),
+    OptionSpec{.name = "all", .help = "also print times, deletions, and the versions before them"},
 };
 constexpr auto kLogOptions = concat(kLogOwnOptions, kPastStateOptions, kKeyOptions);
 
-void print_version(const Context& context, const mvccpb::KeyValue& kv) {
-  const Format format = context.settings.format;
-  std::ostream& out = context.io.out;
-  if (format == Format::kJsonl) {
-    out << kv_json(kv, {.hex_ids = context.settings.hex, .decode = context.settings.decode}) << '\n';
-    return;
+/// Prints versions and deletions in the selected format.
+class LogPrinter {
+ public:
+  explicit LogPrinter(const Context& context) : context_(context), out_(context.io.out) {}
+  ~LogPrinter() {
+    if (context_.settings.format == Format::kJson && count_ > 0) out_ << "]\n";
   }
-  const auto decoded =
-      context.settings.decode && !context.settings.hex ? kubernetes_yaml(kv.value()) : std::nullopt;
-  const std::string& value = decoded ? *decoded : kv.value();
-  const bool escaped = context.settings.hex || !raft::is_utf8(value);
-  out << "revision " << kv.mod_revision() << ", version " << kv.version();
-  if (kv.lease() != 0) out << ", lease " << std::hex << kv.lease() << std::dec;
-  out << '\n' << (escaped ? hex_escape(value) : value_for(out, value)) << '\n';
-}
 
-/// Why there are no more versions: the key was created here, older revisions are compacted, or --limit was
-/// reached.
-enum class LogEnd { kCreated, kCompacted, kLimit };
-
-Outcome<ExitCode> print_versions(Context& context, const std::string& key) {
-  const auto limit = static_cast<std::uint64_t>(context.options.number("limit"));
-  TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
-  etcdserverpb::RangeRequest request;
-  request.set_key(key);
-  request.set_revision(state.revision);
-  std::uint64_t printed = 0;
-  LogEnd end = LogEnd::kLimit;
-  while (limit == 0 || printed < limit) {
-    const auto response = context.client.call(request);
-    if (!response && printed > 0 && response.error().code == ErrorCode::kCompacted) {
-      end = LogEnd::kCompacted;
-      break;
+  /// A deletion has the version 0. `time` is 0 if it is not to be printed.
+  void print(const mvccpb::KeyValue& kv, std::uint64_t time) {
+    const Settings& settings = context_.settings;
+    const bool is_deletion = kv.version() == 0;
+    ++count_;
+    if (settings.format != Format::kSimple) {
+      std::string json =
+          kv_json(kv, {.value = !is_deletion, .hex_ids = settings.hex, .decode = settings.decode});
+      if (is_deletion) json.insert(json.size() - 1, R"(,"deleted":true)");
+      if (time != 0) json.insert(json.size() - 1, R"(,"time":")" + format_timestamp(time) + '"');
+      out_ << (settings.format == Format::kJsonl ? json + '\n' : (count_ == 1 ? '[' : ',') + json);
+      return;
     }
-    if (!response) return refuse(response.error());
-    if (response->kvs().empty()) return kExitNo;
-    const auto& kv = response->kvs(0);
-    print_version(context, kv);
-    ++printed;
-    end = LogEnd::kCreated;
-    if (kv.version() <= 1) break;
-    end = LogEnd::kLimit;
-    request.set_revision(kv.mod_revision() - 1);
+    out_ << "revision " << kv.mod_revision()
+         << (is_deletion ? ", deleted" : ", version " + std::to_string(kv.version()));
+    if (kv.lease() != 0) out_ << ", lease " << std::hex << kv.lease() << std::dec;
+    out_ << (time == 0 ? "" : ", " + format_timestamp(time)) << '\n';
+    if (is_deletion) return;
+    const auto decoded = settings.decode && !settings.hex ? kubernetes_yaml(kv.value()) : std::nullopt;
+    const std::string& value = decoded ? *decoded : kv.value();
+    out_ << (settings.hex || !raft::is_utf8(value) ? hex_escape(value) : value_for(out_, value)) << '\n';
   }
-  if (auto* notices = context.notices()) {
-    if (end == LogEnd::kCompacted) *notices << "older versions have been compacted\n";
-    if (end == LogEnd::kCreated)
-      *notices << "the key was created at this revision; versions before an earlier deletion are not shown\n";
-  }
-  return kExitOk;
+  [[nodiscard]] std::int64_t count() const { return count_; }
+
+ private:
+  const Context& context_;
+  std::ostream& out_;
+  std::int64_t count_ = 0;
+};
+
+/// Returns the revisions up to `last` at which a key was deleted, oldest first.
+Outcome<std::vector<std::int64_t>> find_deletions(Client& client, const std::string& key, std::int64_t last) {
+  TRY_ASSIGN(const std::int64_t oldest, oldest_revision(client, key, last));
+  std::vector<std::int64_t> revisions;
+  TRY(replay_history(
+      client, {.range = {key}, .revision = oldest, .filters = {etcdserverpb::WatchCreateRequest::NOPUT}},
+      last, [&](const mvccpb::Event& event) { revisions.push_back(event.kv().mod_revision()); }));
+  return revisions;
 }
 
 Outcome<ExitCode> run_log(Context& context) {
-  TRY(require_format("kvctl log", context.settings.format, {Format::kSimple, Format::kJsonl}));
   TRY_ASSIGN(const std::string key, read_key(context.options, context.options.arguments()[0]));
-  return print_versions(context, key);
+  TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
+  const std::int64_t limit = context.options.number("limit");
+  bool all = context.options.is_on("all") || (context.io.out_is_terminal && !context.options.is_set("all"));
+  etcdserverpb::RangeRequest request;
+  request.set_key(key);
+  request.set_revision(state.revision);
+  LogPrinter printer(context);
+  std::optional<std::vector<std::int64_t>> deletions;
+  ExitCode exit = kExitOk;
+  std::string notice;
+  while (notice.empty() && (limit == 0 || printer.count() < limit)) {
+    const auto response = context.client.call(request);
+    if (!response && (printer.count() == 0 || response.error().code != ErrorCode::kCompacted))
+      return refuse(response.error());
+    if (!response) {
+      notice = "older versions have been compacted";
+      break;
+    }
+    mvccpb::KeyValue kv;
+    if (!response->kvs().empty()) {
+      kv = response->kvs(0);
+    } else {
+      if (printer.count() == 0) exit = kExitNo;
+      all = true;
+      if (!deletions) {
+        TRY_ASSIGN(deletions, find_deletions(context.client, key,
+                                             request.revision() != 0 ? request.revision()
+                                                                     : response->header().revision()));
+      }
+      if (deletions->empty()) {
+        if (printer.count() == 0)
+          notice = "the key is not in the history, as far as that has not been compacted";
+        break;
+      }
+      kv.set_key(key);
+      kv.set_mod_revision(deletions->back());
+      deletions->pop_back();
+    }
+    printer.print(kv, all ? time_of_revision(context.client, kv.mod_revision()) : 0);
+    if (!all && kv.version() == 1)
+      notice =
+          "the key was created at this revision; versions before an earlier deletion are not shown without "
+          "--all";
+    request.set_revision(kv.mod_revision() - 1);
+  }
+  context.io.out.flush();
+  if (context.notices() != nullptr && !notice.empty()) *context.notices() << notice << '\n';
+  return exit;
 }
 
 }  // namespace
@@ -84,8 +129,8 @@ Command log_command() {
                    .summary = "Print the history of a key",
                    .details =
                        "Prints all versions of KEY since it was created, newest first, as far back as the\n"
-                       "history has not been compacted. Exits with code 1 if KEY does not exist. To see a\n"
-                       "deleted key, use --at or --rev with a time or a revision at which it existed.",
+                       "history has not been compacted. --all is the default on a terminal, and if KEY does\n"
+                       "not exist. The exit code is 1 in that case. kvwal grep shows who has made a change.",
                    .options = kLogOptions,
                    .examples = "kvctl log cfg/x --limit 5\n"
                                "kvctl log cfg/x -w jsonl | jq -r .value"},

@@ -39,7 +39,6 @@ class NamePrinter {
 
 Outcome<ExitCode> run_ls(Context& context) {
   const Format format = context.settings.format;
-  TRY(require_format("kvctl ls", format, {Format::kSimple, Format::kJson, Format::kJsonl}));
   TRY_ASSIGN(const TreeOptions tree, tree_options(context));
   Pages pages(context.client, {.range = prefix_range(tree.prefix),
                                .revision = tree.revision,

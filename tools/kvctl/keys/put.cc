@@ -15,6 +15,7 @@ using etcdserverpb::PutResponse;
 using etcdserverpb::TxnResponse;
 
 constexpr std::array kOwnPutOptions = {
+    text_option("ttl", "TIME", "delete the key after this time (seconds, or 1m30s)"),
     OptionSpec{.name = "literal", .help = "store VALUE as given, even if it is - or starts with @"},
     OptionSpec{.name = "print-rev", .help = "print the revision of the write instead of OK"},
 };
@@ -31,10 +32,7 @@ Outcome<std::string> value_of(const Context& context) {
   return read_value(arguments[1], context.io.in);
 }
 
-Outcome<ExitCode> run_put(Context& context) {
-  TRY_ASSIGN(PutRequest request, put_request(context.options, {}));
-  TRY_ASSIGN(std::string value, value_of(context));
-  request.set_value(std::move(value));
+Outcome<ExitCode> send_put(Context& context, PutRequest request) {
   const std::string key = request.key();
   auto compares = conditions(context.options, key);
   if (compares.empty()) {
@@ -45,6 +43,27 @@ Outcome<ExitCode> run_put(Context& context) {
   *write.mutable_request_put() = std::move(request);
   TRY_ASSIGN(TxnResponse response, write_if(context.client, key, std::move(compares), std::move(write)));
   return print_put(context, put_response_of(std::move(response)));
+}
+
+Outcome<ExitCode> run_put(Context& context) {
+  TRY_ASSIGN(PutRequest request, put_request(context.options, {}));
+  TRY_ASSIGN(*request.mutable_value(), value_of(context));
+  if (!context.options.is_set("ttl")) return send_put(context, std::move(request));
+  if (context.options.is_set("lease") || request.ignore_lease())
+    return refuse_usage("--ttl cannot be used with --lease or --ignore-lease");
+  TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
+  etcdserverpb::LeaseGrantRequest grant;
+  grant.set_ttl(ttl.count());
+  const auto lease = context.client.call(grant, {}, kv::Idempotency::kIdempotent);
+  if (!lease) return refuse(mark_not_applied(failure_of(lease.error())));
+  request.set_lease(lease->id());
+  auto outcome = send_put(context, std::move(request));
+  if (!outcome && outcome.error().exit == kExitConflict) {
+    etcdserverpb::LeaseRevokeRequest revoke;
+    revoke.set_id(lease->id());
+    [[maybe_unused]] const auto revoked = context.client.call(revoke);  // otherwise it expires
+  }
+  return outcome;
 }
 
 }  // namespace
@@ -79,6 +98,7 @@ Command put_command() {
                .options = kPutCommandOptions,
                .examples = "kvctl put cfg/x v1 --if-absent\n"
                            "rev=$(kvctl put cfg/x v2 --if-version 1 --print-rev)\n"
+                           "kvctl put done/report 1 --if-absent --ttl 1h\n"
                            "kvctl put bin/blob @picture.png"},
       .run = run_put};
 }

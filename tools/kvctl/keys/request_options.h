@@ -47,6 +47,7 @@ inline constexpr std::array kPutOptions = {
 
 inline constexpr std::array kDeleteOptions = {
     OptionSpec{.name = "prev-kv", .help = "also print the deleted keys and values"},
+    OptionSpec{.name = "all", .help = "confirm that all keys in the store are to be deleted"},
     OptionSpec{.name = "range", .help = "accepted for compatibility with etcdctl; has no effect"},
 };
 

@@ -39,6 +39,18 @@ std::string lease_text(std::int64_t lease) {
   return format_hex(static_cast<std::uint64_t>(lease), 16);
 }
 
+Outcome<std::chrono::seconds> read_ttl(const std::string& text) {
+  const std::int64_t count = raft::parse_integer(text).value_or(0);
+  if (count > 0 && count <= 9000000000) return std::chrono::seconds(count);
+  const auto duration = parse_duration(text);
+  if (!duration || *duration < std::chrono::seconds(1)) {
+    return refuse_usage(
+        "invalid value \"" + text +
+        "\" for --ttl: must be at least 1s, as a number of seconds or a duration such as 1m30s");
+  }
+  return std::chrono::ceil<std::chrono::seconds>(*duration);
+}
+
 bool covers_all_keys(const KeyRange& range) {
   return range.range_end == kZero && (range.key.empty() || range.key == kZero);
 }
@@ -62,6 +74,7 @@ Outcome<KeyRange> key_range(const ParsedOptions& options, const std::vector<std:
   const bool prefix = options.is_on("prefix");
   const bool from_key = options.is_on("from-key");
   if (arguments.empty()) return refuse_usage("KEY is missing");
+  if (arguments.size() > 2) return refuse_usage("too many arguments");
   if (prefix && from_key) return refuse_usage("--prefix and --from-key cannot be used together");
   if (arguments.size() > 1 && (prefix || from_key)) {
     return refuse_usage("RANGE_END cannot be used with --prefix or --from-key");
@@ -105,6 +118,8 @@ bool counts_with_filter(const RangeRequest& request) {
 
 Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& options) {
   TRY_ASSIGN(KeyRange range, key_range(options));
+  if (covers_all_keys(range) && !options.is_on("all"))
+    return refuse_usage("this would delete all keys in the store; add --all to confirm");
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(std::move(range.key));
   request.set_range_end(std::move(range.range_end));

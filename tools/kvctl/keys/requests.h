@@ -17,6 +17,10 @@ std::string lease_text(std::int64_t lease);
 /// Parses a hexadecimal lease ID. Fails with kExitUsage.
 Outcome<std::int64_t> parse_lease_id(const std::string& text);
 
+/// Parses the value of --ttl: a number of seconds, as in etcdctl, or a duration such as 1m30s. It must be at
+/// least one second. Fails with kExitUsage.
+Outcome<std::chrono::seconds> read_ttl(const std::string& text);
+
 bool covers_all_keys(const KeyRange& range);
 
 /// Returns the range for the arguments KEY [RANGE_END] and the options --prefix, --from-key, --key-hex and

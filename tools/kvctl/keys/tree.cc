@@ -51,8 +51,6 @@ void draw(Drawing& drawing, const Branch& branch, const std::string& indent, std
 }
 
 Outcome<ExitCode> run_tree(Context& context) {
-  if (context.settings.format != Format::kSimple)
-    return refuse_usage("kvctl tree supports only the output format simple");
   TRY_ASSIGN(const TreeOptions options, tree_options(context));
   const auto depth = static_cast<std::uint64_t>(context.options.number("depth"));
   Branch root;

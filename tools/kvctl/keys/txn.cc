@@ -1,4 +1,8 @@
+#include <poll.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <iostream>
 
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/txn_parser.h"
@@ -16,6 +20,8 @@ constexpr std::array kTxnOptions = {
     OptionSpec{.name = "require", .help = "exit with code 2 if a comparison is false"},
 };
 
+constexpr int kLateInputMs = 200;
+
 bool is_read_only(const TxnRequest& request) {
   const auto reads = [](const RequestOp& op) { return op.has_request_range(); };
   return std::ranges::all_of(request.success(), reads) && std::ranges::all_of(request.failure(), reads);
@@ -26,8 +32,14 @@ Outcome<ExitCode> run_txn(Context& context) {
   const auto prompt = [&](std::string_view text) {
     if (interactive) context.io.out << text << '\n' << std::flush;
   };
+  // A program may keep the input open while it waits for the result, so the end of the input is not awaited.
+  const auto has_input = [&] {
+    pollfd input{STDIN_FILENO, POLLIN, 0};
+    return context.io.in.rdbuf()->in_avail() > 0 ||
+           (&context.io.in == &std::cin && !context.io.in_is_terminal && poll(&input, 1, kLateInputMs) > 0);
+  };
   TRY_ASSIGN(const TxnRequest request,
-             parse_transaction(interactive ? context.io.in : context.input(), prompt));
+             parse_transaction(interactive ? context.io.in : context.input(), prompt, has_input));
   const auto idempotency =
       is_read_only(request) ? kv::Idempotency::kIdempotent : kv::Idempotency::kDeduplicated;
   TRY_ASSIGN(const TxnResponse response, context.client.call(request, {}, idempotency));

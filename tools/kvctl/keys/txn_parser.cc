@@ -96,6 +96,9 @@ Outcome<std::vector<std::string>> split_at_blanks(std::string_view line) {
   std::vector<std::string> words;
   for (std::string_view rest = trim(line); !rest.empty(); rest = trim(rest)) {
     TRY_ASSIGN(std::string word, take_word(rest, line));
+    // As two words, `del "a"b` would delete a range.
+    if (!rest.empty() && !kBlanks.contains(rest.front()))
+      return bad_txn("a space is missing after the closing quote: " + std::string(line));
     words.push_back(std::move(word));
   }
   return words;
@@ -151,6 +154,14 @@ class SectionReader {
     }
     if (trim(with_plain_spaces(line)).empty()) return std::optional<std::string>();
     return std::optional<std::string>(trim(line));
+  }
+
+  Outcome<void> expect_end(const std::function<bool()>& has_input) {
+    for (std::string line; has_input() && lines_.next(line) == LineReader::Next::kLine;) {
+      if (trim(with_plain_spaces(line)).empty()) continue;
+      return with_line_number({kExitData, "text after the third section; each empty line ends a section"});
+    }
+    return {};
   }
 
   std::unexpected<Failure> with_line_number(const Failure& failure) const {
@@ -222,7 +233,8 @@ Outcome<RequestOp> parse_operation(std::string_view line) {
   return operation;
 }
 
-Outcome<TxnRequest> parse_transaction(std::istream& in, const std::function<void(std::string_view)>& prompt) {
+Outcome<TxnRequest> parse_transaction(std::istream& in, const std::function<void(std::string_view)>& prompt,
+                                      const std::function<bool()>& has_input) {
   TxnRequest request;
   SectionReader reader(in);
   prompt("compares:");
@@ -231,6 +243,7 @@ Outcome<TxnRequest> parse_transaction(std::istream& in, const std::function<void
   TRY(read_section(reader, *request.mutable_success(), parse_operation));
   prompt("failure requests (get, put, del):");
   TRY(read_section(reader, *request.mutable_failure(), parse_operation));
+  if (has_input) TRY(reader.expect_end(has_input));
   return request;
 }
 

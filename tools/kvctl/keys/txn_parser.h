@@ -27,8 +27,9 @@ Outcome<std::vector<std::string>> split_words(std::string_view line);
 
 /// Reads a whole transaction. Sections that are missing at the end of the input are empty. `prompt` is called
 /// with the name of each section before it is read. Fails with kExitData if a line is invalid; the text
-/// contains its number.
+/// contains its number. While `has_input` returns true after the last section, only empty lines may follow.
 Outcome<etcdserverpb::TxnRequest> parse_transaction(std::istream& in,
-                                                    const std::function<void(std::string_view)>& prompt);
+                                                    const std::function<void(std::string_view)>& prompt,
+                                                    const std::function<bool()>& has_input = {});
 
 }  // namespace tools::kvctl

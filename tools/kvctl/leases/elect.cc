@@ -30,8 +30,10 @@ Outcome<ExitCode> listen(Context& context, const std::string& name) {
     printed = print_leader(context, header, kv);
     return printed.has_value();
   };
-  TRY(observe_leaders(context.client, name, handler, {}, context.notices()));
-  return refuse(printed.error());
+  const ClosedOutput closed;
+  TRY(observe_leaders(context.client, name, handler, {.stop = closed.token()}, context.notices()));
+  if (printed) raise(SIGPIPE);
+  return refuse(kExitIo, "cannot write to standard output");
 }
 
 Outcome<ExitCode> campaign(Context& context, Lock& lock, Notifier& notifier, SignalCatcher& signals) {
@@ -60,7 +62,11 @@ Outcome<ExitCode> run_elect(Context& context) {
   }
   if (arguments.size() < 2) return refuse_usage("VALUE is missing; to only watch the election, use --listen");
   TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
-  Lock lock(context.client, {.name = arguments[0], .value = arguments[1], .ttl = ttl});
+  std::string leader;
+  Lock lock(context.client,
+            {.name = arguments[0], .value = arguments[1], .ttl = ttl, .on_wait = [&](const auto& kv) {
+               note_holder(context, kv, leader, true);
+             }});
   return run_with_lease(context, lock.lease(), std::bind_front(campaign, std::ref(context), std::ref(lock)));
 }
 
@@ -88,7 +94,8 @@ Command elect_command() {
                        "kvctl elect primary --listen -w jsonl | jq -r .value",
            .argument_count = ArgumentCount{.min = 1, .max = 2},
            .runs_command = true},
-      .run = run_elect};
+      .run = run_elect,
+      .command_follows = true};
 }
 
 }  // namespace tools::kvctl

@@ -19,6 +19,7 @@ using std::chrono::milliseconds;
 
 constexpr std::array kLeaseGrantOptions = {
     text_option("id", "ID", "ID of the lease, in hexadecimal (default: chosen by the server)"),
+    OptionSpec{.name = "print-id", .help = "print only the ID of the lease"},
 };
 constexpr std::array kLeaseTimeOptions = {
     OptionSpec{.name = "keys", .help = "also print the keys attached to the lease"}};
@@ -28,30 +29,29 @@ constexpr std::array kLeaseKeepOptions = {
 /// Prints the response as JSON, or `text` in the simple format.
 Outcome<ExitCode> print_lease_response(Context& context, const google::protobuf::Message& message,
                                        const std::string& text) {
-  switch (context.settings.format) {
-    case Format::kJson:
-    case Format::kJsonl:
-      context.io.out << to_json(message, context.settings.hex) << '\n' << std::flush;
-      return kExitOk;
-    case Format::kSimple:
-      context.io.out << text << std::flush;
-      return kExitOk;
-    default:
-      return refuse_usage("kvctl lease supports the output formats simple and json");
-  }
+  const bool is_simple = context.settings.format == Format::kSimple;
+  context.io.out << (is_simple ? text : to_json(message, context.settings.hex) + '\n') << std::flush;
+  return kExitOk;
 }
 
 Outcome<ExitCode> run_lease_grant(Context& context) {
   etcdserverpb::LeaseGrantRequest request;
   const std::string& text = context.options.arguments()[0];
-  const auto ttl = parse_number<std::int64_t>(text);
-  if (!ttl) return refuse_usage("invalid TTL \"" + text + "\": must be a number of seconds");
+  auto ttl = parse_number<std::int64_t>(text);
+  if (const auto duration = read_ttl(text); !ttl && duration) ttl = duration->count();
+  if (!ttl)
+    return refuse_usage("invalid TTL \"" + text +
+                        "\": must be a number of seconds, or a duration such as 1m30s");
   request.set_ttl(*ttl);
   if (context.options.is_set("id")) {
     TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.text("id")));
     request.set_id(id);
   }
   TRY_ASSIGN(const auto response, context.client.call(request));
+  if (context.options.is_on("print-id")) {
+    context.io.out << lease_text(response.id()) << '\n';
+    return kExitOk;
+  }
   return print_lease_response(
       context, response,
       "lease " + lease_text(response.id()) + " granted with TTL(" + std::to_string(response.ttl()) + "s)\n");
@@ -121,15 +121,16 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
 }  // namespace
 
 Command lease_grant_command() {
-  return {.spec = {.name = "lease grant",
-                   .arguments = "TTL",
-                   .summary = "Create a lease",
-                   .details =
-                       "TTL is the time to live in seconds; the server may choose a longer one. Attach keys\n"
-                       "to the lease with kvctl put --lease. They are deleted when the lease expires.",
-                   .options = kLeaseGrantOptions,
-                   .examples = "kvctl lease grant 60"},
-          .run = run_lease_grant};
+  return {
+      .spec = {.name = "lease grant",
+               .arguments = "TTL",
+               .summary = "Create a lease",
+               .details =
+                   "TTL is the time to live, in seconds or as a duration; the server may choose a longer\n"
+                   "one. Attach keys with kvctl put --lease. They are deleted when the lease expires.",
+               .options = kLeaseGrantOptions,
+               .examples = "lease=$(kvctl lease grant 5m --print-id)"},
+      .run = run_lease_grant};
 }
 
 Command lease_revoke_command() {

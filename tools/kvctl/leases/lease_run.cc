@@ -10,14 +10,13 @@ constexpr std::array kLeaseRunOptions = {
 };
 
 Outcome<ExitCode> run_lease_run(Context& context) {
-  std::vector<std::string> words = context.options.arguments();
-  words.insert(words.end(), context.command.begin(), context.command.end());
-  if (words.empty()) return refuse_usage("COMMAND is missing; usage: kvctl lease run -- COMMAND [ARG...]");
+  if (context.command.empty())
+    return refuse_usage("COMMAND is missing; usage: kvctl lease run -- COMMAND [ARG...]");
   TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
   Lease lease(context.client);
   return run_with_lease(context, lease, [&](Notifier& notifier, SignalCatcher& signals) -> Outcome<ExitCode> {
     TRY(lease.grant(ttl, {.stop = signals.interrupted()}));
-    return run_while_held(context, notifier, signals, {"lease", lease}, std::move(words),
+    return run_while_held(context, notifier, signals, {"lease", lease}, context.command,
                           {{"KV_LEASE", lease_text(lease.id())}});
   });
 }
@@ -39,9 +38,10 @@ Command lease_run_command() {
            .options = kLeaseRunOptions,
            .examples =
                "kvctl lease run -- sh -c 'kvctl put here \"$HOSTNAME\" --lease \"$KV_LEASE\"; exec ./serve'",
-           .argument_count = ArgumentCount{.min = 0, .max = 1000},
+           .argument_count = ArgumentCount{.min = 0, .max = 0},
            .runs_command = true},
-      .run = run_lease_run};
+      .run = run_lease_run,
+      .command_follows = true};
 }
 
 }  // namespace tools::kvctl

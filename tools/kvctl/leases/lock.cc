@@ -1,4 +1,6 @@
 // lock: runs a command while holding a lock.
+#include <unistd.h>
+
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/leases/run_while_held.h"
 #include "tools/kvctl/output/output.h"
@@ -10,14 +12,13 @@ constexpr std::array kLockOptions = {
     text_option("ttl", "TIME", "release the lock this long after kvctl dies (seconds, or 1m30s)", "10"),
     OptionSpec{.name = "no-wait", .help = "exit with code 1 if another client holds the lock"},
     duration_option("wait", "exit with code 124 if the lock is not acquired in time"),
+    OptionSpec{.name = "conflict-exit-code",
+               .letter = 'E',
+               .kind = ValueKind::kCount,
+               .placeholder = "N",
+               .help = "the exit code instead of 1 and 124 if the lock is not acquired"},
+    count_option("slots", "N", "let N clients hold the lock at the same time", "1"),
 };
-
-std::vector<std::string> command_words(const Context& context) {
-  const auto& arguments = context.options.arguments();
-  std::vector<std::string> words(arguments.begin() + 1, arguments.end());
-  words.insert(words.end(), context.command.begin(), context.command.end());
-  return words;
-}
 
 SteadyTime lock_deadline(const ParsedOptions& options) {
   const auto now = std::chrono::steady_clock::now();
@@ -25,38 +26,77 @@ SteadyTime lock_deadline(const ParsedOptions& options) {
   return options.is_set("wait") ? now + options.duration("wait") : SteadyTime::max();
 }
 
-/// Returns why the lock was not acquired.
-Outcome<ExitCode> why_not_acquired(const Context& context, const Lease& lease, const Error& error) {
-  if (lease.lost().stop_requested()) return refuse(kExitLost, "lock not acquired: " + lease.loss_reason());
-  if (error.code == ErrorCode::kLost) return refuse(kExitLost, "lock lost: " + error.text);
-  if (error.code != ErrorCode::kConflict) return refuse(error);
-  if (context.options.is_on("no-wait")) return refuse(kExitNo, "another client holds the lock");
-  return refuse(kExitTimeout, "lock not acquired in time: another client holds it");
+/// The value of the lock's key, by which others can tell who holds it.
+std::string own_identity() {
+  std::array<char, 256> host{};
+  gethostname(host.data(), host.size() - 1);
+  return "process " + std::to_string(getpid()) + " on " + host.data();
 }
 
-Outcome<ExitCode> hold_lock(Context& context, Lock& lock, Notifier& notifier, SignalCatcher& signals) {
-  const auto found = lock.acquire({lock_deadline(context.options), signals.interrupted()});
-  if (!found) return why_not_acquired(context, lock.lease(), found.error());
-  std::vector<std::string> words = command_words(context);
-  if (words.empty()) {
-    TRY(print(context.io.out, style_of(context.settings), *found));
+/// Returns why the lock was not acquired.
+Failure why_not_acquired(const Context& context, const Lease& lease, const Error& error,
+                         const std::string& holder) {
+  if (lease.lost().stop_requested()) return {kExitLost, "lock not acquired: " + lease.loss_reason()};
+  if (error.code == ErrorCode::kLost) return {kExitLost, "lock lost: " + error.text};
+  if (error.code != ErrorCode::kConflict) return failure_of(error);
+  Failure busy = context.options.is_on("no-wait")
+                     ? Failure{kExitNo, "another client holds the lock: " + holder}
+                     : Failure{kExitTimeout, "lock not acquired in time: another client holds it: " + holder};
+  if (context.options.is_set("conflict-exit-code"))
+    busy.exit = static_cast<ExitCode>(context.options.number("conflict-exit-code"));
+  if (busy.exit == kExitOk) busy.text.clear();  // or cron would send a mail
+  return busy;
+}
+
+Outcome<ExitCode> hold_lock(Context& context, Lock& lock, etcdserverpb::RangeResponse found,
+                            Notifier& notifier, SignalCatcher& signals) {
+  if (context.command.empty()) {
+    found.mutable_kvs(0)->clear_value();  // as etcdctl prints it
+    TRY(print(context.io.out, style_of(context.settings), found));
     context.io.out.flush();
   }
-  return run_while_held(context, notifier, signals, {.what = "lock", .lease = lock.lease()}, std::move(words),
+  return run_while_held(context, notifier, signals, {.what = "lock", .lease = lock.lease()}, context.command,
                         {{"ETCD_LOCK_KEY", lock.key()},
-                         {"ETCD_LOCK_REV", std::to_string(found->header().revision())},
+                         {"ETCD_LOCK_REV", std::to_string(found.header().revision())},
                          {"KV_LOCK_KEY", lock.key()},
                          {"KV_LOCK_REV", std::to_string(lock.fencing_token())},
                          {"KV_LEASE", lease_text(lock.lease().id())}});
 }
 
 Outcome<ExitCode> run_lock(Context& context) {
-  if (context.options.is_on("no-wait") && context.options.is_set("wait")) {
+  const ParsedOptions& options = context.options;
+  if (options.is_on("no-wait") && options.is_set("wait"))
     return refuse_usage("--no-wait and --wait cannot be used together");
+  if (options.number("slots") < 1) return refuse_usage("--slots must be at least 1");
+  if (options.number("conflict-exit-code") > 255)
+    return refuse_usage("--conflict-exit-code must be at most 255");
+  TRY_ASSIGN(const auto ttl, read_ttl(options.text("ttl")));
+  const SteadyTime deadline = lock_deadline(options);
+  std::string holder;
+  const auto on_wait = [&](const mvccpb::KeyValue& kv) {
+    note_holder(context, kv, holder, !options.is_on("no-wait"));
+  };
+  for (;;) {
+    Lock lock(context.client, {.name = options.arguments()[0],
+                               .value = own_identity(),
+                               .ttl = ttl,
+                               .slots = options.number("slots"),
+                               .on_wait = on_wait});
+    // Within --wait, the servers may be away for so long that the place in the queue is lost.
+    bool starts_again = false;
+    auto outcome = run_with_lease(
+        context, lock.lease(), [&](Notifier& notifier, SignalCatcher& signals) -> Outcome<ExitCode> {
+          for (;;) {
+            auto found = lock.acquire({deadline, signals.interrupted()});
+            if (found) return hold_lock(context, lock, std::move(*found), notifier, signals);
+            const bool has_time = options.is_set("wait") && !Until{deadline, signals.interrupted()}.is_over();
+            if (has_time && found.error().is_temporary()) continue;
+            starts_again = has_time && lock.lease().lost().stop_requested();
+            return refuse(why_not_acquired(context, lock.lease(), found.error(), holder));
+          }
+        });
+    if (!starts_again) return outcome;
   }
-  TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
-  Lock lock(context.client, {.name = context.options.arguments()[0], .ttl = ttl});
-  return run_with_lease(context, lock.lease(), std::bind_front(hold_lock, std::ref(context), std::ref(lock)));
 }
 
 }  // namespace
@@ -79,10 +119,12 @@ Command lock_command() {
                    "lease; and ETCD_LOCK_KEY and ETCD_LOCK_REV as set by etcdctl.",
                .options = kLockOptions,
                .examples = "kvctl lock deploy --ttl 15s --wait 60s -- ./deploy.sh\n"
-                           "kvctl lock deploy",
-               .argument_count = ArgumentCount{.min = 1, .max = 1000},
+                           "kvctl lock nightly --no-wait -E 0 -- ./report.sh\n"
+                           "kvctl lock restart --slots 3 -- systemctl restart app",
+               .argument_count = ArgumentCount{.min = 1, .max = 1},
                .runs_command = true},
-      .run = run_lock};
+      .run = run_lock,
+      .command_follows = true};
 }
 
 }  // namespace tools::kvctl

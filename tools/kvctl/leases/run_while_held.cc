@@ -1,8 +1,9 @@
 #include "tools/kvctl/leases/run_while_held.h"
 
+#include <termios.h>
 #include <unistd.h>
 
-#include "tools/common/units.h"
+#include "tools/common/escape.h"
 
 namespace tools::kvctl {
 namespace {
@@ -15,23 +16,6 @@ std::string loss_message(const HeldResource& resource) {
   return resource.what + " lost: " + resource.lease.loss_reason();
 }
 
-/// Whether the terminal has also sent the signal to the command, which is the case if both are in the same
-/// process group.
-bool was_sent_by_terminal(int number, bool own_group) {
-  return !own_group && number == SIGINT;
-}
-
-void terminate_child(Notifier& notifier, Child& child, std::chrono::milliseconds grace) {
-  child.kill_group_at_exit();
-  child.signal(SIGTERM);
-  std::unique_lock lock(notifier.mutex);
-  if (notifier.changed.wait_for(lock, grace, [&child] { return child.ended(); })) return;
-  lock.unlock();
-  child.signal(SIGKILL);
-  lock.lock();
-  notifier.changed.wait(lock, [&child] { return child.ended(); });
-}
-
 Outcome<ExitCode> wait_for_signal(Notifier& notifier, SignalCatcher& signals, const HeldResource& resource) {
   std::unique_lock lock(notifier.mutex);
   notifier.changed.wait(lock, [&] { return signals.pending() || is_lost(resource); });
@@ -41,18 +25,6 @@ Outcome<ExitCode> wait_for_signal(Notifier& notifier, SignalCatcher& signals, co
 
 }  // namespace
 
-Outcome<std::chrono::seconds> read_ttl(const std::string& text) {
-  const std::int64_t count = parse_integer(text).value_or(0);
-  if (count > 0 && count <= 9000000000) return std::chrono::seconds(count);
-  const auto duration = parse_duration(text);
-  if (!duration || *duration < std::chrono::seconds(1)) {
-    return refuse_usage(
-        "invalid value \"" + text +
-        "\" for --ttl: must be at least 1s, as a number of seconds or a duration such as 1m30s");
-  }
-  return std::chrono::ceil<std::chrono::seconds>(*duration);
-}
-
 Outcome<ExitCode> run_while_held(Context& context, Notifier& notifier, SignalCatcher& signals,
                                  const HeldResource& resource, std::vector<std::string> words,
                                  EnvironmentVariables variables) {
@@ -61,25 +33,44 @@ Outcome<ExitCode> run_while_held(Context& context, Notifier& notifier, SignalCat
     notifier.changed.notify_all();
   });
   if (words.empty()) return wait_for_signal(notifier, signals, resource);
-  const bool own_group = isatty(STDIN_FILENO) == 0;
+  if (signals.interrupted().stop_requested()) return refuse(kExitTemporary, "cancelled");
   context.io.out.flush();
-  TRY_ASSIGN(const auto child, Child::start(notifier, {.words = std::move(words),
-                                                       .variables = std::move(variables),
-                                                       .own_group = own_group}));
-  for (;;) {
-    std::unique_lock lock(notifier.mutex);
-    notifier.changed.wait(lock, [&] { return child->ended() || signals.pending() || is_lost(resource); });
-    if (child->ended()) return static_cast<ExitCode>(child->exit_code());
-    if (is_lost(resource)) {
-      const std::string text = loss_message(resource);
-      lock.unlock();
-      terminate_child(notifier, *child, resource.lease.margin());
-      return refuse(kExitLost, text + "; the command was terminated");
-    }
-    const int number = *signals.take();
-    lock.unlock();
-    if (!was_sent_by_terminal(number, own_group)) child->signal(number);
+  termios terminal{};
+  const bool has_terminal = tcgetattr(STDERR_FILENO, &terminal) == 0;
+  Lease& lease = resource.lease;
+  auto deadline = lease.valid_until();
+  TRY_ASSIGN(auto child, Child::start(notifier, {.words = std::move(words),
+                                                 .variables = std::move(variables),
+                                                 .grace = lease.margin(),
+                                                 .deadline = deadline}));
+  pass_signals(notifier, signals, *child, [&] {
+    if (raft::BootClock::now() < deadline && deadline != lease.valid_until())
+      child->set_deadline(deadline = lease.valid_until());
+    return is_lost(resource);
+  });
+  std::unique_lock lock(notifier.mutex);
+  const auto exit = child->ended() ? std::optional(child->exit_code()) : std::nullopt;
+  lock.unlock();
+  const bool is_overdue = exit == exit_code_of_signal(SIGKILL) && raft::BootClock::now() >= deadline;
+  if (exit && !is_overdue) return static_cast<ExitCode>(*exit);
+  lease.abandon("the lease could not be renewed in time: kvctl was suspended");  // unless it has a reason
+  child->terminate();
+  child.reset();
+  // The command may have been killed at a password prompt.
+  if (has_terminal && tcgetpgrp(STDERR_FILENO) == getpgrp()) tcsetattr(STDERR_FILENO, TCSANOW, &terminal);
+  return refuse(kExitLost, loss_message(resource) + "; the command was terminated");
+}
+
+void note_holder(const Context& context, const mvccpb::KeyValue& holder, std::string& known, bool waits) {
+  std::string text = "the key " + quote(holder.key());
+  if (holder.lease() == 0) {
+    text += ", which has no lease and never expires; every key below the name counts, so choose another name";
+  } else if (!holder.value().empty()) {
+    text = printable(holder.value().substr(0, 100)) + ", with " + text;
   }
+  std::ostream* const err = holder.lease() == 0 ? context.notices() : context.progress();
+  if (std::exchange(known, text) != text && waits && err != nullptr)
+    *err << "waiting for " << text << std::endl;
 }
 
 Outcome<ExitCode> run_with_lease(Context& context, Lease& lease,
@@ -97,10 +88,6 @@ Outcome<ExitCode> run_with_lease(Context& context, Lease& lease,
                        << std::endl;
   }
   return outcome;
-}
-
-ExitCode exit_code_of_signal(int number) {
-  return static_cast<ExitCode>(128 + number);
 }
 
 }  // namespace tools::kvctl

@@ -17,25 +17,22 @@ struct HeldResource {
 };
 
 /// Without `words`, waits for a signal and returns 128 plus its number. With `words`, runs that command,
-/// passes signals on to it, and returns its exit code. If standard input is not a terminal, the command runs
-/// in a process group of its own, and signals are sent to the whole group.
+/// passes signals on to it, and returns its exit code.
 ///
-/// Fails with kExitLost if the lock, election or lease is lost. The command then receives SIGTERM and, after
-/// lease.margin(), SIGKILL.
+/// Fails with kExitLost if the lock, election or lease is lost. The command and its descendants then receive
+/// SIGTERM and, after lease.margin(), SIGKILL.
 Outcome<ExitCode> run_while_held(Context& context, Notifier& notifier, SignalCatcher& signals,
                                  const HeldResource& resource, std::vector<std::string> words,
                                  EnvironmentVariables variables);
+
+/// For LockOptions::on_wait: stores a description of the holder in `known`. If it is a new one and kvctl
+/// `waits`, tells the user at a terminal. A key without a lease may never go away, so it is reported
+/// everywhere.
+void note_holder(const Context& context, const mvccpb::KeyValue& holder, std::string& known, bool waits);
 
 /// Calls `action`, which grants `lease`, while signals are caught. Afterwards, revokes the lease. If that
 /// fails, prints a notice, because the lease remains until it expires.
 Outcome<ExitCode> run_with_lease(Context& context, Lease& lease,
                                  const std::function<Outcome<ExitCode>(Notifier&, SignalCatcher&)>& action);
-
-/// Parses the value of --ttl: a number of seconds, as in etcdctl, or a duration such as 1m30s. It must be at
-/// least one second. Fails with kExitUsage.
-Outcome<std::chrono::seconds> read_ttl(const std::string& text);
-
-/// The exit code of a command that was ended by a signal: 128 plus the signal number.
-ExitCode exit_code_of_signal(int number);
 
 }  // namespace tools::kvctl

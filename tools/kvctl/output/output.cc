@@ -53,10 +53,13 @@ std::unexpected<Failure> unsupported_format(Format format) {
   return refuse_usage("this command does not support the output format " + std::string(format_name(format)));
 }
 
-Outcome<void> check_response_format(const Settings& settings) {
-  if (settings.format == Format::kTable || settings.format == Format::kRaw)
-    return unsupported_format(settings.format);
-  return {};
+void print_counts(const Context& context,
+                  std::initializer_list<std::pair<std::string_view, std::uint64_t>> counts) {
+  if (context.settings.format == Format::kSimple) return;
+  JsonWriter json;
+  json.begin_object();
+  for (const auto& [name, count] : counts) json.key(name).unsigned_number(count);
+  context.io.out << json.end_object().text() << '\n';
 }
 
 Style style_of(const Settings& settings) {

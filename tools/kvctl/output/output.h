@@ -8,6 +8,7 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/json_writer.h"
 #include "tools/common/outcome.h"
+#include "tools/kvctl/command.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
@@ -33,7 +34,7 @@ Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::T
 
 struct KvJsonOptions {
   bool value = true;
-  bool metadata = true;  ///< revisions, version and lease
+  bool metadata = true;  ///< revisions and version
   bool hex_ids = false;  ///< see JsonWriter
   bool decode = false;   ///< add the member "decoded" for objects of Kubernetes
 };
@@ -56,12 +57,12 @@ inline std::string bool_text(bool value) {
 /// Prints a row of a table in the simple format.
 void print_row(std::ostream& out, const std::vector<std::string>& row);
 
+/// In the formats json and jsonl, prints what a command has done as one object. Otherwise does nothing.
+void print_counts(const Context& context,
+                  std::initializer_list<std::pair<std::string_view, std::uint64_t>> counts);
+
 /// The failure for an output format that a command does not support.
 std::unexpected<Failure> unsupported_format(Format format);
-
-/// Fails with kExitUsage if the responses to changes of users or members cannot be printed in the selected
-/// format. Called before such a change is made.
-Outcome<void> check_response_format(const Settings& settings);
 
 /// Calls `visit` with the response in `op`, if there is one.
 void visit_response(const etcdserverpb::ResponseOp& op, const auto& visit) {

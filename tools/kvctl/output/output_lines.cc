@@ -14,10 +14,11 @@ void write_kv(JsonWriter& json, const mvccpb::KeyValue& kv, const KvJsonOptions&
   json.member("key", kv.key());
   if (json_options.value) json.member("value", kv.value());
   if (json_options.value && json_options.decode) write_decoded(json, kv.value());
-  if (!json_options.metadata) return;
-  write_number(json, "create_revision", kv.create_revision());
-  write_number(json, "mod_revision", kv.mod_revision());
-  write_number(json, "version", kv.version());
+  if (json_options.metadata) {
+    write_number(json, "create_revision", kv.create_revision());
+    write_number(json, "mod_revision", kv.mod_revision());
+    write_number(json, "version", kv.version());
+  }
   if (kv.lease() != 0) json.key("lease").id(static_cast<std::uint64_t>(kv.lease()));
 }
 

@@ -2,10 +2,12 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdint>
 #include <string_view>
@@ -39,24 +41,10 @@ std::vector<std::string> environment_with(const EnvironmentVariables& variables)
   return all;
 }
 
-/// Runs in the child process. Calls only functions that are safe although other threads of the parent may
-/// have held locks during fork().
-[[noreturn]] void exec_command(char* const* words, char* const* environment, const ChildOptions& options,
-                               int error_pipe) {
-  sigset_t none;
-  sigemptyset(&none);
-  sigprocmask(SIG_SETMASK, &none, nullptr);
-  if (options.own_group) setpgid(0, 0);
-  if (options.input >= 0) dup2(options.input, STDIN_FILENO);
-  if (options.output >= 0) dup2(options.output, STDOUT_FILENO);
-  execvpe(words[0], words, environment);
-  const int error = errno;
-  static_cast<void>(!write(error_pipe, &error, sizeof(error)));
-  _exit(kExitNotFound);
-}
-
 Failure cannot_run(const std::string& program, int error) {
-  const ExitCode exit = error == ENOENT || error == ENOTDIR ? kExitNotFound : kExitCannotRun;
+  const ExitCode exit = error == ENOENT || error == ENOTDIR  ? kExitNotFound
+                        : error == EAGAIN || error == ENOMEM ? kExitOs
+                                                             : kExitCannotRun;
   return {exit, program + ": " + std::generic_category().message(error)};
 }
 
@@ -71,55 +59,84 @@ Outcome<std::unique_ptr<Child>> Child::start(Notifier& notifier, const ChildOpti
   std::vector<std::string> environment = environment_with(options.variables);
   const std::vector<char*> word_pointers = pointers(words);
   const std::vector<char*> environment_pointers = pointers(environment);
-  int error_pipe[2];  // closed by a successful exec; otherwise receives the error number
-  if (pipe2(error_pipe, O_CLOEXEC) != 0)
-    return refuse(kExitOs, "pipe: " + std::generic_category().message(errno));
-  const pid_t pid = fork();
-  if (pid == 0) exec_command(word_pointers.data(), environment_pointers.data(), options, error_pipe[1]);
-  const int fork_error = errno;
-  close(error_pipe[1]);
-  int error = 0;
-  const ssize_t bytes_read = pid < 0 ? 0 : read(error_pipe[0], &error, sizeof(error));
-  close(error_pipe[0]);
-  if (pid < 0) return refuse(kExitOs, "fork: " + std::generic_category().message(fork_error));
-  // The parent sets the group as well, so that the group exists before the first signal is sent to it.
-  if (options.own_group) setpgid(pid, pid);
-  if (bytes_read == sizeof(error)) {
-    waitpid(pid, nullptr, 0);
-    return refuse(cannot_run(options.words[0], error));
+  std::array<int, 2> control = {-1, -1};
+  std::array<int, 2> errors = {-1, -1};  // closed by a successful exec; otherwise receives the error number
+  sigset_t all;
+  sigset_t before;
+  sigfillset(&all);
+  pthread_sigmask(SIG_SETMASK, &all, &before);
+  const bool connected = socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, control.data()) == 0 &&
+                         pipe2(errors.data(), O_CLOEXEC) == 0;
+  const pid_t pid = connected ? fork() : -1;
+  if (pid == 0) {
+    close(control[0]);
+    supervise({.words = word_pointers.data(),
+               .environment = environment_pointers.data(),
+               .input = options.input,
+               .output = options.output,
+               .control = control[1],
+               .exec_error = errors[1],
+               .grace = options.grace,
+               .deadline = options.deadline});
   }
-  return std::make_unique<Child>(notifier, Process{pid, options.own_group});
+  int error = errno;
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  close(control[1]);
+  close(errors[1]);
+  const bool failed = pid < 0 || read(errors[0], &error, sizeof(error)) == sizeof(error);
+  close(errors[0]);
+  if (!failed) return std::make_unique<Child>(notifier, pid, control[0]);
+  close(control[0]);
+  if (pid < 0) return refuse(kExitOs, "cannot start a process: " + std::generic_category().message(error));
+  waitpid(pid, nullptr, 0);
+  return refuse(cannot_run(options.words[0], error));
 }
 
-Child::Child(Notifier& notifier, Process process)
-    : notifier_(notifier), process_(process), waiter_([this] { wait(); }) {}
+Child::Child(Notifier& notifier, pid_t supervisor, int control)
+    : notifier_(notifier), supervisor_(supervisor), control_(control), waiter_([this] { wait(); }) {}
 
 Child::~Child() {
   waiter_.join();
+  if (!by_signal_) order({.kind = SupervisorOrder::Kind::kRelease});
+  terminate();
+  waitpid(supervisor_, nullptr, 0);
+  close(control_);
 }
 
 void Child::wait() {
-  // The process remains a zombie until ended_ is set, so its PID is not reused and signal() cannot reach
-  // another process.
-  siginfo_t info{};
-  while (waitid(P_PID, static_cast<id_t>(process_.pid), &info, WEXITED | WNOWAIT) != 0 && errno == EINTR) {
+  int status = SIGKILL;  // if the supervisor is killed, so is the command
+  // A supervisor that exits with unread orders resets the socket. The status can be read after that error.
+  while (recv(control_, &status, sizeof(status), 0) < 0 && (errno == EINTR || errno == ECONNRESET)) {
   }
   const std::lock_guard lock(notifier_.mutex);
-  if (kill_group_at_exit_ && process_.own_group) kill(-process_.pid, SIGKILL);
-  waitpid(process_.pid, nullptr, 0);
-  exit_code_ = info.si_code == CLD_EXITED ? info.si_status : 128 + info.si_status;
+  by_signal_ = WIFSIGNALED(status);
+  exit_code_ = by_signal_ ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
   ended_ = true;
   notifier_.changed.notify_all();
 }
 
-void Child::signal(int number) {
-  const std::lock_guard lock(notifier_.mutex);
-  if (!ended_) kill(process_.own_group ? -process_.pid : process_.pid, number);
+void Child::order(const SupervisorOrder& order) const {
+  send(control_, &order, sizeof(order), MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-void Child::kill_group_at_exit() {
-  const std::lock_guard lock(notifier_.mutex);
-  kill_group_at_exit_ = true;
+void Child::terminate() const {
+  shutdown(control_, SHUT_WR);
+}
+
+int pass_signals(Notifier& notifier, SignalCatcher& signals, const Child& child,
+                 const std::function<bool()>& is_over) {
+  int last = 0;
+  std::unique_lock lock(notifier.mutex);
+  for (;; notifier.changed.wait_for(lock, std::chrono::milliseconds(100))) {
+    while (signals.pending()) {
+      const bool has_received_it = signals.is_typed();
+      last = *signals.take();
+      if (!has_received_it) child.signal(last);
+    }
+    if (child.ended() || (is_over && is_over())) break;
+  }
+  if (last != 0 && child.ended()) child.terminate();
+  return last;
 }
 
 Outcome<int> run_child(const ChildOptions& options) {

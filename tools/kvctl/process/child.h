@@ -3,6 +3,8 @@
 
 #include <sys/types.h>
 
+#include <chrono>
+#include <functional>
 #include <memory>
 #include <string>
 #include <thread>
@@ -11,6 +13,8 @@
 
 #include "tools/common/outcome.h"
 #include "tools/kvctl/process/notifier.h"
+#include "tools/kvctl/process/signals.h"
+#include "tools/kvctl/process/supervisor.h"
 
 namespace tools::kvctl {
 
@@ -21,36 +25,39 @@ struct ChildOptions {
   EnvironmentVariables variables;  ///< added to kvctl's environment, except for values that do not fit in one
   int input = -1;                  ///< file descriptor for standard input; -1: that of kvctl
   int output = -1;                 ///< the same for standard output
-  bool own_group = false;          ///< run it in a process group of its own, which receives all signals
+  /// The time between SIGTERM and SIGKILL when the command is terminated.
+  std::chrono::milliseconds grace{5000};
+  /// See Child::set_deadline().
+  raft::BootClock::time_point deadline = raft::BootClock::time_point::max();
 };
 
 /// Whether a value can be passed in an environment variable: it has no NUL bytes, and does not exceed the
 /// kernel's limit.
 bool fits_environment(const std::string& value);
 
-/// A child process. Used by one thread; an internal thread waits for the process to end.
+/// A command that runs under a supervisor (see supervisor.h). If kvctl dies, the command is terminated with
+/// all its descendants. Used by one thread; an internal thread waits for the command to end.
 class Child {
  public:
-  struct Process {
-    pid_t pid = 0;
-    bool own_group = false;
-  };
-
   /// Starts the command. Fails with kExitNotFound if the program does not exist, with kExitCannotRun if it
   /// cannot be executed, and with kExitOs if no process can be created.
   static Outcome<std::unique_ptr<Child>> start(Notifier& notifier, const ChildOptions& options);
-  /// Takes over a process that is already running. Nothing else may wait for it.
-  Child(Notifier& notifier, Process process);
-  /// Waits until the process has ended.
+  /// Takes over a supervisor that is already running, and the socket to it.
+  Child(Notifier& notifier, pid_t supervisor, int control);
+  /// Waits until the command has ended. If it was terminated, or ended by a signal, its descendants are
+  /// terminated, and have ended as well. Otherwise they go on.
   ~Child();
   Child(const Child&) = delete;
   Child& operator=(const Child&) = delete;
 
-  /// Sends a signal to the process, or to its process group if it has its own. Does nothing after the process
-  /// has ended.
-  void signal(int number);
-  /// When the process ends, kills the remaining processes of its group.
-  void kill_group_at_exit();
+  /// Sends a signal to the command, and to its descendants in the same process group.
+  void signal(int number) const { order({.kind = SupervisorOrder::Kind::kSignal, .signal = number}); }
+  /// The command and all its descendants are killed at this time, also if kvctl is suspended then.
+  void set_deadline(raft::BootClock::time_point deadline) const {
+    order({.kind = SupervisorOrder::Kind::kDeadline, .deadline = deadline});
+  }
+  /// Sends SIGTERM to the command and all its descendants, and SIGKILL after ChildOptions::grace.
+  void terminate() const;
 
   // Call these with the mutex of the Notifier held:
 
@@ -61,14 +68,22 @@ class Child {
 
  private:
   void wait();
+  void order(const SupervisorOrder& order) const;
 
   Notifier& notifier_;
-  const Process process_;
-  bool kill_group_at_exit_ = false;
+  const pid_t supervisor_;
+  const int control_;
+  bool by_signal_ = false;
   bool ended_ = false;
   int exit_code_ = 0;
   std::thread waiter_;  // last, because the thread uses the other members
 };
+
+/// Waits until the command has ended or `is_over` returns true, and passes signals on to the command.
+/// `is_over` is called after every notification, and at least every 100 ms. Returns the last signal, or 0.
+/// After a signal, nothing that the command has started outlives it.
+int pass_signals(Notifier& notifier, SignalCatcher& signals, const Child& child,
+                 const std::function<bool()>& is_over = {});
 
 /// Runs a command to its end and returns its exit code. Fails like Child::start.
 Outcome<int> run_child(const ChildOptions& options);

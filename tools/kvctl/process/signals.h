@@ -1,18 +1,23 @@
-// Catches signals, so that kvctl can release locks and leases before it exits.
+// Catches signals, so that kvctl can end its command and release locks and leases before it ends itself.
 #pragma once
 
 #include <signal.h>
 
 #include <deque>
 #include <optional>
+#include <stop_token>
 #include <thread>
+#include <utility>
+#include <vector>
 
+#include "tools/common/exit_codes.h"
 #include "tools/kvctl/process/notifier.h"
 
 namespace tools::kvctl {
 
-/// Catches SIGINT, SIGTERM and SIGHUP as long as it exists. Must be created before any other thread, so that
-/// all threads inherit the signal mask. Used by one thread.
+/// Catches the signals that ask a program to end, as long as it exists, except those that are ignored. A
+/// signal that was not taken has its usual effect afterwards. Only one can exist at a time. Used by one
+/// thread.
 class SignalCatcher {
  public:
   explicit SignalCatcher(Notifier& notifier);
@@ -24,20 +29,38 @@ class SignalCatcher {
   [[nodiscard]] std::stop_token interrupted() const { return interrupted_.get_token(); }
 
   // Call these with the mutex of the Notifier held:
-
   [[nodiscard]] bool pending() const { return !caught_.empty(); }
+  /// Whether the oldest pending signal was typed, so that the terminal has sent it to the whole job.
+  [[nodiscard]] bool is_typed() const { return caught_.front() < 0; }
   /// Removes and returns the oldest pending signal.
   std::optional<int> take();
 
  private:
-  void run(int signals, int end);
+  void run();
 
   Notifier& notifier_;
-  sigset_t before_{};
-  int end_ = -1;  // eventfd that stops the thread
-  std::deque<int> caught_;
+  std::vector<std::pair<int, struct sigaction>> before_;
+  std::deque<int> caught_;  // negative if it was typed
   std::stop_source interrupted_;
   std::thread thread_;
 };
+
+/// Notices when standard output is a pipe or a socket that its reader has closed.
+class ClosedOutput {
+ public:
+  ClosedOutput();
+  [[nodiscard]] std::stop_token token() const { return closed_.get_token(); }
+
+ private:
+  std::stop_source closed_;
+  std::jthread thread_;
+};
+
+/// The exit code of a command that was ended by a signal: 128 plus the signal number.
+ExitCode exit_code_of_signal(int number);
+
+/// If `exit` is the code of a signal that was caught, ends the process by this signal. A shell stops a script
+/// after Ctrl-C, and systemd counts a stop as clean, only if the process has ended in this way.
+void end_by_caught_signal(int exit);
 
 }  // namespace tools::kvctl

@@ -28,7 +28,6 @@ struct DiffPlan {
 
 Outcome<DiffPlan> diff_plan(const Context& context) {
   const ParsedOptions& options = context.options;
-  TRY(require_format("kvctl diff", context.settings.format, {Format::kSimple, Format::kJsonl}));
   DiffPlan plan;
   const auto& arguments = options.arguments();
   if (!arguments.empty()) plan.first_prefix = plan.second_prefix = arguments[0];

@@ -1,4 +1,5 @@
 #include <chrono>
+#include <map>
 
 #include "libkv/client/pages.h"
 #include "tools/common/progress.h"
@@ -12,13 +13,35 @@ namespace {
 
 constexpr std::array kExportOwnOptions = {
     text_option("prefix", "PREFIX", "only keys that start with PREFIX"),
-    OptionSpec{.name = "metadata", .help = "include revisions, version and lease; import ignores them"},
+    OptionSpec{.name = "metadata", .help = "include revisions and version; import ignores them"},
 };
 constexpr auto kExportOptions = concat(kExportOwnOptions, kPastStateOptions);
 
 struct Exported {
   std::uint64_t keys = 0;
   std::int64_t revision = 0;
+};
+
+/// The times to live with which leases were granted. 0 for those that have ended.
+class GrantedTtls {
+ public:
+  Outcome<std::int64_t> of(Client& client, std::int64_t lease) {
+    if (const auto known = ttls_.find(lease); known != ttls_.end()) return known->second;
+    etcdserverpb::LeaseTimeToLiveRequest request;
+    request.set_id(lease);
+    // A member that is cut off still serves --consistency s, but cannot answer this.
+    const auto found = client.call(request);
+    if (!found && !found.error().is_temporary()) return refuse(found.error());
+    gave_up_ = !found;
+    if (ttls_.size() == kLeasesMax) ttls_.clear();
+    return ttls_[lease] = found ? found->grantedttl() : 0;
+  }
+  [[nodiscard]] bool gave_up() const { return gave_up_; }
+
+ private:
+  static constexpr std::size_t kLeasesMax = 100'000;
+  std::map<std::int64_t, std::int64_t> ttls_;
+  bool gave_up_ = false;
 };
 
 Outcome<Exported> export_range(Context& context, KeyRange range) {
@@ -30,10 +53,16 @@ Outcome<Exported> export_range(Context& context, KeyRange range) {
   const KvJsonOptions json_options{.metadata = context.options.is_on("metadata"),
                                    .hex_ids = context.settings.hex};
   Exported done;
+  GrantedTtls ttls;
   while (pages.more()) {
     TRY_ASSIGN(const auto page, pages.next());
     for (const auto& kv : page.kvs()) {
-      context.io.out << kv_json(kv, json_options) << '\n';
+      std::string line = kv_json(kv, json_options);
+      TRY_ASSIGN(const std::int64_t ttl, kv.lease() == 0 || ttls.gave_up()
+                                             ? Outcome<std::int64_t>(0)
+                                             : ttls.of(context.client, kv.lease()));
+      if (ttl > 0) line.insert(line.size() - 1, ",\"ttl\":" + std::to_string(ttl));
+      context.io.out << line << '\n';
     }
     if (!context.io.out) return refuse(kExitIo, "");
     done.keys += static_cast<std::uint64_t>(page.kvs_size());

@@ -1,11 +1,13 @@
 #include <filesystem>
 #include <fstream>
+#include <random>
 
 #include "tools/common/escape.h"
-#include "tools/common/line_reader.h"
 #include "tools/common/progress.h"
 #include "tools/common/units.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/output/output.h"
 #include "tools/kvctl/transfer/importer.h"
 
 namespace tools::kvctl {
@@ -21,41 +23,56 @@ constexpr std::array kImportOptions = {
                .default_value = "overwrite",
                .choices = "overwrite|create"},
     OptionSpec{.name = "dry-run", .help = "check the input without writing anything"},
+    text_option("ttl", "TIME", "time to live of leases for which the input has none", "60"),
+    OptionSpec{.name = "permanent", .help = "write keys that had a lease without one"},
 };
 
 struct Tally {
   std::uint64_t keys = 0;
   std::uint64_t with_lease = 0;
+  std::uint64_t with_flags = 0;
 };
 
-std::unexpected<Failure> at_line(const LineReader& reader, const Failure& failure) {
-  return refuse(failure.exit, "line " + std::to_string(reader.number()) + ": " + failure.text);
-}
-
-/// Parses all lines and passes them to `handle_line`.
-Outcome<Tally> read_lines(std::istream& in, Progress& progress,
-                          const std::function<Outcome<void>(ImportLine, std::size_t)>& handle_line) {
+/// Reads all keys, settles their leases, and passes them to `handle_line`.
+Outcome<Tally> read_lines(const Context& context, std::istream& in, Progress& progress,
+                          const ImportVisitor& handle_line) {
+  const bool permanent = context.options.is_on("permanent");
+  if (permanent && context.options.is_set("ttl"))
+    return refuse_usage("--ttl and --permanent cannot be used together");
+  TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
+  std::mt19937_64 random(std::random_device{}());
   Tally tally;
-  LineReader reader(in, kInputLineBytesMax);
-  std::string text;
-  for (auto next = reader.next(text); next != LineReader::Next::kEnd; next = reader.next(text)) {
-    if (next == LineReader::Next::kTooLong) {
-      return at_line(
-          reader, {kExitData, "longer than the limit of " + std::to_string(kInputLineBytesMax) + " bytes"});
-    }
-    if (next == LineReader::Next::kFailed) return at_line(reader, {kExitIo, "cannot read the input"});
-    text = with_plain_spaces(text);
-    if (text.find_first_not_of(" \t\r") == std::string::npos) continue;
-    auto line = parse_import_line(text);
-    if (!line) return at_line(reader, line.error());
-    if (line->had_lease) ++tally.with_lease;
-    TRY(handle_line(std::move(*line), reader.number()));
+  TRY(read_import(in, [&](ImportLine line, std::size_t number) {
+    tally.with_lease += line.had_lease ? 1 : 0;
+    tally.with_flags += line.had_flags ? 1 : 0;
+    if (line.had_lease && line.lease == 0) line.lease = static_cast<std::int64_t>(random() >> 1U);
+    if (permanent) line.lease = 0;
+    if (line.ttl == 0) line.ttl = ttl.count();
     progress.update(++tally.keys, 0);
-  }
+    return handle_line(std::move(line), number);
+  }));
   return tally;
 }
 
-void summarise(std::ostream& err, const Tally& tally, const ImportCounts& counts, const std::string& took) {
+Outcome<void> grant_lease(Client& client, const ImportLine& line) {
+  etcdserverpb::LeaseGrantRequest request;
+  request.set_id(line.lease);
+  request.set_ttl(line.ttl);
+  const auto granted = client.call(request, {}, kv::Idempotency::kIdempotent);
+  if (granted || granted.error().text == "etcdserver: lease already exists") return {};
+  return refuse(granted.error());
+}
+
+void print_import_json(const Context& context, const Tally& tally, const ImportCounts& counts) {
+  print_counts(context, {{"read", tally.keys},
+                         {"written", counts.written},
+                         {"unchanged", counts.unchanged},
+                         {"skipped", counts.skipped},
+                         {"with_lease", tally.with_lease}});
+}
+
+void summarise(std::ostream& err, const Tally& tally, const ImportCounts& counts, const std::string& took,
+               bool permanent) {
   err << "imported " << tally.keys << " lines in " << took << ": " << counts.written << " written";
   if (counts.unchanged > 0) err << ", " << counts.unchanged << " unchanged";
   if (counts.skipped > 0) {
@@ -65,15 +82,20 @@ void summarise(std::ostream& err, const Tally& tally, const ImportCounts& counts
   }
   err << '\n';
   if (tally.with_lease > 0) {
-    err << "note: " << tally.with_lease << " keys were attached to a lease; leases are not imported\n";
+    err << "note: " << tally.with_lease << " keys were attached to a lease; "
+        << (permanent ? "they have none now\n"
+                      : "they expire unless it is renewed, which --permanent prevents\n");
   }
+  if (tally.with_flags > 0)
+    err << "note: " << tally.with_flags << " keys had flags of Consul, which are not stored\n";
 }
 
 Outcome<ExitCode> check_only(Context& context, std::istream& in) {
   Progress progress(context.progress(), "checking", "keys");
-  TRY_ASSIGN(const Tally tally,
-             read_lines(in, progress, [](const ImportLine&, std::size_t) { return Outcome<void>(); }));
+  TRY_ASSIGN(const Tally tally, read_lines(context, in, progress,
+                                           [](const ImportLine&, std::size_t) { return Outcome<void>(); }));
   if (auto* err = context.notices()) *err << "dry run: " << tally.keys << " keys read, nothing was written\n";
+  print_import_json(context, tally, {});
   return kExitOk;
 }
 
@@ -88,11 +110,12 @@ Outcome<ExitCode> import_from(Context& context, std::istream& in) {
   const bool create = context.options.text("mode") == "create";
   Importer importer(
       create ? ImportMode::kCreate : ImportMode::kOverwrite,
-      [&context](const TxnRequest& request) { return outcome_of(context.client.call(request)); });
+      [&context](const TxnRequest& request) { return outcome_of(context.client.call(request)); },
+      [&context](const ImportLine& line) { return grant_lease(context.client, line); });
   Outcome<Tally> tally;
   {
     Progress progress(context.progress(), "importing", "keys");
-    tally = read_lines(in, progress, [&importer](ImportLine line, std::size_t number) {
+    tally = read_lines(context, in, progress, [&importer](ImportLine line, std::size_t number) {
       return importer.add(std::move(line), number);
     });
   }
@@ -102,7 +125,9 @@ Outcome<ExitCode> import_from(Context& context, std::istream& in) {
   if (!tally) return refuse(with_advice(tally.error(), *counts));
   const auto took =
       std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
-  if (auto* err = context.notices()) summarise(*err, *tally, *counts, format_duration(took));
+  if (auto* err = context.notices())
+    summarise(*err, *tally, *counts, format_duration(took), context.options.is_on("permanent"));
+  print_import_json(context, *tally, *counts);
   return counts->skipped > 0 ? kExitConflict : kExitOk;
 }
 
@@ -125,11 +150,13 @@ Command import_command() {
   return {
       .spec = {.name = "import",
                .arguments = "[FILE|-]",
-               .summary = "Write keys and values from a file in JSON Lines format",
+               .summary = "Write keys and values from a file in JSON",
                .details =
                    "Reads the output of kvctl export: one JSON object per line, with \"key\" and\n"
                    "\"value\", or with \"key_b64\" and \"value_b64\" (base64) for data that is not UTF-8.\n"
-                   "An import that failed can safely be repeated.\n"
+                   "Also reads arrays of such objects, and the output of etcdctl get -w json and of\n"
+                   "consul kv export. Keys that had a lease get it again, and expire with it. An import\n"
+                   "that failed can safely be repeated.\n"
                    "\n"
                    "Exits with code 2 if --mode create found keys that have a different value, and\n"
                    "with code 65 if a line is malformed.",

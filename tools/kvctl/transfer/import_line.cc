@@ -1,21 +1,27 @@
 #include "tools/kvctl/transfer/import_line.h"
 
+#include <algorithm>
 #include <boost/json.hpp>
-#include <charconv>
+#include <utility>
 
 #include "libraft/base/base64.h"
+#include "libraft/base/units.h"
+#include "tools/common/line_reader.h"
 
 namespace tools::kvctl {
 namespace {
 
 namespace json = boost::json;
 
+/// An array, or the output of etcdctl, is held in memory.
+constexpr std::size_t kDocumentBytesMax = 1U << 30U;
+
 std::unexpected<Failure> bad_line(std::string text) {
   return refuse(kExitData, std::move(text));
 }
 
 /// Returns the string `name` of the object, or the decoded base64 string `name`_b64.
-Outcome<std::string> take_bytes(const json::object& object, const std::string& name) {
+Outcome<std::string> take_bytes(const json::object& object, const std::string& name, bool is_base64) {
   const auto* plain = object.if_contains(name);
   const auto* encoded = object.if_contains(name + "_b64");
   if (plain == nullptr && encoded == nullptr)
@@ -24,10 +30,75 @@ Outcome<std::string> take_bytes(const json::object& object, const std::string& n
     return bad_line("\"" + name + "\" and \"" + name + "_b64\" cannot be used together");
   const auto* text = (plain != nullptr ? plain : encoded)->if_string();
   if (text == nullptr) return bad_line("the " + name + " is not a string");
-  if (plain != nullptr) return std::string(text->data(), text->size());
+  if (plain != nullptr && !is_base64) return std::string(text->data(), text->size());
   auto bytes = raft::base64_decode({text->data(), text->size()});
-  if (!bytes) return bad_line("\"" + name + "_b64\" is not base64");
+  if (!bytes) return bad_line("\"" + name + (plain != nullptr ? "" : "_b64") + "\" is not base64");
   return std::move(*bytes);
+}
+
+/// IDs are numbers, decimal strings in dumps of kvsnap, or hexadecimal strings with --hex.
+std::int64_t number_in(const json::value& value) {
+  if (const auto* text = value.if_string()) {
+    const std::string_view digits(text->data(), text->size());
+    return raft::parse_number<std::int64_t>(digits).value_or(
+        raft::parse_number<std::int64_t>(digits, 16).value_or(0));
+  }
+  boost::system::error_code error;
+  const auto number = value.to_number<std::int64_t>(error);
+  return error ? 0 : number;
+}
+
+/// `of_etcd`: the object is known to be from etcdctl, which leaves out empty values.
+Outcome<ImportLine> read_object(const json::value& value, bool of_etcd) {
+  const json::object* object = value.if_object();
+  if (object == nullptr) return bad_line("not a JSON object");
+  // kvctl writes the value before the revisions, etcd after them.
+  const auto* const value_at = object->find("value");
+  const bool is_etcds = of_etcd || (object->contains("create_revision") && object->contains("value") &&
+                                    value_at > object->find("version"));
+  const auto* const flags = object->if_contains("flags");
+  ImportLine result{.key = {}, .value = {}, .had_flags = flags != nullptr && *flags != json::value(0)};
+  TRY_ASSIGN(result.key, take_bytes(*object, "key", is_etcds));
+  const bool is_empty = value_at == object->end() ? of_etcd : flags != nullptr && value_at->value().is_null();
+  if (!is_empty) {
+    TRY_ASSIGN(result.value, take_bytes(*object, "value", is_etcds || flags != nullptr));
+  }
+  if (result.key.empty()) return bad_line("the key is empty");
+  const auto* lease = object->if_contains("lease");
+  result.had_lease =
+      lease != nullptr && !lease->is_null() && *lease != json::value(0) && *lease != json::value("0");
+  if (result.had_lease) result.lease = number_in(*lease);
+  if (const auto* ttl = object->if_contains("ttl")) result.ttl = std::max<std::int64_t>(0, number_in(*ttl));
+  result.had_lease = result.had_lease || result.ttl > 0;
+  return result;
+}
+
+std::unexpected<Failure> at_position(const std::string& what, std::size_t number, const Failure& failure) {
+  return refuse(failure.exit, what + " " + std::to_string(number) + ": " + failure.text);
+}
+
+Outcome<void> read_document(const json::value& document, std::size_t line, const ImportVisitor& visit) {
+  const json::object* object = document.if_object();
+  const bool of_etcd = object != nullptr && object->contains("header");
+  if (of_etcd && !object->contains("kvs") && !object->contains("count")) return {};
+  const json::value* list = of_etcd ? object->if_contains("kvs") : &document;
+  if (list == nullptr || !list->is_array()) {
+    auto one = read_object(document, false);
+    return one ? visit(std::move(*one), line) : at_position("line", line, one.error());
+  }
+  const auto has_value = [](const json::value& item) {
+    return item.is_object() && item.get_object().contains("value");
+  };
+  if (of_etcd && !list->get_array().empty() && std::ranges::none_of(list->get_array(), has_value))
+    return at_position("line", line, {kExitData, "no key has a value; run etcdctl get without --keys-only"});
+  std::size_t number = 0;
+  for (const json::value& item : list->get_array()) {
+    auto one = read_object(item, of_etcd);
+    ++number;
+    if (!one) return at_position("element", number, one.error());
+    TRY(visit(std::move(*one), number));
+  }
+  return {};
 }
 
 }  // namespace
@@ -36,17 +107,46 @@ Outcome<ImportLine> parse_import_line(std::string_view line) {
   boost::system::error_code error;
   const json::value value = json::parse({line.data(), line.size()}, error);
   if (error) return bad_line("not JSON: " + error.message());
-  const json::object* object = value.if_object();
-  if (object == nullptr) return bad_line("not a JSON object");
-  ImportLine result;
-  TRY_ASSIGN(result.key, take_bytes(*object, "key"));
-  TRY_ASSIGN(result.value, take_bytes(*object, "value"));
-  if (result.key.empty()) return bad_line("the key is empty");
-  const auto* lease = object->if_contains("lease");
-  result.had_lease = lease != nullptr && *lease != json::value(0);
-  if (const auto* const id = lease != nullptr ? lease->if_string() : nullptr)
-    std::from_chars(id->data(), id->data() + id->size(), result.lease);
-  return result;
+  return read_object(value, false);
+}
+
+Outcome<void> read_import(std::istream& in, const ImportVisitor& visit) {
+  using enum LineReader::Next;
+  LineReader reader(in, kInputLineBytesMax);
+  json::stream_parser parser;
+  std::size_t bytes = 0;  // of the document that is being read
+  bool is_cut = false;    // the previous text was only a part of its line
+  std::string text;
+  for (auto next = reader.next(text); next != kEnd; next = reader.next(text)) {
+    const auto invalid = [&](const std::string& why) {
+      return at_position("line", reader.number(), {kExitData, why});
+    };
+    if (next == kFailed) return at_position("line", reader.number(), {kExitIo, "cannot read the input"});
+    if (!std::exchange(is_cut, next == kTooLong) && next == kLine) text = with_plain_spaces(text);
+    const std::string_view start =
+        std::string_view(text).substr(std::min(text.find_first_not_of(" \t\r"), text.size()));
+    if (bytes == 0 && start.empty()) continue;
+    const bool is_document =
+        bytes > 0 || start == "{" || start.starts_with('[') || start.starts_with("{\"header\"");
+    if (is_cut && !is_document)
+      return invalid("longer than the limit of " + std::to_string(kInputLineBytesMax) + " bytes");
+    bytes += text.size();
+    if (bytes > kDocumentBytesMax)
+      return invalid("a document can have " + std::to_string(kDocumentBytesMax) + " bytes; use JSON Lines");
+    boost::system::error_code error;
+    if (!is_cut) text += '\n';
+    parser.write(text.data(), text.size(), error);
+    if (!error && !is_document) parser.finish(error);
+    if (error) return invalid("not JSON: " + error.message());
+    if (!parser.done()) continue;
+    TRY(read_document(parser.release(), reader.number(), visit));
+    parser.reset();
+    bytes = 0;
+  }
+  if (bytes > 0)
+    return at_position("line", reader.number() - 1,
+                       {kExitData, "not JSON: the input ends inside a document"});
+  return {};
 }
 
 }  // namespace tools::kvctl

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <istream>
 #include <string>
 #include <string_view>
 
@@ -12,14 +14,24 @@ namespace tools::kvctl {
 struct ImportLine {
   std::string key;
   std::string value;
-  bool had_lease = false;  ///< the key was attached to a lease; leases are not imported
-  std::int64_t lease = 0;  ///< its ID, if it is a decimal string, as kvsnap dump writes it
+  bool had_lease = false;  ///< the key was attached to a lease
+  std::int64_t lease = 0;  ///< its ID, if that is known
+  std::int64_t ttl = 0;    ///< of the lease, in seconds; 0: not known
+  bool had_flags = false;  ///< Consul has stored a number with the key
 
   bool operator==(const ImportLine&) const = default;
 };
 
-/// Parses a line. Ignores the other members that get and export print, such as revisions. Fails with
+/// Parses a line. The objects of etcdctl and Consul, which have base64 in "key" or "value", are recognized by
+/// their other members. Ignores the other members that get and export print, such as revisions. Fails with
 /// kExitData; the text says what is wrong.
 Outcome<ImportLine> parse_import_line(std::string_view line);
+
+/// Gets a key and the number of its line, or in a document its position.
+using ImportVisitor = std::function<Outcome<void>(ImportLine, std::size_t)>;
+
+/// Reads JSON Lines, arrays of the same objects, and the output of `etcdctl get -w json`. The text of a
+/// failure says where the input is wrong.
+Outcome<void> read_import(std::istream& in, const ImportVisitor& visit);
 
 }  // namespace tools::kvctl

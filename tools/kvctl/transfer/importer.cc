@@ -16,6 +16,7 @@ void add_put(TxnRequest& request, const ImportLine& line) {
   auto& put = *request.add_success()->mutable_request_put();
   put.set_key(line.key);
   put.set_value(line.value);
+  put.set_lease(line.lease);
 }
 
 /// Returns a transaction that writes all `lines` if none of their keys exist, and otherwise reads all of
@@ -56,7 +57,8 @@ void remove_existing(const TxnResponse& response, std::vector<const ImportLine*>
 
 }  // namespace
 
-Importer::Importer(ImportMode mode, Send send) : mode_(mode), send_(std::move(send)) {
+Importer::Importer(ImportMode mode, Send send, Grant grant)
+    : mode_(mode), send_(std::move(send)), grant_(std::move(grant)) {
   for (std::size_t i = 0; i < kBatchesInFlightMax; ++i) workers_.emplace_back([this] { run_worker(); });
 }
 
@@ -155,7 +157,19 @@ void Importer::write(const Batch& batch) {
 }
 
 Outcome<void> Importer::send(std::span<const ImportLine> part) {
-  TRY_ASSIGN(const ImportCounts more, mode_ == ImportMode::kCreate ? create(part) : overwrite(part));
+  const auto attempt = [&] { return mode_ == ImportMode::kCreate ? create(part) : overwrite(part); };
+  // Leases are created only when they are missed, because a short one may also expire during the import.
+  constexpr int kGrantRoundsMax = 3;
+  auto written = attempt();
+  for (int round = 0; round < kGrantRoundsMax && !written && written.error().text.contains("lease not found");
+       ++round) {
+    std::unordered_set<std::int64_t> granted = {0};
+    for (const ImportLine& line : part) {
+      if (granted.insert(line.lease).second) TRY(grant_(line));
+    }
+    written = attempt();
+  }
+  TRY_ASSIGN(const ImportCounts more, std::move(written));
   const std::lock_guard lock(mutex_);
   add_counts(counts_, more);
   return {};

@@ -36,12 +36,14 @@ struct ImportCounts {
 class Importer {
  public:
   using Send = std::function<Outcome<etcdserverpb::TxnResponse>(const etcdserverpb::TxnRequest&)>;
+  using Grant = std::function<Outcome<void>(const ImportLine&)>;
 
   static constexpr std::size_t kBatchKeysMax = 100;           // etcd accepts 128 operations in a transaction
   static constexpr std::size_t kBatchBytesMax = 512U * 1024;  // etcd accepts requests of 1.5 MiB
   static constexpr std::size_t kBatchesInFlightMax = 16;
 
-  Importer(ImportMode mode, Send send);
+  /// `grant` creates the lease of a line unless it exists. Lines must have no lease without it.
+  Importer(ImportMode mode, Send send, Grant grant = {});
   ~Importer();  ///< waits for the batches in progress; discards the others
   Importer(const Importer&) = delete;
   Importer& operator=(const Importer&) = delete;
@@ -72,6 +74,7 @@ class Importer {
 
   const ImportMode mode_;
   const Send send_;
+  const Grant grant_;
   BatchSplitter splitter_;
   Batch current_batch_;  // used only by the thread that calls add()
   std::unordered_set<std::string>

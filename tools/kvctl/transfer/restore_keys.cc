@@ -8,6 +8,7 @@
 #include "tools/common/timestamp.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/past_state.h"
+#include "tools/kvctl/output/output.h"
 #include "tools/kvctl/transfer/backup_keys.h"
 #include "tools/kvctl/transfer/key_restorer.h"
 #include "tools/kvctl/transfer/key_selection.h"
@@ -135,7 +136,8 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
       }
       if (dry_run) {
         TRY_ASSIGN(const bool is_left_out, restorer.leaves_out(before.value_or(KeyState())));
-        if (!is_left_out) print_change(context.io.out, before, after);
+        if (!is_left_out && context.settings.format == Format::kSimple)
+          print_change(context.io.out, before, after);
       }
       progress.update(restorer.counts().total(), 0);
       return restorer.add(before, after);
@@ -151,7 +153,14 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
     for (const std::string& argument : unmatched)
       *notices << "no key matched " << quote(argument) << " then\n";
   }
-  return restorer.counts().conflicts > 0 ? kExitConflict : kExitOk;
+  const RestoreCounts& counts = restorer.counts();
+  print_counts(context, {{"created", counts.created},
+                         {"changed", counts.changed},
+                         {"deleted", counts.deleted},
+                         {"kept", kept},
+                         {"lost_lease", counts.lost_lease},
+                         {"conflicts", counts.conflicts}});
+  return counts.conflicts > 0 ? kExitConflict : kExitOk;
 }
 
 }  // namespace

@@ -13,6 +13,7 @@
 #include "tools/common/table.h"
 #include "tools/common/units.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/output/output.h"
 #include "tools/kvctl/transfer/snapshot_verifier.h"
 
 namespace tools::kvctl {
@@ -101,7 +102,7 @@ Outcome<void> print_snapshot_status(Context& context, const SnapshotStatus& stat
     case Format::kRaw:
       break;
   }
-  return refuse_usage("kvctl snapshot status does not support the output format raw");
+  return unsupported_format(context.settings.format);
 }
 
 /// Reads and verifies a whole snapshot.

@@ -52,11 +52,21 @@ EnvironmentVariables event_variables(const mvccpb::Event& event, std::int64_t re
   return all;
 }
 
-Outcome<int> run_event_command(const std::vector<std::string>& words, const mvccpb::Event& event,
-                               std::int64_t revision) {
-  MemoryFile input;
-  TRY(input.fill(event_json(event, false) + "\n"));
-  return run_child({.words = words, .variables = event_variables(event, revision), .input = input.handle()});
+Outcome<int> run_handler(const std::vector<std::string>& words, EnvironmentVariables variables,
+                         std::string_view input) {
+  MemoryFile file;
+  TRY(file.fill(input));
+  Notifier notifier;
+  std::optional<SignalCatcher> signals(std::in_place, notifier);
+  TRY_ASSIGN(
+      auto child,
+      Child::start(notifier, {.words = words, .variables = std::move(variables), .input = file.handle()}));
+  const int number = pass_signals(notifier, *signals, *child);
+  const int exit = child->exit_code();
+  child.reset();
+  signals.reset();
+  if (number != 0) raise(number);
+  return number != 0 ? exit_code_of_signal(number) : exit;
 }
 
 }  // namespace tools::kvctl

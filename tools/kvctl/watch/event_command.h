@@ -17,9 +17,9 @@ namespace tools::kvctl {
 /// response.
 EnvironmentVariables event_variables(const mvccpb::Event& event, std::int64_t revision);
 
-/// Runs the command `words` to its end and returns its exit code. The command can read the event from
-/// standard input as a line of JSON (see event_json), which preserves all bytes.
-Outcome<int> run_event_command(const std::vector<std::string>& words, const mvccpb::Event& event,
-                               std::int64_t revision);
+/// Runs the command `words` to its end, with `input` as its standard input, and returns its exit code. A
+/// signal is passed on to the command, and ends kvctl when the command has ended.
+Outcome<int> run_handler(const std::vector<std::string>& words, EnvironmentVariables variables,
+                         std::string_view input);
 
 }  // namespace tools::kvctl

@@ -26,7 +26,8 @@ Outcome<int> handle_events(const Context& context, const std::vector<std::string
   if (!context.io.out.flush()) return refuse(kExitIo, "cannot write to standard output");
   if (command.empty()) return 0;
   for (const auto& event : response.events()) {
-    TRY_ASSIGN(const int exit, run_event_command(command, event, response.header().revision()));
+    TRY_ASSIGN(const int exit, run_handler(command, event_variables(event, response.header().revision()),
+                                           event_json(event, false) + "\n"));
     if (exit != 0) return exit;
   }
   return 0;

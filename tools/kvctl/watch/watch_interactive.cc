@@ -10,6 +10,7 @@
 
 #include "tools/common/line_reader.h"
 #include "tools/kvctl/keys/txn_parser.h"
+#include "tools/kvctl/process/signals.h"
 #include "tools/kvctl/watch/watch_events.h"
 #include "tools/kvctl/watch/watch_request.h"
 
@@ -90,12 +91,20 @@ class InteractiveSession {
 
   ExitCode run() {
     LineReader reader(context_.io.in, kInputLineBytesMax);
-    for (std::string line; reader.next(line) == LineReader::Next::kLine;) {
+    const ClosedOutput closed;
+    const std::stop_callback on_close(closed.token(), [] { raise(SIGPIPE); });
+    LineReader::Next next{};
+    for (std::string line; (next = reader.next(line)) == LineReader::Next::kLine;) {
       if (auto done = run_request(line); !done) {
         output_.print_error("Invalid command " + line + " (" + done.error().text + ")");
       }
     }
     watches_.clear();
+    if (next != LineReader::Next::kEnd) {
+      output_.print_error("Error: line " + std::to_string(reader.number()) +
+                          " is too long, or cannot be read");
+      return kExitData;
+    }
     return output_.exit();
   }
 
@@ -115,7 +124,6 @@ class InteractiveSession {
     words.erase(dashes, words.end());
     const OptionParser parser(kWatchOptions, {});
     TRY_ASSIGN(const ParsedOptions parsed, parser.parse(words, [](const auto&) { return std::nullopt; }, {}));
-    if (parsed.arguments().size() > 2) return refuse_usage("too many arguments");
     TRY_ASSIGN(WatchArguments wanted, parse_watch(parsed, context_.notices()));
     auto watch = std::make_unique<InteractiveWatch>(context_, output_, std::move(wanted), std::move(command));
     TRY(watch->start());
@@ -131,8 +139,13 @@ class InteractiveSession {
 }  // namespace
 
 Outcome<ExitCode> run_interactive_watch(const Context& context) {
-  if (!context.options.arguments().empty() || !context.command.empty()) {
+  if (!context.options.arguments().empty() || !context.command.empty() ||
+      context.options.is_on("on-change")) {
     return refuse_usage("with --interactive, keys and commands are read from standard input");
+  }
+  for (const OptionSpec& option : kWatchOptions) {
+    if (context.options.is_set(option.name))
+      return refuse_usage("with --interactive, --" + std::string(option.name) + " belongs in the request");
   }
   return InteractiveSession(context).run();
 }

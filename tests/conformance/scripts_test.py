@@ -1,0 +1,201 @@
+#!/usr/bin/env python3
+"""kvctl for scripts and operators: input is used or refused, output formats, saved settings, and questions about the history."""
+
+import base64
+import json
+import re
+import subprocess
+import unittest
+from datetime import datetime
+
+from cli_test import CONFLICT, DATA, NO, OK, USAGE, KvctlTestCase
+
+import testenv
+from cluster import Cluster
+from ports import free_port
+from waiting import wait_until
+
+CONFIG = 78
+
+
+def b64(text: bytes) -> str:
+    return base64.b64encode(text).decode()
+
+
+class ScriptTestCase(KvctlTestCase):
+    def objects(self, *words, code=OK) -> list:
+        return [json.loads(line) for line in self.kvctl(*words, "-w", "jsonl", code=code).splitlines()]
+
+    def values(self, prefix: str) -> dict:
+        return {one["key"]: one["value"] for one in self.objects("export", "--prefix", prefix)}
+
+    def granted_ttl(self, key: str) -> int:
+        lease = self.objects("get", key)[0].get("lease")
+        return self.objects("lease", "timetolive", f"{lease:x}")[0]["grantedTTL"] if lease else 0
+
+
+class Input(ScriptTestCase):
+    def test_a_transaction_does_nothing_if_a_part_would_be_dropped_or_misread(self):
+        self.kvctl("put", "t/a", "1")
+        for text in ('\ndel "" --prefix\n', '\n\ndel "" --from-key\n', "\ndel t/ t0 extra\n",
+                     '\ndel "t/"z\n', "\ndel t/a\n\n\nput t/b 1\n"):
+            self.kvctl("txn", stdin=text.encode(), code=DATA)
+        self.assertEqual(self.values("t/"), {"t/a": "1"})
+        self.kvctl("txn", stdin=b'\ndel "" --prefix --all\n\n\n\n')
+        self.assertEqual(self.values(""), {})
+
+    def test_keys_keep_their_leases_through_export_and_import(self):
+        self.kvctl("put", "l/a", "1", "--ttl", "10m")
+        exported = self.kvctl("export", "--prefix", "l/")
+        without_ttl = exported.replace(b',"ttl":600', b"")
+        for text, options, ttl in ((exported, (), 600), (exported, ("--mode=create",), 600),
+                                   (without_ttl, ("--ttl=5m",), 300), (exported, ("--permanent",), 0)):
+            self.kvctl("lease", "revoke", f"{json.loads(exported)['lease']:x}")
+            self.kvctl("import", *options, stdin=text)
+            self.assertIn("lease", self.stderr)
+            self.assertEqual(self.granted_ttl("l/a"), ttl)
+
+    def test_the_exports_of_other_stores_are_decoded(self):
+        wanted = {"o/a": "YQ==", "o/empty": "", "o/z": "two\nlines"}
+        consul = [{"key": key, "flags": 0, "value": b64(value.encode())} for key, value in wanted.items()]
+        self.kvctl("import", stdin=json.dumps([{"key": key, "value": value} for key, value in wanted.items()]).encode())
+        self.assertEqual(self.values("o/"), wanted)
+        etcd = json.loads(self.kvctl("get", "o/", "--prefix", "-w", "json"))
+        no_values = self.kvctl("get", "o/", "--prefix", "--keys-only", "-w", "json")
+        ours = self.kvctl("export", "--prefix", "o/", "--metadata").decode()
+        lines = ["\n".join(map(json.dumps, items)) for items in (consul, [consul[1], *(kv for kv in etcd["kvs"] if "value" in kv)])]
+        for text in (json.dumps(consul, indent="\t"), json.dumps(etcd), json.dumps(etcd, indent=2), ours, *lines):
+            self.kvctl("del", "o/", "--prefix")
+            self.kvctl("import", stdin=text.encode())
+            self.assertEqual(self.values("o/"), wanted, text)
+        for text in (no_values, json.dumps(consul, indent=2).encode()[:-2], b"[1]", b"[] []"):
+            self.kvctl("import", stdin=text, code=DATA)
+        self.assertEqual(self.values("o/"), wanted)
+
+    def test_a_document_can_be_longer_than_a_line(self):
+        text = json.dumps([{"key": f"long/{number}", "value": "x" * 1_000_000} for number in range(18)]).encode()
+        self.assertEqual(json.loads(self.kvctl("import", "--dry-run", "-w", "json", stdin=text))["read"], 18)
+
+    def test_a_key_that_expires(self):
+        self.kvctl("put", "once", "1", "--if-absent", "--ttl", "1m30s")
+        leases = self.kvctl("lease", "list").split()[1]
+        self.kvctl("put", "once", "2", "--if-absent", "--ttl", "90", code=CONFLICT)
+        self.assertEqual((self.granted_ttl("once"), self.kvctl("lease", "list").split()[1]), (90, leases))
+        lease = self.kvctl("lease", "grant", "2m", "--print-id").decode().strip()
+        self.kvctl("put", "once", "3", "--lease", lease, "--ttl", "5", code=USAGE)
+        self.kvctl("put", "once", "3", "--lease", lease)
+        self.assertEqual(self.granted_ttl("once"), 120)
+
+
+class CommandLines(ScriptTestCase):
+    def test_a_format_is_used_or_refused_before_anything_is_done(self):
+        for words in (("put", "f", "1"), ("incr", "f"), ("lease", "grant", "9"), ("import",), ("tree",), ("top",), ("role", "add", "r")):
+            self.assertEqual(self.kvctl(*words, "-w", "table", code=USAGE), b"")
+            self.assertRegex(self.stderr, f"^Error: kvctl {words[0]}.* supports (only )?the output format")
+        self.kvctl("get", "f", code=NO)
+        self.assertEqual(json.loads(self.kvctl("import", "-w", "json", stdin=b'{"key":"f","value":"1"}'))["written"], 1)
+        revision = self.objects("get", "f")[0]["mod_revision"]
+        self.kvctl("del", "f")
+        self.assertEqual(json.loads(self.kvctl("restore-keys", "f", f"--rev={revision}", "-w", "json"))["created"], 1)
+        self.assertTrue(self.kvctl("defrag", "-w", "json").startswith(b"Finished"))
+
+    def test_under_the_name_etcdctl_commands_can_be_abbreviated(self):
+        etcdctl = self.directory / "etcdctl"
+        etcdctl.symlink_to(testenv.binary("kvctl"))
+        for line, code in (("pu k v", OK), ("--limit 1 g k --prefix=1", OK), ("compact 2", OK), ("mem l", OK), ("end he", OK),
+                           ("lea l", OK), ("lo name true --ttl 5", OK), ("l name", USAGE), ("de k", USAGE)):
+            self.assertEqual(self.run_raw([etcdctl, *line.split()]).returncode, code, line)
+        self.kvctl("pu", "k", "v", code=USAGE)
+
+    def test_saved_settings(self):
+        file = self.directory / ".config/kvd/kvctl.conf"
+        file.parent.mkdir(parents=True)
+        closed = f"127.0.0.1:{free_port()}"
+        contexts = f"[here]\nendpoints = {self.server.endpoint}\n\n"
+        contexts += f"# another\n[there]\nendpoints = {closed}\ncacert = ca.crt\ndial-timeout = 1ms\n"
+        saved = {"HOME": str(self.directory), "XDG_CONFIG_HOME": "", "KVCTL_CONFIG": "", "KVCTL_ENDPOINTS": ""}
+        file.write_text(f"context = here\n{contexts}")
+        self.kvctl("put", "saved", "1", **saved)
+        self.kvctl("get", "saved", "--context", "there", code=77, **saved | {"KVCTL_ENDPOINTS": self.server.endpoint})
+        self.assertIn(str(file.parent / "ca.crt"), self.stderr)
+        self.kvctl("get", "saved", "--context", "nowhere", code=CONFIG, **saved)
+        file.write_text(f"context = there\n{contexts}")
+        self.kvctl("get", "saved", "--endpoints", self.server.endpoint, **saved)  # gets nothing from the context of other servers
+        for line, message in (("endpoint = a:1", "line 1"), ("timeout = soon", "duration"), ("[", "line 1"), ("user = a:secret", "chmod")):
+            file.write_text(line)
+            file.chmod(0o644)
+            self.kvctl("get", "saved", code=CONFIG, **saved)
+            self.assertIn(message, self.stderr)
+            self.kvctl("help", **saved)
+
+
+class History(ScriptTestCase):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        wait_until(lambda: cls.server.metric("kvd_command_version") >= 6, "the times of changes are stored")
+
+    def test_the_log_has_deletions_and_times(self):
+        began = datetime.now().astimezone().timestamp()
+        for words in (("put", "h", "0"), ("put", "h", "1"), ("del", "h"), ("put", "h", "2"), ("del", "h"), ("put", "other", "x")):
+            self.kvctl(*words)
+        log = self.objects("log", "h", code=NO)
+        self.assertEqual([one.get("value", one.get("deleted")) for one in log], [True, "2", True, "1", "0"])
+        times = [datetime.fromisoformat(one["time"]).timestamp() for one in log]
+        self.assertEqual(times, sorted(times, reverse=True))
+        self.assertGreaterEqual(times[-1], began - 1)
+        self.assertEqual(self.kvctl("get", "h", "--at", log[1]["time"], "-w", "raw"), b"2")
+        self.kvctl("compaction", str(log[3]["mod_revision"]))
+        self.kvctl("put", "h", "3")
+        self.assertRegex(self.kvctl("log", "h").decode(), r"^revision \d+, version 1\n3\n$")
+        self.assertEqual(json.loads(self.kvctl("log", "h", "--all", "-w", "json"))[1:], log[:-1])
+
+    def test_du_counts_the_history_and_names_the_largest_keys(self):
+        for key, size in (("du/gone/a", 5000), ("du/gone/a", 5000), ("du/live/a", 300), ("du/live/b", 10)):
+            self.kvctl("put", key, "x" * size)
+        self.kvctl("del", "du/gone/a")
+        sizes = {one["name"]: (one["bytes"], one["changes"]) for one in self.objects("du", "du/", "--history")}
+        self.assertEqual(sizes, {"du/": (10355, 5), "du/gone/": (10027, 3), "du/live/": (328, 2)})
+        self.assertEqual([one["name"] for one in self.objects("du", "du/", "--largest", "1")], ["du/live/a"])
+        self.assertEqual([one["name"] for one in self.objects("du", "du/", "--largest", "2", "--history")], ["du/gone/a", "du/live/a"])
+
+    def test_kvwal_finds_every_kind_of_deletion(self):
+        lease = self.kvctl("lease", "grant", "600", "--print-id").decode().strip()
+        for key in ("w/leased-key", "w/moved-key"):
+            self.kvctl("put", key, "1", "--lease", lease)
+        for key in ("w/moved-key", "w/txn-key", "w/r/range-key"):
+            self.kvctl("put", key, "1")
+        self.kvctl("lease", "revoke", lease)
+        self.kvctl("del", "w/txn-key", "--if-version", "1")
+        self.kvctl("del", "w/r/", "--prefix")
+        for is_compacted in (False, True):
+            for text, wanted in (("leased-key", f'^lease_revoke lease={lease} deleted="w/leased-key"'), ("txn-key", "^txn "),
+                                 ("range-key", "^delete_range "), ("moved-key", "^$")):
+                done = self.run_raw([testenv.binary("kvwal"), "grep", text, str(self.server.data_dir), "--type", "delete"])
+                found = [line.split(maxsplit=3)[3] for line in done.stdout.decode().splitlines()]
+                self.assertLessEqual(len(found), 1)
+                self.assertRegex("".join(found), wanted, is_compacted)
+            self.kvctl("compaction", self.kvctl("put", "other", "x", "--print-rev").decode().strip(), "--physical")
+
+
+class OneMemberDown(unittest.TestCase):
+    def test_only_that_member_is_blamed(self):
+        with Cluster("kvd", 3) as cluster:
+            def kvctl(*words):
+                endpoints = ",".join(server.endpoint for server in cluster.servers)
+                return subprocess.run([testenv.binary("kvctl"), *words, "--endpoints", endpoints], capture_output=True, text=True,
+                                      check=False, env=testenv.environment())
+
+            follower = cluster.follower()
+            self.assertEqual([kvctl(*line.split()).returncode for line in ("user add root:r", "auth enable")], [OK, OK])
+            follower.kill()
+            limit = f"{5 * testenv.time_scale()}s"
+            health = kvctl("endpoint", "health", "--user=root:r", "--timeout", limit)
+            self.assertEqual((health.returncode, health.stdout.count("is healthy")), (NO, 2), health.stderr)
+            status = kvctl("cluster", "status", "--user=root:r")
+            roles = re.findall(r"(?m)^n\d +[0-9a-f]+ +(leader|follower|does not respond)(?: +kvd \S+ +\d+ .*B)?$", status.stdout)
+            self.assertEqual((status.returncode, sorted(roles)), (NO, ["does not respond", "follower", "leader"]), status.stdout)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=1)

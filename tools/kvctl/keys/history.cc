@@ -1,0 +1,80 @@
+#include "tools/kvctl/keys/history.h"
+
+#include <limits>
+
+#include "libkv/api/proto/history.pb.h"
+#include "tools/common/connection.h"
+#include "tools/kvctl/settings.h"
+
+namespace tools::kvctl {
+namespace {
+
+/// The time without events after which the server is asked whether there are more. Older versions of etcd
+/// answer ahead of their events, which they look for every 100 ms.
+constexpr std::chrono::milliseconds kReplayPause{250};
+
+}  // namespace
+
+Outcome<std::int64_t> oldest_revision(Client& client, const std::string& key, std::int64_t latest) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(key);
+  request.set_count_only(true);
+  std::int64_t first = 1;
+  while (first < latest) {
+    request.set_revision(first == 1 ? 1 : first + (latest - first) / 2);
+    const auto found = client.call(request);
+    if (found) {
+      latest = request.revision();
+    } else if (found.error().code == ErrorCode::kCompacted) {
+      first = request.revision() + 1;
+    } else {
+      return refuse(found.error());
+    }
+  }
+  return latest;
+}
+
+Outcome<void> replay_history(Client& client, const WatchOptions& watch, std::int64_t last,
+                             const std::function<void(const mvccpb::Event&)>& visit, SteadyTime deadline) {
+  if (watch.revision > last) return {};
+  Watcher watcher(client, watch);
+  TRY(watcher.open({deadline}));
+  while (watcher.next_revision() <= last && SteadyTime::clock::now() < deadline) {
+    TRY_ASSIGN(const auto response, watcher.next({SteadyTime::clock::now() + kReplayPause}));
+    if (!response) {
+      watcher.request_progress();
+      etcdserverpb::RangeRequest probe;  // a watch would wait for ever for a server that is gone
+      probe.set_key(watch.range.key);
+      probe.set_count_only(true);
+      TRY(client.call(probe));
+      continue;
+    }
+    for (const auto& event : response->events()) {
+      if (event.kv().mod_revision() <= last) visit(event);
+    }
+  }
+  return {};
+}
+
+std::uint64_t time_of_revision(Client& client, std::int64_t revision) {
+  // The server finds the revision of a time, so this is a binary search.
+  std::int64_t low = 0;
+  std::int64_t high = std::numeric_limits<std::int64_t>::max();
+  bool has_timed_predecessor = false;
+  kvd::RevisionAtRequest request;
+  while (low < high) {
+    request.set_time(low + (high - low) / 2);
+    const auto found = client.call(request);
+    if (!found || (found->revision() < revision && found->next_time() <= request.time())) return 0;
+    if (found->revision() == revision) return static_cast<std::uint64_t>(found->time());
+    if (found->revision() > revision) {
+      high = std::min(found->time(), request.time());
+    } else {
+      low = found->next_time();
+      has_timed_predecessor = found->revision() > 0;
+    }
+  }
+  return has_timed_predecessor ? static_cast<std::uint64_t>(high) : 0;
+}
+
+}  // namespace tools::kvctl

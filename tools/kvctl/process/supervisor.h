@@ -1,0 +1,47 @@
+// The process between kvctl and a command that it runs. It ends the command with all its descendants when
+// kvctl asks for that, dies, or is suspended for too long.
+#pragma once
+
+#include <chrono>
+
+#include "libraft/base/boot_clock.h"
+
+namespace tools::kvctl {
+
+/// A message from kvctl to the supervisor. The end of the messages means that everything is to be terminated.
+struct SupervisorOrder {
+  enum class Kind {
+    kSignal,    ///< pass `signal` on to the command, and to its descendants in the same process group
+    kDeadline,  ///< kill everything at `deadline`, unless a later one follows
+    kRelease,   ///< the command has ended: exit, and leave its descendants alone
+  };
+  Kind kind = Kind::kRelease;
+  int signal = 0;
+  raft::BootClock::time_point deadline;
+};
+
+struct SupervisorPlan {
+  char* const* words = nullptr;
+  char* const* environment = nullptr;
+  int input = -1;  ///< see ChildOptions
+  int output = -1;
+  /// A socket of packets. It brings the orders, and takes the status of the command as from waitpid().
+  int control = -1;
+  int exec_error = -1;                 ///< a pipe that gets errno if the command cannot be started
+  std::chrono::milliseconds grace{0};  ///< between SIGTERM and SIGKILL
+  raft::BootClock::time_point deadline;
+};
+
+/// Notes the descriptors and the ignored signals that kvctl has inherited, so that commands inherit the same,
+/// and nothing else. Then restores the default actions of SIGPIPE and SIGCHLD. Call it first in main().
+void record_inheritance();
+
+/// The body of the supervisor. Call it after fork(), with all signals blocked. It allocates no memory, as
+/// other threads may have held locks during the fork.
+///
+/// If there is a terminal, the command stays in the process group of kvctl, so that it can use the terminal
+/// and job control applies to it. Otherwise it gets a group of its own, and receives signals for kvctl's
+/// group only once. The supervisor moves to a session of its own, and survives the death of both groups.
+[[noreturn]] void supervise(const SupervisorPlan& plan);
+
+}  // namespace tools::kvctl

@@ -20,14 +20,21 @@ def write(world, machine, puts=None, deletes=None, condition=None, reads=None, l
     puts, kv = puts or {}, (api or machine.api).kv
     call = Call(time.monotonic(), {key: fingerprint(value) for key, value in puts.items()}, lease, deletes, condition, reads,
                 member=machine.name)
-    requests = [pb.RequestOp(request_range=pb.RangeRequest(key=reads[0], range_end=reads[1]))] if reads else []
-    requests += [pb.RequestOp(request_put=pb.PutRequest(key=key, value=value, lease=lease)) for key, value in puts.items()]
-    requests += [pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=deletes[0], range_end=deletes[1]))] if deletes else []
+    transaction = pb.TxnRequest()
+    requests = transaction.success
+    if condition:
+        transaction.compare.add(key=condition[0], target=pb.Compare.MOD, mod_revision=condition[1])
+    if reads:
+        requests.add(request_range={"key": reads[0], "range_end": reads[1]})
+    for key, value in puts.items():
+        put = requests.add().request_put
+        put.key, put.value, put.lease = key, value, lease
+    if deletes:
+        requests.add(request_delete_range={"key": deletes[0], "range_end": deletes[1]})
     world.record.calls.append(call)
     try:
         if condition or len(requests) > 1:
-            compare = [pb.Compare(key=condition[0], target=pb.Compare.MOD, mod_revision=condition[1])] if condition else []
-            response = kv.Txn(pb.TxnRequest(compare=compare, success=requests), timeout=CALL_SECONDS)
+            response = kv.Txn(transaction, timeout=CALL_SECONDS)
             call.succeeded = response.succeeded
             if call.succeeded:
                 call.deleted = response.responses[-1].response_delete_range.deleted

@@ -20,11 +20,10 @@ ROOT, PASSWORD = "root", "rootpw"
 LAUNCHER = ThreadPoolExecutor(1, "launcher")
 
 
-def launch(command: list, **options) -> subprocess.Popen:
+def launch(command: list, stdin=subprocess.DEVNULL, **options) -> subprocess.Popen:
     """Starts a program in a process group of its own. It ends with the test."""
     guarded = [testenv.tool("setpriv", "util-linux"), "--pdeathsig", "KILL", "--", *map(str, command)]
-    return LAUNCHER.submit(subprocess.Popen, guarded, stdin=subprocess.DEVNULL, env=testenv.environment(), start_new_session=True,
-                           **options).result()
+    return LAUNCHER.submit(subprocess.Popen, guarded, stdin=stdin, env=testenv.environment(), start_new_session=True, **options).result()
 
 
 def end(process: subprocess.Popen) -> None:
@@ -39,7 +38,7 @@ class Machine(Server):
     """Only the operation that has claimed a machine (World.claim) starts, stops or pauses its server, or changes its disk."""
 
     def __init__(self, directory: Path, flags: tuple = (), has_loop_disk: bool = False):
-        super().__init__("kvd", directory.name, directory, free_port(), free_port(), flags=("--bcrypt-cost=4", *flags))
+        super().__init__("kvd", directory.name, directory, free_port(), free_port(), flags=("--bcrypt-cost=4", "--max-txn-ops=1000", *flags))
         self.api = UserApi(self.endpoint, ROOT, PASSWORD)
         self.has_loop_disk, self.disk = has_loop_disk, None
         self.joins = False  # whether it was added to a running cluster

@@ -6,7 +6,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-VALUE_BYTES = ((20, 130), (100, 1500), (1000, 8000), (4000, 16000), (20, 60000))
+# The least and the most bytes of a value: names, settings, about one page of memory, objects of Kubernetes, and anything.
+VALUE_BYTES = ((10, 100), (100, 1500), (3950, 4100), (1000, 16000), (20, 60000))
+RARE_SECONDS = 20
 REVISIONS_KEPT = 1000  # by automatic compaction
 
 
@@ -74,18 +76,18 @@ def choose_settings(seed: int) -> Settings:
              f"--pre-vote={choose(('true', 'true', 'false'))}", f"--lease-reads={choose(('false', 'false', 'true'))}",
              "--auto-compaction-mode=revision", f"--auto-compaction-retention={REVISIONS_KEPT if compacts_itself else 0}")
     return Settings(members=choose((1, 2, 3, 3, 3, 3, 4, 5)), has_logins=choose((True, True, True, False)), value_bytes=choose(VALUE_BYTES),
-                    keys=choose((100, 1000, 3000)), megabytes=choose((1, 10, 30, 60)), compacts_itself=compacts_itself, flags=flags)
+                    keys=choose((100, 1000, 3000)), megabytes=choose((1, 10, 60, 100)), compacts_itself=compacts_itself, flags=flags)
 
 
 def choose_steps(seed: int, operations: list, seconds: float, omits: bool = True) -> list:
     """Each operation has random numbers of its own, so its times stay the same when others are added or left out.
 
-    With `omits`, a seed has only some of the operations: faults that are always there would prevent what needs a quiet cluster.
+    With `omits`, a seed has only some of the rare operations: all of them together would never leave the cluster at work.
     """
     steps, fault_rate = [], random.Random(f"{seed} faults").choice((0.2, 0.5, 1))
     for one in operations:
         numbers = random.Random(f"{seed} {one.name}")
-        frequency = numbers.choice((0, 0, 0.5, 1, 1, 2)) or (0 if omits else 1)
+        frequency = numbers.choice((0, 0, 0.5, 1, 1, 2)) or (0 if omits and one.every >= RARE_SECONDS else 1)
         if not one.every:
             steps.append(Step(0, one.name))
         elif frequency:

@@ -1,6 +1,5 @@
 """What the clients and operations of a run share: the machines, the record, and ways to wait, to run tools and to take turns."""
 
-import base64
 import collections
 import itertools
 import random
@@ -26,7 +25,6 @@ MACHINES = 8
 CALL_SECONDS = 3 * testenv.time_scale()
 # Writers wait if the history is more revisions than this behind, so that automatic compaction cannot overtake it.
 MAX_LAG = 200
-FILLING = base64.b64encode(random.Random(0).randbytes(1 << 20))
 
 
 class Skipped(Exception):
@@ -250,9 +248,8 @@ class World:
 
     def value(self, numbers: random.Random) -> bytes:
         """Returns a value that has not been used, of a size that the seed has chosen."""
-        size = numbers.randint(*self.settings.value_bytes)
-        at = numbers.randrange(len(FILLING) - size)
-        return b"%d|%s" % (next(self._serials), FILLING[at : at + size])
+        least, most = self.settings.value_bytes
+        return b"%d|%s" % (next(self._serials), numbers.randbytes(least + int(numbers.random() * (most - least))))
 
     def catch_up(self, revision: int) -> None:
         self.until(lambda: self.history.revision >= revision, f"a watch of all keys reaches revision {revision}", pause=0.02)
@@ -290,8 +287,8 @@ class World:
     def tool(self, program: str, *words, on: Machine | None = None) -> subprocess.CompletedProcess:
         return self.run([testenv.binary(program), *words], on)
 
-    def run(self, command: list, on: Machine | None = None) -> subprocess.CompletedProcess:
-        process = (on.launch if on else launch)(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, errors="replace")
+    def run(self, command: list, on: Machine | None = None, **options) -> subprocess.CompletedProcess:
+        process = (on.launch if on else launch)(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, errors="replace", **options)
         line = " ".join([Path(command[0]).name, *(str(word) for word in command[1:] if not str(word).startswith(("--user", "--timeout")))])
 
         def output() -> tuple | None:

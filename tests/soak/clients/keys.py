@@ -5,8 +5,8 @@ from history import below, only
 from schedule import client, operation
 
 HOT_KEYS = [b"hot/%02d" % number for number in range(12)]
-BATCH_BYTES = 500_000
-MAX_LOADED_VALUES = 60_000  # the record of more would take too long to check
+BATCH_KEYS, BATCH_BYTES = 500, 200_000
+MAX_LOADED_VALUES = 100_000  # the record of more would take too long to check
 
 
 def bulk_key(number: int) -> bytes:
@@ -15,8 +15,9 @@ def bulk_key(number: int) -> bytes:
 
 def write_batch(world, numbers) -> int:
     """Writes many keys in one transaction, and returns the size of their values."""
-    count = min(100, 2 * BATCH_BYTES // world.settings.value_bytes[1])
+    count = min(BATCH_KEYS, world.settings.keys, 2 * BATCH_BYTES // world.settings.value_bytes[1])
     puts = {bulk_key(key): world.value(numbers) for key in numbers.sample(range(world.settings.keys), count)}
+    puts[b"cold/%08x" % numbers.getrandbits(32)] = world.value(numbers)  # like most real keys, it is never written again
     write(world, world.some_member(numbers), puts)
     return sum(map(len, puts.values()))
 

@@ -4,7 +4,7 @@ import json
 import re
 import subprocess
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from datetime import UTC, datetime
 
 import testenv
@@ -71,27 +71,25 @@ def backup(world, numbers):
         restore_file(world, directory / "backup")
 
 
-@operation(every=10)
+@operation(every=4)
 def slow_backup(world, numbers):
-    """Its reader stalls after the first bytes, so the member keeps an old view of its state."""
-    with world.scratch() as directory, open(directory / "backup", "wb") as file:
-        machine = world.some_member(numbers)
-        command = world.kvctl_command("snapshot", "save", "-", at=machine)
-        with launch(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
-            try:
-                file.write(process.stdout.read(4096))
-                world.note(f"stalls at {machine}")
-                world.linger(numbers.uniform(2, 15))
-                world.note("goes on")
-                while piece := process.stdout.read(1 << 20):
-                    file.write(piece)
-                file.flush()
-                process.wait()
-            finally:
-                end(process)
-        if process.returncode != 0:
-            raise Skipped(f"exit {process.returncode}")
-        restore_file(world, directory / "backup")
+    """The readers of some backups stall after the first bytes, so that their members keep an old view of the state."""
+    members = world.members
+    with world.scratch() as directory, ExitStack() as stack:
+        readers = {}
+        for machine in numbers.sample(members, numbers.randint(1, min(3, len(members)))):
+            process = launch(world.kvctl_command("snapshot", "save", "-", at=machine), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+            readers[directory / machine.name] = stack.enter_context(process)
+            stack.callback(end, process)
+            world.note(f"stalls at {machine}")
+        world.linger(numbers.uniform(2, 15))
+        world.note("goes on")
+        for path, process in readers.items():
+            world.run(["dd", f"of={path}", "bs=1M", "status=none"], stdin=process.stdout).check_returncode()
+        if not (saved := [path for path, process in readers.items() if process.wait() == 0]):
+            raise Skipped("no backup was saved")
+        for path in saved:
+            restore_file(world, path)
 
 
 @operation(every=30)

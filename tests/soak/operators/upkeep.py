@@ -20,9 +20,12 @@ def compact_to(world, revision: int, *options) -> None:
     world.kvctl("compaction", *options, revision)
 
 
-@operation(every=8)
+@operation(every=12)
 def compact(world, numbers):
-    revision = max(2, world.history.revision - numbers.choice((0, 0, 10, 100)))
+    newest = world.history.revision
+    if newest <= world.compacted:
+        raise Skipped("nothing has been written")
+    revision = numbers.choice((newest, numbers.randint(max(2, world.compacted + 1), newest)))
     compact_to(world, revision, *numbers.choice(((), ("--physical",))))
     machine = world.some_member(numbers)
     try:

@@ -72,6 +72,8 @@ function(kvd_python_test name)
     ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE};PYTHONFAULTHANDLER=1;${TEST_ENVIRONMENT}")
 endfunction()
 
+set(KVD_NEWEST_RELEASE fead8acc0eb50858d267879b6eecf24b31c35f68)  # from which chaos and soak upgrade
+
 add_subdirectory(support)
 add_subdirectory(unit)
 add_subdirectory(fuzz)

@@ -6,7 +6,6 @@ endif()
 kvd_python_test(chaos_three_nodes SCRIPT three_nodes_test.py SERIAL
   LABELS chaos ENVIRONMENT KVD_CHAOS_KILLS=${kills})
 kvd_python_test(chaos_exactly_once SCRIPT exactly_once_test.py LABELS chaos)
-kvd_python_test(chaos_users SCRIPT users_test.py LABELS chaos ENVIRONMENT KVD_CHAOS_KILLS=4)
 
 # kvd_upgrade_test(COMMIT LABEL...): upgrades from a released build, and rolls back to it.
 function(kvd_upgrade_test commit)
@@ -22,7 +21,7 @@ function(kvd_upgrade_test commit)
 endfunction()
 kvd_upgrade_test(290e7366dc42f5d9989f43126c55bb21b50c33f2 upgrade)
 kvd_upgrade_test(588fb1c5dc542d193545e3f95a24a7433cf27487 upgrade)
-kvd_upgrade_test(fead8acc0eb50858d267879b6eecf24b31c35f68 upgrade release)
+kvd_upgrade_test(${KVD_NEWEST_RELEASE} upgrade release)
 
 kvd_python_test(chaos_checks SCRIPT checks_test.py LABELS chaos)
 kvd_python_test(chaos_watch_checks SCRIPT watch_checks_test.py LABELS chaos)

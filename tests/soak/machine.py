@@ -38,7 +38,8 @@ class Machine(Server):
     """Only the operation that has claimed a machine (World.claim) starts, stops or pauses its server, or changes its disk."""
 
     def __init__(self, directory: Path, flags: tuple = (), has_loop_disk: bool = False):
-        super().__init__("kvd", directory.name, directory, free_port(), free_port(), flags=("--bcrypt-cost=4", "--max-txn-ops=1000", *flags))
+        flags = ("--bcrypt-cost=4", "--max-txn-ops=1000", *flags)
+        super().__init__("kvd", directory.name, directory, free_port(), free_port(), flags=flags)
         self.api = UserApi(self.endpoint, ROOT, PASSWORD)
         self.has_loop_disk, self.disk = has_loop_disk, None
         self.joins = False  # whether it was added to a running cluster

@@ -14,7 +14,7 @@ from clients.keys import load
 from clients.watches import follow_history
 from ending import FINAL_CHECKS
 from findings import Finding, Wrong, excuse_loss, known_fault
-from operators.restarts import command_version, is_waiting_to_join
+from operators.restarts import is_waiting_to_join, raised_version
 from operators.users import enable_logins
 from schedule import OPERATIONS
 from world import Aborted, Skipped, World
@@ -56,7 +56,8 @@ class Run:
             machine.joins = False
             world.start(machine)
         for machine in world.members:
-            world.until(lambda one=machine: world.revision_at(one) and command_version(one) > 1, "the cluster is founded")
+            world.until(lambda one=machine: world.revision_at(one), "the cluster is founded")
+            world.first_command_version = raised_version(world, machine)
         if world.settings.has_logins:
             enable_logins(world)
         historian.start()
@@ -135,8 +136,8 @@ class Run:
 
         for at in (one.at for one in self.steps if one.name == name):
             step(at - world.now())
-        while operation.every and name in self.required and not world.is_over.is_set():
-            step(operation.every / 4 if name in self._missing() else operation.every)
+        while operation.every and self.required and not world.is_over.is_set():  # the schedule may be prolonged
+            step(max(0, self.seconds - world.now()) + operation.every * numbers.random())
 
     def _attempt(self, numbers, function, *arguments) -> bool:
         name = threading.current_thread().name

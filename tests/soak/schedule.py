@@ -84,14 +84,13 @@ def choose_steps(seed: int, operations: list, seconds: float, omits: bool = True
 
     With `omits`, a seed has only some of the rare operations: all of them together would never leave the cluster at work.
     """
-    steps, fault_rate = [], random.Random(f"{seed} faults").choice((0.2, 0.5, 1))
+    steps, share = [], random.Random(f"{seed} share").choice((0.2, 0.4, 0.7)) if omits else 1
     for one in operations:
         numbers = random.Random(f"{seed} {one.name}")
-        frequency = numbers.choice((0, 0, 0.5, 1, 1, 2)) or (0 if omits and one.every >= RARE_SECONDS else 1)
+        is_chosen, pause = numbers.random() < share, one.every * numbers.choice((0.5, 1, 1, 2))
         if not one.every:
             steps.append(Step(0, one.name))
-        elif frequency:
-            pause = one.every / frequency / (fault_rate if one.function.__module__.startswith("faults.") else 1)
+        elif is_chosen or one.every < RARE_SECONDS:
             at = numbers.uniform(0, min(pause, 0.8 * seconds))
             while at < seconds:
                 steps.append(Step(round(at, 1), one.name))

@@ -52,7 +52,7 @@ def parse_options() -> argparse.Namespace:
     add("--from", dest="old", type=Path, metavar="OLD_BUILD", help="upgrade from this kvd, or the one in this directory, and roll back")
     add("--only", nargs="+", metavar="NAME", help="run all of these operations, and no others")
     add("--without", nargs="+", default=[], metavar="NAME", help="leave out these operations or clients")
-    add("--require", nargs="+", default=[], type=requirement, metavar="NAME=N", help="go on until each has been completed N times")
+    add("--require", nargs="+", default=[], type=requirement, metavar="NAME=N", help="go on until these have occurred N times")
     add("--strict", action="store_true", help="fail for known faults, too")
     add("--keep-going", action="store_true", help="run the remaining seeds after a failure")
     add("--patience", type=positive, default=120 * testenv.time_scale(), metavar="SECONDS",
@@ -174,6 +174,7 @@ def main() -> int:
     for one in OPERATIONS.values():
         for need in set(one.needs) & LACKS.keys() - available if one.name in set(options.only or OPERATIONS) - set(options.without) else ():
             print(f"{one.name} is left out: it {LACKS[need]}")
+    sys.setswitchinterval(0.001)  # the members' messages pass through a thread of this process
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     failed = []
     for seed in seeds(options):

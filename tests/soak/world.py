@@ -69,6 +69,7 @@ class World:
         self.members = []  # replaced, never changed in place
         self.spares = collections.deque(self.servers)
         self.old_program = self.program = old_program  # `program` is for new members; empty for the build under test
+        self.first_command_version = 0
         self.record = Record()
         self.history = self.record.history
         self.acknowledged = self.compacted = 0  # the highest revision that a client was told, or that anyone tried to compact

@@ -24,6 +24,7 @@ def crash(world, numbers, how) -> None:
     with world.claim(numbers, numbers.choice((1, 1, 1, 2, 5))) as machines:
         for is_again in range(numbers.choice((1, 1, 2))):
             world.linger(is_again * numbers.uniform(0, 0.5))
+            world.completed["leader-crash"] += world.leader() in machines
             world.crashes.append(time.monotonic())
             for machine in machines:
                 machine.pause()

@@ -4,6 +4,7 @@ import signal
 from contextlib import suppress
 
 from findings import Wrong
+from machine import Machine
 from operators.members import changing
 from schedule import operation
 from world import Skipped
@@ -37,6 +38,11 @@ def command_version(machine) -> int:
         raise Skipped(str(error)) from None
 
 
+def raised_version(world, machine) -> int:
+    """A new cluster begins with version 1, and soon raises it to that of its members."""
+    return world.until(lambda: (version := command_version(machine)) > 1 and version, f"{machine} has a command version")
+
+
 def install(world, numbers, program: str, version: int) -> None:
     """Restarts one member after the other with this build."""
     world.program = program
@@ -52,19 +58,29 @@ def install(world, numbers, program: str, version: int) -> None:
         world.linger(numbers.uniform(0, 2))
 
 
+def version_of_new_cluster(world) -> int:
+    with world.scratch() as directory:
+        machine = Machine(directory / "new")
+        try:
+            machine.start()
+            return raised_version(world, machine)
+        finally:
+            machine.close()
+
+
 @operation(every=0, needs=("old-build",))
 def upgrade(world, numbers):
     """Upgrades all members, rolls them back, upgrades them again, and confirms that."""
-    version = world.until(lambda: command_version(world.some_member()), "the command version is known")
+    version = world.first_command_version
     for program in ("", world.old_program, ""):
         install(world, numbers, program, version)
+    newest = version_of_new_cluster(world)
+
+    def is_confirmed() -> bool:
+        with suppress(Skipped):
+            world.kvctl("downgrade", "cancel")
+        return all(command_version(machine) == newest for machine in world.members)
+
     with changing(world):
         install(world, numbers, "", version)  # a member that was joining meanwhile
-        for _ in range(20):  # there is nothing to confirm if both builds have the same commands
-            with suppress(Skipped):
-                world.kvctl("downgrade", "cancel")
-                break
-            world.linger(0.5)
-        else:
-            raise Skipped("the upgrade is not confirmed")
-    world.until(lambda: all(command_version(machine) > version for machine in world.members), "all members use the new commands")
+        world.until(is_confirmed, f"all members use commands of version {newest}", pause=0.5)

@@ -44,7 +44,7 @@ def defrag(world, numbers):
     write(world, world.some_member(numbers), {b"secret": secret.encode()})
     write(world, world.some_member(numbers), deletes=only(b"secret"))
     compact_to(world, write(world, world.some_member(numbers), {b"secret": world.value(numbers)}).revision)
-    for machine in world.members:
+    for machine in (one for one in world.members if one.is_on):
         with suppress(grpc.RpcError, Skipped):
             disks = machine.disks
             world.revision_at(machine)  # it has applied the compaction

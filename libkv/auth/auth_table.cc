@@ -1,6 +1,7 @@
 #include "libkv/auth/auth_table.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "libkv/mvcc/key_range.h"
 #include "libkv/mvcc/record.h"
@@ -284,31 +285,36 @@ std::optional<KvError> AuthTable::check_admin(const std::optional<Principal>& pr
   return is_root(*user) ? std::nullopt : std::optional(KvError::kPermissionDenied);
 }
 
+bool AuthTable::find_permitted_end(const User& user, PermissionType need, std::string_view key,
+                                   KeyEnd& end) const {
+  bool found = false;
+  for (const std::string& name : user.roles) {
+    const auto role = roles_.find(name);
+    if (role == roles_.end()) continue;  // the role root does not have to exist
+    const KeyRangeSet& allowed =
+        need == PermissionType::kWrite ? role->second->writable : role->second->readable;
+    KeyEnd of_role;
+    if (!allowed.find_end(key, of_role)) continue;
+    if (!std::exchange(found, true) || !of_role || *of_role > *end) end = of_role;
+    if (!end) break;
+  }
+  return found;
+}
+
 /// Starts at `key` and moves on to the end of the range that one of the user's roles allows, until the end of
 /// the requested range is reached. Several roles can therefore allow a range together.
 bool AuthTable::covers(const User& user, PermissionType need, std::string_view key,
                        std::string_view range_end) const {
   const KeyRange wanted = key_range(key, range_end);
-  const bool write = need == PermissionType::kWrite;
   std::string_view reached = key;
   for (;;) {
-    bool further = false;
-    std::string_view furthest = reached;
-    for (const std::string& name : user.roles) {
-      const auto role = roles_.find(name);
-      if (role == roles_.end()) continue;  // the role root does not have to exist
-      KeyEnd end;
-      const KeyRangeSet& allowed = write ? role->second->writable : role->second->readable;
-      if (!allowed.find_end(reached, end)) continue;
-      if (!end) return true;
-      further = true;
-      furthest = std::max(furthest, *end);
-    }
-    if (!further) return false;
+    KeyEnd end;
+    if (!find_permitted_end(user, need, reached, end)) return false;
+    if (!end) return true;
     // For a single key or an empty range, it is enough that `key` itself is allowed.
     if (wanted.kind == KeyRange::Kind::kOne) return true;
-    if (wanted.kind == KeyRange::Kind::kBetween && furthest >= wanted.end) return true;
-    reached = furthest;
+    if (wanted.kind == KeyRange::Kind::kBetween && *end >= wanted.end) return true;
+    reached = *end;
   }
 }
 

@@ -73,6 +73,10 @@ class KV_EXPORT AuthTable {
   [[nodiscard]] std::optional<KvError> check_permission(const Principal& principal, PermissionType need,
                                                         std::string_view key,
                                                         std::string_view range_end) const;
+  /// Returns false if the user may not access `key`. Otherwise sets `end` so that the user may access all
+  /// keys from `key` up to it. It is valid as long as the table.
+  [[nodiscard]] bool find_permitted_end(const User& user, PermissionType need, std::string_view key,
+                                        KeyEnd& end) const;
   /// Checks whether the user has the role root. Returns kUserEmpty, kUserNotFound if the user has been
   /// deleted, or kPermissionDenied. Like etcd, this does not check the auth revision.
   [[nodiscard]] std::optional<KvError> check_admin(const std::optional<Principal>& principal) const;

@@ -23,6 +23,13 @@ std::vector<std::string> LeaseTable::keys_of(std::int64_t id) const {
   return {found->second.keys.begin(), found->second.keys.end()};
 }
 
+const std::string* LeaseTable::first_key_from(std::int64_t id, std::string_view from) const {
+  const auto lease = leases_.find(id);
+  if (lease == leases_.end()) return nullptr;
+  const auto found = lease->second.keys.lower_bound(from);
+  return found == lease->second.keys.end() ? nullptr : &*found;
+}
+
 bool LeaseTable::add(const LeaseInfo& lease) {
   return leases_.try_emplace(lease.id, Lease{.ttl = lease.ttl, .remaining = lease.remaining, .keys = {}})
       .second;

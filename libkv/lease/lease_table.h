@@ -44,6 +44,8 @@ class KV_EXPORT LeaseTable {
     const auto found = leases_.find(id);
     return found == leases_.end() || std::ranges::all_of(found->second.keys, holds);
   }
+  /// Returns the first key of the lease that is not less than `from`; null if there is none.
+  [[nodiscard]] const std::string* first_key_from(std::int64_t id, std::string_view from) const;
   [[nodiscard]] std::size_t size() const { return leases_.size(); }
 
   /// Returns false if a lease with this id exists.

@@ -19,12 +19,18 @@ struct StepAuthorizer {
   Refusal operator()(const TxnOp& op) const { return may_txn(table, principal, op, leases); }
 };
 
+/// Takes one step for each permitted range, not for each key: every put and every renewal checks this.
 Refusal may_access_all_keys(const AuthTable& table, const Principal& principal, PermissionType need,
                             std::int64_t lease, const LeaseTable& leases) {
   if (!table.enabled() || !table.check_admin(principal)) return std::nullopt;
-  const bool all = leases.all_keys(
-      lease, [&](const std::string& key) { return !table.check_permission(principal, need, key, {}); });
-  return all ? std::nullopt : Refusal(KvError::kPermissionDenied);
+  const User* const user = table.find_user(principal.user);
+  for (KeyEnd from = std::string_view(); from;) {
+    const std::string* const key = leases.first_key_from(lease, *from);
+    if (key == nullptr) break;
+    if (user == nullptr || !table.find_permitted_end(*user, need, *key, from))
+      return KvError::kPermissionDenied;
+  }
+  return std::nullopt;
 }
 
 /// Checks a command. Writes of clients require a user. Commands that require an administrator when a client

@@ -272,6 +272,19 @@ TEST_F(Authorized, AnyUserMayGrantLeasesAndRevokeThoseWithoutKeys) {
   EXPECT_EQ(as("alice", TxnOp{}), std::nullopt) << "nothing asked, nothing needed";
 }
 
+TEST_F(Authorized, EveryKeyOfALeaseMustBeInOneOfThePermittedRanges) {
+  for (const auto* key : {"a/1", "a/2", "b", "z"}) must(PutOp{.key = key, .value = "v", .lease = kLease});
+  const auto refusal = [this] {
+    return may_change_lease(*machine_->auth(), {.user = "alice"}, kLease, machine_->leases().table());
+  };
+  set_permissions({{kWrite, "a", "b"}, {kWrite, "c", kFrom}});
+  EXPECT_EQ(refusal(), KvError::kPermissionDenied) << "b is the end of a range";
+  set_permissions({{kWrite, "a", "c"}, {kWrite, "lease/", "z"}});
+  EXPECT_EQ(refusal(), KvError::kPermissionDenied) << "z is beyond the last range";
+  set_permissions({{kWrite, "a/", "a0"}, {kWrite, "b", ""}, {kWrite, "c", kFrom}});
+  EXPECT_EQ(refusal(), std::nullopt);
+}
+
 TEST_F(Authorized, ListingTheKeysOfALeaseRequiresReadPermissionForAllOfThem) {
   const auto may = [this] {
     return may_list_lease(*machine_->auth(), {.user = "alice"}, kLease, machine_->leases().table());

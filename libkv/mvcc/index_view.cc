@@ -64,13 +64,18 @@ void IndexCursor::push(const Node* node, std::size_t at) {
   path_[depth_++] = {node, at};
 }
 
-void IndexCursor::advance_to_entry() {
+void IndexCursor::advance_to_entry(std::optional<std::int64_t> revision) {
   while (depth_ != 0) {
     Step& step = path_[depth_ - 1];
     if (step.node->leaf) {
       if (step.at < as_leaf(*step.node).size()) return;
     } else if (step.at < as_inner(*step.node).size) {
-      push(as_inner(*step.node).children[step.at], 0);
+      const Inner& inner = as_inner(*step.node);
+      if (revision && inner.totals[step.at].live_at(*revision) == 0) {
+        ++step.at;
+      } else {
+        push(inner.children[step.at], 0);
+      }
       continue;
     }
     --depth_;
@@ -82,6 +87,12 @@ void IndexCursor::next() {
   RAFT_CHECK(valid());
   ++path_[depth_ - 1].at;
   advance_to_entry();
+}
+
+void IndexCursor::next_at(std::int64_t revision) {
+  RAFT_CHECK(valid());
+  ++path_[depth_ - 1].at;
+  advance_to_entry(revision);
 }
 
 const Entry* IndexView::find(std::string_view key) const {

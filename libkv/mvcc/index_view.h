@@ -21,6 +21,9 @@ class IndexCursor {
   [[nodiscard]] std::string_view key() const { return leaf().keys[top().at]; }
   [[nodiscard]] const Entry& entry() const { return leaf().entries[top().at]; }
   void next();
+  /// Like next(), but skips the subtrees in which no key exists at `revision`. May still stop at deleted
+  /// keys.
+  void next_at(std::int64_t revision);
 
  private:
   friend class IndexView;
@@ -34,7 +37,7 @@ class IndexCursor {
 
   void push(const Node* node, std::size_t at);
   /// Leaves the nodes that have no more entries, and descends to the next entry.
-  void advance_to_entry();
+  void advance_to_entry(std::optional<std::int64_t> revision = std::nullopt);
   [[nodiscard]] const Step& top() const { return path_[depth_ - 1]; }
   [[nodiscard]] const Leaf& leaf() const { return as_leaf(*top().node); }
 

@@ -32,6 +32,10 @@ std::expected<RangeResult, ReadFault> ReadView::page(const RangeOp& op) const {
   return read_range(impl_->context(), op, Counting::kNone);
 }
 
+ReadContext ReadView::context() const {
+  return impl_->context();
+}
+
 bool ReadView::fits(const RangeOp& op, ReadBudget& budget) const {
   return is_within(impl_->context(), op, budget);
 }

@@ -17,6 +17,8 @@
 
 namespace kv {
 
+struct ReadContext;
+
 /// Why a read has failed. Exactly one of the members is set.
 struct ReadFault {
   std::optional<KvError> refused;  ///< the request is rejected with this error
@@ -88,6 +90,8 @@ class KV_EXPORT ReadView {
   /// Subtracts the cost of range(op) from `budget`. Returns false as soon as it is not sufficient, so the
   /// check itself never examines more than budget.keys keys.
   [[nodiscard]] bool fits(const RangeOp& op, ReadBudget& budget) const;
+  /// For the library's own readers (range_reader.h). Valid as long as this view.
+  [[nodiscard]] ReadContext context() const;
   /// Hashes the history up to and including `revision`. 0 means the newest revision; a negative revision
   /// means an empty history. The result is the same as etcd's. Reads the whole history from disk without
   /// holding a lock. Calls `is_cancelled` from time to time, and returns nothing if it has returned true.

@@ -84,6 +84,10 @@ class Store {
 
   /// Reads the current state, including the changes of the current request.
   [[nodiscard]] std::expected<RangeResult, ReadFault> range(const RangeOp& op) const;
+  /// The same for a RangeReader. Valid until the next change.
+  [[nodiscard]] ReadContext context() const;
+  /// The revision that the next change of the current request gets.
+  [[nodiscard]] Revision next_change() const { return {metadata_.mark.revision + 1, changes_}; }
   /// Returns the newest version; nothing if the key does not exist.
   [[nodiscard]] raft::Result<std::optional<KeyValue>> get(std::string_view key) const;
   [[nodiscard]] bool exists(std::string_view key) const;
@@ -162,7 +166,6 @@ class Store {
     std::uint64_t write_buffer = 0;
   };
 
-  [[nodiscard]] ReadContext context() const;
   /// Adds the next change of the current request to the batch, the index and the cache.
   void write_change(std::string_view key, std::string value, const Write& write);
   /// Adds a change to those for take_changes(). `before` is the current entry of the key; it may be null.

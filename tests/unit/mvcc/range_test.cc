@@ -81,6 +81,21 @@ TEST_F(Range, TheCostOfAReadIsKnownBeforeIt) {
   EXPECT_TRUE(fits(everything(99), {})) << "an error costs nothing";
 }
 
+TEST_F(Range, TheFirstKeyOfAQueueIsFoundWithoutExaminingThoseThatWereTaken) {
+  request([](Store& store) {
+    for (int i = 10000; i < 16000; ++i) store.put("q" + std::to_string(i), "v", 0);
+  });
+  const std::int64_t full = store_->revision();
+  request([](Store& store) { store.delete_range("q", "q13000"); });
+  RangeOp first{.key = "q", .range_end = "r", .limit = 1, .sort_order = SortOrder::kAscend};
+  ReadBudget budget{.keys = 200, .bytes = 10000};
+  EXPECT_TRUE(store_->view().fits(first, budget));
+  EXPECT_EQ(range(first).kvs.at(0).key, "q13000");
+  EXPECT_EQ(range(first).count, 3000);
+  first.revision = full;
+  EXPECT_EQ(range(first).kvs.at(0).key, "q10000");
+}
+
 TEST_F(Range, RevisionZeroAndBelowAreTheNewest) {
   EXPECT_EQ(range(one("a", 0)).kvs[0].value, "4");
   EXPECT_EQ(range(one("a", -5)).kvs[0].value, "4");

@@ -22,7 +22,9 @@ kvd_module(kv_machine
     past_state.cc
     read_txn.cc
     received_state.cc
+    result_reader.cc
     state_directory.cc
     txn_plan.cc
+    unread_results.cc
   NO_UNITY_BUILD alarm_table.cc member_rows.cc member_table.cc
   LINKS raft_base raft_core raft_log kv_auth kv_lease kv_mvcc kv_session kv_snapshot leveldb::leveldb OpenSSL::Crypto)

@@ -29,10 +29,15 @@ void store_members(ReplicatedState& state) {
 struct OperationApplier {
   ReplicatedState& state;
   raft::Term term;  ///< of the entry that contains the operation
+  ResultReader& results;
 
-  Applied operator()(PutOp& op) const { return apply_put(*state.store, state.leases.table(), std::move(op)); }
-  Applied operator()(DeleteRangeOp& op) const { return apply_delete_range(*state.store, op); }
-  Applied operator()(TxnOp& op) const { return apply_txn(*state.store, state.leases.table(), std::move(op)); }
+  Applied operator()(PutOp& op) const {
+    return apply_put(*state.store, state.leases.table(), std::move(op), results);
+  }
+  Applied operator()(DeleteRangeOp& op) const { return apply_delete_range(*state.store, op, results); }
+  Applied operator()(TxnOp& op) const {
+    return apply_txn(*state.store, state.leases.table(), std::move(op), results);
+  }
   Applied operator()(CompactOp& op) const {
     if (auto compacted = state.store->compact(op.revision); !compacted) return refuse(compacted.error());
     return CompactResult{};
@@ -89,9 +94,10 @@ struct OperationApplier {
   }
 };
 
-Applied apply_operation(ReplicatedState& state, raft::Term term, Operation& operation) {
+Applied apply_operation(ReplicatedState& state, raft::Term term, Operation& operation,
+                        ResultReader& results) {
   if (const auto refused = state.alarms->refusal(operation)) return refuse(*refused);
-  return std::visit(OperationApplier{state, term}, operation);
+  return std::visit(OperationApplier{state, term, results}, operation);
 }
 
 /// Returns the error that a retry gets instead of the stored outcome, or nullopt if its user may have that.
@@ -114,7 +120,8 @@ std::string user_to_store(const ReplicatedState& state, const Command& command) 
 
 }  // namespace
 
-raft::Result<AppliedCommand> apply_command(ReplicatedState& state, const raft::Entry& entry) {
+raft::Result<AppliedCommand> apply_command(ReplicatedState& state, const raft::Entry& entry,
+                                           const IsAwaited& is_awaited, std::vector<UnreadRange>& unread) {
   Store& store = *state.store;
   AppliedCommand applied{.index = entry.index, .origin = {}, .sequence = 0, .outcome = {}, .is_retry = false};
   auto command = decode_command(entry.bytes());
@@ -151,7 +158,11 @@ raft::Result<AppliedCommand> apply_command(ReplicatedState& state, const raft::E
     applied.outcome = {.revision = store.revision(), .result = std::unexpected(*refused)};
     return applied;
   }
-  Applied result = apply_operation(state, entry.term, command->operation);
+  const std::size_t stored_bytes_max = state.sessions.limits().result_bytes_max;
+  ResultReader results(store, *command, is_awaited,
+                       command->session ? std::optional(stored_bytes_max) : std::nullopt);
+  Applied result = apply_operation(state, entry.term, command->operation, results);
+  unread = results.take_unread();
   update_lease_keys(store, state.leases);
   if (!result && result.error().storage_error) return raft::fail(std::move(*result.error().storage_error));
   applied.outcome.revision = store.revision();
@@ -162,7 +173,10 @@ raft::Result<AppliedCommand> apply_command(ReplicatedState& state, const raft::E
   }
   if (command->session) {
     const std::string user = user_to_store(state, *command);
-    store_outcome(store, state.sessions, *command->session, entry.index, applied.outcome, user);
+    const Outcome too_large{.revision = store.revision(),
+                            .result = std::unexpected(KvError::kResultTooLarge)};
+    const Outcome& stored = results.is_too_large_to_store() ? too_large : applied.outcome;
+    store_outcome(store, state.sessions, *command->session, entry.index, stored, user);
   }
   return applied;
 }

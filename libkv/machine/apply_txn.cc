@@ -6,25 +6,11 @@
 namespace kv {
 namespace {
 
-class StoreReader : public TxnReader {
- public:
-  StoreReader(const Store& store, const LeaseTable& leases) : store_(store), leases_(leases) {}
-  [[nodiscard]] std::expected<RangeResult, ReadFault> range(const RangeOp& op) const override {
-    return store_.range(op);
-  }
-  [[nodiscard]] std::int64_t revision() const override { return store_.revision(); }
-  [[nodiscard]] std::int64_t compacted_revision() const override { return store_.compacted_revision(); }
-  [[nodiscard]] bool lease_exists(std::int64_t lease) const override { return leases_.can_attach(lease); }
-
- private:
-  const Store& store_;
-  const LeaseTable& leases_;
-};
-
 /// Executes the branches that plan_txn() has chosen. Only a disk error can stop it.
 class Execution {
  public:
-  Execution(Store& store, const TxnPath& path) : store_(store), path_(path) {}
+  Execution(Store& store, const TxnPath& path, ResultReader& results)
+      : store_(store), path_(path), results_(results) {}
 
   std::expected<TxnResult, ReadFault> txn(TxnOp& op) {
     TxnResult result;
@@ -42,9 +28,12 @@ class Execution {
  private:
   using Response = std::expected<OpResult, ReadFault>;
 
-  Response run(RangeOp& op) { return answer(store_.range(op)); }
-  Response run(PutOp& op) { return answer(put_step(store_, std::move(op))); }
-  Response run(DeleteRangeOp& op) { return answer(delete_range_step(store_, op)); }
+  Response run(RangeOp& op) {
+    results_.begin_step();
+    return answer(results_.read(op));
+  }
+  Response run(PutOp& op) { return answer(put_step(store_, std::move(op), results_)); }
+  Response run(DeleteRangeOp& op) { return answer(delete_range_step(store_, op, results_)); }
   Response run(TxnOp& op) {
     auto response = answer(txn(op));
     // ETCD_API.md#response-headers: the header of a nested Txn has no revision
@@ -60,16 +49,18 @@ class Execution {
 
   Store& store_;
   const TxnPath& path_;
+  ResultReader& results_;
   std::size_t next_ = 0;
 };
 
 }  // namespace
 
-std::expected<TxnResult, ReadFault> apply_txn(Store& store, const LeaseTable& leases, TxnOp&& txn) {
-  const auto path = plan_txn(StoreReader(store, leases), txn);
+std::expected<TxnResult, ReadFault> apply_txn(Store& store, const LeaseTable& leases, TxnOp&& txn,
+                                              ResultReader& results) {
+  const auto path = plan_txn(store.context(), &leases, txn);
   if (!path) return std::unexpected(path.error());
   store.begin_request();
-  auto result = Execution(store, *path).txn(txn);
+  auto result = Execution(store, *path, results).txn(txn);
   store.end_request();
   return result;
 }

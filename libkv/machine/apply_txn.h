@@ -6,12 +6,14 @@
 #include "libkv/lease/lease_table.h"
 #include "libkv/machine/command.h"
 #include "libkv/machine/outcome.h"
+#include "libkv/machine/result_reader.h"
 #include "libkv/mvcc/store.h"
 
 namespace kv {
 
 /// Evaluates all comparisons and checks all operations against the state before the Txn, and then executes
 /// the operations. If the result is an error, nothing was changed.
-std::expected<TxnResult, ReadFault> apply_txn(Store& store, const LeaseTable& leases, TxnOp&& txn);
+std::expected<TxnResult, ReadFault> apply_txn(Store& store, const LeaseTable& leases, TxnOp&& txn,
+                                              ResultReader& results);
 
 }  // namespace kv

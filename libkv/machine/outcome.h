@@ -101,11 +101,16 @@ using OperationResult =
                  LeaseGrantResult, LeaseRevokeResult, LeaseCheckpointResult, AlarmResult, RaiseVersionResult,
                  AuthResult, AuthenticateResult>;
 
+struct UnreadResults;
+
 /// `revision` is the revision of the store after the command, for the response header. It is also set if the
 /// command failed.
 struct Outcome {
   std::int64_t revision = 0;
   std::expected<OperationResult, KvError> result;
+  /// The keys and values that are missing in `result` because they are large (unread_results.h). Null, unless
+  /// the caller has asked for this.
+  std::shared_ptr<const UnreadResults> unread = nullptr;
 };
 
 }  // namespace kv

@@ -3,23 +3,10 @@
 
 #include "libkv/machine/state_machine.h"
 #include "libkv/machine/txn_plan.h"
+#include "libkv/machine/unread_results.h"
 
 namespace kv {
 namespace {
-
-class ViewReader : public TxnReader {
- public:
-  explicit ViewReader(const ReadView& view) : view_(view) {}
-  [[nodiscard]] std::expected<RangeResult, ReadFault> range(const RangeOp& op) const override {
-    return view_.range(op);
-  }
-  [[nodiscard]] std::int64_t revision() const override { return view_.revision(); }
-  [[nodiscard]] std::int64_t compacted_revision() const override { return view_.compacted_revision(); }
-  [[nodiscard]] bool lease_exists(std::int64_t) const override { return true; }  // only called for puts
-
- private:
-  const ReadView& view_;
-};
 
 bool only_ranges(const std::vector<Op>& ops) {
   return std::all_of(ops.begin(), ops.end(),
@@ -41,8 +28,23 @@ bool fits(const ReadView& view, const TxnOp& txn, ReadBudget& budget) {
          std::ranges::all_of(txn.failure, op_fits);
 }
 
+std::expected<Outcome, ReadFault> plan_read_txn(const ReadView& view, const TxnOp& txn) {
+  const auto path = plan_txn(view.context(), nullptr, txn);
+  if (!path) return std::unexpected(path.error());
+  TxnResult result{.succeeded = path->front(), .responses = {}};
+  UnreadResults unread{.ranges = {}, .view = view};
+  for (const Op& op : branch_of(txn, result.succeeded)) {
+    unread.ranges.push_back(
+        {.step = result.responses.size(), .op = std::get<RangeOp>(op.value), .before = {}});
+    result.responses.push_back({.revision = view.revision(), .value = RangeResult()});
+  }
+  return Outcome{.revision = view.revision(),
+                 .result = std::move(result),
+                 .unread = std::make_shared<const UnreadResults>(std::move(unread))};
+}
+
 std::expected<TxnResult, ReadFault> read_txn(const ReadView& view, const TxnOp& txn) {
-  const auto path = plan_txn(ViewReader(view), txn);
+  const auto path = plan_txn(view.context(), nullptr, txn);
   if (!path) return std::unexpected(path.error());
   TxnResult result;
   result.succeeded = path->front();

@@ -47,18 +47,25 @@ raft::EntryId KvStateMachine::applied() const {
 }
 
 raft::Result<std::vector<AppliedCommand>> KvStateMachine::apply(std::span<const raft::Entry> entries) {
+  return apply(entries, nullptr);
+}
+
+raft::Result<std::vector<AppliedCommand>> KvStateMachine::apply(std::span<const raft::Entry> entries,
+                                                                const IsAwaited& is_awaited) {
   const OperationTimer timer(options_.observer, options_.observer.applied);
   if (fault_) return raft::fail(*fault_);
   if (entries.empty()) return std::vector<AppliedCommand>();
-  auto applied = apply_all(entries);
+  auto applied = apply_all(entries, is_awaited);
   if (!applied) fault_ = applied.error();
   return applied;
 }
 
-raft::Result<std::vector<AppliedCommand>> KvStateMachine::apply_all(std::span<const raft::Entry> entries) {
+raft::Result<std::vector<AppliedCommand>> KvStateMachine::apply_all(std::span<const raft::Entry> entries,
+                                                                    const IsAwaited& is_awaited) {
   Store& store = *state_->store;
   std::vector<AppliedCommand> outcomes;
   outcomes.reserve(entries.size());
+  std::vector<std::pair<std::size_t, std::vector<UnreadRange>>> unread;  // by position in `outcomes`
   state_hashes_.clear();
   raft::Index last = store.applied().index;
   for (const raft::Entry& entry : entries) {
@@ -67,7 +74,9 @@ raft::Result<std::vector<AppliedCommand>> KvStateMachine::apply_all(std::span<co
     store.set_time(entry.time);
     if (entry.type == raft::EntryType::kConfiguration) RETURN_IF_ERROR(apply_configuration(*state_, entry));
     if (entry.type == raft::EntryType::kCommand) {
-      ASSIGN_OR_RETURN(AppliedCommand applied, apply_command(*state_, entry));
+      std::vector<UnreadRange> ranges;
+      ASSIGN_OR_RETURN(AppliedCommand applied, apply_command(*state_, entry, is_awaited, ranges));
+      if (!ranges.empty()) unread.emplace_back(outcomes.size(), std::move(ranges));
       outcomes.push_back(std::move(applied));
     }
     if (entry.index.value() % kStateHashInterval == 0) {
@@ -75,8 +84,13 @@ raft::Result<std::vector<AppliedCommand>> KvStateMachine::apply_all(std::span<co
     }
   }
   state_->publish_auth();
+  const auto earlier = unread.empty() ? std::nullopt : std::optional(view());
   RETURN_IF_ERROR(store.commit({.index = entries.back().index, .term = entries.back().term}));
   state_->publish_tables();
+  for (auto& [position, ranges] : unread) {
+    outcomes[position].outcome.unread = std::make_shared<const UnreadResults>(
+        UnreadResults{.ranges = std::move(ranges), .view = view(), .earlier = earlier});
+  }
   return outcomes;
 }
 

@@ -92,6 +92,9 @@ struct AppliedCommand {
   bool is_retry = false;
 };
 
+/// Returns whether a client of this member waits for the outcome of a command.
+using IsAwaited = std::function<bool(raft::NodeId origin, std::uint64_t sequence)>;
+
 /// open(), apply(), state_hashes(), collect(), take_changes(), install(), compact_some(), sync(), try_sync()
 /// and skip_log() must be called from one thread. All other methods are thread-safe, except where noted.
 class KV_EXPORT KvStateMachine {
@@ -115,6 +118,10 @@ class KV_EXPORT KvStateMachine {
   /// if the disk does, and with kMismatch if the cluster begins to use commands that this program does not
   /// support.
   [[nodiscard]] raft::Result<std::vector<AppliedCommand>> apply(std::span<const raft::Entry> entries);
+  /// The same with little time and memory for results. The outcomes of commands that are not awaited lack the
+  /// keys and values that these return, and the others may have them in Outcome::unread.
+  [[nodiscard]] raft::Result<std::vector<AppliedCommand>> apply(std::span<const raft::Entry> entries,
+                                                                const IsAwaited& is_awaited);
 
   /// The hash of the state after every entry of the last apply() whose index is a multiple of
   /// kStateHashInterval.
@@ -208,7 +215,8 @@ class KV_EXPORT KvStateMachine {
   [[nodiscard]] std::uint64_t bytes_in_use() const;
 
  private:
-  [[nodiscard]] raft::Result<std::vector<AppliedCommand>> apply_all(std::span<const raft::Entry> entries);
+  [[nodiscard]] raft::Result<std::vector<AppliedCommand>> apply_all(std::span<const raft::Entry> entries,
+                                                                    const IsAwaited& is_awaited);
   /// Closes and deletes old states that no view uses any more.
   [[nodiscard]] raft::Result<void> delete_retired_states();
 

@@ -12,7 +12,7 @@ namespace {
 using Checked = std::expected<void, ReadFault>;
 
 /// For an unknown target, the comparison is always equal.
-std::strong_ordering ordering(const Compare& compare, const KeyValue& kv) {
+std::strong_ordering ordering(const Compare& compare, const KeyValueView& kv) {
   switch (compare.target) {
     case Compare::Target::kVersion:
       return kv.version <=> compare.number;
@@ -21,7 +21,7 @@ std::strong_ordering ordering(const Compare& compare, const KeyValue& kv) {
     case Compare::Target::kMod:
       return kv.mod_revision <=> compare.number;
     case Compare::Target::kValue:
-      return kv.value <=> compare.value;
+      return kv.value <=> std::string_view(compare.value);
     case Compare::Target::kLease:
       return kv.lease <=> compare.number;
   }
@@ -29,7 +29,7 @@ std::strong_ordering ordering(const Compare& compare, const KeyValue& kv) {
 }
 
 /// For an unknown result, the comparison always succeeds.
-bool holds(const Compare& compare, const KeyValue& kv) {
+bool holds(const Compare& compare, const KeyValueView& kv) {
   const auto order = ordering(compare, kv);
   switch (compare.result) {
     case Compare::Result::kEqual:
@@ -44,24 +44,29 @@ bool holds(const Compare& compare, const KeyValue& kv) {
   return true;
 }
 
-std::expected<bool, ReadFault> evaluate(const TxnReader& reader, const Compare& compare) {
+std::expected<bool, ReadFault> evaluate(const ReadContext& state, const Compare& compare) {
   const bool by_value = compare.target == Compare::Target::kValue;
   RangeOp op;
   op.key = compare.key;
   op.range_end = compare.range_end;
   op.keys_only = !by_value;
-  const auto found = reader.range(op);
-  if (!found) return std::unexpected(found.error());
+  RangeReader reader(state, op);
+  if (auto opened = reader.open(); !opened) return std::unexpected(opened.error());
   // If the key does not exist, its numbers are compared as 0, and a comparison of its value always fails.
-  if (found->kvs.empty()) return !by_value && holds(compare, KeyValue{});
-  return std::all_of(found->kvs.begin(), found->kvs.end(),
-                     [&](const KeyValue& kv) { return holds(compare, kv); });
+  if (reader.summary().count == 0) return !by_value && holds(compare, KeyValueView{});
+  for (;;) {
+    const auto rows = reader.next();
+    if (!rows) return std::unexpected(rows.error());
+    if (rows->empty()) return true;
+    if (!std::ranges::all_of(*rows, [&](const RangeRow& row) { return holds(compare, row.kv); }))
+      return false;
+  }
 }
 
-Checked choose_branches(const TxnReader& reader, const TxnOp& txn, TxnPath& path) {
+Checked choose_branches(const ReadContext& state, const TxnOp& txn, TxnPath& path) {
   bool succeeded = true;
   for (const Compare& compare : txn.compares) {
-    const auto held = evaluate(reader, compare);
+    const auto held = evaluate(state, compare);
     if (!held) return std::unexpected(held.error());
     succeeded = *held;
     if (!succeeded) break;
@@ -69,7 +74,7 @@ Checked choose_branches(const TxnReader& reader, const TxnOp& txn, TxnPath& path
   path.push_back(succeeded);
   for (const Op& op : branch_of(txn, succeeded)) {
     if (const auto* nested = std::get_if<TxnOp>(&op.value)) {
-      if (auto chosen = choose_branches(reader, *nested, path); !chosen) return chosen;
+      if (auto chosen = choose_branches(state, *nested, path); !chosen) return chosen;
     }
   }
   return {};
@@ -79,7 +84,8 @@ Checked choose_branches(const TxnReader& reader, const TxnOp& txn, TxnPath& path
 /// none, the first error of a range, as etcd does.
 class StepCheck {
  public:
-  StepCheck(const TxnReader& reader, const TxnPath& path) : reader_(reader), path_(path) {}
+  StepCheck(const ReadContext& state, const LeaseTable* leases, const TxnPath& path)
+      : state_(state), leases_(leases), path_(path) {}
 
   Checked all(const TxnOp& op) {
     auto checked = txn(op);
@@ -101,8 +107,8 @@ class StepCheck {
   /// newest revision.
   Checked check(const RangeOp& op) {
     if (op.revision == 0 || !range_error_) return {};
-    if (op.revision > reader_.revision()) range_error_ = refuse(KvError::kFutureRevision);
-    if (op.revision < reader_.compacted_revision()) range_error_ = refuse(KvError::kCompacted);
+    if (op.revision > state_.revision) range_error_ = refuse(KvError::kFutureRevision);
+    if (op.revision < state_.compacted) range_error_ = refuse(KvError::kCompacted);
     return {};
   }
 
@@ -111,11 +117,11 @@ class StepCheck {
       RangeOp one;
       one.key = op.key;
       one.count_only = true;
-      const auto found = reader_.range(one);
+      const auto found = read_range(state_, one);
       if (!found) return std::unexpected(found.error());
       if (found->count == 0 || deleted_before(op.key)) return refuse(KvError::kKeyNotFound);
     }
-    if (!reader_.lease_exists(op.lease)) return refuse(KvError::kLeaseNotFound);
+    if (!leases_->can_attach(op.lease)) return refuse(KvError::kLeaseNotFound);
     return {};
   }
 
@@ -131,7 +137,8 @@ class StepCheck {
                        [&](const KeyRange& range) { return range.contains(key); });
   }
 
-  const TxnReader& reader_;
+  const ReadContext& state_;
+  const LeaseTable* leases_;
   const TxnPath& path_;
   std::size_t next_ = 0;
   Checked range_error_;  // the first error of a range
@@ -148,10 +155,12 @@ std::vector<Op>& branch_of(TxnOp& txn, bool succeeded) {
   return succeeded ? txn.success : txn.failure;
 }
 
-std::expected<TxnPath, ReadFault> plan_txn(const TxnReader& reader, const TxnOp& txn) {
+std::expected<TxnPath, ReadFault> plan_txn(const ReadContext& state, const LeaseTable* leases,
+                                           const TxnOp& txn) {
   TxnPath path;
-  if (auto chosen = choose_branches(reader, txn, path); !chosen) return std::unexpected(chosen.error());
-  if (auto checked = StepCheck(reader, path).all(txn); !checked) return std::unexpected(checked.error());
+  if (auto chosen = choose_branches(state, txn, path); !chosen) return std::unexpected(chosen.error());
+  if (auto checked = StepCheck(state, leases, path).all(txn); !checked)
+    return std::unexpected(checked.error());
   return path;
 }
 

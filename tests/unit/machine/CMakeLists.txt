@@ -16,6 +16,7 @@ kvd_test(machine_test
     outcome_codec_test.cc
     partial_snapshot_test.cc
     past_state_test.cc
+    result_reader_test.cc
     session_test.cc
     state_hash_test.cc
     txn_test.cc

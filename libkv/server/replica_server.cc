@@ -148,6 +148,9 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   }
   bool has_leader() const override { return has_leader_.load(std::memory_order_relaxed); }
   void await_election(const std::function<void()>& done) override { election_.add(done); }
+  void on_leader_lost(const std::weak_ptr<const std::function<void()>>& lost) override {
+    election_.add_listener(lost);
+  }
   bool is_learner() const override { return peers_.is_learner(); }
   bool has_diverged() const override { return divergence_.has_diverged(); }
   ServerStatus status() const override;
@@ -280,7 +283,9 @@ raft::Result<void> Member::start() {
       .membership_changed = [this](const raft::Membership& membership) { peers_.configured(membership); },
       .ticked =
           [this](MemberComponent::Clock::time_point now) {
-            if (started_driver() != nullptr) components_.on_tick(now);
+            if (started_driver() == nullptr) return;
+            components_.on_tick(now);
+            if (leases_.is_leader_unreachable(now)) election_.notify_listeners();
           },
       .failed =
           [this](const raft::Error& error) {
@@ -349,7 +354,9 @@ raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
   health_.on_apply_thread();
   RETURN_IF_ERROR(skip_state_log_under_load());
   machine().collect(watches_.demand());
-  ASSIGN_OR_RETURN(std::vector<AppliedCommand> outcomes, machine().apply(entries));
+  IsAwaited is_awaited;  // a runner compares the whole outcomes of all members
+  if (parts_.runner == nullptr) is_awaited = std::bind_front(&Requests::is_awaited, &requests_);
+  ASSIGN_OR_RETURN(std::vector<AppliedCommand> outcomes, machine().apply(entries, is_awaited));
   AppliedBatch batch(entries, std::move(outcomes), machine());
   if (parts_.runner != nullptr) parts_.runner->on_applied(batch);
   components_.on_applied(batch);

@@ -1,6 +1,7 @@
 // The interface of a cluster member for the services of the API.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <expected>
 #include <functional>
@@ -90,12 +91,18 @@ struct WriteOptions {
   /// Returns true once the client has gone. The write is then no longer proposed if it has to wait for a
   /// leader, or was lost with one. Called on any thread, and must not block. May be null.
   std::function<bool()> is_abandoned = nullptr;
+  /// The caller reads Outcome::unread itself. Otherwise the result has all keys and values, however large.
+  bool accepts_unread = false;
 };
 
 struct Credentials {
   std::string user;
   std::string password;
   std::string client;  ///< the client's address (rpc::ServerCall::peer)
+  /// Returns true once the client has gone. Called on any thread, and must not block. May be null.
+  std::function<bool()> is_abandoned = nullptr;
+  /// When the client gives up.
+  std::optional<std::chrono::steady_clock::time_point> deadline = std::nullopt;
 };
 
 /// Why an authentication failed: an error of the cluster, or a request that could not be completed.
@@ -210,6 +217,9 @@ class KvServer {
   [[nodiscard]] virtual bool has_leader() const = 0;
   /// Calls `done` when a leader is known, or when the last one has been lost for an election timeout.
   virtual void await_election(const std::function<void()>& done) { done(); }
+  /// Calls `lost` once, if it still exists, when no new leader was found within an election timeout, or when
+  /// the leader has answered no request for leases for two.
+  virtual void on_leader_lost(const std::weak_ptr<const std::function<void()>>& /*lost*/) {}
   [[nodiscard]] virtual bool is_learner() const = 0;
   /// Whether the state of this member has diverged from that of a majority. local_view() must then not be
   /// served to clients. As cheap as one atomic load.

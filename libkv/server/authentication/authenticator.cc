@@ -69,7 +69,8 @@ void Authenticator::enqueue(const AttemptPtr& attempt) {
       passwords_.add({.run = [this, attempt] { verify(attempt); },
                       .dropped = [attempt](ServerError error) { attempt->done(failure(error)); },
                       .source = attempt->source,
-                      .delay = static_cast<std::size_t>(std::ceil(failures))});
+                      .delay = static_cast<std::size_t>(std::ceil(failures)),
+                      .is_abandoned = attempt->credentials.is_abandoned});
   if (!taken) attempt->done(failure(ServerError::kTooManyRequests));
 }
 
@@ -82,12 +83,21 @@ bool Authenticator::check_attempt_limit(const AttemptPtr& attempt) {
   return false;
 }
 
+/// Whether the client has gone, or has waited for others so long that it will be gone when its password is
+/// verified. Under load, these checks would otherwise take all the time.
+bool Authenticator::is_too_late(const Attempt& attempt, Clock::time_point now) const {
+  const Credentials& given = attempt.credentials;
+  const Clock::duration waited = now - attempt.since;
+  if (waited >= options_.request_timeout || (given.is_abandoned && given.is_abandoned())) return true;
+  return given.deadline && waited > last_check_ && *given.deadline - now < 2 * last_check_;
+}
+
 /// Runs on the password thread. Takes the same time whether or not the user exists, so that the response does
 /// not reveal it.
 void Authenticator::verify(const AttemptPtr& attempt) {
   const auto now = Clock::now();
   const Credentials& given = attempt->credentials;
-  if (now - attempt->since >= options_.request_timeout) return attempt->done(failure(ServerError::kTimeout));
+  if (is_too_late(*attempt, now)) return attempt->done(failure(ServerError::kTimeout));
   if (!check_attempt_limit(attempt)) return;  // other attempts may have failed in the meantime
   const auto table = context_.auth();
   const User* const user = table->find_user(given.user);
@@ -97,6 +107,7 @@ void Authenticator::verify(const AttemptPtr& attempt) {
     return attempt->done(failure(ServerError::kNoPasswordUser));
   }
   const bool right = verify_password(given.password, user == nullptr ? dummy_hash() : user->password_hash);
+  last_check_ = Clock::now() - now;
   if (!right || user == nullptr) return refuse(attempt, KvError::kAuthFailed);
   if (options_.jwt) return issue_jwt(attempt, table->revision());
   register_token(attempt, table->revision());

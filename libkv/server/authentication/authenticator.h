@@ -86,6 +86,7 @@ class KV_EXPORT Authenticator final : public MemberComponent {
   void start_attempt(const AttemptPtr& attempt);
   void enqueue(const AttemptPtr& attempt);
   [[nodiscard]] bool check_attempt_limit(const AttemptPtr& attempt);
+  [[nodiscard]] bool is_too_late(const Attempt& attempt, Clock::time_point now) const;
   void verify(const AttemptPtr& attempt);
   void issue_jwt(const AttemptPtr& attempt, std::uint64_t revision);
   void register_token(const AttemptPtr& attempt, std::uint64_t revision);
@@ -103,7 +104,8 @@ class KV_EXPORT Authenticator final : public MemberComponent {
   AuthFailureLog failures_;
   std::string dummy_hash_;  // a hash for users that do not exist, which takes as long to verify; only for the
                             // password thread
-  Clock::time_point swept_at_;  // only for on_tick()
+  Clock::duration last_check_{};  // how long the last password took to verify; only for the password thread
+  Clock::time_point swept_at_;    // only for on_tick()
 
   /// The revision of the auth table. Updated after the tokens that a change invalidates were removed, so that
   /// no such token is ever used with the new revision.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "libraft/base/thread_name.h"
 
@@ -17,7 +18,24 @@ std::size_t PasswordThread::turn_of(const Work& work) const {
   return turn;
 }
 
+void PasswordThread::drop_abandoned() {
+  std::vector<Work> dropped;
+  {
+    const std::lock_guard lock(mutex_);
+    if (waiting_.size() < waiting_max_) return;
+    for (Waiting& one : std::exchange(waiting_, {})) {
+      if (one.work.is_abandoned && one.work.is_abandoned()) {
+        dropped.push_back(std::move(one.work));
+      } else {
+        waiting_.push_back(std::move(one));
+      }
+    }
+  }
+  for (const Work& work : dropped) work.dropped(ServerError::kTimeout);
+}
+
 bool PasswordThread::add(Work work) {
+  drop_abandoned();
   std::optional<Work> displaced;
   {
     const std::lock_guard lock(mutex_);

@@ -26,6 +26,8 @@ class KV_EXPORT PasswordThread {
     std::function<void(ServerError)> dropped;
     std::string source = {};  ///< who has caused the work
     std::size_t delay = 0;    ///< how many turns of other sources it has to wait for
+    /// If it returns true, the work is dropped with kTimeout when the queue is full. Must not block.
+    std::function<bool()> is_abandoned = nullptr;
   };
 
   explicit PasswordThread(std::size_t waiting_max = kPasswordsMax) : waiting_max_(waiting_max) {}
@@ -46,6 +48,7 @@ class KV_EXPORT PasswordThread {
   };
 
   void run();
+  void drop_abandoned();
   [[nodiscard]] std::size_t turn_of(const Work& work) const;
 
   const std::size_t waiting_max_;

@@ -39,6 +39,12 @@ class LeaseService final : public MemberComponent {
     requests_.submit({.kind = LeaseRequestKind::kTimeToLive, .lease = lease}, std::move(done));
   }
 
+  /// Whether the requests of this member seem not to reach the leader, although it is known. This happens if
+  /// the network has failed in one direction.
+  [[nodiscard]] bool is_leader_unreachable(Clock::time_point now) {
+    return requests_.leader_silence(now) >= 2 * election_timeout_;
+  }
+
   // MemberComponent
   void on_status_changed(const raft::CoreStatus& status) override;
   void on_applied(AppliedBatch& batch) override;

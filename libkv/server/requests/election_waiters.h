@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <utility>
@@ -16,6 +17,8 @@ namespace kv {
 /// Thread-safe. Callbacks run without the lock.
 class ElectionWaiters final : public MemberComponent {
  public:
+  using Listener = std::weak_ptr<const std::function<void()>>;
+
   /// Further requests do not wait.
   static constexpr std::size_t kWaitersMax = 65536;
 
@@ -28,6 +31,23 @@ class ElectionWaiters final : public MemberComponent {
       if (until_ && waiting_.size() < kWaitersMax) return waiting_.push_back(done);
     }
     done();
+  }
+  /// See KvServer::on_leader_lost().
+  void add_listener(const Listener& lost) {
+    const std::lock_guard lock(mutex_);
+    if (listeners_.size() >= next_sweep_) {
+      std::erase_if(listeners_, [](const Listener& one) { return one.expired(); });
+      next_sweep_ = 2 * listeners_.size() + 1;
+    }
+    listeners_.push_back(lost);
+  }
+  void notify_listeners() {
+    std::unique_lock lock(mutex_);
+    const std::vector<Listener> notified = std::exchange(listeners_, {});
+    lock.unlock();
+    for (const Listener& listener : notified) {
+      if (const auto lost = listener.lock()) (*lost)();
+    }
   }
   void begin_election(Clock::time_point now) {
     const std::lock_guard lock(mutex_);
@@ -49,12 +69,15 @@ class ElectionWaiters final : public MemberComponent {
       released.swap(waiting_);
     }
     for (const auto& done : released) done();
+    if (now != Clock::time_point::max()) notify_listeners();
   }
 
   const Clock::duration election_timeout_;
   std::mutex mutex_;  // guards the following members
   std::optional<Clock::time_point> until_;
   std::vector<std::function<void()>> waiting_;
+  std::vector<Listener> listeners_;
+  std::size_t next_sweep_ = 0;  // at this number of listeners, those that no longer exist are removed
 };
 
 }  // namespace kv

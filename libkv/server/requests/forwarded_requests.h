@@ -64,10 +64,18 @@ class ForwardedRequests {
     }
     request.ticket = next_ticket_++;
     const auto now = Clock::now();
+    if (waiting_.empty()) silent_since_ = now;
     waiting_.emplace(request.ticket, Waiting{request, std::move(done), now + options_.request_timeout, now});
     const auto leader = leader_;
     lock.unlock();
     if (leader) send(*leader, request);  // otherwise on_tick() sends it
+  }
+
+  /// For how long requests have been waiting without any response from the leader, if it is another member.
+  [[nodiscard]] Clock::duration leader_silence(Clock::time_point now) {
+    const std::lock_guard lock(mutex_);
+    const bool is_asked = !waiting_.empty() && leader_ && *leader_ != context_.self();
+    return is_asked ? now - silent_since_ : Clock::duration::zero();
   }
 
   // See MemberComponent.
@@ -80,6 +88,7 @@ class ForwardedRequests {
     if (std::exchange(leader_, status.leader) == status.leader) return;
     for (auto& [ticket, one] : waiting_) one.sent_at = {};
     checked_at_ = {};
+    silent_since_ = Clock::now();
   }
   void on_tick(Clock::time_point now) {
     std::optional<raft::NodeId> leader;
@@ -150,6 +159,7 @@ class ForwardedRequests {
     Done done;
     {
       const std::lock_guard lock(mutex_);
+      silent_since_ = Clock::now();
       if (auto node = waiting_.extract(ticket); !node.empty()) done = std::move(node.mapped().done);
     }
     if (done) done(answer);
@@ -164,6 +174,7 @@ class ForwardedRequests {
   bool closed_ = false;
   std::unordered_map<std::uint64_t, Waiting> waiting_;
   Clock::time_point checked_at_;  // when the waiting requests were last checked
+  Clock::time_point silent_since_;
 };
 
 }  // namespace kv

@@ -103,6 +103,10 @@ class PendingRequests {
     for (auto& [ticket, one] : all) one.done(std::unexpected(RequestFailure{error, Stage::kProposed}));
   }
 
+  [[nodiscard]] bool contains(std::uint64_t ticket) const {
+    std::lock_guard lock(mutex_);
+    return waiting_.contains(ticket);
+  }
   [[nodiscard]] std::size_t size() const {
     std::lock_guard lock(mutex_);
     return waiting_.size();

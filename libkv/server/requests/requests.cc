@@ -6,12 +6,25 @@
 #include <vector>
 
 #include "libkv/machine/alarm_table.h"
+#include "libkv/machine/unread_results.h"
 
 namespace kv {
+namespace {
+
+WriteDone with_whole_result(WriteDone done) {
+  return [done = std::move(done)](std::expected<Outcome, RequestFailure> outcome) {
+    if (outcome && !read_unread(*outcome))
+      outcome = std::unexpected(RequestFailure{ServerError::kCorrupt, Stage::kProposed});
+    done(std::move(outcome));
+  };
+}
+
+}  // namespace
 
 // Writes: admitted.
 
 void Requests::write(Operation operation, WriteDone done, const WriteOptions& options) {
+  if (!options.accepts_unread) done = with_whole_result(std::move(done));
   if (options.session) return write_in_session(std::move(operation), std::move(done), options);
   if (parts_.divergence.has_diverged()) {
     return done(std::unexpected(RequestFailure{ServerError::kCorrupt, Stage::kQueued}));

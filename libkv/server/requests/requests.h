@@ -66,6 +66,10 @@ class Requests final : public MemberComponent {
   /// Proposes a write that is admitted already, or that the member itself needs (MemberContext::propose).
   void propose(const Operation& operation, WriteDone done, const WriteOptions& options = {});
 
+  /// See IsAwaited.
+  [[nodiscard]] bool is_awaited(raft::NodeId origin, std::uint64_t sequence) const {
+    return origin == options_.replica.self && writes_.contains(sequence);
+  }
   /// For raft::DriverEvents.
   void reads_ready(std::span<const std::uint64_t> tickets);
   // MemberComponent

@@ -237,6 +237,15 @@ TEST_F(AuthenticatorTest, RejectsPasswordsWhenTheQueueIsFull) {
   EXPECT_TRUE(verify_password("p", *second.get_future().get()));
 }
 
+TEST_F(AuthenticatorTest, DoesNotVerifyThePasswordsOfClientsThatHaveLeft) {
+  std::promise<TokenAnswer> answer;
+  authenticator().authenticate(
+      {.user = "alice", .password = "wonder", .client = "test", .is_abandoned = [] { return true; }},
+      [&answer](TokenAnswer got) { answer.set_value(std::move(got)); });
+  EXPECT_FALSE(answer.get_future().get());
+  EXPECT_EQ(written_, 0);
+}
+
 TEST_F(AuthenticatorTest, WaitsUntilTheEntryOfATokenIsApplied) {
   const auto early = await("abcdefghijklmnop.50");
   const auto other = await("bbcdefghijklmnop.50");

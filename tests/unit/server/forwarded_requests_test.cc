@@ -80,6 +80,19 @@ TEST_F(ForwardedRequestsTest, ANewLeaderReceivesAllWaitingRequestsAtTheNextTick)
   EXPECT_EQ(verdicts_, std::vector<Verdict>{PromotionVerdict::kAllowed});
 }
 
+TEST_F(ForwardedRequestsTest, OnlyAnotherLeaderThatIsAskedCanBeSilent) {
+  const auto silence = [this] { return requests_.leader_silence(now_ + 1h); };
+  set_leader(NodeId(2));
+  EXPECT_EQ(silence(), 0s);
+  submit();
+  EXPECT_GT(silence(), 30min);
+  respond(100);
+  EXPECT_EQ(silence(), 0s);
+  submit();
+  set_leader(NodeId(1));
+  EXPECT_EQ(silence(), 0s);
+}
+
 TEST_F(ForwardedRequestsTest, ARequestFailsAtTheLimitAtTheDeadlineAndWhenTheMemberStops) {
   for (int i = 0; i < 3; ++i) submit();
   EXPECT_EQ(verdicts_, std::vector<Verdict>{std::unexpected(ServerError::kTooManyRequests)});

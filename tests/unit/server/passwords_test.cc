@@ -85,7 +85,8 @@ class BusyPasswordThread : public ::testing::Test {
     return thread_.add({.run = [this, name] { note(name); },
                         .dropped = [this, name](ServerError) { note("-" + name); },
                         .source = source,
-                        .delay = delay});
+                        .delay = delay,
+                        .is_abandoned = [this, name] { return name == has_left_; }});
   }
   std::string go_on() {
     std::promise<void> done;
@@ -101,6 +102,7 @@ class BusyPasswordThread : public ::testing::Test {
   }
 
   std::promise<void> free_;
+  std::string has_left_;
 
  private:
   void note(const std::string& name) {
@@ -133,6 +135,14 @@ TEST_F(BusyPasswordThread, DropsTheLastWorkOfABusySourceForOthers) {
   EXPECT_TRUE(add("H", "little"));
   EXPECT_TRUE(add("I", "other"));
   EXPECT_EQ(order(), "-f-e");
+  free_.set_value();
+}
+
+TEST_F(BusyPasswordThread, DropsTheWorkOfClientsThatHaveLeftWhenItIsFull) {
+  for (const char* const name : {"a", "b", "c", "d", "e", "f"}) EXPECT_TRUE(add(name, "much"));
+  has_left_ = "b";
+  EXPECT_TRUE(add("g", "much"));
+  EXPECT_EQ(order(), "-b");
   free_.set_value();
 }
 

@@ -74,7 +74,7 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
   void on_peer_end(H2Stream& stream) override;
   void on_stream_closed(H2Stream& stream, std::uint32_t error) override;
   void on_request_sent(H2Stream& stream) override;
-  void on_stream_error(std::uint32_t) override {}
+  void on_stream_error(H2Stream*, std::uint32_t) override {}
   void on_ping(bool) override {}
   void on_settings() override;
   void on_goaway(std::uint32_t error, std::string_view text) override;

@@ -74,6 +74,7 @@ void GrpcCall::open(RequestHead& head) {
     worker.loop().arm(*this, *deadline_);
   }
   if (!method_.stream) return;
+  server_->set_share(*this, {.kind = OutputShare::Kind::kStream});
   handler_ = method_.stream(shared_from_this());
   if (finished_ && handler_)
     worker.loop().at_turn_end(shared_from_this());  // the factory has refused the call
@@ -111,6 +112,28 @@ void GrpcCall::reply(std::string message) {
   pass_to_loop(ReplyMessage{std::move(message)});
 }
 
+void GrpcCall::on_loop(Work work) {
+  static_cast<void>(
+      connection_info_->inbox->push(nullptr, Work([self = shared_from_this(), work = std::move(work)] {
+                                      if (!self->is_over()) work();
+                                    })));
+}
+
+void GrpcCall::reply_in_pieces(const std::shared_ptr<ResponsePieces>& pieces) {
+  on_loop([this, pieces] { begin_pieces(pieces); });
+}
+
+void GrpcCall::finish_at_limit(std::string_view limit, Status status) {
+  if (!connection_info_->inbox->on_own_thread())
+    return on_loop([this, name = std::string(limit), status] { finish_at_limit(name, status); });
+  if (!is_over()) server_->report_limit(limit);
+  finish_on_loop(std::move(status));
+}
+
+void GrpcCall::post_urgent(std::function<void()> work) {
+  static_cast<void>(connection_info_->inbox->push(shared_from_this(), UrgentWork{std::move(work)}));
+}
+
 void GrpcCall::post(std::function<void()> work) {
   // Always uses the inbox, even on the event loop's thread: tasks run in order, and never inside the caller's
   // stack frame.
@@ -123,41 +146,59 @@ void GrpcCall::post_slow(std::function<void()> work) {
 
 // Requests
 
-/// Whether to stop reading requests because the client does not read its responses.
-bool GrpcCall::must_pause_input() const {
-  return server_->congested() || output.size() > kStreamQueueBytesMax;
+bool GrpcCall::congested() const {
+  return server_ != nullptr && server_->congested();
 }
 
+void GrpcCall::pause_requests(bool paused) {
+  is_paused_ = paused;
+  if (!paused && server_ != nullptr && !paused_input_.empty()) server_->resume_input_later(*this);
+}
+
+/// The request of a unary call is always read. If necessary, its handler waits.
+bool GrpcCall::must_pause_input() const {
+  return !finished_ && !method_.unary && (is_paused_ || server_->must_pause_input(*this));
+}
+
+/// Input that has to wait keeps the window of its stream closed, but not that of the connection.
 void GrpcCall::on_data(std::string_view bytes) {
-  if (paused_input_.empty() && (finished_ || !must_pause_input())) {
-    server_->session().consume(*this, bytes.size());
-    return read_messages(bytes);
-  }
-  if (paused_input_.empty()) server_->pause_input(*this);
+  server_->session().consume_connection(bytes.size());
+  if (paused_input_.empty()) bytes.remove_prefix(read_messages(bytes));
   paused_input_.append(bytes);
+  hold_input();
 }
 
 void GrpcCall::resume_input() {
-  if (server_ == nullptr || paused_input_.empty()) return;
-  if (must_pause_input() && !finished_) return server_->pause_input(*this);
-  const std::string bytes = std::exchange(paused_input_, {});
-  server_->session().consume(*this, bytes.size());
-  read_messages(bytes);
-  if (std::exchange(paused_end_, false)) end_of_requests();
-  if (server_ != nullptr) server_->flush();  // sends the window update
+  paused_from_ += read_messages(std::string_view(paused_input_).substr(paused_from_));
+  if (paused_from_ > paused_input_.size() / 2)
+    paused_input_ = paused_input_.substr(std::exchange(paused_from_, 0));
+  if (paused_input_.empty()) paused_input_.shrink_to_fit();
+  hold_input();
+  if (paused_input_.empty() && std::exchange(paused_end_, false)) end_of_requests();
+  server_->flush();  // sends the window update
 }
 
-void GrpcCall::read_messages(std::string_view bytes) {
-  while (!finished_) {
+std::size_t GrpcCall::read_messages(std::string_view bytes) {
+  const std::size_t size = bytes.size();
+  while (!finished_ && !must_pause_input()) {
     if (!handle_frame(reader_.next(bytes))) break;
   }
-  if (!finished_ && !reader_.at_boundary()) static_cast<void>(hold(reader_.held_bytes()));
+  const std::size_t used = finished_ ? size : size - bytes.size();
+  server_->session().consume_stream(*this, used);
+  return used;
+}
+
+void GrpcCall::hold_input() {
+  if (!paused_input_.empty() && !is_paused_) server_->resume_input_later(*this);
+  if (!finished_ && (!dispatched_ || !reader_.at_boundary()))
+    static_cast<void>(hold(reader_.held_bytes() + paused_input_.size() - paused_from_));
 }
 
 /// Counts the memory that a request uses until it is answered. Returns false, and refuses the call, if the
 /// client's requests use too much together.
 bool GrpcCall::hold(std::size_t bytes) {
   if (server_->hold_request(*this, head_bytes_ + bytes)) return true;
+  server_->report_limit("request_memory");
   finish_on_loop({Code::kResourceExhausted, "etcdserver: too many requests"});
   return false;
 }
@@ -168,6 +209,7 @@ bool GrpcCall::handle_frame(const FrameReader::Frame& frame) {
     case FrameReader::Kind::kNeedMore:
       return false;
     case FrameReader::Kind::kTooLarge:
+      server_->report_limit("message_size");
       finish_on_loop(
           message_too_large(frame.length, server_->worker().shared().options.receive_message_bytes_max));
       return false;
@@ -199,6 +241,7 @@ bool GrpcCall::decompress_and_dispatch(std::string_view compressed) {
       dispatch(inflated.bytes);
       return true;
     case Inflated::Outcome::kTooLarge:
+      server_->report_limit("message_size");
       finish_on_loop(message_too_large(limit + 1, limit));
       return false;
     case Inflated::Outcome::kBroken:
@@ -218,8 +261,9 @@ void GrpcCall::dispatch(std::string_view message) {
   }
   if (!hold(message.size())) return;
   // began_ is close enough to the current time, which would take longer to get.
-  if (server_->can_run(began_)) return method_.unary(shared_from_this(), message);
-  server_->run(*this, [this, request = std::string(message)] { method_.unary(shared_from_this(), request); });
+  if (server_->can_run_handler(began_)) return method_.unary(shared_from_this(), message);
+  server_->run_handler(
+      *this, [this, request = std::string(message)] { method_.unary(shared_from_this(), request); });
 }
 
 void GrpcCall::on_peer_end() {
@@ -240,6 +284,8 @@ void GrpcCall::deliver(InboxItem&& item) {
   if (auto* reply = std::get_if<ReplyMessage>(&item)) {
     queue(reply->bytes.size(), std::move(reply->bytes));
     finish_on_loop({});
+  } else if (auto* urgent = std::get_if<UrgentWork>(&item)) {
+    if (!is_over()) server_->run_urgent(*this, std::move(urgent->work));
   } else if (auto* message = std::get_if<SendMessage>(&item)) {
     queue(message->bytes.size(), std::move(message->bytes));
   } else if (auto* shared = std::get_if<SendParts>(&item)) {
@@ -262,15 +308,61 @@ void GrpcCall::queue(std::size_t bytes, Message&& message) {
   }
   server_->worker().count_bytes(0, bytes);
   method_.observer->sent();
-  server_->output_queued(size);
+  server_->output_queued(*this, size);
   const bool idle = output.size() == 0;
   output.push_message(std::forward<Message>(message));
+  send_queued(idle);
+}
+
+void GrpcCall::queue_bytes(std::string bytes) {
+  queued_bytes_.fetch_add(bytes.size(), std::memory_order_relaxed);
+  server_->output_queued(*this, bytes.size());
+  const bool idle = output.size() == 0;
+  output.push_raw(std::move(bytes));
+  send_queued(idle);
+}
+
+void GrpcCall::send_queued(bool was_idle) {
   if (!headers_sent_) {
     submit_headers();
-  } else if (idle) {
+  } else if (was_idle) {
     server_->session().resume(*this);
   }
   server_->flush();
+}
+
+void GrpcCall::begin_pieces(std::shared_ptr<ResponsePieces> pieces) {
+  unmade_bytes_ = pieces->size();
+  if (unmade_bytes_ == 0) return reply({});
+  server_->worker().count_bytes(0, unmade_bytes_);
+  method_.observer->sent();
+  server_->reserve(*this, kPieceBytes + pieces->memory_bytes());
+  const auto prefix = frame_prefix(unmade_bytes_);
+  queue_bytes({prefix.data(), prefix.size()});
+  pieces_ = std::move(pieces);
+  make_next_piece();
+}
+
+void GrpcCall::make_next_piece() {
+  if (!pieces_ || output.size() >= kPieceBytes / 2) return;
+  server_->worker().shared().slow_tasks->add(
+      [self = shared_from_this(), pieces = std::move(pieces_)] {
+        // Shared because a task must be copyable.
+        const auto piece = std::make_shared<std::expected<std::string, Status>>(pieces->next(kPieceBytes));
+        self->on_loop([call = self.get(), pieces, piece] { call->on_piece(pieces, std::move(*piece)); });
+      },
+      SlowTasks::Kind::kContinues);
+}
+
+void GrpcCall::on_piece(std::shared_ptr<ResponsePieces> pieces, std::expected<std::string, Status> piece) {
+  if (!piece) return finish_on_loop(std::move(piece.error()));
+  RAFT_CHECK(!piece->empty() && piece->size() <= unmade_bytes_);
+  unmade_bytes_ -= piece->size();
+  queue_bytes(std::move(*piece));
+  if (unmade_bytes_ == 0) return finish_on_loop({});
+  server_->reserve(*this, kPieceBytes + pieces->memory_bytes());
+  pieces_ = std::move(pieces);
+  make_next_piece();
 }
 
 void GrpcCall::submit_headers() {
@@ -281,8 +373,13 @@ void GrpcCall::submit_headers() {
 
 void GrpcCall::finish_on_loop(Status status) {
   if (finished_ || server_ == nullptr) return;
+  const bool is_within_message = has_more_pieces();
   mark_finished(status.code);
-  if (!headers_sent_ && !status.ok()) {
+  if (is_within_message) {
+    // Clients would not see trailers here. They take a refused stream for one that had no effect.
+    const bool is_late = status.code == Code::kDeadlineExceeded;
+    server_->session().reset(id, is_late ? H2Error::kCancel : H2Error::kInternal);
+  } else if (!headers_sent_ && !status.ok()) {
     headers_sent_ = true;
     send_trailers_only(server_->session(), id, status);
   } else {
@@ -301,6 +398,9 @@ void GrpcCall::finish_on_loop(Status status) {
 void GrpcCall::mark_finished(Code code) {
   finished_ = true;
   server_->drop_tasks(*this);
+  pieces_.reset();
+  unmade_bytes_ = 0;
+  if (share.reserved > 0) server_->reserve(*this, 0);
   disarm();
   method_.observer->handled(code, Clock::now() - began_);
   if (method_.unary) server_->worker().on_unary_finished();
@@ -326,29 +426,34 @@ bool GrpcCall::submit_trailers() {
 }
 
 void GrpcCall::on_output_taken(std::size_t count) {
-  server_->output_left(count);
+  server_->output_taken(*this, count);
   queued_bytes_.fetch_sub(count, std::memory_order_relaxed);
+  make_next_piece();
 }
 
 void GrpcCall::on_timer() {
   cancelled_.store(true, std::memory_order_relaxed);
   // If responses are queued because the client does not read them, the trailers would never be sent. So the
   // stream is reset.
-  const bool stuck = output.size() > 0;
+  const bool stuck = output.size() > 0 && !has_more_pieces();
   finish_on_loop({Code::kDeadlineExceeded, "context deadline exceeded"});
   if (stuck && server_ != nullptr) server_->session().reset(id, H2Error::kCancel);
 }
 
+void GrpcCall::abandon() {
+  if (finished_) return;
+  cancelled_.store(true, std::memory_order_relaxed);
+  mark_finished(Code::kCancelled);
+}
+
 void GrpcCall::on_shutdown() {
+  // The end of the connection tells the client that the server is unavailable; a reset would not.
+  if (has_more_pieces()) return abandon();
   finish_on_loop(server_stopped());
 }
 
 void GrpcCall::on_closed() {
-  if (!finished_) {
-    cancelled_.store(true, std::memory_order_relaxed);
-    mark_finished(Code::kCancelled);
-  }
-  if (!paused_input_.empty()) server_->session().consume_connection(paused_input_.size());
+  abandon();
   queued_bytes_.fetch_sub(output.size(), std::memory_order_relaxed);
   output.clear();
   server_ = nullptr;

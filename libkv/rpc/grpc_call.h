@@ -58,11 +58,17 @@ class GrpcCall final : public ServerCall,
   void send_parts(std::vector<std::shared_ptr<const std::string>> parts) override;
   void finish(Status status) override;
   void reply(std::string message) override;
+  void reply_in_pieces(const std::shared_ptr<ResponsePieces>& pieces) override;
+  void finish_at_limit(std::string_view limit, Status status) override;
+  void post_urgent(std::function<void()> work) override;
   void post(std::function<void()> work) override;
   void post_slow(std::function<void()> work) override;
   [[nodiscard]] std::size_t queued_bytes() const override {
     return queued_bytes_.load(std::memory_order_relaxed);
   }
+  // ServerCall: on the event loop's thread.
+  [[nodiscard]] bool congested() const override;
+  void pause_requests(bool paused) override;
 
  private:
   // ServerStream
@@ -71,6 +77,8 @@ class GrpcCall final : public ServerCall,
   void on_closed() override;
   void resume_input() override;
   void on_shutdown() override;
+  [[nodiscard]] bool has_more_pieces() const override { return unmade_bytes_ > 0; }
+  void abandon() override;
   // H2Stream
   bool submit_trailers() override;
   void on_output_taken(std::size_t count) override;
@@ -84,7 +92,11 @@ class GrpcCall final : public ServerCall,
 
   [[nodiscard]] bool is_over() const { return finished_ || server_ == nullptr; }
   void pass_to_loop(InboxItem&& item);
-  void read_messages(std::string_view bytes);
+  /// Runs `work` in the next turn of the event loop, unless the call is over by then.
+  void on_loop(Work work);
+  /// Returns the number of bytes that were processed.
+  std::size_t read_messages(std::string_view bytes);
+  void hold_input();
   [[nodiscard]] bool hold(std::size_t bytes);
   bool handle_frame(const FrameReader::Frame& frame);
   bool decompress_and_dispatch(std::string_view compressed);
@@ -93,6 +105,11 @@ class GrpcCall final : public ServerCall,
   [[nodiscard]] bool must_pause_input() const;
   template <class Message>
   void queue(std::size_t bytes, Message&& message);
+  void queue_bytes(std::string bytes);
+  void send_queued(bool was_idle);
+  void begin_pieces(std::shared_ptr<ResponsePieces> pieces);
+  void make_next_piece();
+  void on_piece(std::shared_ptr<ResponsePieces> pieces, std::expected<std::string, Status> piece);
   void finish_on_loop(Status status);
   void mark_finished(Code code);
   void submit_headers();
@@ -113,8 +130,12 @@ class GrpcCall final : public ServerCall,
   H2Server* server_;  // null after the stream was closed
   FrameReader reader_;
   std::unique_ptr<StreamHandler> handler_;
-  std::string paused_input_;    // received, but not processed until the client reads its responses
-  std::size_t head_bytes_ = 0;  // size of the headers
+  std::string paused_input_;                // received, but not processed yet
+  std::size_t paused_from_ = 0;             // the bytes of paused_input_ before this were processed
+  std::size_t head_bytes_ = 0;              // size of the headers
+  std::shared_ptr<ResponsePieces> pieces_;  // null while a slow task has it
+  std::size_t unmade_bytes_ = 0;            // of that response
+  bool is_paused_ = false;                  // by the handler
   bool paused_end_ = false;
   bool dispatched_ = false;  // the request of the unary call was received
   bool headers_sent_ = false;

@@ -124,7 +124,7 @@ int H2Callbacks::data_chunk(nghttp2_session*, std::uint8_t, std::int32_t id, con
 int H2Callbacks::stream_closed(nghttp2_session*, std::int32_t id, std::uint32_t error, void* user) {
   H2Session& self = session_of(user);
   if (self.headers_stream_ != nullptr && self.headers_stream_->id == id) self.headers_stream_ = nullptr;
-  if (error != NGHTTP2_NO_ERROR) self.events_.on_stream_error(error);
+  if (error != NGHTTP2_NO_ERROR) self.events_.on_stream_error(self.find(id), error);
   if (H2Stream* stream = self.find(id)) self.events_.on_stream_closed(*stream, error);
   self.found_id_ = 0;
   self.found_ = nullptr;

@@ -27,7 +27,9 @@ class H2HttpStream final : public ServerStream,
   void on_data(std::string_view bytes) override;
   void on_peer_end() override;
   void on_closed() override;
-  void resume_input() override {}
+  void resume_input() override;
+  [[nodiscard]] bool has_more_pieces() const override { return exchange_ && share.reserved > 0; }
+  void abandon() override;
   void on_shutdown() override;
   bool submit_trailers() override { return false; }
   void on_output_taken(std::size_t count) override;
@@ -38,12 +40,21 @@ class H2HttpStream final : public ServerStream,
   void finish_stream() override;
   void run(Work&& task) override { server_->run(*this, std::move(task)); }
   void run_slow(Work&& task) override { server_->run_slow(*this, std::move(task)); }
+  void run_urgent(Work&& task) override { server_->run_urgent(*this, std::move(task)); }
+  [[nodiscard]] bool congested() const override { return server_->congested(); }
+  void report_limit(std::string_view limit) override { server_->report_limit(limit); }
+  void await_reader() override { server_->reserve(*this, kPieceBytes); }
+  void resume_body() override { server_->resume_input_later(*this); }
   void serve();
+  void refuse_at_limit(std::string_view limit, int status);
 
   H2Server* server_;  // null after the stream was closed
   HttpRequest request_;
   std::shared_ptr<HttpExchangeImpl>
       exchange_;  // shared with the handler; null unless the handler is answering
+  bool has_streamed_body_ = false;
+  std::string unread_body_;  // of a streamed body: what the handler has not got yet
+  bool has_unread_end_ = false;
   bool answered_ = false;
   std::size_t streamed_ = 0;  // queued bytes of a response that is sent in pieces
 };

@@ -29,7 +29,8 @@ H2Server::H2Server(ServerWorker& worker, ServerConnection& connection, Remote re
       keepalive_(worker.shared().options.keepalive_interval, worker.shared().options.keepalive_timeout,
                  worker.loop().now()),
       keepalive_timer_([this] { check_keepalive(); }),
-      final_goaway_timer_([this] { final_goaway(); }) {
+      final_goaway_timer_([this] { final_goaway(); }),
+      stall_timer_([this] { end_stalled_calls(); }) {
   check_keepalive();
 }
 
@@ -58,31 +59,62 @@ void H2Server::flush() {
   worker_.loop().flush_soon(connection_);
 }
 
-bool H2Server::congested() const {
-  return queued_bytes_ > kConnectionQueueBytesMax ||
-         (queued_bytes_ > kConnectionQueueBytesMin && worker_.queued_bytes() > kThreadQueueBytesMax);
+void H2Server::set_share(ServerStream& stream, const OutputShare& share) {
+  const std::size_t before = budget_.total();
+  budget_.remove(stream.share);
+  stream.share = share;
+  budget_.add(share);
+  worker_.add_queued_bytes(static_cast<std::ptrdiff_t>(budget_.total() - before));
 }
 
-bool H2Server::holds_too_much() const {
-  return request_bytes_ > kConnectionRequestBytesMax ||
-         (request_bytes_ > kConnectionRequestBytesMin && worker_.request_bytes > kThreadRequestBytesMax);
+void H2Server::reserve(ServerStream& stream, std::size_t bytes) {
+  set_share(stream, {.kind = OutputShare::Kind::kPaced, .queued = stream.share.queued, .reserved = bytes});
+  if (bytes > 0) watch_for_stalls();
+}
+
+void H2Server::output_queued(ServerStream& stream, std::size_t bytes) {
+  OutputShare share = stream.share;
+  if (share.queued == 0) stream.has_progressed = true;  // the client has read all there was
+  share.queued += bytes;
+  set_share(stream, share);
+}
+
+void H2Server::output_taken(ServerStream& stream, std::size_t bytes) {
+  OutputShare share = stream.share;
+  share.queued -= bytes;
+  set_share(stream, share);
+  stream.was_answered = stream.has_progressed = true;
+  has_progressed_ |= share.kind == OutputShare::Kind::kPaced;
+  if (stream.parked_tasks.empty() || share.queued > kPieceBytes) return;
+  for (Work& task : std::exchange(stream.parked_tasks, {})) defer(paced_, stream, std::move(task));
+}
+
+bool H2Server::holds_too_much(bool is_small) const {
+  const std::size_t limit = worker_.request_bytes > kThreadRequestBytesMax ? kConnectionRequestBytesMin
+                                                                           : kConnectionRequestBytesMax;
+  return request_bytes_ > limit + (is_small ? limit / 8 : 0);
 }
 
 bool H2Server::hold_request(ServerStream& stream, std::size_t bytes) {
   request_bytes_ += bytes - stream.held_bytes;
   worker_.request_bytes += bytes - stream.held_bytes;
-  stream.held_bytes = bytes;
-  return !holds_too_much();
-}
-
-void H2Server::release_request(ServerStream& stream) {
-  static_cast<void>(hold_request(stream, 0));
+  const bool has_grown = bytes > std::exchange(stream.held_bytes, bytes);
+  return !has_grown ||
+         !holds_too_much(bytes <= kSmallRequestBytes || stream.share.kind == OutputShare::Kind::kStream);
 }
 
 void H2Server::add(std::int32_t id, std::shared_ptr<ServerStream> stream) {
   session_.attach(id, *stream);
+  stream->opened_at = worker_.loop().now();
   static_cast<void>(hold_request(*stream, head_.bytes()));
   streams_.add(std::move(stream));
+}
+
+void H2Server::close(ServerStream& stream) {
+  set_share(stream, {});
+  static_cast<void>(hold_request(stream, 0));
+  stream.on_closed();
+  worker_.loop().retire(streams_.remove(stream));
 }
 
 void H2Server::on_headers_begin(std::int32_t, H2Stream*) {
@@ -99,8 +131,11 @@ void H2Server::on_headers_end(std::int32_t id, H2Stream*, bool trailers) {
     on_violation("malformed request headers");
     return session_.reset(id, H2Error::kProtocol);
   }
-  if (streams_.size() >= kOpenStreamsMax || holds_too_much())
+  if (streams_.size() >= kOpenStreamsMax || holds_too_much(head_.bytes() <= kSmallRequestBytes)) {
+    report_limit(streams_.size() >= kOpenStreamsMax ? "open_streams" : "request_memory");
     return session_.reset(id, H2Error::kRefusedStream);
+  }
+  if (head_.too_large()) report_limit("header_size");
   if (head_.is_grpc()) return open_call(id);
   auto stream = std::make_shared<H2HttpStream>(*this);
   add(id, stream);
@@ -134,15 +169,16 @@ void H2Server::on_peer_end(H2Stream& stream) {
 }
 
 void H2Server::on_stream_closed(H2Stream& stream, std::uint32_t) {
-  auto& closed = static_cast<ServerStream&>(stream);
-  output_left(closed.output.size());
-  release_request(closed);
-  closed.on_closed();
-  worker_.loop().retire(streams_.remove(closed));
+  close(static_cast<ServerStream&>(stream));
 }
 
-void H2Server::on_stream_error(std::uint32_t) {
-  if (!reset_limiter_.allow(worker_.loop().now())) disconnect_client("too_many_resets");
+/// Resets are limited because they let a client cause work faster than it gets the responses.
+void H2Server::on_stream_error(H2Stream* stream, std::uint32_t error) {
+  const auto now = worker_.loop().now();
+  const auto* const call = static_cast<const ServerStream*>(stream);
+  const bool is_free = call != nullptr ? call->was_answered || now - call->opened_at >= kFreeResetTime
+                                       : error == static_cast<std::uint32_t>(H2Error::kRefusedStream);
+  if (!is_free && !reset_limiter_.allow(now)) disconnect_client("too_many_resets");
 }
 
 void H2Server::on_ping(bool acknowledgement) {
@@ -172,73 +208,92 @@ void H2Server::disconnect_client(std::string_view why) {
   if (std::exchange(disconnecting_, true)) return;
   worker_.shared().debug("client-disconnected",
                          {{"client", connection_info_->remote.address}, {"reason", std::string(why)}});
+  report_limit(why);
   session_.goaway(H2Error::kEnhanceYourCalm, why);
 }
 
 void H2Server::resume_input() {
-  if (paused_streams_.empty() || congested()) return;
-  for (const auto& stream : std::exchange(paused_streams_, {})) {
-    if (stream->index != H2Stream::kNoIndex) stream->resume_input();
+  if (paused_streams_.empty() || budget_.is_blocked(is_short())) return;
+  for (auto& stream : std::exchange(paused_streams_, {})) {
+    if (stream->index == H2Stream::kNoIndex) continue;  // closed
+    if (must_pause_input(*stream)) {
+      paused_streams_.push_back(std::move(stream));
+    } else {
+      stream->awaits_resume = false;
+      stream->resume_input();
+    }
   }
 }
 
-void H2Server::pause_input(const ServerStream& stream) {
+void H2Server::resume_input_later(ServerStream& stream) {
+  if (std::exchange(stream.awaits_resume, true)) return;
+  if (paused_streams_.size() >= 2 * streams_.size() + kFinishedDeferredMax)
+    std::erase_if(paused_streams_, [](const auto& one) { return one->index == H2Stream::kNoIndex; });
   paused_streams_.push_back(streams_.shared(stream));
+  flush();
+}
+
+void H2Server::run_handler(ServerStream& stream, Work&& task) {
+  if (has_too_many_waiting()) return defer(paced_, stream, std::move(task));
+  run_urgent(stream, std::move(task));
+}
+
+void H2Server::run_urgent(ServerStream& stream, Work&& task) {
+  if (can_run_urgent(Loop::Clock::now())) return task();
+  defer(urgent_, stream, std::move(task));
 }
 
 void H2Server::run(ServerStream& stream, Work&& task) {
-  if (can_run(Loop::Clock::now())) return task();
-  remove_dropped();
-  stream.deferred.push_back(std::move(task));
-  deferred_.push_back(streams_.shared(stream));
-  if (deferred_.size() == 1) worker_.loop().flush_next_turn(connection_);
+  OutputShare share = stream.share;
+  share.kind = OutputShare::Kind::kPaced;
+  set_share(stream, share);
+  watch_for_stalls();
+  if (share.queued > kPieceBytes) return stream.parked_tasks.push_back(std::move(task));
+  if (paced_.size() == 0 && !congested() && has_time(Loop::Clock::now())) return task();
+  defer(paced_, stream, std::move(task));
+}
+
+void H2Server::defer(TaskQueue& queue, ServerStream& stream, Work&& task) {
+  queue.push(streams_.shared(stream), std::move(task));
+  if (queue.size() == 1) worker_.loop().flush_next_turn(connection_);
 }
 
 void H2Server::drop_tasks(ServerStream& stream) {
-  if (stream.deferred.empty()) return;
-  stream.deferred.clear();
-  ++dropped_;
+  for (TaskQueue* queue : {&urgent_, &paced_, &slow_}) queue->drop(stream);
+  stream.parked_tasks.clear();
 }
 
-/// Removes the streams whose tasks were dropped. Otherwise a client that sends requests, reads no responses
-/// and resets the streams could make the queue grow without bound.
-void H2Server::remove_dropped() {
-  if (dropped_ < kFinishedDeferredMax || dropped_ < deferred_.size() / 2) return;
-  std::erase_if(deferred_, [](const auto& stream) { return stream->deferred.empty(); });
-  dropped_ = 0;
+TaskQueue H2Server::* H2Server::next_queue() const {
+  const bool paced = paced_.size() > 0 && !congested();
+  const bool urgent = urgent_.size() > 0 && !budget_.is_blocked(is_short());
+  if (paced && (is_paced_next_ || !urgent)) return &H2Server::paced_;
+  return urgent ? &H2Server::urgent_ : nullptr;
 }
 
 /// Runs deferred tasks for at most kTimeSlice in each turn. The rest continues after further output was sent,
 /// or after the turns of other connections.
 void H2Server::run_deferred() {
-  if (deferred_.empty() || congested()) return;
+  if (next_queue() == nullptr) return;
   Loop& loop = worker_.loop();
   if (std::exchange(last_deferred_turn_, loop.now()) == loop.now()) return loop.flush_next_turn(connection_);
   const auto began = Loop::Clock::now();
-  while (!deferred_.empty() && !congested()) {
+  while (const auto queue = next_queue()) {
     if (Loop::Clock::now() - began >= kTimeSlice) return loop.flush_next_turn(connection_);
-    const auto stream = std::move(deferred_.front());
-    deferred_.pop_front();
-    if (stream->deferred.empty()) continue;
-    const Work task = std::move(stream->deferred.front());
-    stream->deferred.erase(stream->deferred.begin());
-    task();
+    is_paced_next_ = queue == &H2Server::urgent_;
+    (this->*queue).pop().second();
   }
 }
 
 void H2Server::run_slow(ServerStream& stream, Work&& task) {
-  slow_tasks_.emplace_back(streams_.shared(stream), std::move(task));
+  slow_.push(streams_.shared(stream), std::move(task));
   start_slow_task();
 }
 
 void H2Server::start_slow_task() {
-  while (!slow_tasks_.empty() && !slow_task_owner_ && !congested()) {
-    auto next = std::move(slow_tasks_.front());
-    slow_tasks_.pop_front();
-    if (next.first->index == H2Stream::kNoIndex) continue;  // closed
+  if (slow_.size() > 0 && !slow_task_owner_ && !budget_.delays_slow_tasks(is_short())) {
     slow_task_owner_ = std::make_shared<H2Server*>(this);
     worker_.shared().slow_tasks->add(
-        [task = std::move(next.second), owner = slow_task_owner_, inbox = connection_info_->inbox] {
+        [task = slow_.pop().second, owner = slow_task_owner_, inbox = connection_info_->inbox] {
           task();
           static_cast<void>(inbox->push(nullptr, Work([owner] {
                                           if (*owner == nullptr) return;  // the connection was closed
@@ -249,12 +304,47 @@ void H2Server::start_slow_task() {
   }
 }
 
+void H2Server::watch_for_stalls() {
+  if (stall_timer_.armed()) return;
+  Loop& loop = worker_.loop();
+  loop.arm(stall_timer_, loop.now() + kStalledReaderTimes * worker_.shared().options.slow_reader_time);
+}
+
+/// Responses that are not complete may keep old data of the application in memory and on disk. They are given
+/// up if the client has read nothing of them, or of those that they wait for, since the last check.
+void H2Server::end_stalled_calls() {
+  const bool is_stuck = !std::exchange(has_progressed_, false) && congested();
+  for (const auto& stream : streams_.snapshot()) {
+    const bool waits = !stream->paced_tasks.empty() || !stream->slow_tasks.empty();
+    if (!waits && !stream->has_more_pieces()) continue;
+    watch_for_stalls();
+    if (std::exchange(stream->has_progressed, false)) continue;
+    if (stream->share.queued > 0 || (waits && is_stuck)) reset_at_limit(*stream, "unread_response");
+  }
+}
+
+bool H2Server::end_unread_calls() {
+  for (const auto& stream : streams_.snapshot()) {
+    if (stream->share.queued + stream->share.reserved >= kConnectionQueueBytesMin)
+      reset_at_limit(*stream, "response_memory");
+  }
+  return true;
+}
+
+/// The error is not one from which clients conclude that a write was not applied.
+void H2Server::reset_at_limit(ServerStream& stream, std::string_view limit) {
+  report_limit(limit);
+  stream.abandon();
+  session_.reset(stream.id, H2Error::kInternal);
+  flush();
+}
+
 void H2Server::check_keepalive() {
   Loop& loop = worker_.loop();
   const auto verdict = keepalive_.check(loop.now());
   if (verdict.action == Keepalive::Action::kDrop) {
     on_violation("no response to a keepalive ping");
-    return connection_.close("keepalive timeout");
+    return connection_.close_at_limit("keepalive_time");
   }
   if (verdict.action == Keepalive::Action::kPing) {
     session_.ping();
@@ -268,12 +358,8 @@ void H2Server::on_connection_lost() {
   keepalive_timer_.disarm();
   final_goaway_timer_.disarm();
   if (slow_task_owner_) *slow_task_owner_ = nullptr;
-  for (const auto& stream : streams_.snapshot()) {
-    output_left(stream->output.size());
-    release_request(*stream);
-    stream->on_closed();
-    worker_.loop().retire(streams_.remove(*stream));
-  }
+  stall_timer_.disarm();
+  for (const auto& stream : streams_.snapshot()) close(*stream);
 }
 
 void H2Server::drain() {

@@ -1,10 +1,10 @@
 // The server's side of an HTTP/2 connection.
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "libkv/rpc/h2_session.h"
 #include "libkv/rpc/keepalive.h"
@@ -16,6 +16,7 @@
 #include "libkv/rpc/server_stream.h"
 #include "libkv/rpc/server_worker.h"
 #include "libkv/rpc/stream_table.h"
+#include "libkv/rpc/task_queue.h"
 
 namespace kv::rpc {
 
@@ -39,9 +40,10 @@ class H2Server final : public Protocol, private H2Events {
 
   bool receive(std::string_view bytes) override;
   void produce(std::string& out, std::size_t bytes_max) override;
-  [[nodiscard]] bool wants_input() const override { return deferred_.empty() || congested(); }
+  [[nodiscard]] bool wants_input() const override { return next_queue() == nullptr; }
   [[nodiscard]] bool wants_write() const override { return session_.wants_write(); }
-  [[nodiscard]] std::size_t queued_bytes() const override { return queued_bytes_; }
+  [[nodiscard]] std::size_t queued_bytes() const override { return budget_.total(); }
+  bool end_unread_calls() override;
   [[nodiscard]] bool finished() const override;
   void on_connection_lost() override;
   void drain() override;
@@ -58,30 +60,33 @@ class H2Server final : public Protocol, private H2Events {
   }
   /// Schedules sending, because output was queued.
   void flush();
-  void output_queued(std::size_t bytes) {
-    queued_bytes_ += bytes;
-    worker_.add_queued_bytes(static_cast<std::ptrdiff_t>(bytes));
+  void output_queued(ServerStream& stream, std::size_t bytes);
+  void output_taken(ServerStream& stream, std::size_t bytes);
+  void set_share(ServerStream& stream, const OutputShare& share);
+  /// Sets the memory that a stream needs to make its response in pieces.
+  void reserve(ServerStream& stream, std::size_t bytes);
+  /// See OutputBudget.
+  [[nodiscard]] bool congested() const { return budget_.is_congested(is_short()); }
+  [[nodiscard]] bool must_pause_input(const ServerStream& stream) const {
+    return budget_.pauses_input(stream.share, is_short());
   }
-  void output_left(std::size_t bytes) {
-    queued_bytes_ -= bytes;
-    worker_.add_queued_bytes(-static_cast<std::ptrdiff_t>(bytes));
-  }
-  /// Whether so many responses are queued that no further requests are processed.
-  [[nodiscard]] bool congested() const;
   /// Sets how much memory the request of `stream` uses. Returns false if the client's requests use too much
   /// together, so that this one must be refused.
   [[nodiscard]] bool hold_request(ServerStream& stream, std::size_t bytes);
-  /// Calls stream.resume_input() when queued responses have been sent.
-  void pause_input(const ServerStream& stream);
-  /// Whether a task may run at `now` instead of being deferred: the client reads its responses, no other
-  /// tasks are deferred, and the current turn has not taken too long.
-  [[nodiscard]] bool can_run(Loop::Clock::time_point now) const {
-    return deferred_.empty() && !congested() && now - worker_.loop().now() < kTimeSlice;
+  /// Calls stream.resume_input() when must_pause_input() is false, at the end of this turn or later.
+  void resume_input_later(ServerStream& stream);
+  /// Whether the handler of a request may run at `now`, instead of being passed to run_handler().
+  [[nodiscard]] bool can_run_handler(Loop::Clock::time_point now) const {
+    return !has_too_many_waiting() && can_run_urgent(now);
   }
-  /// Runs `task` now or, if that would delay other connections, in a later turn.
+  void run_handler(ServerStream& stream, Work&& task);
+  /// These run `task` now or later: see post_urgent(), post() and post_slow() of ServerCall.
+  void run_urgent(ServerStream& stream, Work&& task);
   void run(ServerStream& stream, Work&& task);
-  /// Runs `task` on another thread. Of the tasks of all streams, one runs at a time.
   void run_slow(ServerStream& stream, Work&& task);
+  void report_limit(std::string_view limit) const {
+    worker_.shared().report_limit(connection_info_->remote.address, limit);
+  }
   /// Drops the tasks of a stream that have not started. Called when its call has finished.
   void drop_tasks(ServerStream& stream);
 
@@ -94,21 +99,35 @@ class H2Server final : public Protocol, private H2Events {
   void on_peer_end(H2Stream& stream) override;
   void on_stream_closed(H2Stream& stream, std::uint32_t error) override;
   void on_request_sent(H2Stream&) override {}
-  void on_stream_error(std::uint32_t error) override;
+  void on_stream_error(H2Stream* stream, std::uint32_t error) override;
   void on_ping(bool acknowledgement) override;
   void on_settings() override;
   void on_goaway(std::uint32_t error, std::string_view text) override;
   void on_response_sent() override { ping_guard_.on_response_sent(); }
+  void on_headers_too_large() override { report_limit("header_size"); }
   void on_violation(std::string_view what) override;
 
   void open_call(std::int32_t id);
   void add(std::int32_t id, std::shared_ptr<ServerStream> stream);
   void resume_input();
+  [[nodiscard]] bool is_short() const { return worker_.queued_bytes() > kThreadQueueBytesMax; }
+  [[nodiscard]] bool has_time(Loop::Clock::time_point now) const {
+    return now - worker_.loop().now() < kTimeSlice;
+  }
+  [[nodiscard]] bool can_run_urgent(Loop::Clock::time_point now) const {
+    return urgent_.size() == 0 && !budget_.is_blocked(is_short()) && has_time(now);
+  }
+  [[nodiscard]] bool has_too_many_waiting() const { return paced_.size() + slow_.size() >= kWaitingTasksMax; }
+  /// The queue whose tasks can run; null if there is none.
+  [[nodiscard]] TaskQueue H2Server::* next_queue() const;
+  void defer(TaskQueue& queue, ServerStream& stream, Work&& task);
   void run_deferred();
-  void remove_dropped();
   void start_slow_task();
-  [[nodiscard]] bool holds_too_much() const;
-  void release_request(ServerStream& stream);
+  void watch_for_stalls();
+  void end_stalled_calls();
+  void reset_at_limit(ServerStream& stream, std::string_view limit);
+  [[nodiscard]] bool holds_too_much(bool is_small) const;
+  void close(ServerStream& stream);
   void check_keepalive();
   void final_goaway();
   void disconnect_client(std::string_view why);
@@ -120,12 +139,13 @@ class H2Server final : public Protocol, private H2Events {
   H2Session session_;
   StreamTable<ServerStream> streams_;
   std::vector<std::shared_ptr<ServerStream>> paused_streams_;
-  // Contains a stream as often as it has deferred tasks, or more often if some were dropped. Shared with the
-  // table of streams, like the streams in slow_tasks_.
-  std::deque<std::shared_ptr<ServerStream>> deferred_;
+  OutputBudget budget_;
+  TaskQueue urgent_{&ServerStream::urgent_tasks};
+  TaskQueue paced_{&ServerStream::paced_tasks};
+  TaskQueue slow_{&ServerStream::slow_tasks};
+  bool is_paced_next_ = false;                  // the first two queues take turns
+  bool has_progressed_ = false;                 // large responses, since the last check for stalled streams
   Loop::Clock::time_point last_deferred_turn_;  // the turn in which deferred tasks ran last
-  std::size_t dropped_ = 0;  // lower bound for the number of streams in deferred_ whose tasks were dropped
-  std::deque<std::pair<std::shared_ptr<ServerStream>, Work>> slow_tasks_;  // not started yet
   std::shared_ptr<H2Server*> slow_task_owner_;  // shared with the running slow task; null if there is none
   RequestHead head_;
   PingGuard ping_guard_;
@@ -135,8 +155,8 @@ class H2Server final : public Protocol, private H2Events {
   Keepalive keepalive_;
   CallbackTimer keepalive_timer_;
   CallbackTimer final_goaway_timer_;
-  std::size_t queued_bytes_ = 0;     // total of all streams
-  std::size_t request_bytes_ = 0;    // the same
+  CallbackTimer stall_timer_;
+  std::size_t request_bytes_ = 0;    // total of all streams
   bool shutdown_announced_ = false;  // the client was notified of the shutdown
   bool final_goaway_sent_ = false;   // the final GOAWAY frame is queued
   bool disconnecting_ =

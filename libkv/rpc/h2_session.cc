@@ -36,10 +36,24 @@ OptionPtr make_options() {
   nghttp2_option_set_max_settings(made, kSettingsPerFrameMax);
   nghttp2_option_set_max_send_header_block_length(made, kSendHeaderBytesMax);
   nghttp2_option_set_max_continuations(made, kContinuationsMax);
-  // H2Server has a lower limit and tells the client the reason; this one is only a safeguard.
-  nghttp2_option_set_stream_reset_rate_limit(made, static_cast<std::uint64_t>(2 * kResetBurst),
-                                             static_cast<std::uint64_t>(2 * kResetsPerSecond));
+  // H2Server limits resets itself, because only some of them count.
+  constexpr std::uint64_t kUnlimited = 1U << 30U;
+  nghttp2_option_set_stream_reset_rate_limit(made, kUnlimited, kUnlimited);
   return {made, nghttp2_option_del};
+}
+
+/// A GOAWAY frame with ENHANCE_YOUR_CALM (RFC 9113 section 6.8).
+std::string goaway_frame(std::int32_t last_stream, std::string_view text) {
+  std::string frame;
+  const auto append = [&frame](std::uint64_t number, unsigned bytes) {
+    while (bytes-- > 0) frame += static_cast<char>(number >> (8 * bytes));
+  };
+  append(8 + text.size(), 3);
+  append(NGHTTP2_GOAWAY, 1);
+  append(0, 5);  // flags and stream
+  append(static_cast<std::uint32_t>(last_stream), 4);
+  append(NGHTTP2_ENHANCE_YOUR_CALM, 4);
+  return frame.append(text);
 }
 
 std::uint8_t* octets(std::string_view text) {
@@ -106,6 +120,11 @@ bool H2Session::receive(std::string_view bytes) {
   const auto used = nghttp2_session_mem_recv(session_, octets(bytes), bytes.size());
   if (used >= 0) return true;
   broken_ = true;
+  if (used == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS) {
+    // nghttp2 cannot send anything after this error.
+    last_frame_ = goaway_frame(nghttp2_session_get_last_proc_stream_id(session_), "header_size");
+    events_.on_headers_too_large();
+  }
   events_.on_violation(nghttp2_strerror(static_cast<int>(used)));
   return false;
 }
@@ -123,6 +142,7 @@ void H2Session::produce(std::string& out, std::size_t bytes_max) {
     if (count < 0 || out.size() == before) break;
   }
   out_ = nullptr;
+  out += std::exchange(last_frame_, {});
 }
 
 bool H2Session::wants_write() const {
@@ -186,11 +206,15 @@ void H2Session::reset(std::int32_t id, H2Error error) {
 }
 
 void H2Session::consume(H2Stream& stream, std::size_t count) {
+  consume_stream(stream, count);
+  consume_connection(count);
+}
+
+void H2Session::consume_stream(H2Stream& stream, std::size_t count) {
   stream.unconsumed += count;
   if (stream.unconsumed >= kWindowUpdateBytes) {
     nghttp2_session_consume_stream(session_, stream.id, std::exchange(stream.unconsumed, 0));
   }
-  consume_connection(count);
 }
 
 void H2Session::consume_connection(std::size_t count) {

@@ -55,12 +55,14 @@ class H2Events {
   /// Client: the HEADERS frame that opens the stream was written to the output.
   virtual void on_request_sent(H2Stream& stream) = 0;
   /// A stream ended with an error or a reset. Also called if no object is attached to it.
-  virtual void on_stream_error(std::uint32_t error) = 0;
+  virtual void on_stream_error(H2Stream* stream, std::uint32_t error) = 0;
   virtual void on_ping(bool acknowledgement) = 0;
   virtual void on_settings() = 0;
   virtual void on_goaway(std::uint32_t error, std::string_view text) = 0;
   /// A HEADERS or DATA frame was written to the output. PingGuard needs this.
   virtual void on_response_sent() = 0;
+  /// A header block is so large that the session ends.
+  virtual void on_headers_too_large() {}
   /// The peer violated the protocol. The session handles that itself; this is for the debug log.
   virtual void on_violation(std::string_view what) = 0;
 };
@@ -105,7 +107,8 @@ class H2Session {
 
   /// Returns flow control credit to the peer. Window updates are sent in large steps.
   void consume(H2Stream& stream, std::size_t count);
-  /// The same for bytes of a stream that no longer exists: only updates the connection's window.
+  /// The same for only one of the two windows.
+  void consume_stream(H2Stream& stream, std::size_t count);
   void consume_connection(std::size_t count);
 
   void ping();
@@ -131,6 +134,7 @@ class H2Session {
   std::int32_t found_id_ = 0;
   H2Stream* found_ = nullptr;
   bool broken_ = false;
+  std::string last_frame_;  // tells the peer why the session is broken
 };
 
 }  // namespace kv::rpc

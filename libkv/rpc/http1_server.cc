@@ -31,7 +31,7 @@ class Http1Server final : public Protocol, private HttpResponseWriter {
         connection_(connection),
         remote_(std::move(remote)),
         established_(std::move(established)),
-        timer_([this] { connection_.close(reason_for_timeout()); }) {
+        timer_([this] { on_timeout(); }) {
     next_request();
   }
   ~Http1Server() override { on_connection_lost(); }
@@ -53,9 +53,18 @@ class Http1Server final : public Protocol, private HttpResponseWriter {
   void finish_stream() override;
   void run(Work&& task) override { task(); }
   void run_slow(Work&& task) override { worker_.shared().slow_tasks->add(std::move(task)); }
+  void run_urgent(Work&& task) override { task(); }
+  [[nodiscard]] bool congested() const override { return false; }
+  void report_limit(std::string_view limit) override {
+    worker_.shared().report_limit(remote_.address, limit);
+  }
+  void await_reader() override;
+  void resume_body() override { worker_.loop().flush_next_turn(connection_); }
+  [[nodiscard]] bool has_streamed_body() const;
+  void parse_streamed_body();
   void limit_wait();
   void count_output();
-  [[nodiscard]] std::string_view reason_for_timeout() const;
+  void on_timeout();
   void write_head(const HttpResponse& response, const std::string& framing, bool keep);
   void next_request();
   void parse();
@@ -78,10 +87,12 @@ class Http1Server final : public Protocol, private HttpResponseWriter {
   bool head_only_ = false;
   bool expect_checked_ = false;  // the Expect header of this request was checked
   bool closing_ = false;         // the connection is closed after the current response
+  bool body_continues_ = false;  // the request is being handled, and its body has not ended
   // State of a response that is sent in pieces.
   bool streaming_ = false;
-  bool chunked_ = false;      // HTTP/1.0 has no chunks: the end of the connection ends the response
-  std::size_t streamed_ = 0;  // the part of output_ that HttpExchange::queued_bytes() includes
+  bool awaits_reader_ = false;  // it is made while it is sent
+  bool chunked_ = false;        // HTTP/1.0 has no chunks: the end of the connection ends the response
+  std::size_t streamed_ = 0;    // the part of output_ that HttpExchange::queued_bytes() includes
 };
 
 void Http1Server::next_request() {
@@ -108,12 +119,22 @@ bool Http1Server::receive(std::string_view bytes) {
 /// While so many requests wait for the current one that the connection is not read, the server would not
 /// notice that the client has disconnected.
 void Http1Server::limit_wait() {
-  if (exchange_ && !wants_input()) worker_.loop().arm(timer_, worker_.loop().now() + kHttp1RequestTime);
+  if (exchange_ && !body_continues_ && !wants_input())
+    worker_.loop().arm(timer_, worker_.loop().now() + kHttp1RequestTime);
 }
 
-std::string_view Http1Server::reason_for_timeout() const {
-  if (exchange_) return "too many requests sent before the response";
-  return input_.empty() ? "idle" : "the request took too long";
+void Http1Server::await_reader() {
+  awaits_reader_ = true;
+  Loop& loop = worker_.loop();
+  loop.arm(timer_, loop.now() + kStalledReaderTimes * worker_.shared().options.slow_reader_time);
+}
+
+void Http1Server::on_timeout() {
+  if (awaits_reader_)
+    return output_.size() > 0 ? connection_.close_at_limit("unread_response") : await_reader();
+  if (exchange_) return connection_.close_at_limit("pipelined_requests");
+  if (input_.empty() && !parser_->got_some()) return connection_.close("idle");
+  connection_.close_at_limit("request_time");
 }
 
 /// Must be called after output_ has changed.
@@ -131,6 +152,7 @@ void Http1Server::produce(std::string& out, std::size_t bytes_max) {
   const std::size_t counted = std::min(count, streamed_);
   streamed_ -= counted;
   if (exchange_) exchange_->on_sent(counted);
+  if (awaits_reader_ && count > 0) await_reader();
   const bool idle = !exchange_ && input_.empty() && !parser_->got_some();
   if (idle && count > 0) worker_.loop().arm(timer_, worker_.loop().now() + kHttp1IdleTime);
   parse();
@@ -138,16 +160,39 @@ void Http1Server::produce(std::string& out, std::size_t bytes_max) {
 
 /// Serves the requests in input_, until one of them is not answered at once, or the client has to read first.
 void Http1Server::parse() {
+  parse_streamed_body();
   while (!exchange_ && !closing_ && !input_.empty() && output_.size() < kHttp1QueueBytesMax) {
     Loop& loop = worker_.loop();
     if (Loop::Clock::now() - loop.now() >= kTimeSlice) return loop.flush_next_turn(connection_);
-    if (!advance()) return;
+    const bool has_advanced = advance();
+    if (!has_advanced && (closing_ || !has_streamed_body())) return;
     if (parser_->is_done()) {
       dispatch();
     } else {
       send_continue_if_expected();
+      if (has_streamed_body()) dispatch();
     }
   }
+}
+
+bool Http1Server::has_streamed_body() const {
+  const auto is_streamed = worker_.shared().options.has_streamed_body;
+  if (is_streamed == nullptr || !parser_->is_header_done() || !parser_->chunked()) return false;
+  const auto target = parser_->get().target();
+  return is_streamed({target.data(), target.size()});
+}
+
+/// Passes on what has arrived of the body, unless the handler or the client has to catch up.
+void Http1Server::parse_streamed_body() {
+  const auto exchange = exchange_;
+  if (!body_continues_ || !exchange || !exchange->wants_body() || exchange->queued_bytes() > kPieceBytes)
+    return;
+  while (!input_.empty() && !parser_->is_done() && advance()) continue;
+  if (!exchange_) return;  // the body is malformed
+  if (!parser_->is_done() && !wants_input()) return refuse(http::error::bad_chunk_extension);
+  const std::string piece = std::exchange(parser_->get().body(), {});
+  body_continues_ = !parser_->is_done();
+  if (!piece.empty() || !body_continues_) exchange->on_body(piece, !body_continues_);
 }
 
 /// Passes input to the parser. Returns false if it needs more input or has found an error.
@@ -155,6 +200,8 @@ bool Http1Server::advance() {
   error_code error;
   const std::size_t used = parser_->put(boost::asio::buffer(input_), error);
   input_.erase(0, used);
+  // A streamed body is passed on in pieces, and each may have the full size.
+  if (body_continues_) parser_->body_limit(worker_.shared().options.http_body_bytes_max);
   if (error == http::error::need_more) return false;
   if (error) {
     refuse(error);
@@ -177,15 +224,19 @@ void Http1Server::refuse(const error_code& error) {
   int status = 400;
   if (error == http::error::body_limit) status = 413;
   if (error == http::error::header_limit) status = 431;
+  if (status != 400) report_limit(status == 413 ? "body_size" : "header_size");
   worker_.shared().debug("invalid-http-request", {{"error", error.message()}});
+  if (const auto exchange = std::exchange(exchange_, nullptr)) exchange->disconnect();
+  if (std::exchange(streaming_, false)) return worker_.loop().flush_soon(connection_);
   respond(plain_response(status));
 }
 
 void Http1Server::dispatch() {
   timer_.disarm();
   if (established_) std::exchange(established_, nullptr)();
-  auto message = parser_->release();
+  auto& message = parser_->get();
   HttpRequest request;
+  request.body_continues = body_continues_ = !parser_->is_done();
   request.method = message.method_string();
   request.target = message.target();
   request.client = remote_.address;
@@ -197,10 +248,10 @@ void Http1Server::dispatch() {
   keep_alive_ = message.keep_alive() && !closing_;
   head_only_ = message.method() == http::verb::head;
   chunked_ = message.version() >= 11;
-  request.body = std::move(message.body());
+  if (!body_continues_) request.body = std::move(message.body());
   const HttpHandler& handler = worker_.shared().http;
-  exchange_ =
-      std::make_shared<HttpExchangeImpl>(static_cast<HttpResponseWriter&>(*this), worker_.loop().inbox());
+  exchange_ = std::make_shared<HttpExchangeImpl>(static_cast<HttpResponseWriter&>(*this),
+                                                 worker_.loop().inbox(), *worker_.shared().slow_tasks);
   request.exchange = exchange_;
   limit_wait();
   if (!handler) return exchange_->answer(plain_response(404));
@@ -211,7 +262,7 @@ void Http1Server::dispatch() {
 void Http1Server::respond(HttpResponse response) {
   if (exchange_) exchange_->complete();
   exchange_.reset();
-  const bool keep = keep_alive_ && !closing_;
+  const bool keep = keep_alive_ && !closing_ && !body_continues_;
   write_head(response, "Content-Length: " + std::to_string(response.body.size()) + "\r\n", keep);
   if (!head_only_) output_.push_raw(std::move(response.body));
   closing_ = !keep;
@@ -255,13 +306,14 @@ void Http1Server::stream(std::string_view piece, std::size_t counted) {
 
 void Http1Server::finish_stream() {
   if (chunked_ && !head_only_) output_.push_raw("0\r\n\r\n");
-  streaming_ = false;
+  streaming_ = awaits_reader_ = false;
+  timer_.disarm();
   streamed_ = 0;
   exchange_->complete();
   exchange_.reset();
   count_output();
   worker_.loop().flush_soon(connection_);
-  closing_ = closing_ || !keep_alive_;
+  closing_ = closing_ || !keep_alive_ || body_continues_;
   if (!closing_) next_request();
 }
 

@@ -14,6 +14,10 @@
 namespace kv::rpc {
 
 using Work = std::function<void()>;
+/// See ServerCall::post_urgent().
+struct UrgentWork {
+  Work work;
+};
 struct SendMessage {
   std::string bytes;
 };
@@ -30,8 +34,8 @@ struct HalfClose {};
 struct CancelCall {};
 
 /// A Status finishes the call.
-using InboxItem =
-    std::variant<Work, SendMessage, ReplyMessage, SendParts, Status, StartCall, HalfClose, CancelCall>;
+using InboxItem = std::variant<Work, UrgentWork, SendMessage, ReplyMessage, SendParts, Status, StartCall,
+                               HalfClose, CancelCall>;
 
 /// Receives messages from an inbox. Used on the event loop's thread only.
 class InboxReceiver {

@@ -12,27 +12,41 @@ constexpr std::size_t kReadBytesMax = 64 * 1024;
 /// Maximum size of one write to a socket. After that, the thread serves its other connections.
 constexpr std::size_t kWriteBytesMax = 256 * 1024;
 
+/// Maximum size of the data that waits in the socket of an HTTP/2 connection. A small response has to wait
+/// behind it.
+constexpr int kUnsentBytesMax = 128 * 1024;
+
 /// Flow control windows: how much a peer may send before it receives a window update. A stream can transfer a
-/// message of 1 MiB without waiting for one. The window of the connection also limits how much input is
-/// buffered while requests are not processed.
+/// message of 1 MiB without waiting for one. The window of a stream also limits how much input is buffered
+/// while its requests are not processed.
 constexpr std::int32_t kStreamWindowBytes = 4 * 1024 * 1024;
 constexpr std::int32_t kConnectionWindowBytes = 16 * 1024 * 1024;
 /// Window updates are sent when this much was consumed.
 constexpr std::size_t kWindowUpdateBytes = 256 * 1024;
 static_assert(kStreamWindowBytes <= kConnectionWindowBytes);
 
-/// Maximum amount of responses that are queued because the client's flow control windows are exhausted. Above
-/// these limits, no further input of the stream, or of the whole connection, is processed until responses
-/// have been sent.
+/// Limits for responses that are queued because the client has not read them (output_budget.h). Above the
+/// limit of a stream, its further requests wait; the lower one applies while the connection is above its own.
+/// Above the limit of the connection, large responses wait.
 constexpr std::size_t kStreamQueueBytesMax = 4 * 1024 * 1024;
+constexpr std::size_t kStreamQueueBytesMin = 64 * 1024;
 constexpr std::size_t kConnectionQueueBytesMax = 16 * 1024 * 1024;
+/// Room for small responses, beyond the limit of the connection.
+constexpr std::size_t kSmallReplyBytesMax = 2 * 1024 * 1024;
+/// While so many large responses of a connection wait, its new unary calls wait with them.
+constexpr std::size_t kWaitingTasksMax = 4096;
+/// The size of a piece of a large response. The next one is made when less than half of this is queued.
+constexpr std::size_t kPieceBytes = 1024 * 1024;
 /// If the connections of an I/O thread together have more than this in their queues, the limit for each of
 /// them is kConnectionQueueBytesMin.
 constexpr std::size_t kThreadQueueBytesMax = 256 * 1024 * 1024;
 constexpr std::size_t kConnectionQueueBytesMin = 256 * 1024;
 
 /// What a client must read in ServerOptions::slow_reader_time.
-constexpr std::size_t kSlowReaderBytes = 1024 * 1024;
+constexpr std::size_t kSlowReaderBytes = 64 * 1024;
+/// A response that keeps old data is given up if the client reads none of it for so many times
+/// ServerOptions::slow_reader_time. With HTTP/2 it may take twice as long until that is noticed.
+constexpr int kStalledReaderTimes = 3;
 /// Interval at which this is checked, and whether there is memory again.
 constexpr std::chrono::milliseconds kMemoryCheckInterval{250};
 
@@ -42,6 +56,8 @@ constexpr std::chrono::milliseconds kMemoryCheckInterval{250};
 constexpr std::size_t kConnectionRequestBytesMax = 256 * 1024 * 1024;
 constexpr std::size_t kThreadRequestBytesMax = 1024 * 1024 * 1024;
 constexpr std::size_t kConnectionRequestBytesMin = 16 * 1024 * 1024;
+/// Requests up to this size, and those of streams, are accepted until an eighth more is used.
+constexpr std::size_t kSmallRequestBytes = 4096;
 
 /// Time for which one connection may occupy its I/O thread, before other connections are served.
 constexpr std::chrono::microseconds kTimeSlice{500};
@@ -64,7 +80,9 @@ constexpr std::size_t kHttp1HeaderBytesMax = 16 * 1024;
 /// more than this is waiting to be sent.
 constexpr std::size_t kHttp1QueueBytesMax = 64 * 1024;
 
-/// Limits for streams that the client resets or that end with an error (CVE-2023-44487, CVE-2025-8671).
+/// Limits for streams that the client resets or that end with an error (CVE-2023-44487, CVE-2025-8671). Those
+/// that had a response, or were open for kFreeResetTime, do not count.
+constexpr std::chrono::milliseconds kFreeResetTime{100};
 constexpr double kResetBurst = 10000;
 constexpr double kResetsPerSecond = 1000;
 

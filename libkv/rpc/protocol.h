@@ -26,6 +26,9 @@ class Protocol {
   [[nodiscard]] virtual bool wants_write() const = 0;
   /// The size of the responses that wait to be sent.
   [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
+  /// Ends the calls that have large responses queued. Returns false if that is impossible without closing the
+  /// connection.
+  virtual bool end_unread_calls() { return false; }
   /// False while earlier requests have to be processed first. The connection is then not read.
   [[nodiscard]] virtual bool wants_input() const = 0;
   /// Whether the connection can be closed, because there is nothing more to read or write.

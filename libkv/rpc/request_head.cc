@@ -39,6 +39,7 @@ bool is_connection_specific(std::string_view name) {
 }  // namespace
 
 void RequestHead::reset() {
+  has_content_length_ = false;
   path_.clear();
   method_.clear();
   authority_.clear();
@@ -121,6 +122,7 @@ bool RequestHead::add_reserved(std::string_view name, std::string_view value) {
       encoding_ = value;
       return true;
     case 14:
+      has_content_length_ |= name == "content-length";
       return name == "content-length";
     case 15:
       return name == "accept-encoding";

@@ -26,6 +26,7 @@ class RequestHead {
   [[nodiscard]] Status fault() const;
   [[nodiscard]] bool is_grpc() const { return is_grpc_; }
   [[nodiscard]] bool is_post() const { return is_post_; }
+  [[nodiscard]] bool has_content_length() const { return has_content_length_; }
   [[nodiscard]] bool too_large() const { return bytes_ > bytes_max_; }
   /// The size of all headers, as HTTP/2 defines it.
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
@@ -64,6 +65,7 @@ class RequestHead {
   bool regular_seen_ = false;
   bool is_grpc_ = false;
   bool is_post_ = false;
+  bool has_content_length_ = false;
   bool malformed_ = false;
 };
 

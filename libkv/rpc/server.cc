@@ -121,7 +121,8 @@ ServerImpl::ServerImpl(ServerOptions options, ServerObserver observer, raft::Log
               {},
               {},
               std::make_unique<raft::RefusalLog>(log, "client-refused"),
-              std::make_unique<SlowTasks>(slow_threads(), [this] { return has_memory(); })} {
+              std::make_unique<SlowTasks>(slow_threads(), [this] { return has_memory(); }),
+              std::make_unique<raft::RefusalLog>(log, "client-limited")} {
   const std::size_t count = thread_count(options.io_threads);
   for (std::size_t i = 0; i < count; ++i) {
     workers_.push_back(std::make_unique<ServerWorker>(shared_, "kv-rpc-" + std::to_string(i),

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <limits>
 #include <memory>
@@ -22,6 +23,19 @@
 #include "libraft/socket/tls_options.h"
 
 namespace kv::rpc {
+
+/// A response message that is made while it is sent. Used by one thread at a time.
+class ResponsePieces {
+ public:
+  virtual ~ResponsePieces() = default;
+  /// The size of the whole message; less than 2 GiB.
+  [[nodiscard]] virtual std::size_t size() const = 0;
+  /// The memory that this object keeps between two pieces.
+  [[nodiscard]] virtual std::size_t memory_bytes() const = 0;
+  /// Returns about `bytes` further bytes of the message, and at least one. May take long. Not called after
+  /// size() bytes were returned.
+  [[nodiscard]] virtual std::expected<std::string, Status> next(std::size_t bytes) = 0;
+};
 
 /// A gRPC call. It may outlive its connection; responses that are sent after the client disconnected are
 /// dropped. Thread-safe.
@@ -58,16 +72,36 @@ class ServerCall {
   virtual void finish(Status status) = 0;
   /// Sends a message and finishes the call with status OK. Unary calls usually end with this.
   virtual void reply(std::string message) = 0;
+  /// The same for a large message, of which only a piece is in memory at a time.
+  virtual void reply_in_pieces(const std::shared_ptr<ResponsePieces>& pieces) {
+    std::string message;
+    while (message.size() < pieces->size()) {
+      auto piece = pieces->next(pieces->size());
+      if (!piece) return finish(std::move(piece.error()));
+      message += *piece;
+    }
+    reply(std::move(message));
+  }
+  /// Like finish(), if the reason is a limit of the server. Its name is counted and logged.
+  virtual void finish_at_limit(std::string_view /*limit*/, Status status) { finish(std::move(status)); }
   /// Runs `work` on the thread of the call's connection. Tasks of a call run in the order in which they were
   /// posted. They are delayed while the client does not read its responses, and dropped if the call has
   /// finished.
   virtual void post(std::function<void()> work) = 0;
+  /// Like post(), for work that sends little. It does not wait for large responses, nor for tasks of post().
+  virtual void post_urgent(std::function<void()> work) { post(std::move(work)); }
   /// Runs `work`, which takes long, on another thread. Of the tasks of a connection, one runs at a time; like
   /// those of post(), they wait while the client does not read its responses, and are dropped if the call has
   /// finished.
   virtual void post_slow(std::function<void()> work) = 0;
   /// The size of the queued responses that HTTP/2 flow control does not allow to be sent yet.
   [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
+  /// Whether tasks of post() wait at present. A handler should then leave a large response to such a task.
+  /// Must be called on the connection's thread.
+  [[nodiscard]] virtual bool congested() const { return false; }
+  /// While `paused` is true, the StreamHandler gets no messages, and flow control makes the client wait. Must
+  /// be called on the connection's thread.
+  virtual void pause_requests(bool /*paused*/) {}
 };
 
 using CallPtr = std::shared_ptr<ServerCall>;  // shared by the connection and the code that answers the call
@@ -130,13 +164,26 @@ class HttpExchange {
   virtual void end() = 0;
   /// The size of the pieces that were not sent yet.
   [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
-  /// Runs `work` on the connection's thread, in order with the pieces of the response.
+  /// Runs `work` on the connection's thread, after the earlier pieces of the response were queued.
   virtual void post(std::function<void()> work) = 0;
   /// See ServerCall::post_slow().
   virtual void post_slow(std::function<void()> work) = 0;
   /// Calls `closed` on the connection's thread if the client disconnects before the response is complete;
   /// immediately if it already has. Must be called on that thread.
   virtual void on_closed(std::function<void()> closed) = 0;
+  /// See the functions of ServerCall.
+  virtual void post_urgent(std::function<void()> work) { post(std::move(work)); }
+  [[nodiscard]] virtual bool congested() const { return false; }
+  virtual void report_limit(std::string_view /*limit*/) {}
+  /// Runs `work`, which writes the next piece, on another thread when most of the earlier ones were sent.
+  virtual void post_next_piece(std::function<void()> work) { post_slow(std::move(work)); }
+
+  // For requests with HttpRequest::body_continues. Must be called on the connection's thread.
+  using BodyReader = std::function<void(std::string_view piece, bool is_last)>;
+  /// Calls `reader` on that thread with the pieces of the body as they arrive, until the response is
+  /// complete.
+  virtual void read_body(const BodyReader& /*reader*/) {}
+  virtual void pause_body(bool /*paused*/) {}
 };
 
 struct HttpRequest {
@@ -149,6 +196,8 @@ struct HttpRequest {
   /// Sends the response in pieces, instead of calling `answer`. Shared by the connection and the code that
   /// answers the request.
   std::shared_ptr<HttpExchange> exchange;
+  /// `body` is empty, and HttpExchange::read_body() receives it. See ServerOptions::has_streamed_body.
+  bool body_continues = false;
 };
 
 /// Handles a plain HTTP request. `answer` must be called exactly once, at any time and on any thread, unless
@@ -178,6 +227,9 @@ struct ServerOptions {
   std::chrono::milliseconds keepalive_interval{
       7200000};  ///< a ping is sent after this time without data from the client
   std::chrono::milliseconds keepalive_timeout{20000};  ///< time limit for the response to a ping
+  /// Returns true for the targets of HTTP requests that are handled before their body has arrived, if they
+  /// do not announce its length. Such a body has no limit of size or time. May be null.
+  bool (*has_streamed_body)(std::string_view target) = nullptr;
 };
 
 enum class ConnectionEvent : std::uint8_t {
@@ -195,6 +247,8 @@ struct ServerObserver {
   std::function<void(std::size_t received, std::size_t sent)> bytes;
   /// Called on the threads of the connections.
   std::function<void(ConnectionEvent)> connection;
+  /// Called with the name of a limit because of which a call or a connection was ended, on the same threads.
+  std::function<void(std::string_view limit)> limit = nullptr;
 };
 
 /// Methods must be registered first, then listen() called, then start(). The server owns its I/O threads.

@@ -22,7 +22,7 @@ ServerConnection::ServerConnection(ServerWorker& worker, std::shared_ptr<Transpo
       transport_(std::move(transport)),
       peer_(std::move(peer)),
       counted_(std::move(counted)),
-      timer_([this] { close(lingering_ ? "closed by the server" : "no request in time"); }) {}
+      timer_([this] { lingering_ ? close("closed by the server") : close_at_limit("handshake_time"); }) {}
 
 ServerConnection::~ServerConnection() = default;
 
@@ -34,10 +34,15 @@ void ServerConnection::start() {
 
 void ServerConnection::on_ready() {
   if (transport_->protocol() == "h2") {
-    set_protocol(make_h2_server(worker_, *this, remote(), [this] { timer_.disarm(); }));
+    use_http2();
   } else if (transport_->protocol() == "http/1.1") {
     set_protocol(make_http1_server(worker_, *this, remote(), [this] { timer_.disarm(); }));
   }
+}
+
+void ServerConnection::use_http2() {
+  transport_->limit_unsent_bytes(kUnsentBytesMax);
+  set_protocol(make_h2_server(worker_, *this, remote(), [this] { timer_.disarm(); }));
 }
 
 Remote ServerConnection::remote() const {
@@ -63,7 +68,7 @@ void ServerConnection::detect_protocol(std::string_view bytes) {
   const bool preface = std::string_view(first_bytes_).substr(0, compared) == kPreface.substr(0, compared);
   if (preface && compared < kPreface.size()) return;
   if (preface) {
-    set_protocol(make_h2_server(worker_, *this, remote(), [this] { timer_.disarm(); }));
+    use_http2();
   } else {
     set_protocol(make_http1_server(worker_, *this, remote(), [this] { timer_.disarm(); }));
   }
@@ -140,7 +145,10 @@ void ServerConnection::close_if_reading_slowly() {
     reading_.since = now;
     reading_.sent_before = sent_bytes_;
   } else if (now - reading_.since >= worker_.shared().options.slow_reader_time) {
-    close("the client does not read its responses");
+    if (sent_bytes_ == reading_.sent_before || !protocol_->end_unread_calls())
+      return close_at_limit("response_memory");
+    reading_.since = now;
+    reading_.sent_before = sent_bytes_;
   }
 }
 
@@ -165,6 +173,11 @@ void ServerConnection::on_refused(std::string_view reason) {
 
 void ServerConnection::on_closed(std::string_view reason) {
   close(reason);
+}
+
+void ServerConnection::close_at_limit(std::string_view limit) {
+  if (!closed_) worker_.shared().report_limit(peer_, limit);
+  close(limit);
 }
 
 void ServerConnection::close(std::string_view reason) {

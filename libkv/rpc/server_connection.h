@@ -29,12 +29,14 @@ class ServerConnection final : public Flushable, private TransportEvents {
   void flush() override;
   void drain();
   void end();
-  /// Closes the connection if the client has read less than kSlowReaderBytes of its responses for
-  /// ServerOptions::slow_reader_time. The first call begins to measure, and others must follow at least once
-  /// a second.
+  /// Ends the calls with large responses if the client has read less than kSlowReaderBytes for
+  /// ServerOptions::slow_reader_time, and closes the connection if it has read nothing. The first call begins
+  /// to measure, and others must follow at least once a second.
   void close_if_reading_slowly();
   /// Closes the connection immediately. `reason` is written to the debug log.
   void close(std::string_view reason);
+  /// The same because of a limit, whose name is counted and logged.
+  void close_at_limit(std::string_view limit);
 
  private:
   void on_ready() override;
@@ -45,6 +47,7 @@ class ServerConnection final : public Flushable, private TransportEvents {
 
   void detect_protocol(std::string_view bytes);
   [[nodiscard]] Remote remote() const;
+  void use_http2();
   void set_protocol(std::unique_ptr<Protocol> protocol);
   void receive(std::string_view bytes);
   [[nodiscard]] bool has_time() const;

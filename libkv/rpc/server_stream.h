@@ -1,12 +1,14 @@
 // A stream on the server: a gRPC call, or a plain HTTP request over HTTP/2.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <string_view>
 #include <vector>
 
 #include "libkv/rpc/h2_stream.h"
 #include "libkv/rpc/inbox.h"
+#include "libkv/rpc/output_budget.h"
 
 namespace kv::rpc {
 
@@ -22,10 +24,22 @@ class ServerStream : public H2Stream {
   virtual void resume_input() = 0;
   /// The server stops. Ends the call.
   virtual void on_shutdown() = 0;
+  /// Whether the response is made while it is sent, and is not complete.
+  [[nodiscard]] virtual bool has_more_pieces() const = 0;
+  /// The stream is about to be reset. Makes no further responses, and releases what they need.
+  virtual void abandon() = 0;
 
   // Used by H2Server.
-  std::vector<Work> deferred;  ///< tasks that wait for their turn
+  std::vector<Work> urgent_tasks;  ///< see TaskQueue
+  std::vector<Work> paced_tasks;
+  std::vector<Work> slow_tasks;
+  std::vector<Work> parked_tasks;  ///< paced ones that wait until the client reads this stream
+  OutputShare share;
   std::size_t held_bytes = 0;  ///< memory that the request uses
+  std::chrono::steady_clock::time_point opened_at;
+  bool was_answered = false;   ///< some of its output was sent
+  bool has_progressed = true;  ///< since the last check for stalled streams
+  bool awaits_resume = false;  ///< resume_input() will be called
 };
 
 }  // namespace kv::rpc

@@ -29,7 +29,13 @@ struct ServerShared {
   HttpHandler http;
   std::unique_ptr<raft::RefusalLog> refusals;  ///< thread-safe
   std::unique_ptr<SlowTasks> slow_tasks;
+  std::unique_ptr<raft::RefusalLog> limits;  ///< thread-safe
 
+  /// Counts and logs that a call or a connection of `client` is ended because of a limit.
+  void report_limit(const std::string& client, std::string_view limit) const {
+    if (observer.limit) observer.limit(limit);
+    limits->report(client, std::string(limit));
+  }
   void report(ConnectionEvent event) const {
     if (observer.connection) observer.connection(event);
   }

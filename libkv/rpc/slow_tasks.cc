@@ -1,5 +1,6 @@
 #include "libkv/rpc/slow_tasks.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -9,11 +10,11 @@
 
 namespace kv::rpc {
 
-void SlowTasks::add(Work task) {
+void SlowTasks::add(Work task, Kind kind) {
   {
     const std::lock_guard lock(mutex_);
     if (stopping_) return;
-    waiting_.push_back(std::move(task));
+    waiting_.emplace_back(std::move(task), kind);
     if (waiting_.size() > idle_ && threads_.size() < threads_max_) {
       threads_.emplace_back([this, number = threads_.size()] { run(number); });
     }
@@ -28,12 +29,16 @@ void SlowTasks::run(std::size_t number) {
   for (;;) {
     ++idle_;
     added_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
-    while (!stopping_ && !has_memory_()) added_.wait_for(lock, kMemoryCheckInterval);
+    auto next = waiting_.begin();
+    if (!stopping_ && next->second == Kind::kBegins && !has_memory_())
+      next = std::ranges::find_if(waiting_, [](const auto& one) { return one.second == Kind::kContinues; });
+    const bool may_run = !stopping_ && next != waiting_.end();
+    if (!may_run && !stopping_) added_.wait_for(lock, kMemoryCheckInterval);
     --idle_;
     if (stopping_) return;
-    if (waiting_.empty()) continue;  // another thread was faster
-    Work task = std::move(waiting_.front());
-    waiting_.pop_front();
+    if (!may_run) continue;
+    Work task = std::move(next->first);
+    waiting_.erase(next);
     lock.unlock();
     task();
     task = nullptr;  // frees what it holds without the lock
@@ -42,7 +47,7 @@ void SlowTasks::run(std::size_t number) {
 }
 
 void SlowTasks::stop() {
-  std::deque<Work> dropped;
+  decltype(waiting_) dropped;
   std::vector<std::jthread> threads;
   {
     const std::lock_guard lock(mutex_);

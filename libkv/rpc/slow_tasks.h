@@ -3,6 +3,7 @@
 
 #include <condition_variable>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <mutex>
@@ -15,7 +16,8 @@
 namespace kv::rpc {
 
 /// Runs tasks in the order in which they were added, with a low priority, because the other threads serve
-/// many clients. The number of waiting tasks is not limited here: each connection adds one at a time.
+/// many clients. The number of waiting tasks is not limited here: each connection adds one at a time, and
+/// one for each response that it sends in pieces.
 /// Thread-safe.
 class SlowTasks {
  public:
@@ -26,7 +28,9 @@ class SlowTasks {
   SlowTasks(const SlowTasks&) = delete;
   SlowTasks& operator=(const SlowTasks&) = delete;
 
-  void add(Work task);
+  /// kContinues: the task makes the next piece of a response, whose memory is counted already.
+  enum class Kind : std::uint8_t { kBegins, kContinues };
+  void add(Work task, Kind kind = Kind::kBegins);
   /// Drops the waiting tasks and waits for the running ones. Tasks that are added later are dropped as well.
   void stop();
 
@@ -37,7 +41,7 @@ class SlowTasks {
   const std::function<bool()> has_memory_;
   std::mutex mutex_;  // guards the members below
   std::condition_variable added_;
-  std::deque<Work> waiting_;
+  std::deque<std::pair<Work, Kind>> waiting_;
   std::size_t idle_ = 0;
   bool stopping_ = false;
   std::vector<std::jthread> threads_;  // started when they are needed

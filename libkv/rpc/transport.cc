@@ -1,5 +1,9 @@
 #include "libkv/rpc/transport.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
 #include <boost/asio/post.hpp>
 #include <boost/asio/ssl/error.hpp>
 #include <utility>
@@ -89,6 +93,12 @@ void Transport::on_writable(const error_code& error) {
   const std::string rest = std::exchange(rest_, {});
   write(rest);
   if (rest_.empty() && events_ != nullptr) events_->on_writable();
+}
+
+void Transport::limit_unsent_bytes(int bytes) {
+  // This fails for Unix domain sockets, which hold little anyway.
+  static_cast<void>(
+      setsockopt(stream_->socket().native_handle(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes)));
 }
 
 void Transport::end_output() {

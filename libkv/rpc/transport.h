@@ -53,6 +53,8 @@ class Transport final : public std::enable_shared_from_this<Transport> {
   void resume();
   /// Closes the sending direction. Reading continues.
   void end_output();
+  /// The socket accepts no more while so much waits in it to be sent.
+  void limit_unsent_bytes(int bytes);
   /// Closes the connection. No further events are reported.
   void close();
   /// The protocol that ALPN has chosen; empty if there is none. Like certificate_name(), it is known from

@@ -122,6 +122,23 @@ class Flood final : public StreamHandler, public std::enable_shared_from_this<Fl
   int left_ = 0;
 };
 
+class Pieces final : public ResponsePieces {
+ public:
+  Pieces(std::size_t mebibytes, TestServer& server) : mebibytes_(mebibytes), server_(server) {}
+  ~Pieces() override { server_.released.raise(); }
+
+  [[nodiscard]] std::size_t size() const override { return mebibytes_ << 20U; }
+  [[nodiscard]] std::size_t memory_bytes() const override { return 0; }
+  std::expected<std::string, Status> next(std::size_t) override {
+    server_.made.raise();
+    return std::string(1 << 20, 'p');
+  }
+
+ private:
+  std::size_t mebibytes_;
+  TestServer& server_;
+};
+
 }  // namespace
 
 TestServer::TestServer(ServerOptions options, std::optional<TlsOptions> tls) {
@@ -163,6 +180,11 @@ void TestServer::add_unary() {
     call->post([this, call] {
       made.raise();
       call->reply(std::string(1 << 20, 'h'));
+    });
+  });
+  server->add_unary("/test.Echo/Pieces", [this](const CallPtr& call, std::string_view request) {
+    call->post_slow([this, call, mebibytes = std::stoul(std::string(request))] {
+      call->reply_in_pieces(std::make_shared<Pieces>(mebibytes, *this));
     });
   });
   server->add_unary("/test.Echo/Slow", [this](const CallPtr& call, std::string_view) {

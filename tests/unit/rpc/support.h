@@ -58,10 +58,11 @@ class TaskThread {
 ///   Name       returns the common name of the client's certificate
 ///   Hang       never answers; `hanging` counts the calls, and `hung` contains them
 ///   Heavy      returns 1 MiB, which a posted task produces; `made` counts the responses
-///   Slow       a slow task answers it when `slow_tasks_end` is raised; `slow_tasks` counts those that
-///   started Chat       stream: returns every message, and finishes with OK after the client's last one Flood
-///   stream: sends as many messages of 1 MiB as requested, while queued_bytes() is less than 4 MiB Count
-///   stream: returns the number of messages after the client's last one
+///   Pieces     returns as many MiB as requested, in pieces; `made` counts these, and `released` the
+///   responses Slow       a slow task answers it when `slow_tasks_end` is raised; `slow_tasks` counts those
+///   that started Chat       stream: returns every message, and finishes with OK after the client's last one
+///   Flood stream: sends as many messages of 1 MiB as requested, while queued_bytes() is less than 4 MiB
+///   Count stream: returns the number of messages after the client's last one
 class TestServer {
  public:
   explicit TestServer(ServerOptions options = {.io_threads = 2},
@@ -72,6 +73,7 @@ class TestServer {
   std::uint16_t port = 0;
   Signal hanging;
   Signal made;  ///< also counts the responses to HTTP requests
+  Signal released;
   Signal slow_tasks;
   Signal slow_tasks_end;
   Signal done;  ///< counts on_done() of stream handlers

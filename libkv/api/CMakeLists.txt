@@ -21,8 +21,10 @@ kvd_module(kv_api
     http_access.cc
     http_pages.cc
     intercept.cc
+    keep_alive_stream.cc
     key_spans.cc
     kv_service.cc
+    large_response.cc
     latency_histogram.cc
     lease_id.cc
     lease_service.cc

@@ -28,7 +28,9 @@ void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::AuthS
 void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::AuthenticateRequest& request) {
   Credentials credentials{.user = std::move(*request.mutable_name()),
                           .password = std::move(*request.mutable_password()),
-                          .client = std::string(call->peer())};
+                          .client = std::string(call->peer()),
+                          .is_abandoned = [call] { return call->cancelled(); },
+                          .deadline = call->deadline()};
   context.server.authenticate(std::move(credentials),
                               [&context, call](const std::expected<std::string, AuthRefusal>& token) {
                                 if (!token) return refuse(call, status_of(token.error()));

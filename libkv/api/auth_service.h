@@ -39,7 +39,7 @@ template <class Answer>
 void read_auth(const Context& context, const rpc::CallPtr& call, Answer answer) {
   context.server.read([&context, call, answer](const std::expected<ReadView, RequestFailure>& view) {
     if (!view) return refuse(call, status_of(view.error()));
-    call->post([&context, call, answer, view = *view] {
+    call->post_urgent([&context, call, answer, view = *view] {
       with_caller(context, call, [&context, view, answer](const Caller& caller) {
         answer(view, *context.server.auth(), caller);
       });

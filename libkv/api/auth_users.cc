@@ -31,11 +31,11 @@ void with_hash(const Context& context, const CallPtr& call, std::string password
             [&context, call, password = std::move(password), ready](const ReadView&, const AuthTable& table,
                                                                     const Caller& caller) {
               if (const auto error = table.check_admin(caller)) return refuse(call, status_of(*error));
-              context.server.hash_password(password,
-                                           [call, ready](std::expected<std::string, ServerError> hash) {
-                                             if (!hash) return refuse(call, status_of(hash.error()));
-                                             call->post([ready, hash = std::move(*hash)] { ready(hash); });
-                                           });
+              context.server.hash_password(
+                  password, [call, ready](std::expected<std::string, ServerError> hash) {
+                    if (!hash) return refuse(call, status_of(hash.error()));
+                    call->post_urgent([ready, hash = std::move(*hash)] { ready(hash); });
+                  });
             });
 }
 

@@ -43,7 +43,12 @@ rpc::ServerObserver CallCounters::observer() {
                 bytes_sent_.fetch_add(sent, std::memory_order_relaxed);
               },
           .connection =
-              [this](rpc::ConnectionEvent event) { ++connections_.at(static_cast<std::size_t>(event)); }};
+              [this](rpc::ConnectionEvent event) { ++connections_.at(static_cast<std::size_t>(event)); },
+          .limit =
+              [this](std::string_view limit) {
+                const std::lock_guard lock(limits_mutex_);
+                ++limits_[std::string(limit)];
+              }};
 }
 
 }  // namespace kv::api

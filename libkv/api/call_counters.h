@@ -8,7 +8,9 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -95,6 +97,11 @@ class CallCounters {
   [[nodiscard]] std::uint64_t addresses_refused() const {
     return connections(rpc::ConnectionEvent::kAddressRefused);
   }
+  /// By the name of the limit. Has only those that were reached.
+  [[nodiscard]] std::map<std::string, std::uint64_t> limits_reached() const {
+    const std::lock_guard lock(limits_mutex_);
+    return limits_;
+  }
 
  private:
   [[nodiscard]] std::uint64_t connections(rpc::ConnectionEvent event) const {
@@ -105,6 +112,8 @@ class CallCounters {
   std::atomic<std::uint64_t> bytes_received_ = 0;
   std::atomic<std::uint64_t> bytes_sent_ = 0;
   std::array<std::atomic<std::uint64_t>, 4> connections_{};  // indexed by rpc::ConnectionEvent
+  mutable std::mutex limits_mutex_;                          // guards limits_
+  std::map<std::string, std::uint64_t> limits_;
 };
 
 }  // namespace kv::api

@@ -48,7 +48,7 @@ void await_caller(const Context& context, const rpc::CallPtr& call, std::functio
   const std::string_view token = token_of(call->metadata()).value_or("");
   context.server.await_principal(
       token, call->peer(), [&context, call, next = std::move(next)](std::optional<Principal> principal) {
-        call->post([&context, call, next, principal = std::move(principal)] {
+        call->post_urgent([&context, call, next, principal = std::move(principal)] {
           if (principal) return next(permitted(context, *call, principal));
           next(std::unexpected(to_service_error(*call, status_of(ServerError::kUnknownToken))));
         });

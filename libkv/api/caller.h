@@ -62,6 +62,16 @@ std::optional<rpc::Status> access_error(const Context& context, const Caller& ca
 /// The same for a method's access rule. kPerRequest and kEveryone are always permitted here.
 std::optional<rpc::Status> access_error(const Context& context, const Caller& caller, Access access);
 
+/// Returns the error if `check` (libkv/machine/authorize.h) denies the caller the use of the lease.
+template <class Check>
+std::optional<rpc::Status> lease_access_error(const Context& context, const Caller& caller,
+                                              std::int64_t lease, const Check& check) {
+  return access_error(context, caller, [&](const AuthTable& table, const Principal& principal) {
+    return context.server.leases().read(
+        [&](const LeaseTable& leases) { return check(table, principal, lease, leases); });
+  });
+}
+
 /// Returns the same user with the current auth revision. Needed by calls that last long: users and roles may
 /// have changed since the caller was identified.
 Caller with_current_auth_revision(const Context& context, Caller caller);

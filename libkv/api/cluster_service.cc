@@ -115,7 +115,7 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberList
     if (!linearizable) return answer_members(context, call);
     context.server.read([&context, call](const std::expected<ReadView, RequestFailure>& view) {
       if (!view) return refuse(call, status_of(view.error()));
-      call->post([&context, call] { answer_members(context, call); });
+      call->post_urgent([&context, call] { answer_members(context, call); });
     });
   };
   if (context.options.open_member_list) return answer(Caller());

@@ -11,4 +11,9 @@ namespace kv::api {
 rpc::UnaryHandler after_election(const Context& context, rpc::UnaryHandler handler);
 rpc::StreamFactory streams_after_election(const Context& context, rpc::StreamFactory factory);
 
+/// Ends a stream that requires a leader when this member has none, and an election is not about to find one.
+/// Its client can then continue at another member. Lasts as long as the returned object.
+using LeaderWatch = std::shared_ptr<const std::function<void()>>;
+[[nodiscard]] LeaderWatch end_without_leader(const Context& context, const rpc::CallPtr& call);
+
 }  // namespace kv::api

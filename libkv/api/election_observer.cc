@@ -38,8 +38,8 @@ class ElectionObserver::Sink final : public WatchSink {
     std::vector<mvccpb::Event> copied;
     for (const Event* event : events.events)
       copied.emplace_back().ParseFromString(std::string(event->message(false)));
-    call_->post([weak_observer = weak_observer_, number = number_, copied = std::move(copied),
-                 revision = events.revision] {
+    call_->post_urgent([weak_observer = weak_observer_, number = number_, copied = std::move(copied),
+                        revision = events.revision] {
       if (const auto observer = weak_observer.lock()) observer->on_events(number, copied, revision);
     });
   }
@@ -54,7 +54,7 @@ class ElectionObserver::Sink final : public WatchSink {
 
  private:
   void notify_watch_lost() {
-    call_->post([weak_observer = weak_observer_, number = number_] {
+    call_->post_urgent([weak_observer = weak_observer_, number = number_] {
       if (const auto observer = weak_observer.lock()) observer->on_watch_lost(number);
     });
   }
@@ -76,7 +76,7 @@ void ElectionObserver::read_leader() {
   stream_.reset();
   context_.server.read([self = shared_from_this()](const auto& view) {
     if (!view) return refuse(self->call_, recipe_error(status_of(view.error().error)));
-    self->call_->post([self, view = *view] { self->on_leader_read(view); });
+    self->call_->post_urgent([self, view = *view] { self->on_leader_read(view); });
   });
 }
 

@@ -5,6 +5,7 @@
 
 #include "libkv/api/audit_log.h"
 #include "libkv/api/convert.h"
+#include "libkv/api/election_gate.h"
 #include "libkv/api/election_observer.h"
 #include "libkv/api/recipe.h"
 #include "libkv/api/services.h"
@@ -76,7 +77,8 @@ void write_if_leader(const Context& context, const CallPtr& call, const Caller& 
 
 class ObserveCall final : public rpc::StreamHandler {
  public:
-  ObserveCall(const Context& context, const CallPtr& call) : context_(context), call_(call) {}
+  ObserveCall(const Context& context, const CallPtr& call)
+      : context_(context), call_(call), leader_watch_(end_without_leader(context, call)) {}
 
   void on_message(std::string_view bytes) override {
     if (observer_) return refuse(call_, {rpc::Code::kInternal, "grpc: more than one request message"});
@@ -95,6 +97,7 @@ class ObserveCall final : public rpc::StreamHandler {
  private:
   const Context& context_;
   const CallPtr call_;
+  const LeaderWatch leader_watch_;
   std::shared_ptr<ElectionObserver> observer_;  // shared with its pending callbacks
 };
 
@@ -136,7 +139,7 @@ void serve(const Context& context, const CallPtr& call, v3electionpb::LeaderRequ
   with_caller(context, call, [&context, call, name = request.name()](const Caller& caller) {
     context.server.read([&context, call, caller, name](const auto& view) {
       if (!view) return refuse(call, recipe_error(status_of(view.error().error)));
-      call->post([&context, call, caller, name, view = *view] {
+      call->post_urgent([&context, call, caller, name, view = *view] {
         if (auto status = queue_access_error(context, caller, name)) return refuse(call, std::move(*status));
         const auto oldest = view.range(range_of_oldest(name));
         if (!oldest) return refuse(call, recipe_error(status_of(oldest.error())));

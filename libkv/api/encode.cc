@@ -157,6 +157,10 @@ std::string encode(const Header& header, const OperationResult& result) {
   return std::visit([&](const auto& one) { return encode_response(header, one); }, result);
 }
 
+std::string encode(const Header& header, const OpResult& result) {
+  return std::visit([&](const auto& one) { return encode_response(header, one); }, result.value);
+}
+
 std::expected<std::string, ReadFault> encode_range(const Header& header, const ReadView& view,
                                                    const RangeOp& op) {
   std::string bytes = encode_message([&](auto& sink) { embed<1>(header, sink); });

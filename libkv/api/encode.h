@@ -27,6 +27,8 @@ inline constexpr std::size_t kMessageBytesMax = 2147483647;
 /// empty, as it has a header. The cost is proportional to the size of the result.
 std::string encode(const Header& header, const TxnResult& result);
 std::string encode(const Header& header, const OperationResult& result);
+/// The same for the value of `result`, as a response of its own.
+std::string encode(const Header& header, const OpResult& result);
 /// Reads a range and encodes the RangeResponse.
 std::expected<std::string, ReadFault> encode_range(const Header& header, const ReadView& view,
                                                    const RangeOp& op);

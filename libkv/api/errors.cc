@@ -29,6 +29,9 @@ Status status_of(ApiError error) {
       return {Code::kUnavailable, "etcdserver: no leader"};
     case ApiError::kBadMessage:
       return {Code::kInternal, "grpc: error unmarshalling request: the message is not valid protobuf"};
+    case ApiError::kNestedTooDeeply:
+      return {Code::kInternal, "grpc: error unmarshalling request: transactions are nested more than " +
+                                   std::to_string(kTxnDepthMax) + " levels deep"};
     case ApiError::kResponseTooLarge:
       return {Code::kResourceExhausted, "grpc: trying to send message larger than max 2147483647"};
     case ApiError::kLeaseTtlTooLarge:

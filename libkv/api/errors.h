@@ -27,6 +27,7 @@ enum class ApiError : std::uint8_t {
   kDowngradeFormat,
   kDowngradeTarget,
   kNoDowngrade,
+  kNestedTooDeeply,  ///< more than kTxnDepthMax levels of transactions
 };
 
 rpc::Status status_of(ApiError error);

@@ -44,7 +44,7 @@ void answer_later(const Context& context, const rpc::CallPtr& call, std::int64_t
     hash<Response>(context, call, revision, stop);
   };
   with_caller(context, call, [call, &reads, read](const Caller&) {
-    if (!reads.add(read)) refuse(call, status_of(ServerError::kTooManyRequests));
+    if (!reads.add(read)) call->finish_at_limit("waiting_hashes", status_of(ServerError::kTooManyRequests));
   });
 }
 

@@ -17,6 +17,10 @@ std::optional<KvError> may_read(const Context&, const AuthTable&, const Principa
 }
 
 /// The search reads from disk.
+bool fits(const ReadView& /*view*/, const RevisionAtOp& /*op*/, ReadBudget& /*budget*/) {
+  return true;
+}
+
 bool is_fast(const ReadView&, const RevisionAtOp&) {
   return false;
 }
@@ -25,17 +29,18 @@ bool is_fast(const ReadView&, const RevisionAtOp&) {
 
 void serve(const Context& context, const rpc::CallPtr& call, kvd::RevisionAtRequest& request) {
   const RevisionAtOp wanted{.time = static_cast<std::uint64_t>(std::max<std::int64_t>(0, request.time()))};
-  read(context, call, request.serializable(), wanted, [call](const ReadView& view, const RevisionAtOp& op) {
-    const auto found = view.revisions_around(op.time);
-    if (!found) return refuse(call, status_of(found.error()));
-    kvd::RevisionAtResponse response;
-    if (found->before) {
-      response.set_revision(found->before->revision);
-      response.set_time(static_cast<std::int64_t>(found->before->time));
-    }
-    if (found->after) response.set_next_time(static_cast<std::int64_t>(found->after->time));
-    reply(call, response);
-  });
+  read(context, call, request.serializable(), wanted,
+       [call](const ReadView& view, const RevisionAtOp& op, ReadSpeed) {
+         const auto found = view.revisions_around(op.time);
+         if (!found) return refuse(call, status_of(found.error()));
+         kvd::RevisionAtResponse response;
+         if (found->before) {
+           response.set_revision(found->before->revision);
+           response.set_time(static_cast<std::int64_t>(found->before->time));
+         }
+         if (found->after) response.set_next_time(static_cast<std::int64_t>(found->after->time));
+         reply(call, response);
+       });
 }
 
 }  // namespace kv::api

@@ -61,6 +61,12 @@ class ExchangeWithHeaders final : public rpc::HttpExchange {
   void post(std::function<void()> work) override { next_->post(std::move(work)); }
   void post_slow(std::function<void()> work) override { next_->post_slow(std::move(work)); }
   void on_closed(std::function<void()> closed) override { next_->on_closed(std::move(closed)); }
+  void post_urgent(std::function<void()> work) override { next_->post_urgent(std::move(work)); }
+  [[nodiscard]] bool congested() const override { return next_->congested(); }
+  void report_limit(std::string_view limit) override { next_->report_limit(limit); }
+  void post_next_piece(std::function<void()> work) override { next_->post_next_piece(std::move(work)); }
+  void read_body(const BodyReader& reader) override { next_->read_body(reader); }
+  void pause_body(bool paused) override { next_->pause_body(paused); }
 
  private:
   const std::shared_ptr<rpc::HttpExchange> next_;  // shared with the connection

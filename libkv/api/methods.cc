@@ -29,7 +29,7 @@ enum class Steps : std::uint8_t {
 /// Decodes a request, makes the checks that are common to all methods, and calls `next(request)`.
 template <Steps kSteps, class Request, class Next>
 void prepare(const Context& context, const CallPtr& call, std::string_view bytes, LearnerPolicy learners,
-             const Next& next) {
+             const Next& next, bool is_stream = false) {
   MessageArena arena;
   auto& request = arena.make<Request>();
   constexpr bool kDecodesFirst = kSteps == Steps::kDecodeAndCheck || kSteps == Steps::kDecode;
@@ -39,7 +39,8 @@ void prepare(const Context& context, const CallPtr& call, std::string_view bytes
       if (learners == LearnerPolicy::kServeSerializable && !request.serializable())
         learners = LearnerPolicy::kRefuse;
     }
-    if (auto refusal = intercept(context, *call, learners)) return refuse(call, std::move(*refusal));
+    if (auto refusal = intercept(context, *call, learners, is_stream))
+      return refuse(call, std::move(*refusal));
   }
   if (kSteps == Steps::kCheckAndDecode && !parse(call, bytes, request)) return;
   next(request);
@@ -75,9 +76,9 @@ class ServerStream final : public rpc::StreamHandler {
 
   void on_message(std::string_view bytes) override {
     if (std::exchange(asked_, true)) return;
-    prepare<Steps::kCheckAndDecode, Request>(context_, call_, bytes, learners_, [this](Request& request) {
-      serve_stream(context_, call_, request, state_);
-    });
+    prepare<Steps::kCheckAndDecode, Request>(
+        context_, call_, bytes, learners_,
+        [this](Request& request) { serve_stream(context_, call_, request, state_); }, true);
   }
   void on_half_close() override {
     if (!asked_) refuse(call_, status_of(ApiError::kBadMessage));

@@ -114,6 +114,11 @@ void add_connections(MetricsPage& page, const CallCounters& calls, std::size_t c
       "kvd_client_connections_refused_by_address_total",
       "Number of these connections that were closed because there were too many from the same address.",
       number(calls.addresses_refused()));
+  for (const auto& [limit, count] : calls.limits_reached()) {
+    page.counter("kvd_client_limits_reached_total",
+                 "Number of calls and connections of clients that were ended because of a limit.",
+                 number(count), {{"limit", limit}});
+  }
 }
 
 void add_raft(MetricsPage& page, const ServerStatus& status) {
@@ -326,6 +331,7 @@ class PrometheusMetrics final : public Metrics {
  public:
   rpc::ServerObserver observer() override { return calls_.observer(); }
   void count_client(std::string_view api_version) override { clients_.count(api_version); }
+  void count_stream_client(std::string_view api_version) override { stream_clients_.count(api_version); }
   void count_health(bool healthy) override {
     (healthy ? health_successes_ : health_failures_).fetch_add(1, std::memory_order_relaxed);
   }
@@ -474,10 +480,13 @@ class PrometheusMetrics final : public Metrics {
   }
 
   void add_clients(MetricsPage& page) const {
-    for (const auto& [version, requests] : clients_.read()) {
-      page.counter("etcd_server_client_requests_total",
-                   "Number of requests, by the API version that the client reports.", number(requests),
-                   {{"client_api_version", version}, {"type", "unary"}});
+    for (const auto& [type, clients] :
+         {std::pair("unary", &clients_), std::pair("stream", &stream_clients_)}) {
+      for (const auto& [version, requests] : clients->read()) {
+        page.counter("etcd_server_client_requests_total",
+                     "Number of requests, by the API version that the client reports.", number(requests),
+                     {{"client_api_version", version}, {"type", type}});
+      }
     }
     page.counter("etcd_server_health_success", "Number of successful health checks with /health.",
                  number(health_successes_.load()));
@@ -512,6 +521,7 @@ class PrometheusMetrics final : public Metrics {
   std::map<std::pair<std::string, std::string>, CheckResults> checks_;
   CallCounters calls_;
   ClientVersions clients_;
+  ClientVersions stream_clients_;
   std::atomic<std::uint64_t> health_successes_ = 0;
   std::atomic<std::uint64_t> health_failures_ = 0;
   std::atomic<std::uint64_t> slow_applies_ = 0;

@@ -62,6 +62,8 @@ class Metrics {
   virtual rpc::ServerObserver observer() = 0;
   /// Counts one request by the API version that the client reports; empty if it reports none.
   virtual void count_client(std::string_view api_version) = 0;
+  /// The same for a call of a method with streams.
+  virtual void count_stream_client(std::string_view api_version) { count_client(api_version); }
   /// Counts one request of /health.
   virtual void count_health(bool healthy) = 0;
   /// Counts one of the fixed checks of a page, which is "livez" or "readyz".

@@ -43,7 +43,7 @@ class QueueWaiter::Sink final : public WatchSink {
 
  private:
   void wake() {
-    call_->post([weak_waiter = weak_waiter_, number = number_] {
+    call_->post_urgent([weak_waiter = weak_waiter_, number = number_] {
       if (const auto waiter = weak_waiter.lock()) waiter->on_woken(number);
     });
   }
@@ -105,7 +105,7 @@ void QueueWaiter::on_joined(const TxnResult& result, std::int64_t revision) {
   }
   lock.unlock();
   const bool other_value = own != nullptr && request_.value && own->value != *request_.value;
-  call_->post([self = shared_from_this(), first, other_value] {
+  call_->post_urgent([self = shared_from_this(), first, other_value] {
     if (other_value) return self->update_value(first);
     self->wait_unless_first(first);
   });
@@ -120,7 +120,7 @@ void QueueWaiter::update_value(bool first) {
     if (!outcome) return self->fail(status_of(outcome.error().error));
     if (!outcome->result) return self->fail(status_of(outcome->result.error()));
     if (!std::get<TxnResult>(*outcome->result).succeeded) return self->fail(session_expired());
-    self->call_->post([self, first] { self->wait_unless_first(first); });
+    self->call_->post_urgent([self, first] { self->wait_unless_first(first); });
   });
 }
 
@@ -165,7 +165,7 @@ void QueueWaiter::on_woken(std::uint64_t number) {
 void QueueWaiter::confirm_own_key() {
   context_.server.read([self = shared_from_this()](const auto& view) {
     if (!view) return self->fail(status_of(view.error().error));
-    self->call_->post([self, view = *view] {
+    self->call_->post_urgent([self, view = *view] {
       const auto own = view.range(range_of_own_key(self->entry_.key, self->entry_.revision));
       if (!own) return self->fail(status_of(own.error()));
       if (own->kvs.empty()) return self->fail(session_expired());

@@ -112,7 +112,7 @@ void serve_stream(const Context& context, const rpc::CallPtr& call, etcdserverpb
   all.limit = 0;
   all.count_only = true;
   read(context, call, serializable, std::move(all),
-       [&context, call, op = std::move(op)](const ReadView& view, const RangeOp& count) {
+       [&context, call, op = std::move(op)](const ReadView& view, const RangeOp& count, ReadSpeed) {
          // shared by the tasks that are posted for it
          std::make_shared<ChunkedRange>(context, call, op)->begin(view, count);
        });

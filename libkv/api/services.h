@@ -23,6 +23,7 @@ struct SharedState {
   SnapshotStreams snapshots;
   std::atomic<std::size_t> calls_waiting_for_lock = 0;
   std::atomic<std::size_t> calls_waiting_for_election = 0;
+  std::atomic<std::size_t> waiting_renewals = 0;
 };
 
 /// Serves a request of a unary method: answers the call, now or later. May move from the request, which is

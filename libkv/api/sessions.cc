@@ -79,7 +79,7 @@ std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Meta
 }
 
 void write(const Context& context, const rpc::CallPtr& call, Operation operation, WriteDone done) {
-  WriteOptions options{.is_abandoned = [call] { return call->cancelled(); }};
+  WriteOptions options{.is_abandoned = [call] { return call->cancelled(); }, .accepts_unread = true};
   if (!call->metadata().empty()) {
     auto session = session_of(call->metadata(), context.server.origin().cluster_id);
     if (!session) return refuse(call, std::move(session.error()));

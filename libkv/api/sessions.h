@@ -26,7 +26,8 @@ std::string session_text(std::uint64_t cluster, const SessionId& session);
 std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Metadata& metadata,
                                                                  std::uint64_t cluster);
 
-/// Proposes a client's write with the session that the call names and with the caller's permissions.
+/// Proposes a client's write with the session that the call names and with the caller's permissions. The
+/// outcome may have Outcome::unread.
 void write(const Context& context, const rpc::CallPtr& call, Operation operation, WriteDone done);
 
 }  // namespace kv::api

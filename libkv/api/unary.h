@@ -12,6 +12,7 @@
 #include "libkv/api/context.h"
 #include "libkv/api/errors.h"
 #include "libkv/api/methods.h"
+#include "libkv/api/proto/rpc.pb.h"
 #include "libkv/machine/command.h"
 
 namespace kv::api {
@@ -23,7 +24,7 @@ inline void refuse(const rpc::CallPtr& call, rpc::Status status) {
 /// The checks that etcd makes before every method, in etcd's order. Returns the error if one fails. Also
 /// counts the request by the client's API version.
 std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCall& call,
-                                     LearnerPolicy learners);
+                                     LearnerPolicy learners, bool is_stream = false);
 /// The same with the policy that the table of methods has for this call.
 std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCall& call);
 
@@ -45,6 +46,12 @@ class MessageArena {
 /// deeper ones.
 inline constexpr int kMessageDepthMax = static_cast<int>(2 * kTxnDepthMax);
 
+/// Why a request could not be parsed, given the part of it that was.
+ApiError parse_error(const etcdserverpb::TxnRequest& partial);
+inline ApiError parse_error(const google::protobuf::Message& /*partial*/) {
+  return ApiError::kBadMessage;
+}
+
 /// Parses `bytes` into `request`. If they are not a valid message, answers the call with an error and returns
 /// false.
 template <class Message>
@@ -53,7 +60,7 @@ bool parse(const rpc::CallPtr& call, std::string_view bytes, Message& request) {
                                                static_cast<int>(bytes.size()));
   input.SetRecursionLimit(kMessageDepthMax);
   if (request.ParseFromCodedStream(&input) && input.ConsumedEntireMessage()) return true;
-  refuse(call, status_of(ApiError::kBadMessage));
+  refuse(call, status_of(parse_error(request)));
   return false;
 }
 

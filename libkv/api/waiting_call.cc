@@ -21,7 +21,8 @@ class WaitingCall final : public rpc::StreamHandler {
     WaitRequest request;
     if (!parse_(call_, bytes, request)) return;
     counted_ = true;
-    if (++waiting_ > kWaitersMax) return refuse(call_, status_of(ServerError::kTooManyRequests));
+    if (++waiting_ > kWaitersMax)
+      return call_->finish_at_limit("waiting_calls", status_of(ServerError::kTooManyRequests));
     waiter_ = std::make_shared<QueueWaiter>(
         context_, call_, request,
         [&context = context_, call = call_, answer = answer_, request](const QueueEntry& entry) {

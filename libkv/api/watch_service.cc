@@ -92,7 +92,7 @@ class WatchRequestHandler : public std::enable_shared_from_this<WatchRequestHand
 
  private:
   void refuse_unless(bool accepted) {
-    if (!accepted) refuse(call_, status_of(ServerError::kTooManyRequests));
+    if (!accepted) call_->finish_at_limit("waiting_watch_requests", status_of(ServerError::kTooManyRequests));
   }
 
   bool forward(etcdserverpb::WatchRequest& request) {

@@ -206,32 +206,10 @@ class Reader {
   const Reflection& reflection_;
 };
 
-/// Whether the text contains only whitespace.
-bool is_blank(std::string_view text) {
-  return text.find_first_not_of(" \t\r\n") == std::string_view::npos;
-}
-
 }  // namespace
 
 std::expected<void, JsonError> from_json(const json::value& value, Message& message) {
   return Reader(message).object(value);
-}
-
-std::expected<std::vector<json::value>, JsonError> read_values(std::string_view text, std::size_t count_max) {
-  std::vector<json::value> values;
-  json::parse_options options;
-  options.max_depth = kJsonDepthMax;
-  while (values.size() < count_max && !is_blank(text)) {
-    json::stream_parser parser({}, options);
-    boost::system::error_code error;
-    const std::size_t used = parser.write_some(text.data(), text.size(), error);
-    if (!error && !parser.done()) parser.finish(error);
-    if (error == json::error::incomplete) return std::unexpected("unexpected EOF");
-    if (error) return std::unexpected("json: " + error.message());
-    values.push_back(parser.release());
-    text.remove_prefix(used);
-  }
-  return values;
 }
 
 }  // namespace kv::gateway

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <string_view>
 
 #include "libkv/export.h"
 #include "libkv/rpc/server.h"
@@ -16,5 +17,9 @@ struct GatewayOptions {
 /// registered at `server`, and passes other requests to `fallback`. `server` must outlive the handler.
 KV_EXPORT rpc::HttpHandler with_gateway(const rpc::Server& server, GatewayOptions options,
                                         rpc::HttpHandler fallback);
+
+/// For rpc::ServerOptions::has_streamed_body, so that the gateway serves each message of a watch or of
+/// renewals when it arrives.
+KV_EXPORT bool has_streamed_body(std::string_view target);
 
 }  // namespace kv::gateway

@@ -4,11 +4,14 @@
 #include <google/protobuf/descriptor.h>
 
 #include <atomic>
+#include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
+#include "libkv/gateway/json_stream.h"
+#include "libkv/gateway/request_reader.h"
 #include "libkv/rpc/server.h"
 
 namespace kv::gateway {
@@ -25,12 +28,13 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     HttpAnswer answer;
     rpc::Metadata metadata;
     std::string client;
+    std::size_t message_bytes_max = 0;
   };
 
-  explicit GatewayCall(Parts parts) : parts_(std::move(parts)) {}
+  explicit GatewayCall(Parts parts);
 
-  /// Passes the client's messages to the handler, then signals their end.
-  void run(const std::vector<std::string>& messages);
+  /// Passes the client's messages to the handler, then signals their end. See rpc::HttpRequest.
+  void run(std::string_view body, bool body_continues);
 
   [[nodiscard]] std::string_view path() const override { return parts_.method->path; }
   [[nodiscard]] const rpc::Metadata& metadata() const override { return parts_.metadata; }
@@ -43,6 +47,11 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   void send(std::string message) override;
   void finish(rpc::Status status) override;
   void reply(std::string message) override;
+  void reply_in_pieces(const std::shared_ptr<rpc::ResponsePieces>& pieces) override;
+  void finish_at_limit(std::string_view limit, rpc::Status status) override;
+  void post_urgent(std::function<void()> work) override { parts_.exchange->post_urgent(std::move(work)); }
+  [[nodiscard]] bool congested() const override { return parts_.exchange->congested(); }
+  void pause_requests(bool paused) override;
   void post(std::function<void()> work) override { parts_.exchange->post(std::move(work)); }
   void post_slow(std::function<void()> work) override { parts_.exchange->post_slow(std::move(work)); }
   [[nodiscard]] std::size_t queued_bytes() const override {
@@ -50,13 +59,17 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   }
 
  private:
+  void write_next_piece(const std::shared_ptr<rpc::ResponsePieces>& pieces,
+                        const std::shared_ptr<JsonStream>& json);
+  [[nodiscard]] std::expected<std::string, rpc::Status> response_json(const std::string& message) const;
   // The following functions run on the connection's thread.
+  void read_requests();
+  void pass_requests();
   void write(const std::string& message);
   void end(const rpc::Status& status);
-  void send_whole_response(std::string json);
+  void send_whole_response(std::expected<std::string, rpc::Status> json);
   void begin();
   void end_call(rpc::Code code);
-  [[nodiscard]] std::string to_json_or_empty(const std::string& message) const;
 
   const Parts parts_;
   std::atomic<bool> cancelled_ = false;
@@ -66,6 +79,12 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   // The following members are used on the connection's thread only.
   Clock::time_point began_;
   std::unique_ptr<rpc::StreamHandler> handler_;
+  RequestReader reader_;
+  std::deque<std::string> requests_;    // read, but not passed to the handler yet
+  std::optional<rpc::Status> refusal_;  // why the request after them cannot be read
+  bool is_drained_ = false;             // reader_ has no further complete request
+  bool is_paused_ = false;
+  bool is_half_closed_ = false;
   bool begun_ = false;
   bool ended_ = false;
 };

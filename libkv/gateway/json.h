@@ -14,8 +14,6 @@
 #include <cstddef>
 #include <expected>
 #include <string>
-#include <string_view>
-#include <vector>
 
 namespace kv::gateway {
 
@@ -32,10 +30,5 @@ std::string to_json(const google::protobuf::Message& message);
 /// Reads fields with their names in the .proto file or in lowerCamelCase. Unknown fields are ignored, and
 /// null means the default value. Numbers may be strings, and enums may be names or numbers.
 std::expected<void, JsonError> from_json(const boost::json::value& json, google::protobuf::Message& message);
-
-/// Parses up to `count_max` consecutive JSON values. The text behind them is not checked. An empty text
-/// contains no value.
-std::expected<std::vector<boost::json::value>, JsonError> read_values(std::string_view text,
-                                                                      std::size_t count_max);
 
 }  // namespace kv::gateway

@@ -39,6 +39,7 @@ kv::rpc::ServerOptions rpc_options(const Config& config, kv::api::Pages pages) {
   options.receive_message_bytes_max = message_bytes_max(config);
   options.http_body_bytes_max =
       2 * options.receive_message_bytes_max;  // JSON is larger because of base64 and field names
+  options.has_streamed_body = kv::gateway::has_streamed_body;
   options.concurrent_streams_max = config.max_concurrent_streams;
   options.keepalive_min_time = config.grpc_keepalive_min_time;
   options.keepalive_interval = config.keepalive_interval;

@@ -2,6 +2,8 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/gateway/json.h"
+#include "libkv/gateway/json_stream.h"
+#include "libkv/gateway/request_reader.h"
 #include "libkv/gateway/routes.h"
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"
@@ -10,15 +12,28 @@ namespace fuzz {
 namespace {
 
 template <class Message>
-void read_json_message(const boost::json::value& json) {
-  Message message;
-  if (!kv::gateway::from_json(json, message)) return;
-  const std::string text = kv::gateway::to_json(message);
-  const auto values = kv::gateway::read_values(text, 1);
-  RAFT_CHECK(values && values->size() == 1);
-  Message again;
-  RAFT_CHECK(kv::gateway::from_json(values->front(), again));
-  RAFT_CHECK(again.SerializeAsString() == message.SerializeAsString());
+kv::gateway::RequestReader reader_of() {
+  return {*Message::descriptor(), 1U << 30U, kv::rpc::Code::kUnknown};
+}
+
+/// Every message that is read can be written as JSON, and read again.
+template <class Message>
+void read_json_messages(std::string_view body) {
+  auto reader = reader_of<Message>();
+  reader.add(body.substr(0, body.size() / 2), false);
+  for (int i = 0; i < 5; ++i) {
+    const auto bytes = reader.next();
+    if (!bytes || (!*bytes && reader.has_ended())) return;
+    if (!*bytes) {
+      reader.add(body.substr(body.size() / 2), true);
+      continue;
+    }
+    const auto text = kv::gateway::to_json(*Message::descriptor(), **bytes);
+    if (!text) continue;  // an escape in a string has made it invalid UTF-8
+    auto again = reader_of<Message>();
+    again.add(*text, true);
+    RAFT_CHECK(again.next() == *bytes);
+  }
 }
 
 }  // namespace
@@ -29,13 +44,11 @@ const Target kJsonRequests{
     .parse =
         [](std::string_view input) {
           static_cast<void>(kv::gateway::find_route(input));
-          const auto values = kv::gateway::read_values(input, 4);
-          if (!values) return;
-          for (const boost::json::value& json : *values) {
-            read_json_message<etcdserverpb::TxnRequest>(json);
-            read_json_message<etcdserverpb::WatchRequest>(json);
-            read_json_message<etcdserverpb::MemberAddRequest>(json);
-          }
+          read_json_messages<etcdserverpb::TxnRequest>(input);
+          read_json_messages<etcdserverpb::WatchRequest>(input);
+          read_json_messages<etcdserverpb::MemberAddRequest>(input);
+          kv::gateway::JsonStream response(*etcdserverpb::TxnResponse::descriptor(), input.size(), 4);
+          static_cast<void>(response.convert(input));
         },
     .corpus =
         [] {

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "libkv/server/authentication/authenticator.h"
+#include "libkv/server/requests/election_waiters.h"
 #include "libkv/server/server.h"
 #include "libkv/server/watch_service.h"
 #include "tests/unit/server/fake_member_context.h"
@@ -58,7 +59,8 @@ class FakeMember final : public KvServer, public kv::testing::FakeMemberContext 
     entry.payload = std::make_shared<const std::string>(
         encode_command(raft::NodeId(7), 1, operation, options.session, options.principal));
     machine_->collect(watches_->demand());
-    auto applied = machine_->apply(std::span(&entry, 1));
+    const IsAwaited always = [](raft::NodeId, std::uint64_t) { return true; };
+    auto applied = machine_->apply(std::span(&entry, 1), options.accepts_unread ? always : nullptr);
     const ReadView view = machine_->view();
     watches_->add_changes({view.revision(), view.compacted_revision(), machine_->take_changes()});
     auth_->process_outcomes(*applied, machine_->applied().index);
@@ -78,7 +80,26 @@ class FakeMember final : public KvServer, public kv::testing::FakeMemberContext 
     done(machine_->view());
   }
   /// Leases never get older: their remaining TTL is always the granted one.
-  void keep_alive(std::int64_t lease, LeaseDone done) override { answer(lease, 0, std::move(done)); }
+  void keep_alive(std::int64_t lease, LeaseDone done) override {
+    {
+      const std::lock_guard lock(held_mutex_);
+      if (holds_renewals_) return held_renewals_.push_back({lease, std::move(done)});
+    }
+    answer(lease, 0, std::move(done));
+  }
+  /// Renewals wait as if the leader hung, until this is called with false.
+  void hold_renewals(bool holds) {
+    std::unique_lock lock(held_mutex_);
+    holds_renewals_ = holds;
+    auto released = std::exchange(held_renewals_, {});
+    lock.unlock();
+    for (auto& [lease, done] : released) answer(lease, 0, std::move(done));
+  }
+  std::size_t held_renewals() {
+    const std::lock_guard lock(held_mutex_);
+    return held_renewals_.size();
+  }
+  void on_leader_lost(const ElectionWaiters::Listener& lost) override { election.add_listener(lost); }
   void time_to_live(std::int64_t lease, LeaseDone done) override { answer(lease, -1, std::move(done)); }
   std::vector<std::int64_t> lease_ids() const override {
     std::vector<std::int64_t> ids;
@@ -137,6 +158,7 @@ class FakeMember final : public KvServer, public kv::testing::FakeMemberContext 
   /// The command version of the state machine. status() returns `command_version` instead.
   [[nodiscard]] std::uint32_t machine_command_version() const { return machine_->command_version(); }
 
+  ElectionWaiters election{std::chrono::seconds(1)};
   std::atomic<bool> leader = true;
   std::atomic<std::uint64_t> entry_time = 0;  ///< the time of the next writes
   bool learner = false;
@@ -167,6 +189,9 @@ class FakeMember final : public KvServer, public kv::testing::FakeMemberContext 
   std::unique_ptr<WatchService> watches_;
   std::mutex apply_mutex_;  // guards the state machine during writes
   std::unique_ptr<Authenticator> auth_;
+  std::mutex held_mutex_;  // guards the following members
+  bool holds_renewals_ = false;
+  std::vector<std::pair<std::int64_t, LeaseDone>> held_renewals_;
 };
 
 }  // namespace kv::api::testing

@@ -144,6 +144,10 @@ TEST_F(MetricsTest, HealthAndClientsAreCounted) {
   metrics_->count_health(false);
   metrics_->count_client("3.6");
   metrics_->count_client("");
+  metrics_->count_stream_client("3.6");
+  metrics_->observer().limit("too_many_resets");
+  expect_line(R"(etcd_server_client_requests_total{client_api_version="3.6",type="stream"} 1)");
+  expect_line(R"(kvd_client_limits_reached_total{limit="too_many_resets"} 1)");
   expect_line("etcd_server_health_success 1");
   expect_line("etcd_server_health_failures 2");
   expect_line(R"(etcd_server_client_requests_total{client_api_version="3.6",type="unary"} 1)");

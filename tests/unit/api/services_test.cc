@@ -169,6 +169,7 @@ TEST_F(ServicesTest, TxnsCanBeNestedUpToTheOperationLimit) {
   for (int depth = 0; depth < 2000; ++depth) level = level->add_failure()->mutable_request_txn();
   EXPECT_EQ(refusal("/etcdserverpb.KV/Txn", txn).code, Code::kInternal)
       << "exceeds the maximum depth of messages";
+  EXPECT_TRUE(refusal("/etcdserverpb.KV/Txn", txn).message.ends_with("nested more than 256 levels deep"));
 }
 
 TEST_F(ServicesTest, UnknownCompareResultsAreTrue) {

@@ -2,7 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include <random>
+
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/gateway/json_stream.h"
+#include "libkv/gateway/request_reader.h"
 
 namespace kv::gateway {
 namespace {
@@ -10,11 +14,12 @@ namespace {
 /// Parses a request body. Returns the message or the error.
 template <class Message>
 std::expected<Message, JsonError> read(std::string_view body) {
-  const auto values = read_values(body, 1);
-  if (!values) return std::unexpected(values.error());
+  RequestReader reader(*Message::descriptor(), 1 << 20, rpc::Code::kInvalidArgument);
+  reader.add(body, true);
+  const auto bytes = reader.next();
+  if (!bytes) return std::unexpected(bytes.error().message);
   Message message;
-  if (values->empty()) return message;
-  if (auto done = from_json(values->front(), message); !done) return std::unexpected(done.error());
+  EXPECT_TRUE(message.ParseFromString(bytes->value_or("")));
   return message;
 }
 
@@ -84,17 +89,90 @@ TEST(FromJson, ReturnsTheErrorsOfGo) {
   EXPECT_EQ(fault(""), "taken");
 }
 
-TEST(ReadValues, ReadsConsecutiveValues) {
-  EXPECT_EQ(read_values(R"({"ID":"7"} {"ID":"8"})", 10)->size(), 2U);
-  EXPECT_EQ(read_values("{}{}{}", 2)->size(), 2U);
-  EXPECT_EQ(read_values("{} and more", 1)->size(), 1U);
-  EXPECT_FALSE(read_values("{} and more", 2));
-  EXPECT_EQ(read_values(" \n", 2)->size(), 0U);
+/// Returns the IDs of the renewals in a body that arrives in pieces of `piece_bytes`, and the error.
+std::string renewals(std::string_view body, std::size_t piece_bytes) {
+  RequestReader reader(*etcdserverpb::LeaseKeepAliveRequest::descriptor(), 100, rpc::Code::kUnknown);
+  std::string found;
+  for (std::size_t at = 0; !reader.has_ended(); at += piece_bytes) {
+    reader.add(body.substr(at, piece_bytes), at + piece_bytes >= body.size());
+    for (auto next = reader.next(); !next || *next; next = reader.next()) {
+      if (!next) return found + next.error().message;
+      etcdserverpb::LeaseKeepAliveRequest request;
+      EXPECT_TRUE(request.ParseFromString(**next));
+      found += std::to_string(request.id()) + " ";
+    }
+  }
+  return found;
 }
 
-TEST(ReadValues, LimitsTheNesting) {
-  EXPECT_TRUE(read_values(std::string(kJsonDepthMax - 1, '[') + std::string(kJsonDepthMax - 1, ']'), 1));
-  EXPECT_FALSE(read_values(std::string(100 * kJsonDepthMax, '['), 1));
+TEST(RequestReader, ReadsConsecutiveValuesFromPiecesOfAnySize) {
+  for (const std::size_t bytes : {1, 2, 7, 1000}) {
+    EXPECT_EQ(renewals("{\"ID\":\"7\"} {\"ID\":\n8}\n{}{}\r\n", bytes), "7 8 0 0 ");
+    EXPECT_EQ(renewals("{} and more", bytes), "0 json: syntax error");
+    EXPECT_EQ(renewals(R"({"ID":1}{"ID")", bytes), "1 unexpected EOF");
+    EXPECT_EQ(renewals(" \n", bytes), "");
+  }
+}
+
+TEST(RequestReader, LimitsEachValueButNotTheBody) {
+  EXPECT_EQ(renewals(std::string(5000, '\n') + R"({"ID":1})", 10), "1 ");
+  EXPECT_EQ(renewals("{" + std::string(5000, ' '), 10),
+            "grpc: received message larger than max (210 vs. 200)");
+}
+
+TEST(RequestReader, LimitsTheNesting) {
+  const auto nested = [](std::size_t depth) {
+    return read<etcdserverpb::RangeRequest>("{\"other\":" + std::string(depth, '[') +
+                                            std::string(depth, ']') + "}");
+  };
+  EXPECT_TRUE(nested(kJsonDepthMax - 2));
+  EXPECT_FALSE(nested(100 * kJsonDepthMax));
+}
+
+void fill_randomly(etcdserverpb::TxnResponse& txn, std::mt19937& random, int depth) {
+  txn.mutable_header()->set_revision(random() % 3);
+  txn.set_succeeded(random() % 2 == 0);
+  for (auto left = random() % 4; left > 0; --left) {
+    auto& op = *txn.add_responses();
+    const auto kind = random() % (depth > 0 ? 4 : 3);
+    if (kind == 0) op.mutable_response_put()->mutable_prev_kv()->set_value(std::string(random() % 200, 'v'));
+    if (kind == 1) op.mutable_response_delete_range()->set_deleted(random() % 2);
+    if (kind == 3) fill_randomly(*op.mutable_response_txn(), random, depth - 1);
+    if (kind != 2) continue;
+    auto& range = *op.mutable_response_range();
+    for (auto keys = random() % 4; keys > 0; --keys) range.add_kvs()->set_key(std::string(random() % 9, 'k'));
+    range.set_more(random() % 2 == 0);
+    range.set_count(random() % 300);
+  }
+}
+
+TEST(JsonStream, WritesTheSameAsToJson) {
+  for (unsigned seed = 0; seed < 300; ++seed) {
+    std::mt19937 random(seed);
+    etcdserverpb::TxnResponse response;
+    fill_randomly(response, random, 3);
+    const std::string bytes = response.SerializeAsString();
+    JsonStream stream(*response.GetDescriptor(), bytes.size(), random() % 40);
+    std::string text;
+    for (std::size_t at = 0, step = 1 + random() % 30; at < bytes.size(); at += step) {
+      EXPECT_FALSE(stream.is_complete()) << "seed " << seed;
+      text += stream.convert(std::string_view(bytes).substr(at, step)).value_or("?");
+    }
+    EXPECT_TRUE(stream.is_complete()) << "seed " << seed;
+    EXPECT_EQ(text, to_json(response)) << "seed " << seed;
+  }
+}
+
+TEST(JsonStream, RefusesFieldsThatExceedTheirMessage) {
+  EXPECT_FALSE(JsonStream(*etcdserverpb::RangeResponse::descriptor(), 4).convert("\x12\x05"));
+}
+
+TEST(ToJson, ConvertsTheDeepestTransactions) {
+  etcdserverpb::TxnResponse response;
+  etcdserverpb::TxnResponse* level = &response;
+  for (int depth = 1; depth < 256; ++depth) level = level->add_responses()->mutable_response_txn();
+  level->add_responses()->mutable_response_put()->mutable_prev_kv()->set_key("k");
+  EXPECT_EQ(to_json(*response.GetDescriptor(), response.SerializeAsString()), to_json(response));
 }
 
 }  // namespace

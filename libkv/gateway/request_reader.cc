@@ -1,0 +1,68 @@
+#include "libkv/gateway/request_reader.h"
+
+#include <google/protobuf/message.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "libkv/gateway/json.h"
+
+namespace kv::gateway {
+namespace {
+
+boost::json::parse_options parser_options() {
+  boost::json::parse_options options;
+  options.max_depth = kJsonDepthMax;
+  return options;
+}
+
+std::unexpected<rpc::Status> too_large(std::size_t size, std::size_t limit) {
+  return std::unexpected(rpc::Status{rpc::Code::kResourceExhausted,
+                                     "grpc: received message larger than max (" + std::to_string(size) +
+                                         " vs. " + std::to_string(limit) + ")"});
+}
+
+}  // namespace
+
+RequestReader::RequestReader(const google::protobuf::Descriptor& type, std::size_t bytes_max,
+                             rpc::Code if_malformed)
+    : type_(type), bytes_max_(bytes_max), if_malformed_(if_malformed), parser_({}, parser_options()) {}
+
+void RequestReader::add(std::string_view text, bool is_last) {
+  text_.erase(0, std::exchange(used_, 0));
+  text_.append(text);
+  has_ended_ = is_last;
+}
+
+std::unexpected<rpc::Status> RequestReader::malformed(std::string why) const {
+  return std::unexpected(rpc::Status{if_malformed_, std::move(why)});
+}
+
+std::expected<std::optional<std::string>, rpc::Status> RequestReader::next() {
+  if (value_bytes_ == 0) {
+    used_ = std::min(text_.find_first_not_of(" \t\r\n", used_), text_.size());
+    if (used_ == text_.size()) return std::nullopt;
+    parser_.reset();
+  }
+  boost::system::error_code error;
+  const std::size_t used = parser_.write_some(text_.data() + used_, text_.size() - used_, error);
+  used_ += used;
+  value_bytes_ += used;
+  if (!error && !parser_.done()) {
+    if (value_bytes_ > 2 * bytes_max_) return too_large(value_bytes_, 2 * bytes_max_);
+    if (!has_ended_) return std::nullopt;
+    parser_.finish(error);
+  }
+  if (error == boost::json::error::incomplete) return malformed("unexpected EOF");
+  if (error) return malformed("json: " + error.message());
+  value_bytes_ = 0;
+  const std::unique_ptr<google::protobuf::Message> message(
+      google::protobuf::MessageFactory::generated_factory()->GetPrototype(&type_)->New());
+  if (auto read = from_json(parser_.release(), *message); !read) return malformed(std::move(read.error()));
+  std::string bytes = message->SerializeAsString();
+  if (bytes.size() > bytes_max_) return too_large(bytes.size(), bytes_max_);
+  return bytes;
+}
+
+}  // namespace kv::gateway

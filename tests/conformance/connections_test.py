@@ -1,0 +1,117 @@
+#!/usr/bin/env python3
+"""Large responses, and requests of the JSON API whose bodies do not end."""
+
+import base64
+import http.client
+import json
+import socket
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+from api import Api
+from cluster import Cluster
+from raw_http2 import DATA, END_HEADERS, GOAWAY, HEADERS, CONTINUATION, Connection, field, frame, request_head, take_frames
+from waiting import wait_until
+
+VALUES = [bytes([number]) * 500_000 for number in range(14)]
+
+
+def text(data):
+    return base64.b64encode(data).decode()
+
+
+def chunk(data):
+    return b"%x\r\n%s\r\n" % (len(data), data)
+
+
+class Connections(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(Cluster("kvd", 1)).servers[0]
+        with Api(cls.server.endpoint) as api:
+            for number, value in enumerate(VALUES):
+                api.put(b"large/%02d" % number, value, timeout=60)
+
+    def setUp(self):
+        self.http = http.client.HTTPConnection("127.0.0.1", self.server.client_port, timeout=60)
+        self.addCleanup(self.http.close)
+
+    def post(self, path, request):
+        self.http.request("POST", f"/v3/{path}", json.dumps(request))
+        return json.load(self.http.getresponse())
+
+    def open_body(self, path):
+        stream = self.enterContext(socket.create_connection(("127.0.0.1", self.server.client_port), timeout=60))
+        stream.sendall(b"POST /v3/%s HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n" % path)
+        return stream
+
+    def read_until(self, stream, wanted):
+        received = b""
+        while wanted not in received:
+            more = stream.recv(65536)
+            self.assertTrue(more, received)
+            received += more
+        return received
+
+    def test_a_write_with_a_large_response_is_answered_as_json(self):
+        prefix = {"key": text(b"large/"), "range_end": text(b"large0")}
+        response = self.post("kv/txn", {"success": [{"request_put": {"key": text(b"x")}}, {"request_range": prefix}]})
+        found = response["responses"][1]["response_range"]
+        self.assertEqual(found["count"], str(len(VALUES)))
+        self.assertTrue([base64.b64decode(kv["value"]) for kv in found["kvs"]] == VALUES)
+        self.assertEqual(self.post("kv/range", {"key": text(b"x")})["count"], "1")
+
+    def test_a_deeply_nested_transaction_has_its_response(self):
+        op = {"request_put": {"key": text(b"deep")}}
+        for _ in range(99):
+            op = {"request_txn": {"success": [op]}}
+        self.assertTrue(self.post("kv/txn", {"success": [op]})["succeeded"])
+
+    def test_each_renewal_of_an_open_body_is_served_when_it_arrives(self):
+        self.post("lease/grant", {"ID": 7, "TTL": 600})
+        stream = self.open_body(b"lease/keepalive")
+        for _ in range(3):
+            stream.sendall(chunk(b'{"ID"') + chunk(b":7}\n"))
+            self.read_until(stream, b'"TTL":"600"')
+        stream.sendall(chunk(b""))
+        self.read_until(stream, b"0\r\n\r\n")
+        stream.sendall(b"GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        self.read_until(stream, b"etcdserver")
+
+    def test_a_watch_is_created_and_canceled_on_an_open_body(self):
+        stream = self.open_body(b"watch")
+        stream.sendall(chunk(b'{"create_request":{"key":"dw==","watch_id":5}}'))
+        self.read_until(stream, b'"created":true')
+        stream.sendall(chunk(b'{"cancel_request":{"watch_id":5}}'))
+        self.read_until(stream, b'"canceled":true')
+        stream.sendall(chunk(b"nonsense"))
+        self.read_until(stream, b'{"error":')
+
+    def test_an_open_body_is_served_over_http2(self):
+        with Connection(self.server.client_port) as connection:
+            connection.socket.settimeout(60)
+            head = request_head("/v3/lease/keepalive", content_type="application/json")
+            connection.send(frame(HEADERS, END_HEADERS, 1, head))
+            for lease in (b"81", b"82"):
+                connection.send(frame(DATA, 0, 1, b'{"ID":%s}' % lease))
+                self.read_until(connection.socket, b'"ID":"%s"' % lease)
+
+    def test_all_renewals_of_a_long_body_are_served(self):
+        self.http.request("POST", "/v3/lease/keepalive", b'{"ID":9}\n' * 5000)
+        self.assertEqual(self.http.getresponse().read().count(b'"ID":"9"'), 5000)
+
+    def test_headers_in_too_many_frames_are_refused_with_the_reason(self):
+        with Connection(self.server.client_port) as connection:
+            connection.socket.settimeout(60)
+            more = frame(CONTINUATION, 0, 1, field("x", "y" * 16000))
+            connection.send(frame(HEADERS, 0, 1, request_head()) + more * 12)
+            frames = take_frames(bytearray(self.read_until(connection.socket, b"header_size")))
+        self.assertEqual(frames[-1][0], GOAWAY)
+        wait_until(lambda: 'reason="header_size"' in self.server.log(), "the limit is logged", 60)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=1)

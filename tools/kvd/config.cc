@@ -86,7 +86,9 @@ class SettingsReader {
     if (value.empty()) return {};
     auto parsed = parse_urls(value, use);
     if (parsed) return std::move(*parsed);
-    add_error(name, parsed.error().text());
+    const raft::Error& error = parsed.error();
+    add_error(name,
+              error.where == value ? error.what : "has the URL '" + error.where + "', which " + error.what);
     return {};
   }
   /// Reads URLs to listen on. Their hosts must be addresses, so that it is clear which interface is meant

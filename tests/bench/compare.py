@@ -61,7 +61,7 @@ def print_table(table: Table, found: dict) -> None:
     for (name, x), (etcd, kvd) in found.items():
         text = name if x is None else f"{x:>10,} {name}"
         factor, target = times_better(etcd, kvd), table.targets.get(name)
-        better = "no answer" if factor == inf else f"{number(factor)}x"
+        better = "" if not kvd.unit else "no answer" if factor == inf else f"{number(factor)}x"  # counts have no unit
         verdict = "" if target is None else f"  target {target}x: {'reached' if factor >= target else 'MISSED'}"
         print(f"{text:46} {number(etcd.value):>9} {number(kvd.value):>9} {etcd.unit:4} {better:>9}{verdict}")
         if etcd.spread:

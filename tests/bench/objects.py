@@ -103,3 +103,21 @@ def pods(kind: str, settings) -> Iterator[Figure]:
     with cluster_of(kind, 1, settings) as cluster:
         run(cluster, "watch", watchers=300, objects=6, size=500_000)
         yield Figure("300 watchers of 6 x 500 kB: peak memory", peak_mib(cluster), "MiB")
+
+
+def application(kind: str, settings) -> Iterator[Figure]:
+    """`settings.keys` are the kilobytes of the largest list."""
+    for name, kilobytes, load in ((f"a list of {settings.keys / 1000:,.0f} MB", settings.keys, {}),
+                                  ("an unread watch", settings.keys // 16, {"beside": "unread-watch"}),
+                                  ("a list at 10 Mbit/s", settings.keys // 40, {"link": 1_250_000})):
+        with cluster_of(kind, 1, settings) as cluster:
+            run(cluster, "create", objects=kilobytes // 10, size=10_000)
+            Path(f"/proc/{cluster.servers[0].process.pid}/clear_refs").write_text("5")  # resets the peak
+            before = peak_mib(cluster)
+            found = run(cluster, "application", **load)
+            yield Figure(f"{name}: lost leases", found["lost"], "")
+            yield Figure(f"{name}: failed writes", found["failed"], "")
+            yield Figure(f"{name}: longest write", 1000 * found["longest"], "ms")
+            yield Figure(f"{name}: more memory", peak_mib(cluster) - before, "MiB")
+            if "beside" not in load:
+                yield Figure(f"{name}: duration", found["seconds"], "s")

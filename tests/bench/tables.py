@@ -281,6 +281,8 @@ TABLES = {
     "long": Table("Three members at 200 updates of 16 KiB per second with compaction, by period", growth.long_run, is_long=True),
     "nodes": Table("The largest cluster of Kubernetes that three members serve", nodes, is_long=True),
     "floods": Table("A client while others flood the server", flooded, is_long=True),
+    "application": Table("A lease of 5 s and small writes on a connection that also carries much else", objects.application,
+                         is_long=True),
     "keys": Table("By the number of keys", by_keys, is_long=True),
     "connections": Table("By the number of connections", by_connections, is_long=True),
     "values": Table("By the size of the values, in bytes", by_value_size, is_long=True),

@@ -1,12 +1,14 @@
 // The method LeaseKeepAlive of etcdserverpb.Lease (ETCD_API.md#lease).
 #include <deque>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "libkv/api/caller.h"
-#include "libkv/api/convert.h"
 #include "libkv/api/election_gate.h"
+#include "libkv/api/encode.h"
 #include "libkv/api/errors.h"
 #include "libkv/api/services.h"
 #include "libkv/api/unary.h"
@@ -23,7 +25,7 @@ constexpr std::size_t kKeepAlivesMax = 4096;
 constexpr std::size_t kAllKeepAlivesMax = kLeaseRequestsMax / 2;
 
 /// The keep-alive requests of one stream. Responses are sent in the order of the requests. Used on the call's
-/// thread only.
+/// thread only, except where noted.
 class KeepAlives : public std::enable_shared_from_this<KeepAlives> {
  public:
   KeepAlives(const Context& context, rpc::CallPtr call, std::atomic<std::size_t>& all_waiting)
@@ -67,16 +69,26 @@ class KeepAlives : public std::enable_shared_from_this<KeepAlives> {
       return complete(number, std::unexpected(std::move(*status)));
     }
     context_.server.keep_alive(lease, [self = shared_from_this(), number](const auto& answer) {
-      self->call_->post_urgent([self, number, answer] {
-        if (answer) return self->complete(number, *answer);
-        self->complete(number, std::unexpected(status_of(answer.error())));
-      });
+      self->complete(number, answer ? Answer(*answer) : std::unexpected(status_of(answer.error())));
     });
   }
 
+  /// Called on any thread. Answers that arrive together are passed to the call's thread in one task.
   void complete(std::uint64_t number, Answer answer) {
+    {
+      const std::lock_guard lock(mutex_);
+      arrived_.emplace_back(number, std::move(answer));
+      if (arrived_.size() > 1) return;
+    }
+    call_->post_urgent([self = shared_from_this()] { self->take_arrived(); });
+  }
+
+  void take_arrived() {
+    std::unique_lock lock(mutex_);
+    auto arrived = std::exchange(arrived_, {});
+    lock.unlock();
     if (waiting_.empty()) return;  // the call has ended
-    waiting_[number - first_].answer = std::move(answer);
+    for (auto& [number, answer] : arrived) waiting_[number - first_].answer = std::move(answer);
     flush();
   }
 
@@ -84,11 +96,9 @@ class KeepAlives : public std::enable_shared_from_this<KeepAlives> {
     for (; !waiting_.empty() && waiting_.front().answer; ++first_, --all_waiting_) {
       const Waiting& next = waiting_.front();
       if (!*next.answer) return refuse(call_, next.answer->error());
-      etcdserverpb::LeaseKeepAliveResponse response;
-      fill_header(context_.server.origin(), next.revision, *response.mutable_header());
-      response.set_id(next.lease);
-      response.set_ttl((*next.answer)->ttl);
-      call_->send(response.SerializeAsString());
+      // The response has the same fields as that of a grant.
+      const LeaseGrantResult renewed{.lease = next.lease, .ttl = (*next.answer)->ttl};
+      call_->send(encode({context_.server.origin(), next.revision}, OperationResult(renewed)));
       waiting_.pop_front();
     }
     call_->pause_requests(is_full());
@@ -101,6 +111,8 @@ class KeepAlives : public std::enable_shared_from_this<KeepAlives> {
   std::deque<Waiting> waiting_;
   std::uint64_t first_ = 0;  // sequence number of the first element of waiting_
   bool is_half_closed_ = false;
+  std::mutex mutex_;  // guards arrived_
+  std::vector<std::pair<std::uint64_t, Answer>> arrived_;
 };
 
 class KeepAliveCall final : public rpc::StreamHandler {

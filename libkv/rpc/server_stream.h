@@ -3,8 +3,8 @@
 
 #include <chrono>
 #include <cstddef>
+#include <list>
 #include <string_view>
-#include <vector>
 
 #include "libkv/rpc/h2_stream.h"
 #include "libkv/rpc/inbox.h"
@@ -30,10 +30,10 @@ class ServerStream : public H2Stream {
   virtual void abandon() = 0;
 
   // Used by H2Server.
-  std::vector<Work> urgent_tasks;  ///< see TaskQueue
-  std::vector<Work> paced_tasks;
-  std::vector<Work> slow_tasks;
-  std::vector<Work> parked_tasks;  ///< paced ones that wait until the client reads this stream
+  std::list<Work> urgent_tasks;  ///< see TaskQueue
+  std::list<Work> paced_tasks;
+  std::list<Work> slow_tasks;
+  std::list<Work> parked_tasks;  ///< paced ones that wait until the client reads this stream
   OutputShare share;
   std::size_t held_bytes = 0;  ///< memory that the request uses
   std::chrono::steady_clock::time_point opened_at;

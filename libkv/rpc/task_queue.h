@@ -3,9 +3,9 @@
 
 #include <cstddef>
 #include <deque>
+#include <list>
 #include <memory>
 #include <utility>
-#include <vector>
 
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/server_stream.h"
@@ -16,7 +16,7 @@ namespace kv::rpc {
 /// once. Used on the event loop's thread only.
 class TaskQueue {
  public:
-  explicit TaskQueue(std::vector<Work> ServerStream::* tasks) : tasks_(tasks) {}
+  explicit TaskQueue(std::list<Work> ServerStream::* tasks) : tasks_(tasks) {}
 
   void push(std::shared_ptr<ServerStream> stream, Work&& task) {
     // Otherwise a client that reads no responses and resets its streams could make order_ grow without bound.
@@ -31,9 +31,9 @@ class TaskQueue {
     while (((*order_.front()).*tasks_).empty()) order_.pop_front();
     auto stream = std::move(order_.front());
     order_.pop_front();
-    std::vector<Work>& tasks = (*stream).*tasks_;
+    std::list<Work>& tasks = (*stream).*tasks_;
     Work task = std::move(tasks.front());
-    tasks.erase(tasks.begin());
+    tasks.pop_front();
     --size_;
     return {std::move(stream), std::move(task)};
   }
@@ -42,7 +42,7 @@ class TaskQueue {
   [[nodiscard]] std::size_t size() const { return size_; }
 
  private:
-  std::vector<Work> ServerStream::* const tasks_;
+  std::list<Work> ServerStream::* const tasks_;
   // Has a stream once for each of its tasks, also for some that were dropped. Shared with the StreamTable.
   std::deque<std::shared_ptr<ServerStream>> order_;
   std::size_t size_ = 0;

@@ -325,8 +325,7 @@ void H2Server::end_stalled_calls() {
 
 bool H2Server::end_unread_calls() {
   for (const auto& stream : streams_.snapshot()) {
-    if (stream->share.queued + stream->share.reserved >= kConnectionQueueBytesMin)
-      reset_at_limit(*stream, "response_memory");
+    if (stream->share.queued >= kConnectionQueueBytesMin) reset_at_limit(*stream, "response_memory");
   }
   return true;
 }

@@ -42,7 +42,7 @@ class H2Server final : public Protocol, private H2Events {
   void produce(std::string& out, std::size_t bytes_max) override;
   [[nodiscard]] bool wants_input() const override { return next_queue() == nullptr; }
   [[nodiscard]] bool wants_write() const override { return session_.wants_write(); }
-  [[nodiscard]] std::size_t queued_bytes() const override { return budget_.total(); }
+  [[nodiscard]] std::size_t queued_bytes() const override { return budget_.queued(); }
   bool end_unread_calls() override;
   [[nodiscard]] bool finished() const override;
   void on_connection_lost() override;

@@ -38,6 +38,8 @@ class OutputBudget {
   }
 
   [[nodiscard]] std::size_t total() const { return total_; }
+  /// The part of total() that the client could read now.
+  [[nodiscard]] std::size_t queued() const { return total_ - reserved_; }
   /// Tasks that make large responses wait.
   [[nodiscard]] bool is_congested(bool is_short) const { return paced_ + direct_ > limit(is_short); }
   /// Slow tasks wait. Responses that are sent in pieces take long, so they leave room for others.

@@ -116,7 +116,7 @@ class Interference(unittest.TestCase):
         self.assert_floods_are_stopped("settings", {ENHANCE_YOUR_CALM})
 
     def test_headers_that_never_end(self):
-        self.assert_floods_are_stopped("continuations", set())
+        self.assert_floods_are_stopped("continuations", {ENHANCE_YOUR_CALM})
 
     def test_requests_a_byte_at_a_time(self):
         self.assert_floods_are_stopped("slowly", set())

@@ -32,7 +32,7 @@ void read_json_messages(std::string_view body) {
     if (!text) continue;  // an escape in a string has made it invalid UTF-8
     auto again = reader_of<Message>();
     again.add(*text, true);
-    RAFT_CHECK(again.next() == *bytes);
+    RAFT_CHECK(again.next().value_or(std::nullopt) == *bytes);
   }
 }
 

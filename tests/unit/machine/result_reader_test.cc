@@ -34,7 +34,7 @@ class RandomWrites {
     if (kind == 7) return {txn(depth - 1)};
     return {RangeOp{.key = key(),
                     .range_end = end,
-                    .limit = below(2) * below(6),
+                    .limit = below(2) == 0 ? 0 : below(6),
                     .sort_order = static_cast<SortOrder>(below(3)),
                     .sort_target = static_cast<SortTarget>(below(5)),
                     .keys_only = below(5) == 0,

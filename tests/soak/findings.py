@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from known_faults import KNOWN_FAULTS, KnownFault
 
 # How a member says that the cluster has lost entries that were committed.
-LOSS_REPORT = re.compile(r"event=(peer-lost-entries|state-diverged|history-[\w-]+)|event=fatal-error.*\b(lost|contradict)")
+LOSS_REPORT = re.compile("has lost committed entries|event=peer-lost-entries|event=state-diverged")
 
 
 class Wrong(Exception):
@@ -47,7 +47,7 @@ def classify(findings: list, begun: set, table: tuple = KNOWN_FAULTS) -> tuple:
 def excuse_loss(findings: list, since: float | None, logs: str, has_witness: bool) -> tuple:
     """Raft cannot prevent a loss after a member has forgotten what it had confirmed, which first happened at `since`.
 
-    Then the loss must be reported, unless a crash has left no member that knows of it. Returns the findings that remain, and
+    Then the loss must be reported, unless a crash or a snapshot has left no member that knows of it. Returns the findings that remain, and
     whether there was such a loss.
     """
     signs = [one for one in findings if since is not None and one.at >= since

@@ -14,6 +14,8 @@ class KnownFault:
 JOINS = ("add-member", "replace-member", "lose-disk")
 
 KNOWN_FAULTS = (
+    KnownFault("a deleted record returns if the history is compacted while a reader has an old view of the state", ("compact", "defrag"),
+               r"records: found \d+, but the last end mark says", breaks_cluster=True),
     KnownFault("a member that waits for its first snapshot serves an empty state, also to clients without a login", JOINS,
                r"^leak: the joining member|^no-state: "),
     KnownFault("defrag reports success, but deleted values stay if a reader has had an old view of the state",

@@ -113,6 +113,16 @@ class Machine(Server):
             self.disk.unmount()
             self.disk.mount()
 
+    def copy_data(self, target: Path) -> None:
+        """Copies the directory of a running server as it is at one moment, like a snapshot of its virtual machine."""
+        with self.lock:
+            self.pause()
+            try:
+                self.end_tools()
+                copy(self.data_dir, target)
+            finally:
+                self.resume()
+
     def replace_data(self, source: Path | None = None) -> None:
         """Switches the machine off and empties its disk. Then it gets a copy of `source`."""
         with self.lock:

@@ -13,7 +13,7 @@ from checkers.watches import check_watches
 from clients.keys import load
 from clients.watches import follow_history
 from ending import FINAL_CHECKS
-from findings import Finding, Wrong, excuse_loss, known_fault
+from findings import LOSS_REPORT, Finding, Wrong, excuse_loss, known_fault
 from operators.restarts import is_waiting_to_join, raised_version
 from operators.users import enable_logins
 from schedule import OPERATIONS
@@ -162,7 +162,19 @@ class Run:
         self.world.note(f"FINDING {finding}")
         fault = known_fault(finding, set(self.begun))
         if breaks or self.is_strict or fault is None or fault.breaks_cluster:
+            self.world.is_over.set()
+            if kind != "stuck" and not breaks:
+                self._await_report_of_loss()
             self._abort()
+
+    def _await_report_of_loss(self) -> None:
+        """The finding may follow from a rightful loss. The member that knows of it may have to be started or reconnected first."""
+        world, until = self.world, time.monotonic() + self.world.patience
+        while world.amnesias and time.monotonic() < until and not LOSS_REPORT.search(self._logs()) and not world.is_aborted.is_set():
+            time.sleep(0.5)
+
+    def _logs(self) -> str:
+        return "".join(machine.log() for machine in self.world.servers)
 
     def _abort(self) -> None:
         self.world.is_aborted.set()
@@ -175,14 +187,13 @@ class Run:
                  for fault in list(check(record))[:MAX_FINDINGS_OF_A_CHECK]]
         if is_complete and not (any(call.rows for call in record.calls) and world.acknowledged > record.first_revision):
             found.append(("record", "test-error", "nothing was written or read"))
-        logs = ""
         for machine in world.servers:
-            logs += (log := machine.log())
             if report := machine.sanitizer_reports():
                 found.append(("servers", "sanitizer", report))
-            if diverged := re.search(r".*event=state-diverged.*", log):
+            if diverged := re.search(r".*event=state-diverged.*", machine.log()):
                 found.append(("servers", "forked", diverged[0]))
         self.findings += [Finding(world.now(), *one) for one in found]
         since = world.amnesias[0][0] - world.began if world.amnesias else None
         has_witness = not any(begin - 10 < crash < end for crash in world.crashes for begin, end in world.amnesias)
-        self.findings, self.has_lost = excuse_loss(self.findings, since, logs, has_witness)
+        logs = self._logs()
+        self.findings, self.has_lost = excuse_loss(self.findings, since, logs, has_witness and "event=snapshot-installed" not in logs)

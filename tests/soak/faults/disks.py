@@ -2,22 +2,12 @@
 
 import time
 
-from machine import copy
 from operators.members import id_of, is_settled, settle
 from operators.restarts import stop
 from schedule import operation
 from world import period
 
-
-def copy_running(machine, target) -> None:
-    """Like a snapshot of its virtual machine."""
-    machine.pause()
-    try:
-        with machine.lock:
-            machine.end_tools()
-            copy(machine.data_dir, target)
-    finally:
-        machine.resume()
+SNAPSHOT = "event=snapshot-installed"
 
 
 @operation(every=35)
@@ -40,7 +30,7 @@ def old_copy(world, numbers):
     with world.risk(), world.scratch() as directory:
         with world.claim(numbers, where=is_settled) as (machine,):
             machine.is_settled = False
-            copy_running(machine, directory / "copy")
+            machine.copy_data(directory / "copy")
         world.linger(numbers.uniform(1, 8))
         with period(world.amnesias):
             if not world.is_over.is_set():
@@ -55,16 +45,22 @@ def clone(world, numbers):
     """A copy of a member runs for a while at other addresses, beside the member or while that is stopped."""
     with world.risk(), world.scratch() as directory, period(world.amnesias):
         with world.claim(numbers, where=is_settled) as (machine,):
+            member, snapshots = id_of(world, machine), machine.log().count(SNAPSHOT)
             twin, is_stopped = world.spare(like=machine), numbers.random() < 0.3
             machine.is_settled = False
-            copy_running(machine, directory / "copy")
+            machine.copy_data(directory / "copy")
             if is_stopped:
                 stop(world, machine)
             twin.replace_data(directory / "copy")
             world.start(twin)
             twin.is_on = False  # it may be refused
             world.linger(numbers.uniform(2, 8))
-            world.retire(twin)
+            twin.switch_off()
             if is_stopped:
                 world.start(machine)
+        world.until(lambda: world.revision_at(machine), f"{machine} serves after its clone has ended", "displaced")
+        if machine.log().count(SNAPSHOT) > snapshots:  # kvd(8): it cannot take its address back by itself then
+            world.until(lambda: world.entries_of(machine) or world.kvctl("member", "update", member, "--peer-urls", machine.peer_url),
+                        f"{machine} gets its address back", "displaced", pause=0.5)
         settle(world, machine, "displaced")
+        world.retire(twin)

@@ -105,6 +105,15 @@ def local_backup(world, numbers):
     restore_file(world, path, int(revision))
 
 
+@operation(every=30)
+def restore_directory(world, numbers):
+    """Restores from what a crash would leave of a member's directory."""
+    with world.scratch() as directory:
+        with world.claim(numbers, where=lambda machine: machine.is_settled) as (machine,):
+            machine.copy_data(directory / "copy")
+        restore(world, directory / "copy")
+
+
 @operation(every=5)
 def archive(world, numbers):
     """Archives the log of some member for a while. All use the same directory."""

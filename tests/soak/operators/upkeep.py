@@ -48,7 +48,8 @@ def defrag(world, numbers):
         with suppress(grpc.RpcError, Skipped):
             disks = machine.disks
             world.revision_at(machine)  # it has applied the compaction
-            world.kvctl("defrag", at=machine)
+            if "Finished" not in world.kvctl("defrag", at=machine):
+                continue  # it has said why something remains
             found = world.run(["grep", "-rlsF", secret, machine.data_dir / "snap"], on=machine).stdout.split()
             if found and disks == machine.disks:
                 raise Wrong("not-erased", f"defrag has succeeded at {machine}, but a deleted value is in {found}")

@@ -89,6 +89,9 @@ class Machine(Server):
     def resume(self) -> None:
         self.process.send_signal(signal.SIGCONT)
 
+    def installed_snapshots(self) -> int:
+        return self.log().count("event=snapshot-installed")
+
     def launch(self, command: list, **options) -> subprocess.Popen:
         """Starts a tool that uses the disk. It is killed when the machine is switched off."""
         with self.lock:
@@ -107,9 +110,10 @@ class Machine(Server):
 
     def cut_power(self) -> None:
         with self.lock:
-            self.pause()  # or it would see errors of the disk
+            self.pause()  # no program may see errors of the disk
+            self.end_tools()
             self.disk.cut_power()
-            self.switch_off()
+            self.stop()
             self.disk.unmount()
             self.disk.mount()
 

@@ -145,7 +145,9 @@ class Run:
             function(self.world, numbers, *arguments)
             return True
         except (grpc.RpcError, Skipped) as error:
-            if name in OPERATIONS:
+            if function in FINAL_CHECKS or function == self._found:
+                self._report(name, "test-error", f"it has given up: {error}")
+            elif name in OPERATIONS:
                 self.world.note(f"gives up: {error.details() if isinstance(error, grpc.RpcError) else error}".strip())
         except Aborted:
             pass
@@ -195,5 +197,5 @@ class Run:
         self.findings += [Finding(world.now(), *one) for one in found]
         since = world.amnesias[0][0] - world.began if world.amnesias else None
         has_witness = not any(begin - 10 < crash < end for crash in world.crashes for begin, end in world.amnesias)
-        logs = self._logs()
-        self.findings, self.has_lost = excuse_loss(self.findings, since, logs, has_witness and "event=snapshot-installed" not in logs)
+        has_witness &= not any(machine.installed_snapshots() for machine in world.servers)
+        self.findings, self.has_lost = excuse_loss(self.findings, since, self._logs(), has_witness)

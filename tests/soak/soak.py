@@ -22,6 +22,7 @@ import testenv  # noqa: E402
 from disk import has_loop_devices  # noqa: E402
 from faults.processes import FAKETIME  # noqa: E402
 from findings import classify  # noqa: E402
+from ports import release_ports  # noqa: E402
 from run import Run  # noqa: E402
 from schedule import CLIENTS, OPERATIONS, choose_settings, choose_steps, load_activities  # noqa: E402
 from world import World  # noqa: E402
@@ -135,6 +136,7 @@ def passes(seed: int, options, available: set) -> bool:
     except KeyboardInterrupt:
         shutil.rmtree(directory, ignore_errors=True)
         raise SystemExit(f"seed {seed}: interrupted") from None
+    release_ports()
     new, known = classify(run.findings, set(run.begun))
     has_failed = bool(new or known and options.strict)
     calls = world.record.calls

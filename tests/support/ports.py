@@ -35,6 +35,12 @@ def _is_free(port: int) -> bool:
     return True
 
 
+def release_ports() -> None:
+    """Gives up all reservations, for a program that starts one cluster after the other."""
+    while _held:
+        _held.pop().close()
+
+
 def free_port() -> int:
     """Returns a port that nobody listens on, and that no other test on this machine has reserved."""
     for _ in range(1000):

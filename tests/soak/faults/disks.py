@@ -2,12 +2,10 @@
 
 import time
 
-from operators.members import id_of, is_settled, settle
+from operators.members import id_of, is_settled, regain_address, settle
 from operators.restarts import stop
 from schedule import operation
 from world import period
-
-SNAPSHOT = "event=snapshot-installed"
 
 
 @operation(every=35)
@@ -45,7 +43,7 @@ def clone(world, numbers):
     """A copy of a member runs for a while at other addresses, beside the member or while that is stopped."""
     with world.risk(), world.scratch() as directory, period(world.amnesias):
         with world.claim(numbers, where=is_settled) as (machine,):
-            member, snapshots = id_of(world, machine), machine.log().count(SNAPSHOT)
+            member, snapshots = id_of(world, machine), machine.installed_snapshots()
             twin, is_stopped = world.spare(like=machine), numbers.random() < 0.3
             machine.is_settled = False
             machine.copy_data(directory / "copy")
@@ -58,9 +56,5 @@ def clone(world, numbers):
             twin.switch_off()
             if is_stopped:
                 world.start(machine)
-        world.until(lambda: world.revision_at(machine), f"{machine} serves after its clone has ended", "displaced")
-        if machine.log().count(SNAPSHOT) > snapshots:  # kvd(8): it cannot take its address back by itself then
-            world.until(lambda: world.entries_of(machine) or world.kvctl("member", "update", member, "--peer-urls", machine.peer_url),
-                        f"{machine} gets its address back", "displaced", pause=0.5)
-        settle(world, machine, "displaced")
+        regain_address(world, machine, member, snapshots)
         world.retire(twin)

@@ -1,7 +1,5 @@
 """Slow and cut links between the members. Clients still reach all of them."""
 
-from contextlib import nullcontext
-
 from schedule import operation
 
 
@@ -32,7 +30,7 @@ def cut_link(world, numbers):
     ways = directions(world, numbers, machine)
     for way in ways:
         way.is_cut = True
-    with world.trouble([machine], "is cut off") if len(world.members) > 1 else nullcontext():
+    with world.trouble([machine], "is cut off"):
         world.linger(numbers.uniform(0.5, 9))
     for way in ways:
         way.is_cut = False

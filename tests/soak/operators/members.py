@@ -39,6 +39,18 @@ def settle(world, machine, kind: str = "stuck", instead_of: str = "") -> None:
     machine.votes = machine.is_settled = True
 
 
+def regain_address(world, machine, member: str, snapshots: int) -> None:
+    """The member announces its address by itself. kvd(8) asks the operator to do it if the member has needed a snapshot."""
+
+    def is_listed() -> bool:
+        if not (entries := world.entries_of(machine)) and machine.installed_snapshots() > snapshots:
+            world.kvctl("member", "update", member, "--peer-urls", machine.peer_url)
+        return bool(entries)
+
+    world.until(is_listed, f"the cluster has {machine} at its address", "displaced", pause=0.3)
+    settle(world, machine, "displaced")
+
+
 def register(world, machine, *command) -> None:
     world.until(lambda: world.entries_of(machine) or world.kvctl("member", *command, machine.name, "--peer-urls", machine.peer_url),
                 f"{machine} is added", pause=0.5)
@@ -104,7 +116,7 @@ def change_address(world, numbers):
     """Moves a member with its data to another machine. The operator registers the address, or the member announces it."""
     with changing(world), world.claim(numbers, where=is_settled) as (old,):
         member, new = id_of(world, old), world.spare(like=old)
-        old.is_settled = False
+        old.is_settled, snapshots = False, new.installed_snapshots()
         if numbers.random() < 0.5:
             with suppress(Skipped):
                 world.kvctl("member", "update", member, "--peer-urls", new.peer_url)
@@ -116,8 +128,8 @@ def change_address(world, numbers):
             new.votes, old.votes = True, False
             world.members = [*(machine for machine in world.members if machine is not old), new]
             world.start(new)
+        regain_address(world, new, member, snapshots)
         world.retire(old)
-        settle(world, new)
 
 
 @operation(every=20)

@@ -78,6 +78,6 @@ def doctor(world, numbers):
     before, members, began = set(world.troubles), world.members, time.monotonic()
     done = world.run(world.kvctl_command("doctor"))
     lasting = [(one.machine.name, one.what) for one in before & world.troubles
-               if one.machine.is_settled and (one.what != "is cut off" or began - one.since > NOTICE_SECONDS)]
+               if one.machine.is_settled and (one.what != "is cut off" or len(members) > 1 and began - one.since > NOTICE_SECONDS)]
     for kind, text in check_doctor(done.returncode, done.stdout, lasting if members is world.members else []):
         raise Wrong(kind, text)

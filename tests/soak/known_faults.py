@@ -22,8 +22,8 @@ KNOWN_FAULTS = (
                ("defrag",), r"^not-erased: "),
     KnownFault("a member is reported as removed while the cluster still needs it", ("remove-member", "replace-member"),
                r"^removed-member-needed: ", breaks_cluster=True),
-    KnownFault("a member that the cluster has at another address stays cut off if the leader has joined since it last ran", JOINS,
-               r"^displaced: ", breaks_cluster=True),
     KnownFault("after a leader's clock was ahead, a restore to a time gives the state of another time", ("wrong-clock",),
                r"^restored-wrong-time: "),
+    KnownFault("a member that the cluster has at another address stays cut off if the leader has joined since it last ran",
+               ("add-member", "replace-member", "lose-disk"), r"^displaced: ", breaks_cluster=True),
 )

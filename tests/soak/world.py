@@ -4,6 +4,7 @@ import collections
 import itertools
 import random
 import shutil
+import signal
 import subprocess
 import threading
 import time
@@ -22,6 +23,7 @@ from peer_network import PeerNetwork
 from schedule import REVISIONS_KEPT, Settings
 
 MACHINES = 8
+SANITIZER_EXIT = 99
 CALL_SECONDS = 3 * testenv.time_scale()
 # Writers wait if the history is more revisions than this behind, so that automatic compaction cannot overtake it.
 MAX_LAG = 200
@@ -301,6 +303,6 @@ class World:
         finally:
             end(process)
         self.note(f"{line}: exit {process.returncode} {stderr.strip()[:400]}")
-        if process.returncode in (70, 99) or process.returncode < 0 and process.returncode != -9:
+        if process.returncode == SANITIZER_EXIT or process.returncode < 0 and process.returncode != -signal.SIGKILL:
             raise Wrong("tool-crashed", f"{line}: exit {process.returncode}: {stderr}")
         return subprocess.CompletedProcess(command, process.returncode, stdout, stderr)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <variant>
 
+#include "libkv/machine/command_table.h"
 #include "libkv/mvcc/record.h"
 #include "libkv/mvcc/store.h"
 
@@ -56,13 +57,6 @@ std::uint64_t cost_of_txn(const TxnOp& txn) {
   return std::max(cost_of_branch(txn.success), cost_of_branch(txn.failure));
 }
 
-/// Whether a CORRUPT alarm forbids the operation.
-bool touches_keys(const Operation& operation) {
-  return std::holds_alternative<PutOp>(operation) || std::holds_alternative<DeleteRangeOp>(operation) ||
-         std::holds_alternative<TxnOp>(operation) || std::holds_alternative<CompactOp>(operation) ||
-         std::holds_alternative<LeaseGrantOp>(operation) || std::holds_alternative<LeaseRevokeOp>(operation);
-}
-
 }  // namespace
 
 std::uint64_t cost_of(const Operation& operation) {
@@ -107,8 +101,10 @@ std::optional<Alarm> AlarmTable::deactivate(raft::NodeId member, AlarmType type,
 
 std::optional<KvError> AlarmTable::refusal(const Operation& operation) const {
   if (alarms_.empty()) return std::nullopt;
-  if (any(AlarmType::kCorrupt) && touches_keys(operation)) return KvError::kCorrupt;
-  if (any(AlarmType::kNoSpace) && cost_of(operation) > 0) return KvError::kNoSpace;
+  const RejectingAlarms rejecting = info_of(operation).alarms;
+  if (any(AlarmType::kCorrupt) && rejecting != RejectingAlarms::kNone) return KvError::kCorrupt;
+  if (any(AlarmType::kNoSpace) && rejecting == RejectingAlarms::kBoth && cost_of(operation) > 0)
+    return KvError::kNoSpace;
   return std::nullopt;
 }
 

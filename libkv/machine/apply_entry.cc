@@ -30,6 +30,7 @@ struct OperationApplier {
   ReplicatedState& state;
   raft::Term term;  ///< of the entry that contains the operation
   ResultReader& results;
+  const Command& command;
 
   Applied operator()(PutOp& op) const {
     return apply_put(*state.store, state.leases.table(), std::move(op), results);
@@ -60,7 +61,11 @@ struct OperationApplier {
     return members_after(state.members.change().add(op, inherits_urls));
   }
   Applied operator()(RemoveMemberOp& op) const { return members_after(state.members.change().remove(op)); }
-  Applied operator()(UpdateMemberOp& op) const { return members_after(state.members.change().update(op)); }
+  Applied operator()(UpdateMemberOp& op) const {
+    const bool is_announcement = command.origin == op.member && !command.principal;
+    return members_after(
+        state.members.change().update(op, is_announcement && *state.command_version >= kSwappedUrlsVersion));
+  }
   Applied operator()(PromoteMemberOp& op) const { return members_after(state.members.change().promote(op)); }
 
   Applied operator()(AlarmOp& op) const { return apply_alarm(*state.store, state.alarms.change(), op); }
@@ -94,10 +99,9 @@ struct OperationApplier {
   }
 };
 
-Applied apply_operation(ReplicatedState& state, raft::Term term, Operation& operation,
-                        ResultReader& results) {
-  if (const auto refused = state.alarms->refusal(operation)) return refuse(*refused);
-  return std::visit(OperationApplier{state, term, results}, operation);
+Applied apply_operation(ReplicatedState& state, raft::Term term, Command& command, ResultReader& results) {
+  if (const auto refused = state.alarms->refusal(command.operation)) return refuse(*refused);
+  return std::visit(OperationApplier{state, term, results, command}, command.operation);
 }
 
 /// Returns the error that a retry gets instead of the stored outcome, or nullopt if its user may have that.
@@ -161,7 +165,7 @@ raft::Result<AppliedCommand> apply_command(ReplicatedState& state, const raft::E
   const std::size_t stored_bytes_max = state.sessions.limits().result_bytes_max;
   ResultReader results(store, *command, is_awaited,
                        command->session ? std::optional(stored_bytes_max) : std::nullopt);
-  Applied result = apply_operation(state, entry.term, command->operation, results);
+  Applied result = apply_operation(state, entry.term, *command, results);
   unread = results.take_unread();
   update_lease_keys(store, state.leases);
   if (!result && result.error().storage_error) return raft::fail(std::move(*result.error().storage_error));

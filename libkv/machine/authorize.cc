@@ -2,12 +2,14 @@
 
 #include <variant>
 
+#include "libkv/machine/command_table.h"
+
 namespace kv {
 namespace {
 
 using Refusal = std::optional<KvError>;
 
-/// Checks an operation in a branch of a Txn.
+/// Checks the permissions for the keys of a command, or of an operation in a branch of a Txn.
 struct StepAuthorizer {
   const AuthTable& table;
   const Principal& principal;
@@ -17,6 +19,9 @@ struct StepAuthorizer {
   Refusal operator()(const PutOp& op) const { return may_put(table, principal, op, leases); }
   Refusal operator()(const DeleteRangeOp& op) const { return may_delete(table, principal, op); }
   Refusal operator()(const TxnOp& op) const { return may_txn(table, principal, op, leases); }
+  Refusal operator()(const LeaseRevokeOp& op) const {
+    return may_change_lease(table, principal, op.lease, leases);
+  }
 };
 
 /// Takes one step for each permitted range, not for each key: every put and every renewal checks this.
@@ -32,58 +37,6 @@ Refusal may_access_all_keys(const AuthTable& table, const Principal& principal, 
   }
   return std::nullopt;
 }
-
-/// Checks a command. Writes of clients require a user. Commands that require an administrator when a client
-/// sends them are also proposed by the members themselves, without a user.
-struct CommandAuthorizer {
-  const AuthTable& table;
-  const LeaseTable& leases;
-  const std::optional<Principal>& principal;
-
-  Refusal operator()(const PutOp& op) const { return check_client_write(op); }
-  Refusal operator()(const DeleteRangeOp& op) const { return check_client_write(op); }
-  Refusal operator()(const TxnOp& op) const { return check_client_write(op); }
-  Refusal operator()(const LeaseGrantOp&) const { return table.check_principal(principal); }
-  Refusal operator()(const LeaseRevokeOp& op) const {
-    if (const Refusal refusal = table.check_principal(principal)) return refusal;
-    return may_change_lease(table, *principal, op.lease, leases);
-  }
-  /// The member that proposed this command has verified the password.
-  Refusal operator()(const AuthenticateOp&) const { return std::nullopt; }
-
-  Refusal operator()(const AuthEnableOp&) const { return table.check_admin(principal); }
-  Refusal operator()(const AuthDisableOp&) const { return table.check_admin(principal); }
-  Refusal operator()(const UserAddOp&) const { return table.check_admin(principal); }
-  Refusal operator()(const UserDeleteOp&) const { return table.check_admin(principal); }
-  Refusal operator()(const UserChangePasswordOp&) const { return table.check_admin(principal); }
-  Refusal operator()(const UserGrantRoleOp&) const { return table.check_admin(principal); }
-  Refusal operator()(const UserRevokeRoleOp&) const { return table.check_admin(principal); }
-  Refusal operator()(const RoleAddOp&) const { return table.check_admin(principal); }
-  Refusal operator()(const RoleDeleteOp&) const { return table.check_admin(principal); }
-  Refusal operator()(const RoleGrantPermissionOp&) const { return table.check_admin(principal); }
-  Refusal operator()(const RoleRevokePermissionOp&) const { return table.check_admin(principal); }
-
-  Refusal operator()(const CompactOp&) const { return check_internal(); }
-  Refusal operator()(const AlarmOp&) const { return check_internal(); }
-  Refusal operator()(const PublishMemberOp&) const { return check_internal(); }
-  Refusal operator()(const AddMemberOp&) const { return check_internal(); }
-  Refusal operator()(const RemoveMemberOp&) const { return check_internal(); }
-  Refusal operator()(const UpdateMemberOp&) const { return check_internal(); }
-  Refusal operator()(const PromoteMemberOp&) const { return check_internal(); }
-  Refusal operator()(const LeaseExpireOp&) const { return check_internal(); }
-  Refusal operator()(const LeaseCheckpointOp&) const { return check_internal(); }
-  Refusal operator()(const RaiseVersionOp&) const { return check_internal(); }
-
- private:
-  template <class ClientOp>
-  [[nodiscard]] Refusal check_client_write(const ClientOp& op) const {
-    if (const Refusal refusal = table.check_principal(principal)) return refusal;
-    return StepAuthorizer{table, *principal, leases}(op);
-  }
-  [[nodiscard]] Refusal check_internal() const {
-    return principal ? table.check_admin(principal) : std::nullopt;
-  }
-};
 
 }  // namespace
 
@@ -142,7 +95,25 @@ std::optional<KvError> may_list_lease(const AuthTable& table, const Principal& p
 std::optional<KvError> authorize(const AuthTable& table, const LeaseTable& leases,
                                  const std::optional<Principal>& principal, const Operation& operation) {
   if (!table.enabled()) return std::nullopt;
-  return std::visit(CommandAuthorizer{table, leases, principal}, operation);
+  switch (info_of(operation).access) {
+    case CommandAccess::kEveryone:
+      return std::nullopt;
+    case CommandAccess::kUser:
+      return table.check_principal(principal);
+    case CommandAccess::kAdmin:
+      return table.check_admin(principal);
+    case CommandAccess::kAdminOrMember:
+      return principal ? table.check_admin(principal) : std::nullopt;
+    case CommandAccess::kKeys:
+      break;
+  }
+  if (const Refusal refusal = table.check_principal(principal)) return refusal;
+  const auto check_keys = [&]<class Type>(const Type& op) -> Refusal {
+    if constexpr (kInfoOf<Type>.access == CommandAccess::kKeys)
+      return StepAuthorizer{table, *principal, leases}(op);
+    return KvError::kPermissionDenied;
+  };
+  return std::visit(check_keys, operation);
 }
 
 }  // namespace kv

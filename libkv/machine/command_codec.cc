@@ -1,5 +1,6 @@
 #include "libkv/machine/command.h"
 #include "libkv/machine/command_fields.h"
+#include "libkv/machine/command_table.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
 
@@ -119,9 +120,7 @@ raft::Result<std::uint8_t> take_principal(std::string_view& body, Principal& pri
 }  // namespace
 
 bool is_allowed_in_session(const Operation& operation) {
-  return std::holds_alternative<PutOp>(operation) || std::holds_alternative<DeleteRangeOp>(operation) ||
-         std::holds_alternative<TxnOp>(operation) || std::holds_alternative<CompactOp>(operation) ||
-         std::holds_alternative<LeaseGrantOp>(operation) || std::holds_alternative<LeaseRevokeOp>(operation);
+  return info_of(operation).in_session;
 }
 
 std::string encode_command(raft::NodeId origin, std::uint64_t sequence, const Operation& operation,
@@ -130,7 +129,7 @@ std::string encode_command(raft::NodeId origin, std::uint64_t sequence, const Op
   std::string out;
   out.reserve(size_hint(operation));
   raft::ByteWriter writer(out);
-  const std::uint8_t kind = std::visit([]<class Type>(const Type&) { return Type::kKind; }, operation);
+  const std::uint8_t kind = info_of(operation).kind;
   const std::uint8_t with_session = session ? kInSession : kind;
   const std::uint8_t with_user = principal ? kAsUser : with_session;
   writer.u8(kCommandFormat);

@@ -13,6 +13,7 @@
 #include <variant>
 
 #include "libkv/machine/command.h"
+#include "libkv/machine/command_table.h"
 #include "libkv/mvcc/table_row.h"
 #include "libraft/base/result.h"
 
@@ -47,34 +48,25 @@ inline constexpr std::uint32_t kRemovedUrlsVersion = 4;
 /// that user still has the permissions for it.
 inline constexpr std::uint32_t kRetryPermissionsVersion = 4;
 
+/// The version from which on a member can announce peer URLs that the table still has for another one.
+inline constexpr std::uint32_t kSwappedUrlsVersion = 7;
+
 /// The version that commands for a certain term require, whatever the operation.
 inline constexpr std::uint32_t kTermVersion = 4;
 
 /// The version that the cluster must have before an operation may be proposed.
+inline std::uint32_t required_version(const Operation& operation) {
+  return info_of(operation).version;
+}
+/// Deprecated: use required_version().
 struct RequiredVersion {
-  /// This command raises the version, so it must be permitted before. It is only proposed if all members
-  /// support it.
-  std::uint32_t operator()(const RaiseVersionOp&) const { return kBaseVersion; }
-  std::uint32_t operator()(const AuthEnableOp&) const { return kAuthVersion; }
-  std::uint32_t operator()(const AuthDisableOp&) const { return kAuthVersion; }
-  std::uint32_t operator()(const UserAddOp&) const { return kAuthVersion; }
-  std::uint32_t operator()(const UserDeleteOp&) const { return kAuthVersion; }
-  std::uint32_t operator()(const UserChangePasswordOp&) const { return kAuthVersion; }
-  std::uint32_t operator()(const UserGrantRoleOp&) const { return kAuthVersion; }
-  std::uint32_t operator()(const UserRevokeRoleOp&) const { return kAuthVersion; }
-  std::uint32_t operator()(const RoleAddOp&) const { return kAuthVersion; }
-  std::uint32_t operator()(const RoleDeleteOp&) const { return kAuthVersion; }
-  std::uint32_t operator()(const RoleGrantPermissionOp&) const { return kAuthVersion; }
-  std::uint32_t operator()(const RoleRevokePermissionOp&) const { return kAuthVersion; }
-  std::uint32_t operator()(const AuthenticateOp&) const { return kAuthVersion; }
-  template <class BaseOp>
-  std::uint32_t operator()(const BaseOp&) const {
-    return kBaseVersion;
+  template <class Type>
+  std::uint32_t operator()(const Type& /*operation*/) const {
+    return kInfoOf<Type>.version;
   }
 };
-inline std::uint32_t required_version(const Operation& operation) {
-  return std::visit(RequiredVersion{}, operation);
-}
+static_assert(kInfoOf<AuthEnableOp>.version == kAuthVersion &&
+              std::ranges::max(kCommands, {}, &CommandInfo::version).version <= kSupportedVersion);
 
 /// The row that stores the version of the cluster in the database (libkv/mvcc/FORMAT.md).
 KV_EXPORT TableRow command_version_row(std::uint32_t version);

@@ -90,12 +90,12 @@ std::expected<MemberInfo, KvError> MemberTable::remove(const RemoveMemberOp& op)
   return member;
 }
 
-std::expected<MemberInfo, KvError> MemberTable::update(const UpdateMemberOp& op) {
+std::expected<MemberInfo, KvError> MemberTable::update(const UpdateMemberOp& op, bool may_share_urls) {
   MemberInfo* const member = find_mutable(op.member);
   if (member == nullptr) return std::unexpected(KvError::kMemberNotFound);
   MemberInfo updated = *member;
   updated.peer_urls = op.peer_urls;
-  if (url_taken(updated)) return std::unexpected(KvError::kPeerUrlExists);
+  if (!may_share_urls && url_taken(updated)) return std::unexpected(KvError::kPeerUrlExists);
   *member = updated;
   changed_.insert(op.member);
   return updated;

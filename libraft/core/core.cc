@@ -200,7 +200,9 @@ RoleChange Core::receive(NodeId from, Message&& message) {
           // The index is valid whatever has happened since the request was sent, also if there is a new
           // leader.
           [&](ReadIndexReply& reply) -> RoleChange {
-            shared_.out.reads_ready.push_back({reply.id, reply.index});
+            const auto* follower = std::get_if<Follower>(&role_);
+            if (follower == nullptr || check_read_index(*follower, shared_, from, reply))
+              shared_.out.reads_ready.push_back({reply.id, reply.index});
             return std::nullopt;
           },
       },

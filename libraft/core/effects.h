@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "libraft/core/message.h"
@@ -56,6 +57,17 @@ struct LostEntries {
   Index last;
 };
 
+/// The log of `leader` lacks entries that this member has committed. Raft excludes this, unless disks have
+/// lost what they had acknowledged.
+struct LostHistory {
+  /// The Error::where with which a driver stops then.
+  static constexpr std::string_view kPlace = "the log of the cluster";
+
+  NodeId leader;
+  Index first;  ///< the leader lacks this entry; it may lack earlier ones as well
+  Index last;   ///< the commit index of this member
+};
+
 /// All actions that one step requests.
 struct Effects {
   std::optional<Persist> persist;
@@ -77,6 +89,8 @@ struct Effects {
   std::optional<EntryId> accepted_snapshot;
   /// The entries up to this index are committed, and durable on this member: apply them.
   Index apply;
+  /// If set, the member must stop and keep its data. No other action of this step may be carried out.
+  std::optional<LostHistory> lost_history;
 };
 
 }  // namespace raft

@@ -32,8 +32,25 @@ void append_new_entries(SharedState& shared, std::vector<Entry>& entries) {
   for (; fresh != entries.end(); ++fresh) shared.append(std::move(*fresh));
 }
 
-/// Skips the entries up to the commit index. They are equal in both logs, even if this member has removed
-/// them from its log already (§5.4.3). If new entries follow, the one at the commit index is compared.
+/// Whether this member has committed another entry in the place of `id`. Of the entries that are no longer in
+/// its log, it only knows that their terms are not higher than that of the base.
+bool contradicts_committed(const SharedState& shared, EntryId id) {
+  if (id == EntryId{} || id.index > shared.commit) return false;
+  const auto own = shared.log.term_at(id.index);
+  return own ? *own != id.term : id.term > shared.log.base().term;
+}
+
+/// Every leader has all committed entries (§5.4.3), but only if no disk has forgotten what it acknowledged.
+std::optional<Index> find_contradiction(const SharedState& shared, const AppendEntries& append) {
+  if (contradicts_committed(shared, append.previous)) return append.previous.index;
+  for (const Entry& entry : append.entries) {
+    if (entry.index > shared.commit) break;
+    if (contradicts_committed(shared, {entry.index, entry.term})) return entry.index;
+  }
+  return std::nullopt;
+}
+
+/// Skips the entries up to the commit index, which this member may have removed from its log already.
 void skip_committed(AppendEntries& append, Index commit) {
   const auto fresh = std::find_if(append.entries.begin(), append.entries.end(),
                                   [&](const Entry& entry) { return entry.index > commit; });
@@ -110,6 +127,8 @@ RoleChange on_propose(Follower& follower, SharedState& shared, std::vector<Share
 
 RoleChange on_read(Follower& follower, SharedState& shared, std::uint64_t id) {
   if (follower.leader) {
+    if (!follower.sent_reads) follower.sent_reads = {.first_id = id, .last_id = id, .commit = shared.commit};
+    follower.sent_reads->last_id = id;
     shared.send(*follower.leader, ReadIndexRequest{shared.term(), id}, When::kNow);
   } else {
     shared.out.reads_failed.push_back(id);
@@ -117,11 +136,27 @@ RoleChange on_read(Follower& follower, SharedState& shared, std::uint64_t id) {
   return std::nullopt;
 }
 
+/// Terms do not tell two histories apart if a member that forgot its vote has elected a second leader in the
+/// same term, and a leader with a shorter log sends nothing that could be compared.
+bool check_read_index(const Follower& follower, SharedState& shared, NodeId from,
+                      const ReadIndexReply& reply) {
+  const auto& sent = follower.sent_reads;
+  const bool is_answer = sent && follower.leader == from && reply.term == shared.term() &&
+                         reply.id >= sent->first_id && reply.id <= sent->last_id;
+  if (!is_answer || reply.index >= sent->commit) return true;
+  shared.out.lost_history = {.leader = from, .first = reply.index.next(), .last = shared.commit};
+  return false;
+}
+
 RoleChange on_append(Follower& follower, SharedState& shared, NodeId from, AppendEntries&& append) {
   follower.leader = from;
   follower.elapsed_ticks = 0;
   if (shared.options.lease_reads) shared.granted_lease_ticks = shared.options.election_ticks;
   if (!is_well_formed(append)) return std::nullopt;
+  if (const auto lost = find_contradiction(shared, append)) {
+    shared.out.lost_history = {.leader = from, .first = *lost, .last = shared.commit};
+    return std::nullopt;
+  }
   if (append.previous.index < shared.commit) skip_committed(append, shared.commit);
   if (append.previous.index >= shared.commit && !shared.log.matches(append.previous)) {
     reject(shared, from, append);

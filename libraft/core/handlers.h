@@ -21,6 +21,9 @@ RoleChange answer_vote(SharedState& shared, NodeId from, const RequestVote& requ
 RoleChange on_tick(Follower& follower, SharedState& shared);
 RoleChange on_propose(Follower& follower, SharedState& shared, std::vector<SharedBytes> payloads);
 RoleChange on_read(Follower& follower, SharedState& shared, std::uint64_t id);
+/// Returns false, and reports Effects::lost_history, if the leader has committed less than this member.
+bool check_read_index(const Follower& follower, SharedState& shared, NodeId from,
+                      const ReadIndexReply& reply);
 RoleChange on_append(Follower& follower, SharedState& shared, NodeId from, AppendEntries&& append);
 RoleChange on_timeout_now(Follower& follower, SharedState& shared);
 /// The leader has closed its connection to this member. If its process has ended, the others notice this at

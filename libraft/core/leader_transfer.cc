@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "libraft/core/handlers.h"
+#include "libraft/core/quorum.h"
 
 namespace raft {
 namespace {
@@ -35,12 +36,18 @@ bool is_suitable(const Transfer& transfer, NodeId id, const Progress& peer, cons
   return !is_slow(peer.delay_ms, shared) || transfer.elapsed_ticks >= 2 * shared.options.heartbeat_ticks;
 }
 
-bool has_faster_voter(const Leader& leader, const SharedState& shared) {
-  return std::ranges::any_of(leader.peers, [&](const auto& one) {
-    const auto& [id, peer] = one;
-    return shared.membership().is_voter(id) && responds(peer, shared) && in_sync(leader, shared, id) &&
-           is_clearly_faster(peer, shared);
+/// Whether a voter is clearly faster, and has a quorum without this member that is no slower and can store
+/// its votes before a candidate gives up.
+bool has_faster_quorum(const Leader& leader, const SharedState& shared) {
+  const std::uint64_t limit_ms = std::min(shared.delay_ms(), shared.to_ms(shared.options.election_ticks));
+  bool has_successor = false;
+  const bool has_quorum = quorum_of(shared.membership(), [&](NodeId id) {
+    const auto peer = leader.peers.find(id);
+    if (peer == leader.peers.end() || !responds(peer->second, shared)) return false;
+    has_successor |= in_sync(leader, shared, id) && is_clearly_faster(peer->second, shared);
+    return peer->second.delay_ms <= limit_ms;
   });
+  return has_quorum && has_successor;
 }
 
 /// Counts a tick, and returns whether this leader has been slower than a voter for long enough to hand over.
@@ -50,7 +57,7 @@ bool stays_slower(Leader& leader, const SharedState& shared) {
     leader.slow_ticks = 0;
     return false;
   }
-  if (!has_faster_voter(leader, shared)) {
+  if (!has_faster_quorum(leader, shared)) {
     if (leader.slow_ticks > 0) --leader.slow_ticks;
     return false;
   }

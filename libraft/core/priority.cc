@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "libraft/core/handlers.h"
+#include "libraft/core/quorum.h"
 
 namespace raft {
 namespace {
@@ -27,6 +28,17 @@ std::uint8_t priority_of(const SharedState& shared, NodeId id) {
   if (announced == shared.priorities.announced.end()) return 0;
   const bool is_recent = shared.tick - announced->second.at_tick <= shared.options.election_ticks;
   return is_recent && is_in(shared.membership().voters, id) ? announced->second.priority : 0;
+}
+
+/// Whether a quorum can store its votes before a candidate gives up.
+bool can_elect_in_time(const Leader& leader, const SharedState& shared) {
+  const std::uint64_t limit_ms = shared.to_ms(shared.options.election_ticks) / 2;
+  return quorum_of(shared.membership(), [&](NodeId id) {
+    if (id == shared.self) return shared.delay_ms() <= limit_ms;
+    const auto peer = leader.peers.find(id);
+    return peer != leader.peers.end() && peer->second.heard_at && peer->second.delay_ms <= limit_ms &&
+           shared.tick - *peer->second.heard_at <= shared.options.election_ticks;
+  });
 }
 
 /// Whether the leadership may be transferred: no transfer or membership change is in progress, and the first
@@ -98,7 +110,7 @@ std::optional<NodeId> preferred_successor(Leader& leader, SharedState& shared) {
   leader.preferred_leader_ticks = same ? leader.preferred_leader_ticks + 1 : 0;
   // The successor must be responding now, because proposals are rejected during the transfer.
   if (!successor || leader.preferred_leader_ticks < transfer_wait_ticks(shared) ||
-      !responds(leader.peers.at(*successor), shared))
+      !responds(leader.peers.at(*successor), shared) || !can_elect_in_time(leader, shared))
     return std::nullopt;
   Priorities& known = shared.priorities;
   known.transfers = shared.tick - known.last_transfer_at > kWaitReset * shared.options.election_ticks

@@ -23,6 +23,13 @@ struct Follower {
   std::uint64_t newest_round = 0;  ///< AppendEntries::round of the last message in this term
   /// The last durable entry at the time of the last message that got no response.
   Index durable_when_silent;
+  /// The ReadIndex requests that were sent to this leader, and the commit index at the time of the first.
+  struct SentReads {
+    std::uint64_t first_id = 0;
+    std::uint64_t last_id = 0;
+    Index commit;
+  };
+  std::optional<SentReads> sent_reads;
 };
 
 /// A candidate, or with `pre_vote` a member that only asks whether it could win an election (thesis 9.6).

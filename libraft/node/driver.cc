@@ -67,6 +67,16 @@ void set_default(std::function<void(Arguments...)>& callback) {
   if (!callback) callback = [](Arguments...) {};
 }
 
+Error lost_history_error(const LostHistory& lost) {
+  return {
+      ErrorCode::kCorruption, std::string(LostHistory::kPlace),
+      "has lost committed entries: the leader, member " + describe(lost.leader) + ", lacks the entries " +
+          std::to_string(lost.first.value()) + " to " + std::to_string(lost.last.value()) +
+          " of this member, and possibly earlier ones, because a member was started with an old copy of its "
+          "data, or its disk ignores flushes; this member may have the only copy of them, and keeps its "
+          "data"};
+}
+
 }  // namespace
 
 /// The threads, and what they share. Everything but the replica may be used by any thread.
@@ -265,6 +275,7 @@ void Driver::Impl::step(ReplicaInput& input) {
     input.round_trip = round_trip_to_quorum();
   }
   ReplicaWork work = replica.step(std::move(input));
+  if (work.lost_history) return fail_stop(lost_history_error(*work.lost_history));
   publish_status();
   // Late, because the threads that continue the work may interrupt this one.
   if (!dispatch(work)) return;

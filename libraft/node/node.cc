@@ -291,9 +291,14 @@ Result<void> Node::remove_member(NodeId id) {
   std::unique_lock lock(impl_->mutex);
   const auto is_gone = [&] { return !impl_->membership.has(id); };
   impl_->changed.wait_for(lock, impl_->options.request_timeout, [&] { return is_gone() || impl_->stopped; });
-  if (is_gone()) return {};
-  return fail(impl_->stopped ? ErrorCode::kCancelled : ErrorCode::kTimeout, "raft",
-              "the member is being removed, but the others still need it");
+  if (!is_gone()) {
+    return fail(impl_->stopped ? ErrorCode::kCancelled : ErrorCode::kTimeout, "raft",
+                "the member is being removed, but the others still need it");
+  }
+  lock.unlock();
+  // The new configuration may only be in this log. A second removal changes nothing, and is committed after
+  // it.
+  return impl_->change_members(MemberChange::Kind::kRemove, {.id = id, .endpoints = {}});
 }
 
 std::vector<PeerAddress> Node::members() const {

@@ -259,6 +259,7 @@ void Replica::handle_effects(Effects effects, ReplicaWork& work) {
     if (!tickets.empty()) work.reads.push_back({ready.index, std::move(tickets)});
   }
   if (!effects.reads_failed.empty()) reads_.retry();
+  work.lost_history = effects.lost_history;
   work.lost_entries.insert(work.lost_entries.end(), effects.lost_entries.begin(), effects.lost_entries.end());
   for (NodeId peer : effects.snapshot_peers) senders_.begin(peer, snapshot_output_);
   work.log_reads = std::move(effects.log_reads);

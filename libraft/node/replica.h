@@ -73,6 +73,7 @@ struct ReplicaWork {
   /// Entries that are no longer in memory, for a peer, or for this member to apply. They must be read before
   /// the writes of this step and of later ones begin.
   std::vector<LogReadRequest> log_reads;
+  std::optional<LostHistory> lost_history;  ///< see Effects
 };
 
 /// Thread: one.

@@ -87,6 +87,12 @@ TEST_F(Handover, ALeaderWithASlowLogHandsOverToTheFastMember) {
   EXPECT_TRUE(cluster_.leads(kC));
 }
 
+TEST_F(Handover, ASlowLeaderStaysIfTheFastMemberHasNoQuorumWithoutIt) {
+  cluster_.isolate(kC, true);
+  write_for(6 * kElectionTicks, {{kA, 30}});
+  EXPECT_EQ(term(), Term(1));
+}
+
 TEST_F(Handover, ALeaderWithASlowStateMachineHandsOver) {
   cluster_.report_applied(kA, cluster_.status(kA).commit);
   write_for(3 * kElectionTicks, {});

@@ -8,6 +8,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <random>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -50,6 +51,12 @@ Result<TlsContext> server_tls(TlsOptions options, const LogSink& log) {
   return TlsContext::for_server(std::move(options), nullptr, log);
 }
 
+/// Not from the seed in the options, which two copies of a member may have in common.
+std::uint64_t draw_process_number() {
+  std::random_device device;
+  return std::uniform_int_distribution<std::uint64_t>(1)(device);
+}
+
 NetContext make_context(AsioTransportOptions& options, std::optional<TlsContext> client_tls) {
   return {.self = options.self,
           .cluster_id = options.cluster_id,
@@ -65,7 +72,10 @@ NetContext make_context(AsioTransportOptions& options, std::optional<TlsContext>
           .is_member_certificate = {},
           .log = DeduplicatedLog(std::move(options.log)),
           .stats = {},
-          .io_thread = {}};
+          .io_thread = {},
+          .process = draw_process_number(),
+          .is_leader = std::move(options.is_leader),
+          .on_other_leader = std::move(options.on_other_leader)};
 }
 
 }  // namespace

@@ -34,7 +34,7 @@ class RelaxedAtomic {
 };
 using Counter = RelaxedAtomic<std::uint64_t>;
 
-/// The counters of one peer. All values except `connected` and the times only increase.
+/// The counters of one peer. All values except `connected`, `process` and the times only increase.
 struct PeerCounters {
   NodeId peer;
   RelaxedAtomic<bool> connected;  ///< the connection from this member to the peer is established
@@ -51,6 +51,14 @@ struct PeerCounters {
   Counter delay_us = 0;
   /// The same for a message behind the entries that are in transit to it.
   Counter entries_delay_us = 0;
+  Counter process = 0;           ///< while `connected`: the number of the peer's process; 0 if it sends none
+  Counter pongs = 0;             ///< responses of the peer to pings
+  Counter second_processes = 0;  ///< refusals of a process with the peer's ID, while the peer was running
+
+  /// Whether the process with this number is not the one that responds at the address of the peer.
+  [[nodiscard]] bool is_other_process(std::uint64_t number) const {
+    return number != 0 && connected && process != 0 && process != number;
+  }
 };
 
 /// The counters that belong to no peer.

@@ -11,6 +11,7 @@
 namespace raft {
 namespace {
 
+constexpr std::uint8_t kLeaderFlag = 1;
 constexpr std::size_t kReasonBytesMax = 512;
 static_assert(kReasonBytesMax + 8 < kHandshakeBodyBytesMax);
 
@@ -33,7 +34,12 @@ std::string hello_frame(const Hello& hello) {
   to.u64(hello.cluster_id);
   to.u64(hello.sender.value());
   to.u64(hello.receiver.value());
-  if (hello.kind != ConnectionKind::kMessages) to.u8(static_cast<std::uint8_t>(hello.kind));
+  if (hello.kind != ConnectionKind::kMessages || hello.process != 0)
+    to.u8(static_cast<std::uint8_t>(hello.kind));
+  if (hello.process != 0) {
+    to.u64(hello.process);
+    to.u8(hello.is_leader ? kLeaderFlag : std::uint8_t{0});
+  }
   finish_frame(frame, FrameType::kHello);
   return frame;
 }
@@ -62,6 +68,9 @@ Result<Hello> decode_hello(std::string_view body) {
   if (kind > static_cast<std::uint8_t>(ConnectionKind::kEntries))
     return fail(ErrorCode::kMismatch, "handshake", "unknown kind of connection");
   hello.kind = static_cast<ConnectionKind>(kind);
+  if (from.rest().size() <= sizeof(hello.process)) return hello;
+  hello.process = from.u64();
+  hello.is_leader = (from.u8() & kLeaderFlag) != 0;
   return hello;
 }
 

@@ -37,17 +37,20 @@ struct Hello {
   NodeId sender;
   NodeId receiver;
   ConnectionKind kind = ConnectionKind::kMessages;
+  std::uint64_t process = 0;  ///< a random number of the sender's process; 0: an older version sends none
+  bool is_leader = false;     ///< see AsioTransportOptions::is_leader
 
   bool operator==(const Hello&) const = default;
 };
 
 /// These numbers are sent to other members and must never change.
 enum class RefusalCode : std::uint8_t {
-  kVersion = 1,   ///< no common protocol version
-  kCluster = 2,   ///< the sender belongs to another cluster
-  kReceiver = 3,  ///< the sender expected another member at this address
-  kSender = 4,    ///< the sender has an invalid or unexpected ID
-  kRemoved = 5,   ///< the sender was removed from the cluster permanently
+  kVersion = 1,        ///< no common protocol version
+  kCluster = 2,        ///< the sender belongs to another cluster
+  kReceiver = 3,       ///< the sender expected another member at this address
+  kSender = 4,         ///< the sender has an invalid or unexpected ID
+  kRemoved = 5,        ///< the sender was removed from the cluster permanently
+  kSecondProcess = 6,  ///< another process runs with the ID of the sender
 };
 
 /// Why a connection is refused. `reason` is written for the operator of the other member.

@@ -88,6 +88,8 @@ void IncomingConnection::read() {
 void IncomingConnection::on_read(const error_code& error, std::size_t count) {
   if (events_ == nullptr) return;
   if (error) return close_and_report();  // the member that opened the connection logs the reason
+  // It has connected while the member was down, which is back now.
+  if (stats_ && stats_->is_other_process(process_)) return close_and_report();
   ++reads_;
   if (stats_) stats_->bytes_received += count;
   reader_.commit(count);
@@ -146,12 +148,18 @@ void IncomingConnection::on_hello(const Frame& frame) {
   }
   if (!context_.is_member_certificate(*stream_))
     return refuse(*hello, {RefusalCode::kSender, describe_foreign_certificate()});
+  if (context_.stats.for_peer(hello->sender)->is_other_process(hello->process))
+    return refuse_second_process(*hello);
   peer_ = hello->sender;
+  process_ = hello->process;
   kind_ = hello->kind;
   stats_ = context_.stats.for_peer(*peer_);
   reader_.set_body_bytes_max(kFrameBodyBytesMax);
   start_timer(context_.limits.stall_timeout);
-  write(hello_frame({.cluster_id = context_.cluster_id, .sender = context_.self, .receiver = *peer_}));
+  write(hello_frame({.cluster_id = context_.cluster_id,
+                     .sender = context_.self,
+                     .receiver = *peer_,
+                     .process = context_.process}));
   events_->on_accepted(*this, *peer_);
 }
 
@@ -172,6 +180,24 @@ void IncomingConnection::on_member_list_request(std::string_view request) {
   write(std::move(frame));
 }
 
+/// A member that has restarted also has another number, while the connection to its old process may still
+/// seem to be open. So a process is only reported when the peer has responded since it was first refused.
+void IncomingConnection::refuse_second_process(const Hello& hello) {
+  const std::shared_ptr<PeerCounters> peer = context_.stats.for_peer(hello.sender);
+  auto& [process, pongs] = context_.refused_processes[hello.sender];
+  if (std::exchange(process, hello.process) != hello.process) pongs = peer->pongs;
+  const Refusal refusal{RefusalCode::kSecondProcess,
+                        "another process runs as member " + describe(hello.sender) +
+                            "; stop the one that was started with a copy of its data directory"};
+  if (peer->pongs > pongs + 1) {
+    peer->second_processes += 1;
+    return refuse(hello, refusal);
+  }
+  closing_after_write_ = true;
+  write(refusal_frame(
+      {refusal.code, "still connected to another process of member " + describe(hello.sender)}));
+}
+
 void IncomingConnection::refuse(const Hello& hello, const Refusal& refusal) {
   closing_after_write_ = true;
   context_.stats.handshakes_refused += 1;
@@ -179,6 +205,8 @@ void IncomingConnection::refuse(const Hello& hello, const Refusal& refusal) {
   if (hello.cluster_id == context_.cluster_id) context_.stats.for_peer(hello.sender)->refusals += 1;
   if (refusal.code == RefusalCode::kCluster && context_.on_other_cluster)
     context_.on_other_cluster(hello.cluster_id, hello.receiver);
+  if (refusal.code == RefusalCode::kCluster && hello.is_leader && context_.on_other_leader)
+    context_.on_other_leader(hello.cluster_id, hello.receiver);
   if (context_.cluster_id == 0)
     return write(refusal_frame(refusal));  // this member has nothing to report yet
   context_.log.report(LogLevel::kWarning, "refusal " + host_of(remote_) + " " + describe(hello.sender),

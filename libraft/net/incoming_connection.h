@@ -62,6 +62,7 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   void on_ping(std::string_view body);
   void deliver();
   void respond();
+  void refuse_second_process(const Hello& hello);
   void refuse(const Hello& hello, const Refusal& refusal);
   void write(std::string frame);
   void write_more();
@@ -77,6 +78,7 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   boost::asio::steady_timer timer_;
   FrameReader reader_{kHandshakeBodyBytesMax};
   std::optional<NodeId> peer_;
+  std::uint64_t process_ = 0;  // see Hello
   ConnectionKind kind_ = ConnectionKind::kMessages;
   std::shared_ptr<PeerCounters>
       stats_;  // shared with the peer's other connections; null before the handshake

@@ -5,9 +5,11 @@
 #include <atomic>
 #include <chrono>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <thread>
+#include <utility>
 
 #include "libraft/net/counters.h"
 #include "libraft/net/deduplicated_log.h"
@@ -35,7 +37,13 @@ struct NetContext {
   std::function<bool(const Stream&)> is_member_certificate;
   DeduplicatedLog log;
   TransportStats stats;
-  std::atomic<std::thread::id> io_thread;  ///< the thread that does the I/O
+  std::atomic<std::thread::id> io_thread;                           ///< the thread that does the I/O
+  std::uint64_t process = 0;                                        ///< see Hello
+  std::function<bool()> is_leader = {};                             ///< see AsioTransportOptions
+  std::function<void(std::uint64_t, NodeId)> on_other_leader = {};  ///< see AsioTransportOptions
+  /// For each connected peer whose ID another process has used: the number of that process, and
+  /// PeerCounters::pongs when it was first refused. I/O thread only.
+  std::map<NodeId, std::pair<std::uint64_t, std::uint64_t>> refused_processes = {};
 
   /// Interval between the pings on a connection.
   [[nodiscard]] std::chrono::milliseconds ping_interval() const {

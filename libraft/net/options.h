@@ -91,6 +91,11 @@ struct AsioTransportOptions {
   LogSink log;  ///< called by create() and on the I/O thread; null: nothing is logged
   /// Called when a member of another cluster has tried to reach its peer `wanted` here. Like on_unknown_peer.
   std::function<void(std::uint64_t cluster, NodeId wanted)> on_other_cluster = {};
+  /// Returns whether this member is the leader, and its peers are the current members. Null: it never is.
+  /// Called on the I/O thread.
+  std::function<bool()> is_leader = {};
+  /// Called in addition to on_other_cluster if that member has said that it is such a leader.
+  std::function<void(std::uint64_t cluster, NodeId wanted)> on_other_leader = {};
 };
 
 }  // namespace raft

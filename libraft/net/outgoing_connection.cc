@@ -136,7 +136,9 @@ void OutgoingConnection::on_tls_handshake(const error_code& error) {
   output_ = hello_frame({.cluster_id = context_.cluster_id,
                          .sender = context_.self,
                          .receiver = target_.peer,
-                         .kind = target_.kind});
+                         .kind = target_.kind,
+                         .process = context_.process,
+                         .is_leader = context_.is_leader && context_.is_leader()});
   hello_sent_ = Clock::now();
   write_more();
   read();
@@ -203,6 +205,7 @@ void OutgoingConnection::on_frame(const Frame& frame) {
   if (frame.type == FrameType::kRefusal) return on_refusal(frame.body);
   if (frame.type == FrameType::kHello && !hello_received_) return on_hello(frame.body);
   stalled_ = {};
+  if (frame.type == FrameType::kPong && target_.kind == ConnectionKind::kMessages) stats_->pongs += 1;
   if (frame.type == FrameType::kPong && liveness_) return liveness_->on_pong(Clock::now());
   if (frame.type == FrameType::kProgress && liveness_) return liveness_->on_progress();
   close_with_error("unexpected type of frame");
@@ -217,6 +220,9 @@ void OutgoingConnection::on_hello(std::string_view body) {
     stats_->refusals += 1;
     return close_with_error("rejected: " + refusal->reason);
   }
+  if (target_.kind == ConnectionKind::kMessages) stats_->process = hello->process;
+  if (stats_->is_other_process(hello->process))
+    return close_with_error("a second process responds as this member");
   version_ = std::min(hello->newest, kPeerProtocolNewest);
   hello_received_ = true;
   if (!writing_) establish();

@@ -19,6 +19,8 @@ std::vector<std::pair<std::string_view, std::string>> Condition::labels() const 
               {"peer", raft::describe(member)}};
     case Kind::kDisksFull:
       return {{"condition", "disks-full"}};
+    case Kind::kSecondProcess:
+      return {{"condition", "second-process"}, {"peer", raft::describe(member)}};
     case Kind::kPaused:
     case Kind::kRaftStalled:
       break;
@@ -44,6 +46,8 @@ std::string Condition::text() const {
              time;
     case Kind::kDisksFull:
       return "writes are refused, because too few voting members have free space and inodes on their disks";
+    case Kind::kSecondProcess:
+      return "a second process runs as " + other + ", and is refused";
     case Kind::kPaused:
     case Kind::kRaftStalled:
       break;

@@ -15,14 +15,15 @@ namespace kv {
 
 struct KV_EXPORT Condition {
   enum class Kind : std::uint8_t {
-    kAlarm,        ///< `part` is its name, and `member` has raised it
-    kDiskSlow,     ///< `part` is "log" or "state"
-    kDiskHung,     ///< the same, and the write is not expected to end
-    kLinkDown,     ///< `part` is the direction, "to" or "from" the peer `member`
-    kLinkSlow,     ///< "both": the round trip; "to": entries wait, because the bandwidth is too low
-    kPaused,       ///< the raft thread has not run for a while
-    kRaftStalled,  ///< it still does not, and is not expected to
-    kDisksFull,    ///< writes that add data are refused, because too few voters have space or inodes
+    kAlarm,          ///< `part` is its name, and `member` has raised it
+    kDiskSlow,       ///< `part` is "log" or "state"
+    kDiskHung,       ///< the same, and the write is not expected to end
+    kLinkDown,       ///< `part` is the direction, "to" or "from" the peer `member`
+    kLinkSlow,       ///< "both": the round trip; "to": entries wait, because the bandwidth is too low
+    kPaused,         ///< the raft thread has not run for a while
+    kRaftStalled,    ///< it still does not, and is not expected to
+    kDisksFull,      ///< writes that add data are refused, because too few voters have space or inodes
+    kSecondProcess,  ///< another process uses the ID of the peer `member`, and is refused
   };
 
   Kind kind = Kind::kAlarm;

@@ -51,6 +51,9 @@ std::vector<Condition> ConditionTracker::find_symptoms(const Observation& observ
     } else if (link.entries_delay >= timeout_ / 2) {
       add(kLinkSlow, "to", link.entries_delay);
     }
+    const auto before = std::ranges::find(previous.links, link.peer, &Link::peer);
+    if (before != previous.links.end() && link.second_processes > before->second_processes)
+      add(kSecondProcess, "", {});
     // Every version sends something once a second.
     const Duration silence =
         link.received ? received_[link.peer].unchanged_for(*link.received, now) : Duration();
@@ -69,6 +72,7 @@ ConditionTracker::Duration ConditionTracker::begins_after(Condition::Kind kind) 
 
 /// Delays vary, and should not fill the log with beginnings and ends.
 ConditionTracker::Duration ConditionTracker::ends_after(Condition::Kind kind) const {
+  if (kind == Condition::Kind::kSecondProcess) return 5 * timeout_;  // it is only seen when it connects
   return kind == Condition::Kind::kDiskSlow || kind == Condition::Kind::kLinkSlow ? 3 * timeout_ : Duration();
 }
 

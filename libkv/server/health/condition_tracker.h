@@ -27,6 +27,7 @@ class ConditionTracker {
     std::optional<std::uint64_t> received = std::nullopt;
     Duration delay{};  ///< see raft::PeerCounters
     Duration entries_delay{};
+    std::uint64_t second_processes = 0;
   };
   struct Observation {
     Time now;

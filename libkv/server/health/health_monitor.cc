@@ -52,6 +52,7 @@ ConditionTracker::Observation HealthMonitor::observe(Clock::time_point now) cons
     const auto counters = std::ranges::find(peers, member.id, &raft::PeerCounters::peer);
     if (counters == peers.end()) continue;
     link.received = static_cast<std::uint64_t>(counters->bytes_received);
+    link.second_processes = counters->second_processes;
     link.delay = std::chrono::milliseconds(counters->delay_us / 1000);
     link.entries_delay = std::chrono::milliseconds(counters->entries_delay_us / 1000);
   }

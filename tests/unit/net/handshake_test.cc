@@ -32,6 +32,10 @@ TEST(Handshake, HelloIsDecodedAsItWasEncoded) {
   const auto hello = decode_hello(body_of(hello_frame(kHello)));
   ASSERT_TRUE(hello);
   EXPECT_EQ(*hello, kHello);
+  Hello of_leader = kHello;
+  of_leader.process = 7;
+  of_leader.is_leader = true;
+  EXPECT_EQ(*decode_hello(body_of(hello_frame(of_leader)) + "more"), of_leader);
 }
 
 TEST(Handshake, TruncatedHelloIsCorruption) {

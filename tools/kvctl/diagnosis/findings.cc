@@ -345,6 +345,11 @@ class Examination {
           on_machine + "systemctl restart kvd");
     const auto peer = std::ranges::find(cluster_.members, condition.label("peer"),
                                         [](const MemberReport& one) { return id_text(one.member.id()); });
+    if (name == "second-process" && peer != cluster_.members.end()) {
+      add(Severity::kError, peer->name(),
+          "a second process runs with its ID, and " + member.name() + " refuses it; stop the copy",
+          on_machine + "journalctl -u kvd -g peer-rejected");
+    }
     if (peer == cluster_.members.end() || (!peer->status && !leader_reaches(*peer))) return;
     const bool outwards = condition.label("direction") == "to";
     if (name == "link-down") {

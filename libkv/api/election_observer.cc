@@ -110,6 +110,7 @@ void ElectionObserver::on_events(std::uint64_t number, const std::vector<mvccpb:
   if (number != watch_number_ || stream_ == nullptr) return;
   // There was no leader before. Read again instead of using the event: the leader may have changed since.
   if (!has_leader_) return read_leader();
+  if (auto status = queue_access_error(context_, caller_, name_)) return refuse(call_, std::move(*status));
   for (const auto& event : events) {
     if (event.type() == mvccpb::Event::DELETE) return read_leader();
     send_leader(event.kv(), revision);

@@ -91,6 +91,11 @@ void health(const Context& context, Metrics& metrics, const Query& query, const 
       return count_and_answer("NOSPACE: " + condition.text());
   }
   const bool serializable = query.has("serializable", "true");
+  // With `serializable`, the page is a liveness probe, which must not end a long transfer.
+  if (!serializable && !context.server.has_state())
+    return count_and_answer("NO STATE:" + std::string(kWaitsForState));
+  if (context.server.has_diverged() && !query.has("exclude", "CORRUPT"))
+    return count_and_answer("STATE DIVERGED");
   if (!serializable && !context.server.has_leader()) return count_and_answer("RAFT NO LEADER");
   check_read(context, serializable, [count_and_answer](const std::optional<std::string>& fault) {
     count_and_answer(fault ? "RANGE ERROR:" + *fault : "");
@@ -114,6 +119,7 @@ constexpr std::array kLive = {"serializable_read"};
 constexpr std::array kReady = {"data_corruption", "serializable_read", "linearizable_read", "non_learner"};
 
 std::optional<std::string> corruption(const Context& context) {
+  if (context.server.has_diverged()) return "the data of this member differs from that of a majority";
   const std::vector<Alarm> alarms = context.server.alarms();
   const bool corrupt =
       std::ranges::any_of(alarms, [](const Alarm& alarm) { return alarm.type == AlarmType::kCorrupt; });
@@ -136,6 +142,11 @@ void probe(const Context& context, Metrics& metrics, bool ready, std::string_vie
     return only.empty() ? query.has("exclude", check) : check != only;
   });
   std::vector<Check> checks;
+  if (ready && !context.server.has_state()) {
+    for (const char* read : {"serializable_read", "linearizable_read"}) {
+      if (wanted.erase(read) != 0) checks.emplace_back(read, kWaitsForState);
+    }
+  }
   if (wanted.contains("data_corruption")) checks.emplace_back("data_corruption", corruption(context));
   if (wanted.contains("non_learner")) {
     const bool learner = context.server.is_learner();

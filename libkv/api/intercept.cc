@@ -20,6 +20,8 @@ std::size_t depth_of(const etcdserverpb::TxnRequest& txn) {
 
 std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCall& call,
                                      LearnerPolicy learners, bool is_stream) {
+  if (!context.server.has_state())
+    return status_of(RequestFailure{ServerError::kNoLeader, Stage::kQueued, std::string(kWaitsForState)});
   if (learners == LearnerPolicy::kRefuse && context.server.is_learner())
     return status_of(ApiError::kNotSupportedForLearner);
   const rpc::Metadata& metadata = call.metadata();

@@ -84,6 +84,7 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseTimeT
 }
 
 void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseLeasesRequest&) {
+  if (context.server.has_diverged()) return refuse(call, status_of(ServerError::kCorrupt));
   with_caller(context, call, [&context, call](const Caller& caller) {
     if (auto status = access_error(context, caller, Access::kUser)) return refuse(call, std::move(*status));
     etcdserverpb::LeaseLeasesResponse response;

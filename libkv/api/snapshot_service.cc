@@ -78,6 +78,7 @@ void serve_stream(const Context& context, const rpc::CallPtr& call,
     return refuse(call,
                   {rpc::Code::kInvalidArgument, "kvd: the metadata snapshot-format must be etcd or kvd"});
   }
+  if (context.server.has_diverged()) return refuse(call, status_of(ServerError::kCorrupt));
   with_caller(context, call, [&context, &streams = state.snapshots, call, format](const Caller& caller) {
     auto content = open_content(context.server, format);
     rpc::Status status;

@@ -105,6 +105,7 @@ std::string encode(const Header& header, const WatchCanceled& canceled) {
   etcdserverpb::WatchResponse response = response_of(header, canceled.watch_id);
   response.set_canceled(true);
   response.set_compact_revision(canceled.compacted);
+  response.set_cancel_reason(canceled.reason);
   return response.SerializeAsString();
 }
 

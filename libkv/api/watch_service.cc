@@ -1,6 +1,7 @@
 // The service etcdserverpb.Watch (ETCD_API.md#watch).
 #include <deque>
 #include <memory>
+#include <mutex>
 #include <utility>
 
 #include "libkv/api/caller.h"
@@ -27,11 +28,42 @@ rpc::Status status_at_end(WatchEnd why) {
   return {};
 }
 
+/// Formats a status like Go's gRPC library does, for the field cancel_reason.
+std::string reason_of(const rpc::Status& status) {
+  return "rpc error: code = " + std::string(rpc::name(status.code)) + " desc = " + status.message;
+}
+
+std::optional<std::string> watch_refusal(const Context& context, const Caller& caller,
+                                         const WatchRequest& watch) {
+  const auto status =
+      access_error(context, caller, [&watch](const AuthTable& table, const Principal& principal) {
+        const std::string_view key = watch.key.empty() ? std::string_view("\0", 1) : watch.key;
+        return table.check_permission(principal, PermissionType::kRead, key, watch.range_end);
+      });
+  return status ? std::optional(reason_of(*status)) : std::nullopt;
+}
+
 /// Sends the events of all watches of a stream to the client. Called on the thread that serves all watches
 /// (libkv/server/watch_service.h).
 class CallSink final : public WatchSink {
  public:
-  CallSink(const Context& context, CallPtr call) : context_(context), call_(std::move(call)) {}
+  /// A certificate also names the user of a stream that was opened before authentication was enabled.
+  CallSink(const Context& context, CallPtr call)
+      : context_(context),
+        call_(std::move(call)),
+        user_(context.options.certificate_names ? call_->certificate_name() : "") {}
+
+  /// Called on the call's thread.
+  void set_user(const std::string& user) {
+    const std::lock_guard lock(mutex_);
+    user_ = user;
+  }
+  /// Only the permissions of the user count: a watch outlives the token with which it was created.
+  [[nodiscard]] std::optional<std::string> refusal(const WatchRequest& request) const override {
+    const std::lock_guard lock(mutex_);
+    if (!context_.server.auth_enabled()) return std::nullopt;
+    return watch_refusal(context_, Principal{.user = user_, .revision = UINT64_MAX}, request);
+  }
 
   void created(const WatchCreated& created) override {
     call_->send(encode(header(created.revision), created));
@@ -53,6 +85,8 @@ class CallSink final : public WatchSink {
 
   const Context& context_;
   const CallPtr call_;
+  mutable std::mutex mutex_;  // guards user_
+  std::string user_;
 };
 
 WatchRequest to_watch(etcdserverpb::WatchCreateRequest& request) {
@@ -70,16 +104,14 @@ WatchRequest to_watch(etcdserverpb::WatchCreateRequest& request) {
   return watch;
 }
 
-/// Formats a status like Go's gRPC library does, for the field cancel_reason.
-std::string reason_of(const rpc::Status& status) {
-  return "rpc error: code = " + std::string(rpc::name(status.code)) + " desc = " + status.message;
-}
-
 /// Handles the requests of one stream in order. Used on the call's thread only.
 class WatchRequestHandler : public std::enable_shared_from_this<WatchRequestHandler> {
  public:
-  WatchRequestHandler(const Context& context, CallPtr call, std::unique_ptr<WatchStream> stream)
-      : context_(context), call_(std::move(call)), stream_(std::move(stream)) {}
+  WatchRequestHandler(const Context& context, CallPtr call, const WatchStreamOptions& options)
+      : context_(context),
+        call_(std::move(call)),
+        sink_(std::make_shared<CallSink>(context, call_)),
+        stream_(context.server.watches().open(sink_, options)) {}
 
   void handle(etcdserverpb::WatchRequest request) {
     if (stream_ == nullptr) return;
@@ -102,8 +134,6 @@ class WatchRequestHandler : public std::enable_shared_from_this<WatchRequestHand
     return true;
   }
 
-  /// The caller's permission is checked when the watch is created, and not again later
-  /// (ETCD_API.md#creating-a-watch).
   bool create(etcdserverpb::WatchCreateRequest& request) {
     WatchRequest watch = to_watch(request);
     if (!context_.server.auth_enabled()) return stream_->create(std::move(watch));
@@ -119,11 +149,8 @@ class WatchRequestHandler : public std::enable_shared_from_this<WatchRequestHand
 
   bool create_as(const CallerOrError& caller, WatchRequest watch) {
     if (!caller) return stream_->refuse(reason_of(caller.error()));
-    const auto may_watch = [&watch](const AuthTable& table, const Principal& principal) {
-      const std::string_view key = watch.key.empty() ? std::string_view("\0", 1) : watch.key;
-      return table.check_permission(principal, PermissionType::kRead, key, watch.range_end);
-    };
-    if (auto status = access_error(context_, *caller, may_watch)) return stream_->refuse(reason_of(*status));
+    if (auto reason = watch_refusal(context_, *caller, watch)) return stream_->refuse(std::move(*reason));
+    if (*caller) sink_->set_user((*caller)->user);
     return stream_->create(std::move(watch));
   }
 
@@ -139,8 +166,9 @@ class WatchRequestHandler : public std::enable_shared_from_this<WatchRequestHand
 
   const Context& context_;
   const CallPtr call_;
-  std::unique_ptr<WatchStream> stream_;  // null after close()
-  bool identifying_caller_ = false;      // a request waits until this member can verify the caller's token
+  const std::shared_ptr<CallSink> sink_;  // shared with the thread of the watches
+  std::unique_ptr<WatchStream> stream_;   // null after close()
+  bool identifying_caller_ = false;       // a request waits until this member can verify the caller's token
   std::deque<etcdserverpb::WatchRequest> waiting_;  // requests behind it
   std::size_t waiting_bytes_ = 0;
 };
@@ -155,10 +183,8 @@ class WatchCall final : public rpc::StreamHandler {
       return;
     }
     const bool needs_leader = rpc::find(call->metadata(), "hasleader") == "true";
-    requests_ = std::make_shared<WatchRequestHandler>(
-        context, call,
-        context.server.watches().open(std::make_shared<CallSink>(context, call),
-                                      {.needs_leader = needs_leader}));
+    requests_ = std::make_shared<WatchRequestHandler>(context, call,
+                                                      WatchStreamOptions{.needs_leader = needs_leader});
   }
 
   void on_message(std::string_view bytes) override {

@@ -51,6 +51,10 @@ enum class ServerError : std::uint8_t {
   kNoRandomNumbers,  ///< the system provides no random numbers
 };
 
+/// Why a member serves nothing while KvServer::has_state() is false.
+inline constexpr std::string_view kWaitsForState =
+    "this member has no data yet, and waits for a snapshot from the leader";
+
 /// How far a failed request had been processed.
 enum class Stage : std::uint8_t { kQueued, kProposed };
 
@@ -165,7 +169,7 @@ class KvServer {
   /// Replicates an operation, and returns its outcome when this member has applied it.
   virtual void write(Operation operation, WriteDone done, const WriteOptions& options = {}) = 0;
   /// The same for membership changes. Performs the checks that etcd makes before it proposes one
-  /// (ETCD_API.md#cluster).
+  /// (ETCD_API.md#cluster). A removal or a promotion is answered when the new configuration is committed.
   virtual void change_members(Operation operation, WriteDone done, const WriteOptions& options = {}) = 0;
   /// Transfers leadership to `target`. Completed when this member knows that `target` is the leader.
   virtual void move_leader(raft::NodeId target, TransferDone done) = 0;
@@ -224,6 +228,9 @@ class KvServer {
   /// Whether the state of this member has diverged from that of a majority. local_view() must then not be
   /// served to clients. As cheap as one atomic load.
   [[nodiscard]] virtual bool has_diverged() const = 0;
+  /// False until a new member has received its first snapshot. Its empty state is not that of the cluster, so
+  /// nothing must be served from it. As cheap as one atomic load.
+  [[nodiscard]] virtual bool has_state() const { return true; }
   [[nodiscard]] virtual ServerStatus status() const = 0;
   /// If all members run a newer version, but the cluster does not use its commands yet, so that members can
   /// still be rolled back: the operation that confirms the upgrade when it is written. Otherwise nullopt.

@@ -105,7 +105,12 @@ WatchCounts WatchService::counts() const {
   return counts;
 }
 
+void WatchService::check_permissions() {
+  static_cast<void>(push(Request{[](Hub& hub) { hub.check_permissions(); }, nullptr}));
+}
+
 void WatchService::on_applied(AppliedBatch& batch) {
+  if (batch.holds<AuthResult>()) check_permissions();
   add_changes({.revision = batch.view.revision(),
                .compacted = batch.view.compacted_revision(),
                .collected = std::move(batch.changes)});
@@ -137,6 +142,7 @@ void WatchService::end_streams() {
 }
 
 void WatchService::on_snapshot_installed() {
+  check_permissions();
   const ReadView view = callbacks_.view();
   static_cast<void>(push(Installed{.revision = view.revision(), .compacted = view.compacted_revision()}));
 }

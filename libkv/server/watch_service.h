@@ -85,6 +85,8 @@ class WatchService final : public Watches, public MemberComponent {
   };
   using Message = std::variant<AppliedChanges, Installed, Request, Read>;
 
+  /// Must be called before the changes are added that follow a change of permissions.
+  void check_permissions();
   /// Returns false if the threads have stopped.
   bool push(Message message);
   [[nodiscard]] std::deque<Message> take(Hub::Clock::time_point until);

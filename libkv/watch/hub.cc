@@ -57,6 +57,7 @@ void Hub::create(StreamId id, WatchRequest request) {
   HubStream* const stream = find(id);
   if (stream == nullptr) return;
   if (request.key.empty()) request.key.assign(1, '\0');
+  if (auto reason = stream->sink->refusal(request)) return refuse(id, std::move(*reason));
   const std::size_t key_bytes = request.key.size() + request.range_end.size();
   std::optional<WatchRefusal> refused = check_request(request);
   if (!refused && (stream->watchers.size() >= options_.limits.watches_per_stream_max ||
@@ -115,6 +116,20 @@ void Hub::cancel(StreamId id, std::int64_t watch_id) {
   if (found == stream->watchers.end()) return;
   remove(*found->second);
   stream->sink->canceled({.watch_id = watch_id, .revision = current_, .compacted = 0});
+}
+
+void Hub::check_permissions() {
+  for (const auto& [id, stream] : streams_) {
+    for (auto next = stream->watchers.begin(); next != stream->watchers.end();) {
+      Watcher& watcher = *(next++)->second;
+      auto reason = stream->sink->refusal(watcher.request);
+      if (!reason) continue;
+      const std::int64_t watch_id = watcher.request.watch_id;
+      remove(watcher);
+      stream->sink->canceled(
+          {.watch_id = watch_id, .revision = current_, .compacted = 0, .reason = std::move(*reason)});
+    }
+  }
 }
 
 void Hub::cancel_compacted(Watcher& watcher) {

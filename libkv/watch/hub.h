@@ -81,6 +81,8 @@ class Hub {
   void create(StreamId id, WatchRequest request);
   void refuse(StreamId id, std::string reason);
   void cancel(StreamId id, std::int64_t watch_id);
+  /// Cancels the watches for which their sinks have a refusal.
+  void check_permissions();
   void request_progress(StreamId id);
   void close(StreamId id);
 

@@ -60,6 +60,7 @@ struct WatchCanceled {
   std::int64_t revision = 0;  ///< of the store; 0 if `compacted` is set
   std::int64_t compacted =
       0;  ///< if not 0, the next events have been compacted, and this is the compacted revision
+  std::string reason = {};  ///< if the watch is no longer permitted: what WatchSink::refusal() has returned
 };
 
 /// Why a stream has ended without being closed by its owner.
@@ -89,6 +90,11 @@ class WatchSink {
   /// WatchLimits::stream_bytes_max, the stream receives no events until its queue has drained. The events
   /// that it has missed are then sent from the history.
   [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
+  /// Returns why the owner of the stream may not have this watch, or nothing if it may. Called when the watch
+  /// is created, and before its next events whenever permissions may have changed.
+  [[nodiscard]] virtual std::optional<std::string> refusal(const WatchRequest& /*request*/) const {
+    return std::nullopt;
+  }
 };
 
 /// A stream of watches with one owner. The destructor closes it, but a call to the sink that is already in

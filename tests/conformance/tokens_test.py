@@ -104,15 +104,20 @@ class TokenValidity(Tokens):
                                    metadata=(("authorization", value),))
             self.assertEqual(pb.RangeResponse.FromString(answer).kvs[0].key, b"r/a")
 
-    def test_a_watch_continues_after_its_permission_was_revoked(self):
-        """As in etcd, permissions are checked when the watch is created."""
+    def test_a_watch_is_cancelled_when_its_permission_is_revoked(self):
+        """Unlike in etcd, which checks permissions only when the watch is created."""
         token = self.add_user("watcher", "reading")
         with WatchStream(self.root.channel, metadata_of(token)) as stream:
             stream.create(key=b"r/", range_end=b"r0")
             self.assertTrue(next(stream).created)
+            self.add_user("bystander")
+            self.write(self.tokens["root"])
+            self.assertEqual(next(stream).events[0].kv.key, b"r/w", "other changes of users do not matter")
             self.admin("UserRevokeRole", name="watcher", role="reading")
             self.write(self.tokens["root"])
-            self.assertEqual(next(stream).events[0].kv.key, b"r/w")
+            answer = next(stream)
+            self.assertEqual((answer.canceled, list(answer.events)), (True, []))
+            self.assertIn(PERMISSION_DENIED[1], answer.reason)
             stream.create(key=b"r/", range_end=b"r0")
             answer = next(stream)
             self.assertEqual((answer.created, answer.canceled), (True, True))

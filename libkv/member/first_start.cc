@@ -24,8 +24,6 @@ constexpr milliseconds kInterval{1000};
 constexpr std::chrono::seconds kAtFirst{10};
 /// A member that has changed is asked at once, but not more often than this.
 constexpr milliseconds kIntervalMin{10};
-/// Maximum number of requests to a member that are not done, including those that were given up.
-constexpr std::size_t kPendingMax = 4;
 /// With --bootstrap-expect, the other initial members get this time to start, so that they do not have to be
 /// added later.
 constexpr std::chrono::seconds kWaitForAll{3};
@@ -192,6 +190,8 @@ void FirstStart::publish(const FoundingResponse& response) {
 std::string FirstStart::respond(std::string_view bytes) {
   const auto request = decode_founding_request(bytes);
   const std::lock_guard lock(mutex_);
+  if (decode_join_request(bytes) && response_.report.cluster)
+    return encode_join_response({.cluster = *response_.report.cluster, .is_current = false});
   if (!request) return response_.member_list;
   if (std::ranges::find(initial_.members, request->sender.member, &kv::MemberInfo::id) !=
       initial_.members.end()) {
@@ -214,7 +214,7 @@ void FirstStart::ask_peers() {
         request != requests.end() && (request->second.sender != peer.report.sender ||
                                       request->second.ready != ready_for(peer.report.founders));
     if (has_changed) peer.ask_at = std::min(peer.ask_at, peer.asked_at + kIntervalMin);
-    if (peer.ask_at <= now && peer.pending < kPendingMax) ask(peer);
+    if (peer.ask_at <= now && !peer.is_pending) ask(peer);
   }
 }
 
@@ -225,20 +225,19 @@ FoundingRequest FirstStart::request() const {
           .replaces = cluster_ && std::ranges::all_of(peers_, &Peer::was_asked) ? replaces_ : std::nullopt};
 }
 
+/// One request at a time, so that every response counts, however long it takes.
 void FirstStart::ask(Peer& peer) {
   peer.asked_at = config_.environment.now();
   peer.ask_at = Clock::time_point::max();
-  ++peer.pending;
-  const std::uint64_t number = ++peer.requests;
-  client_->request(peer.endpoints[number % peer.endpoints.size()], encode_founding_request(request()),
-                   scaled(config_, kResponseTimeout),
-                   [this, &peer, number](const raft::Result<std::string>& response) {
-                     --peer.pending;
-                     if (number != peer.requests) return;
-                     const auto now = config_.environment.now();
-                     peer.ask_at = now + (now - started_ < kAtFirst ? kIntervalAtFirst : kInterval);
-                     on_response(peer, response);
-                   });
+  peer.is_pending = true;
+  client_->request(
+      peer.endpoints[++peer.requests % peer.endpoints.size()], encode_founding_request(request()),
+      scaled(config_, kResponseTimeout), [this, &peer](const raft::Result<std::string>& response) {
+        peer.is_pending = false;
+        const auto now = config_.environment.now();
+        peer.ask_at = std::min(peer.ask_at, now + (now - started_ < kAtFirst ? kIntervalAtFirst : kInterval));
+        on_response(peer, response);
+      });
 }
 
 void FirstStart::on_response(Peer& peer, const raft::Result<std::string>& bytes) {
@@ -381,7 +380,7 @@ std::string FirstStart::waits_for() const {
 FirstStart::Clock::time_point FirstStart::next_event() const {
   auto next = config_.environment.now() + kLogIntervalMin;
   for (const Peer& peer : peers_) {
-    if (peer.pending < kPendingMax) next = std::min(next, peer.ask_at);
+    if (!peer.is_pending) next = std::min(next, peer.ask_at);
   }
   return next;
 }

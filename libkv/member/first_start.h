@@ -62,8 +62,8 @@ class FirstStart {
     std::vector<std::string> urls;  // sorted
     std::vector<raft::Endpoint> endpoints;
     std::optional<raft::NodeId> member = {};  // its ID, if it is an initial member
-    std::uint64_t requests = 0;               // number sent; only the response to the last one counts
-    std::size_t pending = 0;                  // requests that are not done
+    std::uint64_t requests = 0;               // number sent
+    bool is_pending = false;                  // the last request is not done
     Clock::time_point asked_at = {};
     Clock::time_point ask_at = {};
     bool was_asked = false;            // it has responded, or failed to do so

@@ -1,5 +1,6 @@
 #include "libkv/member/member.h"
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <utility>
@@ -23,13 +24,16 @@ using std::chrono::milliseconds;
 
 /// A new member waits up to this time until the cluster knows its name before it serves clients. etcd does
 /// the same, with its option --wait-cluster-ready-timeout. Without a majority, clients can then still make
-/// requests that need none.
+/// requests that need none. A member without a state rejects all requests from then on, and says why.
 constexpr milliseconds kPublishWaitMax{5000};
 
 /// Interval between measurements of the round-trip time to peers, as in etcd.
 constexpr milliseconds kSampleInterval{4000};
 
 constexpr milliseconds kTickInterval{20};
+
+/// The time in which a removed member sends its last responses, such as the one to its own removal.
+constexpr milliseconds kLastResponses{500};
 
 /// Interval between checks when certificates expire.
 constexpr std::chrono::seconds kCertificateCheckInterval{10};
@@ -50,7 +54,7 @@ class RunningNode final : public Member {
     return serving_ && participant_->server().has_leader() && participant_->published();
   }
   [[nodiscard]] bool lacks_leader() const override {
-    return serving_ && !participant_->server().has_leader();
+    return accepts_clients_ && !participant_->server().has_leader();
   }
   [[nodiscard]] std::string status_line() const override { return participant_->status_line(); }
   [[nodiscard]] bool alive() override { return participant_->server().alive(); }
@@ -62,7 +66,7 @@ class RunningNode final : public Member {
 
  private:
   Adjustments monitors();
-  void serve_clients();
+  void serve_clients_if_due();
   void check_certificates();
   void report_expiries(const std::vector<CertificateExpiry>& expiries);
   [[nodiscard]] bool may_serve() const;
@@ -75,6 +79,7 @@ class RunningNode final : public Member {
   std::optional<BackupSupport> backups_;  // only with the disk of the machine
   std::unique_ptr<Participant> participant_;
   std::optional<ClientServers> client_servers_;
+  bool accepts_clients_ = false;
   bool serving_ = false;
   std::chrono::steady_clock::time_point serve_deadline_;
   std::chrono::steady_clock::time_point next_sample_;
@@ -94,7 +99,7 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
   RETURN_IF_ERROR(
       client_servers_->listen(participant_->server(), [this] { return participant_->peers().metrics(); }));
   serve_deadline_ = config_.environment.now() + scaled(config_, kPublishWaitMax);
-  if (may_serve()) serve_clients();
+  serve_clients_if_due();
   return {};
 }
 
@@ -130,9 +135,16 @@ bool RunningNode::may_serve() const {
   return (is_complete && participant_->published()) || config_.environment.now() >= serve_deadline_;
 }
 
-void RunningNode::serve_clients() {
+void RunningNode::serve_clients_if_due() {
+  if (serving_ || !may_serve()) return;
+  const bool is_first = !std::exchange(accepts_clients_, true);
+  if (is_first) client_servers_->serve_clients();
+  if (!server().has_state()) {
+    if (is_first)
+      log_event(log_, raft::LogLevel::kWarning, "waiting-for-state", {{"msg", std::string(kWaitsForState)}});
+    return;
+  }
   serving_ = true;
-  client_servers_->serve_clients();
   const std::vector<Url>& urls = config_.listen_client_urls;
   const kv::Origin origin = server().origin();
   log_event(log_, raft::LogLevel::kInfo, "serving",
@@ -195,7 +207,7 @@ raft::Result<void> RunningNode::run_until(const std::function<bool()>& done) {
 raft::Result<void> RunningNode::tick() {
   RETURN_IF_ERROR(participant_->tick());
   const auto now = config_.environment.now();
-  if (!serving_ && may_serve()) serve_clients();
+  serve_clients_if_due();
   if (backups_) backups_->poll(participant_->server(), *metrics_, now);
   if (now >= next_certificate_check_) {
     next_certificate_check_ = now + kCertificateCheckInterval;
@@ -220,7 +232,8 @@ void RunningNode::stop(milliseconds limit) {
   const bool is_orderly = participant_ && limit.count() > 0;
   // Transfer leadership while the peers can still be informed, then close the connections of clients.
   if (is_orderly) participant_->server().resign_leadership(limit / 2);
-  if (client_servers_) client_servers_->drain(limit / 2);
+  const bool is_removed = participant_ && participant_->is_removed();
+  if (client_servers_) client_servers_->drain(is_removed ? std::max(limit / 2, kLastResponses) : limit / 2);
   if (participant_) participant_->stop();
   client_servers_.reset();
   if (is_orderly) save_index();

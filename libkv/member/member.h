@@ -23,9 +23,10 @@ struct StartProgress {
 class KV_EXPORT Member {
  public:
   /// Starts a member. It serves clients once the cluster knows its name and addresses, or after a few
-  /// seconds; tick() checks this. The first start of an initial member waits until the cluster has been
-  /// founded, or `stop` is requested (kCancelled). Other errors: kInvalidArgument (`config`), kMismatch (the
-  /// data belongs to another member), kUnavailable (a port is in use), and those of the disk.
+  /// seconds, but never without a state (KvServer::has_state); tick() checks this. The first start of an
+  /// initial member waits until the cluster has been founded, or `stop` is requested (kCancelled). Other
+  /// errors: kInvalidArgument (`config`), kMismatch (the data belongs to another member), kUnavailable (a
+  /// port is in use), and those of the disk.
   static raft::Result<std::unique_ptr<Member>> start(Config config, raft::LogSink log = {},
                                                      StartProgress progress = {},
                                                      const std::stop_token& stop = {});
@@ -46,8 +47,8 @@ class KV_EXPORT Member {
   /// Returns false if a thread of the replica has made no progress since the last call, or a disk hangs.
   [[nodiscard]] virtual bool alive() = 0;
   /// Returns true if this member must be stopped and started again. Its state has diverged from that of the
-  /// majority, or is that of a replaced member, and the next start replaces it by the state of another
-  /// member.
+  /// majority, or is that of a replaced member, and the next start sets its data aside and joins the
+  /// cluster again.
   [[nodiscard]] virtual bool must_restart() = 0;
   /// Must be called a few times a second. Informs the cluster of this member's name and addresses, and
   /// updates metrics. After an error the member must be stopped: its disk has failed, or it was removed from

@@ -9,6 +9,7 @@
 #include "libkv/member/founding_file.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/node_options.h"
+#include "libkv/member/resync.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/escape.h"
@@ -26,86 +27,131 @@ using raft::fail;
 constexpr std::chrono::milliseconds kPropagationTimeout{3000};
 constexpr std::chrono::milliseconds kRequestInterval{200};
 
-raft::Result<MemberList> member_list_for_joining(const Config& config) {
-  const std::vector<std::string> own = raft::sorted(texts(config.initial_advertise_peer_urls));
-  const auto has_own_urls = [&own](const MemberList& list) {
-    return find_lost_member(list.members, own) != nullptr;
-  };
-  ASSIGN_OR_RETURN(MemberList member_list, fetch_member_list(config, has_own_urls));
-  const kv::MemberInfo* started = nullptr;
-  for (const kv::MemberInfo& member : member_list.members) {
-    if (raft::sorted(member.peer_urls) != own) continue;
-    if (member.name.empty()) {
-      member_list.self = member.id;
-      return member_list;
-    }
-    started = &member;  // A member that is being replaced may have the same URLs.
-  }
-  if (started != nullptr) return MemberList{.is_lost = true};
-  return fail(ErrorCode::kInvalidArgument, "--initial-advertise-peer-urls",
-              "cluster " + raft::describe(raft::NodeId(member_list.cluster)) +
-                  " has no member with the peer URLs " + raft::comma_list(own) +
-                  "; add it first: kvctl member add " + raft::shell_word(config.name) +
-                  " --peer-urls=" + raft::shell_word(raft::comma_list(own)));
-}
+constexpr std::uint8_t kJoinFormat = 3;  // of the request and of its response
 
 /// Returns the addresses of other members in the settings.
 std::vector<std::string> peer_urls_in_settings(const Config& config) {
-  if (config.join_token) return config.join_peers;
-  std::vector<std::string> all;
+  std::vector<std::string> all = config.join_peers;
   for (const auto& [name, urls] : config.initial_cluster) {
-    if (name != config.name) all.insert(all.end(), urls.begin(), urls.end());
+    if (name != config.name && !config.join_token) all.insert(all.end(), urls.begin(), urls.end());
   }
   return all;
 }
 
-raft::Error unknown_member_error(const Identity& token, const Config& config) {
-  return {ErrorCode::kMismatch, "--token",
-          "is for member " + raft::format_hex(token.member) + ", which is no longer in cluster " +
-              raft::format_hex(token.cluster) + "; add it again: kvctl member add " +
-              raft::shell_word(config.name) + " --promote --peer-urls=" +
-              raft::shell_word(raft::comma_list(texts(config.initial_advertise_peer_urls)))};
+raft::Error no_response_error(const Config& config, const std::string& errors) {
+  const std::string source = config.join_token ? "--peer" : "--initial-cluster";
+  return {ErrorCode::kUnavailable, "no member listed in " + source + " responded",
+          errors.empty() ? "it lists only this member" : errors};
 }
 
-/// Asks the other members about the member that the token is for. Some of them may not have applied its
-/// addition yet, so all are asked repeatedly for a while.
-raft::Result<MemberList> member_list_for_token(const Config& config) {
-  const Identity& token = *config.join_token;
-  const auto now = config.environment.now;
-  const auto until = now() + scaled(config, kPropagationTimeout);
-  bool has_successor = false;
-  std::map<std::string, raft::Error> errors;  // of those whose last response was one
-  MemberListQuery query(config);
-  for (auto ask_at = now(); now() < until || !(has_successor || query.is_done());) {
-    if (ask_at <= now() && ask_at < until) {
-      RETURN_IF_ERROR(query.ask(config.join_peers));
-      ask_at = now() + kRequestInterval;
-    }
-    auto response = query.next(kRequestInterval);
-    if (!response) continue;
-    auto& [url, list] = *response;
-    errors.erase(url);
+raft::Error unknown_member_error(const Config& config, std::uint64_t cluster) {
+  const std::string own = raft::comma_list(raft::sorted(texts(config.initial_advertise_peer_urls)));
+  const std::string add = "kvctl member add " + raft::shell_word(config.name);
+  if (config.join_token) {
+    return {ErrorCode::kMismatch, "--token",
+            "is for member " + raft::format_hex(config.join_token->member) +
+                ", which is no longer in cluster " + raft::format_hex(cluster) + "; add it again: " + add +
+                " --promote --peer-urls=" + raft::shell_word(own)};
+  }
+  return {ErrorCode::kInvalidArgument, "--initial-advertise-peer-urls",
+          "cluster " + raft::describe(raft::NodeId(cluster)) + " has no member with the peer URLs " + own +
+              "; add it first: " + add + " --peer-urls=" + raft::shell_word(own)};
+}
+
+/// A new member only gets a vote when it has caught up, so a voter has run even if it has no name.
+bool has_run(const MemberList& list, const MemberInfo& member) {
+  return !member.name.empty() || raft::is_in(list.voters, member.id);
+}
+
+/// What the responses say about a server that joins with an empty data directory.
+class JoinAnswers {
+ public:
+  explicit JoinAnswers(const Config& config) : config_(config) {}
+
+  /// Returns the result if this response decides it. Anybody may know that a member has run. That it has not
+  /// is only believed from a current list.
+  std::optional<raft::Result<MemberList>> add(MemberListQuery::Response response) {
+    auto& [url, list] = response;
+    errors_.erase(url);
     if (!list) {
-      errors.emplace(url, list.error());
-      continue;
+      errors_.emplace(url, list.error());
+      return std::nullopt;
     }
-    if (list->cluster != token.cluster) {
+    const auto& token = config_.join_token;
+    if (token && list->cluster != token->cluster) {
       return fail(ErrorCode::kMismatch, "--token",
-                  "is for cluster " + raft::format_hex(token.cluster) + ", but " + url +
+                  "is for cluster " + raft::format_hex(token->cluster) + ", but " + url +
                       " belongs to cluster " + raft::format_hex(list->cluster));
     }
-    list->self = raft::NodeId(token.member);
-    if (const MemberInfo* const self = find_member(list->members, list->self))
-      return self->name.empty() ? *list : MemberList{.is_lost = true};
-    // After an earlier loss, another member has the place of the one in the token. It has no name yet if the
-    // start that asked for it was interrupted.
-    const MemberInfo* const successor =
-        find_lost_member(list->members, texts(config.initial_advertise_peer_urls));
-    has_successor |= successor != nullptr &&
-                     (!successor->name.empty() || successor->replaces || config.directory().is_first_start());
+    cluster_ = list->cluster;
+    const MemberInfo* const at_own_urls =
+        find_lost_member(list->members, texts(config_.initial_advertise_peer_urls));
+    const MemberInfo* const self =
+        token ? find_member(list->members, raft::NodeId(token->member)) : at_own_urls;
+    if (self == nullptr) {
+      // After an earlier loss, another member has the place of the one in the token. Older versions gave it
+      // no name before it had started.
+      has_successor_ |= at_own_urls != nullptr && (has_run(*list, *at_own_urls) || at_own_urls->replaces ||
+                                                   config_.directory().is_first_start());
+      if (list->is_current) awaits_leader_ = false;
+      return std::nullopt;
+    }
+    if (has_run(*list, *self)) return MemberList{.is_lost = true};
+    awaits_leader_ = !list->is_current;
+    if (awaits_leader_) return std::nullopt;
+    list->self = self->id;
+    return std::move(list);
   }
-  if (has_successor) return MemberList{.is_lost = true};
-  return fail(errors.empty() ? unknown_member_error(token, config) : errors.begin()->second);
+
+  [[nodiscard]] bool awaits_leader() const { return awaits_leader_; }
+  [[nodiscard]] bool has_successor() const { return has_successor_; }
+
+  /// The result if no response has decided it.
+  [[nodiscard]] raft::Result<MemberList> otherwise() const {
+    if (has_successor_) return MemberList{.is_lost = true};
+    if (config_.join_token && !errors_.empty()) return fail(errors_.begin()->second);
+    if (cluster_) return fail(unknown_member_error(config_, *cluster_));
+    std::string texts;
+    for (const auto& [url, error] : errors_) {
+      if (error.code != ErrorCode::kUnavailable) return fail(error);
+      texts += (texts.empty() ? "" : "; ") + error.text();
+    }
+    return fail(no_response_error(config_, texts));
+  }
+
+ private:
+  const Config& config_;
+  std::map<std::string, raft::Error> errors_;  // of those whose last response was one
+  std::optional<std::uint64_t> cluster_;
+  bool has_successor_ = false;
+  bool awaits_leader_ = false;
+};
+
+/// Asks the other members which member this is. A token may be so new that they have not applied the addition
+/// yet, so with one they are asked repeatedly for a while.
+raft::Result<MemberList> member_list_for_joining(const Config& config, const std::function<void()>& waiting,
+                                                 const std::stop_token& stop) {
+  const auto now = config.environment.now;
+  const auto began = now();
+  const auto until = config.join_token ? began + scaled(config, kPropagationTimeout) : began;
+  JoinAnswers answers(config);
+  MemberListQuery query(config, encode_join_request(config.environment.random()));
+  const std::vector<std::string> peers = peer_urls_in_settings(config);
+  RETURN_IF_ERROR(query.ask(peers));
+  const auto asks_again = [&] { return now() < until || answers.awaits_leader(); };
+  for (auto asked_at = began; asks_again() || !(answers.has_successor() || query.is_done());) {
+    if (stop.stop_requested())
+      return fail(ErrorCode::kCancelled, config.data_dir, "the cluster has no leader");
+    if (asks_again() && now() - asked_at >= kRequestInterval) {
+      RETURN_IF_ERROR(query.ask(peers));
+      asked_at = now();
+    }
+    if (answers.awaits_leader() && now() - began >= config.election_timeout) waiting();
+    auto response = query.next(kRequestInterval);
+    if (!response) continue;
+    if (auto result = answers.add(std::move(*response))) return std::move(*result);
+  }
+  return answers.otherwise();
 }
 
 /// Returns the member that a data directory in use belongs to, even if the options for the first start have
@@ -171,7 +217,7 @@ raft::Result<void> MemberListQuery::ask(const std::vector<std::string>& peer_url
   for (const std::string& text : peer_urls) {
     ASSIGN_OR_RETURN(const Url url, raft::parse_url(text));
     if (!asked_.insert(text).second) continue;
-    client_->request({.host = url.host, .port = url.port}, "", scaled(config_, timeout),
+    client_->request({.host = url.host, .port = url.port}, request_, scaled(config_, timeout),
                      [this, text](const raft::Result<std::string>& bytes) {
                        responses_.push_back(
                            {.url = text, .list = bytes ? decode_member_list(*bytes) : fail(bytes.error())});
@@ -203,12 +249,45 @@ std::string encode_member_list(std::uint64_t cluster, const std::vector<kv::Memb
   return bytes;
 }
 
+std::string encode_join_request(std::uint64_t nonce) {
+  std::string bytes;
+  raft::ByteWriter writer(bytes);
+  writer.u8(kJoinFormat);
+  writer.u64(nonce);
+  return bytes;
+}
+
+std::optional<std::uint64_t> decode_join_request(std::string_view bytes) {
+  raft::ByteReader reader(bytes);
+  const std::uint8_t format = reader.u8();
+  const std::uint64_t nonce = reader.u64();
+  return format == kJoinFormat && reader.done() ? std::optional(nonce) : std::nullopt;
+}
+
+std::string encode_join_response(const MemberList& list) {
+  std::string bytes;
+  raft::ByteWriter writer(bytes);
+  writer.u8(kJoinFormat);
+  writer.u8(list.is_current ? 1 : 0);
+  writer.varint(list.voters.size());
+  for (const raft::NodeId id : list.voters) writer.u64(id.value());
+  return bytes + encode_member_list(list.cluster, list.members);
+}
+
 raft::Result<MemberList> decode_member_list(std::string_view bytes) {
   raft::ByteReader reader(bytes);
-  if (const std::uint8_t format = reader.u8(); reader.ok() && format != kMemberListFormat) {
+  MemberList member_list;
+  std::uint8_t format = reader.u8();
+  if (format == kJoinFormat) {
+    member_list.is_current = reader.u8() == 1;
+    const std::uint64_t voters = reader.varint();
+    if (voters > raft::kMembersMax) reader.reject();
+    for (std::uint64_t i = 0; i < voters && reader.ok(); ++i) member_list.voters.emplace_back(reader.u64());
+    format = reader.u8();
+  }
+  if (reader.ok() && format != kMemberListFormat) {
     return fail(ErrorCode::kMismatch, "member list", "unknown format " + std::to_string(format));
   }
-  MemberList member_list;
   member_list.cluster = reader.u64();
   const std::uint64_t count = reader.varint();
   if (count > raft::kMembersMax) reader.reject();
@@ -241,17 +320,16 @@ raft::Result<MemberList> fetch_member_list(const Config& config,
     }
   }
   if (last) return std::move(*last);
-  const std::string source = config.join_token ? "--peer" : "--initial-cluster";
-  return fail(ErrorCode::kUnavailable, "no member listed in " + source + " responded",
-              errors.empty() ? "it lists only this member" : errors);
+  return fail(no_response_error(config, errors));
 }
 
-raft::Result<MemberList> find_member_list(const Config& config) {
+raft::Result<MemberList> find_member_list(const Config& config, const std::function<void()>& waiting,
+                                          const std::stop_token& stop) {
   const auto identity = config.directory().identity();
   if (!identity && identity.error().code != ErrorCode::kNotFound) return fail(identity.error());
   if (identity) return member_list_for_identity(config, *identity);
-  if (config.join_token) return member_list_for_token(config);
-  return member_list_for_joining(config);
+  if (config.directory().read(former_peers_file(config.directory()))) return MemberList{.is_lost = true};
+  return member_list_for_joining(config, waiting, stop);
 }
 
 }  // namespace kv::member

@@ -5,8 +5,10 @@
 #include <cstdint>
 #include <deque>
 #include <set>
+#include <stop_token>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "libkv/machine/member_info.h"
@@ -34,10 +36,20 @@ struct MemberList {
   /// This member has already been started with another data directory. Without its data, it could vote twice
   /// in the same term, so it must be replaced (first_start.h). No other field is set.
   bool is_lost = false;
+  /// Only in a response: whether the leader has confirmed, after the question, that the list is complete.
+  bool is_current = true;
+  std::vector<raft::NodeId> voters = {};  ///< only in a response: those of the committed configuration
 };
 
 /// Encodes the response to a MemberListClient (libraft/net/member_list.h): the cluster and its members.
 std::string encode_member_list(std::uint64_t cluster, const std::vector<kv::MemberInfo>& members);
+/// The request of a server that joins. It repeats it, with the same random `nonce`, until a response is
+/// current.
+std::string encode_join_request(std::uint64_t nonce);
+/// Returns the nonce, or nothing for other requests.
+std::optional<std::uint64_t> decode_join_request(std::string_view bytes);
+std::string encode_join_response(const MemberList& list);
+/// Decodes both kinds of responses. A plain list, with which older versions respond, counts as current.
 /// Returns kCorruption for invalid data, and kMismatch for a newer format. `self` and `is_initial_member` are
 /// not part of the encoding.
 raft::Result<MemberList> decode_member_list(std::string_view bytes);
@@ -52,7 +64,8 @@ class MemberListQuery {
   };
 
   /// `config` must exist longer than this object.
-  explicit MemberListQuery(const Config& config) : config_(config) {}
+  explicit MemberListQuery(const Config& config, std::string request = "")
+      : config_(config), request_(std::move(request)) {}
 
   /// Asks those members that are not being asked already. Each request gets one response, at least an error.
   raft::Result<void> ask(const std::vector<std::string>& peer_urls,
@@ -64,6 +77,7 @@ class MemberListQuery {
 
  private:
   const Config& config_;
+  const std::string request_;
   std::set<std::string> asked_;
   std::deque<Response> responses_;
   std::unique_ptr<raft::MemberListClient> client_;  // last, because its requests refer to this object
@@ -79,7 +93,9 @@ MemberList initial_member_list(const Config& config);
 
 /// Returns which member this is, except at the first start of an initial member (first_start.h). If the data
 /// directory is in use, it belongs to that member. Otherwise, the other members are asked for the member that
-/// was added with this one's peer URLs, which takes up to a few seconds.
-raft::Result<MemberList> find_member_list(const Config& config);
+/// was added with this one's peer URLs, which takes up to a few seconds. While they have no leader, calls
+/// `waiting` and waits, until `stop` is requested.
+raft::Result<MemberList> find_member_list(const Config& config, const std::function<void()>& waiting,
+                                          const std::stop_token& stop);
 
 }  // namespace kv::member

@@ -6,9 +6,11 @@
 #include "libkv/member/first_start.h"
 #include "libkv/member/founding_file.h"
 #include "libkv/member/founding_message.h"
+#include "libkv/member/resync.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
+#include "libraft/core/effects.h"
 
 namespace kv::member {
 namespace {
@@ -19,6 +21,9 @@ constexpr std::chrono::seconds kPublishIntervalMin{1};
 /// How long a member that has founded a cluster alone also gives way to former peers that know it by another
 /// ID, as those of a restored cluster do. Later, a wrong URL in some other cluster must not stop it.
 constexpr std::chrono::minutes kProbation{10};
+
+/// Maximum number of joining servers whose requests are remembered.
+constexpr std::size_t kJoinRequestsMax = 64;
 
 raft::Result<void> check_former_cluster(const DataDirectory& directory) {
   const auto text = directory.read(directory.former_cluster_file());
@@ -31,6 +36,7 @@ raft::Result<void> check_former_cluster(const DataDirectory& directory) {
 
 raft::Result<void> prepare_start(Config& config) {
   RETURN_IF_ERROR(config.directory().set_aside_if_ordered());
+  RETURN_IF_ERROR(resync_if_ordered(config));
   RETURN_IF_ERROR(complete_config(config));
   return check_former_cluster(config.directory());
 }
@@ -47,7 +53,14 @@ raft::Result<void> Participant::start(const std::stop_token& stop) {
   const bool founds = FirstStart::is_due(config_);
   if (!founds) {
     if (!directory_.is_in_use()) progress_.step("contacting the other members of the cluster");
-    ASSIGN_OR_RETURN(list_, find_member_list(config_));
+    const auto waiting = [this, is_logged = false]() mutable {
+      const std::string text =
+          "waiting until the cluster has a leader, which knows whether this member has run before";
+      progress_.waiting(text);
+      if (!std::exchange(is_logged, true))
+        log_event(log_, raft::LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
+    };
+    ASSIGN_OR_RETURN(list_, find_member_list(config_, waiting, stop));
   }
   if (founds || list_.is_lost) {
     first_start.emplace(config_, log_, progress_.waiting);
@@ -81,8 +94,12 @@ raft::Result<void> Participant::bind_peer_port() {
   options.member_list = [this](std::string_view request) { return respond_to_member_list_request(request); };
   options.is_removed = [this](raft::NodeId id) { return machine().was_removed(id); };
   options.on_other_cluster = [this](std::uint64_t cluster, raft::NodeId id) {
-    on_other_cluster(cluster, id);
+    on_other_cluster(cluster, id, false);
   };
+  options.on_other_leader = [this](std::uint64_t cluster, raft::NodeId id) {
+    on_other_cluster(cluster, id, true);
+  };
+  options.is_leader = [this] { return is_current_leader(); };
   options.on_unknown_peer = [this] { unknown_peers_.on_connected(); };
   options.on_removed = [this](const std::string&) { removed_.store(true, std::memory_order_relaxed); };
   auto transport = config_.environment.transport(std::move(options));
@@ -93,6 +110,7 @@ raft::Result<void> Participant::bind_peer_port() {
 
 /// Responds to a server that wants to join the cluster, or that has not founded one yet.
 std::string Participant::respond_to_member_list_request(std::string_view bytes) {
+  if (const auto nonce = decode_join_request(bytes)) return respond_to_join_request(*nonce);
   std::string members = encode_member_list(list_.cluster, machine().members());
   const auto request = decode_founding_request(bytes);
   if (!request) return members;
@@ -105,11 +123,43 @@ std::string Participant::respond_to_member_list_request(std::string_view bytes) 
            request->replaces ? server_->replace_lost_member(*request->replaces, request->sender.nonce) : ""});
 }
 
-/// A cluster that was restored or recovered has no founders, so its former members cannot stop it.
-void Participant::on_other_cluster(std::uint64_t cluster, raft::NodeId wanted) {
+/// This member may be behind. After a linearizable read, which the leader confirms, it knows everything that
+/// had happened when the server asked for the first time.
+std::string Participant::respond_to_join_request(std::uint64_t nonce) {
+  std::unique_lock lock(mutex_);
+  if (join_requests_.size() >= kJoinRequestsMax) join_requests_.clear();
+  const auto [request, is_new] = join_requests_.try_emplace(nonce, false);
+  const bool is_current = request->second;
+  lock.unlock();
+  if (is_new) {
+    server_->read([this, nonce](const auto& view) {
+      const std::lock_guard guard(mutex_);
+      join_requests_.erase(nonce);
+      if (view) join_requests_.emplace(nonce, true);
+    });
+  }
+  return encode_join_response({.cluster = list_.cluster,
+                               .members = machine().members(),
+                               .is_current = is_current,
+                               .voters = machine().configuration().members.voters});
+}
+
+/// A leader that is still applying entries may not know all changes of the members yet.
+bool Participant::is_current_leader() const {
+  if (!is_running_) return false;
+  const ServerStatus status = server_->status();
+  return status.leader == list_.self && status.applied >= status.commit;
+}
+
+/// A member that is not the leader may have missed that this server was removed from its cluster. It is only
+/// believed while nothing was written here. A cluster that was restored or recovered has no founders, so its
+/// former members cannot stop it.
+void Participant::on_other_cluster(std::uint64_t cluster, raft::NodeId wanted, bool is_leader) {
   const bool is_alone = founders_.size() == 1 && machine().members().size() == 1;
-  if (is_alone && (wanted == list_.self || config_.environment.now() < probation_end_))
-    former_cluster_ = cluster;
+  const bool is_new = config_.environment.now() < probation_end_;
+  const bool is_believed =
+      is_leader ? is_new || wanted == list_.self : is_new && machine().view().revision() <= 1;
+  if (is_alone && is_believed) former_cluster_ = cluster;
 }
 
 /// Saves the options of this start. Must be called before the cluster is informed of them.
@@ -158,12 +208,16 @@ raft::Result<void> Participant::start_replica() {
       .failed =
           [this](const raft::Error& error) {
             failure_ = error;
+            if (error.where == raft::LostHistory::kPlace)
+              failure_.what +=
+                  "; read them with kvwal dump, and see OLD DATA DIRECTORY STARTED in kvd-recovery(7)";
             has_failed_ = true;
           },
-      .diverged = [this](const Divergence& found) { state_recovery_.on_diverged(found); },
+      .diverged = [this](const Divergence&) { has_diverged_ = true; },
       .peers_changed = [this](const std::vector<MemberInfo>& all) { peers_->connect(all); },
       .peer_urls_updated = [this] { peer_urls_updated_ = true; }};
   ASSIGN_OR_RETURN(server_, ReplicaServer::start(options, parts, log_, std::move(events)));
+  is_running_ = true;
   return transport_->start_without_thread(
       [this](raft::NodeId from, std::vector<raft::Message> messages) {
         server_->receive(from, std::move(messages));
@@ -173,7 +227,7 @@ raft::Result<void> Participant::start_replica() {
 
 raft::Result<void> Participant::tick() {
   if (has_failed_) return raft::fail(failure_);
-  if (removed_.load(std::memory_order_relaxed) || server_->removed()) return on_removed();
+  if (is_removed()) return on_removed();
   RETURN_IF_ERROR(directory_.check_unchanged({.cluster = list_.cluster, .member = list_.self.value()}));
   if (former_cluster_ != 0) {
     RETURN_IF_ERROR(
@@ -199,12 +253,26 @@ raft::Result<void> Participant::tick() {
 }
 
 bool Participant::must_restart() {
-  return is_replaced_ || state_recovery_.must_restart(*server_, config_.data_dir, log_);
+  if (has_diverged_.exchange(false)) on_diverged();
+  return is_replaced_;
+}
+
+void Participant::on_diverged() {
+  const auto ordered = order_resync(config_, list_.self, server_->members(), server_->status().applied);
+  if (!ordered) {
+    return log_event(
+        log_, raft::LogLevel::kError, "state-recovery-failed",
+        {{"error", ordered.error().text()}, {"action", "this member continues to reject requests"}});
+  }
+  log_event(log_, raft::LogLevel::kWarning, "state-recovery-started",
+            {{"data_dir", config_.data_dir}, {"action", "setting the data aside, and joining again"}});
+  is_replaced_ = true;
 }
 
 /// If this server has run without its volume, a member with its name and URLs has taken its place. It then
 /// replaces that one in turn.
 raft::Result<void> Participant::on_removed() {
+  server_->confirm_removal();
   if (is_replaced_) return {};
   const auto has_successor = [this](const MemberList& list) {
     const MemberInfo* const other =

@@ -6,7 +6,9 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -16,7 +18,6 @@
 #include "libkv/member/last_start.h"
 #include "libkv/member/member.h"
 #include "libkv/member/peers.h"
-#include "libkv/member/resync.h"
 #include "libkv/member/storage.h"
 #include "libkv/member/unknown_peers.h"
 #include "libraft/founding/founding.h"
@@ -46,6 +47,10 @@ class Participant {
 
   raft::Result<void> tick();
   [[nodiscard]] bool must_restart();
+  /// Whether this member has learned that it was removed from the cluster.
+  [[nodiscard]] bool is_removed() const {
+    return removed_.load(std::memory_order_relaxed) || server_->removed();
+  }
   /// Whether the cluster has this member's name and client URLs, according to the entries applied here.
   [[nodiscard]] bool published() const;
   [[nodiscard]] std::string status_line() const;
@@ -64,7 +69,10 @@ class Participant {
   raft::Result<void> start_replica();
 
   std::string respond_to_member_list_request(std::string_view bytes);
-  void on_other_cluster(std::uint64_t cluster, raft::NodeId wanted);
+  std::string respond_to_join_request(std::uint64_t nonce);
+  [[nodiscard]] bool is_current_leader() const;
+  void on_other_cluster(std::uint64_t cluster, raft::NodeId wanted, bool is_leader);
+  void on_diverged();
   raft::Result<void> on_removed();
   void write_last_start_file();
   void publish(Clock::time_point now);
@@ -84,7 +92,6 @@ class Participant {
   Clock::time_point next_publish_;
   std::chrono::seconds publish_interval_;
   bool is_replaced_ = false;  // the next start sets the data aside
-  StateRecovery state_recovery_;
   UnknownPeers unknown_peers_{config_};
 
   // Set by other threads.
@@ -93,6 +100,10 @@ class Participant {
   std::atomic<bool> removed_ = false;              // reported by a peer
   std::atomic<bool> peer_urls_updated_ = false;    // the cluster has the new peer URLs
   std::atomic<std::uint64_t> former_cluster_ = 0;  // whose members look for this one, which is alone
+  std::atomic<bool> is_running_ = false;           // server_ is set
+  std::atomic<bool> has_diverged_ = false;         // until on_diverged() has run
+  std::mutex mutex_;                               // guards the following member
+  std::map<std::uint64_t, bool> join_requests_;    // by nonce: whether the read for it has succeeded
 
   std::unique_ptr<Storage> storage_;
   std::unique_ptr<raft::PeerTransport> transport_;

@@ -89,11 +89,18 @@ void Peers::update_transport() {
 
 /// Adds the peer URLs in --initial-cluster to those in the table of members. If a whole cluster has moved,
 /// all URLs in the table are outdated, but the option may have been updated together with this member's own
-/// URLs.
+/// URLs. If this member has got the address of another one, they may all have been shuffled, so it tries
+/// every address for every member. The handshake tells who is there.
 kv::MemberInfo Peers::with_configured_urls(kv::MemberInfo member) const {
+  if (!urls_changed_) return member;
   const auto configured = config_.initial_cluster.find(member.name);
-  if (urls_changed_ && configured != config_.initial_cluster.end())
-    add_missing(configured->second, member.peer_urls);
+  if (configured != config_.initial_cluster.end()) add_missing(configured->second, member.peer_urls);
+  const std::vector<std::string> own = texts(config_.initial_advertise_peer_urls);
+  const bool is_shuffled = std::ranges::any_of(table_, [&](const kv::MemberInfo& other) {
+    return other.id != self_ && std::ranges::find_first_of(other.peer_urls, own) != other.peer_urls.end();
+  });
+  if (!is_shuffled) return member;
+  for (const kv::MemberInfo& other : table_) add_missing(other.peer_urls, member.peer_urls);
   return member;
 }
 

@@ -7,7 +7,6 @@
 
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/state_directory.h"
-#include "libkv/member/resync.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
 
@@ -66,13 +65,6 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
                                .has_segment_thread = disk == nullptr};
   adjust.log(log_options);
   ASSIGN_OR_RETURN(self.log_, raft::open_log_store(log_options));
-  ASSIGN_OR_RETURN(const bool resynced,
-                   resync_if_ordered(config, list.cluster, *self.env_, *self.log_, log, step));
-  if (resynced) {
-    self.log_.reset();
-    log_options.first_base = {};
-    ASSIGN_OR_RETURN(self.log_, raft::open_log_store(log_options));
-  }
   RETURN_IF_ERROR(directory.end_first_start());
   // A member must be able to start with a full disk.
   const auto recorded = directory.record_log(identity);

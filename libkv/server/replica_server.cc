@@ -67,8 +67,9 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
         log_(std::move(log)),
         divergence_(options.first_sequence, *this,
                     {.state = [this] { return machine().state_hash(); },
-                     .diverged = events_.diverged,
-                     .election_timeout = election_timeout(options)}),
+                     .diverged = [this](const Divergence& found) { on_diverged(found); },
+                     .election_timeout = election_timeout(options),
+                     .resign = [this] { driver_->transfer_leadership(std::nullopt); }}),
         watches_(watch_options(options, parts.runner), {.view = [this] { return local_view(); },
                                                         .has_leader = [this] { return has_leader(); },
                                                         .has_diverged = [this] { return has_diverged(); }}),
@@ -84,7 +85,8 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
                    {.urls_reported = [this](raft::NodeId id,
                                             const auto& urls) { peers_.set_reported_urls(id, urls); },
                     .updated = events_.peer_urls_updated,
-                    .peers = [this] { return peers_.all(); }}),
+                    .peers = [this] { return peers_.all(); },
+                    .may_share_urls = [this] { return machine().command_version() >= kSwappedUrlsVersion; }}),
         auth_(auth_options(options), *this),
         space_({.quota_bytes = options.quota_bytes,
                 .disk_space = options.disk_space,
@@ -153,6 +155,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   }
   bool is_learner() const override { return peers_.is_learner(); }
   bool has_diverged() const override { return divergence_.has_diverged(); }
+  bool has_state() const override { return has_state_.load(std::memory_order_acquire); }
   ServerStatus status() const override;
   std::optional<RaiseVersionOp> unconfirmed_upgrade() const override {
     return versions_.unconfirmed(VersionMonitor::Clock::now());
@@ -177,6 +180,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
     return members_.replace_lost(lost, nonce);
   }
   bool removed() const override { return peers_.is_removed(); }
+  void confirm_removal() override { members_.confirm_removal(); }
   void stop() override;
 
  private:
@@ -208,6 +212,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   raft::Result<void> sync() override { return machine().sync(); }
   raft::Result<std::optional<raft::Index>> try_sync() override { return machine().try_sync(); }
   raft::Result<std::unique_ptr<raft::SnapshotSource>> open_snapshot() override {
+    if (has_diverged()) return raft::fail(raft::ErrorCode::kUnavailable, "state", "has diverged");
     return machine().open_snapshot();
   }
   raft::Result<std::unique_ptr<raft::SnapshotSink>> receive_snapshot(
@@ -222,6 +227,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
     return started_driver_.load(std::memory_order_acquire);
   }
   void on_status_changed(const raft::CoreStatus& status);
+  void on_diverged(const Divergence& found);
   raft::Result<bool> skip_state_log_under_load();
 
   const ReplicaServerOptions options_;
@@ -231,6 +237,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   std::atomic<bool> failed_ = false;
   std::atomic<std::uint64_t> term_ = 0;
   std::atomic<bool> has_leader_ = false;
+  std::atomic<bool> has_state_ = !machine().members().empty();
   std::atomic<raft::Driver*> started_driver_ = nullptr;
 
   DivergenceDetector divergence_;
@@ -340,6 +347,11 @@ void Member::on_status_changed(const raft::CoreStatus& status) {
   if (status.leader) election_.end_election();
 }
 
+void Member::on_diverged(const Divergence& found) {
+  watches_.end_streams();
+  if (events_.diverged) events_.diverged(found);
+}
+
 /// Returns whether the log is skipped. Not while a deletion is awaited, which a postponed save of the index
 /// would delay, nor while the Raft log does not tell which entries to apply after a crash.
 raft::Result<bool> Member::skip_state_log_under_load() {
@@ -357,6 +369,7 @@ raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
   IsAwaited is_awaited;  // a runner compares the whole outcomes of all members
   if (parts_.runner == nullptr) is_awaited = std::bind_front(&Requests::is_awaited, &requests_);
   ASSIGN_OR_RETURN(std::vector<AppliedCommand> outcomes, machine().apply(entries, is_awaited));
+  has_state_.store(true, std::memory_order_release);
   AppliedBatch batch(entries, std::move(outcomes), machine());
   if (parts_.runner != nullptr) parts_.runner->on_applied(batch);
   components_.on_applied(batch);
@@ -379,6 +392,7 @@ raft::Result<void> Member::install(std::unique_ptr<raft::SnapshotSink> received)
   RETURN_IF_ERROR(machine().install(std::move(received)));
   if (parts_.runner != nullptr) parts_.runner->on_snapshot_installed();
   components_.on_snapshot_installed();
+  has_state_.store(true, std::memory_order_release);
   return {};
 }
 

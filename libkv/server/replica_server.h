@@ -89,7 +89,7 @@ struct ReplicaServerEvents {
   /// (kMismatch). The process should stop. Called once, on any thread.
   std::function<void(const raft::Error&)> failed;
   /// The state of this member differs from that of a majority. The member stops serving requests. It should
-  /// be stopped, and restarted with a snapshot from one of the majority. Called once, on any thread. May be
+  /// be stopped, and be replaced like a member that has lost its disk. Called once, on any thread. May be
   /// null.
   std::function<void(const Divergence&)> diverged;
   /// The members that this one must be connected to have changed. `peers` includes this member, all others in
@@ -97,7 +97,7 @@ struct ReplicaServerEvents {
   /// start. Called on any thread, but not concurrently. May be null.
   std::function<void(const std::vector<MemberInfo>& peers)> peers_changed;
   /// The cluster has accepted the new peer URLs, so ReplicaServerOptions::peer_urls has nothing left to
-  /// replace. Called once, on any thread. May be null.
+  /// replace. Called on any thread. May be null.
   std::function<void()> peer_urls_updated;
 };
 
@@ -118,8 +118,8 @@ class ReplicaServer : public KvServer {
   /// If this member is the leader, transfers leadership to another voter and waits for that, but no longer
   /// than `limit`.
   virtual void resign_leadership(std::chrono::milliseconds limit) = 0;
-  /// Issues a token of the user root, with which this member can request a snapshot from the others while
-  /// authentication is enabled.
+  /// Issues a token of the user root. Deprecated: members no longer send requests to each other's client
+  /// ports.
   virtual void make_own_token(AuthenticateDone done) = 0;
   /// A server asks for the place of the member `lost`. It has the peer URLs of that member, but an empty data
   /// directory, which is identified by `nonce`. If this member is the leader and `lost` is not connected,
@@ -129,6 +129,9 @@ class ReplicaServer : public KvServer {
   virtual std::string replace_lost_member(raft::NodeId lost, std::uint64_t nonce) = 0;
   /// Whether this member knows that it was removed from the cluster. The process should then stop.
   [[nodiscard]] virtual bool removed() const = 0;
+  /// A peer has reported that the removal of this member is complete, which it cannot learn from its own log.
+  /// Answers the requests that wait for this.
+  virtual void confirm_removal() {}
   /// Fails all waiting requests with kStopped and stops all threads. Afterwards the parts can be destroyed.
   /// Can be called repeatedly.
   virtual void stop() = 0;

@@ -7,6 +7,7 @@ kvd_python_test(conformance_members SCRIPT etcdctl_member_test.py LABELS conform
 kvd_python_test(conformance_leases SCRIPT etcdctl_lease_test.py LABELS conformance)
 kvd_python_test(conformance_watch SCRIPT watch_test.py LABELS conformance)
 kvd_python_test(members SCRIPT member_test.py LABELS conformance)
+kvd_python_test(copies SCRIPT copies_test.py LABELS conformance)
 kvd_python_test(join SCRIPT join_test.py LABELS conformance)
 kvd_python_test(lost_data SCRIPT lost_data_test.py LABELS conformance)
 kvd_python_test(elections SCRIPT elections_test.py LABELS conformance)

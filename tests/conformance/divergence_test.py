@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A member whose state has diverged is reported, stops serving requests, and receives the state of another member."""
+"""A member whose state has diverged is reported, stops serving requests, and joins again as a new member."""
 
 import subprocess
 import sys
@@ -64,9 +64,9 @@ class Divergence(unittest.TestCase):
         line = next(one for one in victim.log().splitlines() if "event=state-diverged" in one)
         for field in (" index=", " own_hash=", " other_hash=", " other_members="):
             self.assertIn(field, line)
-        wait_for(lambda: "event=state-snapshot-fetched" in victim.log(), "another state is fetched", cluster.servers)
+        wait_for(lambda: "event=member-replaced" in victim.log().rpartition("---- start")[2], "it joins again", cluster.servers)
         wait_for(lambda: victim.is_healthy() and self.settled(cluster), "all serve again", cluster.servers)
-        wait_for(lambda: alarms(others[0].endpoint) == "", "the alarm is cleared", cluster.servers)
+        wait_for(lambda: kvctl(victim.endpoint, "member", "list").stdout.count("\n") == 3, "it votes", cluster.servers)
         self.assertEqual(victim.starts, starts, "it came back in the same process")
         self.assertTrue(victim.is_running())
         self.assertEqual(kvctl(victim.endpoint, "put", "after", "all").returncode, 0)
@@ -74,6 +74,7 @@ class Divergence(unittest.TestCase):
         self.assertEqual(len(hashes), 1, hashes)
         for server in others:
             self.assertNotIn("event=state-diverged", server.log())
+            self.assertNotIn("CORRUPT", server.log())
 
     def test_a_diverged_follower_gets_the_state_of_another_member(self):
         with Cluster("kvd", 3) as cluster:
@@ -94,20 +95,24 @@ class Divergence(unittest.TestCase):
             self.assertNotEqual(refused.returncode, 0)
             self.assertIn("corrupt cluster", refused.stderr)
             healthy = next(s for s in cluster.servers if s is not victim)
-            self.assertIn("alarm:CORRUPT", alarms(healthy.endpoint))
-            self.assertIn("corrupt cluster", kvctl(healthy.endpoint, "put", "x", "y").stderr)
+            self.assertEqual(kvctl(healthy.endpoint, "put", "x", "y").returncode, 0)
+            self.assertIn("differs from that of a majority", victim.http("/readyz")[1])
+            self.assertIn("corrupt cluster", kvctl(victim.endpoint, "snapshot", "save", str(victim.directory / "b")).stderr)
             subprocess.run(["rm", "-r", str(aside[0])], check=True)
             victim.terminate()
             self.check_repair(cluster, victim, 4)
 
-    def test_repair_after_the_log_was_compacted(self):
+    def test_repair_after_the_log_was_compacted_with_settings_that_name_no_peer(self):
         with Cluster("kvd", 3, flags=("--snapshot-count=50", "--snapshot-catchup-entries=10")) as cluster:
             self.fill(cluster.endpoints)
             leader = cluster.leader()
             victim = next(s for s in cluster.servers if s is not leader)
             victim.terminate()
             alter_value(victim, "k/007", "wrong")
+            victim.initial_cluster = ""  # as for the first member of a cluster that has grown
             self.check_repair(cluster, victim, 2)
+            victim.terminate()
+            victim.start().wait_healthy()
 
     def test_repair_with_tls(self):
         with Cluster("kvd", 3, tls=True) as cluster:
@@ -117,7 +122,6 @@ class Divergence(unittest.TestCase):
             victim.terminate()
             alter_value(victim, "k/007", "wrong")
             self.check_repair(cluster, victim, 2)
-            self.assertIn("event=state-snapshot-fetched from=https://", victim.log())
 
     def test_repair_with_authentication(self):
         root = {"KVCTL_USER": "root:secret"}
@@ -158,9 +162,6 @@ class Divergence(unittest.TestCase):
                     stream.next(WAIT_SECONDS * testenv.time_scale())
                 self.assertEqual(ended.exception.code, grpc.StatusCode.UNAVAILABLE)
             self.assertIn("event=state-diverged", victim.log())
-            wait_for(lambda: "alarm:CORRUPT" in alarms(others[0].endpoint), "the alarm is on", cluster.servers)
-            disarmed = kvctl(others[0].endpoint, "alarm", "disarm")
-            self.assertEqual(disarmed.returncode, 0, disarmed.stderr)
             done = kvctl(others[0].endpoint, "put", "k/new", "right")
             self.assertEqual(done.returncode, 0, done.stderr)
             with Api(others[0].endpoint) as api, WatchStream(api.channel) as stream:

@@ -80,6 +80,9 @@ void DivergenceDetector::on_tick(Clock::time_point now) {
   const std::string body = encode_state_hash_message(message);
   context_.send_to_others(members, {.kind = ComponentMessageKind::kStateHashes, .body = body});
   if (!has_diverged()) handle_result(now, found);
+  if (!has_diverged() || !options_.resign || !context_.is_leader() || now < next_proposal_at_) return;
+  next_proposal_at_ = now + 3 * options_.election_timeout;  // writes wait during each attempt
+  options_.resign();
 }
 
 void DivergenceDetector::handle_result(Clock::time_point now, const Comparison& found) {
@@ -112,20 +115,17 @@ void DivergenceDetector::disarm_own_alarm(Clock::time_point now) {
   context_.propose(AlarmOp{.deactivate = true, .alarm = *alarm}, [](const auto&) {});
 }
 
+/// Raises no alarm, which would stop the majority as well.
 void DivergenceDetector::report_divergence(const Comparison& found) {
   has_diverged_.store(true, std::memory_order_relaxed);
-  context_.report(raft::LogLevel::kError, "state-diverged",
-                  fields(found,
-                         "this member rejects requests, raises the alarm CORRUPT, and replaces its state "
-                         "with a snapshot from another member"));
-  const Alarm alarm{.member = context_.self(), .type = AlarmType::kCorrupt, .automatic = true};
-  context_.propose(AlarmOp{.alarm = alarm}, [this, found](const auto&) {
-    if (!options_.diverged) return;
-    options_.diverged({.index = found.index,
-                       .own_hash = found.own_hash,
-                       .other_hash = found.other_hash,
-                       .majority = found.others});
-  });
+  context_.report(
+      raft::LogLevel::kError, "state-diverged",
+      fields(found, "this member rejects requests, sets its data aside, and joins again as a new member"));
+  if (!options_.diverged) return;
+  options_.diverged({.index = found.index,
+                     .own_hash = found.own_hash,
+                     .other_hash = found.other_hash,
+                     .majority = found.others});
 }
 
 /// Without a majority it is not known which state is correct, so an administrator must decide.

@@ -41,10 +41,12 @@ struct Divergence {
 struct DivergenceDetectorOptions {
   /// The current state hash of the member. Called with a lock held.
   std::function<StateHash()> state;
-  /// Called once, when the alarm is active or could not be raised in time. May be null.
+  /// Called once. May be null.
   std::function<void(const Divergence&)> diverged;
   std::uint32_t hash_version = kStateHashVersion;  ///< of the hashes that `state` returns; tests change it
   std::chrono::milliseconds election_timeout{1000};
+  /// Hands over the leadership, which a diverged member must not keep. May be null.
+  std::function<void()> resign = {};
 };
 
 /// Thread-safe.
@@ -91,7 +93,7 @@ class KV_EXPORT DivergenceDetector final : public MemberComponent {
   std::optional<Clock::time_point> started_at_;
   Clock::time_point compared_at_;
   std::optional<Clock::time_point> no_majority_since_;
-  std::optional<Clock::time_point> next_proposal_at_;  // no alarm is proposed before this time
+  std::optional<Clock::time_point> next_proposal_at_;  // no alarm or handover before this time
 };
 
 }  // namespace kv

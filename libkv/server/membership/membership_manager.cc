@@ -1,6 +1,7 @@
 #include "libkv/server/membership/membership_manager.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 #include <variant>
 
@@ -21,6 +22,7 @@ MembershipManager::MembershipManager(const Options& options, MemberContext& cont
                                      const KvStateMachine& machine, PeerDirectory& peers)
     : strict_reconfig_check_(options.strict_reconfig_check),
       replace_lost_members_(options.replace_lost_members),
+      request_timeout_(options.promotions.request_timeout),
       context_(context),
       machine_(machine),
       peers_(peers),
@@ -46,6 +48,7 @@ void MembershipManager::update() {
                  .configuration = machine_.configuration().members,
                  .removed = machine_.was_removed(context_.self()),
                  .removed_members = machine_.removed_members()});
+  answer_changes(Clock::time_point());
 }
 
 /// The member table changes with membership commands, and with the configurations that complete such a
@@ -61,6 +64,78 @@ void MembershipManager::on_tick(Clock::time_point now) {
   if (now - connections_checked_at_ < kConnectionCheckInterval) return;
   connections_checked_at_ = now;
   connections_.update(now, context_.members(), [this](raft::NodeId id) { return context_.connected(id); });
+  answer_changes(now);
+  withdraw_replacement(now);
+}
+
+void MembershipManager::fail_requests() {
+  promotions_.fail_requests();
+  is_stopped_ = true;
+  answer_changes(Clock::time_point());
+}
+
+void MembershipManager::confirm_removal() {
+  is_removal_confirmed_ = true;
+  answer_changes(Clock::time_point());
+}
+
+/// The command only changes the member table. Until the configuration has followed, the quorum is the old
+/// one. A repeated removal, which finds no member, waits as well.
+WriteDone MembershipManager::after_configuration(raft::NodeId member, bool is_removal, WriteDone done) {
+  return [this, member, is_removal, done = std::move(done)](std::expected<Outcome, RequestFailure> outcome) {
+    const bool waits =
+        outcome && (outcome->result || (is_removal && outcome->result.error() == KvError::kMemberNotFound));
+    if (!waits) return done(std::move(outcome));
+    {
+      const std::lock_guard lock(mutex_);
+      changes_.push_back({member, is_removal, std::move(*outcome), done, Clock::now() + request_timeout_});
+    }
+    answer_changes(Clock::time_point());
+  };
+}
+
+void MembershipManager::answer_changes(Clock::time_point now) {
+  std::unique_lock lock(mutex_);
+  if (changes_.empty()) return;
+  const raft::Membership committed = machine_.configuration().members;
+  const auto is_complete = [&](const PendingChange& change) {
+    if (!change.is_removal) return committed.is_voter(change.member) && !committed.joint();
+    return !committed.has(change.member) || (change.member == context_.self() && is_removal_confirmed_);
+  };
+  const auto others = std::ranges::stable_partition(changes_, [&](const PendingChange& change) {
+    return !is_complete(change) && now < change.deadline && !is_stopped_;
+  });
+  std::vector<PendingChange> ended(std::make_move_iterator(others.begin()),
+                                   std::make_move_iterator(others.end()));
+  changes_.erase(others.begin(), others.end());
+  lock.unlock();
+  for (PendingChange& change : ended) {
+    if (is_complete(change)) {
+      change.done(std::move(change.outcome));
+    } else {
+      change.done(std::unexpected(
+          RequestFailure{is_stopped_ ? ServerError::kStopped : ServerError::kTimeout, Stage::kProposed,
+                         "the change has begun, but is not complete; keep all members running until it is"}));
+    }
+  }
+}
+
+/// A member whose volume was not mounted can return before its successor has caught up. That one is gone
+/// then, because both have the same address. Only a successor that an administrator has added has no name.
+void MembershipManager::withdraw_replacement(Clock::time_point now) {
+  if (!context_.is_leader()) return;
+  const std::vector<MemberInfo> members = context_.members();
+  for (const MemberInfo& successor : members) {
+    const MemberInfo* const back = successor.replaces ? find_member(members, *successor.replaces) : nullptr;
+    if (back == nullptr || !successor.learner || successor.name.empty() ||
+        back->peer_urls != successor.peer_urls)
+      continue;
+    const bool has_returned = connections_.connection_state(now, back->id) == ConnectionState::kActive;
+    if (!has_returned || context_.connected(successor.id) || is_replacing_.exchange(true)) continue;
+    context_.report(raft::LogLevel::kInfo, "replacement-withdrawn",
+                    {{"member", raft::describe(back->id)}, {"msg", "it runs with its data again"}});
+    context_.propose(RemoveMemberOp{successor.id}, [this](const auto&) { is_replacing_ = false; });
+  }
 }
 
 std::optional<ServerError> MembershipManager::check_change(const Operation& operation) const {
@@ -86,8 +161,10 @@ PromotionVerdict MembershipManager::check_promotion(raft::NodeId learner) const 
 
 void MembershipManager::change(Operation operation, WriteDone done, const WriteOptions& options) {
   if (const auto* const promotion = std::get_if<PromoteMemberOp>(&operation)) {
-    return promote(*promotion, std::move(done), options);
+    return promote(*promotion, after_configuration(promotion->member, false, std::move(done)), options);
   }
+  if (const auto* const removal = std::get_if<RemoveMemberOp>(&operation))
+    done = after_configuration(removal->member, true, std::move(done));
   if (const auto error = check_change(operation)) {
     return done(std::unexpected(RequestFailure{*error, Stage::kQueued}));
   }

@@ -4,8 +4,10 @@
 #include <atomic>
 #include <chrono>
 #include <cstddef>
+#include <mutex>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/member_component.h"
@@ -39,6 +41,9 @@ class MembershipManager final : public MemberComponent {
   /// See ReplicaServer::replace_lost_member.
   std::string replace_lost(raft::NodeId lost, std::uint64_t nonce);
 
+  /// See ReplicaServer::confirm_removal.
+  void confirm_removal();
+
   /// Whether this member is connected to a majority of the voters.
   [[nodiscard]] bool quorum_connected() const;
 
@@ -50,16 +55,29 @@ class MembershipManager final : public MemberComponent {
   }
   void on_status_changed(const raft::CoreStatus& status) override { promotions_.on_status_changed(status); }
   void on_tick(Clock::time_point now) override;
-  void fail_requests() override { promotions_.fail_requests(); }
+  void fail_requests() override;
 
  private:
+  /// A removal or a promotion that was applied, and waits for the configuration.
+  struct PendingChange {
+    raft::NodeId member;
+    bool is_removal = false;
+    Outcome outcome;
+    WriteDone done;
+    Clock::time_point deadline;
+  };
+
   void update();
+  WriteDone after_configuration(raft::NodeId member, bool is_removal, WriteDone done);
+  void answer_changes(Clock::time_point now);
+  void withdraw_replacement(Clock::time_point now);
   [[nodiscard]] std::optional<ServerError> check_change(const Operation& operation) const;
   [[nodiscard]] PromotionVerdict check_promotion(raft::NodeId learner) const;
   void promote(const PromoteMemberOp& op, WriteDone done, const WriteOptions& options);
 
   const bool strict_reconfig_check_;
   const bool replace_lost_members_;
+  const Clock::duration request_timeout_;
   MemberContext& context_;
   const KvStateMachine& machine_;
   PeerDirectory& peers_;
@@ -67,6 +85,10 @@ class MembershipManager final : public MemberComponent {
   ConnectionTracker connections_;
   std::atomic<bool> is_replacing_ = false;    // replace_lost() has proposed a change that is not applied yet
   Clock::time_point connections_checked_at_;  // when the connections were checked; only for on_tick()
+  std::atomic<bool> is_removal_confirmed_ = false;
+  std::atomic<bool> is_stopped_ = false;
+  std::mutex mutex_;  // guards the following member
+  std::vector<PendingChange> changes_;
 };
 
 }  // namespace kv

@@ -28,6 +28,23 @@ const MemberInfo* find_owner(const std::vector<MemberInfo>& members, raft::NodeI
 
 }  // namespace
 
+/// Commands of clients have a user, so an update without one was announced under the ID of this member. If it
+/// has other URLs, a copy of this member has run elsewhere, and this one takes its address back.
+void PeerUrlAnnouncer::on_applied(AppliedBatch& batch) {
+  if (!batch.holds<MembersResult>() || own_.urls.empty()) return;
+  for (const raft::Entry& entry : batch.entries) {
+    const auto header = entry.type == raft::EntryType::kCommand ? peek_header(entry.bytes()) : std::nullopt;
+    if (!header || header->origin != context_.self()) continue;
+    const auto command = decode_command(entry.bytes());
+    const auto* const update = command ? std::get_if<UpdateMemberOp>(&command->operation) : nullptr;
+    if (update == nullptr || command->principal || update->member != context_.self()) continue;
+    if (sorted(update->peer_urls) == own_.urls) continue;
+    const std::lock_guard lock(mutex_);
+    urls_of_copy_ = sorted(update->peer_urls);
+    is_update_due_ = true;
+  }
+}
+
 void PeerUrlAnnouncer::on_message(raft::NodeId from, const ComponentMessage& message) {
   auto urls = decode_peer_urls_message(message);
   if (!urls) return;
@@ -49,18 +66,23 @@ void PeerUrlAnnouncer::process_received_urls() {
   {
     const std::lock_guard lock(mutex_);
     received.swap(received_urls_);
+    if (earlier_urls_.size() >= raft::kMembersMax) earlier_urls_.clear();
+    for (const auto& [member, urls] : received) earlier_urls_[member] = urls;
   }
   for (const auto& [member, urls] : received) {
     if (!context_.connected(member)) callbacks_.urls_reported(member, urls);
   }
 }
 
-/// Reports the configured URLs until the member table was updated. After that it reports those in the table,
-/// because an administrator may have changed them.
+/// Reports the configured URLs until the member table was updated. After that it reports those in the table
+/// first, because an administrator may have changed them. They may be wrong, so the configured ones follow.
 void PeerUrlAnnouncer::send_urls() {
   const std::vector<MemberInfo> members = callbacks_.peers();
   const MemberInfo* const self = find_member(members, context_.self());
-  const Urls& urls = is_update_due_ || self == nullptr ? own_.urls : self->peer_urls;
+  Urls urls = is_update_due_ || self == nullptr ? Urls() : self->peer_urls;
+  for (const std::string& url : own_.urls) {
+    if (std::ranges::count(urls, url) == 0) urls.push_back(url);
+  }
   if (urls.empty()) return;
   const std::string body = encode_peer_urls_message(urls);
   context_.send_to_others(members, {.kind = ComponentMessageKind::kPeerUrls, .body = body});
@@ -80,14 +102,15 @@ void PeerUrlAnnouncer::propose_unless_changed() {
   if (self == nullptr) return;
   const Urls known = sorted(self->peer_urls);
   if (known == own_.urls) return finish_update();
-  if (std::ranges::find(own_.replaces, known) == own_.replaces.end()) {
+  if (!may_replace(known)) {
     context_.report(raft::LogLevel::kWarning, "peer-urls-ignored",
                     {{"urls", comma_list(own_.urls)},
                      {"current", comma_list(known)},
                      {"reason", "the cluster has newer peer URLs for this member"}});
     return finish_update();
   }
-  if (const MemberInfo* const owner = find_owner(members, self->id, own_.urls)) {
+  const MemberInfo* const owner = find_owner(members, self->id, own_.urls);
+  if (owner != nullptr && !has_moved_away(owner->id)) {
     if (has_warned_.exchange(true)) return;
     return context_.report(raft::LogLevel::kWarning, "peer-urls-in-use",
                            {{"urls", comma_list(own_.urls)},
@@ -98,6 +121,20 @@ void PeerUrlAnnouncer::propose_unless_changed() {
   context_.report(raft::LogLevel::kInfo, "peer-urls-announced",
                   {{"urls", comma_list(own_.urls)}, {"replaces", comma_list(known)}});
   context_.propose(UpdateMemberOp{self->id, own_.urls}, [](const auto&) {});
+}
+
+bool PeerUrlAnnouncer::may_replace(const Urls& known) const {
+  const std::lock_guard lock(mutex_);
+  return known == urls_of_copy_ || std::ranges::count(own_.replaces, known) != 0;
+}
+
+/// Members that have swapped their addresses would otherwise wait for each other.
+bool PeerUrlAnnouncer::has_moved_away(raft::NodeId member) const {
+  if (!callbacks_.may_share_urls || !callbacks_.may_share_urls()) return false;
+  const std::lock_guard lock(mutex_);
+  const auto reported = earlier_urls_.find(member);
+  return reported != earlier_urls_.end() &&
+         std::ranges::find_first_of(reported->second, own_.urls) == reported->second.end();
 }
 
 void PeerUrlAnnouncer::finish_update() {

@@ -19,10 +19,12 @@ struct PeerUrlAnnouncerCallbacks {
   /// Another member listens at `urls`, and cannot be reached at the URLs in the member table.
   std::function<void(raft::NodeId member, const std::vector<std::string>& urls)> urls_reported;
   /// The member table contains this member's new URLs, or others that an administrator has set.
-  /// OwnPeerUrls::replaces can be cleared. Called once. May be null.
+  /// OwnPeerUrls::replaces can be cleared. May be null.
   std::function<void()> updated;
   /// Returns the members, and those that are being removed as far as their URLs are known.
   std::function<std::vector<MemberInfo>()> peers;
+  /// Returns whether the cluster has kSwappedUrlsVersion. May be null.
+  std::function<bool()> may_share_urls = {};
 };
 
 /// When the configured peer URLs of this member have changed, updates them in the member table, through the
@@ -40,6 +42,7 @@ class PeerUrlAnnouncer final : public MemberComponent {
         is_update_due_(!own_.replaces.empty()) {}
 
   // MemberComponent
+  void on_applied(AppliedBatch& batch) override;
   void on_message(raft::NodeId from, const ComponentMessage& message) override;
   void on_tick(Clock::time_point now) override;
 
@@ -48,6 +51,8 @@ class PeerUrlAnnouncer final : public MemberComponent {
   void process_received_urls();
   void announce();
   void propose_unless_changed();
+  [[nodiscard]] bool may_replace(const std::vector<std::string>& known) const;
+  [[nodiscard]] bool has_moved_away(raft::NodeId member) const;
   void finish_update();
 
   const OwnPeerUrls own_;
@@ -57,9 +62,11 @@ class PeerUrlAnnouncer final : public MemberComponent {
   std::atomic<bool> is_update_due_;        // the member table must still be updated
   std::atomic<bool> is_updating_ = false;  // an update is in progress
   std::atomic<bool> has_warned_ = false;
-  std::mutex mutex_;  // guards heard_
-  std::map<raft::NodeId, std::vector<std::string>>
-      received_urls_;  // URLs received since on_tick() last processed them
+  mutable std::mutex mutex_;  // guards the following members
+  /// What the others have reported: since on_tick() last processed it, and before that.
+  std::map<raft::NodeId, std::vector<std::string>> received_urls_;
+  std::map<raft::NodeId, std::vector<std::string>> earlier_urls_;
+  std::vector<std::string> urls_of_copy_;  // that another process has announced for this member
 };
 
 }  // namespace kv

@@ -131,7 +131,12 @@ std::optional<Operation> replacement_of(const std::vector<MemberInfo>& members, 
   const bool inherits_urls = command_version >= kInheritedUrlsVersion;
   if (member->learner && member->replaces && !inherits_urls) return RemoveMemberOp{lost};
   AddMemberOp op;
-  op.member = {.id = successor, .peer_urls = member->peer_urls, .learner = true, .replaces = lost};
+  // With a name it counts as started, so no other data directory can take its ID.
+  op.member = {.id = successor,
+               .name = member->name,
+               .peer_urls = member->peer_urls,
+               .learner = true,
+               .replaces = lost};
   return op;
 }
 

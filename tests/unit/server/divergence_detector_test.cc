@@ -59,7 +59,7 @@ class DivergenceDetectorTest : public ::testing::Test {
   std::vector<std::unique_ptr<TestMember>> members_;
 };
 
-TEST_F(DivergenceDetectorTest, ADivergedMemberRaisesTheAlarm) {
+TEST_F(DivergenceDetectorTest, ADivergedMemberRaisesNoAlarm) {
   add(kTheirs, 2);
   add(kTheirs, 2);
   add(kAnother, 2);
@@ -67,8 +67,7 @@ TEST_F(DivergenceDetectorTest, ADivergedMemberRaisesTheAlarm) {
   EXPECT_EQ(members_[0]->detector.agreed_index(), raft::Index(32));
   EXPECT_FALSE(members_[0]->detector.has_diverged());
   EXPECT_TRUE(members_[2]->detector.has_diverged());
-  ASSERT_EQ(members_[2]->context.proposed.size(), 1U);
-  EXPECT_EQ(std::get<AlarmOp>(members_[2]->context.proposed[0]).alarm.type, AlarmType::kCorrupt);
+  EXPECT_TRUE(members_[2]->context.proposed.empty());
 }
 
 TEST_F(DivergenceDetectorTest, HashesOfDifferentVersionsAreNotCompared) {

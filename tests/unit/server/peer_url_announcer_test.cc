@@ -33,7 +33,8 @@ class PeerUrlAnnouncerTest : public ::testing::Test {
             {.urls_reported = [this](NodeId member,
                                      const Urls& urls) { reported_urls_.emplace_back(member, urls); },
              .updated = [this] { ++updated_count_; },
-             .peers = [this] { return context_.table; }}};
+             .peers = [this] { return context_.table; },
+             .may_share_urls = [this] { return may_share_urls_; }}};
   }
   /// Completes the waiting linearizable reads.
   void answer_reads() {
@@ -43,6 +44,7 @@ class PeerUrlAnnouncerTest : public ::testing::Test {
   testing::FakeMemberContext context_{NodeId(1)};
   std::vector<std::pair<NodeId, Urls>> reported_urls_;
   int updated_count_ = 0;
+  bool may_share_urls_ = true;
 };
 
 TEST_F(PeerUrlAnnouncerTest, NewUrlsAreSentToTheOthersAndUpdatedInTheMemberTableOnce) {
@@ -84,7 +86,7 @@ TEST_F(PeerUrlAnnouncerTest, UrlsThatAnAdministratorHasSetAreKept) {
   EXPECT_TRUE(context_.proposed.empty());
   EXPECT_EQ(updated_count_, 1);
   announcer.on_tick(kBegan + seconds(1));
-  EXPECT_EQ(context_.sent.back().second, message_with({"by hand"}));
+  EXPECT_EQ(context_.sent.back().second, message_with({"by hand", "new"}));
 }
 
 TEST_F(PeerUrlAnnouncerTest, WaitsWhileAnotherMemberUsesTheUrls) {
@@ -96,6 +98,22 @@ TEST_F(PeerUrlAnnouncerTest, WaitsWhileAnotherMemberUsesTheUrls) {
   announcer.on_tick(kBegan + seconds(1));
   answer_reads();
   EXPECT_EQ(context_.proposed.size(), 1U);
+}
+
+TEST_F(PeerUrlAnnouncerTest, TakesTheUrlsOfAMemberThatHasMovedAwayOnceAllSupportThis) {
+  PeerUrlAnnouncer announcer = make_announcer({.urls = {"two"}, .replaces = {{"old"}}});
+  auto now = kBegan;
+  const auto proposals_after_report = [&](const std::string& url, bool may_share) {
+    may_share_urls_ = may_share;
+    const std::string body = encode_peer_urls_message({url});
+    announcer.on_message(NodeId(2), {.kind = ComponentMessageKind::kPeerUrls, .body = body});
+    announcer.on_tick(now += seconds(1));
+    answer_reads();
+    return context_.proposed.size();
+  };
+  EXPECT_EQ(proposals_after_report("two", true), 0U);
+  EXPECT_EQ(proposals_after_report("old", false), 0U);
+  EXPECT_EQ(proposals_after_report("old", true), 1U);
 }
 
 TEST_F(PeerUrlAnnouncerTest, ReportedUrlsAreOnlyUsedForUnreachableMembers) {

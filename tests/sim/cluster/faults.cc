@@ -28,7 +28,6 @@ void Faults::start() {
   repeat(faults.clock_rate, &Faults::clock_rate);
   repeat(faults.disk_stall, &Faults::disk_stall);
   repeat(faults.forgotten_writes, &Faults::forget_writes);
-  repeat(faults.fetched_state, &Faults::fetch_state);
   repeat(faults.emptied_disk, &Faults::empty_disk);
   repeat(faults.first_start, &Faults::interrupt_first_start);
   repeat(faults.transfer, &Faults::transfer);
@@ -235,26 +234,6 @@ void Faults::restore_copy(raft::NodeId id, const Node::DiskCopy& copy) {
   victim->crash_and_restore(copy);
 }
 
-/// A member that is disconnected for a while, in which another one may become the leader, replaces its state.
-void Faults::fetch_state() {
-  const Node* chosen = choose_victim();
-  if (chosen == nullptr) return;
-  const raft::NodeId id = chosen->self();
-  cluster_.isolate(id);
-  cluster_.queue().after(random_.between(1, 3) * cluster_.options().election_timeout(), [this, id] {
-    if (stopped_) return;
-    cluster_.reconnect(id);
-    Node* victim = cluster_.node(id);
-    const Node* leader = cluster_.leader();
-    if (!victim->running() || leader == nullptr || leader == victim) return;
-    if (leader->machine().applied().index < victim->status().base) return;
-    note("fetch a state", victim);
-    cluster_.coverage().hit(CoverageEvent::kStateFetched);
-    victim->crash(true);
-    victim->take_state_of(*leader);
-  });
-}
-
 void Faults::empty_disk() {
   const Node* victim = choose_victim();
   if (victim == nullptr) return;
@@ -264,6 +243,9 @@ void Faults::empty_disk() {
   const std::uint64_t kind = random_.below(100);
   if (kind < 25) {
     if (servers.unmount(id)) note("start without a volume", victim);
+    cluster_.queue().after(random_.below(kStallMax), [this] {
+      if (!stopped_ && cluster_.servers().mount_in_time()) note("mount a volume in time", nullptr);
+    });
   } else if (kind < 55) {
     if (servers.empty_disk(id)) note("empty a disk", victim);
   } else if (servers.remove_parts(id, random_.between(1, (1U << Servers::kDirectoryParts) - 1))) {

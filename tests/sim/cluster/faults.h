@@ -32,7 +32,6 @@ class Faults {
   void clock_rate();
   void disk_stall();
   void forget_writes();
-  void fetch_state();
   void empty_disk();
   void interrupt_first_start();
   void transfer();

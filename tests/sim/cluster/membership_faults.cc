@@ -11,6 +11,7 @@ constexpr Micros kTimeout = 5 * kSecond;
 
 }  // namespace
 
+/// While disks are lost, members are only added: a removal could take the majority away.
 void Faults::change_members() {
   Node* at = cluster_.leader();
   if (at == nullptr) return;
@@ -21,7 +22,7 @@ void Faults::change_members() {
       all, [](const kv::MemberInfo& member) { return member.learner && !member.promote_when_caught_up; });
   if (learner != all.end() && random_.percent(40)) {
     promote_member(learner->id);
-  } else if (what < 4 || members <= 2) {
+  } else if (what < 4 || members <= 2 || cluster_.options().faults.emptied_disk > 0) {
     if (members < kMembersMax) add_member();
   } else if (what < 7) {
     remove_member();
@@ -33,14 +34,22 @@ void Faults::change_members() {
   }
 }
 
-/// Most requests skip the checks that protect the quorum, as with --strict-reconfig-check=false.
+/// Most requests skip the checks that protect the quorum, as with --strict-reconfig-check=false. After the
+/// others, a member is switched off as soon as its removal has succeeded.
 void Faults::request_change(const kv::Operation& operation) {
   if (random_.percent(70)) {
     cluster_.clients().write(*cluster_.leader(), operation, kTimeout);
     return;
   }
   const std::vector<Node*> running = cluster_.running();
-  random_.pick(running)->change_members(operation, [this](const WriteResult& result) {
+  random_.pick(running)->change_members(operation, [this, operation](const WriteResult& result) {
+    const auto* const removal = std::get_if<kv::RemoveMemberOp>(&operation);
+    if (removal != nullptr && result && result->result) {
+      cluster_.coverage().hit(CoverageEvent::kRemovedMemberStopped);
+      cluster_.queue().after(1, [this, id = removal->member] {
+        if (!stopped_) cluster_.retire(id);
+      });
+    }
     if (!result && result.error().stage == kv::Stage::kQueued)
       cluster_.coverage().hit(CoverageEvent::kChangeRefused);
   });

@@ -86,8 +86,8 @@ class Node final : private kv::ServerRunner {
   /// Stops the member, and replaces the content of its disk: it forgets everything that it has written since
   /// the copy.
   void crash_and_restore(const DiskCopy& copy);
-  /// Replaces the state by that of `other`, as libkv/member/resync.cc does. This member must be down, the
-  /// other one running.
+  /// Replaces the state by that of `other`, as released builds did with a diverged one. This member must be
+  /// down, the other one running.
   void take_state_of(const Node& other);
   /// Makes the state durable, as the kernel does after a while. Returns false if the disk has failed.
   bool sync_state();

@@ -60,7 +60,9 @@ void PeerPort::dial() {
     const raft::AsioTransportOptions& its = other->port()->options_;
     const raft::Hello hello{.cluster_id = options_.cluster_id, .sender = options_.self, .receiver = id};
     if (const auto refusal = raft::check_hello(hello, {.cluster_id = its.cluster_id, .self = its.self})) {
-      if (refusal->code == raft::RefusalCode::kCluster) its.on_other_cluster(options_.cluster_id, id);
+      if (refusal->code != raft::RefusalCode::kCluster) continue;
+      its.on_other_cluster(options_.cluster_id, id);
+      if (its.on_other_leader && options_.is_leader()) its.on_other_leader(options_.cluster_id, id);
     } else if (its.is_removed(options_.self)) {
       options_.on_removed("");
     } else if (std::exchange(peer.accepted_by, other->process()) != other->process() &&

@@ -36,7 +36,8 @@ Server::Server(raft::NodeId number, const SimContext& context, Events events)
       events_(std::move(events)),
       random_(context.options.seed, kServerRandomStream + number.value()),
       clock_(context.queue, number.value() % 10 * kClockDifference),
-      address_(number) {
+      address_(number),
+      is_upgraded_(number.value() % 2 == 0 || number.value() > context.options.members) {
   const SimOptions& all = context.options;
   const raft::CoreOptions& core = all.replica.core;
   settings_.name = name_of(number);
@@ -103,7 +104,7 @@ void Server::adjust(kv::ReplicaServerOptions& options, kv::ReplicaServerParts& p
   if (skips_state_log()) options.high_load = {.bytes = 1, .bytes_per_second = 2'000U << (process_ % 4)};
   // No two processes of a simulation use the same numbers.
   options.first_sequence = random_.next() >> 1U;
-  options.supported_version = all.command_version;
+  options.supported_version = is_upgraded_ ? kv::kSupportedVersion : all.command_version;
   events_.identified(options.cluster_id, options.replica.self);
   static IdleRunner idle;
   parts.runner = &idle;

@@ -99,6 +99,7 @@ class Server {
   std::unique_ptr<Disk> disk_;
   kv::member::Config settings_;
   raft::NodeId address_;
+  const bool is_upgraded_;  // it supports the newest commands, whatever the cluster uses
   Node* member_ = nullptr;
 
   std::uint64_t process_ = 1;

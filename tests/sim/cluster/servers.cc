@@ -186,6 +186,7 @@ void Servers::give_up_member(Machine& machine) {
   if (const Node* const member = machine.server->member()) cluster_.retire(member->self());
   machine.server->set_member(nullptr);
   machine.lost_data = true;
+  machine.volume_has_place = false;
   restart(machine);
 }
 
@@ -210,16 +211,25 @@ bool Servers::may_lose(const Machine& machine) {
     return &one != &machine && counts && has_data(one);
   });
   if (2 * static_cast<std::size_t>(others) <= machines_.size()) return false;
-  return !machine.joins() || member == nullptr || all_remember_start_of(member->self());
+  // Members that are being added may not count yet.
+  if (cluster_.options().faults.membership > 0 && static_cast<std::size_t>(others) + 1 < machines_.size())
+    return false;
+  return !machine.joins() || member == nullptr || is_named(member->self()) || has_vote(member->self());
 }
 
-/// A server that joins learns from any one member whether it has run before (libkv/member/README.md).
-bool Servers::all_remember_start_of(raft::NodeId member) {
-  return std::ranges::all_of(cluster_.nodes(), [member](Node* node) {
-    if (!node->running()) return false;
+/// A learner that has not told the cluster its name may run again with an empty disk, because it has never
+/// voted.
+bool Servers::is_named(raft::NodeId member) {
+  return std::ranges::any_of(cluster_.running(), [member](const Node* node) {
     const std::vector<kv::MemberInfo> table = node->machine().members();
     const kv::MemberInfo* const entry = kv::find_member(table, member);
-    return entry != nullptr && !entry->name.empty() && node->sync_state();
+    return entry != nullptr && !entry->name.empty();
+  });
+}
+
+bool Servers::has_vote(raft::NodeId member) {
+  return std::ranges::any_of(cluster_.running(), [member](const Node* node) {
+    return raft::is_in(node->machine().configuration().members.voters, member);
   });
 }
 
@@ -263,9 +273,32 @@ bool Servers::unmount(raft::NodeId member) {
   Machine* const machine = machine_that_may_lose(member);
   if (machine == nullptr || machine->volume) return false;
   machine->volume_member = machine->server->member();
+  const bool has_place = has_data(*machine) && is_named(member);
   give_up_member(*machine);
   machine->volume = replace_disk(*machine);
+  machine->volume_has_place = has_place;
   return true;
+}
+
+bool Servers::mount_in_time() {
+  const auto machine = std::ranges::find_if(machines_, [](const Machine& one) {
+    const Node* const successor = one.server->member();
+    const bool has_nothing =
+        successor == nullptr || (successor->running() && successor->status().last.index == raft::Index());
+    return one.volume && one.volume_has_place && one.data == Data::kUsual && has_nothing;
+  });
+  if (machine == machines_.end()) return false;
+  cluster_.coverage().hit(CoverageEvent::kVolumeBackInTime);
+  mount(*machine);
+  machine->lost_data = false;
+  return true;
+}
+
+void Servers::mount(Machine& machine) {
+  give_up_member(machine);
+  machine.server->replace_disk(std::move(machine.volume));
+  machine.server->set_member(machine.volume_member);
+  cluster_.bring_back(machine.volume_member->self());
 }
 
 bool Servers::mount_again() {
@@ -275,11 +308,8 @@ bool Servers::mount_again() {
     return one.volume && leader->machine().was_removed(one.volume_member->self()) && may_lose(one);
   });
   if (machine == machines_.end()) return false;
-  give_up_member(*machine);
-  machine->server->replace_disk(std::move(machine->volume));
-  machine->server->set_member(machine->volume_member);
+  mount(*machine);
   machine->data = Data::kOutdated;
-  cluster_.bring_back(machine->volume_member->self());
   return true;
 }
 

@@ -49,6 +49,8 @@ class Servers {
   /// Mounts one such volume again if its member has been replaced, and a majority does not need the data of
   /// the new one. Returns whether it has done so.
   bool mount_again();
+  /// The same while the new member has not received a snapshot, so that the old one keeps its place.
+  bool mount_in_time();
   /// Stops one of the servers that belong to no cluster yet, and restarts it after a while. With `empty`, its
   /// disk is emptied, if a majority does not need it.
   void interrupt(Random& random, bool empty);
@@ -71,6 +73,7 @@ class Servers {
     bool lost_data = false;                // the cluster may count on a disk that was emptied
     std::unique_ptr<Server::Disk> volume;  // is not mounted, and has the data of volume_member
     Node* volume_member = nullptr;
+    bool volume_has_place = false;  // it was a voter, and no successor has lost its disk since
     std::unique_ptr<Server> server;
 
     [[nodiscard]] bool joins() const {
@@ -90,7 +93,9 @@ class Servers {
   Machine* machine_that_may_lose(raft::NodeId member);
   bool has_data(Machine& machine);
   bool may_lose(const Machine& machine);
-  bool all_remember_start_of(raft::NodeId member);
+  bool is_named(raft::NodeId member);
+  bool has_vote(raft::NodeId member);
+  void mount(Machine& machine);
 
   Cluster& cluster_;
   Random random_;

@@ -30,8 +30,10 @@ std::string_view name(CoverageEvent what) {
       return "disks that forgot completed writes";
     case CoverageEvent::kLossFound:
       return "lost entries found by a leader";
-    case CoverageEvent::kStateFetched:
-      return "states replaced by those of other members";
+    case CoverageEvent::kVolumeBackInTime:
+      return "volumes mounted before their members were replaced";
+    case CoverageEvent::kRemovedMemberStopped:
+      return "members stopped as soon as their removal had succeeded";
     case CoverageEvent::kDiskEmptied:
       return "disks emptied";
     case CoverageEvent::kIncompleteDirectoryRefused:

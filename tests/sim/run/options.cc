@@ -85,8 +85,9 @@ void draw_faults(FaultOptions& faults, Random& random) {
 /// A disk is only emptied while nothing else reduces the number of members that have the data.
 void draw_first_starts(SimOptions& options, Random& random) {
   FaultOptions& faults = options.faults;
-  const bool may_empty = options.members > 2 && faults.membership == 0 && faults.forgotten_writes == 0;
-  if (may_empty && random.percent(60)) faults.emptied_disk = random.between(5, 20) * kSecond;
+  const bool may_empty = options.members > 2 && faults.forgotten_writes == 0;
+  if (may_empty && random.percent(faults.membership == 0 ? 60 : 25))
+    faults.emptied_disk = random.between(5, 20) * kSecond;
   if (random.percent(70)) faults.first_start = random.between(300, 2000) * kMillisecond;
   options.founding = random.percent(50);
   options.grown = options.founding && faults.emptied_disk > 0 && random.percent(60);
@@ -187,7 +188,6 @@ SimOptions options_of_seed(std::uint64_t seed) {
   const bool has_old_commands = !random.percent(85);
   if (random.percent(20)) draw_snapshot_speed(options, random);
   if (random.percent(30)) options.faults.forgotten_writes = random.between(3, 15) * kSecond;
-  if (random.percent(15)) options.faults.fetched_state = random.between(5, 20) * kSecond;
   draw_first_starts(options, random);
   if (random.percent(25)) {
     options.network.bytes_per_second = random.between(20, 200) * 1000;
@@ -239,10 +239,10 @@ std::string describe(const SimOptions& o) {
       << " crash_in_disk_call=" << o.faults.crash_in_disk_call << " disk_error=" << o.faults.disk_error
       << " partition=" << o.faults.partition << " pause=" << o.faults.pause
       << " clock_rate=" << o.faults.clock_rate << " disk_stall=" << o.faults.disk_stall
-      << " forgotten_writes=" << o.faults.forgotten_writes << " fetched_state=" << o.faults.fetched_state
-      << " emptied_disk=" << o.faults.emptied_disk << " first_start=" << o.faults.first_start
-      << " transfer=" << o.faults.transfer << " bad_network=" << o.faults.bad_network
-      << " membership=" << o.faults.membership << " stale_replies=" << o.faults.stale_replies << "\n"
+      << " forgotten_writes=" << o.faults.forgotten_writes << " emptied_disk=" << o.faults.emptied_disk
+      << " first_start=" << o.faults.first_start << " transfer=" << o.faults.transfer
+      << " bad_network=" << o.faults.bad_network << " membership=" << o.faults.membership
+      << " stale_replies=" << o.faults.stale_replies << "\n"
       << "impairment: " << name(o.impairment.kind) << " of_leader=" << o.impairment.of_leader
       << " delay_us=" << o.impairment.delay << " lease_ttl=" << o.impairment.lease_ttl << "\n";
   return out.str();

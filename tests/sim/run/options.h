@@ -58,7 +58,6 @@ struct FaultOptions {
   Micros clock_rate = 0;
   Micros disk_stall = 0;        ///< the disk of a log or of a state hangs, or is slow for a while
   Micros forgotten_writes = 0;  ///< a disk forgets writes that it had reported as synced
-  Micros fetched_state = 0;     ///< a member replaces its state by that of another one
   Micros emptied_disk = 0;      ///< a data directory is lost, or parts of it
   Micros first_start = 0;       ///< a server is interrupted before it belongs to a cluster
   Micros transfer = 0;

@@ -1,0 +1,204 @@
+// An operator who trusts what the cluster reports, and does not wait for more.
+#include <algorithm>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "tests/sim/scenarios/scenario.h"
+
+namespace sim {
+namespace {
+
+using raft::NodeId;
+
+void reach(Scenario& s, const std::string& what, const std::function<bool()>& condition,
+           Micros limit = 120 * kSecond) {
+  if (!s.cluster().run_until(limit, condition)) s.cluster().fail("not reached: " + what);
+}
+
+std::size_t table_size(Scenario& s) {
+  const Node* const leader = s.cluster().leader();
+  return leader == nullptr ? 0 : leader->machine().members().size();
+}
+
+TEST(Membership, ARemovedMemberMayBeSwitchedOffAtOnce) {
+  for_seeds_with(
+      [](SimOptions& options) {
+        options.members = 2;
+        options.network.delay_min = 25 * kMillisecond;
+      },
+      [](Scenario& s) {
+        s.put_to_leader();
+        s.cluster().run_for(6 * kSecond);  // connections count after five seconds
+        const std::uint64_t seed = s.cluster().options().seed;
+        Node& leaves = seed % 2 == 0 ? s.leader() : s.follower();
+        Node& stays = seed % 2 == 0 ? s.follower() : s.leader();
+        bool is_removed = false;
+        (seed % 4 < 2 ? stays : leaves)
+            .change_members(kv::RemoveMemberOp{leaves.self()},
+                            [&](const WriteResult& result) { is_removed = result && result->result; });
+        reach(s, "the removal succeeds", [&] { return is_removed; });
+        s.cluster().retire(leaves.self());
+        s.put(stays);
+      });
+}
+
+TEST(Membership, ARemovalFailsWhileTheOthersStillNeedTheMember) {
+  for_seeds(2, [](Scenario& s) {
+    s.put_to_leader();
+    s.cluster().run_for(6 * kSecond);
+    Node& stays = s.leader();
+    const NodeId leaves = s.follower().self();
+    std::optional<WriteResult> answer;
+    stays.change_members(kv::RemoveMemberOp{leaves}, [&](const WriteResult& result) { answer = result; });
+    reach(s, "the command is applied", [&] { return stays.machine().members().size() == 1; });
+    s.cluster().isolate(leaves);
+    reach(s, "the request is answered", [&] { return answer.has_value(); });
+    ASSERT_TRUE(answer && !*answer);
+    EXPECT_EQ(answer->error().stage, kv::Stage::kProposed);
+  });
+}
+
+TEST(Membership, ANewMemberHasNoStateBeforeItsFirstSnapshot) {
+  for_seeds(3, [](Scenario& s) {
+    s.put_to_leader();
+    const NodeId id = s.add_member();
+    const kv::KvServer& server = s.cluster().node(id)->host().participant()->server();
+    s.cluster().isolate(id);
+    s.cluster().run_for(20 * kSecond);
+    EXPECT_FALSE(server.has_state());
+    s.cluster().reconnect(id);
+    reach(s, "it has a state", [&] { return server.has_state(); });
+    EXPECT_EQ(server.members().size(), 4U);
+  });
+}
+
+/// Servers checks that the ID is not used again.
+TEST(Membership, AMemberThatIsBehindIsNotBelievedAboutAnId) {
+  for_seeds(4, [](Scenario& s) {
+    Cluster& cluster = s.cluster();
+    s.put_to_leader();
+    const NodeId id = cluster.next_id();
+    Node& behind = s.follower();
+    cluster.clients().write(s.leader(), addition_of(id), 5 * kSecond);
+    reach(s, "the addition is applied", [&] { return behind.machine().members().size() == 5; });
+    behind.crash(false);
+    cluster.join(id);
+    s.await_voter(id);
+    reach(s, "the disk is emptied", [&] { return cluster.servers().empty_disk(id); });
+    s.crash_all();
+    cluster.restart(behind);
+    cluster.run_for(20 * kSecond);
+    EXPECT_FALSE(cluster.servers().complete());
+    s.start_all();
+    reach(s, "it joins as another member",
+          [&] { return cluster.servers().complete() && table_size(s) == 5; });
+  });
+}
+
+TEST(Membership, AReplacementIsWithdrawnWhenTheVolumeIsBack) {
+  for_seeds(3, [](Scenario& s) {
+    s.put_to_leader();
+    const NodeId id = s.follower().self();
+    ASSERT_TRUE(s.cluster().servers().unmount(id));
+    reach(s, "a successor is added", [&] { return table_size(s) == 4; });
+    ASSERT_TRUE(s.cluster().servers().mount_in_time());
+    reach(s, "the successor is removed", [&] { return table_size(s) == 3; }, 20 * kSecond);
+    EXPECT_TRUE(s.leader().membership().is_voter(id));
+  });
+}
+
+TEST(Membership, FoundingEndsOnSlowLinks) {
+  for_seeds_with(
+      [](SimOptions& options) {
+        options.founding = true;
+        options.members = options.seed % 2 == 0 ? 3 : 5;
+        options.network.delay_min = options.seed * 30 * kMillisecond;
+      },
+      [](Scenario& s) {
+        const Micros round_trip = 2 * s.cluster().options().network.delay_min;
+        reach(
+            s, "the cluster is founded", [&] { return s.cluster().servers().complete(); },
+            kSecond + 6 * round_trip);
+      });
+}
+
+TEST(Membership, ASlowLeaderStaysIfTheOthersAreNoMajority) {
+  for_seeds(3, [](Scenario& s) {
+    s.put_to_leader();
+    Node& leader = s.leader();
+    const raft::Term term = leader.status().term;
+    s.crash(s.follower());
+    leader.slow_down_log(2 * s.cluster().options().election_timeout());
+    for (int i = 0; i < 20; ++i) {
+      s.put_without_waiting(leader, 1);
+      s.wait_election_timeouts(1);
+    }
+    EXPECT_EQ(leader.status().term, term);
+    EXPECT_EQ(s.cluster().leader(), &leader);
+    leader.slow_down_log(0);
+  });
+}
+
+TEST(Membership, AStalePeerDoesNotStopAClusterThatHasData) {
+  SimOptions options = fault_free_options(1);
+  EventQueue queue;
+  Trace trace(Trace::Output::kNone);
+  Coverage coverage;
+  Cluster former(options, queue, trace, coverage);
+  former.set_auto_restart(false);
+  former.retire(NodeId(1));
+  former.retire(NodeId(2));
+  former.node(NodeId(3))->crash(false);
+  options.members = 1;
+  options.founding = true;
+  ++options.seed;
+  Cluster alone(options, queue, trace, coverage, &former);
+  ASSERT_TRUE(alone.run_until(20 * kSecond, [&] { return alone.leader() != nullptr; }));
+  const std::uint64_t write = alone.clients().put(*alone.leader(), kSecond);
+  ASSERT_TRUE(alone.run_until(kSecond, [&] { return alone.clients().done(write); }));
+  former.restart(*former.node(NodeId(3)));
+  alone.run_for(10 * kSecond);
+  EXPECT_FALSE(alone.failed()) << alone.failure();
+  EXPECT_NE(alone.leader(), nullptr);
+}
+
+/// Raft cannot prevent this loss, so the checks only observe. The new history is shorter or longer than the
+/// lost one.
+TEST(Membership, AMemberStopsIfTheLeaderLacksWhatItHasCommitted) {
+  for (std::uint64_t seed = 1; seed <= kScenarioSeeds; ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    std::string report;
+    Scenario s(fault_free_options(seed));
+    Cluster& cluster = s.cluster();
+    s.put_to_leader(2);
+    s.await_same_state();
+    Node& complete = s.leader();
+    Node& copied = s.follower();
+    Node& behind = *cluster.node(NodeId(6 - complete.self().value() - copied.self().value()));
+    const Node::DiskCopy copy = copied.copy_disk();
+    behind.crash(false);
+    s.put(complete, 5);
+    const raft::Index committed = complete.status().commit;
+    copied.crash_and_restore(copy);
+    complete.crash(false);
+    ASSERT_FALSE(cluster.failed()) << cluster.failure();
+    cluster.context().verdict.only_observe([&report](const std::string& what) {
+      if (what.contains("has lost committed entries")) report = what;
+    });
+    cluster.restart(copied);
+    cluster.restart(behind);
+    s.put_to_leader(seed % 2 == 0 ? 1 : 10);
+    cluster.restart(complete);
+    bool has_served = false;
+    complete.read([&has_served](const auto& view) { has_served = view.has_value(); });
+    cluster.run_for(5 * kSecond);
+    EXPECT_FALSE(has_served);
+    EXPECT_FALSE(complete.running());
+    EXPECT_TRUE(report.contains(" to " + std::to_string(committed.value()) + " of this member")) << report;
+    EXPECT_NE(cluster.leader(), nullptr);
+  }
+}
+
+}  // namespace
+}  // namespace sim

@@ -6,21 +6,21 @@
 namespace raft {
 namespace {
 
-constexpr NodeId kLeader(2);
-constexpr Term kTerm(5);
+constexpr NodeId kSender(2);
+constexpr Term kNewTerm(5);
 
 /// Its log has the entries 11 to 20 of term 3, after a base of term 2. Those up to 18 are committed.
 class CommittedEntries : public ::testing::Test {
  protected:
-  Effects receive(Message message) { return core_.step({Received{kLeader, std::move(message)}}); }
+  Effects receive(Message message) { return core_.step({Received{kSender, std::move(message)}}); }
   Effects append_after(std::uint64_t index, std::uint64_t term, std::vector<Entry> entries = {}) {
-    return receive(
-        AppendEntries{.term = kTerm, .previous = {Index(index), Term(term)}, .entries = std::move(entries)});
+    return receive(AppendEntries{
+        .term = kNewTerm, .previous = {Index(index), Term(term)}, .entries = std::move(entries)});
   }
 
   Core core_{{.self = NodeId(1),
-              .configurations = {{Index(1), {.voters = {NodeId(1), kLeader, NodeId(3)}}}},
-              .hard_state = {.term = kTerm},
+              .configurations = {{Index(1), {.voters = {NodeId(1), kSender, NodeId(3)}}}},
+              .hard_state = {.term = kNewTerm},
               .log = LogView({Index(10), Term(2)}, Index(20), {{Index(11), Term(3)}}),
               .applied = Index(10),
               .commit = Index(18)}};
@@ -29,11 +29,11 @@ class CommittedEntries : public ::testing::Test {
 TEST_F(CommittedEntries, MayBeSentAgain) {
   EXPECT_FALSE(append_after(0, 0).lost_history);
   EXPECT_FALSE(append_after(4, 1, {{Index(5), Term(2)}}).lost_history);
-  EXPECT_FALSE(append_after(18, 3, {{Index(19), kTerm}}).lost_history);
+  EXPECT_FALSE(append_after(18, 3, {{Index(19), kNewTerm}}).lost_history);
 }
 
 TEST_F(CommittedEntries, ThatDifferAreReportedAndNotAcknowledged) {
-  const Effects effects = append_after(12, 3, {{Index(13), Term(3)}, {Index(14), kTerm}});
+  const Effects effects = append_after(12, 3, {{Index(13), Term(3)}, {Index(14), kNewTerm}});
   ASSERT_TRUE(effects.lost_history);
   EXPECT_EQ(effects.lost_history->first, Index(14));
   EXPECT_EQ(effects.lost_history->last, Index(18));
@@ -49,9 +49,9 @@ TEST_F(CommittedEntries, BeforeTheBaseCannotHaveAHigherTerm) {
 TEST_F(CommittedEntries, ThatAReadIndexDoesNotReachAreReported) {
   static_cast<void>(append_after(12, 3));
   static_cast<void>(core_.step({ReadIndex{7}}));
-  EXPECT_FALSE(receive(ReadIndexReply{kTerm, 99, Index(12)}).lost_history) << "it was not asked for";
-  EXPECT_EQ(receive(ReadIndexReply{kTerm, 7, Index(18)}).reads_ready.size(), 1U);
-  const Effects effects = receive(ReadIndexReply{kTerm, 7, Index(12)});
+  EXPECT_FALSE(receive(ReadIndexReply{kNewTerm, 99, Index(12)}).lost_history) << "it was not asked for";
+  EXPECT_EQ(receive(ReadIndexReply{kNewTerm, 7, Index(18)}).reads_ready.size(), 1U);
+  const Effects effects = receive(ReadIndexReply{kNewTerm, 7, Index(12)});
   EXPECT_TRUE(effects.lost_history);
   EXPECT_TRUE(effects.reads_ready.empty());
 }

@@ -229,7 +229,10 @@ void Faults::restore_copy(raft::NodeId id, const Node::DiskCopy& copy) {
   const bool is_harmless = now.hard_state == copy.hard_state && now.configuration == copy.configuration &&
                            newest == copy.configuration && newest <= leader->status().commit &&
                            cluster_.raft().is_replicated(id, leader->membership().voters);
-  if (!is_harmless) return;
+  // A configuration that follows could make a majority of the acknowledgements that were forgotten.
+  const bool may_count_later =
+      cluster_.options().faults.membership > 0 && victim->status().last.index > leader->status().commit;
+  if (!is_harmless || may_count_later) return;
   cluster_.coverage().hit(CoverageEvent::kWritesForgotten);
   victim->crash_and_restore(copy);
 }

@@ -11,16 +11,12 @@ class KnownFault:
     breaks_cluster: bool = False  # the run ends there
 
 
-JOINS = ("add-member", "replace-member", "lose-disk")
-
 KNOWN_FAULTS = (
     KnownFault("a deleted record returns if the history is compacted while a reader has an old view of the state", ("compact", "defrag"),
                r"records: found \d+, but the last end mark says", breaks_cluster=True),
-    KnownFault("a member that waits for its first snapshot serves an empty state, also to clients without a login", JOINS,
-               r"^leak: the joining member|^no-state: "),
     KnownFault("defrag reports success, but deleted values stay if a reader has had an old view of the state",
                ("defrag",), r"^not-erased: "),
-    KnownFault("a member is reported as removed while the cluster still needs it", ("remove-member", "replace-member"),
+    KnownFault("after a removal has timed out, the member is no longer listed, although it is still needed", ("remove-member",),
                r"^removed-member-needed: ", breaks_cluster=True),
     KnownFault("after a leader's clock was ahead, a restore to a time gives the state of another time", ("wrong-clock",),
                r"^restored-wrong-time: "),

@@ -58,9 +58,12 @@ def defrag(world, numbers):
 def compare_hashes(world, revision: int, seconds: float) -> dict:
     hashes = {}
     for machine in world.members:
-        with suppress(grpc.RpcError):
+        try:
+            world.revision_at(machine)  # it has applied the revision
             response = machine.api.maintenance.HashKV(pb.HashKVRequest(revision=revision), timeout=seconds)
             hashes[machine.name] = (response.compact_revision, response.hash)
+        except grpc.RpcError as error:
+            world.note(f"gets no hash from {machine}: {error.details()}")
     # At the compacted revision itself, a member may return the hash that it has computed before the compaction.
     for kind, text in check_hashes(revision, {name: pair for name, pair in hashes.items() if pair[0] < revision}):
         raise Wrong(kind, text)

@@ -42,9 +42,7 @@ class File final : public RandomAccessBytes {
   const std::string path_;
 };
 
-}  // namespace
-
-raft::Result<std::unique_ptr<RandomAccessBytes>> open_file(const std::string& path) {
+raft::Result<std::unique_ptr<RandomAccessBytes>> open_regular_file(const std::string& path, bool locks) {
   using raft::ErrorCode;
   const int fd =
       ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);  // does not wait for a pipe's writer
@@ -55,11 +53,21 @@ raft::Result<std::unique_ptr<RandomAccessBytes>> open_file(const std::string& pa
   const bool is_file = ::fstat(fd, &found) == 0 && S_ISREG(found.st_mode);
   auto file = std::make_unique<File>(fd, static_cast<std::uint64_t>(found.st_size), path);
   // A process that has a database open for writing holds a lock on it.
-  if (is_file && ::flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+  if (is_file && locks && ::flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
     return raft::fail(ErrorCode::kUnavailable, path, "is in use by another process");
   }
   if (!is_file) return raft::fail(ErrorCode::kInvalidArgument, path, "is not a regular file");
   return std::unique_ptr<RandomAccessBytes>(std::move(file));
+}
+
+}  // namespace
+
+raft::Result<std::unique_ptr<RandomAccessBytes>> open_file(const std::string& path) {
+  return open_regular_file(path, true);
+}
+
+raft::Result<std::unique_ptr<RandomAccessBytes>> open_busy_file(const std::string& path) {
+  return open_regular_file(path, false);
 }
 
 }  // namespace kv::bbolt

@@ -27,5 +27,7 @@ class RandomAccessBytes {
 /// kNotFound if it does not exist, with kInvalidArgument if it is not a regular file, with kUnavailable if a
 /// process like etcd has opened it for writing, and with kIo for all other errors.
 KV_EXPORT raft::Result<std::unique_ptr<RandomAccessBytes>> open_file(const std::string& path);
+/// Also opens a file to which a process is writing. What is read from it may then be inconsistent.
+KV_EXPORT raft::Result<std::unique_ptr<RandomAccessBytes>> open_busy_file(const std::string& path);
 
 }  // namespace kv::bbolt

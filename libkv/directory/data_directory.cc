@@ -1,5 +1,6 @@
 #include "libkv/directory/data_directory.h"
 
+#include <fcntl.h>
 #include <leveldb/env.h>
 #include <sys/stat.h>
 
@@ -54,6 +55,8 @@ constexpr const char* kEtcdStates = "/member/snap";
 constexpr const char* kEtcdDatabase = "/member/snap/db";
 constexpr const char* kEtcdLog = "/member/wal";
 constexpr const char* kEtcdSegment = "/member/wal/0000000000000000-0000000000000000.wal";
+/// Where the placeholders are prepared.
+constexpr const char* kNewPlaceholders = "/member.placeholders";
 /// Is recognised by its content, which therefore must never change.
 constexpr std::string_view kPlaceholder =
     "This is a data directory of kvd. This file keeps etcd from starting here with an empty store.\n";
@@ -72,6 +75,20 @@ raft::Result<void> set_log_aside(const std::string& log, const std::string& suff
       std::ranges::any_of(names, [](const std::string& name) { return name.ends_with(".wal"); });
   if (!is_shared && raft::rename_durably(log, log + suffix)) return {};
   return move_log_files(log, log + "/wal" + suffix);
+}
+
+/// Swaps two directories, so that etcd finds one of them at any moment. Some network file systems cannot do
+/// that at once; `other` then has the name `scratch` for a moment.
+raft::Result<void> swap_directories(const std::string& path, const std::string& other,
+                                    const std::string& scratch) {
+  if (::renameat2(AT_FDCWD, path.c_str(), AT_FDCWD, other.c_str(), RENAME_EXCHANGE) == 0) {
+    RETURN_IF_ERROR(raft::sync_path(std::filesystem::path(path).parent_path()));
+    return raft::sync_path(std::filesystem::path(other).parent_path());
+  }
+  if (errno != EINVAL && errno != ENOSYS) return fail(ErrorCode::kIo, path, std::strerror(errno));
+  RETURN_IF_ERROR(raft::rename_durably(other, scratch));
+  RETURN_IF_ERROR(raft::rename_durably(path, other));
+  return raft::rename_durably(scratch, path);
 }
 
 raft::Result<void> compare(const std::string& path, const Identity& found, const Identity& identity) {
@@ -197,7 +214,19 @@ DataDirectory::State DataDirectory::state() const {
 }
 
 bool DataDirectory::has_placeholder() const {
-  const std::string path = root_ + kEtcdDatabase;
+  return is_placeholder(root_ + kEtcdDatabase);
+}
+
+bool DataDirectory::has_only_placeholders(const std::string& directory) const {
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator at(directory, error), end; !error && at != end;
+       at.increment(error)) {
+    if (!at->is_directory(error) && !is_placeholder(at->path())) return false;
+  }
+  return !error;
+}
+
+bool DataDirectory::is_placeholder(const std::string& path) const {
   std::uint64_t size = 0;  // a database is too large to be read
   return files().GetFileSize(path, &size).ok() && size == kPlaceholder.size() && read(path) == kPlaceholder;
 }
@@ -217,28 +246,52 @@ bool DataDirectory::has_log_among_etcd_data() const {
 
 std::pair<std::string, std::string> DataDirectory::etcd_data_renaming() const {
   std::string renamed;
-  for (int number = 1; renamed.empty() || exists(renamed); ++number)
+  for (int number = 1; renamed.empty() || (exists(renamed) && !has_only_placeholders(renamed)); ++number)
     renamed = root_ + "/member.of-etcd-" + std::to_string(number);
   return {root_ + (has_log_among_etcd_data() ? kEtcdStates : kEtcdMember), renamed};
 }
 
-raft::Result<std::string> DataDirectory::lock_out_etcd() const {
-  std::string renamed;
-  if (disk_ != nullptr) return renamed;  // etcd only sees the machine's files
-  const bool contains_log = has_log_among_etcd_data();
-  if (has_etcd_database()) {
-    const auto [from, to] = etcd_data_renaming();
-    RETURN_IF_ERROR(raft::rename_durably(from, to));
-    renamed = to;
+/// `member` is a directory that is or becomes that of etcd.
+raft::Result<void> DataDirectory::create_placeholders(const std::string& member, bool with_log) const {
+  for (const std::string_view file : {kEtcdDatabase, kEtcdSegment}) {
+    const std::filesystem::path path = member + std::string(file.substr(std::strlen(kEtcdMember)));
+    if (exists(path) || (file == kEtcdSegment && !with_log)) continue;
+    RETURN_IF_ERROR(raft::create_directories_durably(path.parent_path()));
+    RETURN_IF_ERROR(write(path, kPlaceholder));
   }
-  const auto create = [this](const char* directory, const char* file) -> raft::Result<void> {
-    if (exists(root_ + file)) return {};
-    RETURN_IF_ERROR(raft::create_directories_durably(root_ + directory));
-    return write(root_ + file, kPlaceholder);
-  };
-  RETURN_IF_ERROR(create(kEtcdStates, kEtcdDatabase));
-  if (!contains_log) RETURN_IF_ERROR(create(kEtcdLog, kEtcdSegment));
-  return renamed;
+  return {};
+}
+
+raft::Result<std::string> DataDirectory::lock_out_etcd() const {
+  if (disk_ != nullptr) return std::string();  // etcd only sees the machine's files
+  const bool contains_log = has_log_among_etcd_data();
+  if (!has_etcd_database()) {
+    RETURN_IF_ERROR(create_placeholders(root_ + kEtcdMember, !contains_log));
+    return std::string();
+  }
+  const auto [from, to] = etcd_data_renaming();
+  const std::string prepared = root_ + kNewPlaceholders;
+  std::error_code ignored;
+  std::filesystem::remove_all(to, ignored);
+  RETURN_IF_ERROR(create_placeholders(prepared, !contains_log));
+  RETURN_IF_ERROR(raft::rename_durably(contains_log ? prepared + "/snap" : prepared, to));
+  std::filesystem::remove(prepared, ignored);
+  RETURN_IF_ERROR(swap_directories(from, to, prepared));
+  return to;
+}
+
+raft::Result<void> DataDirectory::let_etcd_in(const std::string& kept) const {
+  const std::string place = root_ + (exists(kept + "/db") ? kEtcdStates : kEtcdMember);
+  if (!exists(place)) {
+    RETURN_IF_ERROR(raft::create_directories_durably(std::filesystem::path(place).parent_path()));
+    return raft::rename_durably(kept, place);
+  }
+  if (!has_only_placeholders(place))
+    return fail(ErrorCode::kMismatch, place, "has files that kvd did not put there; move them away first");
+  RETURN_IF_ERROR(swap_directories(kept, place, root_ + kNewPlaceholders));
+  std::error_code ignored;
+  std::filesystem::remove_all(kept, ignored);
+  return {};
 }
 
 bool DataDirectory::has_log() const {

@@ -74,6 +74,8 @@ class KV_EXPORT DataDirectory {
   /// serving an empty store, and installers see that the member is initialised. If etcd has run here, its
   /// data is renamed first; returns its new path, or an empty one. Only after claim(), or in a move.
   raft::Result<std::string> lock_out_etcd() const;
+  /// Undoes that for the data in `kept`, which it has renamed. Fails with kMismatch if etcd has other data.
+  raft::Result<void> let_etcd_in(const std::string& kept) const;
   /// Returns the path that lock_out_etcd() would rename, and its new name.
   [[nodiscard]] std::pair<std::string, std::string> etcd_data_renaming() const;
   /// Replaces the identity file when the directory gets the data of another cluster.
@@ -107,7 +109,10 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] leveldb::Env& files() const;
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
   [[nodiscard]] bool has_placeholder() const;
+  [[nodiscard]] bool is_placeholder(const std::string& path) const;
+  [[nodiscard]] bool has_only_placeholders(const std::string& directory) const;
   [[nodiscard]] bool has_log_among_etcd_data() const;
+  raft::Result<void> create_placeholders(const std::string& member, bool with_log) const;
   raft::Result<void> remove(const std::string& path) const;
   raft::Result<void> rename(const std::string& from, const std::string& to) const;
   raft::Result<void> check_log_owner(const Identity& identity) const;

@@ -69,7 +69,6 @@ raft::Result<void> copy_database(const std::string& path, const std::vector<Memb
     options.members.push_back(member_row(member));
   }
   ASSIGN_OR_RETURN(bbolt::Database database, open_database(path));
-  RETURN_IF_ERROR(bbolt::check_pages(database));
   ASSIGN_OR_RETURN(const auto source, open_etcd_database(std::move(database)));
   SnapshotRewriter rewriter(std::move(options));
   StateSink sink(std::move(to));
@@ -114,10 +113,6 @@ raft::Result<void> apply_log(const EtcdMember& from, const bbolt::Database& data
     RETURN_IF_ERROR(apply_next(machine, command->operation, command->principal));
   }
   for (const Alarm& alarm : machine.alarms()) {
-    if (alarm.type == AlarmType::kCorrupt) {
-      return raft::fail(raft::ErrorCode::kCorruption, from.path,
-                        "has the alarm CORRUPT; repair etcd first, and run etcdctl alarm disarm");
-    }
     RETURN_IF_ERROR(apply_next(machine, AlarmOp{.deactivate = true, .alarm = alarm}));
   }
   return {};
@@ -125,8 +120,30 @@ raft::Result<void> apply_log(const EtcdMember& from, const bbolt::Database& data
 
 }  // namespace
 
+raft::Result<void> check_convertible(const EtcdMember& from) {
+  ASSIGN_OR_RETURN(const bbolt::Database database, open_busy_database(from.path));
+  RETURN_IF_ERROR(bbolt::check_pages(database));
+  std::set<std::uint64_t> corrupt;  // members with this alarm
+  RETURN_IF_ERROR(for_each(database, etcd::kAlarmBucket, [&](std::string_view alarm, std::string_view) {
+    if (etcd::field_of(alarm, 2).value == static_cast<std::uint64_t>(AlarmType::kCorrupt))
+      corrupt.insert(etcd::field_of(alarm, 1).value);
+    return raft::Result<void>();
+  }));
+  for (const std::string& request : from.requests) {
+    ASSIGN_OR_RETURN(const std::optional<Command> command, command_of(request));
+    const auto* const change = command ? std::get_if<AlarmOp>(&command->operation) : nullptr;
+    if (change == nullptr || change->alarm.type != AlarmType::kCorrupt) continue;
+    corrupt.insert(change->alarm.member.value());
+    if (change->deactivate) corrupt.erase(change->alarm.member.value());
+  }
+  if (corrupt.empty()) return {};
+  return raft::fail(raft::ErrorCode::kCorruption, from.path,
+                    "has the alarm CORRUPT; repair etcd first, and run etcdctl alarm disarm");
+}
+
 raft::Result<Converted> convert(const EtcdMember& from, const std::vector<MemberInfo>& members,
                                 leveldb::Env& env, const std::string& states) {
+  RETURN_IF_ERROR(check_convertible(from));
   env.CreateDir(states);  // if it fails, creating the state in it fails as well
   RETURN_IF_ERROR(
       copy_database(from.path, members,

@@ -21,6 +21,9 @@ struct Converted {
   raft::EntryId applied;             ///< the entry after which the log of kvd must begin
 };
 
+/// Finds what convert() would refuse, without writing anything. etcd may be running.
+raft::Result<void> check_convertible(const EtcdMember& from);
+
 /// Creates the state in `states`, which must not exist, and makes it durable. `members` are the voters of the
 /// new cluster, in ascending order. Errors: kCorruption (also if the hashes differ, or the alarm CORRUPT is
 /// active), kLimit, and those of the disk.

@@ -24,10 +24,11 @@ using raft::fail;
 /// The type of a raftpb.ConfChange. Adding a learner as a voter promotes it.
 enum ChangeType : std::uint8_t { kAddVoter = 0, kRemove = 1, kUpdate = 2, kAddLearner = 3 };
 
-/// The newest file *.snap: the place in the log from which etcd starts, and the voters there.
+/// The newest file *.snap: the place in the log from which etcd starts, and the members there.
 struct RaftSnapshot {
   raft::EntryId last;
   std::set<std::uint64_t> voters;
+  std::set<std::uint64_t> learners;
 };
 
 raft::Result<RaftSnapshot> read_raft_snapshot(const std::string& states) {
@@ -50,6 +51,7 @@ raft::Result<RaftSnapshot> read_raft_snapshot(const std::string& states) {
   raft::ByteReader configuration(field_of(metadata, 1).bytes);
   while (const auto field = etcd::next_field(configuration)) {
     if (field->number == 1) snapshot.voters.insert(field->value);
+    if (field->number == 2) snapshot.learners.insert(field->value);
   }
   return snapshot;
 }
@@ -59,32 +61,42 @@ raft::Result<RaftSnapshot> read_raft_snapshot(const std::string& states) {
 class Membership {
  public:
   explicit Membership(const RaftSnapshot& snapshot)
-      : voters_(snapshot.voters), knows_voters_(!voters_.empty()) {}
+      : voters_(snapshot.voters), learners_(snapshot.learners) {}
 
-  /// Adds a row of the bucket.
-  void add(std::string_view key, std::string_view json) {
+  /// Adds a row of the bucket `members`, or with an empty `json` of `members_removed`. `counts`: neither a
+  /// snapshot nor the log says who the members are.
+  void add(std::string_view key, std::string_view json, bool counts) {
     std::uint64_t id = 0;
     std::from_chars(key.data(), key.data() + key.size(), id, 16);
+    accepted_.insert(id);
+    if (json.empty()) return;
     const boost::json::object member = parse_member(json);
     known_[id] = peer_of(member);
-    const auto* const learner = member.if_contains("isLearner");
-    if (!knows_voters_ && (learner == nullptr || *learner != true)) voters_.insert(id);
+    if (counts) (is_set(member, "isLearner") ? learners_ : voters_).insert(id);
   }
-  /// Applies a raftpb.ConfChange, unless etcd rejects it because another voter has one of the URLs. `is_new`:
-  /// the snapshot does not include it.
-  void change(std::string_view change, bool is_new) {
+  /// Applies a raftpb.ConfChange, unless etcd rejects it. `is_new`: the members do not include it yet.
+  /// `is_stored`: the buckets include it.
+  void change(std::string_view change, bool is_new, bool is_stored) {
     const std::uint64_t type = field_of(change, 2).value;
     const std::uint64_t id = field_of(change, 3).value;
-    const EtcdPeer peer = peer_of(parse_member(field_of(change, 4).bytes));
-    if (type == kRemove && is_new) voters_.erase(id);
-    for (const std::uint64_t other : voters_) {
-      const std::vector<std::string>& used = known_[other].urls;
-      if (other != id && std::ranges::find_first_of(used, peer.urls) != used.end()) return;
-    }
+    const boost::json::object member = parse_member(field_of(change, 4).bytes);
+    const EtcdPeer peer = peer_of(member);
+    if (type == kRemove && is_new) voters_.erase(id), learners_.erase(id);
+    if (type == kRemove || is_url_of_another(id, peer)) return;
     auto& [name, urls] = known_[id];
     if (name.empty()) name = peer.name;
-    if (urls.empty() || (type == kUpdate && is_new)) urls = peer.urls;
-    if (type == kAddVoter && is_new && !urls.empty()) voters_.insert(id);
+    if (urls.empty()) urls = peer.urls;
+    if (!is_new) return;
+    const bool exists = voters_.contains(id) || learners_.contains(id);
+    if (type == kAddVoter && is_set(member, "isPromote")) {
+      if (learners_.erase(id) != 0) voters_.insert(id);
+    } else if (!peer.urls.empty() && exists == (type == kUpdate)) {
+      urls = peer.urls;
+      if (type == kAddVoter) voters_.insert(id);
+      // How many learners there may be is a setting of etcd.
+      if (type == kAddLearner && (learners_.empty() || !is_stored || accepted_.contains(id)))
+        learners_.insert(id);
+    }
   }
   [[nodiscard]] std::map<std::uint64_t, EtcdPeer> voters() {
     std::map<std::uint64_t, EtcdPeer> voters;
@@ -93,6 +105,17 @@ class Membership {
   }
 
  private:
+  bool is_url_of_another(std::uint64_t id, const EtcdPeer& peer) {
+    const auto has_url = [&](std::uint64_t other) {
+      const std::vector<std::string>& used = known_[other].urls;
+      return other != id && std::ranges::find_first_of(used, peer.urls) != used.end();
+    };
+    return std::ranges::any_of(voters_, has_url) || std::ranges::any_of(learners_, has_url);
+  }
+  static bool is_set(const boost::json::object& member, std::string_view name) {
+    const auto* const value = member.if_contains(name);
+    return value != nullptr && *value == true;
+  }
   static boost::json::object parse_member(std::string_view json) {
     boost::system::error_code ignored;
     const boost::json::value value = boost::json::parse(json, ignored);
@@ -112,12 +135,13 @@ class Membership {
 
   std::map<std::uint64_t, EtcdPeer> known_;
   std::set<std::uint64_t> voters_;
-  const bool knows_voters_;
+  std::set<std::uint64_t> learners_;
+  std::set<std::uint64_t> accepted_;  // members that etcd has or had
 };
 
 /// A follower that was stopped while it installed a snapshot of the leader has not renamed its file yet.
 raft::Result<std::string> newest_database(const std::string& states, std::uint64_t snapshot) {
-  ASSIGN_OR_RETURN(const bbolt::Database database, open_database(states + "/db"));
+  ASSIGN_OR_RETURN(const bbolt::Database database, open_busy_database(states + "/db"));
   ASSIGN_OR_RETURN(const EtcdPosition position, read_etcd_position(database));
   if (position.index >= snapshot) return states + "/db";
   char name[32];
@@ -135,21 +159,30 @@ raft::Result<bbolt::Database> open_database(const std::string& path) {
   return bbolt::Database::open(std::move(file));
 }
 
+raft::Result<bbolt::Database> open_busy_database(const std::string& path) {
+  ASSIGN_OR_RETURN(auto file, bbolt::open_busy_file(path));
+  return bbolt::Database::open(std::move(file));
+}
+
 raft::Result<EtcdMember> read_etcd_member(const std::string& states, const std::string& log) {
   ASSIGN_OR_RETURN(const RaftSnapshot snapshot, read_raft_snapshot(states));
   EtcdMember member;
   ASSIGN_OR_RETURN(member.path, newest_database(states, snapshot.last.index.value()));
-  ASSIGN_OR_RETURN(const bbolt::Database database, open_database(member.path));
+  ASSIGN_OR_RETURN(const bbolt::Database database, open_busy_database(member.path));
   ASSIGN_OR_RETURN(const EtcdPosition position, read_etcd_position(database));
-  Membership membership(snapshot);
-  RETURN_IF_ERROR(for_each(database, etcd::kMembersBucket, [&](std::string_view key, std::string_view value) {
-    membership.add(key, value);
-    return raft::Result<void>();
-  }));
   // The last entry of the database is read too, because etcd 3.4 stores its term only in the log. A restored
   // member has the URLs only in its first entries, which precede the snapshot.
   const std::uint64_t before = std::max<std::uint64_t>(position.index, 1) - 1;
   ASSIGN_OR_RETURN(EtcdLog found, read_etcd_log(log, before, 0));
+  const bool only_in_bucket =
+      snapshot.voters.empty() && (found.entries.empty() || found.entries.front().index != 1);
+  Membership membership(snapshot);
+  for (const std::string_view bucket : {etcd::kMembersBucket, etcd::kRemovedMembersBucket}) {
+    RETURN_IF_ERROR(for_each(database, bucket, [&](std::string_view key, std::string_view value) {
+      membership.add(key, bucket == etcd::kMembersBucket ? value : "", only_in_bucket);
+      return raft::Result<void>();
+    }));
+  }
   member.cluster = found.cluster;
   member.id = found.member;
   member.last = {raft::Index(position.index), std::max(raft::Term(position.term), snapshot.last.term)};
@@ -157,7 +190,9 @@ raft::Result<EtcdMember> read_etcd_member(const std::string& states, const std::
   for (EtcdEntry& entry : found.entries) {
     const bool is_new = entry.index > snapshot.last.index.value();
     if (is_new && entry.term < snapshot.last.term.value()) continue;  // replaced by a snapshot of the leader
-    if (entry.changes_members) membership.change(entry.data, is_new);
+    const bool is_stored = entry.index <= position.index;
+    if (entry.changes_members)
+      membership.change(entry.data, is_new && !(only_in_bucket && is_stored), is_stored);
     if (entry.index < position.index || !is_new) continue;
     if (entry.index > member.last.index.value() + 1)
       return fail(ErrorCode::kCorruption, log,

@@ -1,4 +1,4 @@
-// Reads the files of a stopped member of etcd, as etcd would at its next start (libkv/etcd/FORMAT.md).
+// Reads the files of a member of etcd, as etcd would at its next start (libkv/etcd/FORMAT.md).
 #pragma once
 
 #include <cstdint>
@@ -28,11 +28,14 @@ struct EtcdMember {
   std::vector<std::string> requests;  ///< in the log after those that the database contains
 };
 
-/// `states` is the directory member/snap. Errors: kUnavailable (etcd is running), kNotFound (no database or
-/// no log), kCorruption (also if the log does not continue the database), kIo.
+/// `states` is the directory member/snap. While etcd is running, the result may be inconsistent.
+/// Errors: kNotFound (no database or no log), kCorruption (also if the log does not continue the database),
+/// kIo.
 raft::Result<EtcdMember> read_etcd_member(const std::string& states, const std::string& log);
 
-/// As long as the result exists, etcd cannot open the file.
+/// As long as the result exists, etcd cannot open the file. Fails with kUnavailable if it has done so.
 raft::Result<bbolt::Database> open_database(const std::string& path);
+/// Does not care about etcd.
+raft::Result<bbolt::Database> open_busy_database(const std::string& path);
 
 }  // namespace kv::move

@@ -13,7 +13,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
-from api import Api
+from api import Api, rpc_pb2
 from cluster import Cluster
 from etcd_snapshot_test import EVERYTHING, USERS, Client, random_requests, run, state_of
 from first_start_test import CONFIG, lose_disk, serve, wait_for_log
@@ -21,7 +21,7 @@ from ports import free_port
 from server import flags_for_users
 from waiting import wait_until
 
-USAGE, DATA, NO_INPUT = 64, 65, 66
+USAGE, DATA, NO_INPUT, UNAVAILABLE = 64, 65, 66, 69
 GUIDE = (Path(__file__).resolve().parents[2] / "man/guides/moving-from-etcd.md").read_text().replace("\\\n", "")
 ONLY_IN_THE_LOG = ("--backend-batch-interval=1h",)
 
@@ -107,9 +107,12 @@ class OneMember(unittest.TestCase):
                 self.assertEqual((after["keys"], after["leases"]), ([str(kv) for kv in keys.kvs], before["leases"]))
                 printed = move_stopped(server)
 
+                self.assertIn("running kvd", move_stopped(server, "--back", code=UNAVAILABLE))
                 server.kill()
-                from_guide("rm -r", server)
-                self.assertIn(f"rm -r {server.data_dir}/member && mv {server.data_dir}/member.of-etcd-1 ", printed)
+                self.assertIn(f"  kvd move --back --data-dir {server.data_dir}\n", printed)
+                self.assertIn("are back", from_guide("kvd move --back", server))
+                self.assertIn("already", from_guide("kvd move --back", server))
+                self.assertIn("etcd has run here after kvd", run("kvd", *server.command()[1:], code=CONFIG))
                 become("etcd", server)
                 wait_healthy(server)
                 self.assertEqual(state(server)["keys"], after["keys"])
@@ -139,7 +142,14 @@ class OneMember(unittest.TestCase):
         server.flags = ONLY_IN_THE_LOG
         with self.cluster:
             put(server, b"key", 20)
+            with Api(server.endpoint) as api:
+                for action in ("ACTIVATE", "DEACTIVATE"):
+                    api.maintenance.Alarm(rpc_pb2.AlarmRequest(action=action, alarm="CORRUPT", memberID=1))
+                    said = move_stopped(server, code=DATA if action == "ACTIVATE" else 0)
+                    self.assertIn("alarm CORRUPT" if action == "ACTIVATE" else "etcd is running", said)
             server.kill()
+            self.assertIn("already", move_stopped(server, "--back"))
+            (server.data_dir / "moved-from-etcd").unlink()
             before = files_in(server.data_dir)
             self.assertIn("kvd move", run("kvd", *server.command()[1:], code=CONFIG))
             self.assertIn("unsafe-no-fsync", move_stopped(server, "--unsafe-no-fsync", code=CONFIG))
@@ -236,8 +246,12 @@ class ThreeMembers(unittest.TestCase):
             learner.flags = ("--initial-cluster-state=existing",)
             wait_for_log(learner.start(), "ready to serve client requests")
             put(leader, b"key", 3)
+            self.assertIn("learner", move_stopped(learner, code=CONFIG))
             learner.kill()
             self.assertIn("learner", move_stopped(learner, code=CONFIG))
+            time.sleep(1)  # the ID of a member depends on the second
+            self.assertIn("already exists", run("etcdctl", "--endpoints", leader.endpoint, "member", "add", "refused",
+                                                f"--peer-urls=http://127.0.0.1:{learner.peer_port}", code=1))
             move_running(leader)
             become("kvd", leader)
             wait_healthy(leader)
@@ -256,7 +270,7 @@ class ThreeMembers(unittest.TestCase):
                 for server in servers:
                     server.initial_cluster = members
                     shutil.rmtree(f"{server.data_dir}.kvd", ignore_errors=True)
-                    from_guide("mv /var", server)
+                    from_guide("mv -T /var", server)
                     from_guide("etcdutl", server, {
                         "--name a": f"--name {server.name}",
                         "a=https://10.0.0.1:2380,b=https://10.0.0.2:2380,c=https://10.0.0.3:2380": members,

@@ -16,6 +16,7 @@ constexpr auto kMoveOptions = std::to_array<OptionSpec>({
     text_option("pid", "PID", "take the settings of this process of etcd"),
     text_option("manifest", "FILE", "take the settings of this static pod"),
     text_option("image", "IMAGE", "put this image of kvd in the manifest, and wait for it"),
+    {.name = "back", .help = "put etcd's files back; kvd must be stopped"},
 });
 
 std::string line_of(const OptionSpec& option) {
@@ -44,7 +45,8 @@ std::string move_help_text() {
   std::string text =
       "Usage: kvd move OPTIONS-OF-ETCD\n"
       "       kvd move --pid PID\n"
-      "       kvd move --manifest FILE [--image IMAGE]\n\n"
+      "       kvd move --manifest FILE [--image IMAGE]\n"
+      "       kvd move --back --data-dir DIR\n\n"
       "Lets kvd take the place of a member of etcd, in the same data directory and with the\n"
       "same settings. Run it on each machine, in any order. It checks the settings, keeps\n"
       "etcd's files, and prints the way back. If etcd is stopped, it converts the data at\n"

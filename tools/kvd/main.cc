@@ -326,6 +326,12 @@ int run_move(const CheckedConfig& checked, const Manifest& manifest) {
   return moved ? kExitOk : print_error(moved.error().text(), exit_code(moved.error()));
 }
 
+int run_move_back(const Config& config, const Manifest& manifest) {
+  if (!manifest.path.empty()) return print_error("--back cannot be used with --image", kExitUsage);
+  const auto moved = move_back_command(config);
+  return moved ? kExitOk : print_error(moved.error().text(), exit_code(moved.error()));
+}
+
 int main_with(std::vector<std::string> arguments) {
   if (const auto text = completion_text(arguments))
     return std::fputs(text->c_str(), stdout) < 0 ? kExitIo : kExitOk;
@@ -335,6 +341,7 @@ int main_with(std::vector<std::string> arguments) {
   if (check_only) arguments.erase(arguments.begin(), arguments.begin() + 2);
   const bool moves = !check_only && !arguments.empty() && arguments[0] == "move";
   if (join || recover || moves) arguments.erase(arguments.begin());
+  const bool moves_back = moves && std::erase(arguments, "--back") > 0;
   const Outcome<Manifest> manifest = moves ? use_settings_of_etcd(arguments) : Manifest();
   if (!manifest) return print_error(manifest.error().text, manifest.error().exit);
   auto collected = collect_settings(arguments);
@@ -349,6 +356,7 @@ int main_with(std::vector<std::string> arguments) {
   for (const std::string& error : checked.errors) print_error(error, kExitConfig);
   if (!checked.errors.empty()) return kExitConfig;
   if (check_only) return report_check(checked);
+  if (moves_back) return run_move_back(checked.config, *manifest);
   if (moves) return run_move(checked, *manifest);
   if (recover) return run_recover(checked.config);
   return run(std::move(arguments), std::move(settings), checked);

@@ -20,18 +20,18 @@ constexpr std::chrono::minutes kKubeletTimeout{5};
 constexpr std::chrono::milliseconds kConversionPollInterval{100};
 
 /// If root created the files as itself, a service with a user of its own could not open them.
-raft::Result<void> order_as_owner(const Config& config) {
+template <class Change>
+auto as_owner(const Config& config, const Change& change) -> decltype(change()) {
   struct stat found{};
-  if (::geteuid() != 0 || ::stat(config.data_dir.c_str(), &found) != 0 || found.st_uid == 0)
-    return kv::member::order_move(config);
+  if (::geteuid() != 0 || ::stat(config.data_dir.c_str(), &found) != 0 || found.st_uid == 0) return change();
   const auto failure = [&] {
     return raft::fail(raft::ErrorCode::kIo, config.data_dir,
                       "cannot run as the owner of the directory: " + std::string(std::strerror(errno)));
   };
   if (::setegid(found.st_gid) != 0 || ::seteuid(found.st_uid) != 0) return failure();
-  auto ordered = kv::member::order_move(config);
+  auto changed = change();
   if (::seteuid(0) != 0 || ::setegid(::getgid()) != 0) return failure();
-  return ordered;
+  return changed;
 }
 
 /// The kubelet runs every file in its directory as a pod, unless the name begins with a dot.
@@ -47,8 +47,15 @@ raft::Result<void> write_manifest(const Manifest& manifest) {
 
 }  // namespace
 
+raft::Result<void> move_back_command(const Config& config) {
+  ASSIGN_OR_RETURN(const std::string done,
+                   as_owner(config, [&] { return kv::member::move_back(config.data_dir); }));
+  std::fputs(done.c_str(), stdout);
+  return {};
+}
+
 raft::Result<void> move_command(const Config& config, const Manifest& manifest) {
-  RETURN_IF_ERROR(order_as_owner(config));
+  RETURN_IF_ERROR(as_owner(config, [&] { return kv::member::order_move(config); }));
   auto description = kv::member::describe_move(config);
   if (manifest.path.empty()) {
     std::fputs(

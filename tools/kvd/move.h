@@ -10,5 +10,7 @@ namespace tools::kvd {
 /// Runs `kvd move`: prints the result, or returns the error. If there is a manifest, writes it, and waits
 /// until the data is converted.
 raft::Result<void> move_command(const Config& config, const Manifest& manifest);
+/// Runs `kvd move --back`.
+raft::Result<void> move_back_command(const Config& config);
 
 }  // namespace tools::kvd

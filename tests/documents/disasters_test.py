@@ -43,7 +43,7 @@ LAYOUTS = {
          + " && echo wal-dir = /mnt/log >>/etc/kvd/kvd.conf && mkdir /etc/systemd/system/kvd.service.d"
          + " && printf '[Service]\\nReadWritePaths=/mnt/log\\n' >/etc/systemd/system/kvd.service.d/log.conf && systemctl daemon-reload",
 }
-EMPTY = "rm -rf /var/lib/kvd/*"
+EMPTY = re.compile(r'rm -rf /var/lib/kvd/\*|find /var/lib/kvd/ .* -exec mv .* \+')
 # What the page says about emptying a data directory in these layouts.
 EMPTIED = {"a": "mkdir -m 700 /var/lib/kvd/lost+found", "b": "true",
            "c": "rm -rf /mnt/log/* && mkdir -m 700 /mnt/log/lost+found /var/lib/kvd/lost+found"}
@@ -114,7 +114,7 @@ class Disasters(unittest.TestCase):
             for one in files[1].split():
                 self.copy(one, files[2])
             return ""
-        command = command.replace(EMPTY, f"{EMPTY} && {EMPTIED[machine]}")
+        command = EMPTY.sub(lambda found: f"{found[0]} && {EMPTIED[machine]}", command)
         process = self.machines[machine].start(f"cd /root && {self.client} && {command}")
         output = process.communicate(timeout=SECONDS)[0]
         if exits is not None:

@@ -269,8 +269,8 @@ void Participant::on_diverged() {
   is_replaced_ = true;
 }
 
-/// If this server has run without its volume, a member with its name and URLs has taken its place. It then
-/// replaces that one in turn.
+/// If this server has run without its volume, or was removed and added again, a member with its URLs has
+/// taken its place. It then replaces that one in turn.
 raft::Result<void> Participant::on_removed() {
   server_->confirm_removal();
   if (is_replaced_) return {};
@@ -278,8 +278,9 @@ raft::Result<void> Participant::on_removed() {
     const MemberInfo* const other =
         find_lost_member(list.members, texts(config_.initial_advertise_peer_urls));
     if (list.cluster != list_.cluster || other == nullptr || other->id == list_.self) return false;
-    // It may have been stopped before the cluster had its name. A member that was merely added has not run.
-    return other->name.empty() ? !other->learner || other->replaces.has_value() : other->name == config_.name;
+    // It may not have run, or was stopped before the cluster had its name.
+    if (!other->name.empty()) return other->name == config_.name;
+    return !other->learner || other->promote_when_caught_up || other->replaces.has_value();
   };
   if (!config_.replace_lost_members ||
       !has_successor(fetch_member_list(config_, has_successor).value_or(MemberList()))) {

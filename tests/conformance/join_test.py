@@ -135,6 +135,16 @@ class Join(unittest.TestCase):
             kvctl("member", "remove", ident, endpoints=cluster.servers[0].endpoint)
             server.kill()
             self.refused(server, CONFIG, "was removed from the cluster")
+            # Once it is added again, its old data no longer keeps it from joining.
+            add(kvctl, server, "--promote")
+            cluster.servers.remove(server)
+            server = Server("kvd", "n2", server.directory, server.client_port, server.peer_port)
+            cluster.servers.append(server)
+            server.initial_cluster = ",".join(f"{one.name}=http://127.0.0.1:{one.peer_port}" for one in cluster.servers)
+            server.start()
+            kvctl("wait", "member", "n2", "voter", endpoints=cluster.servers[0].endpoint)
+            self.assertIn("event=old-data-set-aside", server.log())
+            server.kill()
             cluster.servers.remove(server)
 
 

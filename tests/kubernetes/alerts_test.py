@@ -44,6 +44,9 @@ CASES = [
     ({"a": {"up": "1+0x20 0+0x9"}}, ["KvdMemberDown"]),
     ({"a": {"up": "1+0x28 0 0"}}, []),
     ({"a": {"up": "1+0x28 0 0"}, "b": {"up": "1+0x28 0 0"}}, ["KvdMajorityDown"]),
+    (dict.fromkeys("abc", {"up": "1+0x20 stale"}), ["KvdNoTargets"]),
+    (dict.fromkeys("abc", {"up": "_x31"}), ["KvdNoTargets"]),
+    (dict.fromkeys("abc", {"up": "1+0x28 stale"}), []),
     ({"a": {"etcd_server_has_leader": "1+0x28 0 0"}}, ["KvdNoLeader"]),
     ({"a": {"etcd_server_has_leader": "1+0x29 0"}}, []),
     ({"a": {"etcd_server_leader_changes_seen_total": "0+1x30"}}, ["KvdFrequentElections"]),
@@ -63,7 +66,8 @@ CASES = [
 
 
 def unit_test(changes: dict, alerts: list) -> dict:
-    series = [{"series": f'{name.partition("{")[0]}{{job="kvd",instance="{member}",{name.partition("{")[2] or "}"}', "values": values}
+    series = [{"series": f'{name.partition("{")[0]}{{job="kvd",instance="{member}",node="{member}",{name.partition("{")[2] or "}"}',
+               "values": values}
               for member in "abc" for name, values in (HEALTHY | changes.get(member, {})).items()]
     firing = {"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "30m",
               "exp_samples": [{"labels": f'{{alertname="{alert}"}}', "value": 1} for alert in alerts]}
@@ -95,7 +99,7 @@ class Metrics(BackupTest):
             labels = set(re.findall(r"\$labels\.(\w+)", rule["annotations"]["summary"])) - {"job", "instance"}
             for name, equal in re.findall(r'\b((?:kvd|etcd)_\w+)(?:\{(\w+="\w+")\})?', rule["expr"]):
                 wanted += [rf"^{name}[ {{].*{equal}", *(rf"^{name}{{.*\b{label}=" for label in labels)]
-        self.assertGreaterEqual(len(wanted), len(RULES) - 2)  # two rules only use `up`
+        self.assertGreaterEqual(len(wanted), len(RULES) - 3)  # three rules only use `up`
         with Cluster("kvd", 3, tls=True) as cluster:
             server = cluster.leader()
             cluster.follower().kill()

@@ -129,11 +129,12 @@ class Chart(unittest.TestCase):
 
     def resize(self) -> None:
         add, remove = self.guide.blocks("Change the number of members")
-        before = self.await_members(3)
+        before, first = self.await_members(3), self.containers.pod("store-0")
         self.type(add)
         self.await_members(4)
         self.type(remove)
         self.assertEqual(self.await_members(3), before)
+        self.assertIs(self.containers.pod("store-0"), first, "the other pods go on running")
 
     def restore(self) -> None:
         (commands,) = self.guide.blocks("Restore")

@@ -141,11 +141,18 @@ class Containers:
                 api.call("DELETE", f"{pod_path(pod)}?gracePeriodSeconds=0")
                 continue
             if uid not in self._running:
+                self._read_config_maps(api, pod)
                 self._running[uid] = Pod(pod, next(self._numbers), self._image, self._volumes(api, pod))
                 self.started.append(self._running[uid])
             status = self._running[uid].status()
             self._machine.path(f"run/exec/{pod['metadata']['name']}").write_text(self._running[uid].exec_script())
             api.call("PATCH", f"{pod_path(pod)}/status", {"status": status})
+
+    @staticmethod
+    def _read_config_maps(api: Api, pod: dict) -> None:
+        for variable in pod["spec"]["containers"][0].get("env", []):
+            if source := variable.get("valueFrom", {}).get("configMapKeyRef"):
+                variable["value"] = api.call("GET", f"/api/v1/namespaces/default/configmaps/{source['name']}")["data"][source["key"]]
 
     @staticmethod
     def _provide_volumes(api: Api) -> None:

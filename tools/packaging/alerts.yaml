@@ -1,4 +1,5 @@
 # Alert rules for Prometheus. They expect one job for each cluster, whose name contains kvd or etcd, with the members as its instances.
+# The labels cluster and namespace also tell clusters apart.
 # MONITORING in kvd(8) explains the metrics, and kvd-recovery(7) the remedies.
 groups:
   - name: kvd
@@ -10,11 +11,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not respond. Run kvctl doctor."
       - alert: KvdMajorityDown
-        expr: avg without (instance, pod) (up{job=~".*(kvd|etcd).*"}) <= 0.5
+        expr: avg by (cluster, namespace, job) (up{job=~".*(kvd|etcd).*"}) <= 0.5
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "No majority of {{ $labels.job }} responds. Start the members, or see kvd-recovery(7)."
+      # A pod without an address is no target, so it has no series up. After removing a cluster, silence this for a day.
+      - alert: KvdNoTargets
+        expr: >-
+          group by (cluster, namespace, job) (max_over_time(up{job=~".*(kvd|etcd).*"}[1d]))
+          unless group by (cluster, namespace, job) (up{job=~".*(kvd|etcd).*"})
+          or absent_over_time(up{job=~".*(kvd|etcd).*"}[1d])
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus finds no member of {{ $labels.job }}. Check the pods and the service discovery."
       - alert: KvdNoLeader
         expr: etcd_server_has_leader == 0
         for: 1m

@@ -28,6 +28,22 @@ backup:
   keepDays: 14
   # Only when installing, with replicas 1: start from this file on the claim, or from the newest backup with "latest".
   restore: ""
+  # With "latest", if the claim has the backups of several clusters: the ID of one of them. The log of the pod lists them.
+  history: ""
+
+# These meet the Pod Security Standard "restricted". A value of null removes a field: on OpenShift, which assigns the IDs, do that for
+# runAsUser, runAsGroup and fsGroup. With SELinux, add seLinuxOptions, so that the backup job can read the volume of a member.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65534
+  runAsGroup: 65534
+  fsGroup: 65534
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
 
 resources:
   requests:

@@ -29,18 +29,12 @@ app.kubernetes.io/component: member
 {{- end }}
 {{- end }}
 
-{{/* What the pods of members and of backups have in common. They meet the Pod Security Standard "restricted". */}}
+{{/* What the pods of members and of backups have in common. */}}
 {{- define "kvd.pod" -}}
 automountServiceAccountToken: false
 # The links of a service named kvd or etcd would be variables that look like options.
 enableServiceLinks: false
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 65534
-  runAsGroup: 65534
-  fsGroup: 65534
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
+securityContext: {{ toJson (.Values.podSecurityContext | default dict) }}
 imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
 nodeSelector: {{ toJson .Values.nodeSelector }}
 tolerations: {{ toJson .Values.tolerations }}
@@ -50,8 +44,5 @@ tolerations: {{ toJson .Values.tolerations }}
 image: {{ required "image is missing: push the image of `tools/dev image` to a registry, and add --set image=NAME:TAG" .Values.image | quote }}
 resources: {{ toJson .Values.resources }}
 terminationMessagePolicy: FallbackToLogsOnError
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
+securityContext: {{ toJson (.Values.securityContext | default dict) }}
 {{- end }}

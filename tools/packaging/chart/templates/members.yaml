@@ -1,5 +1,14 @@
 {{- $scheme := include "kvd.scheme" . }}
 {{- $url := printf "%s://$(POD).%s" $scheme (include "kvd.domain" .) -}}
+# The list is not in the template of the pods, so that changing their number does not restart them.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "kvd.name" . }}-members
+  labels: {{- include "kvd.labels" . | nindent 4 }}
+data:
+  initial-cluster: {{ include "kvd.initialCluster" . | quote }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -44,6 +53,9 @@ spec:
             - --data-dir=/data/kvd
             - --name=$(POD)
             - --initial-cluster={{ include "kvd.initialCluster" $ }}
+            {{- with $.Values.backup.history }}
+            - {{ printf "--history=%s" . | quote }}
+            {{- end }}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
           volumeMounts:
@@ -62,7 +74,7 @@ spec:
             - --listen-metrics-urls=http://0.0.0.0:2381
             - --advertise-client-urls={{ $url }}:2379
             - --initial-advertise-peer-urls={{ $url }}:2380
-            - --initial-cluster={{ include "kvd.initialCluster" . }}
+            - --initial-cluster=$(MEMBERS)
             {{- if .Values.tlsSecret }}
             {{- range list "" "peer-" }}
             - --{{ . }}cert-file=/tls/tls.crt
@@ -75,6 +87,7 @@ spec:
             {{- end }}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: MEMBERS, valueFrom: {configMapKeyRef: {name: {{ include "kvd.name" . }}-members, key: initial-cluster}}}
             # For `kubectl exec POD -- kvctl`.
             - {name: KVCTL_ENDPOINTS, value: "{{ $url }}:2379"}
             {{- if .Values.tlsSecret }}

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import sys
 import time
 import unittest
@@ -13,7 +14,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 from api import Api  # noqa: E402
-from backups import DATA, LIMIT, NO, NO_INPUT, UNAVAILABLE, BackupTest, end, moment, start  # noqa: E402
+from backups import DATA, LIMIT, NO, NO_INPUT, UNAVAILABLE, USAGE, BackupTest, end, moment, start  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
 SHORT_LOG = ("--snapshot-count=50", "--snapshot-catchup-entries=5")
@@ -149,6 +150,34 @@ class Backups(BackupTest):
         self.assertIn(f"later history of cluster {new}", self.said)
         self.restored(self.backups, "--history", "123", code=NO_INPUT)
 
+    def test_a_member_that_is_put_back_begins_a_new_history_under_a_running_archiver(self):
+        server = self.one_member()
+        put(server, "common")
+        archiver = self.follow(server)
+        self.wait_until_restorable(moment())
+        server.terminate()
+        copy = shutil.copytree(server.data_dir, self.unused_path())
+        start([server])
+        put(server, "abandoned")
+        abandoned, manual = moment(), self.directory / "manual.snap"
+        self.run_tool("kvctl", "snapshot", "save", manual, "--endpoints", server.endpoint)
+        self.wait_until_restorable(abandoned)
+        archiver.send_signal(signal.SIGSTOP)
+        server.kill()
+        shutil.rmtree(server.data_dir)
+        copy.rename(server.data_dir)
+        start([server])
+        put(server, "a", "b", "c")
+        self.run_tool("kvsnap", "status", self.backups, "--data-dir", server.data_dir, code=NO)
+        archiver.send_signal(signal.SIGCONT)
+        self.wait_until_restorable(moment())
+        old, new = (period["history"] for period in self.status()["periods"])
+        self.restored(self.backups, code=USAGE)
+        self.assertEqual(set(self.restored(self.backups, "--history", new)), {"common", "a", "b", "c"})
+        self.assertEqual(set(self.restored(self.backups, "--history", old)), {"common", "abandoned"})
+        self.assertEqual(set(self.restored(self.backups, "--at", abandoned)), {"common", "abandoned"})
+        self.restored(manual, "--archive", self.backups / "log", code=DATA)
+
     def test_members_fill_each_others_damage_and_only_a_current_one_makes_backups(self):
         a, b, c = servers = self.members("abc")
         start(servers)
@@ -196,7 +225,7 @@ class Backups(BackupTest):
         made[2].unlink()
         self.run_tool("kvsnap", "status", self.backups, "--data-dir", server.data_dir, code=NO)
         newest = self.back_up(server, "--keep-days", "14")
-        self.assertEqual(set(self.backups.iterdir()), {newest, manual})
+        self.assertEqual(set(self.backups.iterdir()), {made[1], newest, manual}, "the state of 14 days ago is that of made[1]")
         self.assertEqual(self.status(None, "--data-dir", server.data_dir)["loss_seconds"], 0)
 
 

@@ -181,6 +181,45 @@ class RemoteBackups(BackupTest):
             path.write_bytes(bytes(path.stat().st_size))
         self.restored(remote, "--identity", self.key, code=DATA)
 
+    def test_the_remote_follows_a_new_key_a_loss_and_a_machine_that_is_put_back(self):
+        remote = f"rclone:{self.storage}"
+        server = self.members("a")[0].start().wait_healthy(30)
+        self.run_tool("kvsnap", "backup", server.data_dir, "--to", self.backups)
+
+        def upload(*keys: str) -> None:
+            for key in keys:
+                self.run_tool("kvctl", "put", key, "v", "--endpoints", server.endpoint)
+            wait_until(lambda: self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log") and
+                       self.run_tool("kvwal", "grep", keys[-1], self.backups / "log", code=None), "the write")
+            self.run_tool("kvsnap", "upload", self.backups, "--remote", self.storage, "--encrypt-to", self.public_key)
+
+        upload("common")
+        server.terminate()
+        copies = {path: shutil.copytree(path, self.unused_path()) for path in (server.data_dir, self.backups)}
+        start([server])
+        key = self.directory / "new.txt"
+        self.public_key = self.make_key(key)
+        upload("abandoned", "too")
+        self.assertEqual(set(self.restored(remote, "--identity", key)), {"common", "abandoned", "too"})
+
+        server.kill()
+        for path, copy in copies.items():
+            shutil.rmtree(path)
+            copy.rename(path)
+        start([server])
+        upload("new")
+        self.assertIn("put back to an older copy", self.said)
+        self.restored(remote, "--identity", key, code=USAGE)
+        old, new = (period["history"] for period in self.status(remote)["periods"])
+        self.assertEqual(set(self.restored(remote, "--identity", key, "--history", new)), {"common", "new"})
+        self.assertEqual(set(self.restored(remote, "--identity", key, "--history", old)), {"common", "abandoned", "too"})
+
+        self.launch(testenv.binary("kvsnap"), "upload", self.backups, "--remote", self.storage, "--follow", "--interval", "200ms")
+        for _ in range(2):
+            wait_until(lambda: [path for path in self.storage.glob("*.snap.*") if path.suffix[1:].isdigit()], "the backup")
+            for path in (*self.storage.glob("*.snap.*"), *self.backups.glob(".upload-*/lock")):
+                path.unlink(missing_ok=True)
+
     def test_a_restore_through_a_link_onto_a_volume_can_be_repeated(self):
         server = self.members("a")[0].start().wait_healthy(30)
         self.run_tool("kvctl", "put", "k", "v", "--endpoints", server.endpoint)

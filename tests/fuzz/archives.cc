@@ -40,7 +40,10 @@ const Target kArchives{
           static_cast<void>(tools::parse_segment_name(input));
           static_cast<void>(tools::check_segment_header(kSegment, input));
           static_cast<void>(tools::decode_run_head(kSegment, input));
-          static_cast<void>(tools::describe_periods(tools::parse_listing(input)));
+          const tools::Catalog listed = tools::parse_listing(input);
+          static_cast<void>(tools::describe_periods(listed));
+          static_cast<void>(tools::choose_backups(listed, {}));
+          static_cast<void>(tools::expired_files(listed, tools::expiry_cutoff(listed, 14)));
           read_run(input);
           read_run(compress(input));
         },
@@ -64,7 +67,9 @@ const Target kArchives{
               run.substr(0, tools::kRunHeadBytes),
               data,
               raw,
-              "5 2026-12-17T020000Z-c1-10-9.snap.5.age\n80 log/c1-11-12-1797472801000.kvlog.80\n"};
+              "5 2026-12-17T020000Z-c1-10-9.snap.5.age\n80 log/c1-11-12-1797472801000.kvlog.80\n",
+              "5 2026-12-17T020000Z-c1-10-9-2-7f.snap.5.age\n"
+              "80 log/c1-11-12-1797472801000-2-7f-a1-b2-1797472800000.kvlog.80.age\n"};
         },
 };
 

@@ -34,7 +34,7 @@ MODULES = {
     "libkv/move": ("kv_move", ["kv_api"]),
     "libkv/member": ("kv_member", ["kv_client", "kv_directory", "kv_gateway", "kv_move", "raft_founding"]),
     "tools/common": ("tools_common", ["raft_base", "kv_client"]),
-    "tools/archive": ("tools_archive", ["raft_base", "raft_core", "kv_directory", "kv_snapshot", "tools_common"]),
+    "tools/archive": ("tools_archive", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_directory", "kv_snapshot", "tools_common"]),
 }
 # These modules use the data types of core, but not the algorithm.
 CORE_TYPE_HEADERS = {f"libraft/core/{name}.h" for name in ("types", "message", "membership", "status", "describe")}

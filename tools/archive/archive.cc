@@ -10,6 +10,7 @@
 #include <sstream>
 #include <utility>
 
+#include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
 #include "tools/common/escape.h"
 
@@ -19,6 +20,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::string_view kConfirmationSuffix = ".confirmed";
+constexpr std::string_view kClockFaultSuffix = ".clock";
 
 /// Reads the runs of a segment one by one.
 class SegmentReader {
@@ -162,13 +164,27 @@ class Assembly {
         break;
       }
       const auto entries = reader.entries();
-      if (entries && !visit(*entries)) break;
+      if (!entries) continue;
+      if (!continues(*entries)) {
+        return raft::fail(raft::ErrorCode::kCorruption, segment.path,
+                          "does not continue entry " + std::to_string(last_->index.value()) +
+                              " of another segment: they are from different histories of the cluster");
+      }
+      if (!visit(*entries)) break;
     }
     for (const std::string& text : reader.damage()) {
       if (std::ranges::count(content_.damage, text) == 0) content_.damage.push_back(text);
     }
     content_.damaged_until = std::max(content_.damaged_until, reader.damaged_until());
     return at_end;
+  }
+
+  /// Whether a run with the next entry can be from the same log as the last one.
+  [[nodiscard]] bool continues(const std::vector<raft::Entry>& entries) const {
+    if (!last_) return true;
+    const std::size_t next = next_.value() - entries.front().index.value();
+    return next == 0 ? entries.front().term >= last_->term
+                     : mark_of(entries[next - 1]).hash == mark_of(*last_).hash;
   }
 
   bool visit(const std::vector<raft::Entry>& entries) {
@@ -180,6 +196,7 @@ class Assembly {
       }
       next_ = next_.next();
     }
+    last_ = entries.back();
     return true;
   }
 
@@ -191,6 +208,7 @@ class Assembly {
   ArchiveContent content_;
   std::set<std::size_t> done_;  // segments that have no later entries
   std::optional<raft::Index> later_;
+  std::optional<raft::Entry> last_;  // that was visited
   bool stopped_ = false;
 };
 
@@ -226,11 +244,23 @@ std::uint64_t time_of_first_entry(const StoredSegment& segment) {
 
 }  // namespace
 
+Mark mark_of(const raft::Entry& entry) {
+  std::string head;
+  raft::ByteWriter writer(head);
+  for (const std::uint64_t field : {entry.index.value(), entry.term.value(), entry.time}) writer.u64(field);
+  writer.u8(static_cast<std::uint8_t>(entry.type));
+  const std::uint64_t hash = raft::checksum(entry.bytes(), raft::checksum(head));
+  return {.index = entry.index.value(), .time = entry.time, .hash = std::max<std::uint64_t>(hash, 1)};
+}
+
 raft::Result<ArchiveFiles> list_archive(const std::string& directory) {
   const std::vector<std::string> directories = split_directories(directory);
   ArchiveFiles files;
   ASSIGN_OR_RETURN(const auto before, files_in(directories));
   for (const fs::path& path : before) {
+    if (const auto note =
+            path.extension() == kClockFaultSuffix ? kv::read_note(path.string(), 3) : std::nullopt)
+      files.clock_faults.push_back({.cluster = (*note)[0], .seen = (*note)[1], .until = (*note)[2]});
     if (path.extension() != kConfirmationSuffix) continue;
     if (const auto confirmed = kv::read_confirmation(path.string()))
       files.confirmations.push_back(*confirmed);
@@ -247,6 +277,12 @@ raft::Result<ArchiveFiles> list_archive(const std::string& directory) {
 
 std::string confirmation_path(const std::string& directory, std::uint64_t cluster, std::uint64_t member) {
   return directory + "/" + id_text(cluster) + "-" + id_text(member) + std::string(kConfirmationSuffix);
+}
+
+raft::Result<void> note_clock_fault(const std::string& directory, const ClockFault& fault) {
+  return kv::write_note(directory + "/" + id_text(fault.cluster) + "-" + std::to_string(fault.seen) +
+                            std::string(kClockFaultSuffix),
+                        {fault.cluster, fault.seen, fault.until});
 }
 
 std::vector<std::uint64_t> histories_in(const std::string& directory) {
@@ -280,25 +316,35 @@ raft::Result<ScannedSegment> scan_segment(const StoredSegment& segment) {
   std::string last_data;
   const auto end_piece = [&] {
     if (pieces.empty()) return;
-    if (const auto entries = decode_run(last_head, last_data)) pieces.back().time = entries->back().time;
+    if (const auto entries = decode_run(last_head, last_data)) pieces.back().last = mark_of(entries->back());
+    pieces.back().time = pieces.back().last.time;
   };
   while (const auto head = reader.next()) {
     auto data = reader.verified_data();
     if (!data) continue;
-    if (pieces.empty() || pieces.back().last + 1 != head->first.value()) {
+    if (pieces.empty() || pieces.back().last.index + 1 != head->first.value()) {
       end_piece();
       pieces.push_back({.cluster = segment.id.cluster,
                         .first = head->first.value(),
                         .written = scanned.state.written,
                         .path = segment.path});
     }
-    pieces.back().last = head->last().value();
+    pieces.back().last.index = head->last().value();
     last_head = *head;
     last_data = std::move(*data);
   }
   end_piece();
   scanned.damage = reader.damage();
   return scanned;
+}
+
+std::optional<Mark> mark_in(const StoredSegment& segment, raft::Index index) {
+  SegmentReader reader(segment);
+  if (!reader.open()) return std::nullopt;
+  auto head = reader.next();
+  for (; head && head->last() < index; head = reader.next()) reader.skip();
+  const auto entries = head && head->first <= index ? reader.entries() : std::nullopt;
+  return entries ? std::optional(mark_of((*entries)[index.value() - head->first.value()])) : std::nullopt;
 }
 
 raft::Result<Archive> Archive::open(const std::string& directory, std::optional<std::uint64_t> cluster) {
@@ -314,11 +360,19 @@ raft::Result<Archive> Archive::open(const std::string& directory, std::optional<
   if (segments.back().id.cluster != found)
     return raft::fail(raft::ErrorCode::kMismatch, directory, "contains the logs of several clusters");
   std::erase_if(files.confirmations, [found](const kv::Confirmation& one) { return one.cluster != found; });
+  std::erase_if(files.clock_faults, [found](const ClockFault& one) { return one.cluster != found; });
   return Archive(std::move(files));
 }
 
 raft::Result<ArchiveContent> Archive::read(raft::Index after, const ArchiveVisitor& visit) const {
   return Assembly(*this, after, visit).read();
+}
+
+std::optional<Mark> Archive::mark_at(raft::Index index) const {
+  for (auto segment = segments().rbegin(); segment != segments().rend(); ++segment) {
+    if (const auto mark = segment->id.first <= index ? mark_in(*segment, index) : std::nullopt) return mark;
+  }
+  return std::nullopt;
 }
 
 raft::Result<std::vector<Piece>> Archive::pieces(raft::Index after) const {
@@ -328,7 +382,8 @@ raft::Result<std::vector<Piece>> Archive::pieces(raft::Index after) const {
     if (complete.contains(segment->id.member)) continue;
     ASSIGN_OR_RETURN(const ScannedSegment scanned, scan_segment(*segment));
     found.insert(found.end(), scanned.pieces.begin(), scanned.pieces.end());
-    if (segment->id.first <= after && !scanned.pieces.empty() && scanned.pieces.back().last >= after.value())
+    if (segment->id.first <= after && !scanned.pieces.empty() &&
+        scanned.pieces.back().last.index >= after.value())
       complete.insert(segment->id.member);
   }
   return found;

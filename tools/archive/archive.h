@@ -7,11 +7,15 @@
 #include <string>
 #include <vector>
 
+#include "libkv/directory/backup_notes.h"
 #include "libraft/base/result.h"
 #include "tools/archive/catalog.h"
 #include "tools/archive/segment.h"
 
 namespace tools {
+
+/// Identifies an entry by all of its fields.
+Mark mark_of(const raft::Entry& entry);
 
 /// Receives the entries. Returns whether to continue.
 using ArchiveVisitor = std::function<bool(const raft::Entry&)>;
@@ -36,12 +40,15 @@ struct ArchiveFiles {
   std::vector<StoredSegment> segments;  ///< in ascending order
   std::vector<kv::Confirmation>
       confirmations;  ///< their entries are in these segments, unless those are lost
+  std::vector<ClockFault> clock_faults;
 };
 /// Lists the files of all clusters. `directory` can also be several, separated by commas. Errors: kNotFound,
 /// kIo.
 raft::Result<ArchiveFiles> list_archive(const std::string& directory);
 /// Returns the file in which a member records up to when the archive is complete.
 std::string confirmation_path(const std::string& directory, std::uint64_t cluster, std::uint64_t member);
+/// Records a fault in the archive, or extends the one that was seen at the same time.
+raft::Result<void> note_clock_fault(const std::string& directory, const ClockFault& fault);
 /// Returns the clusters that have segments, ordered by the time of their first entries.
 std::vector<std::uint64_t> histories_in(const std::string& directory);
 
@@ -61,6 +68,8 @@ struct ScannedSegment {
 };
 /// Verifies the checksums of a segment. Fails like Archive::read().
 raft::Result<ScannedSegment> scan_segment(const StoredSegment& segment);
+/// Returns nothing if the segment does not have this entry intact.
+std::optional<Mark> mark_in(const StoredSegment& segment, raft::Index index);
 
 /// The segments of one cluster in a directory, as they were when it was opened. Processes may continue to
 /// write to them. Thread: one.
@@ -73,12 +82,15 @@ class Archive {
 
   [[nodiscard]] const std::vector<StoredSegment>& segments() const { return files_.segments; }
   [[nodiscard]] const std::vector<kv::Confirmation>& confirmations() const { return files_.confirmations; }
+  [[nodiscard]] const std::vector<ClockFault>& clock_faults() const { return files_.clock_faults; }
 
-  /// Passes the entries after `after` to `visit`, in order, up to the end or to a gap. Fails with kIo, or
-  /// kMismatch if a segment has a newer format.
+  /// Passes the entries after `after` to `visit`, in order, up to the end or to a gap. Fails with kIo,
+  /// kMismatch if a segment has a newer format, or kCorruption if two segments contradict each other.
   [[nodiscard]] raft::Result<ArchiveContent> read(raft::Index after, const ArchiveVisitor& visit) const;
   /// Returns the intact entries: at least those after `after`, and the newest ones.
   [[nodiscard]] raft::Result<std::vector<Piece>> pieces(raft::Index after) const;
+  /// Returns nothing if the entry cannot be read.
+  [[nodiscard]] std::optional<Mark> mark_at(raft::Index index) const;
 
  private:
   explicit Archive(ArchiveFiles files) : files_(std::move(files)) {}

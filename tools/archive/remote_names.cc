@@ -41,46 +41,67 @@ template <class Item>
 void add_if_complete(Catalog& catalog, std::vector<Item>& items, Item item, std::uint64_t bytes) {
   const auto expected = size_in(item.path, remote_stem(item));
   if (!expected) return;
-  item.written = item.time;
+  if (!item.path.ends_with(kEncryptedSuffix)) item.key = kNoKey;
   if (*expected == bytes) {
     items.push_back(std::move(item));
   } else {
-    catalog.unfinished[item.path] = item.time;
+    catalog.unfinished.push_back({.cluster = item.cluster, .written = item.time, .path = item.path});
   }
 }
 
-void add_listed_file(Catalog& catalog, std::string_view name, std::uint64_t bytes) {
-  std::string_view rest = name;
-  if (name.starts_with(kPieceFolder)) {
-    rest.remove_prefix(kPieceFolder.size());
-    const Piece piece{.cluster = take_number(rest, '-', 16),
-                      .first = take_number(rest, '-'),
-                      .last = take_number(rest, '-'),
-                      .time = take_number(rest, '.'),
-                      .path = std::string(name)};
-    if (piece.first > 0 && piece.first <= piece.last) add_if_complete(catalog, catalog.pieces, piece, bytes);
-  } else if (const auto time = parse_backup_name(std::string(take_field(rest, 'Z')) + "Z.snap")) {
-    take_field(rest, '-');
-    const Backup backup{.cluster = take_number(rest, '-', 16),
-                        .index = take_number(rest, '-'),
-                        .revision = static_cast<std::int64_t>(take_number(rest, '.')),
-                        .time = *time,
-                        .path = std::string(name)};
-    add_if_complete(catalog, catalog.backups, backup, bytes);
+void add_listed_piece(Catalog& catalog, std::string_view name, std::uint64_t bytes) {
+  std::string_view rest = name.substr(kPieceFolder.size());
+  rest = take_field(rest, '.');
+  Piece piece{.bytes = bytes, .path = std::string(name)};
+  piece.cluster = take_number(rest, '-', 16);
+  piece.first = take_number(rest, '-');
+  piece.last.index = take_number(rest, '-');
+  piece.written = piece.last.time = piece.time = take_number(rest, '-');
+  if (!rest.empty()) {
+    piece.branch = take_number(rest, '-');
+    piece.key = take_number(rest, '-', 16);
+    piece.before = take_number(rest, '-', 16);
+    piece.last.hash = take_number(rest, '-', 16);
+    piece.last.time = take_number(rest, '-');
   }
+  if (piece.first > 0 && piece.first <= piece.last.index && piece.branch > 0)
+    add_if_complete(catalog, catalog.pieces, std::move(piece), bytes);
+}
+
+void add_listed_backup(Catalog& catalog, std::string_view name, std::uint64_t bytes) {
+  std::string_view rest = name.substr(0, name.find('.'));
+  const auto time = parse_backup_name(std::string(take_field(rest, 'Z')) + "Z.snap");
+  if (!time) return;
+  take_field(rest, '-');
+  Backup backup{.time = *time, .path = std::string(name)};
+  backup.cluster = take_number(rest, '-', 16);
+  backup.index = take_number(rest, '-');
+  backup.revision = static_cast<std::int64_t>(take_number(rest, '-'));
+  if (!rest.empty()) {
+    backup.branch = take_number(rest, '-');
+    backup.key = take_number(rest, '-', 16);
+  }
+  if (backup.branch > 0) add_if_complete(catalog, catalog.backups, std::move(backup), bytes);
 }
 
 }  // namespace
 
 std::string remote_stem(const Backup& backup) {
   const std::string name = backup_name(backup.time);
-  return name.substr(0, name.find('.')) + "-" + id_text(backup.cluster) + "-" + std::to_string(backup.index) +
-         "-" + std::to_string(backup.revision) + ".snap";
+  std::string stem = name.substr(0, name.find('.')) + "-" + id_text(backup.cluster) + "-" +
+                     std::to_string(backup.index) + "-" + std::to_string(backup.revision);
+  if (backup.key != 0) stem += "-" + std::to_string(backup.branch) + "-" + id_text(backup.key);
+  return stem + ".snap";
 }
 
 std::string remote_stem(const Piece& piece) {
-  return std::string(kPieceFolder) + id_text(piece.cluster) + "-" + std::to_string(piece.first) + "-" +
-         std::to_string(piece.last) + "-" + std::to_string(piece.time) + ".kvlog";
+  std::string stem = std::string(kPieceFolder) + id_text(piece.cluster) + "-" + std::to_string(piece.first) +
+                     "-" + std::to_string(piece.last.index) + "-" + std::to_string(piece.time);
+  if (piece.key != 0) {
+    stem += "-" + std::to_string(piece.branch) + "-" + id_text(piece.key) + "-" + id_text(piece.before) +
+            "-" + id_text(piece.last.hash) + "-" + std::to_string(piece.last.time);
+  }
+  return stem + ".kvlog";
 }
 
 std::string stored_name(const std::string& stem, std::uint64_t bytes, bool is_encrypted) {
@@ -92,7 +113,7 @@ Catalog parse_listing(std::string_view listing) {
   while (!listing.empty()) {
     std::string_view line = take_field(listing, '\n');
     const std::uint64_t bytes = take_number(line, ' ');
-    add_listed_file(catalog, line, bytes);
+    (line.starts_with(kPieceFolder) ? add_listed_piece : add_listed_backup)(catalog, line, bytes);
   }
   return catalog;
 }

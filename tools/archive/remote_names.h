@@ -11,8 +11,10 @@
 namespace tools {
 
 inline constexpr std::string_view kEncryptedSuffix = ".age";
+/// The key of files that are not encrypted.
+inline constexpr std::uint64_t kNoKey = 1;
 
-/// Return the beginning of a name, for stored_name().
+/// Return the beginning of a name, for stored_name(). Without a key, it has the short form of older versions.
 std::string remote_stem(const Backup& backup);
 std::string remote_stem(const Piece& piece);
 /// `bytes` is the size of the file as it is uploaded.

@@ -18,14 +18,14 @@ namespace {
 constexpr std::size_t kErrorBytesMax = 600;
 
 /// A file in memory, so that the program never waits for a reader.
-class CapturedOutput {
+class MemoryFile {
  public:
-  CapturedOutput() = default;
-  ~CapturedOutput() {
+  MemoryFile() = default;
+  ~MemoryFile() {
     if (fd_ >= 0) ::close(fd_);
   }
-  CapturedOutput(const CapturedOutput&) = delete;
-  CapturedOutput& operator=(const CapturedOutput&) = delete;
+  MemoryFile(const MemoryFile&) = delete;
+  MemoryFile& operator=(const MemoryFile&) = delete;
 
   [[nodiscard]] int fd() const { return fd_; }
   [[nodiscard]] std::string text() const {
@@ -51,18 +51,21 @@ std::string one_line(std::string text) {
 
 }  // namespace
 
-Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words) {
+Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words, std::string_view input) {
   std::vector<char*> arguments(words.size() + 1, nullptr);
   std::ranges::transform(words, arguments.begin(), [](std::string& word) { return word.data(); });
-  const CapturedOutput output;
-  const CapturedOutput error;
+  const MemoryFile output;
+  const MemoryFile error;
+  const MemoryFile given;
+  const bool is_ready = output.fd() >= 0 && error.fd() >= 0 &&
+                        ::pwrite(given.fd(), input.data(), input.size(), 0) == std::ssize(input);
   const pid_t parent = ::getpid();
-  const pid_t child = output.fd() < 0 || error.fd() < 0 ? -1 : ::fork();
+  const pid_t child = is_ready ? ::fork() : -1;
   if (child < 0) return refuse(kExitOs, words.front() + ": " + std::strerror(errno));
   if (child == 0) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (::getppid() == parent && ::dup2(output.fd(), STDOUT_FILENO) >= 0 &&
-        ::dup2(error.fd(), STDERR_FILENO) >= 0)
+        ::dup2(error.fd(), STDERR_FILENO) >= 0 && (input.empty() || ::dup2(given.fd(), STDIN_FILENO) >= 0))
       ::execvp(arguments.front(), arguments.data());
     ::_exit(kExitNotFound);
   }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "tools/common/outcome.h"
@@ -14,8 +15,9 @@ struct FinishedProgram {
   std::string error;  ///< the end of its standard error, in one line
 };
 
-/// Looks the program up in PATH, and waits for its end. It is killed if this process ends first. Fails with
-/// kExitOs if no process can be created. Thread: any.
-Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words);
+/// Looks the program up in PATH, and waits for its end. It is killed if this process ends first. Unless
+/// `input` is empty, that is its standard input. Fails with kExitOs if no process can be created. Thread:
+/// any.
+Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words, std::string_view input = {});
 
 }  // namespace tools

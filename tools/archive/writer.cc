@@ -23,17 +23,23 @@ raft::Result<void> errno_error(const std::string& path) {
   return raft::fail(code, path, std::strerror(errno));
 }
 
-/// Old segments are deleted regularly, and an idle member may still have one open.
-bool is_deleted(int fd) {
+struct stat status_of(int fd) {
   struct stat found{};
-  return ::fstat(fd, &found) == 0 && found.st_nlink == 0;
+  ::fstat(fd, &found);
+  return found;
 }
 
 }  // namespace
 
 raft::Result<void> ArchiveWriter::write(std::span<const raft::Entry> entries) {
   const raft::Index first = entries.front().index;
-  if (fd_ >= 0 && (first != next_ || size_ >= kSegmentBytes || runs_ >= kSegmentRuns || is_deleted(fd_)))
+  // After this process was resumed from a snapshot of its machine, it would overwrite what it wrote later.
+  if (fd_ >= 0 && std::cmp_greater(status_of(fd_).st_size, size_))
+    return raft::fail(raft::ErrorCode::kAlreadyExists, segment_name(segment_),
+                      "another process has written to it");
+  // Old segments are deleted regularly, and an idle member may still have one open.
+  if (fd_ >= 0 &&
+      (first != next_ || size_ >= kSegmentBytes || runs_ >= kSegmentRuns || status_of(fd_).st_nlink == 0))
     close();
   if (fd_ < 0) RETURN_IF_ERROR(open_segment(first));
   if (auto written = append(encode_run(segment_, entries)); !written) {

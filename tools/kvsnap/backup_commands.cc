@@ -54,12 +54,16 @@ Outcome<std::unique_ptr<PeekedInput>> open_current_state(const std::string& data
                                     ", which the cluster has committed; run: kvsnap verify " + data_dir);
 }
 
-Outcome<void> prune_directory(const std::string& directory, std::int64_t keep_days) {
+/// Without a cluster, the files of all are pruned.
+Outcome<void> prune_directory(const std::string& directory, std::int64_t keep_days,
+                              std::optional<std::uint64_t> cluster) {
   TRY_ASSIGN(Backups backups, Backups::open(directory));
   if (backups.is_remote())
     return refuse_usage("kvsnap upload --keep-days deletes the expired files of a remote");
-  Outcome<void> intact = backups.leave_out_damaged();
-  for (const std::string& path : expired_files(backups.catalog(), expiry_cutoff(keep_days))) {
+  const auto own_files = [&] { return cluster ? part_of(backups.catalog(), *cluster) : backups.catalog(); };
+  const std::uint64_t cutoff = expiry_cutoff(own_files(), static_cast<std::uint64_t>(keep_days));
+  Outcome<void> intact = backups.leave_out_damaged(cutoff);
+  for (const std::string& path : expired_files(own_files(), cutoff)) {
     if (::unlink(path.c_str()) != 0 && errno != ENOENT)
       return refuse(kExitIo, path + ": " + std::strerror(errno));
     std::cout << path << ": deleted\n";
@@ -69,7 +73,8 @@ Outcome<void> prune_directory(const std::string& directory, std::int64_t keep_da
 
 /// How much would be lost if all members were lost now.
 struct Risk {
-  std::uint64_t cluster = 0;
+  History history;
+  std::string name;                  // of the history
   std::optional<milliseconds> loss;  // not set: everything
   milliseconds loss_max{0};
   bool has_remote = false;
@@ -84,26 +89,28 @@ struct Risk {
       if (time->count() == 0) return "nothing";
       return "at most the last " + format_duration(std::chrono::ceil<std::chrono::seconds>(*time));
     };
-    return "at risk" + (cluster == 0 ? "" : " in cluster " + id_text(cluster)) + ": " + amount(loss) +
+    return "at risk" + (history.cluster == 0 ? "" : " in cluster " + name) + ": " + amount(loss) +
            (has_remote ? "; with only the remote copy: " + amount(remote_loss) : "");
   }
 };
 
-Risk assess(const Backups& backups, const std::optional<kv::Confirmation>& member, std::uint64_t now,
-            const ParsedOptions& parsed) {
+Risk assess(const Backups& backups, const History& history, const std::optional<kv::Confirmation>& member,
+            std::uint64_t now, const ParsedOptions& parsed) {
   const Catalog& catalog = backups.catalog();
   const auto since = [now](std::uint64_t time) { return milliseconds(now - std::min(now, time)); };
-  Risk risk{.cluster = member ? member->cluster : newest_history(catalog)};
-  const auto period = newest_period(catalog, risk.cluster);
-  if (period) risk.loss = member && period->last >= member->index ? milliseconds(0) : since(period->until);
+  Risk risk{.history = history, .name = history_name(catalog, history)};
+  const auto period = newest_period(catalog, history);
+  if (period && period->until != 0) risk.loss = since(period->until);
+  if (period && member && period->last >= member->index) risk.loss = milliseconds(0);
   risk.loss_max = catalog.pieces.empty() ? milliseconds(kLossWithoutArchive) : milliseconds(kLossWithArchive);
   if (parsed.is_set("max-loss")) risk.loss_max = parsed.milliseconds("max-loss");
   if (backups.is_remote()) return risk;
-  if (const auto uploaded = kv::read_note(backups.archive() + kUploadedFile, 2)) {
+  if (const auto uploaded = kv::read_note(backups.directory().archive() + kUploadedFile, 2)) {
     risk.has_remote = true;
-    if ((*uploaded)[0] == risk.cluster && (*uploaded)[1] != 0) risk.remote_loss = since((*uploaded)[1]);
+    if (period && (*uploaded)[0] == history.cluster && (*uploaded)[1] != 0 && catalog.is_past((*uploaded)[1]))
+      risk.remote_loss = since((*uploaded)[1]);
     // Without an archiver, the time of the upload stands still although nothing is missing.
-    if (risk.remote_loss && period && (*uploaded)[1] >= period->until) risk.remote_loss = risk.loss;
+    if (risk.remote_loss && (*uploaded)[1] >= period->until) risk.remote_loss = risk.loss;
   }
   return risk;
 }
@@ -118,16 +125,24 @@ void print_status_json(const Catalog& catalog, const Risk& risk, bool is_good) {
       json.null();
     }
   };
-  json.begin_object().key("ok").boolean(is_good).key("cluster").string(id_text(risk.cluster));
+  json.begin_object().key("ok").boolean(is_good).key("cluster").string(id_text(risk.history.cluster));
+  json.key("history").string(risk.name);
   seconds("loss_seconds", risk.loss);
   if (risk.has_remote) seconds("remote_loss_seconds", risk.remote_loss);
-  json.key("periods").begin_array();
-  for (const Period& period : periods_of(catalog)) {
+  const auto begin_period = [&](const Period& period) {
     json.begin_object().key("cluster").string(id_text(period.cluster));
-    json.key("from")
-        .string(format_timestamp(period.from))
-        .key("until")
-        .string(format_timestamp(period.until));
+    json.key("history").string(history_name(catalog, history_of(period)));
+    json.key("from").string(format_timestamp(period.from));
+    json.key("until").string(format_timestamp(period.until));
+  };
+  json.key("misdated").begin_array();
+  for (const Period& period : misdated_periods(catalog)) {
+    begin_period(period);
+    json.end_object();
+  }
+  json.end_array().key("periods").begin_array();
+  for (const Period& period : periods_of(catalog)) {
+    begin_period(period);
     json.key("first").unsigned_number(period.first).key("last").unsigned_number(period.last).end_object();
   }
   std::cout << json.end_array().end_object().text() << '\n';
@@ -143,7 +158,8 @@ struct ScratchDirectory {
   }
 };
 
-Outcome<void> restore_and_verify(const std::string& location, const std::string& identity) {
+Outcome<void> restore_and_verify(const std::string& location, const std::string& history,
+                                 const std::string& identity) {
   const bool is_remote = location.starts_with(kRemotePrefix);
   const char* const temporary = std::getenv("TMPDIR");
   std::string pattern = (!is_remote             ? location
@@ -153,7 +169,7 @@ Outcome<void> restore_and_verify(const std::string& location, const std::string&
   if (::mkdtemp(pattern.data()) == nullptr)
     return refuse(kExitCantCreate, pattern + ": " + std::strerror(errno));
   const ScratchDirectory work{pattern};
-  std::vector<std::string> words = {"--data-dir=" + work.path + "/data"};
+  std::vector<std::string> words = {"--data-dir=" + work.path + "/data", "--history=" + history};
   if (!identity.empty()) words.push_back("--identity=" + identity);
   words.insert(words.end(), {"--", location});
   TRY_ASSIGN(const ParsedOptions options, OptionParser(kRestoreOptions, {}).parse(words, {}, {}));
@@ -164,7 +180,29 @@ Outcome<void> restore_and_verify(const std::string& location, const std::string&
   return {};
 }
 
-Outcome<void> report_status(const ParsedOptions& parsed, Format format) {
+/// Returns the history that the cluster of `member` is writing, or without one the newest.
+Outcome<History> live_history(const Backups& backups, const std::optional<kv::Confirmation>& member,
+                              const std::string& data_dir) {
+  const Catalog& catalog = backups.catalog();
+  if (!member) return newest_history(catalog);
+  History history = backups.is_remote()
+                        ? History{member->cluster, newest_history(part_of(catalog, member->cluster)).branch}
+                        : backups.directory().current(member->cluster);
+  const Catalog part = part_of(catalog, history.cluster, history.branch);
+  // A file from before the question can only be ahead of the answer if the cluster has gone back.
+  const bool is_behind = std::ranges::any_of(part.backups, [&](const Backup& one) {
+    const std::uint64_t written = backups.is_remote() ? one.time + kClockSlack : file_state(one.path).written;
+    return one.index > member->index && written < member->time;
+  });
+  TRY_ASSIGN(const bool has_left, backups.is_remote()
+                                      ? has_left_pieces(data_dir, part.pieces)
+                                      : has_left_archive(data_dir, backups.directory(), history.cluster));
+  if (is_behind || has_left) ++history.branch;
+  return history;
+}
+
+/// Sets `history` to the name of the one that was assessed.
+Outcome<void> report_status(const ParsedOptions& parsed, Format format, std::string& history) {
   const std::string& location = parsed.arguments().front();
   // The member is asked first, so that the archive has a chance to contain what it confirms.
   std::optional<kv::Confirmation> member;
@@ -179,7 +217,12 @@ Outcome<void> report_status(const ParsedOptions& parsed, Format format) {
   if (auto intact = backups.leave_out_damaged(); !intact) result = std::move(intact);
   const Catalog& catalog = backups.catalog();
   for (const std::string& damage : catalog.damage) std::cerr << "kvsnap: warning: " << damage << '\n';
-  const Risk risk = assess(backups, member, now, parsed);
+  TRY_ASSIGN(const History live, live_history(backups, member, parsed.text("data-dir")));
+  const Risk risk = assess(backups, live, member, now, parsed);
+  if (newest_backup(catalog, live) != nullptr) history = risk.name;
+  if (const auto chosen = choose_backups(catalog, {}); !chosen && chosen.error().exit == kExitUsage)
+    std::cerr
+        << "kvsnap: warning: the newest history does not continue the others, so a restore needs --history\n";
   if (result && catalog.backups.empty())
     result = refuse(kExitNoInput, location + ": contains no backup; run: systemctl start kvd-backup.service");
   if (result && !risk.is_acceptable()) {
@@ -192,9 +235,14 @@ Outcome<void> report_status(const ParsedOptions& parsed, Format format) {
     return result;
   }
   for (const Period& period : periods_of(catalog)) {
-    std::cout << "cluster " << id_text(period.cluster) << ": from " << format_timestamp(period.from) << " to "
-              << format_timestamp(period.until) << ", entries " << period.first << " to " << period.last
-              << '\n';
+    std::cout << "cluster " << history_name(catalog, history_of(period)) << ": from "
+              << format_timestamp(period.from) << " to " << format_timestamp(period.until) << ", entries "
+              << period.first << " to " << period.last << '\n';
+  }
+  for (const Period& period : misdated_periods(catalog)) {
+    std::cout << "cluster " << history_name(catalog, history_of(period))
+              << ": a clock was wrong, so use --rev for states from " << format_timestamp(period.from)
+              << " to " << format_timestamp(period.until) << '\n';
   }
   std::cout << risk.text() << '\n';
   return result;
@@ -206,6 +254,8 @@ Outcome<void> backup(const ParsedOptions& parsed) {
   const std::string& data_dir = parsed.arguments().front();
   const std::string to = parsed.text("to");
   if (to.empty()) return refuse_usage("--to is missing: the directory of the backups");
+  const BackupDirectory directory(to);
+  const Catalog earlier = directory.read_backups();
   kv::Confirmation confirmed;
   std::string path;
   std::optional<AtomicFile> file;
@@ -222,32 +272,43 @@ Outcome<void> backup(const ParsedOptions& parsed) {
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
   TRY_ASSIGN(const auto input, open_current_state(data_dir, confirmed));
+  // The backup must not be taken for one of a history that the cluster has left.
+  const History history = directory.current(confirmed.cluster);
+  const Backup* const newest = newest_backup(earlier, history);
+  // An archive that cannot be read must not prevent a backup.
+  const bool has_left = has_left_archive(data_dir, directory, confirmed.cluster).value_or(false);
+  if (has_left || (newest != nullptr && newest->index > confirmed.index) ||
+      directory.is_half_set_aside(history))
+    TRY(directory.set_aside(history));
   CopiedInput copied(*input, *file);
   TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(copied));
   TRY(file->finish());
   std::cout << path << ": saved and verified, revision " << found.header.revision << ", "
             << found.mark.live_keys << " keys\n";
-  return parsed.is_set("keep-days") ? prune_directory(to, parsed.number("keep-days")) : Outcome<void>();
+  return parsed.is_set("keep-days") ? prune_directory(to, parsed.number("keep-days"), confirmed.cluster)
+                                    : Outcome<void>();
 }
 
 Outcome<void> prune(const ParsedOptions& parsed) {
   if (!parsed.is_set("keep-days"))
     return refuse_usage("--keep-days is missing: how many days must remain restorable");
-  return prune_directory(parsed.arguments().front(), parsed.number("keep-days"));
+  return prune_directory(parsed.arguments().front(), parsed.number("keep-days"), std::nullopt);
 }
 
 Outcome<void> status(const ParsedOptions& parsed) {
   const Format format = parse_format(parsed.text("write-out"));
   TRY(require_format("kvsnap status", format, {Format::kSimple, Format::kJson, Format::kJsonl}));
-  return report_status(parsed, format);
+  std::string history;
+  return report_status(parsed, format, history);
 }
 
 Outcome<void> test_restore(const ParsedOptions& parsed) {
   TRY(require_format("kvsnap test", parse_format(parsed.text("write-out")), {Format::kSimple}));
   const std::string& location = parsed.arguments().front();
-  Outcome<void> current = report_status(parsed, Format::kSimple);
+  std::string history;
+  Outcome<void> current = report_status(parsed, Format::kSimple, history);
   if (!names_backups(location)) return current;
-  TRY(restore_and_verify(location, parsed.text("identity")));
+  TRY(restore_and_verify(location, history, parsed.text("identity")));
   return current;
 }
 

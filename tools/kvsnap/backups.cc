@@ -1,33 +1,57 @@
 #include "tools/kvsnap/backups.h"
 
+#include <unistd.h>
+
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <filesystem>
+#include <map>
 #include <set>
+#include <tuple>
 
 #include "libkv/directory/data_directory.h"
 #include "libraft/base/durable_file.h"
-#include "libraft/base/wall_clock.h"
-#include "tools/archive/backup_directory.h"
-#include "tools/common/escape.h"
+#include "tools/archive/remote_plan.h"
+#include "tools/common/error_exit.h"
+#include "tools/common/units.h"
 #include "tools/kvsnap/open_input.h"
 #include "tools/kvsnap/verify.h"
 
 namespace tools::kvsnap {
 namespace {
 
-/// Returns the pieces that continue a backup, at least up to `time`, in order.
-std::vector<Piece> pieces_after(const Catalog& catalog, const Backup& backup,
-                                std::optional<std::uint64_t> time) {
-  std::vector<Piece> pieces;
-  std::ranges::copy_if(catalog.pieces, std::back_inserter(pieces), [&](const Piece& one) {
-    return one.cluster == backup.cluster && one.last >= backup.index;
-  });
-  std::ranges::sort(pieces, {}, &Piece::first);
-  const auto later = std::ranges::find_if(pieces, [&](const Piece& one) { return time && one.time > *time; });
-  if (later != pieces.end()) pieces.erase(std::next(later), pieces.end());
-  return pieces;
+/// An uploader may replace pieces by merged ones while they are downloaded.
+constexpr int kRelistingsMax = 3;
+
+Outcome<WantedState> wanted_state(const Target& target, std::string_view history) {
+  WantedState wanted{.time = target.time, .revision = target.revision};
+  if (history.empty()) return wanted;
+  const std::size_t dot = history.find('.');
+  wanted.cluster = parse_number<std::uint64_t>(history.substr(0, dot), 16);
+  if (dot != std::string_view::npos) wanted.branch = parse_number<std::uint64_t>(history.substr(dot + 1), 10);
+  if (wanted.cluster && (wanted.branch || dot == std::string_view::npos)) return wanted;
+  return refuse_usage("--history must be the hexadecimal ID of a cluster, as kvsnap status lists it");
+}
+
+/// Turns a downloaded piece into a segment in `work`/log, if it has what its name says and continues the
+/// entry `end`. Returns its last entry.
+Outcome<Mark> add_piece(const Piece& piece, const Mark& end, PrivateKey& key, const std::string& work) {
+  const SegmentId id{.cluster = piece.cluster, .first = raft::Index(piece.first), .member = piece.last.index};
+  const StoredSegment segment{.id = id, .path = work + "/unchecked"};
+  ::unlink(segment.path.c_str());
+  TRY(key.unpack(work + "/" + piece.path, segment.path));
+  TRY_ASSIGN(const ScannedSegment scanned, scan_segment(segment));
+  const Mark last = last_mark(scanned.pieces);
+  if (scanned.pieces.size() != 1 || scanned.pieces[0].first != piece.first ||
+      last.index != piece.last.index || contradicts(last, piece.last))
+    return refuse(kExitData, piece.path + ": is damaged");
+  const std::uint64_t hash =
+      piece.first > end.index ? piece.before : mark_in(segment, raft::Index(end.index)).value_or(Mark()).hash;
+  if (hash != 0 && end.hash != 0 && hash != end.hash)
+    return refuse(kExitData,
+                  piece.path + ": belongs to another history than entry " + std::to_string(end.index));
+  TRY(raft::rename_durably(segment.path, work + "/log/" + segment_name(id)));
+  return last;
 }
 
 }  // namespace
@@ -49,102 +73,138 @@ bool names_backups(const std::string& location) {
   return !catalog.backups.empty() || !catalog.damage.empty() || !histories_in(directory.archive()).empty();
 }
 
-std::uint64_t expiry_cutoff(std::int64_t keep_days) {
-  constexpr std::uint64_t kDay = std::chrono::milliseconds(std::chrono::days(1)).count();
-  const std::uint64_t now = raft::wall_clock_now();
-  const std::uint64_t days = static_cast<std::uint64_t>(keep_days) + 1;
-  return days > now / kDay ? 0 : now - days * kDay;
-}
-
 Outcome<Backups> Backups::open(const std::string& location) {
   Backups backups;
-  if (location.starts_with(kRemotePrefix)) {
-    backups.remote_.emplace(location);
-    TRY_ASSIGN(backups.catalog_, backups.remote_->list());
-    return backups;
-  }
-  BackupDirectory directory(location);
-  backups.archive_ = directory.archive();
-  TRY_ASSIGN(backups.catalog_, directory.read());
+  TRY_ASSIGN(backups.catalog_, location.starts_with(kRemotePrefix)
+                                   ? backups.remote_.emplace(location).list()
+                                   : backups.directory_.emplace(location).read());
   return backups;
 }
 
-Outcome<void> Backups::leave_out_damaged() {
+Outcome<void> Backups::leave_out_damaged(std::optional<std::uint64_t> cutoff) {
   if (remote_) return {};
-  std::set<std::uint64_t> clusters;
-  for (const Backup& backup : catalog_.backups) clusters.insert(backup.cluster);
   Outcome<void> all;
-  for (const std::uint64_t cluster : clusters) {
-    while (const Backup* const newest = newest_backup(catalog_, cluster)) {
-      const Outcome<void> verified = verify_backup_file(newest->path);
-      if (verified) break;
+  std::set<std::string> intact;
+  for (;;) {
+    const std::vector<std::string> expired =
+        cutoff ? expired_files(catalog_, *cutoff) : std::vector<std::string>();
+    std::map<History, const Backup*> oldest;
+    for (const Backup& backup : catalog_.backups) {
+      if (!cutoff || std::ranges::count(expired, backup.path) != 0) continue;
+      const Backup*& found = oldest[history_of(backup)];
+      if (found == nullptr || std::tie(backup.index, backup.time) < std::tie(found->index, found->time))
+        found = &backup;
+    }
+    const auto next = std::ranges::find_if(catalog_.backups, [&](const Backup& one) {
+      return !intact.contains(one.path) &&
+             (&one == oldest[history_of(one)] || &one == newest_backup(catalog_, history_of(one)));
+    });
+    if (next == catalog_.backups.end()) return all;
+    if (const Outcome<void> verified = verify_backup_file(next->path); verified) {
+      intact.insert(next->path);
+    } else {
       if (all) all = verified;
-      catalog_.backups.erase(catalog_.backups.begin() + (newest - catalog_.backups.data()));
+      catalog_.backups.erase(next);
     }
   }
-  return all;
 }
 
-Outcome<std::string> Backups::prepare(Target& target, std::optional<std::uint64_t> history,
-                                      const std::string& identity, const std::string& work) const {
+Outcome<std::string> Backups::prepare(Target& target, const std::string& history, PrivateKey& key,
+                                      const std::string& work) const {
   for (const std::string& damage : catalog_.damage)
     std::fprintf(stderr, "kvsnap: warning: %s\n", damage.c_str());
-  TRY_ASSIGN(
-      const std::vector<Backup> candidates,
-      choose_backups(catalog_, {.cluster = history, .time = target.time, .revision = target.revision}));
+  TRY_ASSIGN(const WantedState wanted, wanted_state(target, history));
+  TRY_ASSIGN(const std::vector<Backup> candidates, choose_backups(catalog_, wanted));
+  std::set<std::uint64_t> wrong_keys;
+  Outcome<std::string> file = std::string();
   for (const Backup& backup : candidates) {
-    Outcome<std::string> file = fetch(backup, identity, work);
-    if (!file && file.error().exit == kExitData && &backup != &candidates.back()) {
-      std::fprintf(stderr, "kvsnap: warning: %s; an older backup is used\n", file.error().text.c_str());
-      continue;
-    }
-    if (!file) return file;
+    if (wrong_keys.contains(backup.key)) continue;
+    if (!file)
+      std::fprintf(stderr, "kvsnap: warning: %s; another backup is tried\n", file.error().text.c_str());
+    file = fetch(backup, key, work);
+    if (!file && file.error().exit == kExitData) continue;
+    if (!file && file.error().exit != kExitNoPermission && file.error().exit != kExitUsage) return file;
+    if (!file && backup.key != 0) wrong_keys.insert(backup.key);
+    if (!file) continue;
     std::fprintf(stderr, "%s: restoring this backup of cluster %s\n", backup.path.c_str(),
-                 id_text(backup.cluster).c_str());
-    target.confirmations = catalog_.confirmations;
-    target.backup_time = backup.time;
+                 history_name(catalog_, history_of(backup)).c_str());
+    const Catalog part = part_of(catalog_, backup.cluster, backup.branch);
+    target.confirmations = part.confirmations;
+    target.clock_faults = clock_faults_of(part);
+    if (part.is_past(backup.time)) target.backup_time = backup.time;
     if (remote_) {
-      TRY(fetch_log(backup, target, identity, work));
-    } else if (Archive::open(archive_, backup.cluster)) {
-      target.archive = archive_;
+      TRY(fetch_log(backup, target, key, work));
+    } else if (!part.pieces.empty()) {
+      target.archive = directory_->archive_of(history_of(backup));
     }
-    return file;
+    break;
   }
-  return refuse(kExitSoftware, "no backup was chosen");
+  return file;
 }
 
-Outcome<std::string> Backups::fetch(const Backup& backup, const std::string& identity,
-                                    const std::string& work) const {
+Outcome<std::string> Backups::fetch(const Backup& backup, PrivateKey& key, const std::string& work) const {
   std::string file = remote_ ? work + "/" + backup_name(backup.time) : backup.path;
   if (remote_) {
     TRY(raft::create_directories_durably(work));
     TRY(remote_->download({backup.path}, work));
-    TRY(unpack(work + "/" + backup.path, file, identity));
+    TRY(key.unpack(work + "/" + backup.path, file));
   }
   TRY(verify_backup_file(file));
   return file;
 }
 
-Outcome<void> Backups::fetch_log(const Backup& backup, Target& target, const std::string& identity,
+Outcome<void> Backups::fetch_log(const Backup& backup, Target& target, PrivateKey& key,
                                  const std::string& work) const {
-  const std::vector<Piece> pieces = pieces_after(catalog_, backup, target.time);
-  if (pieces.empty()) return {};
-  std::vector<std::string> names(pieces.size());
-  std::ranges::transform(pieces, names.begin(), &Piece::path);
-  TRY(remote_->download(names, work));
-  target.archive = work + "/log";
-  for (const Piece& piece : pieces) {
-    const SegmentId id{.cluster = piece.cluster, .first = raft::Index(piece.first), .member = piece.last};
-    const Outcome<void> unpacked =
-        unpack(work + "/" + piece.path, target.archive + "/" + segment_name(id), identity);
-    // The entries of a damaged piece are a gap, unless they are in another one or are not needed.
-    if (!unpacked && unpacked.error().exit != kExitData) return unpacked;
-    if (!unpacked) std::fprintf(stderr, "kvsnap: warning: %s\n", unpacked.error().text.c_str());
-    target.confirmations.push_back({.cluster = piece.cluster, .index = piece.last, .time = piece.time});
+  std::vector<Piece> pieces = part_of(catalog_, backup.cluster, backup.branch).pieces;
+  for (const Piece& one : pieces) {
+    if (catalog_.is_past(one.time))
+      target.confirmations.push_back({one.cluster, one.branch, one.last.index, one.time});
   }
-  const kv::Confirmation newest =
-      *std::ranges::max_element(target.confirmations, {}, &kv::Confirmation::index);
-  return outcome_of(kv::write_confirmation(confirmation_path(target.archive, backup.cluster, 0), newest));
+  const std::uint64_t promised = last_mark(pieces).index;
+  if (promised < backup.index) return {};
+  // The last entry of the backup shows whether the pieces continue it.
+  Mark end{.index = backup.index - (IndexSet(pieces).reach(backup.index - 1) >= backup.index ? 1 : 0)};
+  std::set<std::string> failed;
+  std::set<std::uint64_t> wrong_keys;
+  std::optional<Failure> unreadable;
+  for (int relistings = 0; !target.time || end.time <= *target.time;) {
+    std::erase_if(
+        pieces, [&](const Piece& one) { return failed.contains(one.path) || wrong_keys.contains(one.key); });
+    const std::vector<Piece> chosen = choose_pieces(pieces, end.index, target.time);
+    if (chosen.empty() && end.index >= backup.index) break;
+    end.index += chosen.empty() ? 1 : 0;
+    std::vector<std::string> names;
+    for (const Piece& piece : chosen) {
+      if (::access((work + "/" + piece.path).c_str(), F_OK) != 0) names.push_back(piece.path);
+    }
+    TRY(remote_->download(names, work));
+    for (const Piece& piece : chosen) {
+      const bool is_gone = ::access((work + "/" + piece.path).c_str(), F_OK) != 0;
+      if (is_gone && relistings++ < kRelistingsMax) {
+        TRY_ASSIGN(const Catalog listing, remote_->list());
+        pieces = part_of(listing, backup.cluster, backup.branch).pieces;
+        break;
+      }
+      const Outcome<Mark> added = add_piece(piece, end, key, work);
+      if (added) {
+        end = *added;
+        target.archive = work + "/log";
+        continue;
+      }
+      // Its entries are a gap, unless they are in another piece or are not needed.
+      const ExitCode exit = added.error().exit;
+      if (exit != kExitData && exit != kExitNoPermission && exit != kExitUsage) return refuse(added.error());
+      std::fprintf(stderr, "kvsnap: warning: %s\n", added.error().text.c_str());
+      failed.insert(piece.path);
+      if (exit != kExitData) unreadable = added.error();
+      if (exit != kExitData && piece.key != 0) wrong_keys.insert(piece.key);
+      break;
+    }
+  }
+  if (end.index >= promised || (target.time && end.time > *target.time)) return {};
+  if (unreadable && !target.revision && !target.time) return refuse(*unreadable);
+  target.archive_end = raft::Index(promised);
+  return {};
 }
 
 }  // namespace tools::kvsnap

@@ -1,6 +1,9 @@
 // The remote copy of a directory of backups. rclone transfers the files, and age encrypts them.
 #pragma once
 
+#include <cstdint>
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,6 +16,39 @@ namespace tools::kvsnap {
 /// What tells a remote from a file in the arguments of a command.
 inline constexpr std::string_view kRemotePrefix = "rclone:";
 
+/// The public keys to which files are encrypted.
+class Recipients {
+ public:
+  /// `list` has keys of age and files with such keys, separated by commas. If it is empty, nothing is
+  /// encrypted. Fails with kExitConfig.
+  static Outcome<Recipients> read(const std::string& list);
+
+  [[nodiscard]] bool encrypts() const { return !keys_.empty(); }
+  /// For the names of the files. It does not depend on the order of the keys.
+  [[nodiscard]] std::uint64_t id() const;
+  /// Fails with kExitConfig.
+  [[nodiscard]] Outcome<void> encrypt(const std::string& file, const std::string& to) const;
+
+ private:
+  std::string keys_;  // one in each line, sorted
+};
+
+/// The private key. It is read when it is first needed, so a passphrase is asked for once. Thread: one.
+class PrivateKey {
+ public:
+  explicit PrivateKey(std::string path) : path_(std::move(path)) {}
+
+  /// Renames a downloaded file, and decrypts it if it is encrypted. Exit codes of failures: 64 without a key,
+  /// 77 with a wrong one, 65 if the file is damaged.
+  [[nodiscard]] Outcome<void> unpack(const std::string& file, const std::string& to);
+
+ private:
+  const std::string path_;
+  std::optional<Outcome<std::string>> text_;
+};
+
+class WritableSettings;
+
 /// All functions fail with kExitUnavailable if rclone fails, and with kExitNotFound if a program is not
 /// installed. Thread: any.
 class Remote {
@@ -23,24 +59,21 @@ class Remote {
   [[nodiscard]] const std::string& place() const { return place_; }
   /// The catalog is empty if the place does not exist.
   [[nodiscard]] Outcome<Catalog> list() const;
-  /// Uploads a file, and returns its name. Unless `recipients` is empty, it is first encrypted to `scratch`.
+  /// Uploads a file, and returns its name. It is first encrypted to `scratch`.
   [[nodiscard]] Outcome<std::string> upload(const std::string& file, const std::string& stem,
-                                            const std::string& recipients, const std::string& scratch) const;
-  /// Copies files, as they are, into a directory.
+                                            const Recipients& recipients, const std::string& scratch) const;
+  /// Copies files, as they are, into a directory. Those that do not exist are left out.
   [[nodiscard]] Outcome<void> download(const std::vector<std::string>& names,
                                        const std::string& directory) const;
-  /// `scratch` is a file that may be overwritten.
-  [[nodiscard]] Outcome<void> remove(const std::vector<std::string>& names, const std::string& scratch) const;
+  [[nodiscard]] Outcome<void> remove(const std::vector<std::string>& names) const;
 
  private:
-  std::string place_;
-};
+  /// `names` are the only files to which the command applies, unless there are none.
+  [[nodiscard]] Outcome<std::string> rclone(const std::vector<std::string>& arguments,
+                                            const std::vector<std::string>& names = {}) const;
 
-/// `recipients` are public keys of age, separated by commas, or a file with such keys. Fails with
-/// kExitConfig.
-Outcome<void> encrypt(const std::string& file, const std::string& to, const std::string& recipients);
-/// Renames a downloaded file, and decrypts it if it is encrypted. `identity` is the file with the private
-/// key. Exit codes of failures: 64 without one, 77 with a wrong one, 65 if the file is damaged.
-Outcome<void> unpack(const std::string& file, const std::string& to, const std::string& identity);
+  std::string place_;
+  std::shared_ptr<WritableSettings> settings_;  // shared by the copies that threads have of this object
+};
 
 }  // namespace tools::kvsnap

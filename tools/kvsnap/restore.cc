@@ -19,7 +19,6 @@
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
 #include "tools/common/progress.h"
-#include "tools/common/units.h"
 #include "tools/kvsnap/backups.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/etcd_input.h"
@@ -155,13 +154,6 @@ Outcome<std::unique_ptr<PeekedInput>> open_snapshot(const ParsedOptions& parsed,
   return PeekedInput::open(std::move(opened));
 }
 
-Outcome<std::optional<std::uint64_t>> read_history_option(const ParsedOptions& parsed) {
-  const std::string text = parsed.text("history");
-  if (text.empty()) return std::optional<std::uint64_t>();
-  if (const auto id = parse_number<std::uint64_t>(text, 16)) return id;
-  return refuse_usage("--history must be the hexadecimal ID of a cluster; kvsnap status lists them");
-}
-
 Outcome<std::unique_ptr<PeekedInput>> open_wanted_state(PeekedInput& snapshot, const Target& target,
                                                         const std::string& work) {
   TRY_ASSIGN(auto state, open_target(snapshot, target, work + "/state"));
@@ -172,10 +164,10 @@ Outcome<std::unique_ptr<PeekedInput>> open_from_backups(const ParsedOptions& par
                                                         const std::string& work) {
   if (!target.archive.empty())
     return refuse_usage("--archive needs the file of a backup; a directory of backups has its own archive");
-  TRY_ASSIGN(const auto history, read_history_option(parsed));
+  PrivateKey key(parsed.text("identity"));
   TRY_ASSIGN(const Backups backups, Backups::open(parsed.arguments().front()));
   TRY_ASSIGN(const std::string file,
-             backups.prepare(target, history, parsed.text("identity"), work + "/download"));
+             backups.prepare(target, parsed.text("history"), key, work + "/download"));
   TRY_ASSIGN(auto snapshot, open_snapshot(parsed, file));
   if (!target.is_set()) return snapshot;
   auto state = open_wanted_state(*snapshot, target, work);

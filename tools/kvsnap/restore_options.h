@@ -12,8 +12,7 @@ inline constexpr OptionSpec kIdentityOption =
     text_option("identity", "FILE", "private key of age, for encrypted backups on a remote");
 inline constexpr auto kSourceOptions = std::to_array<OptionSpec>({
     kIdentityOption,
-    text_option("history", "HEX",
-                "restore the backups of the cluster with this ID; kvsnap status lists them"),
+    text_option("history", "ID", "restore the backups of this cluster, as kvsnap status lists it"),
     {.name = "skip-hash-check", .help = "accept a copy of etcd's database, which may lack its last writes"},
 });
 inline constexpr auto kNewClusterOptions = std::to_array<OptionSpec>({

@@ -15,6 +15,7 @@
 #include "libkv/machine/state_directory.h"
 #include "libkv/machine/state_machine.h"
 #include "libkv/snapshot/state_sink.h"
+#include "libraft/base/wall_clock.h"
 #include "libraft/disk/disk_env.h"
 #include "tools/archive/archive.h"
 #include "tools/common/error_exit.h"
@@ -28,6 +29,8 @@ namespace {
 /// How much of the log is applied at once.
 constexpr std::size_t kBatchBytes = 4U << 20U;
 constexpr std::size_t kBatchEntries = 4096;
+/// So many entries before the end of a snapshot are searched for its last write.
+constexpr std::uint64_t kComparedEntries = 4096;
 
 std::string number(std::uint64_t value) {
   return std::to_string(value);
@@ -177,16 +180,71 @@ Outcome<ArchiveContent> read_after(const Archive& archive, const std::string& di
 
 /// What is known about the time of a state, apart from its history. 0 stands for nothing.
 struct Evidence {
-  std::uint64_t from = 0;   // it has no later writes, except those that its history shows
-  std::uint64_t until = 0;  // it has all writes up to this time
+  std::uint64_t from = 0;    // it has no later writes, except those that its history shows
+  std::uint64_t until = 0;   // it has all writes up to this time
+  std::uint64_t next = 0;    // the time of the entry after it
+  bool is_from_log = false;  // `from` is the time of its last entry
+  std::vector<ClockFault> clock_faults;
+  std::uint64_t latest = raft::wall_clock_now() + kClockSlack;
 
-  void add(const std::vector<kv::Confirmation>& confirmations, WorkingState& state) {
-    for (const kv::Confirmation& one : confirmations) {
-      if (one.cluster == state.cluster() && one.index <= state.machine().applied().index.value())
+  [[nodiscard]] bool is_wrong(std::uint64_t time) const {
+    return time > latest || is_misdated(clock_faults, time);
+  }
+  void add_entry(std::uint64_t time) {
+    if (!is_wrong(time)) until = std::max(until, time);
+  }
+  void add(const auto& confirmations, WorkingState& state) {
+    for (const auto& one : confirmations) {
+      if (one.cluster == state.cluster() && one.index <= state.machine().applied().index.value() &&
+          one.time <= latest)
         until = std::max(until, one.time);
     }
   }
 };
+
+/// After a cluster was put back to an older copy of its data, indexes and terms are used again. The time of
+/// the last write shows whether a snapshot is from the same log: one of its entries must have it.
+Outcome<void> check_last_write(const Archive& archive, const std::string& directory, WorkingState& state,
+                               const Evidence& evidence) {
+  const kv::ReadView view = state.machine().view();
+  const auto newest = view.revisions_around(std::numeric_limits<std::uint64_t>::max());
+  if (!newest || !newest->before || evidence.is_wrong(newest->before->time)) return {};
+  const std::uint64_t written = newest->before->time;
+  // The oldest revisions may be from before a restore, and pass their time on to later ones.
+  if (const auto earlier = view.revisions_around(written - 1); !earlier || !earlier->before) return {};
+  const std::uint64_t last = state.last().index.value();
+  const raft::Index first(last - std::min(last - 1, kComparedEntries));
+  std::uint64_t previous = 0;
+  bool is_skipped = false;
+  TRY(archive.read(
+      std::max(first, archive.segments().front().id.first).previous(), [&](const raft::Entry& entry) {
+        is_skipped =
+            previous != 0 && previous < written && (entry.time > written || entry.index.value() > last);
+        previous = entry.time;
+        return !is_skipped && entry.index.value() <= last;
+      }));
+  if (!is_skipped) return {};
+  return refuse(kExitData, directory + ": has no entry for the last write in the snapshot, of " +
+                               format_timestamp(written) +
+                               ", so they are from different histories of the cluster; restore the snapshot "
+                               "alone, or choose another one");
+}
+
+/// A leader whose clock is behind the log repeats the last time. If the term that begins after `last` ends
+/// like that, the clock of its leader was ahead.
+std::optional<ClockFault> fault_in_next_term(const Archive& archive, const raft::EntryId& last,
+                                             std::uint64_t time) {
+  std::optional<ClockFault> fault;
+  std::optional<raft::Entry> previous;
+  static_cast<void>(archive.read(last.index, [&](const raft::Entry& entry) {
+    if (!previous && entry.term == last.term) return false;
+    const bool goes_on = !previous || entry.term == previous->term;
+    if (!goes_on && entry.time == previous->time) fault = {.seen = time, .until = entry.time};
+    previous = entry;
+    return goes_on;
+  }));
+  return fault;
+}
 
 void warn_of_later_history(const std::string& directory, std::uint64_t cluster) {
   const std::vector<std::uint64_t> histories = histories_in(directory);
@@ -201,24 +259,34 @@ void warn_of_later_history(const std::string& directory, std::uint64_t cluster) 
 Outcome<void> roll_forward(WorkingState& state, const Target& target, Evidence& evidence) {
   TRY_ASSIGN(const Archive archive, Archive::open(target.archive, state.cluster()));
   warn_of_later_history(target.archive, state.cluster());
+  std::ranges::copy(archive.clock_faults(), std::back_inserter(evidence.clock_faults));
+  TRY(check_last_write(archive, target.archive, state, evidence));
   RollForward roll(state.machine(), target);
   Progress progress(WorkingState::terminal(), "applying the archive", "entries");
   std::uint64_t done = 0;
   const auto visit = [&](const raft::Entry& entry) {
     progress.update(++done, 0);
-    evidence.until = std::max(evidence.until, entry.time);
+    evidence.add_entry(entry.time);
+    if (target.time && entry.time > *target.time) evidence.next = entry.time;
     return roll.add(entry);
   };
   std::uint64_t snapshot_time = 0;
-  TRY_ASSIGN(const ArchiveContent content,
+  TRY_ASSIGN(ArchiveContent content,
              read_after(archive, target.archive, state.last(), visit, &snapshot_time));
   TRY(roll.finish());
-  if (state.machine().applied() != state.last()) {
+  if (target.archive_end > content.last && !content.after_gap && !roll.is_reached())
+    content.after_gap = target.archive_end.next();
+  if (evidence.next > target.time.value_or(0) + kClockSlack) {
+    if (const auto fault = fault_in_next_term(archive, state.machine().applied(), *target.time))
+      evidence.clock_faults.push_back(*fault);
+  }
+  evidence.is_from_log = state.machine().applied() != state.last();
+  if (evidence.is_from_log) {
     evidence.from = roll.time();
   } else if (snapshot_time != 0) {
     evidence.from = snapshot_time;
   }
-  evidence.until = std::max(evidence.until, snapshot_time);
+  evidence.add_entry(snapshot_time);
   evidence.add(archive.confirmations(), state);
   evidence.add(target.confirmations, state);
   const kv::ReadView view = state.machine().view();
@@ -246,6 +314,18 @@ Outcome<std::optional<std::int64_t>> revision_at(const kv::ReadView& view, const
   const std::uint64_t time = *target.time;
   const auto around = view.revisions_around(time);
   if (!around) return refuse(*around.error().storage_error);
+  // The times in the history are later than those in the log if they were wrong before a restore.
+  const bool is_proven = evidence.is_from_log && evidence.from != 0 && time <= evidence.until;
+  const std::uint64_t next = around->after && !is_proven ? around->after->time : evidence.next;
+  if (evidence.is_wrong(next)) {
+    return refuse(kExitLimit, "the state at " + format_timestamp(time) +
+                                  " is not known, because the next change is dated " +
+                                  format_timestamp(next) + ": the clock of a server was wrong; use --rev" +
+                                  (around->before ? "; the last revision before that change is " +
+                                                        std::to_string(around->before->revision)
+                                                  : ""));
+  }
+  if (is_proven) return std::optional<std::int64_t>();
   if (around->before && around->after) return std::optional(around->before->revision);
   const auto oldest = view.revisions_around(1);
   const auto newest = view.revisions_around(std::numeric_limits<std::uint64_t>::max());
@@ -310,10 +390,17 @@ Outcome<std::unique_ptr<Input>> open_target(PeekedInput& snapshot, const Target&
                                             const std::string& work) {
   auto state = std::make_unique<WorkingState>(work);
   TRY(state->load(snapshot));
-  Evidence evidence{.from = target.backup_time.value_or(0), .until = target.backup_time.value_or(0)};
+  Evidence evidence{.clock_faults = target.clock_faults};
+  if (target.backup_time <= evidence.latest) evidence.from = evidence.until = target.backup_time.value_or(0);
   if (!target.archive.empty()) TRY(roll_forward(*state, target, evidence));
   evidence.add(target.confirmations, *state);
   const kv::KvStateMachine& machine = state->machine();
+  if (target.archive_end > machine.applied().index && !target.time && !target.revision) {
+    return refuse(kExitData, "entries " + number(machine.applied().index.next()) + " to " +
+                                 number(target.archive_end) +
+                                 " are missing; to restore the last state before them, add --rev " +
+                                 std::to_string(machine.view().revision()));
+  }
   TRY_ASSIGN(const std::optional<std::int64_t> revision, earlier_revision(machine, target, evidence));
   auto source = revision ? kv::open_past_state(machine.open_rows(), state->cluster(), *revision)
                          : machine.open_snapshot();

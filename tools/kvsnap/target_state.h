@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "libkv/directory/backup_notes.h"
+#include "tools/archive/catalog.h"
 #include "tools/common/options.h"
 #include "tools/common/outcome.h"
 #include "tools/kvsnap/input_adapters.h"
@@ -28,13 +28,17 @@ struct Target {
   std::string archive;  ///< empty: none
   std::optional<std::uint64_t> time;
   std::optional<std::int64_t> revision;
-  std::optional<std::uint64_t> backup_time;     ///< when the snapshot was made, if that is known
-  std::vector<kv::Confirmation> confirmations;  ///< in addition to those in the archive
+  std::optional<std::uint64_t> backup_time;  ///< when the snapshot was made, if that is known
+  std::vector<Confirmed> confirmations;      ///< in addition to those in the archive, like the next one
+  std::vector<ClockFault> clock_faults;
+  raft::Index archive_end;  ///< an entry that is known to exist, although the archive may lack it
 
   /// Reads kTargetOptions. Exit code of failures: 64.
   static Outcome<Target> make(const ParsedOptions& parsed);
   /// Whether a state other than that of the snapshot is wanted.
-  [[nodiscard]] bool is_set() const { return !archive.empty() || time || revision; }
+  [[nodiscard]] bool is_set() const {
+    return !archive.empty() || time || revision || archive_end != raft::Index();
+  }
 };
 
 /// Returns the state of the target as a snapshot. Without a time or revision, this is the newest one in the

@@ -10,7 +10,9 @@
 #include <vector>
 
 #include "libkv/directory/data_directory.h"
+#include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/wall_clock.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/follower.h"
 #include "tools/archive/backup_directory.h"
@@ -18,6 +20,7 @@
 #include "tools/archive/writer.h"
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
+#include "tools/common/timestamp.h"
 #include "tools/kvwal/base_backups.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/source.h"
@@ -32,6 +35,8 @@ constexpr std::chrono::milliseconds kMemberStartLimit{500};
 constexpr std::chrono::seconds kMemberLimit{3};
 /// If a confirmed entry has not appeared after this many reads, a snapshot may have replaced the log.
 constexpr int kStalledReadsMax = 5;
+/// Confirmations that may have been asked for before the start: the one in the file, and one under way.
+constexpr std::uint64_t kEarlierAnswersMax = 2;
 
 std::string describe_gaps(const std::vector<raft::EntryRange>& gaps) {
   return describe(gaps) +
@@ -50,31 +55,41 @@ Outcome<void> check_commit_index(const std::string& wal, const raft::InspectedLo
           "the new version, run: kvctl downgrade cancel");
 }
 
-/// Copies the entries that an archive lacks, and tells the member and the readers how far it has got.
+/// Copies the entries that an archive lacks, and tells the member and the readers how far it has got. When
+/// the member or the archive are no longer what it has opened, it stops, and a new object has to take over.
 class Archiver {
  public:
   Archiver(ArchivePlaces places, std::string wal, const kv::Identity& identity)
       : places_(std::move(places)),
         wal_(std::move(wal)),
         identity_(identity),
+        directory_(places_.archive),
+        history_(directory_.current(identity.cluster)),
         writer_(places_.archive, identity.cluster, identity.member) {}
+
+  [[nodiscard]] bool is_outdated() const { return is_outdated_; }
 
   /// `base` is the entry before the first one of the log.
   Outcome<void> open(raft::Index base) {
-    last_ = base.value();
+    if (directory_.is_half_set_aside(history_)) return begin_next_history();
+    seen_ = last_ = base.value();
     const auto archive = Archive::open(places_.archive, identity_.cluster);
     if (archive) {
       TRY(find_first_missing(*archive, base));
     } else if (archive.error().code != raft::ErrorCode::kNotFound) {
       return refuse(failure_of(archive.error()));
     }
-    log_.emplace(*env_, wal_, raft::Index(last_));
+    const Catalog backups = directory_.read_backups();
+    const Backup* const newest = newest_backup(backups, history_);
+    known_ = std::max(end_.index, newest == nullptr ? 0 : newest->index);
+    log_.emplace(*env_, wal_, base);
     return {};
   }
 
   Outcome<void> run_once() {
     const auto confirmed = confirm(places_.data_dir, kMemberStartLimit, kMemberLimit);
     const auto deadline = std::chrono::steady_clock::now() + kMemberLimit;
+    if (confirmed) TRY(check_not_behind(*confirmed));
     TRY(copy());
     // The member stores its commit index with a delay.
     while (confirmed && !record(*confirmed) && std::chrono::steady_clock::now() < deadline) {
@@ -84,7 +99,7 @@ class Archiver {
     std::printf("%s: %llu new entries of cluster %s, up to entry %llu\n", places_.archive.c_str(),
                 static_cast<unsigned long long>(count_), id_text(identity_.cluster).c_str(),
                 static_cast<unsigned long long>(last_));
-    if (gaps_.empty() && histories_in(places_.archive).size() < 2) return {};
+    if (gaps_.empty() && histories_in(places_.archive).size() < 2 && history_.branch == 1) return {};
     const auto base = ensure_base_backup(places_, last_);
     if (!base) std::fprintf(stderr, "kvwal: warning: %s\n", base.error().text.c_str());
     if (gaps_.empty()) return {};
@@ -100,6 +115,7 @@ class Archiver {
       TRY(copy());
       has_base_ = backups.poll(last_, gaps_.size());
       TRY(record_confirmations());
+      TRY(check_identity());
       report();
       warn_once(ask_for_confirmation(places_.data_dir));
     }
@@ -113,14 +129,15 @@ class Archiver {
   Outcome<void> find_first_missing(const Archive& archive, raft::Index base) {
     TRY_ASSIGN(auto pieces, archive.pieces(base));
     const std::uint64_t begin = std::max(base, archive.segments().front().id.first.previous()).value();
-    const IndexSet intact(pieces, identity_.cluster);
+    const IndexSet intact(pieces);
+    end_ = last_mark(pieces);
     for (const StoredSegment& segment : archive.segments()) {
       // An own segment whose first entry is lost is replaced as a whole.
       const std::uint64_t before = segment.id.first.previous().value();
       if (segment.id.member == identity_.member && before >= begin && intact.reach(before) == before)
         std::erase_if(pieces, [&](const Piece& piece) { return piece.path == segment.path; });
     }
-    archived_ = IndexSet(pieces, identity_.cluster);
+    archived_ = IndexSet(pieces);
     if (archived_.last() > 0) last_ = std::min(archived_.last(), archived_.reach(begin));
     return {};
   }
@@ -131,19 +148,66 @@ class Archiver {
     const auto polled = log_->poll([this](const raft::Entry& entry) { add(entry); });
     flush();
     if (failed_) return refuse(*failed_);
+    TRY(compare_with_archive());
     if (!polled) return refuse(polled.error());
     return {};
   }
 
-  [[nodiscard]] Outcome<void> check_identity() const {
+  [[nodiscard]] Outcome<void> check_identity() {
     TRY_ASSIGN(const auto now, kv::DataDirectory(places_.data_dir).identity());
-    if (now == identity_) return {};
-    return refuse(kExitTemporary,
-                  places_.data_dir + ": belongs to another cluster now; start the command again");
+    if (now != identity_) {
+      return refuse(kExitTemporary,
+                    places_.data_dir + ": belongs to another cluster now; start the command again");
+    }
+    TRY(check_readable(places_.archive));
+    // An older copy of the data directory has an older report, or none.
+    const bool is_replaced = reported_ && file_state(report_path()) != *reported_;
+    return is_replaced || directory_.current(identity_.cluster) != history_ ? give_up() : Outcome<void>();
+  }
+
+  Outcome<void> give_up() {
+    is_outdated_ = true;
+    return refuse(kExitTemporary, places_.archive + ": has to be compared with the member again");
+  }
+
+  Outcome<void> begin_next_history() {
+    TRY(directory_.set_aside(history_));
+    return give_up();
+  }
+
+  /// Logs that have one entry in common also have all before it.
+  Outcome<void> compare_with_archive() {
+    const std::optional<raft::Entry> entry = std::exchange(uncompared_, std::nullopt);
+    if (!entry) return {};
+    const auto archive = Archive::open(places_.archive, identity_.cluster);
+    return archive && contradicts(*entry, *archive, end_) ? begin_next_history() : Outcome<void>();
+  }
+
+  /// `confirmed` must have been asked for after the start, so it includes all that was committed by then.
+  Outcome<void> check_not_behind(const kv::Confirmation& confirmed) {
+    return confirmed.index < known_ ? begin_next_history() : Outcome<void>();
+  }
+
+  /// The times of the entries do not show this any more when they have passed.
+  void note_if_misdated(std::uint64_t time) {
+    const std::uint64_t now = raft::wall_clock_now();
+    if (time <= now + kClockSlack || time <= clock_fault_.until) return;
+    if (clock_fault_.until < now) {
+      clock_fault_ = {.cluster = identity_.cluster, .seen = now};
+      std::fprintf(stderr,
+                   "kvwal: warning: entries are dated %s, so a clock is or was wrong; until then, states can "
+                   "only be restored by their revisions\n",
+                   format_timestamp(time).c_str());
+    }
+    clock_fault_.until = time;
+    if (const auto noted = note_clock_fault(places_.archive, clock_fault_); !noted)
+      failed_ = failure_of(noted.error());
   }
 
   void add(const raft::Entry& entry) {
     const std::uint64_t index = entry.index.value();
+    seen_ = index;
+    if (index <= end_.index) uncompared_ = entry;
     if (failed_ || index <= last_) return;
     if (index != last_ + run_.size() + 1) skip_to(index - 1);
     if (archived_.reach(index - 1) >= index) {
@@ -170,7 +234,10 @@ class Archiver {
   /// The first error is kept, and ends the command.
   void flush() {
     if (run_.empty() || failed_) return;
-    if (const auto checked = check_identity(); !checked) {
+    Outcome<void> checked = check_identity();
+    if (checked) checked = compare_with_archive();
+    if (checked) note_if_misdated(run_.back().time);
+    if (!checked) {
       failed_ = checked.error();
     } else if (const auto written = writer_.write(run_); !written) {
       failed_ = failure_of(written.error());
@@ -185,8 +252,10 @@ class Archiver {
 
   /// Notes in the archive up to when it is complete. Returns false if it lacks the entries.
   bool record(const kv::Confirmation& confirmed) {
-    if (confirmed.index > last_) return false;
-    if (confirmed.time > confirmed_until_ &&
+    if (confirmed.index > std::min(last_, seen_)) return false;
+    const std::uint64_t now = raft::wall_clock_now();
+    if (confirmed.time > now) return true;  // the clock has been set back
+    if ((confirmed.time > confirmed_until_ || confirmed_until_ > now) &&
         kv::write_confirmation(confirmation_path(places_.archive, identity_.cluster, identity_.member),
                                confirmed))
       confirmed_until_ = confirmed.time;
@@ -199,9 +268,13 @@ class Archiver {
       TRY_ASSIGN(const raft::InspectedLog inspected, inspect(wal_));
       const std::uint64_t base = inspected.log.state.base.index.value();
       if (base > last_) skip_to(base);
+      seen_ = std::max(seen_, base);
     }
     const auto newest = kv::read_confirmation(places_.data_dir + kv::kConfirmationFile);
-    if (newest && newest->cluster == identity_.cluster && !record(*newest) && !awaited_) {
+    if (!newest || newest->cluster != identity_.cluster) return {};
+    if (std::exchange(last_answer_, newest->time) != newest->time && ++answers_ > kEarlierAnswersMax)
+      TRY(check_not_behind(*newest));
+    if (!record(*newest) && !awaited_) {
       awaited_ = newest;
       stalled_reads_ = 0;
     }
@@ -216,10 +289,18 @@ class Archiver {
         .cluster = identity_.cluster, .archived = last_, .complete_until = restorable_until_};
     if (const auto uploaded = kv::read_note(places_.archive + kUploadedFile, 2))
       report.uploaded_until = (*uploaded)[0] == identity_.cluster ? (*uploaded)[1] : 0;
-    std::error_code ignored;
-    const auto written = kv::write_archiver_report(
-        places_.data_dir, std::filesystem::canonical(places_.archive, ignored).string(), report);
+    const auto written = kv::write_archiver_report(places_.data_dir, real_archive(), report);
+    reported_ = written ? std::optional(file_state(report_path())) : std::nullopt;
     if (!written) warn_once(refuse(written.error()));
+  }
+
+  [[nodiscard]] std::string real_archive() const {
+    std::error_code ignored;
+    return std::filesystem::canonical(places_.archive, ignored).string();
+  }
+  [[nodiscard]] std::string report_path() const {
+    return places_.data_dir + "/" + std::string(kv::kArchiverPrefix) +
+           std::to_string(raft::checksum(real_archive()));
   }
 
   void warn_once(const Outcome<void>& told) {
@@ -231,10 +312,20 @@ class Archiver {
   const ArchivePlaces places_;
   const std::string wal_;
   const kv::Identity identity_;
+  const BackupDirectory directory_;
+  const History history_;
   const std::unique_ptr<leveldb::Env> env_ = raft::make_posix_env({});
   std::optional<raft::LogFollower> log_;
   ArchiveWriter writer_;
-  IndexSet archived_;       // at the start
+  IndexSet archived_;              // at the start
+  Mark end_;                       // of the archive, at the start
+  std::uint64_t known_ = 0;        // the last entry in the archive or in a backup, at the start
+  std::uint64_t last_answer_ = 0;  // the time of the member's newest confirmation
+  std::uint64_t answers_ = 0;
+  std::optional<raft::Entry> uncompared_;  // the newest entry of the member that the archive may have
+  std::optional<FileState> reported_;
+  ClockFault clock_fault_;
+  std::uint64_t seen_ = 0;  // the last entry of the member
   std::uint64_t last_ = 0;  // the entries up to here are archived or lost; run_ follows
   std::vector<raft::Entry> run_;
   std::size_t bytes_ = 0;
@@ -249,6 +340,7 @@ class Archiver {
   bool has_base_ = false;
   bool is_reporting_ = false;
   bool has_warned_ = false;
+  bool is_outdated_ = false;
 };
 
 }  // namespace
@@ -263,12 +355,15 @@ Outcome<void> archive(const ParsedOptions& parsed) {
       wal == given && !kv::DataDirectory(given).identity() && kv::DataDirectory(given + "/..").identity();
   const std::string data_dir = is_log ? given + "/.." : given;
   TRY_ASSIGN(const auto identity, kv::DataDirectory(data_dir).identity());
-  TRY_ASSIGN(const raft::InspectedLog log, inspect(wal));
-  TRY(check_commit_index(wal, log));
-  TRY(raft::create_directories_durably(to));
-  Archiver archiver({.data_dir = data_dir, .archive = to, .cluster = identity.cluster}, wal, identity);
-  TRY(archiver.open(log.log.state.base.index));
-  return parsed.is_on("follow") ? archiver.follow() : archiver.run_once();
+  for (;; std::this_thread::sleep_for(kArchiveInterval)) {
+    TRY_ASSIGN(const raft::InspectedLog log, inspect(wal));
+    TRY(check_commit_index(wal, log));
+    TRY(raft::create_directories_durably(to));
+    Archiver archiver({.data_dir = data_dir, .archive = to, .cluster = identity.cluster}, wal, identity);
+    Outcome<void> done = archiver.open(log.log.state.base.index);
+    if (done) done = parsed.is_on("follow") ? archiver.follow() : archiver.run_once();
+    if (!archiver.is_outdated()) return done;
+  }
 }
 
 }  // namespace tools::kvwal

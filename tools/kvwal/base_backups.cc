@@ -10,19 +10,33 @@
 namespace tools::kvwal {
 namespace {
 
-/// Files can also be deleted or damaged later.
+/// Files can also be damaged later.
 constexpr std::chrono::hours kBaseCheckInterval{1};
 constexpr std::chrono::seconds kBaseRetryDelayMax{300};
 
 bool has_base_backup(const ArchivePlaces& places, std::uint64_t last) {
-  const Catalog catalog = BackupDirectory(places.archive).read_backups();
-  const Backup* const newest = newest_backup(catalog, places.cluster);
+  const BackupDirectory directory(places.archive);
+  const Catalog catalog = directory.read_backups();
+  const Backup* const newest = newest_backup(catalog, directory.current(places.cluster));
   if (newest == nullptr) return false;
   if (newest->index >= last) return true;
   const auto archive = Archive::open(places.archive, places.cluster);
   if (!archive) return false;
   const auto pieces = archive->pieces(raft::Index(newest->index));
-  return pieces && IndexSet(*pieces, places.cluster).reach(newest->index) >= last;
+  return pieces && IndexSet(*pieces).reach(newest->index) >= last;
+}
+
+std::set<std::string> backups_and_segments(const std::string& archive) {
+  std::set<std::string> paths;
+  for (const std::string& directory : {archive, BackupDirectory(archive).root()}) {
+    std::error_code error;
+    for (std::filesystem::directory_iterator file(directory, error), end; !error && file != end;
+         file.increment(error)) {
+      const std::string name = file->path().filename().string();
+      if (parse_backup_name(name) || parse_segment_name(name)) paths.insert(file->path().string());
+    }
+  }
+  return paths;
 }
 
 /// Prefers the one that was installed with this program.
@@ -55,7 +69,9 @@ bool BaseBackups::poll(std::uint64_t last, std::size_t gaps) {
     if (!done) std::fprintf(stderr, "kvwal: warning: %s\n", done.error().text.c_str());
   }
   if (gaps != gaps_) has_base_ = false;
-  if (!running_.valid() && (gaps != gaps_ || now >= next_check_)) {
+  if (running_.valid()) return has_base_;
+  const std::set<std::string> before = std::exchange(files_, backups_and_segments(places_.archive));
+  if (gaps != gaps_ || now >= next_check_ || !std::ranges::includes(files_, before)) {
     gaps_ = gaps;
     running_ =
         std::async(std::launch::async, [places = places_, last] { return ensure_base_backup(places, last); });

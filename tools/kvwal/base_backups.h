@@ -1,10 +1,11 @@
-// Makes a backup when an archive cannot be restored without a new one: at first, after a gap, and after a
-// restore.
+// Makes a backup when an archive cannot be restored without a new one: at first, after a gap, after a
+// restore, and when files have been deleted.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <future>
+#include <set>
 #include <string>
 
 #include "tools/common/outcome.h"
@@ -34,7 +35,8 @@ class BaseBackups {
   std::future<Outcome<void>> running_;
   std::chrono::steady_clock::time_point next_check_;
   std::chrono::seconds retry_delay_{1};
-  std::size_t gaps_ = 0;  // when the last check began
+  std::size_t gaps_ = 0;         // when the last check began
+  std::set<std::string> files_;  // if one of them is deleted, the archive is checked again
   bool has_base_ = false;
 };
 

@@ -84,7 +84,7 @@ TEST_F(ArchiveTest, ReadsWhatWasWritten) {
   EXPECT_EQ(read_after(150), "151-200");
   EXPECT_EQ(read_after(200), "none");
   EXPECT_EQ(read_after(2), "none, then 5");
-  EXPECT_EQ(IndexSet(*Archive::open(directory(), kCluster)->pieces({}), kCluster).last(), 200U);
+  EXPECT_EQ(IndexSet(*Archive::open(directory(), kCluster)->pieces({})).last(), 200U);
 }
 
 TEST_F(ArchiveTest, ReadingCanStopAtAnyEntry) {
@@ -169,6 +169,25 @@ TEST_F(ArchiveTest, ASegmentThatIsDeletedWhileItIsWrittenIsReplaced) {
   std::filesystem::remove(only_file());
   ASSERT_TRUE(writer.write(std::vector{make_entry(2)}));
   EXPECT_EQ(read_after(1), "2-2");
+}
+
+TEST_F(ArchiveTest, SegmentsOfDifferentHistoriesAreNotJoined) {
+  write(1, {{1, 3}});
+  std::vector<raft::Entry> other = {make_entry(1), make_entry(2), make_entry(3), make_entry(4)};
+  other[2].time += 1;
+  ASSERT_TRUE(ArchiveWriter(directory(), kCluster, 0).write(other));
+  EXPECT_NE(read_after(0).find("does not continue entry 3"), std::string::npos);
+  EXPECT_NE(mark_of(other[2]).hash, Archive::open(directory())->mark_at(raft::Index(3))->hash);
+  EXPECT_EQ(mark_of(other[3]).hash, Archive::open(directory())->mark_at(raft::Index(4))->hash);
+}
+
+TEST_F(ArchiveTest, AWriterFromASnapshotOfItsMachineOverwritesNothing) {
+  ArchiveWriter writer(directory(), kCluster, 1);
+  ASSERT_TRUE(writer.write(std::vector{make_entry(1)}));
+  std::ofstream(only_file(), std::ios::app)
+      << encode_run({kCluster, raft::Index(1), 1}, std::vector{make_entry(2)});
+  EXPECT_FALSE(writer.write(std::vector{make_entry(2), make_entry(3)}));
+  EXPECT_EQ(read_after(0), "1-2");
 }
 
 TEST_F(ArchiveTest, OtherClustersAndFilesAreIgnored) {

@@ -17,14 +17,13 @@ Backup backup_at(std::uint64_t index, std::uint64_t cluster = 1) {
           .index = index,
           .revision = static_cast<std::int64_t>(index),
           .time = index * 1000,
-          .written = index * 1000,
           .path = "backup " + std::to_string(index)};
 }
 
 Piece piece_of(std::uint64_t first, std::uint64_t last, std::uint64_t cluster = 1) {
   return {.cluster = cluster,
           .first = first,
-          .last = last,
+          .last = {.index = last, .time = last * 1000},
           .time = last * 1000,
           .written = last * 1000,
           .path = "from " + std::to_string(first)};
@@ -67,10 +66,33 @@ TEST(Catalog, NeverGuessesAHistory) {
   catalog.pieces.push_back(piece_of(2, 90, 2));
   EXPECT_EQ(chosen_for(catalog, {}), "exit 66") << "the newest history has no backup";
   catalog.backups.push_back(backup_at(55, 2));
-  EXPECT_EQ(chosen_for(catalog, {}), "55 ");
+  EXPECT_EQ(chosen_for(catalog, {}), "exit 64") << "it was not restored from the first one";
+  EXPECT_EQ(chosen_for(catalog, {.cluster = 2}), "55 ");
   EXPECT_EQ(chosen_for(catalog, {.time = 60'000}), "exit 64");
   EXPECT_EQ(chosen_for(catalog, {.revision = 60}), "exit 64");
   EXPECT_EQ(chosen_for(catalog, {.cluster = 1, .time = 60'000}), "50 ");
+}
+
+TEST(Catalog, ARestoredClusterReplacesThoseThatEndedBeforeIt) {
+  Catalog catalog = with_a_gap();
+  catalog.backups.push_back(backup_at(80, 2));
+  EXPECT_EQ(chosen_for(catalog, {}), "exit 64");
+  EXPECT_EQ(chosen_for(catalog, {.time = 75'000}), "exit 79");
+  catalog.backups.back().revision += 1'000'000'000;
+  EXPECT_EQ(chosen_for(catalog, {}), "80 ");
+  catalog.confirmations.push_back({.cluster = 2, .index = 80, .time = 99'000});
+  catalog.confirmations.push_back({.cluster = 1, .index = 60, .time = 90'000});
+  EXPECT_EQ(chosen_for(catalog, {}), "exit 64") << "both have been running";
+}
+
+TEST(Catalog, ATimeInTheFutureEndsNoPeriodAndIsNamed) {
+  Catalog catalog = with_a_gap();
+  catalog.now = 100'000;
+  catalog.pieces.push_back(piece_of(61, 500));
+  EXPECT_EQ(periods_of(catalog).back().until, 70'000U);
+  const std::vector<Period> misdated = misdated_periods(catalog);
+  ASSERT_EQ(misdated.size(), 1U);
+  EXPECT_EQ(std::pair(misdated[0].from, misdated[0].until), std::pair(60'000UL, 500'000UL));
 }
 
 TEST(Catalog, TheNewestBackupOfEachHistoryNeverExpires) {
@@ -79,7 +101,8 @@ TEST(Catalog, TheNewestBackupOfEachHistoryNeverExpires) {
   catalog.pieces.push_back(piece_of(3, 4, 3));
   using Files = std::vector<std::string>;
   EXPECT_EQ(expired_files(catalog, 10'000), Files());
-  EXPECT_EQ(expired_files(catalog, 18'000), Files({"backup 10", "from 1"}));
+  EXPECT_EQ(expired_files(catalog, 18'000), Files()) << "only backup 10 leads to the state at the cutoff";
+  EXPECT_EQ(expired_files(catalog, 20'000), Files({"backup 10", "from 1"}));
   EXPECT_EQ(expired_files(catalog, 999'000), Files({"backup 10", "backup 20", "from 1", "from 16"}));
 }
 
@@ -131,6 +154,17 @@ TEST(RemoteNames, OnlyCompleteFilesWithOwnNamesAreListed) {
   const Catalog cut = parse_listing("499 " + backup + "\n0 " + piece);
   EXPECT_TRUE(cut.backups.empty() && cut.pieces.empty());
   EXPECT_EQ(cut.unfinished.size(), 2U);
+}
+
+TEST(RemoteNames, ANameHasTheBranchTheKeyAndTheLinks) {
+  const std::string name = "log/c1-11-12-13000-2-7f-a1-b2-12000.kvlog";
+  const Catalog listed =
+      parse_listing("80 " + name + ".80.age\n9 1970-01-01T000010Z-c1-10-10-2-7f.snap.9.age");
+  ASSERT_EQ(listed.pieces.size(), 1U);
+  EXPECT_EQ(remote_stem(listed.pieces[0]), name);
+  EXPECT_EQ(std::pair(listed.pieces[0].before, listed.pieces[0].last.hash), std::pair(0xa1UL, 0xb2UL));
+  EXPECT_EQ(describe_periods(part_of(listed, 0xc1, 2, 0x7f)),
+            "these can be restored: 1970-01-01T00:00:10Z to 1970-01-01T00:00:13Z of cluster c1.2");
 }
 
 }  // namespace

@@ -1,0 +1,341 @@
+// Months in the life of a directory of backups and its remote copy, with accidents, as the pure code sees
+// them.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <map>
+#include <random>
+#include <set>
+
+#include "tools/archive/remote_names.h"
+#include "tools/archive/remote_plan.h"
+
+namespace tools {
+namespace {
+
+constexpr std::uint64_t kHour = 3'600'000;
+constexpr std::uint64_t kStep = 6 * kHour;
+constexpr std::uint64_t kKeptDays = 5;
+constexpr std::uint64_t kStranger = 0xffff;
+
+/// An entry as it really was. Its hash is its position in Months::entries_.
+struct TrueEntry {
+  std::uint64_t parent = 0;
+  Mark mark;
+  std::uint64_t written = 0;  // by a clock that is right
+};
+
+/// What a snapshot of the machine includes.
+struct Machine {
+  std::uint64_t cluster = 1;
+  std::int64_t first_revision = 0;
+  std::uint64_t tip = 0;
+  Catalog directory;
+  std::optional<std::uint64_t> branch;  // on the remote
+};
+
+class Months {
+ public:
+  explicit Months(unsigned seed) : random_(seed) {
+    found_cluster(0);
+    store(remote_stem(Backup{.cluster = kStranger, .index = 5, .time = 1000}), {});
+    store(remote_stem(Backup{.cluster = kStranger, .index = 9, .time = 2000}), {});
+  }
+
+  void step() {
+    for (int i = 0; i < 6; ++i) {
+      now_ += kStep / 6;
+      write();
+      upload();
+    }
+    if (one_in(5) || !is_restorable_here()) back_up();
+    upload();
+    check_remote_is_complete();
+    prune(one_in(30) ? kHour * 24 * 400 : 0);
+    have_accident();
+    check_promises();
+  }
+
+  std::map<std::string, int> counts;
+
+ private:
+  bool one_in(unsigned n) { return random_() % n == 0; }
+
+  std::uint64_t ancestor(std::uint64_t entry, std::uint64_t index) const {
+    while (entries_[entry].mark.index > index) entry = entries_[entry].parent;
+    return entry;
+  }
+
+  void found_cluster(std::int64_t revision) {
+    machine_ = {.cluster = ++clusters_, .first_revision = revision};
+    snapshot_.reset();
+    write();
+  }
+
+  /// Appends a few entries, and archives them unless the archiver misses them.
+  void write(std::uint64_t ahead = 0, bool is_archived = true) {
+    const std::uint64_t first = entries_[machine_.tip].mark.index + 1;
+    for (auto count = 1 + random_() % 2; count > 0; --count) {
+      const Mark last = entries_[machine_.tip].mark;
+      now_ += 1000;
+      entries_.push_back({.parent = machine_.tip,
+                          .mark = {last.index + 1, std::max(last.time, now_ + ahead), entries_.size()},
+                          .written = now_});
+      machine_.tip = entries_.size() - 1;
+    }
+    const Mark last = entries_[machine_.tip].mark;
+    Catalog& directory = machine_.directory;
+    if (!is_archived) return;
+    if (ahead != 0) directory.clock_faults.push_back({machine_.cluster, 1, now_, last.time});
+    directory.pieces.push_back({.cluster = machine_.cluster,
+                                .first = first,
+                                .last = last,
+                                .time = last.time,
+                                .written = now_,
+                                .path = "segment " + std::to_string(last.hash)});
+    directory.confirmations = {{machine_.cluster, 1, last.index, now_}};
+  }
+
+  bool is_restorable_here() const {
+    const auto period = newest_period(machine_.directory, {machine_.cluster});
+    return period && period->last == entries_[machine_.tip].mark.index;
+  }
+
+  void back_up() {
+    const std::uint64_t index = entries_[machine_.tip].mark.index;
+    now_ += 1000;
+    machine_.directory.backups.push_back(
+        {.cluster = machine_.cluster,
+         .index = index,
+         .revision = machine_.first_revision + static_cast<std::int64_t>(index),
+         .time = now_,
+         .path = "backup " + std::to_string(now_)});
+  }
+
+  void store(const std::string& stem, std::uint64_t entry) {
+    const std::string name = stored_name(stem, 1, true);
+    const Catalog parsed = parse_listing("1 " + name);
+    ASSERT_EQ(parsed.backups.size() + parsed.pieces.size(), 1U) << name;
+    if (!last_entries_.emplace(name, entry).second) return;
+    std::ranges::copy(parsed.backups, std::back_inserter(remote_.backups));
+    std::ranges::copy(parsed.pieces, std::back_inserter(remote_.pieces));
+  }
+
+  void erase(Catalog& catalog, const std::vector<std::string>& paths) {
+    for (const std::string& path : paths) {
+      std::erase_if(catalog.backups, [&](const Backup& one) { return one.path == path; });
+      std::erase_if(catalog.pieces, [&](const Piece& one) { return one.path == path; });
+      last_entries_.erase(path);
+    }
+  }
+
+  Catalog stored() const { return part_of(remote_, machine_.cluster, machine_.branch, key_); }
+
+  void send(IndexSet::Range range) {
+    const std::vector<ClockFault> faults = clock_faults_of(machine_.directory);
+    const auto is_wrong = [&](std::uint64_t index) {
+      return is_misdated(faults, entries_[ancestor(machine_.tip, index)].mark.time);
+    };
+    std::uint64_t end = range.first;
+    while (end < range.second && is_wrong(end + 1) == is_wrong(end)) ++end;
+    const Mark last = entries_[ancestor(machine_.tip, end)].mark;
+    store(remote_stem(
+              Piece{.cluster = machine_.cluster,
+                    .branch = *machine_.branch,
+                    .first = range.first,
+                    .before = ancestor(machine_.tip, range.first - 1),
+                    .last = last,
+                    .time = time_of_piece(machine_.directory, stored(),
+                                          entries_[ancestor(machine_.tip, range.first)].mark.time, last),
+                    .key = key_}),
+          last.hash);
+  }
+
+  void upload() {
+    const Catalog& local = machine_.directory;
+    machine_.directory.now = remote_.now = now_;
+    const auto mark_at = [this](std::uint64_t index) { return entries_[ancestor(machine_.tip, index)].mark; };
+    const std::uint64_t branch =
+        choose_branch(local, mark_at, part_of(remote_, machine_.cluster), machine_.branch).branch;
+    counts["branches"] += branch != machine_.branch.value_or(1) ? 1 : 0;
+    machine_.branch = branch;
+    for (int files = 0;; ++files) {
+      ASSERT_LT(files, 100) << "the uploads do not end";
+      const Missing missing = missing_files(local, stored(), expiry_cutoff(stored(), kKeptDays));
+      if (missing.newest) {
+        send(*missing.newest);
+      } else if (!missing.backups.empty()) {
+        Backup backup = missing.backups.front();
+        backup.branch = branch;
+        backup.key = key_;
+        store(remote_stem(backup), ancestor(machine_.tip, backup.index));
+      } else if (missing.older) {
+        send(*missing.older);
+      } else {
+        return;
+      }
+    }
+  }
+
+  void check_remote_is_complete() {
+    const auto period = newest_period(stored(), {machine_.cluster, *machine_.branch});
+    ASSERT_TRUE(period);
+    EXPECT_EQ(period->last, entries_[machine_.tip].mark.index);
+  }
+
+  /// Returns the parts of the periods that are in the kept days.
+  std::set<std::tuple<History, std::uint64_t, std::uint64_t>> promise(const Catalog& catalog) const {
+    const std::uint64_t cutoff = now_ - kKeptDays * 24 * kHour;
+    std::set<std::tuple<History, std::uint64_t, std::uint64_t>> kept;
+    for (const Period& one : periods_of(catalog)) {
+      if (one.until > cutoff) kept.emplace(history_of(one), std::max(one.from, cutoff), one.until);
+    }
+    return kept;
+  }
+
+  /// `ahead` is the error of the clock.
+  void prune(std::uint64_t ahead) {
+    for (const IndexSet::Range& range : ranges_to_merge(machine_.directory, stored(), 2 * kStep)) {
+      send(range);
+      ++counts["merges"];
+    }
+    for (Catalog* const place : {&machine_.directory, &remote_}) {
+      const auto before = promise(*place);
+      if (place == &remote_) erase(remote_, merged_files(stored()));
+      Catalog own = part_of(*place, machine_.cluster);
+      own.now += ahead;
+      const std::vector<std::string> expired = expired_files(own, expiry_cutoff(own, kKeptDays));
+      counts["expired"] += static_cast<int>(expired.size());
+      erase(*place, expired);
+      EXPECT_EQ(promise(*place), before);
+    }
+    EXPECT_EQ(part_of(remote_, kStranger).backups.size(), 2U);
+    const Missing missing = missing_files(machine_.directory, stored(), expiry_cutoff(stored(), kKeptDays));
+    EXPECT_TRUE(missing.backups.empty() && !missing.newest && !missing.older) << "deleted, and sent again";
+  }
+
+  void have_accident() {
+    const Catalog own = part_of(remote_, machine_.cluster);
+    switch (random_() % 40) {
+      case 0:
+        return write(0, false);
+      case 1:
+        return write(kHour * (1 + random_() % 30));
+      case 2:
+        ++key_;
+        return;
+      case 3:
+        return erase(remote_, {own.backups[random_() % own.backups.size()].path});
+      case 4:
+      case 5:
+        return erase(remote_, {own.pieces[random_() % own.pieces.size()].path});
+      case 6:
+        return found_cluster(one_in(2) ? 0 : static_cast<std::int64_t>(now_) * 1000);
+      case 7:
+      case 8:
+        snapshot_ = machine_;
+        return;
+      case 9:
+      case 10:
+        // With times in the future, the new entries would have those of the old ones.
+        if (snapshot_ && entries_[machine_.tip].mark.time <= now_) machine_ = *snapshot_;
+        return;
+      default:
+        return;
+    }
+  }
+
+  /// Returns the last entry of the state that a restore gives, and the next one if it is known.
+  std::pair<std::uint64_t, std::uint64_t> restore(const Backup& backup, std::optional<std::uint64_t> time) {
+    std::uint64_t state = last_entries_.at(backup.path);
+    const Catalog part = part_of(remote_, backup.cluster, backup.branch);
+    for (const Piece& piece : choose_pieces(part.pieces, backup.index, time)) {
+      const std::uint64_t last = last_entries_.at(piece.path);
+      EXPECT_EQ(ancestor(last, entries_[state].mark.index), state) << piece.path << " is of another history";
+      while (state != last && !testing::Test::HasFailure()) {
+        const std::uint64_t next = ancestor(last, entries_[state].mark.index + 1);
+        if (time && entries_[next].mark.time > *time) return {state, next};
+        state = next;
+      }
+    }
+    return {state, 0};
+  }
+
+  void check_promises() {
+    const std::vector<Period> periods = periods_of(remote_);
+    const Period period = periods[random_() % periods.size()];
+    if (period.cluster == kStranger) return;
+    ASSERT_LE(period.until, now_ + kClockSlack);
+    const std::uint64_t time = period.from + random_() % (period.until - period.from + 1);
+    const auto backups =
+        choose_backups(remote_, {.cluster = period.cluster, .branch = period.branch, .time = time});
+    ASSERT_TRUE(backups) << backups.error().text;
+    const auto [state, next] = restore(backups->front(), time);
+    const auto faults = clock_faults_of(part_of(remote_, period.cluster, period.branch));
+    if (next != 0 && is_misdated(faults, entries_[next].mark.time)) {
+      ++counts["refusals"];
+      EXPECT_TRUE(std::ranges::any_of(misdated_periods(remote_), [&](const Period& one) {
+        return history_of(one) == history_of(period) && one.from <= time && time <= one.until;
+      })) << "the time is refused, but its period is not named";
+      return;
+    }
+    ++counts["restores"];
+    EXPECT_LE(entries_[state].written, time);
+    EXPECT_TRUE(next == 0 ? entries_[state].mark.index == period.last : entries_[next].written > time)
+        << "at " << time << ", from " << backups->front().path << " to entry " << entries_[state].mark.index
+        << "; the next one is of " << entries_[next].written << ", and dated " << entries_[next].mark.time;
+    const Catalog own = part_of(remote_, period.cluster);
+    const bool has_branches =
+        std::ranges::any_of(own.backups, [&](const Backup& one) { return one.branch != period.branch; });
+    EXPECT_FALSE(has_branches && choose_backups(own, {})) << "a branch is guessed";
+  }
+
+  std::mt19937_64 random_;
+  std::uint64_t now_ = 1'790'000'000'000;
+  std::vector<TrueEntry> entries_{1};
+  std::uint64_t clusters_ = 0;
+  std::uint64_t key_ = kNoKey + 1;
+  Machine machine_;
+  std::optional<Machine> snapshot_;
+  Catalog remote_;
+  std::map<std::string, std::uint64_t> last_entries_;  // of the files on the remote
+};
+
+TEST(Months, WhatIsPromisedIsRestoredAndNeverPruned) {
+  const char* const wanted = std::getenv("KVD_SEEDS");
+  const unsigned long seeds = wanted == nullptr ? 4 : std::stoul(wanted);
+  std::map<std::string, int> counts;
+  for (unsigned seed = 1; seed <= seeds; ++seed) {
+    Months months(seed);
+    for (int step = 0; step < 4 * 61; ++step) {
+      months.step();
+      ASSERT_FALSE(HasFailure()) << "seed " << seed << ", step " << step;
+    }
+    for (const auto& [name, count] : months.counts) counts[name] += count;
+  }
+  for (const char* name : {"branches", "merges", "expired", "refusals", "restores"})
+    EXPECT_GT(counts[name], 0) << name;
+}
+
+TEST(Months, ABusyDayLeavesAFewHundredPieces) {
+  Catalog stored{.now = 24 * kHour + 5000};
+  for (std::uint64_t index = 1; index <= 17'280; ++index) {
+    stored.pieces.push_back({.first = index,
+                             .last = {.index = index, .time = (index - 1) * 5000},
+                             .time = (index - 1) * 5000,
+                             .path = std::to_string(index)});
+  }
+  const std::vector<IndexSet::Range> ranges = ranges_to_merge(stored, stored, 300'000);
+  EXPECT_EQ(ranges.size(), 288U);
+  for (const auto& [first, last] : ranges) {
+    Piece merged = stored.pieces[last - 1];
+    merged.first = first;
+    merged.path = "merged";
+    stored.pieces.push_back(merged);
+  }
+  EXPECT_EQ(merged_files(stored).size(), 17'280U);
+  EXPECT_TRUE(ranges_to_merge(stored, stored, 300'000).empty());
+}
+
+}  // namespace
+}  // namespace tools

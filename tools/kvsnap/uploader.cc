@@ -1,0 +1,374 @@
+#include "tools/kvsnap/uploader.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <fstream>
+#include <iostream>
+#include <mutex>
+
+#include "libraft/base/wall_clock.h"
+#include "tools/archive/remote_names.h"
+#include "tools/archive/remote_plan.h"
+#include "tools/common/error_exit.h"
+#include "tools/common/escape.h"
+#include "tools/kvsnap/backups.h"
+
+namespace tools::kvsnap {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// More than the fields of an entry need in a run.
+constexpr std::size_t kUploadEntryBytes = 32;
+/// In units of --interval: how often the remote is listed, and how many pieces become one.
+constexpr int kRoundsPerListing = 12;
+constexpr int kRoundsPerMerge = 60;
+/// A long listing is repeated less often, because it has many requests.
+constexpr int kPausePerListingTime = 5;
+constexpr auto kListingPauseMax = 3min;
+/// Progress is only noted while the last listing is younger than this.
+constexpr auto kListingLifetime = 5min;
+/// The first listing shows whether the cluster has gone back, so uploads wait for it, but only this long.
+constexpr auto kFirstListingWait = 5s;
+/// Another member may be this many rounds ahead. After that, its entries may be of another branch.
+constexpr int kRoundsBehindMax = 2;
+constexpr auto kDeleteAgainAfter = 1h;
+/// In the work directory: the cluster, its branch in the directory, and that on the remote.
+constexpr const char* kBranchNote = "/branch";
+
+template <class T>
+bool is_ready(const std::future<T>& future) {
+  return future.valid() && future.wait_for(0s) == std::future_status::ready;
+}
+
+void append(Catalog& to, const Catalog& files) {
+  to.backups.insert(to.backups.end(), files.backups.begin(), files.backups.end());
+  to.pieces.insert(to.pieces.end(), files.pieces.begin(), files.pieces.end());
+}
+
+/// Writes a segment with the entries of `range`. It ends where times become wrong or right, so that the names
+/// of the pieces show that, and after `bytes_max`. Returns its last entry.
+Outcome<Mark> write_piece(const Archive& archive, const SegmentId& id, const IndexSet::Range& range,
+                          const std::vector<ClockFault>& faults, std::uint64_t bytes_max,
+                          std::ofstream& file) {
+  std::vector<raft::Entry> run;
+  std::size_t run_bytes = 0;
+  std::uint64_t bytes = 0;
+  const auto read = archive.read(raft::Index(range.first - 1), [&](const raft::Entry& entry) {
+    if (!run.empty() && is_misdated(faults, entry.time) != is_misdated(faults, run.back().time)) return false;
+    const std::size_t size = entry.bytes().size() + kUploadEntryBytes;
+    if (!run.empty() && run_bytes + size > kRunBytes) {
+      file << encode_run(id, std::exchange(run, {}));
+      run_bytes = 0;
+    }
+    run.push_back(entry);
+    run_bytes += size;
+    bytes += size;
+    return entry.index.value() < range.second && bytes < bytes_max;
+  });
+  if (!read) return refuse(failure_of(read.error()));
+  if (run.empty())
+    return refuse(kExitData, "entry " + std::to_string(range.first) + " cannot be read from the archive");
+  file << encode_run(id, run);
+  return mark_of(run.back());
+}
+
+}  // namespace
+
+void warn_rarely(const std::string& topic, const std::string& text) {
+  static std::mutex mutex;
+  static std::map<std::string, std::chrono::steady_clock::time_point> next;
+  const std::lock_guard lock(mutex);
+  const auto now = std::chrono::steady_clock::now();
+  if (now < next[topic]) return;
+  next[topic] = now + 1min;
+  std::cerr << "kvsnap: warning: " + text + "\n";
+}
+
+Outcome<Catalog> Sender::send(Backup backup) const {
+  // A damaged backup would let the intact ones on the remote expire.
+  TRY(verify_backup_file(backup.path));
+  backup.branch = branch;
+  backup.key = recipients.id();
+  TRY_ASSIGN(backup.path, remote.upload(backup.path, remote_stem(backup), recipients, work + "/backup.age"));
+  return Catalog{.backups = {std::move(backup)}};
+}
+
+Outcome<Catalog> Sender::send(const IndexSet::Range& range, const std::string& name, bool is_whole) const {
+  TRY_ASSIGN(const auto archive, Archive::open(directory.archive(), own.cluster));
+  Piece piece{.cluster = own.cluster, .branch = branch, .first = range.first, .key = recipients.id()};
+  piece.before = archive.mark_at(raft::Index(range.first - 1)).value_or(Mark()).hash;
+  const std::string path = work + "/" + name;
+  SegmentId id{.cluster = own.cluster, .first = raft::Index(range.first)};
+  std::ofstream file(path, std::ios::binary);
+  file << encode_segment_header(id);
+  const std::uint64_t bytes_max = is_whole ? std::numeric_limits<std::uint64_t>::max() : kPieceBytesMax;
+  TRY_ASSIGN(piece.last, write_piece(archive, id, range, clock_faults_of(local), bytes_max, file));
+  id.member = piece.last.index;
+  file.seekp(0) << encode_segment_header(id);
+  if (!file.flush()) return refuse(kExitIo, path + ": " + std::strerror(errno));
+  if (directory.current(own.cluster) != own)
+    return refuse(kExitTemporary, directory.root() + ": a new history has begun");
+  if (is_whole && piece.last.index != range.second) return Catalog();
+  const std::uint64_t begin = archive.mark_at(id.first).value_or(Mark()).time;
+  piece.written = piece.time = time_of_piece(local, stored, begin, piece.last);
+  piece.bytes = file_state(path).bytes;
+  TRY_ASSIGN(piece.path, remote.upload(path, remote_stem(piece), recipients, path + ".age"));
+  ::unlink(path.c_str());
+  return Catalog{.pieces = {std::move(piece)}};
+}
+
+Uploader::Uploader(const std::string& directory, Remote remote, UploadSettings settings)
+    : directory_(directory), remote_(std::move(remote)), settings_(std::move(settings)) {
+  if (const auto note = kv::read_note(settings_.work + kBranchNote, 3))
+    branches_[{(*note)[0], (*note)[1]}] = (*note)[2];
+}
+
+Outcome<std::uint64_t> Uploader::run_once() {
+  // The second listing shows whether the files have arrived, and what the merged ones replace.
+  for (int round = 1; round <= 3; ++round) {
+    const std::uint64_t before = files_;
+    listing_began_ = Clock::now();
+    recent_ = {};
+    TRY_ASSIGN(Catalog listing, remote_.list());
+    take_listing(std::move(listing));
+    if (round == 1) TRY(look());
+    TRY(send_newest());
+    while (start_older()) TRY(finish_older());
+    if (files_ > before && round == 3) break;
+    if (files_ > before) continue;
+    note_progress();
+    start_tidying();
+    if (!tidying_.get() || round == 3) return files_;
+  }
+  return refuse(kExitUnavailable, remote_.place() + ": does not list the files that were uploaded");
+}
+
+Outcome<void> Uploader::run_until(Clock::time_point end) {
+  keep_listing();
+  TRY(look());
+  Outcome<void> sent = send_newest();
+  note_progress();
+  if (listed_ && needs_tidying_ && (!tidying_.valid() || is_ready(tidying_))) start_tidying();
+  while ((older_.valid() || start_older()) && older_.wait_until(end) == std::future_status::ready) {
+    TRY(finish_older());
+    note_progress();
+    if (Clock::now() >= end) break;
+  }
+  return sent;
+}
+
+void Uploader::keep_listing() {
+  if (!listing_.valid() && Clock::now() >= next_listing_) {
+    const bool is_first = !listing_began_;
+    listing_began_ = Clock::now();
+    recent_ = {};
+    listing_ = std::async(std::launch::async, [this] { return remote_.list(); });
+    if (is_first) listing_.wait_for(kFirstListingWait);
+  }
+  if (!is_ready(listing_)) return;
+  Outcome<Catalog> listing = listing_.get();
+  if (!listing) return warn_rarely("list", listing.error().text + "; it is tried again");
+  const Clock::duration took = Clock::now() - *listing_began_;
+  next_listing_ = *listing_began_ +
+                  std::min<Clock::duration>(std::max<Clock::duration>(kRoundsPerListing * settings_.interval,
+                                                                      kPausePerListingTime * took),
+                                            kListingPauseMax);
+  const Sender before = sender_for(cluster_);
+  take_listing(std::move(*listing));
+  const auto had = newest_period(before.stored, {cluster_, before.branch});
+  const auto has = newest_period(sender_for(cluster_).stored, {cluster_, before.branch});
+  if (had && (!has || has->last < had->last))
+    warn_rarely("lost", remote_.place() + ": files have disappeared or are incomplete; they are sent again");
+}
+
+void Uploader::take_listing(Catalog listing) {
+  others_ = listing;
+  std::set<std::string> still_there;
+  const auto is_own = [&](const auto& file) {
+    return sent_.contains(file.path) && (still_there.insert(file.path), true);
+  };
+  std::erase_if(others_.backups, is_own);
+  std::erase_if(others_.pieces, is_own);
+  sent_ = std::move(still_there);
+  stored_ = std::move(listing);
+  const auto is_listed = [this](const auto& file) { return !sent_.insert(file.path).second; };
+  std::erase_if(recent_.backups, is_listed);
+  std::erase_if(recent_.pieces, is_listed);
+  append(stored_, recent_);
+  listed_ = listing_began_;
+  needs_tidying_ = true;
+}
+
+Outcome<void> Uploader::look() {
+  TRY_ASSIGN(recipients_, Recipients::read(settings_.recipients));
+  TRY_ASSIGN(local_, directory_.read());
+  stored_.now = local_.now;
+  cluster_ = newest_history(local_).cluster;
+  std::set<std::uint64_t> clusters;
+  for (const Backup& one : local_.backups) clusters.insert(one.cluster);
+  for (const Piece& one : local_.pieces) clusters.insert(one.cluster);
+  std::map<History, std::uint64_t> chosen;
+  for (const std::uint64_t cluster : clusters) {
+    const History own = directory_.current(cluster);
+    const Catalog local = part_of(local_, cluster, own.branch);
+    if (local.backups.empty() && local.pieces.empty()) continue;
+    std::optional<std::uint64_t> current;
+    std::uint64_t lowest = own.branch;
+    for (const auto& [history, branch] : branches_) {
+      if (history == own) current = branch;
+      if (history.cluster == cluster && history < own) lowest = std::max(lowest, branch + 1);
+    }
+    const auto archive = Archive::open(directory_.archive(), cluster);
+    const auto mark_at = [&](std::uint64_t index) {
+      return archive ? archive->mark_at(raft::Index(index)) : std::nullopt;
+    };
+    const BranchChoice choice = choose_branch(local, mark_at, part_of(others_, cluster), current);
+    // What has begun a new history in the directory does not continue the old one on the remote.
+    chosen[own] = std::max(choice.branch, lowest);
+    if (current && chosen[own] != *current) {
+      std::cerr << "kvsnap: warning: " << remote_.place() << ": has another history of cluster "
+                << id_text(cluster)
+                << ", which was put back to an older copy of its data; this one is uploaded as "
+                << history_name({}, {cluster, chosen[own]}) << '\n';
+    }
+    if (cluster != cluster_) continue;
+    rounds_behind_ = choice.is_ahead ? std::min(rounds_behind_, kRoundsBehindMax) + 1 : 0;
+    const std::vector<std::uint64_t> note = {cluster, own.branch, chosen[own]};
+    if (kv::read_note(settings_.work + kBranchNote, 3) != note)
+      TRY(kv::write_note(settings_.work + kBranchNote, note));
+  }
+  for (const auto& [own, branch] : chosen) {
+    std::erase_if(branches_, [&own](const auto& one) { return one.first.cluster == own.cluster; });
+    branches_[own] = branch;
+  }
+  return {};
+}
+
+Sender Uploader::sender_for(std::uint64_t cluster) const {
+  const auto found = std::ranges::find(branches_, cluster, [](const auto& one) { return one.first.cluster; });
+  const auto [own, branch] = found == branches_.end() ? std::pair(History{cluster}, std::uint64_t{1})
+                                                      : std::pair(found->first, found->second);
+  Catalog local = part_of(local_, cluster, own.branch);
+  std::erase_if(local.backups, [this](const Backup& one) { return damaged_.contains(one.path); });
+  return {.remote = remote_,
+          .recipients = recipients_,
+          .directory = BackupDirectory(directory_.root()),
+          .work = settings_.work,
+          .own = own,
+          .branch = branch,
+          .local = std::move(local),
+          .stored = part_of(stored_, cluster, branch, recipients_.id())};
+}
+
+std::uint64_t Uploader::cutoff_for(std::uint64_t cluster) const {
+  // Until the remote is listed, only what the newest state needs is sent.
+  if (!listed_) return local_.now;
+  if (!settings_.keep_days) return 0;
+  return expiry_cutoff(part_of(stored_, cluster), *settings_.keep_days);
+}
+
+void Uploader::add_sent(const Catalog& files) {
+  append(stored_, files);
+  append(recent_, files);
+  for (const Backup& one : files.backups) sent_.insert(one.path);
+  for (const Piece& one : files.pieces) sent_.insert(one.path);
+  ++files_;
+}
+
+Outcome<void> Uploader::send_newest() {
+  for (;;) {
+    const Sender sender = sender_for(cluster_);
+    const auto range = missing_files(sender.local, sender.stored, 0).newest;
+    if (!range) return {};
+    TRY_ASSIGN(const Catalog sent, sender.send(*range, "piece"));
+    add_sent(sent);
+  }
+}
+
+bool Uploader::start_older() {
+  std::vector<std::uint64_t> clusters = {cluster_};
+  for (const auto& [own, branch] : branches_) {
+    if (own.cluster != cluster_ && listed_) clusters.push_back(own.cluster);
+  }
+  for (const std::uint64_t cluster : clusters) {
+    Sender sender = sender_for(cluster);
+    Missing missing = missing_files(sender.local, sender.stored, cutoff_for(cluster));
+    if (cluster != cluster_ && missing.newest) missing.older = missing.newest;
+    if (missing.backups.empty() && !missing.older) continue;
+    sending_ = missing.backups.empty() ? "" : missing.backups.front().path;
+    older_ = std::async(std::launch::async, [from = std::move(sender), next = std::move(missing)] {
+      return next.backups.empty() ? from.send(*next.older, "older") : from.send(next.backups.front());
+    });
+    return true;
+  }
+  return false;
+}
+
+Outcome<void> Uploader::finish_older() {
+  const Outcome<Catalog> sent = older_.get();
+  if (!sent && sent.error().exit == kExitData) damaged_.insert(sending_);
+  if (!sent) return refuse(sent.error());
+  add_sent(*sent);
+  return {};
+}
+
+void Uploader::start_tidying() {
+  needs_tidying_ = false;
+  // A file only replaces others when a listing has shown it.
+  std::set<std::string> unlisted;
+  for (const Backup& one : recent_.backups) unlisted.insert(one.path);
+  for (const Piece& one : recent_.pieces) unlisted.insert(one.path);
+  Catalog listed = part_of(stored_, cluster_);
+  std::erase_if(listed.backups, [&](const Backup& one) { return unlisted.contains(one.path); });
+  std::erase_if(listed.pieces, [&](const Piece& one) { return unlisted.contains(one.path); });
+  const auto tidy = [this](const Sender& sender, const Catalog& files) {
+    std::vector<std::string> names =
+        merged_files(part_of(files, sender.own.cluster, sender.branch, sender.recipients.id()));
+    if (settings_.keep_days)
+      std::ranges::copy(expired_files(files, expiry_cutoff(files, *settings_.keep_days)),
+                        std::back_inserter(names));
+    if (!names.empty() && (!deletion_refused_ || Clock::now() > *deletion_refused_ + kDeleteAgainAfter)) {
+      // One request shows whether the key may delete.
+      auto deleted = remote_.remove({names.front()});
+      if (deleted) deleted = remote_.remove({names.begin() + 1, names.end()});
+      deletion_refused_ = deleted ? std::nullopt : std::optional(Clock::now());
+      if (!deleted) {
+        warn_rarely("delete", std::to_string(names.size()) +
+                                  " files are no longer needed, but cannot be deleted: " +
+                                  deleted.error().text + "; uploads are not affected");
+      }
+    }
+    const auto span = static_cast<std::uint64_t>((kRoundsPerMerge * settings_.interval).count());
+    bool has_merged = false;
+    for (const IndexSet::Range& range : ranges_to_merge(sender.local, sender.stored, span)) {
+      const auto merged = sender.send(range, "merged", true);
+      if (!merged) warn_rarely("merge", merged.error().text + "; it is tried again");
+      if (!merged) break;
+      has_merged = has_merged || !merged->pieces.empty();
+    }
+    return has_merged;
+  };
+  tidying_ = std::async(std::launch::async, tidy, sender_for(cluster_), std::move(listed));
+}
+
+/// For the archiver and kvsnap status. An idle cluster is complete on the remote without an upload.
+void Uploader::note_progress() {
+  if (!listed_ || Clock::now() > *listed_ + kListingLifetime || rounds_behind_ > kRoundsBehindMax) return;
+  Sender sender = sender_for(cluster_);
+  if (directory_.current(cluster_) != sender.own) return;
+  for (Confirmed one : sender.local.confirmations) {
+    one.branch = sender.branch;
+    sender.stored.confirmations.push_back(one);
+  }
+  const auto period = newest_period(sender.stored, {cluster_, sender.branch});
+  if (const auto noted =
+          kv::write_note(directory_.archive() + kUploadedFile, {cluster_, period ? period->until : 0});
+      !noted)
+    warn_rarely("note", noted.error().text());
+}
+
+}  // namespace tools::kvsnap

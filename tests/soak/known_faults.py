@@ -18,8 +18,6 @@ KNOWN_FAULTS = (
                ("defrag",), r"^not-erased: "),
     KnownFault("after a removal has timed out, the member is no longer listed, although it is still needed", ("remove-member",),
                r"^removed-member-needed: ", breaks_cluster=True),
-    KnownFault("after a leader's clock was ahead, a restore to a time gives the state of another time", ("wrong-clock",),
-               r"^restored-wrong-time: "),
     KnownFault("a member that the cluster has at another address stays cut off if the leader has joined since it last ran",
                ("add-member", "replace-member", "lose-disk"), r"^displaced: ", breaks_cluster=True),
 )

@@ -1,6 +1,5 @@
 #include "libraft/log/segment.h"
 
-#include <leveldb/comparator.h>
 #include <leveldb/env.h>
 #include <leveldb/write_batch.h>
 
@@ -18,28 +17,12 @@ namespace {
 /// The most that LevelDB allows. It is only a limit: memory is allocated as the segment grows.
 constexpr std::size_t kSegmentWriteBufferBytes = 1U << 30U;
 
-/// Nothing reads the write buffer of a segment, and it never becomes a table, so sorting it would be wasted.
-/// If all keys are equal, LevelDB puts each row in front of the others. The order leaves no trace in the
-/// files, so they name the default one, and any program can open them.
-class Unsorted final : public leveldb::Comparator {
- public:
-  [[nodiscard]] const char* Name() const override { return leveldb::BytewiseComparator()->Name(); }
-  [[nodiscard]] int Compare(const leveldb::Slice& /*a*/, const leveldb::Slice& /*b*/) const override {
-    return 0;
-  }
-  void FindShortestSeparator(std::string* /*start*/, const leveldb::Slice& /*limit*/) const override {}
-  void FindShortSuccessor(std::string* /*key*/) const override {}
-};
-
 }  // namespace
 
 Result<std::unique_ptr<Segment>> Segment::create(leveldb::Env& env, const std::string& log,
                                                  std::uint64_t number) {
   const std::string path = segment_path(log, number);
-  // Never destroyed, because threads may still write while the program exits.
-  static const Unsorted* const unsorted = std::make_unique<Unsorted>().release();
   leveldb::Options options = database_options(&env);
-  options.comparator = unsorted;
   options.write_buffer_size = kSegmentWriteBufferBytes;
   options.error_if_exists = true;
   ASSIGN_OR_RETURN(auto database, open_database(options, path, LogRecoveryMode::kTolerateTornTail));

@@ -70,6 +70,22 @@ void serve_alarm(const Context& context, const rpc::CallPtr& call, const AlarmRe
                std::move(caller));
 }
 
+void defragment(const Context& context, const rpc::CallPtr& call, bool is_up_to_date) {
+  context.server.defragment([call, is_up_to_date](const raft::Result<std::string>& warning) {
+    if (!warning) {
+      const bool stops = warning.error().code == raft::ErrorCode::kCancelled;
+      if (stops) return refuse(call, status_of(ServerError::kStopped));
+      return refuse(call,
+                    {rpc::Code::kFailedPrecondition, "kvd: not defragmented: " + warning.error().text()});
+    }
+    etcdserverpb::DefragmentResponse response;  // etcd sends no header either
+    response.set_warning(is_up_to_date || !warning->empty()
+                             ? *warning
+                             : "no leader has confirmed that this member has applied the last compaction");
+    reply(call, response);
+  });
+}
+
 }  // namespace
 
 void serve(const Context& context, const rpc::CallPtr& call, AlarmRequest& request) {
@@ -79,11 +95,12 @@ void serve(const Context& context, const rpc::CallPtr& call, AlarmRequest& reque
 }
 
 /// The disk space of deleted data is released continuously. This method releases it at once, without blocking
-/// other requests.
+/// other requests. The read makes it wait for a compaction that another member has already acknowledged.
 void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::DefragmentRequest& /*request*/) {
   with_caller(context, call, [&context, call](const Caller&) {
-    context.server.reclaim([call] {
-      reply(call, etcdserverpb::DefragmentResponse());  // etcd sends no header either
+    if (!context.server.has_leader()) return defragment(context, call, false);
+    context.server.read([&context, call](const std::expected<ReadView, RequestFailure>& view) {
+      defragment(context, call, view.has_value());
     });
   });
 }

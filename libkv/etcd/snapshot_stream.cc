@@ -19,7 +19,10 @@ raft::Result<std::unique_ptr<EtcdSnapshotStream>> EtcdSnapshotStream::open(
 }
 
 EtcdSnapshotStream::EtcdSnapshotStream(std::unique_ptr<DatabaseSnapshot> rows, const SnapshotHeader& header)
-    : rows_(std::move(rows)), header_(header), writer_(std::make_unique<EtcdDatabaseWriter>(header_)) {
+    : rows_(std::move(rows)),
+      header_(header),
+      check_(header.revision, header.compacted),
+      writer_(std::make_unique<EtcdDatabaseWriter>(header_)) {
   rows_->seek("");
 }
 
@@ -48,6 +51,7 @@ raft::Result<void> EtcdSnapshotStream::measure_some() {
   RETURN_IF_ERROR(write_rows(kPieceBytes));
   writer_->pages().take();
   if (!finished_) return {};
+  RETURN_IF_ERROR(check_.finish());
   left_ = writer_->pages().bytes();
   ready_ = writer_->pages().meta_pages();
   writer_ = std::make_unique<EtcdDatabaseWriter>(header_);
@@ -59,6 +63,7 @@ raft::Result<void> EtcdSnapshotStream::measure_some() {
 raft::Result<void> EtcdSnapshotStream::write_rows(std::size_t bytes) {
   while (!finished_ && writer_->pages().ready() < bytes) {
     if (rows_->valid()) {
+      if (!left_) RETURN_IF_ERROR(check_.add_row(rows_->key(), rows_->value()));
       RETURN_IF_ERROR(writer_->add(rows_->key(), rows_->value()));
       rows_->next();
       continue;

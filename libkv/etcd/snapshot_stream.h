@@ -10,6 +10,7 @@
 #include "libkv/etcd/database_writer.h"
 #include "libkv/export.h"
 #include "libkv/mvcc/database_snapshot.h"
+#include "libkv/mvcc/recover.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/result.h"
 
@@ -39,6 +40,7 @@ class KV_EXPORT EtcdSnapshotStream {
 
   const std::unique_ptr<DatabaseSnapshot> rows_;
   const SnapshotHeader header_;
+  Recovery check_;  // of the first pass, so that nothing of a damaged state is returned
   std::unique_ptr<EtcdDatabaseWriter> writer_;
   bool finished_ = false;              // the writer has all rows
   std::optional<std::uint64_t> left_;  // set by the second pass

@@ -41,6 +41,7 @@ struct OperationApplier {
   }
   Applied operator()(CompactOp& op) const {
     if (auto compacted = state.store->compact(op.revision); !compacted) return refuse(compacted.error());
+    discard_compacted_values();
     return CompactResult{};
   }
 
@@ -87,11 +88,16 @@ struct OperationApplier {
       state.command_version.change() = op.version;
       const auto [key, value] = command_version_row(op.version);
       state.store->put_row(key, value);
+      discard_compacted_values();
     }
     return RaiseVersionResult{*state.command_version};
   }
 
  private:
+  void discard_compacted_values() const {
+    if (*state.command_version >= kCompactedResultsVersion)
+      discard_compacted_outcomes(*state.store, state.sessions);
+  }
   [[nodiscard]] Applied members_after(std::expected<MemberInfo, KvError> changed) const {
     if (!changed) return refuse(changed.error());
     store_members(state);

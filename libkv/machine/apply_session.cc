@@ -1,9 +1,36 @@
 #include "libkv/machine/apply_session.h"
 
+#include <algorithm>
+
 #include "libkv/machine/outcome_codec.h"
 #include "libkv/mvcc/record.h"
 
 namespace kv {
+namespace {
+
+/// Tells whether a result contains a value that was compacted.
+struct HasCompactedValue {
+  const Store& store;
+
+  bool operator()(const KeyValue& kv) const {
+    return !kv.value.empty() && store.is_compacted(kv.key, kv.mod_revision);
+  }
+  bool operator()(const PutResult& put) const { return put.previous && (*this)(*put.previous); }
+  bool operator()(const DeleteRangeResult& deletion) const {
+    return std::ranges::any_of(deletion.previous, *this);
+  }
+  bool operator()(const RangeResult& range) const { return std::ranges::any_of(range.kvs, *this); }
+  bool operator()(const TxnResult& txn) const {
+    return std::ranges::any_of(txn.responses,
+                               [this](const OpResult& one) { return std::visit(*this, one.value); });
+  }
+  template <class Other>
+  bool operator()(const Other& /*without_values*/) const {
+    return false;
+  }
+};
+
+}  // namespace
 
 raft::Result<void> ReplicatedSessions::load(const Store& store) {
   ASSIGN_OR_RETURN(const auto rows, store.rows(kSessionPrefix));
@@ -35,6 +62,19 @@ void store_outcome(Store& store, SessionTable& sessions, const SessionTag& tag, 
   const auto changes = sessions.add_result(tag, entry.value(), std::move(result));
   for (const std::string& key : changes.removed) store.remove_row(key);
   for (const auto& [key, value] : changes.put) store.put_row(key, value);
+}
+
+void discard_compacted_outcomes(Store& store, SessionTable& sessions) {
+  const auto replace = [&store](std::string_view bytes) -> std::optional<std::string> {
+    const std::string user = take_user(bytes);
+    const auto outcome = decode_outcome(bytes);
+    if (!outcome || !outcome->result || !std::visit(HasCompactedValue{store}, *outcome->result))
+      return std::nullopt;
+    const std::string error = encode_outcome(
+        {.revision = outcome->revision, .result = std::unexpected(KvError::kResultDiscarded)}, bytes.size());
+    return user.empty() ? error : add_user(user, error);
+  };
+  for (const auto& [key, value] : sessions.replace_results(replace)) store.put_row(key, value);
 }
 
 }  // namespace kv

@@ -36,4 +36,8 @@ raft::Result<std::optional<StoredOutcome>> find_outcome(const Store& store, cons
 void store_outcome(Store& store, SessionTable& sessions, const SessionTag& tag, raft::Index entry,
                    const Outcome& outcome, const std::string& user);
 
+/// Replaces the stored outcomes that contain a value that was compacted by the error kResultDiscarded, as
+/// part of the current batch. Otherwise they would keep deleted values for as long as their sessions exist.
+void discard_compacted_outcomes(Store& store, SessionTable& sessions);
+
 }  // namespace kv

@@ -33,6 +33,9 @@ inline constexpr std::uint32_t kSessionsVersion = 2;
 inline constexpr std::uint32_t kEntryTimeVersion = 5;
 /// The version from which on the Raft log has segments, which older programs cannot read.
 inline constexpr std::uint32_t kSegmentsVersion = 6;
+/// The version from which on a compaction also discards the results of sessions that contain compacted
+/// values.
+inline constexpr std::uint32_t kCompactedResultsVersion = 7;
 /// The version from which on a new member can take the place of a learner that replaces a voter, at the peer
 /// URLs of both.
 inline constexpr std::uint32_t kInheritedUrlsVersion = 5;

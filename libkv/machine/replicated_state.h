@@ -57,7 +57,8 @@ struct ReplicatedState {
   PublishedTable<AuthTable> auth{tables, load_auth};
   PublishedTable<std::uint32_t> command_version{tables, load_command_version};
 
-  PublishedFlag auth_enabled;  ///< auth.published()->enabled(), for every request
+  PublishedFlag auth_enabled;              ///< auth.published()->enabled(), for every request
+  Published<std::uint64_t> retired_bytes;  ///< of the states that were replaced, but are not deleted yet
 };
 
 }  // namespace kv

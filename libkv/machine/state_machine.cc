@@ -7,6 +7,7 @@
 #include "libkv/machine/received_state.h"
 #include "libkv/machine/replicated_state.h"
 #include "libkv/machine/state_directory.h"
+#include "libkv/mvcc/recover.h"
 #include "libkv/snapshot/state_source.h"
 #include "libraft/base/check.h"
 
@@ -38,6 +39,7 @@ KvStateMachine::KvStateMachine(KvStateMachineOptions options, std::unique_ptr<Re
     : options_(std::move(options)), state_(std::move(state)) {
   state_->publish_auth();
   state_->publish_tables();
+  publish_retired_bytes();
 }
 
 KvStateMachine::~KvStateMachine() = default;
@@ -131,8 +133,15 @@ raft::Result<void> KvStateMachine::delete_retired_states() {
     const std::string path = retired_[i]->database->path();
     retired_.erase(retired_.begin() + static_cast<std::ptrdiff_t>(i));
     RETURN_IF_ERROR(remove_database(*options_.env, path));
+    publish_retired_bytes();
   }
   return {};
+}
+
+void KvStateMachine::publish_retired_bytes() {
+  std::uint64_t bytes = 0;
+  for (const auto& core : retired_) bytes += core->database->bytes_on_disk();
+  state_->retired_bytes.store(std::make_shared<const std::uint64_t>(bytes));
 }
 
 raft::Result<void> KvStateMachine::sync() {
@@ -203,6 +212,7 @@ raft::Result<void> KvStateMachine::install(std::unique_ptr<raft::SnapshotSink> s
     return raft::fail(*fault_);
   }
   retired_.push_back(state_->store->core());
+  publish_retired_bytes();
   state_->publish_auth();
   store->publish_to(state_->view);
   state_->store = std::move(store);
@@ -296,6 +306,46 @@ raft::Result<void> KvStateMachine::reclaim(const std::function<bool()>& should_c
     return core->database->reclaim(should_continue, compacted);
   }
   return core->database->reclaim(should_continue);
+}
+
+raft::Result<void> KvStateMachine::defragment(const std::function<bool()>& should_continue) {
+  const OperationTimer timer(options_.observer, options_.observer.reclaimed);
+  const std::shared_ptr<StoreCore> core = state_->view->load()->core();
+  return core->database->reclaim(should_continue);
+}
+
+std::uint64_t KvStateMachine::measure_unused_bytes() const {
+  return state_->view->load()->core()->database->size().unused;
+}
+
+raft::Result<std::uint64_t> KvStateMachine::remove_replaced_files() {
+  const std::shared_ptr<StoreCore> core = state_->view->load()->core();
+  ASSIGN_OR_RETURN(const std::uint64_t tables, core->database->remove_replaced_tables());
+  return tables + *state_->retired_bytes.load();
+}
+
+raft::Result<void> KvStateMachine::verify(const std::function<bool()>& should_continue) const {
+  const StateHash before = state_hash();
+  const std::unique_ptr<DatabaseSnapshot> rows = open_rows();
+  const StateHash after = state_hash();
+  ASSIGN_OR_RETURN(const SnapshotHeader header, read_snapshot_header(*rows, options_.cluster_id));
+  Recovery check(header.revision, header.compacted);
+  raft::Result<void> added;
+  for (rows->seek(""); added && rows->valid(); rows->next()) {
+    if (!should_continue()) return raft::fail(raft::ErrorCode::kCancelled, rows->path(), "was not verified");
+    added = check.add_row(rows->key(), rows->value());
+  }
+  RETURN_IF_ERROR(rows->status());  // first, because LevelDB skips what it cannot read
+  RETURN_IF_ERROR(added);
+  ASSIGN_OR_RETURN(const StoreMetadata found, check.finish());
+  for (const StateHash& known : {before, after}) {
+    if (known.index == found.mark.applied.index &&
+        known.hash != hash_of_state(found.mark, check.rows_hash())) {
+      return raft::fail(raft::ErrorCode::kCorruption, rows->path(),
+                        "its leases, sessions, members, users or roles are not those that were written");
+    }
+  }
+  return {};
 }
 
 std::uint64_t KvStateMachine::bytes_in_use() const {

@@ -138,6 +138,9 @@ class KV_EXPORT KvStateMachine {
   /// few records to a later compaction.
   [[nodiscard]] raft::Result<bool> compact_some(bool may_postpone = false);
 
+  /// Whether compact_some() has yet to delete a state that install() has replaced. Only for its thread.
+  [[nodiscard]] bool has_retired_states() const { return !retired_.empty(); }
+
   /// Makes everything that was applied durable. Must be called before the corresponding log entries are
   /// deleted.
   [[nodiscard]] raft::Result<void> sync();
@@ -154,8 +157,8 @@ class KV_EXPORT KvStateMachine {
   /// The rows of the current state, as they are now. open_snapshot() reads them too.
   [[nodiscard]] std::unique_ptr<DatabaseSnapshot> open_rows() const;
   /// Opens a consistent snapshot of the current state, which can be read while writes continue. It covers at
-  /// least the entries up to applied() at the time of the call. Data that is deleted later keeps its disk
-  /// space until the snapshot is closed, so close it soon.
+  /// least the entries up to applied() at the time of the call. Files that are replaced later keep their
+  /// disk space until the snapshot is closed, so close it soon.
   [[nodiscard]] raft::Result<std::unique_ptr<raft::SnapshotSource>> open_snapshot() const;
 
   /// Creates a new state beside the current one, from a snapshot that another member sends. If a part of this
@@ -205,12 +208,24 @@ class KV_EXPORT KvStateMachine {
   [[nodiscard]] std::int64_t deleted_revision() const;
   /// The number of bytes that were written to the current state since it was opened.
   [[nodiscard]] std::uint64_t bytes_written() const;
-  /// The size of the files on disk, in bytes, as currently reported by the file system.
+  /// The size of the files on disk, in bytes, as currently reported by the file system. Files that only a
+  /// reader still needs do not count.
   [[nodiscard]] std::uint64_t measure_bytes_on_disk() const;
   /// Rewrites the files to release the disk space of deleted data. Reads and writes continue meanwhile. May
   /// take long: `should_continue` is called from time to time, and the rewrite stops when it returns false.
   /// Requires an Env with a background thread. Only one call at a time.
   [[nodiscard]] raft::Result<void> reclaim(const std::function<bool()>& should_continue);
+  /// Like reclaim(), but rewrites all files, whatever that gains: afterwards none that is in use contains a
+  /// deleted row.
+  [[nodiscard]] raft::Result<void> defragment(const std::function<bool()>& should_continue);
+  /// The size of the tables that are not part of the state: they were replaced, or are being written.
+  [[nodiscard]] std::uint64_t measure_unused_bytes() const;
+  /// Removes the tables that were replaced. Returns the size of those, and of replaced states, that readers
+  /// still keep. Requirements as for reclaim().
+  [[nodiscard]] raft::Result<std::uint64_t> remove_replaced_files();
+  /// Reads the whole state from disk, verifies it as a start would, and compares it with what is in memory.
+  /// Needs little memory. Fails with kCancelled if `should_continue` returns false.
+  [[nodiscard]] raft::Result<void> verify(const std::function<bool()>& should_continue) const;
   /// An estimate of the size of the live data, in bytes. At most bytes_on_disk().
   [[nodiscard]] std::uint64_t bytes_in_use() const;
 
@@ -219,6 +234,7 @@ class KV_EXPORT KvStateMachine {
                                                                     const IsAwaited& is_awaited);
   /// Closes and deletes old states that no view uses any more.
   [[nodiscard]] raft::Result<void> delete_retired_states();
+  void publish_retired_bytes();
 
   const KvStateMachineOptions options_;
   const std::unique_ptr<ReplicatedState> state_;

@@ -10,6 +10,7 @@
 #include "libkv/member/backup_support.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/client_servers.h"
+#include "libkv/member/file_check.h"
 #include "libkv/member/move.h"
 #include "libkv/member/participant.h"
 #include "libkv/member/recovery.h"
@@ -122,6 +123,7 @@ Adjustments RunningNode::monitors() {
                 backups_.emplace(config_.data_dir, options.cluster_id);
                 options.disk_space = [this] { return measure_disk_space(); };
                 options.retained = [this] { return backups_->retained(); };
+                options.verify_files = std::bind_front(verify_files, config_.directory().log());
               }};
 }
 

@@ -48,8 +48,15 @@ raft::Result<bool> Store::compact_some(std::uint64_t postpone_from_bytes) {
 
 raft::Result<bool> Store::verify_some() {
   if (!unverified_) return false;
-  ASSIGN_OR_RETURN(const bool more, unverified_->step(*core_->database, metadata_.mark.compacted));
+  std::vector<Revision> returned;
+  ASSIGN_OR_RETURN(const bool more, unverified_->step(*core_->database, metadata_.mark.compacted,
+                                                      core_->index.view(), returned));
   if (!more) unverified_.reset();
+  if (returned.empty()) return more;
+  for (const Revision& revision : returned) batch_->remove(RecordKey(revision));
+  counts_.returned += returned.size();
+  RETURN_IF_ERROR(write_batch());
+  publish();
   return more;
 }
 

@@ -65,29 +65,33 @@ class Database {
 
   enum class Files : std::uint8_t {
     kAll,
-    /// Those that LevelDB has not merged with the deletions yet. Others contain deleted rows only if a
-    /// snapshot needed them at that time.
+    /// Those that LevelDB has not merged with the deletions yet. Others contain a deleted row only if it was
+    /// written and deleted in the same write buffer.
     kUnmerged,
   };
-  /// Rewrites the files with the revisions up to `last`, so that deleted rows no longer use disk space. Works
-  /// in steps and calls `go_on` before each one; false ends the work. Requires an Env with a background
-  /// thread. Thread: any, but only one call at a time; writes may continue.
+  /// Rewrites the files with the rows up to revision `last`, so that they contain no deleted rows. Works in
+  /// steps and calls `go_on` before each one; false ends the work with kCancelled. Requires an Env with a
+  /// background thread. Thread: any, but only one call at a time; writes may continue.
   [[nodiscard]] raft::Result<void> reclaim(const std::function<bool()>& go_on, std::int64_t last = INT64_MAX,
                                            Files files = Files::kAll);
+  /// Removes the tables that were replaced while a reader had them; LevelDB would do so only when it writes
+  /// the next one. Returns the size of those that are still being read. Requirements as for reclaim().
+  [[nodiscard]] raft::Result<std::uint64_t> remove_replaced_tables();
 
-  /// The total size of the files without the saved index, and of what was left out of the log files.
-  [[nodiscard]] std::uint64_t bytes_on_disk() const;
+  struct Size {
+    /// Of the files that the database needs, without the saved index, and of what was left out of the log
+    /// files.
+    std::uint64_t used = 0;
+    std::uint64_t unused = 0;  ///< of the tables that were replaced, or are being written
+  };
+  [[nodiscard]] Size size() const;
+  [[nodiscard]] std::uint64_t bytes_on_disk() const { return size().used; }
   [[nodiscard]] const std::string& path() const { return path_; }
   /// For DatabaseSnapshot.
   [[nodiscard]] leveldb::DB& rows() const { return *db_; }
 
  private:
-  struct Revisions {
-    std::int64_t first = 0;
-    std::int64_t last = 0;
-  };
-  [[nodiscard]] raft::Result<std::optional<Revisions>> revisions() const;
-  [[nodiscard]] raft::Result<void> rewrite(const std::string& begin, const std::string& end, Files files);
+  void flush();
   /// Converts a status. LevelDB's corruption errors do not name the damaged table file, so this function
   /// looks for it.
   [[nodiscard]] raft::Result<void> check_status(const leveldb::Status& status) const;

@@ -3,81 +3,74 @@
 #include <leveldb/db.h>
 #include <leveldb/iterator.h>
 
-#include "libkv/mvcc/long_scan.h"
 #include "libkv/mvcc/slice.h"
 #include "libraft/disk/database.h"
 
 namespace kv {
 
 DatabaseSnapshot::DatabaseSnapshot(leveldb::DB& database, std::string path, std::shared_ptr<const void> owner)
-    : owner_(std::move(owner)),
-      database_(database),
-      path_(std::move(path)),
-      snapshot_(database.GetSnapshot()) {}
+    : owner_(std::move(owner)), path_(std::move(path)), rows_(database.NewIterator(raft::scan_options())) {}
 
-DatabaseSnapshot::~DatabaseSnapshot() {
-  at_.reset();
-  database_.ReleaseSnapshot(snapshot_);
-}
-
-std::unique_ptr<leveldb::Iterator> DatabaseSnapshot::iterator() const {
-  leveldb::ReadOptions options = raft::read_options();
-  options.snapshot = snapshot_;
-  options.fill_cache = false;  // each block is read only once, so caching it would only evict others
-  return std::unique_ptr<leveldb::Iterator>(database_.NewIterator(options));
-}
+DatabaseSnapshot::~DatabaseSnapshot() = default;
 
 raft::Result<std::optional<std::string>> DatabaseSnapshot::get(std::string_view key) const {
-  leveldb::ReadOptions options = raft::read_options();
-  options.snapshot = snapshot_;
-  std::string value;
-  const leveldb::Status status = database_.Get(options, slice(key), &value);
-  if (status.IsNotFound()) return std::optional<std::string>();
-  if (!status.ok()) return raft::fail(raft::database_error(status, path_));
-  return std::optional<std::string>(std::move(value));
+  has_moved_ = true;
+  rows_->Seek(slice(key));
+  RETURN_IF_ERROR(status());
+  if (!rows_->Valid() || view(rows_->key()) != key) return std::optional<std::string>();
+  return std::optional(rows_->value().ToString());
 }
 
 raft::Result<std::optional<std::pair<std::string, std::string>>> DatabaseSnapshot::last(
     std::string_view prefix) const {
   using Row = std::optional<std::pair<std::string, std::string>>;
-  const auto rows = iterator();
   std::string after_prefix(prefix);
   after_prefix.append(32, '\xff');  // sorts after all keys with this prefix
-  rows->Seek(slice(after_prefix));
-  if (rows->Valid()) {
-    rows->Prev();
-  } else if (rows->status().ok()) {
-    rows->SeekToLast();
+  has_moved_ = true;
+  rows_->Seek(slice(after_prefix));
+  if (rows_->Valid()) {
+    rows_->Prev();
+  } else if (rows_->status().ok()) {
+    rows_->SeekToLast();
   }
-  if (!rows->status().ok()) return raft::fail(raft::database_error(rows->status(), path_));
-  if (!rows->Valid() || !view(rows->key()).starts_with(prefix)) return Row();
-  return Row(std::pair(rows->key().ToString(), rows->value().ToString()));
+  RETURN_IF_ERROR(status());
+  if (!rows_->Valid() || !view(rows_->key()).starts_with(prefix)) return Row();
+  return Row(std::pair(rows_->key().ToString(), rows_->value().ToString()));
 }
 
 void DatabaseSnapshot::seek(std::string_view key) {
-  if (at_ == nullptr) at_ = iterator();
-  at_->Seek(slice(key));
+  rows_->Seek(slice(key));
+  copy_row();
 }
 
 void DatabaseSnapshot::next() {
-  step_in_long_scan(at_, bytes_read_, [this] { return iterator(); });
+  if (has_moved_) rows_->Seek(key_);
+  if (rows_->Valid()) rows_->Next();
+  copy_row();
+}
+
+void DatabaseSnapshot::copy_row() {
+  has_moved_ = false;
+  valid_ = rows_->Valid();
+  if (!valid_) return;
+  key_ = view(rows_->key());
+  value_ = view(rows_->value());
 }
 
 bool DatabaseSnapshot::valid() const {
-  return at_ != nullptr && at_->Valid();
+  return valid_;
 }
 
 std::string_view DatabaseSnapshot::key() const {
-  return view(at_->key());
+  return key_;
 }
 
 std::string_view DatabaseSnapshot::value() const {
-  return view(at_->value());
+  return value_;
 }
 
 raft::Result<void> DatabaseSnapshot::status() const {
-  if (at_ == nullptr) return {};
-  return raft::to_result(at_->status(), path_);
+  return raft::to_result(rows_->status(), path_);
 }
 
 }  // namespace kv

@@ -13,13 +13,13 @@
 namespace leveldb {
 class DB;
 class Iterator;
-class Snapshot;
 }  // namespace leveldb
 
 namespace kv {
 
-/// Based on LevelDB's snapshots, so creating one is cheap and writes can continue. Rows that are deleted
-/// meanwhile use disk space until this object is destroyed. Thread: one at a time.
+/// Creating one is cheap, and writes can continue. It is one iterator of LevelDB, and not one of its
+/// snapshots, with which deleted rows can come back (libraft/disk/README.md#f5). So it keeps the files that
+/// the database had at that moment, even if they are rewritten meanwhile. Thread: one at a time.
 class KV_EXPORT DatabaseSnapshot {
  public:
   /// Captures the current rows. `path` names the database in error messages. `owner` keeps the database open.
@@ -46,14 +46,16 @@ class KV_EXPORT DatabaseSnapshot {
   [[nodiscard]] const std::string& path() const { return path_; }
 
  private:
-  [[nodiscard]] std::unique_ptr<leveldb::Iterator> iterator() const;
+  void copy_row();
 
   const std::shared_ptr<const void> owner_;  // shared by all readers; keeps the database open
-  leveldb::DB& database_;
   const std::string path_;
-  const leveldb::Snapshot* const snapshot_;  // belongs to the database; released by the destructor
-  std::unique_ptr<leveldb::Iterator> at_;
-  std::size_t bytes_read_ = 0;  // with this iterator
+  const std::unique_ptr<leveldb::Iterator> rows_;
+  // The row at the position. get() and last() move the iterator away from it.
+  bool valid_ = false;
+  std::string key_;
+  std::string value_;
+  mutable bool has_moved_ = false;
 };
 
 }  // namespace kv

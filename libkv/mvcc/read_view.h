@@ -63,6 +63,7 @@ struct WriteCounts {
   std::uint64_t deletes = 0;    ///< deletions of keys and ranges, even if there was nothing to delete
   std::uint64_t txns = 0;       ///< requests that made more than one write
   std::uint64_t compacted = 0;  ///< versions of keys that compaction has deleted
+  std::uint64_t returned = 0;   ///< records that had come back after their deletion, and were deleted again
 };
 
 /// Cheap to copy. A view keeps all versions that it can read in memory and on disk, so it should not be held

@@ -129,6 +129,12 @@ std::uint64_t extend_chain(std::uint64_t chain, std::uint64_t record_checksum) {
   return raft::checksum({raw, sizeof raw}, chain);
 }
 
+std::uint64_t hash_of_state(const EndMark& mark, std::uint64_t rows) {
+  const std::uint64_t hash =
+      extend_chain(extend_chain(mark.chain, rows), static_cast<std::uint64_t>(mark.revision));
+  return extend_chain(hash, static_cast<std::uint64_t>(mark.compacted));
+}
+
 std::string encode_mark(const EndMark& mark) {
   std::string out;
   raft::ByteWriter writer(out);

@@ -96,6 +96,9 @@ KV_EXPORT raft::Result<DecodedRecord> decode_record(const Revision& revision, st
 /// Returns the hash chain after one more record.
 std::uint64_t extend_chain(std::uint64_t chain, std::uint64_t record_checksum);
 
+/// Returns the hash of a state (FORMAT.md#the-hash-of-a-state). `rows` is the sum of RowHashes.
+std::uint64_t hash_of_state(const EndMark& mark, std::uint64_t rows);
+
 std::string encode_mark(const EndMark& mark);
 KV_EXPORT raft::Result<EndMark> decode_mark(std::string_view bytes);
 

@@ -3,8 +3,10 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "libkv/mvcc/database.h"
+#include "libkv/mvcc/index_view.h"
 #include "libkv/mvcc/record.h"
 #include "libraft/base/result.h"
 
@@ -19,10 +21,14 @@ class RecordCheck {
 
   /// Verifies a limited number of rows. Returns false after the last one, and an error if it finds damage.
   /// `compacted` is the current compacted revision: older records may be deleted between two steps.
-  [[nodiscard]] raft::Result<bool> step(const Database& database, std::int64_t compacted);
+  /// Compacted records that `index` does not have were deleted, and have come back
+  /// (libraft/disk/README.md#f5). They are added to `returned`.
+  [[nodiscard]] raft::Result<bool> step(const Database& database, std::int64_t compacted, IndexView index,
+                                        std::vector<Revision>& returned);
 
  private:
-  [[nodiscard]] raft::Result<void> verify(const ParsedKey& key, std::string_view bytes);
+  [[nodiscard]] raft::Result<void> verify(const ParsedKey& key, std::string_view bytes, IndexView index,
+                                          std::vector<Revision>& returned);
 
   const std::int64_t last_revision_;
   std::string next_{kRecordPrefix};

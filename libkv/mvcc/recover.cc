@@ -4,6 +4,8 @@
 #include <optional>
 
 #include "libkv/mvcc/database_snapshot.h"
+#include "libkv/mvcc/row_hashes.h"
+#include "libkv/mvcc/table_row.h"
 
 namespace kv {
 namespace {
@@ -29,12 +31,18 @@ bool follows(const Revision& revision, const Record& record, const Entry* before
 }
 
 Recovery::Recovery(std::int64_t revision, std::int64_t compacted, KeyIndex& index)
-    : revision_(revision), compacted_(compacted), index_(index), chain_known_(compacted == kNeverCompacted) {}
+    : revision_(revision),
+      compacted_(compacted),
+      index_(&index),
+      chain_known_(compacted == kNeverCompacted) {}
+
+Recovery::Recovery(std::int64_t revision, std::int64_t compacted)
+    : revision_(revision), compacted_(compacted), chain_known_(compacted == kNeverCompacted) {}
 
 Recovery::Recovery(const EndMark& last, StoreMetadata earlier, KeyIndex& index)
     : revision_(last.revision),
       compacted_(last.compacted),
-      index_(index),
+      index_(&index),
       metadata_(std::move(earlier)),
       before_{.main = metadata_.mark.revision, .sub = 0},
       records_(metadata_.mark.records),
@@ -45,6 +53,13 @@ Recovery::Recovery(const EndMark& last, StoreMetadata earlier, KeyIndex& index)
 }
 
 raft::Result<void> Recovery::add_row(std::string_view key, std::string_view value) {
+  if (key == kFormatKey) return {};
+  if (!key.starts_with(kRecordPrefix)) {
+    if (!is_intact_row(key, value))
+      return corrupt(std::string(key.substr(0, 2)), "a row has a wrong checksum");
+    rows_hash_ += RowHashes::of(key, value);
+    return {};
+  }
   ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
   closed_ = parsed.is_mark;
   return parsed.is_mark ? add_end_mark(parsed, value) : add_record(parsed.revision, value);
@@ -54,7 +69,11 @@ raft::Result<StoreMetadata> Recovery::finish() {
   if (!closed_) return corrupt(location_of(before_), "the end mark of the last batch is missing");
   const EndMark& last = metadata_.mark;
   if (resumed_ && records_ > last.records) drop_compacted();
-  const std::uint64_t live = index_.view().totals().live;
+  const std::uint64_t live = index_ != nullptr ? index_->view().totals().live : last.live_keys;
+  if (records_ > last.records) {
+    return corrupt("r/", differs("records", records_, last.records) +
+                             "; deleted records have come back, see DAMAGED DATA in kvd-recovery(7)");
+  }
   if (records_ != last.records) return corrupt("r/", differs("records", records_, last.records));
   if (reached() != last.revision) return corrupt("r/" + std::to_string(last.revision), "missing");
   if (live != last.live_keys) return corrupt("r/", differs("live keys", live, last.live_keys));
@@ -65,10 +84,10 @@ raft::Result<StoreMetadata> Recovery::finish() {
 /// completed.
 void Recovery::drop_compacted() {
   std::vector<OldVersion> removed;
-  for (IndexCursor at = index_.view().seek_compactable({}); at.valid();) {
+  for (IndexCursor at = index_->view().seek_compactable({}); at.valid();) {
     const std::string key(at.key());
-    index_.compact_key(key, compacted_, removed);
-    at = index_.view().seek_compactable(key + '\0');
+    index_->compact_key(key, compacted_, removed);
+    at = index_->view().seek_compactable(key + '\0');
   }
   records_ -= removed.size();
   for (const OldVersion& version : removed) metadata_.bytes_in_use -= version.size;
@@ -80,7 +99,7 @@ raft::Result<void> Recovery::add_record(const Revision& revision, std::string_vi
   RETURN_IF_ERROR(check_sequence(revision));
   const Record& record = decoded->record;
   bool continues = true;
-  index_.add_version(record.key, [&](const Entry* before) {
+  const auto make_version = [&](const Entry* before) {
     // The previous version of a key above the compacted revision must still exist.
     continues = revision.main <= compacted_ || follows(revision, record, before);
     return NewVersion{.revision = revision,
@@ -89,7 +108,8 @@ raft::Result<void> Recovery::add_record(const Revision& revision, std::string_vi
                       .lease = record.lease,
                       .size = static_cast<std::uint32_t>(bytes.size()),
                       .deleted = record.deleted};
-  });
+  };
+  if (index_ != nullptr) index_->add_version(record.key, make_version);
   if (!continues)
     return corrupt(location_of(revision), "its version does not follow the previous version of the key");
   ++records_;

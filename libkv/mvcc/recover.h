@@ -34,13 +34,18 @@ class KV_EXPORT Recovery {
  public:
   /// `revision` and `compacted` must be those of the last end mark. The records are added to `index`.
   Recovery(std::int64_t revision, std::int64_t compacted, KeyIndex& index);
+  /// Needs no memory for the keys, and therefore does not check their versions and their number.
+  Recovery(std::int64_t revision, std::int64_t compacted);
   /// Begins with the state after an earlier end mark. The rows from this mark on have to be added.
   Recovery(const EndMark& last, StoreMetadata earlier, KeyIndex& index);
 
-  /// Adds the next row. All rows under kRecordPrefix have to be passed, in key order.
+  /// Adds the next row. All rows under kRecordPrefix have to be passed, in key order. Of those of other
+  /// tables, the checksum is verified.
   raft::Result<void> add_row(std::string_view key, std::string_view value);
   /// Has to be called after the last row. Compares the rows with the totals in the last end mark.
   raft::Result<StoreMetadata> finish();
+  /// The sum of the hashes of the rows of other tables (RowHashes).
+  [[nodiscard]] std::uint64_t rows_hash() const { return rows_hash_; }
 
  private:
   raft::Result<void> add_record(const Revision& revision, std::string_view bytes);
@@ -52,11 +57,12 @@ class KV_EXPORT Recovery {
 
   const std::int64_t revision_;
   const std::int64_t compacted_;
-  KeyIndex& index_;
+  KeyIndex* index_ = nullptr;
   StoreMetadata metadata_;  // its end mark is the newest one so far
   Revision before_;
   std::uint64_t records_ = 0;
   std::uint64_t chain_ = 0;
+  std::uint64_t rows_hash_ = 0;
   bool chain_known_;
   bool resumed_ = false;  // it began with an earlier state
   bool closed_ = false;   // the last row was an end mark

@@ -13,10 +13,12 @@ namespace kv {
 /// row: since there may be hundreds of thousands of rows, keys are identified by their hashes. Thread: one.
 class RowHashes {
  public:
+  static std::uint64_t of(std::string_view key, std::string_view value) {
+    return raft::checksum(value, raft::checksum(key, 0));
+  }
   void put(std::string_view key, std::string_view value) {
-    const std::uint64_t id = raft::checksum(key, 0);
-    const std::uint64_t hash = raft::checksum(value, id);
-    std::uint64_t& known = rows_[id];
+    const std::uint64_t hash = of(key, value);
+    std::uint64_t& known = rows_[raft::checksum(key, 0)];
     sum_ += hash - known;
     known = hash;
   }

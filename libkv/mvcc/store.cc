@@ -53,6 +53,13 @@ bool Store::exists(std::string_view key) const {
   return entry != nullptr && entry->deleted == 0;
 }
 
+bool Store::is_compacted(std::string_view key, std::int64_t mod_revision) const {
+  if (mod_revision >= compacted_revision()) return false;
+  const Entry* const entry = core_->index.view().find(key);
+  const auto kept = entry == nullptr ? std::nullopt : version_at(*entry, compacted_revision());
+  return !kept || kept->main != mod_revision;
+}
+
 raft::Result<std::optional<KeyValue>> Store::get(std::string_view key) const {
   const Entry* const entry = core_->index.view().find(key);
   if (entry == nullptr || entry->deleted != 0) return std::optional<KeyValue>();
@@ -175,10 +182,7 @@ void Store::remove_row(std::string_view key) {
 }
 
 std::uint64_t Store::state_hash() const {
-  const EndMark& mark = metadata_.mark;
-  std::uint64_t hash = extend_chain(mark.chain, row_hashes_.sum());
-  hash = extend_chain(hash, static_cast<std::uint64_t>(mark.revision));
-  return extend_chain(hash, static_cast<std::uint64_t>(mark.compacted));
+  return hash_of_state(metadata_.mark, row_hashes_.sum());
 }
 
 void Store::publish_to(PublishedView target) {

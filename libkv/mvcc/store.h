@@ -91,6 +91,8 @@ class Store {
   /// Returns the newest version; nothing if the key does not exist.
   [[nodiscard]] raft::Result<std::optional<KeyValue>> get(std::string_view key) const;
   [[nodiscard]] bool exists(std::string_view key) const;
+  /// Whether a compaction has discarded this version of a key, even if its record is still stored.
+  [[nodiscard]] bool is_compacted(std::string_view key, std::int64_t mod_revision) const;
   /// The newest revision. Includes the current request if it has changed something.
   [[nodiscard]] std::int64_t revision() const;
   [[nodiscard]] std::int64_t compacted_revision() const { return metadata_.mark.compacted; }

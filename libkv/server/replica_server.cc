@@ -6,6 +6,7 @@
 
 #include "libkv/server/authentication/authenticator.h"
 #include "libkv/server/component_registry.h"
+#include "libkv/server/health/damage_monitor.h"
 #include "libkv/server/health/health_monitor.h"
 #include "libkv/server/leases/lease_service.h"
 #include "libkv/server/member_context.h"
@@ -163,10 +164,16 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   std::vector<MemberInfo> members() const override { return machine().members(); }
   std::vector<Alarm> alarms() const override { return machine().alarms(); }
   std::vector<Condition> conditions() const override {
-    return health_.conditions(MemberComponent::Clock::now());
+    const auto now = MemberComponent::Clock::now();
+    std::vector<Condition> all = health_.conditions(now);
+    if (auto damaged = damage_.condition(now)) all.push_back(std::move(*damaged));
+    return all;
   }
   void await_compaction(CompactionDone done) override { space_.await_compaction(std::move(done)); }
-  void reclaim(std::function<void()> done) override { space_.reclaim(std::move(done)); }
+  void reclaim(std::function<void()> done) override {
+    defragment([done](const auto&) { done(); });
+  }
+  void defragment(const DefragmentDone& done) override { space_.defragment(done); }
   std::uint64_t bytes_on_disk() const override { return space_.bytes_on_disk(); }
   std::uint64_t bytes_in_use() const override { return space_.bytes_in_use(); }
 
@@ -255,6 +262,10 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
                          .peer_counters = options_.peer_counters,
                          .disks_are_full = [this] { return space_.disks_are_full(); }},
                         *this};
+  DamageMonitor damage_{
+      {.verify_files = options_.verify_files, .is_rewriting = [this] { return space_.is_rewriting(); }},
+      *this,
+      machine()};
   LeaderTracker leader_;
   ElectionWaiters election_{election_timeout(options_)};
   Requests requests_;
@@ -272,6 +283,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
       {auth_},  // a new token is valid
       {space_, {kDiskNearlyFull, kClock}},
       {health_},
+      {damage_},
       {leader_},
       {election_},
       {requests_},  // answers the clients, and moves the outcomes out of the batch
@@ -319,6 +331,7 @@ raft::Result<void> Member::start() {
     return {};
   }
   space_.start();
+  damage_.start();
   watches_.start();
   return {};
 }
@@ -383,8 +396,8 @@ raft::Result<raft::BackgroundWork> Member::background_work() {
   if (!space_.is_deleting()) space_.all_deleted();  // records may still have to be verified
   if (more) return raft::BackgroundWork::kMore;
   // A deletion that was postponed may be wanted at any time.
-  const bool is_done =
-      !machine().compacting() && machine().deleted_revision() >= machine().view().compacted_revision();
+  const bool is_done = !machine().has_retired_states() && !machine().compacting() &&
+                       machine().deleted_revision() >= machine().view().compacted_revision();
   return is_done && !awaits_end_of_load ? raft::BackgroundWork::kNone : raft::BackgroundWork::kBlocked;
 }
 

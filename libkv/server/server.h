@@ -124,6 +124,8 @@ struct AuthCounts {
 
 using WriteDone = std::function<void(std::expected<Outcome, RequestFailure>)>;
 using CompactionDone = std::function<void(std::expected<void, ServerError>)>;
+/// On success, the text is empty, or says which deleted data has to remain for now, and until when.
+using DefragmentDone = std::function<void(raft::Result<std::string>)>;
 using TransferDone = std::function<void(std::expected<void, ServerError>)>;
 using ReadDone = std::function<void(std::expected<ReadView, RequestFailure>)>;
 
@@ -212,7 +214,7 @@ class KvServer {
   [[nodiscard]] virtual ReadView local_view() const = 0;
 
   /// The rows of this member's state as they are now, for a snapshot. Writes continue while they are read.
-  /// Close them soon, because they keep deleted data on disk.
+  /// Close them soon, because they keep replaced files on disk.
   [[nodiscard]] virtual std::unique_ptr<DatabaseSnapshot> open_rows() const = 0;
 
   /// Cheap, because every response needs it.
@@ -244,6 +246,10 @@ class KvServer {
   virtual void await_compaction(CompactionDone done) = 0;
   /// Releases the disk space of deleted data, while requests are served normally, and then calls `done`.
   virtual void reclaim(std::function<void()> done) = 0;
+  /// The same, with the result.
+  virtual void defragment(const DefragmentDone& done) {
+    reclaim([done] { done({}); });
+  }
   [[nodiscard]] virtual std::uint64_t bytes_on_disk() const = 0;
   [[nodiscard]] virtual std::uint64_t bytes_in_use() const = 0;
 };

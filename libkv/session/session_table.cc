@@ -83,6 +83,25 @@ SessionTable::Changes SessionTable::add_result(const SessionTag& tag, std::uint6
   return changes;
 }
 
+std::vector<SessionTable::Row> SessionTable::replace_results(
+    const std::function<std::optional<std::string>(std::string_view)>& replace) {
+  std::vector<Row> rows;
+  for (auto& [id, session] : sessions_) {
+    for (auto& [sequence, result] : session.results) {
+      auto replacement = replace(result);
+      if (!replacement) continue;
+      bytes_ = bytes_ - result.size() + replacement->size();
+      result = std::move(*replacement);
+      rows.push_back(session_row({.session = id,
+                                  .sequence = sequence,
+                                  .write_index = session.write_index,
+                                  .discarded_up_to = session.discarded_up_to,
+                                  .result = result}));
+    }
+  }
+  return rows;
+}
+
 /// Discards the results up to a sequence number. This number does not need a row of its own: each row
 /// contains its value at that time, and the newest row of a session is kept as long as the session.
 void SessionTable::discard_results(const SessionId& id, Session& session, std::uint64_t up_to,

@@ -5,7 +5,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -51,6 +53,9 @@ class SessionTable {
   /// Stores the result of a write that was New. `index` is the index of the entry that contained it, and must
   /// be greater than that of all earlier writes.
   Changes add_result(const SessionTag& tag, std::uint64_t index, std::string result);
+  /// Replaces the results for which `replace` returns another one, and returns their rows.
+  std::vector<Row> replace_results(
+      const std::function<std::optional<std::string>(std::string_view)>& replace);
 
   /// Compares the contents, but not the limits.
   bool operator==(const SessionTable& other) const {

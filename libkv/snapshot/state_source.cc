@@ -5,6 +5,7 @@
 
 #include "libkv/mvcc/configuration_row.h"
 #include "libkv/mvcc/record.h"
+#include "libkv/mvcc/recover.h"
 #include "libkv/snapshot/stream_writer.h"
 #include "libraft/base/check.h"
 
@@ -23,6 +24,7 @@ class StateSource final : public raft::SnapshotSource {
       : rows_(std::move(rows)),
         info_{.last = header.last, .configuration = header.configuration},
         mark_(mark),
+        check_(mark.revision, mark.compacted),
         writer_(header) {
     rows_->seek("");
   }
@@ -39,7 +41,7 @@ class StateSource final : public raft::SnapshotSource {
   raft::Result<void> step() {
     if (!rows_->valid()) {
       RETURN_IF_ERROR(rows_->status());
-      if (!marked_) return raft::fail(ErrorCode::kCorruption, rows_->path(), "the end mark is missing");
+      RETURN_IF_ERROR(check_.finish());
       writer_.finish();
       finished_ = true;
       return {};
@@ -52,6 +54,7 @@ class StateSource final : public raft::SnapshotSource {
   raft::Result<void> take_row() {
     const std::string_view key = rows_->key();
     const std::string_view value = rows_->value();
+    RETURN_IF_ERROR(check_.add_row(key, value));
     // These rows are in the header.
     if (key == kFormatKey || key.starts_with(kConfigurationPrefix)) return {};
     if (!key.starts_with(kRecordPrefix)) {
@@ -60,23 +63,20 @@ class StateSource final : public raft::SnapshotSource {
     }
     ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
     if (!parsed.is_mark) {
-      // Verify each record, so that damaged data is not sent to other members.
-      auto decoded = decode_record(parsed.revision, value);
-      if (!decoded) return raft::fail(std::move(decoded.error()));
       writer_.add(key, value);
       return {};
     }
     ASSIGN_OR_RETURN(const EndMark mark, decode_mark(value));
-    if (mark == mark_) {
+    // An end mark that has come back can be equal to the last one.
+    if (mark == mark_ && !std::exchange(marked_, true))
       writer_.add(mark_key(mark.revision, kOnlyBatch), value);
-      marked_ = true;
-    }
     return {};
   }
 
   const std::unique_ptr<DatabaseSnapshot> rows_;
   const raft::SnapshotInfo info_;
   const EndMark mark_;
+  Recovery check_;  // a damaged state does not become a complete snapshot
   StreamWriter writer_;
   bool marked_ = false;
   bool finished_ = false;

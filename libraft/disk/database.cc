@@ -5,15 +5,13 @@
 #include <leveldb/iterator.h>
 #include <leveldb/table.h>
 
-#include <algorithm>
-#include <charconv>
 #include <optional>
-#include <set>
 #include <string_view>
 
 #include "libraft/base/bytes.h"
 #include "libraft/disk/crc32c.h"
 #include "libraft/disk/open_files.h"
+#include "libraft/disk/tables.h"
 
 namespace raft {
 namespace {
@@ -68,27 +66,6 @@ leveldb::Status read_table(leveldb::Env& env, const std::string& path) {
   return rows->status();
 }
 
-/// Returns the number of a table file, such as 18 for "000018.ldb".
-std::uint64_t table_number(std::string_view name) {
-  std::uint64_t number = 0;
-  std::from_chars(name.data(), name.data() + name.size(), number);
-  return number;
-}
-
-/// Returns the numbers of the tables that the database uses. In LevelDB's list, the line of a table begins
-/// with a space and the number: " 18:1234['a' ...".
-std::set<std::uint64_t> tables_of(leveldb::DB& database) {
-  std::string list;
-  database.GetProperty("leveldb.sstables", &list);
-  std::set<std::uint64_t> numbers;
-  for (std::size_t at = 0; at < list.size();) {
-    const std::size_t end = std::min(list.find('\n', at), list.size());
-    if (list[at] == ' ') numbers.insert(table_number(std::string_view(list).substr(at + 1, end - at - 1)));
-    at = end + 1;
-  }
-  return numbers;
-}
-
 }  // namespace
 
 leveldb::Options database_options(leveldb::Env* env) {
@@ -107,6 +84,12 @@ leveldb::Options database_options(leveldb::Env* env) {
 leveldb::ReadOptions read_options() {
   leveldb::ReadOptions options;
   options.verify_checksums = true;
+  return options;
+}
+
+leveldb::ReadOptions scan_options() {
+  leveldb::ReadOptions options = read_options();
+  options.fill_cache = false;
   return options;
 }
 
@@ -158,12 +141,12 @@ Result<void> check_table(leveldb::Env& env, const std::string& path) {
 }
 
 Result<void> check_tables(leveldb::Env& env, const std::string& directory, leveldb::DB* open) {
-  const auto used = open == nullptr ? std::nullopt : std::optional(tables_of(*open));
+  const auto used = open == nullptr ? std::nullopt : std::optional(tables_in_use(*open));
   std::vector<std::string> names;
   RETURN_IF_ERROR(to_result(env.GetChildren(directory, &names), directory));
   for (const std::string& name : names) {
-    if (!name.ends_with(".ldb") && !name.ends_with(".sst")) continue;
-    if (used && !used->contains(table_number(name))) continue;
+    const auto number = table_number(name);
+    if (!number || (used && !used->contains(*number))) continue;
     const std::string path = directory + "/" + name;
     const leveldb::Status status = read_table(env, path);
     if (used && status.IsNotFound()) continue;  // removed by a compaction in the meantime

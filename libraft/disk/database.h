@@ -25,6 +25,8 @@ namespace raft {
 RAFT_EXPORT leveldb::Options database_options(leveldb::Env* env);
 /// Options with which LevelDB verifies the checksum of every block that it reads.
 RAFT_EXPORT leveldb::ReadOptions read_options();
+/// The same for scans. They read each block only once, so caching these blocks would only evict others.
+RAFT_EXPORT leveldb::ReadOptions scan_options();
 
 /// Converts a status to a Result. `where` is the path of the database or file.
 RAFT_EXPORT Result<void> to_result(const leveldb::Status& status, const std::string& where);

@@ -50,6 +50,10 @@ struct DiskSpace {
 /// Returns the space in the file system of `path`, or nullopt if it cannot be determined.
 RAFT_EXPORT std::optional<DiskSpace> disk_space(const std::string& path, const DiskOptions& options);
 
+/// The Envs below release the space of removed files in the background. Waits until they have done so for the
+/// files that were removed before this call.
+RAFT_EXPORT void await_released_space();
+
 /// Returns an Env that reads with pread, writes with pwrite, syncs directories, preallocates log files and
 /// keeps a reserve of free space, wrapped in a FailStopEnv. Thread-safe. Must outlive the databases opened
 /// with it.

@@ -4,11 +4,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <chrono>
 #include <csignal>
 #include <system_error>
 
 #include "libraft/base/thread_name.h"
+#include "libraft/disk/disk_env.h"
 
 namespace raft {
 namespace {
@@ -18,6 +20,9 @@ constexpr off_t kStepBytes = 1 << 20;
 constexpr std::chrono::milliseconds kPause{2};
 /// Further files are released at once. After a large compaction, the space should soon be available.
 constexpr std::size_t kFilesMax = 16;
+
+std::atomic<std::uint64_t> files_taken = 0;  // by all instances
+std::atomic<std::uint64_t> files_released = 0;
 
 off_t size_of(int file) {
   struct stat status{};
@@ -53,6 +58,7 @@ void GradualRelease::release(int held) {
     const std::lock_guard lock(mutex_);
     if (files_.size() < kFilesMax && is_unused(held) && start_thread()) {
       files_.push_back(held);
+      ++files_taken;
       held = -1;
     }
   }
@@ -79,6 +85,11 @@ GradualRelease::~GradualRelease() {
   changed_.notify_one();
   if (thread_.joinable()) thread_.join();
   for (const int file : files_) ::close(file);
+  files_released += files_.size();
+}
+
+void await_released_space() {
+  for (const std::uint64_t taken = files_taken; files_released < taken;) std::this_thread::sleep_for(kPause);
 }
 
 void GradualRelease::run() {
@@ -93,7 +104,10 @@ void GradualRelease::run() {
     const bool is_done = size <= kStepBytes || ftruncate(file, size - kStepBytes) != 0;
     if (is_done) ::close(file);
     lock.lock();
-    if (is_done) files_.pop_front();
+    if (is_done) {
+      files_.pop_front();
+      ++files_released;
+    }
     changed_.wait_for(lock, kPause, [this] { return stopping_; });
   }
 }

@@ -1,5 +1,7 @@
 #include "libraft/disk/manifest.h"
 
+#include <algorithm>
+
 #include "libraft/base/bytes.h"
 
 namespace raft {
@@ -19,6 +21,29 @@ enum Tag : std::uint64_t {
 
 void skip_varints(ByteReader& reader, int count) {
   for (int i = 0; i < count; ++i) (void)reader.varint();
+}
+
+/// Leaves out the sequence number and the type that follow a key in a table.
+std::string read_key(ByteReader& reader) {
+  constexpr std::size_t kSuffixBytes = 8;
+  const std::string_view key = reader.bytes();
+  return std::string(key.substr(0, key.size() - std::min(key.size(), kSuffixBytes)));
+}
+
+void read_deleted_file(ByteReader& reader, Manifest& manifest) {
+  skip_varints(reader, 1);
+  const std::uint64_t number = reader.varint();
+  manifest.tables.erase(number);
+  manifest.replaced.insert(number);
+}
+
+/// A table that moves to another level is deleted and added again in the same record.
+void read_new_file(ByteReader& reader, Manifest& manifest) {
+  const std::uint64_t level = reader.varint();
+  const std::uint64_t number = reader.varint();
+  manifest.tables[number] = {
+      .level = level, .bytes = reader.varint(), .first_key = read_key(reader), .last_key = read_key(reader)};
+  manifest.replaced.erase(number);
 }
 
 }  // namespace
@@ -47,12 +72,10 @@ bool apply_manifest_record(std::string_view record, Manifest& manifest) {
         (void)reader.bytes();
         break;
       case kDeletedFile:
-        skip_varints(reader, 2);
+        read_deleted_file(reader, manifest);
         break;
       case kNewFile:
-        skip_varints(reader, 3);
-        (void)reader.bytes();
-        (void)reader.bytes();
+        read_new_file(reader, manifest);
         break;
       default:
         return false;

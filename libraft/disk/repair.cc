@@ -230,6 +230,11 @@ Result<std::vector<NumberedFile>> list_log_files(leveldb::Env& env, const std::s
   return needed_logs(env, directory, manifest.content);
 }
 
+Result<Manifest> load_manifest(leveldb::Env& env, const std::string& directory) {
+  ASSIGN_OR_RETURN(InspectedManifest manifest, inspect_manifest(env, directory));
+  return std::move(manifest.content);
+}
+
 Result<void> truncate_damaged_logs(leveldb::Env& env, const std::string& directory) {
   ASSIGN_OR_RETURN(const auto files, needed_logs(env, directory, Manifest()));
   ASSIGN_OR_RETURN(const auto logs, read_logs(env, files));

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "libraft/base/result.h"
+#include "libraft/disk/manifest.h"
 #include "libraft/export.h"
 
 namespace leveldb {
@@ -58,6 +59,9 @@ struct NumberedFile {
 /// Returns the log files of the database in `directory` that are needed, oldest first. kCorruption if the
 /// MANIFEST is damaged, or if a file that it names is missing.
 Result<std::vector<NumberedFile>> list_log_files(leveldb::Env& env, const std::string& directory);
+
+/// Reads the MANIFEST of the database in `directory`, which may be open. kCorruption if it is damaged.
+RAFT_EXPORT Result<Manifest> load_manifest(leveldb::Env& env, const std::string& directory);
 
 /// Truncates the log files in `directory` at the first damage, without reading the MANIFEST, which may be
 /// damaged too.

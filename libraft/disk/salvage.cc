@@ -11,6 +11,7 @@
 #include "libraft/base/bytes.h"
 #include "libraft/disk/damaged_table.h"
 #include "libraft/disk/database.h"
+#include "libraft/disk/tables.h"
 
 namespace raft {
 namespace {
@@ -77,9 +78,17 @@ Result<std::unique_ptr<leveldb::DB>> salvage_database(leveldb::Env& env, const s
     return !name.ends_with(".ldb") && !name.ends_with(".sst") && !name.ends_with(".log");
   });
   if (names.empty()) return fail(ErrorCode::kNotFound, path, "contains no files of a database");
+  // Tables that were replaced, but kept for a reader, would bring deleted rows back.
+  const Manifest manifest =
+      env.FileExists(path + "/CURRENT") ? load_manifest(env, path).value_or(Manifest()) : Manifest();
   for (const std::string& name : names) {
     const std::string file = path + "/" + name;
-    if (!name.ends_with(".log") && !check_table(env, file)) RETURN_IF_ERROR(rebuild_table(env, file));
+    const auto number = table_number(name);
+    if (number && manifest.replaced.contains(*number)) {
+      RETURN_IF_ERROR(to_result(env.RemoveFile(file), file));
+    } else if (number && !check_table(env, file)) {
+      RETURN_IF_ERROR(rebuild_table(env, file));
+    }
   }
   const leveldb::Options options = database_options(&env);
   // Converts the log files to tables, and writes a new MANIFEST with all tables.

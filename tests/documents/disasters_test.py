@@ -213,6 +213,11 @@ class Disasters(unittest.TestCase):
         self.on("a", "kvctl bench put --endpoints https://10.0.0.1:2379 --total 2000 --val-size 5000 --key-space 1 --prefix bench/"
                      " && kvctl del bench/ --prefix")
 
+    def test_5_disk_with_damaged_data(self):
+        self.on("b", "rm /var/lib/kvd/snap/*/CURRENT")
+        self.follow("DAMAGED DATA")
+        self.assert_lost()
+
     def test_6_certificates_expired(self):
         work = Path(tempfile.mkdtemp(prefix="expired-"))
         self.addCleanup(shutil.rmtree, work)

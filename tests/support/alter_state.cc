@@ -1,6 +1,7 @@
 // alter_state STATE KEY VALUE: changes the value of the latest record of KEY in the state directory of a
 // stopped member. All checksums and the chain match the new value, so the member itself cannot detect the
 // change.
+// alter_state STATE OLD: brings back the records of the older copy OLD that STATE has deleted.
 #include <leveldb/env.h>
 #include <leveldb/write_batch.h>
 
@@ -76,11 +77,22 @@ raft::Result<void> alter(const std::string& path, std::string_view key, std::str
   return database->sync();
 }
 
+raft::Result<void> bring_back(const std::string& path, const std::string& old_path) {
+  ASSIGN_OR_RETURN(const auto old, kv::Database::open(leveldb::Env::Default(), old_path));
+  ASSIGN_OR_RETURN(const Rows rows, all_rows(*old));
+  leveldb::WriteBatch batch;
+  for (const auto& [key, value] : rows) batch.Put(key, value);
+  ASSIGN_OR_RETURN(const auto database, kv::Database::open(leveldb::Env::Default(), path));
+  RETURN_IF_ERROR(database->write(batch));
+  return database->sync();
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc != 4) return std::fputs("usage: alter_state STATE KEY VALUE\n", stderr), 64;
-  const auto altered = alter(argv[1], argv[2], argv[3]);
+  if (argc != 3 && argc != 4)
+    return std::fputs("usage: alter_state STATE KEY VALUE | STATE OLD\n", stderr), 64;
+  const auto altered = argc == 3 ? bring_back(argv[1], argv[2]) : alter(argv[1], argv[2], argv[3]);
   if (altered) return 0;
   std::fprintf(stderr, "alter_state: %s\n", altered.error().text().c_str());
   return 1;

@@ -83,6 +83,8 @@ def check_sources(paths: list, allowed) -> list:
             report("result", path, "spells out std::expected<T, Error>; it is Result<T>, from libraft/base/result.h")
         if OWNERSHIP.search(re.sub(r"=\s*delete\b", "", code)):
             report("ownership", path, "uses new or delete")
+        if "GetSnapshot(" in code and not path.startswith("tests/"):
+            report("snapshot", path, "takes a snapshot of LevelDB, with which deleted rows come back (libraft/disk/README.md#f5)")
         if SLEEP.search(code) and path.startswith(("tests/unit/", "tests/support/")):
             report("sleep", path, "sleeps; tests wait for conditions")
     return errors

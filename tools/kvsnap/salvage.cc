@@ -88,6 +88,11 @@ void print_losses(std::ostream& report, const kv::SalvagedState& state) {
   }
   if (state.keys_before && *state.keys_before != state.keys)
     report << "  the damaged state had " << *state.keys_before << " keys\n";
+  if (state.missing.empty() && state.keys_before && *state.keys_before < state.keys) {
+    report << "  " << state.keys - *state.keys_before
+           << " deleted keys have come back and cannot be told from the others; "
+           << "their last change is before revision " << state.header.compacted << '\n';
+  }
   if (state.tables_damaged) report << "  leases, users and roles can be missing\n";
   for (const std::string& change : state.changes) report << "  " << change << '\n';
 }

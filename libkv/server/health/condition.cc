@@ -21,6 +21,8 @@ std::vector<std::pair<std::string_view, std::string>> Condition::labels() const 
       return {{"condition", "disks-full"}};
     case Kind::kSecondProcess:
       return {{"condition", "second-process"}, {"peer", raft::describe(member)}};
+    case Kind::kDamaged:
+      return {{"condition", "damaged"}};
     case Kind::kPaused:
     case Kind::kRaftStalled:
       break;
@@ -48,6 +50,8 @@ std::string Condition::text() const {
       return "writes are refused, because too few voting members have free space and inodes on their disks";
     case Kind::kSecondProcess:
       return "a second process runs as " + other + ", and is refused";
+    case Kind::kDamaged:
+      return "the data on its disk is damaged: " + part;
     case Kind::kPaused:
     case Kind::kRaftStalled:
       break;

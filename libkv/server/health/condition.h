@@ -24,6 +24,7 @@ struct KV_EXPORT Condition {
     kRaftStalled,    ///< it still does not, and is not expected to
     kDisksFull,      ///< writes that add data are refused, because too few voters have space or inodes
     kSecondProcess,  ///< another process uses the ID of the peer `member`, and is refused
+    kDamaged,        ///< a start would not accept the files of the member; `part` is the error
   };
 
   Kind kind = Kind::kAlarm;

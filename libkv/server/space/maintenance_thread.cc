@@ -1,5 +1,6 @@
 #include "libkv/server/space/maintenance_thread.h"
 
+#include <chrono>
 #include <utility>
 
 #include "libraft/base/thread_name.h"
@@ -9,22 +10,26 @@ namespace {
 
 constexpr std::chrono::milliseconds kMaintenanceInterval{500};
 
+std::unexpected<raft::Error> stopped() {
+  return raft::fail(raft::ErrorCode::kCancelled, "this member", "is stopping");
+}
+
 }  // namespace
 
 void MaintenanceThread::start() {
   thread_ = std::thread([this] { run(); });
 }
 
-void MaintenanceThread::reclaim(std::function<void()> done) {
+void MaintenanceThread::defragment(const DefragmentDone& done) {
   {
     std::lock_guard lock(mutex_);
     if (!stopping_) {
-      waiting_.push_back(std::move(done));
+      waiting_.push_back(done);
       changed_.notify_all();
       return;
     }
   }
-  done();
+  done(stopped());
 }
 
 void MaintenanceThread::run() {
@@ -34,19 +39,16 @@ void MaintenanceThread::run() {
     return !stopping_;
   };
   while (should_continue()) {
-    const bool should_reclaim = work_.check_disk_space(Clock::now());
-    std::vector<std::function<void()>> served;
+    work_.maintain(should_continue);
+    std::vector<DefragmentDone> served;
     {
       std::unique_lock lock(mutex_);
-      if (!should_reclaim) {
-        changed_.wait_for(lock, kMaintenanceInterval, [this] { return stopping_ || !waiting_.empty(); });
-      }
+      changed_.wait_for(lock, kMaintenanceInterval, [this] { return stopping_ || !waiting_.empty(); });
       served.swap(waiting_);
     }
-    if (should_reclaim || !served.empty()) work_.reclaim(should_continue);
-    if (!served.empty())
-      static_cast<void>(work_.check_disk_space(Clock::now()));  // so that the callers see the new size
-    for (const auto& done : served) done();
+    if (served.empty()) continue;
+    const auto result = work_.defragment(should_continue);
+    for (const auto& done : served) done(result || should_continue() ? result : stopped());
   }
 }
 
@@ -57,7 +59,7 @@ void MaintenanceThread::stop() {
     changed_.notify_all();
   }
   if (thread_.joinable()) thread_.join();
-  for (const auto& done : std::exchange(waiting_, {})) done();
+  for (const auto& done : std::exchange(waiting_, {})) done(stopped());
 }
 
 }  // namespace kv

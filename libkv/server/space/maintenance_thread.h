@@ -1,26 +1,26 @@
 // The background thread that checks disk usage, compacts the history and releases disk space.
 #pragma once
 
-#include <chrono>
 #include <condition_variable>
 #include <functional>
 #include <mutex>
 #include <thread>
 #include <vector>
 
+#include "libkv/server/server.h"
+
 namespace kv {
 
-/// Runs slow work. Only the callers of reclaim() wait for it.
+/// Runs slow work. Only the callers of defragment() wait for it.
 class MaintenanceThread {
  public:
-  using Clock = std::chrono::steady_clock;
+  /// Long work should end when this returns false, because the thread is being stopped.
+  using ShouldContinue = std::function<bool()>;
 
   struct Work {
-    /// Called at every kMaintenanceInterval. Returns true if the files should be rewritten now.
-    std::function<bool(Clock::time_point now)> check_disk_space;
-    /// Rewrites the files. It should stop when `should_continue` returns false, because the thread is being
-    /// stopped.
-    std::function<void(const std::function<bool()>& should_continue)> reclaim;
+    /// Called at every kMaintenanceInterval.
+    std::function<void(const ShouldContinue&)> maintain;
+    std::function<raft::Result<std::string>(const ShouldContinue&)> defragment;
   };
 
   explicit MaintenanceThread(Work work) : work_(std::move(work)) {}
@@ -31,8 +31,8 @@ class MaintenanceThread {
   void start();
   /// Rewrites the files as soon as possible and then calls `done`, on this thread, or immediately if the
   /// thread has stopped. Callers that wait at the same time share one run. Thread-safe.
-  void reclaim(std::function<void()> done);
-  /// Stops the thread and completes all waiting requests. Can be called repeatedly.
+  void defragment(const DefragmentDone& done);
+  /// Stops the thread and fails all waiting requests. Can be called repeatedly.
   void stop();
 
  private:
@@ -41,7 +41,7 @@ class MaintenanceThread {
   const Work work_;
   std::mutex mutex_;  // guards the following members
   std::condition_variable changed_;
-  std::vector<std::function<void()>> waiting_;
+  std::vector<DefragmentDone> waiting_;
   bool stopping_ = false;
   std::thread thread_;  // only for start() and stop()
 };

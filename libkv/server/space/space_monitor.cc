@@ -6,15 +6,21 @@
 #include <utility>
 
 #include "libkv/machine/alarm_table.h"
+#include "libraft/base/units.h"
 #include "libraft/base/wall_clock.h"
 
 namespace kv {
 namespace {
 
-/// The maximum time for which reclaim() waits until compacted records are deleted, because old views may
+/// The maximum time for which a rewrite waits until compacted records are deleted, because old views may
 /// still use them, and the interval at which it checks this.
 constexpr std::chrono::milliseconds kCompactionWaitMax{60000};
 constexpr std::chrono::milliseconds kCompactionPollInterval{10};
+/// How often, and at which interval, a defragmentation tries to remove files that are still being read.
+constexpr int kRemovalAttempts = 5;
+constexpr std::chrono::milliseconds kRemovalPause{200};
+/// A rewrite needs less than this beside the files, unless a reader keeps the old ones.
+constexpr std::uint64_t kRewriteBytes = 128U << 20U;
 
 /// The time after which the report of a full disk is no longer valid, unless three election timeouts are
 /// longer. Members repeat it twice a second.
@@ -38,9 +44,9 @@ SpaceMonitor::SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& co
       compactor_(options.auto_compaction, context, machine, Clock::now()),
       policy_(options.quota_bytes),
       maintenance_thread_(
-          {.check_disk_space = [this](Clock::time_point now) { return check_disk_space(now); },
-           .reclaim =
-               [this](const std::function<bool()>& should_continue) { reclaim_now(should_continue); }}) {
+          {.maintain = [this](const ShouldContinue& should_continue) { maintain(should_continue); },
+           .defragment =
+               [this](const ShouldContinue& should_continue) { return defragment_now(should_continue); }}) {
   measure();
 }
 
@@ -149,7 +155,7 @@ void SpaceMonitor::check_disks(bool is_own_full, Clock::time_point now) {
                    {"action", "clients can read and delete, but not add data"}});
 }
 
-bool SpaceMonitor::check_disk_space(Clock::time_point now) {
+SpacePolicy::Advice SpaceMonitor::check_disk_space(Clock::time_point now) {
   measure();
   const auto disk = disk_space_ ? disk_space_() : std::nullopt;
   check_disks(disk && disk->is_nearly_full(), now);
@@ -172,7 +178,8 @@ bool SpaceMonitor::check_disk_space(Clock::time_point now) {
                                                        .compacting = machine_.compacting(),
                                                        .alarm_active = raised.has_value(),
                                                        .raised_by_quota = raised && raised->automatic,
-                                                       .absent_member_has_alarm = !of_absent.empty()});
+                                                       .absent_member_has_alarm = !of_absent.empty(),
+                                                       .unused_bytes = machine_.measure_unused_bytes()});
   if (advice.clear_for_absent) {
     for (const Alarm& one : of_absent) context_.propose(AlarmOp{.deactivate = true, .alarm = one}, ignored);
   }
@@ -181,23 +188,68 @@ bool SpaceMonitor::check_disk_space(Clock::time_point now) {
     op.deactivate = advice.clear;
     context_.propose(op, ignored);
   }
-  return advice.reclaim;
+  return advice;
 }
 
-/// Waits until the compacted records are deleted, because only then can rewriting the files release their
-/// space.
-void SpaceMonitor::reclaim_now(const std::function<bool()>& should_continue) {
+void SpaceMonitor::maintain(const ShouldContinue& should_continue) {
+  const SpacePolicy::Advice advice = check_disk_space(Clock::now());
+  if (advice.remove_replaced) static_cast<void>(machine_.remove_replaced_files());  // it is tried again
+  if (advice.reclaim) static_cast<void>(delete_and_rewrite(&KvStateMachine::reclaim, should_continue));
+}
+
+raft::Result<void> SpaceMonitor::delete_and_rewrite(
+    raft::Result<void> (KvStateMachine::*rewrite)(const ShouldContinue&),
+    const ShouldContinue& should_continue) {
+  is_rewriting_ = true;
   const auto until = Clock::now() + kCompactionWaitMax;
   const std::int64_t compacted = want_deletion();
-  while (is_deleting() && should_continue() && Clock::now() < until) {
+  const auto is_deleted = [&] { return machine_.deleted_revision() >= compacted; };
+  while (!is_deleted() && should_continue() && Clock::now() < until) {
     std::this_thread::sleep_for(kCompactionPollInterval);
   }
-  const bool is_deleted = !is_deleting();
-  if (!policy_.reclaimable(compacted)) return;
-  if (const auto reclaimed = machine_.reclaim(should_continue); !reclaimed) {
-    context_.report(raft::LogLevel::kError, "disk-space-not-released", {{"error", reclaimed.error().text()}});
+  bool has_room = true;
+  raft::Result<void> result =
+      raft::fail(raft::ErrorCode::kUnavailable, "the compacted records",
+                 "are not deleted yet: they are many, or a long read still needs them");
+  if (is_deleted()) {
+    result = (machine_.*rewrite)([&] {
+      const auto disk = disk_space_ ? disk_space_() : std::nullopt;
+      has_room = !disk || !disk->is_low() || machine_.measure_unused_bytes() < kRewriteBytes ||
+                 machine_.remove_replaced_files().value_or(0) < kRewriteBytes;
+      return has_room && should_continue();
+    });
   }
-  if (is_deleted) policy_.reclaimed(compacted);
+  if (!has_room) {
+    result = raft::fail(raft::ErrorCode::kNoSpace, "the disk",
+                        "has no room for new files while a snapshot that is being read keeps the old ones");
+  }
+  is_rewriting_ = false;
+  measure();
+  if (result) {
+    policy_.reclaimed(compacted);
+  } else if (should_continue()) {
+    policy_.reclaim_failed(Clock::now());
+    context_.report(raft::LogLevel::kError, "disk-space-not-released", {{"error", result.error().text()}});
+  }
+  return result;
+}
+
+raft::Result<std::string> SpaceMonitor::defragment_now(const ShouldContinue& should_continue) {
+  RETURN_IF_ERROR(delete_and_rewrite(&KvStateMachine::defragment, should_continue));
+  ASSIGN_OR_RETURN(std::uint64_t kept, machine_.remove_replaced_files());
+  for (int attempt = 1; kept > 0 && attempt < kRemovalAttempts; ++attempt) {
+    std::this_thread::sleep_for(kRemovalPause);
+    ASSIGN_OR_RETURN(kept, machine_.remove_replaced_files());
+  }
+  raft::await_released_space();
+  static_cast<void>(check_disk_space(Clock::now()));  // so that the callers see the new size
+  if (kept > 0) {
+    return "a snapshot that is being read keeps " + raft::format_bytes(kept) +
+           " of old files, with the deleted values in them; they are removed when it has ended";
+  }
+  if (machine_.command_version() < kCompactedResultsVersion && machine_.command_version() >= kSessionsVersion)
+    return "stored results of sessions can keep deleted values until the upgrade of the cluster is confirmed";
+  return "";
 }
 
 }  // namespace kv

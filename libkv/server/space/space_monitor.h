@@ -57,7 +57,9 @@ class SpaceMonitor final : public MemberComponent {
   /// An estimate of the size of the live data, in bytes: between 1 and bytes_on_disk().
   [[nodiscard]] std::uint64_t bytes_in_use() const;
   void await_compaction(CompactionDone done);
-  void reclaim(std::function<void()> done) { maintenance_thread_.reclaim(std::move(done)); }
+  void defragment(const DefragmentDone& done) { maintenance_thread_.defragment(done); }
+  /// Whether the files are being rewritten. Readers that can wait should not keep the old ones meanwhile.
+  [[nodiscard]] bool is_rewriting() const { return is_rewriting_.load(std::memory_order_relaxed); }
   /// All compacted records have been deleted.
   void all_deleted() { compaction_waiters_.release(); }
   /// Whether a client or the lack of space requires that compacted records are deleted, however few they are.
@@ -77,10 +79,15 @@ class SpaceMonitor final : public MemberComponent {
   [[nodiscard]] AlarmOp own_alarm() const;
   void measure();
   // Called on the background thread.
-  bool check_disk_space(Clock::time_point now);
+  using ShouldContinue = MaintenanceThread::ShouldContinue;
+  void maintain(const ShouldContinue& should_continue);
+  SpacePolicy::Advice check_disk_space(Clock::time_point now);
   void check_disks(bool is_own_full, Clock::time_point now);
   void warn_if_low(const std::optional<raft::DiskSpace>& disk, Clock::time_point now);
-  void reclaim_now(const std::function<bool()>& should_continue);
+  raft::Result<std::string> defragment_now(const ShouldContinue& should_continue);
+  /// Has the compacted records deleted, and then calls `rewrite`: KvStateMachine::reclaim() or defragment().
+  raft::Result<void> delete_and_rewrite(raft::Result<void> (KvStateMachine::*rewrite)(const ShouldContinue&),
+                                        const ShouldContinue& should_continue);
   /// Wants the records of the last compaction deleted, and returns its revision.
   std::int64_t want_deletion();
 
@@ -93,6 +100,7 @@ class SpaceMonitor final : public MemberComponent {
   /// be computed without asking the file system.
   std::atomic<std::int64_t> bytes_before_ = 0;
   std::atomic<bool> disks_are_full_ = false;
+  std::atomic<bool> is_rewriting_ = false;
   std::atomic<bool> disk_has_room_ = !disk_space_;
   std::mutex full_disks_mutex_;  // guards the next member
   /// When the members reported that their disks were nearly full.

@@ -1,6 +1,7 @@
 #include "libkv/server/space/space_policy.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace kv {
 namespace {
@@ -15,6 +16,9 @@ constexpr std::chrono::seconds kQuotaAlarmInterval{2};
 /// The files are rewritten if they contain at least this much unused space, and at least as much as live
 /// data.
 constexpr std::uint64_t kUnusedBytesMin = 64U << 20U;
+/// The pauses before files are rewritten again after a failure, and between attempts to remove replaced ones.
+constexpr std::chrono::seconds kReclaimRetryInterval{30};
+constexpr std::chrono::seconds kRemovalInterval{3};
 
 }  // namespace
 
@@ -29,10 +33,18 @@ bool SpacePolicy::has_much_unused_space(const Observation& observation) const {
   return is_nearly_full && unused > *quota_ / kFreeShare;
 }
 
+void SpacePolicy::reclaim_failed(Time now) {
+  next_reclaim_ = now + kReclaimRetryInterval;
+}
+
 SpacePolicy::Advice SpacePolicy::evaluate(const Observation& observation) {
   Advice advice;
-  advice.reclaim =
-      !observation.compacting && reclaimable(observation.compacted) && has_much_unused_space(observation);
+  advice.reclaim = !observation.compacting && reclaimable(observation.compacted) &&
+                   observation.now >= next_reclaim_ && has_much_unused_space(observation);
+  // As long as LevelDB writes tables, it removes the replaced ones by itself.
+  const bool is_idle = std::exchange(unused_bytes_, observation.unused_bytes) == observation.unused_bytes;
+  advice.remove_replaced = is_idle && unused_bytes_ > 0 && observation.now >= next_removal_;
+  if (!is_idle || advice.remove_replaced) next_removal_ = observation.now + kRemovalInterval;
   const bool has_free_space = !quota_ || observation.bytes_on_disk <= *quota_ - *quota_ / kFreeShare;
   if (!observation.alarm_active || !has_free_space) fits_since_.reset();
   if (observation.alarm_active && has_free_space && !fits_since_) fits_since_ = observation.now;

@@ -44,12 +44,14 @@ class SpacePolicy {
     bool raised_by_quota = false;  ///< the alarm was raised because of the quota
     /// This member leads, and one that is down cannot disarm the alarm that it has raised.
     bool absent_member_has_alarm = false;
+    std::uint64_t unused_bytes = 0;  ///< of the tables that were replaced, or are being written
   };
   struct Advice {
     bool raise = false;
     bool clear = false;
     bool reclaim = false;
     bool clear_for_absent = false;
+    bool remove_replaced = false;  ///< the reader that has kept replaced tables may have ended
   };
 
   explicit SpacePolicy(std::optional<std::uint64_t> quota) : quota_(quota) {}
@@ -61,6 +63,8 @@ class SpacePolicy {
   [[nodiscard]] bool reclaimable(std::int64_t compacted) const { return compacted != reclaimed_at_; }
   /// The files were rewritten after all records up to the revision `compacted` had been deleted.
   void reclaimed(std::int64_t compacted) { reclaimed_at_ = compacted; }
+  /// They could not be rewritten. It is tried again after a pause.
+  void reclaim_failed(Time now);
 
  private:
   [[nodiscard]] bool has_much_unused_space(const Observation& observation) const;
@@ -73,6 +77,9 @@ class SpacePolicy {
   std::optional<Time> fits_for_absent_since_;  ///< the same for the alarm of a member that is down
   std::optional<Time> next_proposal_at_;       ///< no alarm is proposed before this time
   std::int64_t reclaimed_at_ = -1;             ///< the compacted revision when the files were last rewritten
+  Time next_reclaim_;
+  std::uint64_t unused_bytes_ = 0;
+  Time next_removal_;  ///< of replaced tables, unless `unused_bytes_` changes before
 };
 
 }  // namespace kv

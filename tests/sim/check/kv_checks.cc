@@ -95,7 +95,10 @@ std::optional<kv::Outcome> KvChecks::expected_outcome(const raft::Entry& entry) 
   if (auto changed = auth_.apply(command->operation)) {
     outcome = {.revision = model_.revision(), .result = std::move(*changed)};
   } else {
+    const std::int64_t compacted = model_.compacted();
     outcome = model_.apply(command->operation, entry.term);
+    if (model_.compacted() != compacted && command_version_ >= kv::kCompactedResultsVersion)
+      sessions_.discard_compacted(model_);
   }
   if (command->session && outcome) sessions_.store_result(*command->session, entry.index.value(), *outcome);
   return outcome;
@@ -111,7 +114,9 @@ void KvChecks::apply_to_models(raft::NodeId node, const raft::Entry& entry, cons
     }
     if (outcome->outcome.result) {
       const auto* raised = std::get_if<kv::RaiseVersionResult>(&*outcome->outcome.result);
-      if (raised != nullptr) command_version_ = raised->version;
+      if (raised != nullptr && std::exchange(command_version_, raised->version) != raised->version &&
+          command_version_ >= kv::kCompactedResultsVersion)
+        sessions_.discard_compacted(model_);
       const auto* ended = std::get_if<kv::LeaseRevokeResult>(&*outcome->outcome.result);
       if (ended != nullptr) leases_.record_end(ended->lease, ended->expired, queue_.now());
     }

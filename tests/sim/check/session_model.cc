@@ -5,6 +5,40 @@
 #include "libkv/machine/outcome_codec.h"
 
 namespace sim {
+namespace {
+
+template <class Result>
+void add_returned(const Result& result, std::vector<kv::KeyValue>& all) {
+  if constexpr (std::is_same_v<Result, kv::PutResult>) {
+    if (result.previous) all.push_back(*result.previous);
+  } else if constexpr (std::is_same_v<Result, kv::DeleteRangeResult>) {
+    all.insert(all.end(), result.previous.begin(), result.previous.end());
+  } else if constexpr (std::is_same_v<Result, kv::RangeResult>) {
+    all.insert(all.end(), result.kvs.begin(), result.kvs.end());
+  } else if constexpr (std::is_same_v<Result, kv::TxnResult>) {
+    for (const kv::OpResult& one : result.responses)
+      std::visit([&all](const auto& inner) { add_returned(inner, all); }, one.value);
+  }
+}
+
+}  // namespace
+
+void SessionModel::discard_compacted(const KvModel& store) {
+  const auto is_compacted = [&store](const kv::KeyValue& kv) {
+    if (kv.value.empty() || kv.mod_revision >= store.compacted()) return false;
+    const kv::RangeResult kept = store.range(kv.key, "", store.compacted());
+    return kept.kvs.empty() || kept.kvs[0].mod_revision != kv.mod_revision;
+  };
+  for (auto& [id, session] : sessions_) {
+    for (auto& [sequence, outcome] : session.outcomes) {
+      std::vector<kv::KeyValue> returned;
+      if (outcome.result)
+        std::visit([&](const auto& result) { add_returned(result, returned); }, *outcome.result);
+      if (std::ranges::any_of(returned, is_compacted))
+        outcome.result = std::unexpected(kv::KvError::kResultDiscarded);
+    }
+  }
+}
 
 std::optional<kv::Outcome> SessionModel::find_result(const kv::SessionTag& tag, std::uint64_t index,
                                                      std::int64_t revision) {

@@ -8,6 +8,7 @@
 #include "libkv/machine/outcome.h"
 #include "libkv/session/session.h"
 #include "libkv/session/session_limits.h"
+#include "tests/sim/check/kv_model.h"
 
 namespace sim {
 
@@ -21,6 +22,8 @@ class SessionModel {
   std::optional<kv::Outcome> find_result(const kv::SessionTag& tag, std::uint64_t index,
                                          std::int64_t revision);
   void store_result(const kv::SessionTag& tag, std::uint64_t index, const kv::Outcome& outcome);
+  /// Discards the results with a value that `store` has compacted.
+  void discard_compacted(const KvModel& store);
 
  private:
   struct SessionState {

@@ -137,6 +137,41 @@ TEST_F(Session, ARetryOfAWriteWithATooLargeResultIsNotAppliedAgain) {
   EXPECT_EQ(version_of("a"), 2);
 }
 
+TEST_F(Session, ACompactionDiscardsExactlyTheResultsWithCompactedValues) {
+  revision_of(RaiseVersionOp{.version = kCompactedResultsVersion, .members = {}});
+  for (const char* key : {"a", "deleted", "read", "kept"}) put(key, "old");
+  const std::vector<Operation> with_values{
+      put_a("new"), DeleteRangeOp{.key = "deleted", .range_end = "", .prev_kv = true},
+      TxnOp{.success = {put_op("b"), txn_op({.success = {range_op("read")}})}}};
+  const TxnOp reads_kept{.success = {put_op("b"), range_op("kept")}};
+  for (std::uint64_t i = 0; i < with_values.size(); ++i) once({kSession, i + 1}, with_values[i]);
+  once({kSession, 4}, reads_kept);
+  const std::int64_t compacted = put("read", "new");
+  once({kSession, 5}, put_a("newer"));
+  revision_of(CompactOp{compacted});
+
+  for (int start = 0; start < 2; ++start) {
+    for (std::uint64_t i = 0; i < with_values.size(); ++i)
+      EXPECT_EQ(refusal({kSession, i + 1}, with_values[i]), KvError::kResultDiscarded) << i;
+    EXPECT_EQ(refusal({kSession, 4}, reads_kept), std::nullopt);
+    EXPECT_EQ(refusal({kSession, 5}, put_a("newer")), std::nullopt);
+    EXPECT_EQ(version_of("a"), 3);
+    const SessionTable before = machine_->sessions();
+    reopen();
+    EXPECT_EQ(machine_->sessions(), before);
+    EXPECT_EQ(machine_->sessions().bytes(), before.bytes());
+  }
+}
+
+TEST_F(Session, ResultsWithCompactedValuesStayUntilAllMembersWouldDiscardThem) {
+  revision_of(RaiseVersionOp{.version = kCompactedResultsVersion - 1, .members = {}});
+  put("a", "old");
+  revision_of(CompactOp{once({kSession, 1}, put_a("new")).outcome.revision});
+  EXPECT_EQ(refusal({kSession, 1}, put_a("new")), std::nullopt);
+  revision_of(RaiseVersionOp{.version = kCompactedResultsVersion, .members = {}});
+  EXPECT_EQ(refusal({kSession, 1}, put_a("new")), KvError::kResultDiscarded);
+}
+
 TEST_F(Session, IsPartOfASnapshot) {
   std::unique_ptr<leveldb::Env> here(leveldb::NewMemEnv(leveldb::Env::Default()));
   std::unique_ptr<leveldb::Env> there(leveldb::NewMemEnv(leveldb::Env::Default()));

@@ -3,6 +3,7 @@
 #include <leveldb/db.h>
 #include <leveldb/write_batch.h>
 
+#include <algorithm>
 #include <memory>
 #include <string>
 
@@ -10,6 +11,8 @@
 #include "libkv/mvcc/database_snapshot.h"
 #include "libkv/mvcc/record.h"
 #include "libkv/mvcc/slice.h"
+#include "libraft/base/random.h"
+#include "libraft/disk/read_only.h"
 #include "tests/support/fault_env.h"
 
 namespace kv {
@@ -38,11 +41,9 @@ class Reclaim : public ::testing::Test {
     const auto done = database_->reclaim([] { return true; });
     ASSERT_TRUE(done) << done.error().text();
   }
-  /// LevelDB removes the others whenever it has written a table.
-  std::uint64_t bytes_of_used_files() {
-    const leveldb::Slice nowhere;
-    database_->rows().CompactRange(&nowhere, &nowhere);
-    return database_->bytes_on_disk();
+  std::uint64_t bytes_that_readers_keep() { return *database_->remove_replaced_tables(); }
+  bool is_in_a_file(const std::string& text) {
+    return std::ranges::any_of(env_.image(), [&](const auto& file) { return file.second.contains(text); });
   }
 
   // More than one iterator reads.
@@ -72,22 +73,74 @@ TEST_F(Reclaim, ReleasesTheSpaceIfThereAreRowsOfOtherTablesBehindTheRecords) {
   EXPECT_LT(database_->bytes_on_disk(), 200'000U);
 }
 
-TEST_F(Reclaim, ASnapshotThatIsBeingReadReleasesRewrittenTablesAndKeepsItsRows) {
+TEST_F(Reclaim, ASnapshotKeepsItsRowsInTablesThatDoNotCountAndAreRemovedAfterIt) {
   fill(kRows, kValueBytes);
   reclaim();
-  DatabaseSnapshot rows(database_->rows(), database_->path(), nullptr);
+  auto snapshot = std::make_unique<DatabaseSnapshot>(database_->rows(), database_->path(), nullptr);
+  DatabaseSnapshot& rows = *snapshot;
   rows.seek("");
   remove(kRows - 5, kRows);
   reclaim();
-  EXPECT_GT(database_->bytes_on_disk(), 2 * kRows * kValueBytes);
+  EXPECT_LT(database_->bytes_on_disk(), kRows * kValueBytes);
+  EXPECT_GT(bytes_that_readers_keep(), kRows * kValueBytes);
 
   for (std::int64_t revision = 1; revision <= kRows; ++revision, rows.next()) {
     ASSERT_TRUE(rows.valid());
+    ASSERT_TRUE(*rows.get(record_key({kRows, 0}))) << "does not change the position";
     ASSERT_EQ(rows.key(), record_key({revision, 0}));
   }
   EXPECT_FALSE(rows.valid());
   EXPECT_TRUE(rows.status());
-  EXPECT_LT(bytes_of_used_files(), (kRows + 5) * kValueBytes);
+  snapshot.reset();
+  EXPECT_EQ(bytes_that_readers_keep(), 0U);
+  EXPECT_EQ(database_->size().unused, 0U);
+}
+
+TEST_F(Reclaim, ASalvageLeavesOutTheTablesThatOnlyAReaderHasKept) {
+  fill(10, 10);
+  reclaim();
+  const DatabaseSnapshot reader(database_->rows(), database_->path(), nullptr);
+  remove(1, 5);
+  reclaim();
+  const auto salvaged =
+      *raft::ReadOnlyDatabase::open_damaged(env_, "/state", raft::LogRecoveryMode::kPointInTime);
+  DatabaseSnapshot rows(salvaged->database(), "", nullptr);
+  rows.seek("");
+  EXPECT_EQ(rows.key(), record_key({6, 0}));
+}
+
+TEST_F(Reclaim, LeavesNoDeletedRowOfAnyTableWhereverItsTablesAre) {
+  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
+    SCOPED_TRACE(seed);
+    raft::Random random(seed);
+    const leveldb::Slice nowhere;
+    for (int table = 0; table < 6; ++table) {
+      leveldb::WriteBatch batch;
+      const std::string prefix =
+          std::string(1, "lrsu"[random.below(4)]) + "/" + std::to_string(random.below(10));
+      batch.Put(prefix + "a", "kept");
+      batch.Put(prefix + "b", "SECRET");
+      batch.Put(prefix + "c", "kept");
+      ASSERT_TRUE(database_->write(batch));
+      if (random.below(2) == 0) database_->rows().CompactRange(&nowhere, &nowhere);
+      batch.Clear();
+      batch.Delete(prefix + "b");
+      ASSERT_TRUE(database_->write(batch));
+      if (random.below(2) == 0) database_->rows().CompactRange(&nowhere, &nowhere);
+    }
+    ASSERT_TRUE(is_in_a_file("SECRET"));
+    reclaim();
+    ASSERT_FALSE(is_in_a_file("SECRET"));
+    if (random.below(3) > 0) continue;
+    database_.reset();
+    ASSERT_TRUE(remove_database(env_, "/state"));
+    database_ = *Database::open(&env_, "/state");
+  }
+}
+
+TEST_F(Reclaim, ThatIsEndedEarlySaysSo) {
+  fill(10, 10);
+  EXPECT_EQ(database_->reclaim([] { return false; }).error().code, raft::ErrorCode::kCancelled);
 }
 
 TEST_F(Reclaim, ALongScanReleasesRewrittenTables) {
@@ -99,9 +152,9 @@ TEST_F(Reclaim, ALongScanReleasesRewrittenTables) {
         EXPECT_EQ(key, record_key({++revision, 0}));
         if (revision == 1) {
           reclaim();
-          EXPECT_GT(bytes_of_used_files(), 2 * kRows * kValueBytes);
+          EXPECT_GT(bytes_that_readers_keep(), kRows * kValueBytes);
         } else if (revision == kRows) {
-          EXPECT_LT(bytes_of_used_files(), (kRows + 5) * kValueBytes);
+          EXPECT_EQ(bytes_that_readers_keep(), 0U);
         }
         return Database::Step{};
       }));

@@ -7,6 +7,7 @@ kvd_test(server_test
     compaction_waiters_test.cc
     component_registry_test.cc
     condition_tracker_test.cc
+    damage_monitor_test.cc
     divergence_detector_test.cc
     forwarded_requests_test.cc
     history_compactor_test.cc

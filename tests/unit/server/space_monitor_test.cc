@@ -23,6 +23,12 @@ void apply_next(KvStateMachine& machine, const Operation& operation) {
   ASSERT_TRUE(machine.apply({&entry, 1}));
 }
 
+raft::Result<std::string> defragment(SpaceMonitor& monitor) {
+  std::promise<raft::Result<std::string>> done;
+  monitor.defragment([&done](const auto& result) { done.set_value(result); });
+  return done.get_future().get();
+}
+
 TEST(SpaceMonitor, LogsWhyDiskSpaceWasNotReleased) {
   raft::testing::FaultEnv env(raft::testing::FaultEnv::Background::kThread);
   const auto machine = *KvStateMachine::open({.env = &env, .path = "/snap"});
@@ -34,9 +40,7 @@ TEST(SpaceMonitor, LogsWhyDiskSpaceWasNotReleased) {
   testing::FakeMemberContext context(raft::NodeId(1));
   SpaceMonitor monitor({}, context, *machine);
   monitor.start();
-  std::promise<void> done;
-  monitor.reclaim([&done] { done.set_value(); });
-  done.get_future().wait();
+  EXPECT_FALSE(defragment(monitor));
   monitor.stop_threads();
   ASSERT_EQ(context.lines.size(), 1U);
   EXPECT_TRUE(context.lines[0].starts_with("event=disk-space-not-released error=")) << context.lines[0];
@@ -75,29 +79,42 @@ TEST(SpaceMonitor, HasPostponedRecordsDeletedForAPhysicalCompactionAndForDefragm
   leave_a_compacted_record();
   monitor.start();
   std::atomic<bool> is_done = false;
-  monitor.reclaim([&is_done] { is_done = true; });
+  monitor.defragment([&is_done](const auto&) { is_done = true; });
   while (!is_done) step();
   EXPECT_FALSE(has_compacted_records());
   monitor.stop_threads();
 }
 
-TEST(SpaceMonitor, ALargeStateReleasesDeletedRecordsThatASnapshotHasKeptInTheOldestTables) {
+TEST(SpaceMonitor, ALargeStateReleasesDeletedRecordsBesideASnapshot) {
   raft::testing::FaultEnv env(raft::testing::FaultEnv::Background::kThread);
   const auto machine =
       *KvStateMachine::open({.env = &env, .path = "/snap", .postpone_deletion_from_bytes = 1});
   constexpr std::size_t kValueBytes = 50'000;
   for (int i = 0; i < 10; ++i)
     apply_next(*machine, PutOp{.key = "k", .value = std::string(kValueBytes, 'v')});
-  auto snapshot = machine->open_rows();
+  const auto snapshot = machine->open_rows();
   apply_next(*machine, CompactOp{machine->view().revision()});
   while (*machine->compact_some(false)) {
   }
   ASSERT_TRUE(machine->reclaim([] { return true; }));
-  ASSERT_GT(machine->measure_bytes_on_disk(), 10 * kValueBytes);
-
-  snapshot.reset();
-  ASSERT_TRUE(machine->reclaim([] { return true; }));
   EXPECT_LT(machine->measure_bytes_on_disk(), 2 * kValueBytes);
+}
+
+TEST(SpaceMonitor, ADefragmentationSaysWhatRemainsAndFailsAfterTheStop) {
+  raft::testing::FaultEnv env(raft::testing::FaultEnv::Background::kThread);
+  const auto machine = *KvStateMachine::open({.env = &env, .path = "/snap"});
+  testing::FakeMemberContext context(raft::NodeId(1));
+  SpaceMonitor monitor({}, context, *machine);
+  monitor.start();
+  apply_next(*machine, RaiseVersionOp{.version = kCompactedResultsVersion - 1, .members = {}});
+  EXPECT_TRUE(defragment(monitor)->contains("until the upgrade"));
+  apply_next(*machine, RaiseVersionOp{.version = kCompactedResultsVersion, .members = {}});
+  auto snapshot = machine->open_rows();
+  EXPECT_TRUE(defragment(monitor)->starts_with("a snapshot that is being read keeps "));
+  snapshot.reset();
+  EXPECT_EQ(defragment(monitor), "");
+  monitor.stop_threads();
+  EXPECT_EQ(defragment(monitor).error().code, raft::ErrorCode::kCancelled);
 }
 
 class FullDisks : public ::testing::Test {

@@ -111,6 +111,31 @@ TEST(SpacePolicy, FindsNothingToReclaimBeforeTheFirstCompactionAndAfterEachRewri
   EXPECT_TRUE(policy.reclaimable(6));
 }
 
+TEST(SpacePolicy, ReclaimsAgainSomeTimeAfterAFailure) {
+  SpacePolicy policy(std::nullopt);
+  SpacePolicy::Observation observation{.now = kStart, .bytes_on_disk = 300 * kMiB, .compacted = 7};
+  policy.reclaim_failed(kStart);
+  EXPECT_FALSE(policy.evaluate(observation).reclaim);
+  observation.now += std::chrono::minutes(1);
+  EXPECT_TRUE(policy.evaluate(observation).reclaim);
+}
+
+TEST(SpacePolicy, TriesAgainAndAgainToRemoveReplacedTablesUnlessLevelDbIsBusy) {
+  SpacePolicy policy(std::nullopt);
+  auto now = kStart;
+  const auto removes = [&](int seconds_later, std::uint64_t unused_bytes) {
+    now += std::chrono::seconds(seconds_later);
+    return policy.evaluate({.now = now, .unused_bytes = unused_bytes}).remove_replaced;
+  };
+  EXPECT_FALSE(removes(0, 0));
+  EXPECT_FALSE(removes(10, 0));
+  EXPECT_FALSE(removes(10, 1));
+  EXPECT_FALSE(removes(10, 2));
+  EXPECT_TRUE(removes(10, 2));
+  EXPECT_FALSE(removes(1, 2));
+  EXPECT_TRUE(removes(10, 2));
+}
+
 TEST(SpacePolicy, ReclaimsSmallerAmountsNearTheQuota) {
   SpacePolicy policy(10 * kMiB);
   EXPECT_TRUE(

@@ -18,6 +18,11 @@ constexpr std::array kCompactionOptions = {
     OptionSpec{.name = "physical", .help = "wait until the server has removed the data from disk"},
 };
 
+constexpr std::array kDefragOptions = {
+    kEndpointOptions[0],
+    OptionSpec{.name = "strict", .help = "fail, instead of warning, if deleted data has to remain for now"},
+};
+
 Outcome<void> print_alarms(std::ostream& out, const Style& style, const AlarmResponse& response) {
   switch (style.format) {
     case Format::kSimple:
@@ -75,7 +80,13 @@ Outcome<ExitCode> run_defrag(Context& context) {
   for (const Endpoint& endpoint : endpoints) {
     Client client = context.client.at(endpoint);
     const auto answer = client.call(etcdserverpb::DefragmentRequest());
-    if (answer) {
+    if (answer && !answer->warning().empty()) {
+      const std::string text =
+          "etcd member[" + endpoint.text + "] is only partly defragmented: " + answer->warning();
+      if (!first && context.options.is_on("strict"))
+        first = Failure{kExitTemporary, "deleted data remains; try again later"};
+      context.io.err << "Warning: " << text << '\n';
+    } else if (answer) {
       context.io.out << "Finished defragmenting etcd member[" << endpoint.text << "]\n";
     } else {
       context.io.err << "Failed to defragment etcd member[" << endpoint.text << "] (" << answer.error().text
@@ -122,8 +133,9 @@ Command defrag_command() {
                    .details =
                        "Returns the space of deleted data to the file system, on each endpoint. kvd also\n"
                        "does this automatically, and serves requests in the meantime. If --timeout expires,\n"
-                       "the server continues in the background.",
-                   .options = kEndpointOptions,
+                       "the server continues in the background. If a backup that is being read keeps old\n"
+                       "files, a warning says so, and the server removes them when the backup has ended.",
+                   .options = kDefragOptions,
                    .examples = "kvctl defrag --cluster"},
           .run = run_defrag};
 }

@@ -340,6 +340,10 @@ class Examination {
       add(Severity::kError, member.name(),
           "it refuses writes that add data, because too few voting members have free space and inodes",
           "on the machines of the members: df -h; df -i");
+    if (name == "damaged")
+      add(Severity::kError, member.name(),
+          "the data on its disk is damaged, so it may not start again; see DAMAGED DATA in kvd-recovery(7)",
+          on_machine + "journalctl -u kvd -g condition=damaged");
     if (name == "raft-stalled")
       add(Severity::kError, member.name(), "its raft thread has not run for " + time,
           on_machine + "systemctl restart kvd");

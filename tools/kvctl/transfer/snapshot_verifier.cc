@@ -22,9 +22,16 @@ Outcome<void> SnapshotVerifier::push(std::string_view bytes) {
   return {};
 }
 
-Outcome<void> SnapshotVerifier::finish() const {
+Outcome<void> SnapshotVerifier::finish() {
   if (format_ != SnapshotFormat::kEtcd) {
     TRY(reader_.finish());
+    if (!history_) return refuse(kExitData, "the snapshot is empty");
+    TRY_ASSIGN(const kv::StoreMetadata found, history_->finish());
+    mark_ = found.mark;
+    const kv::SnapshotHeader& header = *reader_.header();
+    if (mark_.applied != header.last || mark_.revision != header.revision ||
+        mark_.compacted != header.compacted)
+      return refuse(kExitData, "the end mark does not match the header");
     return {};
   }
   if (digest_.value() != checksum_)
@@ -33,15 +40,8 @@ Outcome<void> SnapshotVerifier::finish() const {
 }
 
 raft::Result<void> SnapshotVerifier::row(std::string_view key, std::string_view value) {
-  if (!key.starts_with(kv::kRecordPrefix)) return {};
-  ASSIGN_OR_RETURN(const kv::ParsedKey parsed, kv::parse_key(key));
-  if (parsed.is_mark) {
-    ASSIGN_OR_RETURN(mark_, kv::decode_mark(value));
-    return {};
-  }
-  auto record = kv::decode_record(parsed.revision, value);
-  if (!record) return raft::fail(std::move(record.error()));
-  return {};
+  if (!history_) history_.emplace(reader_.header()->revision, reader_.header()->compacted, index_);
+  return history_->add_row(key, value);
 }
 
 }  // namespace tools::kvctl

@@ -2,10 +2,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/recover.h"
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/stream_reader.h"
 #include "tools/common/outcome.h"
@@ -14,12 +15,13 @@ namespace tools::kvctl {
 
 enum class SnapshotFormat : std::uint8_t { kUnknown, kKvd, kEtcd };
 
-/// Recognises the format. Of a snapshot of etcd, only the checksum at its end is verified. Thread: one.
+/// Recognises the format, and verifies what a restore verifies. Of a snapshot of etcd, only the checksum at
+/// its end is verified. Thread: one.
 class SnapshotVerifier {
  public:
   Outcome<void> push(std::string_view bytes);
   /// Has to be called after the last byte.
-  Outcome<void> finish() const;
+  Outcome<void> finish();
 
   /// kUnknown until push() was called.
   [[nodiscard]] SnapshotFormat format() const { return format_; }
@@ -33,6 +35,9 @@ class SnapshotVerifier {
   SnapshotFormat format_ = SnapshotFormat::kUnknown;
   std::uint64_t bytes_ = 0;
   kv::EndMark mark_;
+  kv::NodePool pool_;
+  kv::KeyIndex index_{pool_};
+  std::optional<kv::Recovery> history_;
   kv::StreamReader reader_{
       {.header = {}, .row = [this](std::string_view key, std::string_view value) { return row(key, value); }},
       kv::FileChecksum::kAllowed};

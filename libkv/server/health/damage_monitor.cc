@@ -1,0 +1,77 @@
+#include "libkv/server/health/damage_monitor.h"
+
+#include <algorithm>
+#include <condition_variable>
+
+#include "libraft/base/thread_name.h"
+#include "libraft/base/thread_priority.h"
+
+namespace kv {
+namespace {
+
+/// The pause after a check is so many times as long as the check, within limits.
+constexpr int kPausePerCheck = 100;
+constexpr std::chrono::hours kCheckPauseMax{1};
+
+}  // namespace
+
+void DamageMonitor::start() {
+  thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
+}
+
+void DamageMonitor::run(const std::stop_token& stop) {
+  raft::set_thread_name("verify");
+  raft::lower_thread_priority();
+  std::mutex unshared;
+  std::unique_lock lock(unshared);
+  std::condition_variable_any stopping;
+  Clock::duration pause = options_.pause_min;
+  while (!stopping.wait_for(lock, stop, pause, [&stop] { return stop.stop_requested(); })) {
+    const Clock::time_point begin = Clock::now();
+    const auto verified = check(stop);
+    const bool was_given_up = !verified && verified.error().code == raft::ErrorCode::kCancelled;
+    pause = std::clamp<Clock::duration>((was_given_up ? 1 : kPausePerCheck) * (Clock::now() - begin),
+                                        options_.pause_min, kCheckPauseMax);
+  }
+}
+
+raft::Result<void> DamageMonitor::check(const std::stop_token& stop) {
+  const std::uint64_t returned = machine_.view().write_counts().returned;
+  if (returned > std::exchange(returned_records_, returned)) {
+    context_.report(raft::LogLevel::kWarning, "returned-records-deleted",
+                    {{"records", std::to_string(returned)},
+                     {"action", "the database is repaired; verify older backups with kvsnap verify"}});
+  }
+  auto verified = machine_.verify([&] { return !stop.stop_requested() && !options_.is_rewriting(); });
+  if (verified && options_.verify_files) {
+    const std::string state = machine_.open_rows()->path();
+    verified = options_.verify_files(state);
+    if (machine_.open_rows()->path() != state)
+      verified = raft::fail(raft::ErrorCode::kCancelled, state, "was replaced by a snapshot");
+  }
+  if (verified || verified.error().code != raft::ErrorCode::kCancelled) report(verified);
+  return verified;
+}
+
+void DamageMonitor::report(const raft::Result<void>& verified) {
+  const auto damage = verified ? std::nullopt : std::optional(verified.error().text());
+  std::unique_lock lock(mutex_);
+  if (!damage_) damaged_since_ = Clock::now();
+  if (std::exchange(damage_, damage).has_value() == damage.has_value()) return;
+  lock.unlock();
+  if (!damage) return context_.report(raft::LogLevel::kInfo, "condition-ended", {{"condition", "damaged"}});
+  context_.report(raft::LogLevel::kError, "condition-began",
+                  {{"condition", "damaged"},
+                   {"error", *damage},
+                   {"action", "this member may not start again; see DAMAGED DATA in kvd-recovery(7)"}});
+}
+
+std::optional<Condition> DamageMonitor::condition(Clock::time_point now) const {
+  const std::lock_guard lock(mutex_);
+  if (!damage_) return std::nullopt;
+  return Condition{.kind = Condition::Kind::kDamaged,
+                   .part = *damage_,
+                   .delay = std::chrono::ceil<std::chrono::milliseconds>(now - damaged_since_)};
+}
+
+}  // namespace kv

@@ -1,0 +1,63 @@
+// Verifies the files of a running member again and again, so that damage is found before the next start
+// would find it.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include "libkv/machine/state_machine.h"
+#include "libkv/server/health/condition.h"
+#include "libkv/server/member_component.h"
+#include "libkv/server/member_context.h"
+
+namespace kv {
+
+struct DamageMonitorOptions {
+  /// See ReplicaServerOptions. May be null.
+  std::function<raft::Result<void>(const std::string& state)> verify_files;
+  /// Whether the files of the state are being rewritten. A check is given up then, as it would keep the old
+  /// ones.
+  std::function<bool()> is_rewriting;
+  std::chrono::milliseconds pause_min = std::chrono::seconds(10);
+};
+
+/// A member with damaged files keeps running: what it serves is verified when it is read, and it might not
+/// start again. Thread-safe.
+class DamageMonitor final : public MemberComponent {
+ public:
+  /// Does not own `context` and `machine`.
+  DamageMonitor(DamageMonitorOptions options, MemberContext& context, const KvStateMachine& machine)
+      : options_(std::move(options)), context_(context), machine_(machine) {}
+
+  /// Starts the thread that calls check().
+  void start();
+  /// Verifies everything once. Returns kCancelled if that was given up.
+  raft::Result<void> check(const std::stop_token& stop = {});
+  /// Set while the last complete check has found damage.
+  [[nodiscard]] std::optional<Condition> condition(Clock::time_point now) const;
+
+  // MemberComponent
+  void stop_threads() override { thread_ = {}; }
+
+ private:
+  void run(const std::stop_token& stop);
+  void report(const raft::Result<void>& verified);
+
+  const DamageMonitorOptions options_;
+  MemberContext& context_;
+  const KvStateMachine& machine_;
+  std::uint64_t returned_records_ = 0;  // as last logged; only for check()
+  mutable std::mutex mutex_;            // guards the next two members
+  std::optional<std::string> damage_;
+  Clock::time_point damaged_since_;
+  std::jthread thread_;  // last, because it uses all other members
+};
+
+}  // namespace kv

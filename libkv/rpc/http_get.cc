@@ -59,7 +59,7 @@ class PageRequest {
       const bool is_end = raft::closed_by_peer(error);
       if (is_end) {
         error_code incomplete;
-        parser_.put_eof(incomplete);
+        if (parser_.got_some()) parser_.put_eof(incomplete);
       } else if (!error) {
         unparsed_.append(buffer_.data(), count);
         unparsed_.erase(0, parser_.put(boost::asio::buffer(unparsed_), error));

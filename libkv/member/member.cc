@@ -123,7 +123,7 @@ Adjustments RunningNode::monitors() {
                 backups_.emplace(config_.data_dir, options.cluster_id);
                 options.disk_space = [this] { return measure_disk_space(); };
                 options.retained = [this] { return backups_->retained(); };
-                options.verify_files = std::bind_front(verify_files, config_.directory().log());
+                options.verify_files = std::bind_front(verify_files, config_.directory());
               }};
 }
 

@@ -50,7 +50,7 @@ leveldb::Status check_end_of_table(const leveldb::RandomAccessFile& file, std::u
   return mask_crc(crc32c(covered)) == crc ? status : damaged();
 }
 
-leveldb::Status read_table(leveldb::Env& env, const std::string& path) {
+leveldb::Status read_table(leveldb::Env& env, const std::string& path, bool with_rows = true) {
   std::uint64_t bytes = 0;
   leveldb::RandomAccessFile* file = nullptr;
   leveldb::Status status = env.GetFileSize(path, &bytes);
@@ -60,7 +60,7 @@ leveldb::Status read_table(leveldb::Env& env, const std::string& path) {
   leveldb::Table* opened = nullptr;
   if (status.ok()) status = leveldb::Table::Open(database_options(&env), file, bytes, &opened);
   const std::unique_ptr<leveldb::Table> table(opened);
-  if (!status.ok()) return status;
+  if (!status.ok() || !with_rows) return status;
   const std::unique_ptr<leveldb::Iterator> rows(table->NewIterator(read_options()));
   for (rows->SeekToFirst(); rows->Valid();) rows->Next();
   return rows->status();
@@ -138,6 +138,10 @@ Result<std::unique_ptr<leveldb::DB>> open_database(const leveldb::Options& optio
 
 Result<void> check_table(leveldb::Env& env, const std::string& path) {
   return to_result(read_table(env, path), path);
+}
+
+Result<void> check_table_index(leveldb::Env& env, const std::string& path) {
+  return to_result(read_table(env, path, false), path);
 }
 
 Result<void> check_tables(leveldb::Env& env, const std::string& directory, leveldb::DB* open) {

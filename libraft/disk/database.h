@@ -46,6 +46,8 @@ RAFT_EXPORT Result<std::unique_ptr<leveldb::DB>> open_database(
 
 /// Reads a table file. Returns kCorruption if it is damaged.
 Result<void> check_table(leveldb::Env& env, const std::string& path);
+/// The same for only its index and its footer.
+Result<void> check_table_index(leveldb::Env& env, const std::string& path);
 
 /// Reads all tables of the database in `directory`. Returns an error that names the first damaged one, since
 /// LevelDB's own errors do not name the file. If the database is open, it must be passed as `open`: then only

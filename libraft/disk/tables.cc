@@ -54,15 +54,11 @@ std::map<std::uint64_t, std::uint64_t> tables_in_use(leveldb::DB& database) {
   return tables;
 }
 
-Result<void> check_files_exist(leveldb::Env& env, const std::string& directory) {
+Result<void> check_database_files(leveldb::Env& env, const std::string& directory) {
   RETURN_IF_ERROR(list_log_files(env, directory));
   ASSIGN_OR_RETURN(const Manifest manifest, load_manifest(env, directory));
-  for (const auto& [number, table] : manifest.tables) {
-    const std::string path = table_path(directory, number);
-    std::uint64_t bytes = 0;
-    if (!env.GetFileSize(path, &bytes).ok() || bytes < table.bytes)
-      return fail(ErrorCode::kCorruption, path, "is missing or truncated");
-  }
+  for (const auto& [number, table] : manifest.tables)
+    RETURN_IF_ERROR(check_table_index(env, table_path(directory, number)));
   return {};
 }
 

@@ -27,9 +27,10 @@ RAFT_EXPORT std::string table_path(const std::string& directory, std::uint64_t n
 /// others: those that are being written, and replaced ones that an iterator has kept.
 RAFT_EXPORT std::map<std::uint64_t, std::uint64_t> tables_in_use(leveldb::DB& database);
 
-/// Checks that the MANIFEST is intact, and that the files that it names exist, without reading them. If the
-/// database is open, it may replace a file meanwhile; the next call does not return the same error then.
-RAFT_EXPORT Result<void> check_files_exist(leveldb::Env& env, const std::string& directory);
+/// Checks what an open database does not read again: that the MANIFEST is intact, that the files that it
+/// names exist, and the indexes of the tables. If the database replaces a file meanwhile, this fails too, but
+/// the next call does not return the same error.
+RAFT_EXPORT Result<void> check_database_files(leveldb::Env& env, const std::string& directory);
 
 /// Finds the keys whose versions lie in two tables of one level, so that a compaction could bring an old one
 /// back (libraft/disk/README.md#f5). Returns a batch that writes their current versions again, which prevents

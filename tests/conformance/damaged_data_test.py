@@ -147,6 +147,21 @@ class Damage(OneMember):
         self.backup.rename(file)
         self.wait_for_doctor(False)
 
+    def test_a_running_member_notices_damage_in_what_it_reads_only_at_its_start(self):
+        self.kvctl("put", "k", "v")
+        self.kvctl("defrag")
+        self.kvctl("put", "k", "the last entry")
+        table, segment = min(self.state().glob("*.ldb")), max((self.server.data_dir / "wal").glob("segment-*/*.log"))
+        last_entry = segment.read_bytes().rindex(b"the last entry")
+        places = ((table, table.stat().st_size - 8, 8), (segment, last_entry, 4096), (self.server.data_dir / "last-start", 0, 8))
+        for path, offset, count in places:
+            with self.subTest(path.name), path.open("r+b", buffering=0) as file:
+                intact = os.pread(file.fileno(), count, offset)
+                os.pwrite(file.fileno(), bytes(len(intact)), offset)
+                self.wait_for_doctor(True)
+                os.pwrite(file.fileno(), intact, offset)
+                self.wait_for_doctor(False)
+
 
 if __name__ == "__main__":
     unittest.main()

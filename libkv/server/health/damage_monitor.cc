@@ -45,7 +45,7 @@ raft::Result<void> DamageMonitor::check(const std::stop_token& stop) {
   auto verified = machine_.verify([&] { return !stop.stop_requested() && !options_.is_rewriting(); });
   if (verified && options_.verify_files) {
     const std::string state = machine_.open_rows()->path();
-    verified = options_.verify_files(state);
+    verified = options_.verify_files(state, machine_.state_hash().index);
     if (machine_.open_rows()->path() != state)
       verified = raft::fail(raft::ErrorCode::kCancelled, state, "was replaced by a snapshot");
   }

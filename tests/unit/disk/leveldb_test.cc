@@ -50,9 +50,9 @@ TEST_F(LevelDb, ItsListOfTablesAndItsManifestNameTheFilesInUse) {
   EXPECT_EQ(manifest.tables.at(number).last_key, "z");
   EXPECT_TRUE(manifest.replaced.contains(replaced));
 
-  EXPECT_TRUE(check_files_exist(env_, "/db"));
+  EXPECT_TRUE(check_database_files(env_, "/db"));
   ASSERT_TRUE(env_.RemoveFile(first_table()).ok());
-  EXPECT_EQ(check_files_exist(env_, "/db").error().where, first_table());
+  EXPECT_EQ(check_database_files(env_, "/db").error().where, first_table());
 }
 
 TEST_F(LevelDb, AnIteratorKeepsItsRowsAndTablesButNoOldVersionsInNewTables) {

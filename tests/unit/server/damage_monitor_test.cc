@@ -20,9 +20,10 @@ class DamageMonitorTest : public ::testing::Test {
     auto state = std::make_unique<ReplicatedState>(std::move(store), SessionLimits(), kSupportedVersion);
     EXPECT_TRUE(state->load_tables(*state->store));
     machine_ = std::make_unique<KvStateMachine>(KvStateMachineOptions{.env = &env_}, std::move(state));
-    monitor_.emplace(DamageMonitorOptions{.verify_files = [this](const std::string&) { return files_; },
-                                          .is_rewriting = [this] { return is_rewriting_; }},
-                     context_, *machine_);
+    monitor_.emplace(
+        DamageMonitorOptions{.verify_files = [this](const std::string&, raft::Index) { return files_; },
+                             .is_rewriting = [this] { return is_rewriting_; }},
+        context_, *machine_);
     apply(PutOp{.key = "k", .value = "1"});
     compacted_record_ = **database_->get(record_key({2, 0}));
     apply(PutOp{.key = "k", .value = "2"});

@@ -12,10 +12,6 @@ class KnownFault:
 
 
 KNOWN_FAULTS = (
-    KnownFault("a deleted record returns if the history is compacted while a reader has an old view of the state", ("compact", "defrag"),
-               r"records: found \d+, but the last end mark says", breaks_cluster=True),
-    KnownFault("defrag reports success, but deleted values stay if a reader has had an old view of the state",
-               ("defrag",), r"^not-erased: "),
     KnownFault("after a removal has timed out, the member is no longer listed, although it is still needed", ("remove-member",),
                r"^removed-member-needed: ", breaks_cluster=True),
     KnownFault("a member that the cluster has at another address stays cut off if the leader has joined since it last ran",

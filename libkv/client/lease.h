@@ -52,7 +52,7 @@ class KV_EXPORT Lease {
   Client& client_;
   std::int64_t id_ = 0;
   std::chrono::milliseconds ttl_{0};
-  std::atomic<raft::BootClock::time_point> valid_until_{};
+  std::atomic<raft::BootClock::time_point> valid_until_;
   std::stop_source lost_;
   mutable std::mutex mutex_;  // guards loss_reason_
   std::string loss_reason_;

@@ -18,7 +18,7 @@ struct LockOptions {
   /// disagree about the number never hold it together.
   std::int64_t slots = 1;
   /// Optional. acquire() calls it with the oldest key in the queue each time before it waits.
-  std::function<void(const mvccpb::KeyValue& holder)> on_wait = {};
+  std::function<void(const mvccpb::KeyValue& holder)> on_wait;
 };
 
 /// A place in the queue of a lock: a key below NAME/ with a lease of its own. The oldest key holds the lock,

@@ -292,8 +292,8 @@ std::optional<WrittenTime> parse_recent(std::string_view text, std::uint64_t now
   ::localtime_r(&seconds, &local);
   // Today is the day in the zone of the time.
   const auto* const zone = std::ranges::find(kTimeZones, time->zone, &TimeZone::name);
-  const std::int64_t offset = time->offset               ? *time->offset * 60
-                              : zone != kTimeZones.end() ? zone->hours * 3600
+  const std::int64_t offset = time->offset               ? std::int64_t{*time->offset} * 60
+                              : zone != kTimeZones.end() ? std::int64_t{zone->hours} * 3600
                                                          : local.tm_gmtoff;
   const std::int64_t shown = seconds + offset;
   const bool is_ahead = time->hour * 3600 + time->minute * 60 + time->second > shown % 86400;

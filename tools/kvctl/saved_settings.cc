@@ -82,7 +82,7 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
   std::string line;
   for (auto next = reader.next(line); next != LineReader::Next::kEnd; next = reader.next(line)) {
     const auto invalid = [&](const std::string& why) {
-      return refuse(kExitConfig, path + " line " + std::to_string(reader.number()) + ": " + why);
+      return refuse(kExitConfig, (path + " line " + std::to_string(reader.number()) + ": ").append(why));
     };
     if (next != LineReader::Next::kLine) return invalid("is too long, or cannot be read");
     boost::trim(line);

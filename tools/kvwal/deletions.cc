@@ -13,7 +13,7 @@ constexpr std::size_t kRememberedKeysMax = 200'000;
 struct DeletionFinder::Visitor {
   DeletionFinder& finder;
   const Effect& effect;
-  std::vector<std::string> deleted = {};
+  std::vector<std::string> deleted;
 
   void operator()(const kv::PutOp& op) const {
     if (!finder.selection_.matches(kv::key_range(op.key, "")) ||

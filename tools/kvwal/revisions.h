@@ -18,10 +18,10 @@ namespace tools::kvwal {
 
 /// What a command has done, as far as it is known.
 struct Effect {
-  std::optional<std::int64_t> revision;   ///< that it has created
-  bool nothing = false;                   ///< it has changed no key
-  std::optional<bool> succeeded;          ///< of a transaction: whether its comparisons succeeded
-  std::vector<std::string> deleted = {};  ///< the keys that it has deleted in `revision`
+  std::optional<std::int64_t> revision;  ///< that it has created
+  bool nothing = false;                  ///< it has changed no key
+  std::optional<bool> succeeded;         ///< of a transaction: whether its comparisons succeeded
+  std::vector<std::string> deleted;      ///< the keys that it has deleted in `revision`
 };
 
 /// The database of a member contains the history of the keys, and the time of the entry that made each

@@ -1,8 +1,10 @@
 #include "tools/kvctl/keys/history.h"
 
+#include <algorithm>
 #include <limits>
 
 #include "libkv/api/proto/history.pb.h"
+#include "libraft/base/units.h"
 #include "tools/common/connection.h"
 #include "tools/kvctl/settings.h"
 
@@ -12,6 +14,8 @@ namespace {
 /// The time without events after which the server is asked whether there are more. Older versions of etcd
 /// answer ahead of their events, which they look for every 100 ms.
 constexpr std::chrono::milliseconds kReplayPause{250};
+/// A server may search a long history for this time, or for --timeout, without finding an event.
+constexpr std::chrono::milliseconds kReplaySilenceMin{30'000};
 
 }  // namespace
 
@@ -39,16 +43,18 @@ Outcome<void> replay_history(Client& client, const WatchOptions& watch, std::int
   if (watch.revision > last) return {};
   Watcher watcher(client, watch);
   TRY(watcher.open({deadline}));
+  const std::chrono::milliseconds silence_max = std::max(client.settings().timeout, kReplaySilenceMin);
+  SteadyTime heard = SteadyTime::clock::now();
   while (watcher.next_revision() <= last && SteadyTime::clock::now() < deadline) {
     TRY_ASSIGN(const auto response, watcher.next({SteadyTime::clock::now() + kReplayPause}));
+    if (!response && SteadyTime::clock::now() - heard > silence_max)
+      return refuse(kExitTimeout,
+                    "the server has sent nothing of the history for " + raft::format_duration(silence_max));
     if (!response) {
       watcher.request_progress();
-      etcdserverpb::RangeRequest probe;  // a watch would wait for ever for a server that is gone
-      probe.set_key(watch.range.key);
-      probe.set_count_only(true);
-      TRY(client.call(probe));
       continue;
     }
+    heard = SteadyTime::clock::now();
     for (const auto& event : response->events()) {
       if (event.kv().mod_revision() <= last) visit(event);
     }

@@ -1,0 +1,91 @@
+// The parsers of import and of saved settings, with random input.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <random>
+#include <sstream>
+
+#include "libraft/base/base64.h"
+#include "tools/kvctl/output/message_json.h"
+#include "tools/kvctl/output/output.h"
+#include "tools/kvctl/saved_settings.h"
+#include "tools/kvctl/transfer/import_line.h"
+
+namespace tools::kvctl {
+namespace {
+
+constexpr unsigned kParserSeeds = 200;
+
+Outcome<std::vector<ImportLine>> imported(const std::string& text) {
+  std::istringstream in(text);
+  std::vector<ImportLine> lines;
+  TRY(read_import(in, [&lines](ImportLine line, std::size_t) {
+    lines.push_back(std::move(line));
+    return Outcome<void>();
+  }));
+  return lines;
+}
+
+std::string some_bytes(std::mt19937& random) {
+  std::string bytes(1 + random() % 8, '\0');
+  const bool is_text = random() % 2 == 0;
+  for (char& c : bytes) c = static_cast<char>(is_text ? 'a' + random() % 26 : random());
+  return bytes;
+}
+
+TEST(ImportFormats, AllGiveTheSameKeysAndNoDocumentIsReadInPart) {
+  for (unsigned seed = 0; seed < kParserSeeds; ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    std::mt19937 random(seed);
+    etcdserverpb::RangeResponse range;
+    range.mutable_header()->set_revision(9);
+    std::vector<ImportLine> wanted;
+    std::string ours;
+    std::string etcds;
+    std::string consuls;
+    for (auto count = 1 + random() % 4; count > 0; --count) {
+      mvccpb::KeyValue& kv = *range.add_kvs();
+      kv.set_key("k" + std::to_string(random() % 1000));
+      kv.set_value(some_bytes(random));
+      kv.set_create_revision(2);
+      kv.set_version(1);
+      wanted.push_back({.key = kv.key(), .value = kv.value()});
+      ours += kv_json(kv, {.metadata = random() % 2 == 0}) + "\n";
+      etcds += to_json(kv, false) + "\n";
+      consuls += (consuls.empty() ? "[\n" : ",\n") + (R"({"key":")" + kv.key()) + R"(","flags":0,"value":")" +
+                 raft::base64_encode(kv.value()) + "\"}";
+    }
+    consuls += "\n]";
+    for (const std::string& text : {ours, etcds}) EXPECT_EQ(imported(text).value(), wanted) << text;
+    for (const std::string& text : {consuls, to_json(range, false)}) {
+      EXPECT_EQ(imported(text).value(), wanted) << text;
+      const std::string cut = text.substr(0, 1 + random() % (text.size() - 1));
+      EXPECT_FALSE(imported(cut)) << cut;
+    }
+  }
+}
+
+TEST(SavedSettingsFile, IsReadOrRefusedWithTheNumberOfALine) {
+  const std::string valid =
+      "context = b\n# text\nuser = u\n[b]\ncommand-timeout=3s\r\n cert = c.crt\nkey = /k\n";
+  std::istringstream whole(valid);
+  const SavedSettings saved = parse_saved_settings(whole, "/dir/file").value();
+  EXPECT_EQ(saved.current, "b");
+  EXPECT_EQ(saved.contexts,
+            (decltype(saved.contexts){{"default", {{"user", "u"}}},
+                                      {"b", {{"timeout", "3s"}, {"cert", "/dir/c.crt"}, {"key", "/k"}}}}));
+  for (unsigned seed = 0; seed < kParserSeeds; ++seed) {
+    std::mt19937 random(seed);
+    std::string text = valid;
+    const std::size_t at = random() % text.size();
+    text.replace(at, 1, some_bytes(random));
+    std::istringstream in(text);
+    const auto parsed = parse_saved_settings(in, "file");
+    EXPECT_TRUE(parsed ||
+                (parsed.error().exit == kExitConfig && parsed.error().text.starts_with("file line ")))
+        << "seed " << seed;
+  }
+}
+
+}  // namespace
+}  // namespace tools::kvctl

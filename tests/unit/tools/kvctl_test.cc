@@ -193,6 +193,16 @@ TEST_F(Kvctl, MistakesAreUsageErrors) {
             (RunResult{64, "", "Error: --cert and --key must be used together\n"}));
 }
 
+TEST_F(Kvctl, FormatsThatACommandLacksAreRefused) {
+  EXPECT_EQ(
+      run({"get", "k", "-w", "table"}),
+      (RunResult{64, "",
+                 "Error: kvctl get supports the output formats simple, json, jsonl, raw and fields\n"}));
+  EXPECT_EQ(run({"status", "-w", "raw"}).exit, kExitUsage);
+  EXPECT_EQ(run({"bench", "put", "-w", "table"}).exit, kExitUsage);
+  EXPECT_EQ(etcd.size(), 0U);
+}
+
 TEST_F(Kvctl, RestoreRefersToKvsnap) {
   EXPECT_EQ(
       run({"snapshot", "restore", "my backup", "--data-dir", "/var/lib/kvd"}),

@@ -42,8 +42,8 @@ etcdserverpb::RangeResponse two_keys() {
 template <class Response>
 std::string printed(const Style& style, const Response& response) {
   std::ostringstream out;
-  const auto outcome = print(out, style, response);
-  return outcome ? out.str() : "refused: " + outcome.error().text;
+  print(out, style, response);
+  return out.str();
 }
 
 TEST(Output, RangeSimple) {
@@ -87,11 +87,6 @@ TEST(Output, RangeFields) {
       "\"ClusterID\" : 3586811377195397337\n\"MemberID\" : 14578408409545168080\n\"Revision\" : 6\n"
       "\"RaftTerm\" : 2\n\"Key\" : \"b\\xff\"\n\"CreateRevision\" : 2\n\"ModRevision\" : 5\n\"Version\" : 4\n"
       "\"Value\" : \"\\x00\\n\"\n\"Lease\" : 0\n\"More\" : false\n\"Count\" : 2\n");
-}
-
-TEST(Output, TableIsForListsOnly) {
-  EXPECT_EQ(printed({.format = Format::kTable}, two_keys()),
-            "refused: this command does not support the output format table");
 }
 
 TEST(Output, PutAndDelete) {
@@ -144,17 +139,15 @@ TEST(Output, EndpointStatusAndHealth) {
   EXPECT_EQ(printed({}, std::vector{status}),
             "h:1, ca50e9357181d4d0, 3.6.14, 3.6.0, 20 kB, 16 kB, 20%, 0 B, true, false, 2, 0, 0, "
             "etcdserver: no leader, , false\n");
-  EXPECT_EQ(printed({.format = Format::kRaw}, std::vector{status}),
-            "refused: this command does not support the output format raw");
   const std::vector<EndpointHealth> health = {{"a:1", true, std::chrono::milliseconds(2), ""},
                                               {"b:1", false, std::chrono::seconds(5), "no answer"}};
   std::ostringstream out;
   std::ostringstream err;
-  ASSERT_TRUE(print(out, err, {}, health));
+  print(out, err, {}, health);
   EXPECT_EQ(out.str(), "a:1 is healthy: successfully committed proposal: took = 2ms\n");
   EXPECT_EQ(err.str(), "b:1 is unhealthy: failed to commit proposal: no answer\n");
   out.str("");
-  ASSERT_TRUE(print(out, err, {.format = Format::kJson}, health));
+  print(out, err, {.format = Format::kJson}, health);
   EXPECT_EQ(out.str(), R"([{"endpoint":"a:1","health":true,"took":"2ms"},)"
                        R"({"endpoint":"b:1","health":false,"took":"5s","error":"no answer"}])"
                        "\n");

@@ -16,13 +16,15 @@ Outcome<ExitCode> measure_kubernetes(Context& context, const BenchPlan& plan) {
     TRY_ASSIGN(result, run_kubernetes_bench(plan, context.client,
                                             [&](std::uint64_t nodes) { progress.update(nodes, 0); }));
   }
-  TRY(print(context.io.out, context.settings, *result));
+  print(context.io.out, context.settings, *result);
   return result->is_served_well() ? kExitOk : kExitNo;
 }
 
 Outcome<ExitCode> measure(Context& context) {
   TRY_ASSIGN(const BenchPlan plan, read_bench_plan(context.options));
   if (plan.operation == BenchOperation::kKubernetes) return measure_kubernetes(context, plan);
+  TRY(require_format("kvctl bench", context.settings.format,
+                     {Format::kSimple, Format::kJson, Format::kJsonl}));
   std::unique_ptr<BenchResult> result;
   {
     Progress progress(context.progress(), "measuring", std::string(unit_name(plan.operation)));
@@ -32,7 +34,7 @@ Outcome<ExitCode> measure(Context& context) {
     const auto run = watch ? run_watch_bench : run_bench;
     TRY_ASSIGN(result, run(plan, context.client, [&](std::uint64_t done) { progress.update(done, total); }));
   }
-  TRY(print(context.io.out, plan, context.settings, *result));
+  print(context.io.out, plan, context.settings, *result);
   return result->failures == 0 ? kExitOk : kExitNo;
 }
 

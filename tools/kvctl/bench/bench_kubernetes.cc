@@ -537,16 +537,12 @@ Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(
   return plan.find_max ? find_most_nodes(plan.nodes, trial) : trial(plan.nodes);
 }
 
-Outcome<void> print(std::ostream& out, const Settings& settings, const ControlPlaneResult& result) {
+void print(std::ostream& out, const Settings& settings, const ControlPlaneResult& result) {
   if (settings.format == Format::kSimple || settings.format == Format::kTable) {
     print_table(out, result);
-    return {};
-  }
-  if (settings.format == Format::kJson || settings.format == Format::kJsonl) {
+  } else {
     print_json(out, result);
-    return {};
   }
-  return refuse_usage("kvctl bench kubernetes supports the output formats simple and json");
 }
 
 }  // namespace tools::kvctl

@@ -55,7 +55,6 @@ Outcome<std::unique_ptr<ControlPlaneResult>> find_most_nodes(std::uint64_t first
 Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(
     const BenchPlan& plan, Client& client, const std::function<void(std::uint64_t nodes)>& progress);
 
-/// Fails with kExitUsage if the output format is not supported.
-Outcome<void> print(std::ostream& out, const Settings& settings, const ControlPlaneResult& result);
+void print(std::ostream& out, const Settings& settings, const ControlPlaneResult& result);
 
 }  // namespace tools::kvctl

@@ -61,22 +61,9 @@ void print_json(std::ostream& out, const BenchPlan& plan, const Settings& settin
 
 }  // namespace
 
-Outcome<void> print(std::ostream& out, const BenchPlan& plan, const Settings& settings,
-                    const BenchResult& result) {
-  switch (settings.format) {
-    case Format::kSimple:
-      print_simple(out, plan, result);
-      return {};
-    case Format::kJson:
-    case Format::kJsonl:
-      print_json(out, plan, settings, result);
-      return {};
-    case Format::kRaw:
-    case Format::kFields:
-    case Format::kTable:
-      break;
-  }
-  return refuse_usage("kvctl bench supports the output formats simple and json");
+void print(std::ostream& out, const BenchPlan& plan, const Settings& settings, const BenchResult& result) {
+  if (settings.format == Format::kSimple) return print_simple(out, plan, result);
+  print_json(out, plan, settings, result);
 }
 
 }  // namespace tools::kvctl

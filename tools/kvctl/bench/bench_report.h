@@ -7,8 +7,7 @@
 
 namespace tools::kvctl {
 
-/// Latencies are printed in milliseconds. Fails with kExitUsage if the output format is not supported.
-Outcome<void> print(std::ostream& out, const BenchPlan& plan, const Settings& settings,
-                    const BenchResult& result);
+/// Latencies are printed in milliseconds.
+void print(std::ostream& out, const BenchPlan& plan, const Settings& settings, const BenchResult& result);
 
 }  // namespace tools::kvctl

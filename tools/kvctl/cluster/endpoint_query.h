@@ -58,7 +58,7 @@ Outcome<ExitCode> query_and_print(Context& context, std::string_view what,
     context.io.err << "Failed to get the " << what << " of endpoint " << endpoints[i].text << " ("
                    << results[i].error().text << ")\n";
   }
-  TRY(print(context.io.out, style_of(context.settings), successful));
+  print(context.io.out, style_of(context.settings), successful);
   if (successful.size() == endpoints.size()) return kExitOk;
   return successful.empty() ? first_failure : kExitNo;
 }

@@ -56,19 +56,18 @@ void add_urls(const std::string& list, Request& request) {
 }
 
 /// Prints the response and, in the simple format, the settings for starting the new member.
-Outcome<void> print_added(Context& context, const MemberAddResponse& response, const std::string& name) {
+void print_added(Context& context, const MemberAddResponse& response, const std::string& name) {
   const bool learner = response.member().islearner();
-  TRY(print(context.io.out, style_of(context.settings),
-            MemberChange{.response = response,
-                         .header = response.header(),
-                         .member = response.member().id(),
-                         .what = learner ? "added as learner to" : "added to"}));
+  print(context.io.out, style_of(context.settings),
+        MemberChange{.response = response,
+                     .header = response.header(),
+                     .member = response.member().id(),
+                     .what = learner ? "added as learner to" : "added to"});
   if (context.settings.format == Format::kSimple) {
     context.io.out << '\n'
                    << start_settings(response, name, context.options.text("peer-urls")) << '\n'
                    << join_command(response, name);
   }
-  return {};
 }
 
 /// etcd does not promote learners automatically. The member was added, but remains a learner there.
@@ -84,7 +83,7 @@ Outcome<ExitCode> run_list(Context& context) {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(!context.settings.serializable);
   TRY_ASSIGN(const auto response, context.client.call(request));
-  TRY(print_members(context.io.out, style_of(context.settings), response));
+  print_members(context.io.out, style_of(context.settings), response);
   return kExitOk;
 }
 
@@ -96,7 +95,7 @@ Outcome<ExitCode> run_add(Context& context) {
   request.set_islearner(promote || context.options.is_on("learner"));
   request.set_promotewhencaughtup(promote);
   TRY_ASSIGN(const auto response, context.client.call(request));
-  TRY(print_added(context, response, context.options.arguments()[0]));
+  print_added(context, response, context.options.arguments()[0]);
   return promote ? check_promotion(response) : kExitOk;
 }
 
@@ -119,7 +118,7 @@ Outcome<ExitCode> run_replace(Context& context) {
   request.set_promotewhencaughtup(true);
   request.set_replaces(outgoing);
   TRY_ASSIGN(const auto response, context.client.call(request));
-  TRY(print_added(context, response, context.options.arguments()[1]));
+  print_added(context, response, context.options.arguments()[1]);
   if (is_replaced(response, outgoing)) return kExitOk;
   return refuse(kExitProtocol,
                 "the member was added as a learner, but this server cannot replace members automatically; "
@@ -131,9 +130,9 @@ Outcome<ExitCode> run_replace(Context& context) {
 template <class Request>
 Outcome<ExitCode> change(Context& context, const Request& request, std::string_view what) {
   TRY_ASSIGN(const auto response, context.client.call(request));
-  TRY(print(
+  print(
       context.io.out, style_of(context.settings),
-      MemberChange{.response = response, .header = response.header(), .member = request.id(), .what = what}));
+      MemberChange{.response = response, .header = response.header(), .member = request.id(), .what = what});
   return kExitOk;
 }
 

@@ -23,35 +23,35 @@ constexpr std::array kDefragOptions = {
     OptionSpec{.name = "strict", .help = "fail, instead of warning, if deleted data has to remain for now"},
 };
 
-Outcome<void> print_alarms(std::ostream& out, const Style& style, const AlarmResponse& response) {
+void print_alarms(std::ostream& out, const Style& style, const AlarmResponse& response) {
   switch (style.format) {
     case Format::kSimple:
       for (const auto& alarm : response.alarms()) {
         out << "memberID:" << alarm.memberid() << " alarm:" << AlarmType_Name(alarm.alarm()) << " \n";
       }
-      return {};
+      break;
     case Format::kJson:
       out << to_json(response, style.hex) << '\n';
-      return {};
+      break;
     case Format::kJsonl:
       for (const auto& alarm : response.alarms()) out << to_json(alarm, style.hex) << '\n';
-      return {};
+      break;
     case Format::kFields:
       fields::print_header(out, response.header());
       for (const auto& alarm : response.alarms()) {
         out << "\"MemberID\" : " << alarm.memberid() << "\n\"AlarmType\" : " << AlarmType_Name(alarm.alarm())
             << "\n\n";
       }
-      return {};
+      break;
     default:
-      return unsupported_format(style.format);
+      break;
   }
 }
 
 Outcome<ExitCode> run_alarm_list(Context& context) {
   etcdserverpb::AlarmRequest request;  // by default GET, for all members
   TRY_ASSIGN(const auto response, context.client.call(request));
-  TRY(print_alarms(context.io.out, style_of(context.settings), response));
+  print_alarms(context.io.out, style_of(context.settings), response);
   return kExitOk;
 }
 
@@ -69,7 +69,7 @@ Outcome<ExitCode> run_alarm_disarm(Context& context) {
     *disarmed.mutable_header() = response.header();
     disarmed.mutable_alarms()->MergeFrom(response.alarms());
   }
-  TRY(print_alarms(context.io.out, style_of(context.settings), disarmed));
+  print_alarms(context.io.out, style_of(context.settings), disarmed);
   return kExitOk;
 }
 

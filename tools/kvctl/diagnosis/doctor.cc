@@ -60,41 +60,40 @@ void print_text(std::ostream& out, const std::vector<Finding>& findings, std::si
       << count_text(findings, Severity::kWarning) << '\n';
 }
 
-Outcome<void> print_findings(const Context& context, const std::vector<Finding>& findings,
-                             std::size_t members) {
+void print_findings(const Context& context, const std::vector<Finding>& findings, std::size_t members) {
   std::ostream& out = context.io.out;
   JsonWriter json;
   std::vector<std::vector<std::string>> rows;
   switch (context.settings.format) {
     case Format::kSimple:
       print_text(out, findings, members);
-      return {};
+      break;
     case Format::kTable:
       for (const auto& [severity, member, text, next] : findings)
         rows.push_back({severity_name(severity), member, text, next});
       out << draw_table({"severity", "member", "finding", "next"}, rows);
-      return {};
+      break;
     case Format::kJson:
       json.begin_object().key("members").unsigned_number(members).key("findings").begin_array();
       for (const Finding& finding : findings) write_finding(json, finding);
       out << json.end_array().end_object().text() << '\n';
-      return {};
+      break;
     case Format::kJsonl:
       for (const Finding& finding : findings) {
         JsonWriter line;
         write_finding(line, finding);
         out << line.text() << '\n';
       }
-      return {};
+      break;
     default:
-      return unsupported_format(context.settings.format);
+      break;
   }
 }
 
 Outcome<ExitCode> run_doctor(Context& context) {
   TRY_ASSIGN(const ClusterReport report, read_cluster(context));
   TRY_ASSIGN(const std::vector<Finding> findings, examine(context, report));
-  TRY(print_findings(context, findings, report.members.size()));
+  print_findings(context, findings, report.members.size());
   const auto is_problem = [](const Finding& finding) { return finding.severity != Severity::kNote; };
   return std::ranges::any_of(findings, is_problem) ? kExitNo : kExitOk;
 }

@@ -37,7 +37,7 @@ Outcome<ExitCode> run_del(Context& context) {
   } else {
     TRY_ASSIGN(response, delete_if(context, std::move(request), std::move(compares)));
   }
-  TRY(print(context.io.out, style_of(context.settings), response));
+  print(context.io.out, style_of(context.settings), response);
   return kExitOk;
 }
 

@@ -90,7 +90,7 @@ Outcome<ExitCode> run_get(Context& context) {
     kv.set_key(request.key());
     kv.set_value(context.options.text("default"));
   }
-  TRY(print(context.io.out, style, response));
+  print(context.io.out, style, response);
   const bool excused = with_default || context.options.is_on("allow-missing");
   return missing && !excused ? kExitNo : kExitOk;
 }

@@ -78,7 +78,7 @@ Outcome<ExitCode> print_put(Context& context, const PutResponse& response) {
   if (context.options.is_on("print-rev")) {
     context.io.out << response.header().revision() << '\n';
   } else {
-    TRY(print(context.io.out, style_of(context.settings), response));
+    print(context.io.out, style_of(context.settings), response);
   }
   return kExitOk;
 }

@@ -43,7 +43,7 @@ Outcome<ExitCode> run_txn(Context& context) {
   const auto idempotency =
       is_read_only(request) ? kv::Idempotency::kIdempotent : kv::Idempotency::kDeduplicated;
   TRY_ASSIGN(const TxnResponse response, context.client.call(request, {}, idempotency));
-  TRY(print(context.io.out, style_of(context.settings), response));
+  print(context.io.out, style_of(context.settings), response);
   return context.options.is_on("require") && !response.succeeded() ? kExitConflict : kExitOk;
 }
 

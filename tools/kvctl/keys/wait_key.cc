@@ -33,7 +33,7 @@ Outcome<ExitCode> run_wait_key(Context& context) {
     return std::nullopt;
   };
   TRY(wait_until(context, check_key));
-  if (!absent) TRY(print(context.io.out, style_of(context.settings), found));
+  if (!absent) print(context.io.out, style_of(context.settings), found);
   return kExitOk;
 }
 

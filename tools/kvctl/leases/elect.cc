@@ -19,7 +19,7 @@ Outcome<void> print_leader(Context& context, const etcdserverpb::ResponseHeader&
   etcdserverpb::RangeResponse response;
   *response.mutable_header() = header;
   *response.add_kvs() = kv;
-  TRY(print(context.io.out, style_of(context.settings), response));
+  print(context.io.out, style_of(context.settings), response);
   if (!context.io.out.flush()) return refuse(kExitIo, "cannot write to standard output");
   return {};
 }
@@ -43,7 +43,7 @@ Outcome<ExitCode> campaign(Context& context, Lock& lock, Notifier& notifier, Sig
     const bool expired = lock.lease().lost().stop_requested();
     return refuse(kExitLost, (expired ? "not elected: " : "election lost: ") + found.error().text);
   }
-  TRY(print(context.io.out, style_of(context.settings), *found));
+  print(context.io.out, style_of(context.settings), *found);
   context.io.out.flush();
   return run_while_held(context, notifier, signals, {.what = "election", .lease = lock.lease()},
                         context.command,

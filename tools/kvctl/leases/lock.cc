@@ -52,7 +52,7 @@ Outcome<ExitCode> hold_lock(Context& context, Lock& lock, etcdserverpb::RangeRes
                             Notifier& notifier, SignalCatcher& signals) {
   if (context.command.empty()) {
     found.mutable_kvs(0)->clear_value();  // as etcdctl prints it
-    TRY(print(context.io.out, style_of(context.settings), found));
+    print(context.io.out, style_of(context.settings), found);
     context.io.out.flush();
   }
   return run_while_held(context, notifier, signals, {.what = "lock", .lease = lock.lease()}, context.command,

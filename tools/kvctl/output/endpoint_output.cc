@@ -133,30 +133,29 @@ void print_json(std::ostream& out, const Style& style, const std::vector<Item>& 
 
 /// Prints the responses of all endpoints.
 template <class Item>
-Outcome<void> print_endpoint_responses(std::ostream& out, const Style& style,
-                                       const std::vector<Item>& endpoints,
-                                       const std::vector<std::string>& heading,
-                                       std::vector<std::string> (*row_of)(const Item&),
-                                       void (*write)(JsonWriter&, const Item&)) {
+void print_endpoint_responses(std::ostream& out, const Style& style, const std::vector<Item>& endpoints,
+                              const std::vector<std::string>& heading,
+                              std::vector<std::string> (*row_of)(const Item&),
+                              void (*write)(JsonWriter&, const Item&)) {
   std::vector<std::vector<std::string>> rows;
   rows.reserve(endpoints.size());
   for (const Item& endpoint : endpoints) rows.push_back(row_of(endpoint));
   switch (style.format) {
     case Format::kSimple:
       for (const auto& row : rows) print_row(out, row);
-      return {};
+      break;
     case Format::kTable:
       out << draw_table(heading, rows);
-      return {};
+      break;
     case Format::kJson:
     case Format::kJsonl:
       print_json(out, style, endpoints, write);
-      return {};
+      break;
     case Format::kFields:
       for (const Item& endpoint : endpoints) print_fields(out, endpoint);
-      return {};
+      break;
     default:
-      return unsupported_format(style.format);
+      break;
   }
 }
 
@@ -171,21 +170,20 @@ void print_simple(std::ostream& out, std::ostream& err, const EndpointHealth& he
 
 }  // namespace
 
-Outcome<void> print(std::ostream& out, const Style& style, const std::vector<EndpointStatus>& endpoints) {
-  return print_endpoint_responses(out, style, endpoints, kStatusHeading, status_row, write_status);
+void print(std::ostream& out, const Style& style, const std::vector<EndpointStatus>& endpoints) {
+  print_endpoint_responses(out, style, endpoints, kStatusHeading, status_row, write_status);
 }
 
-Outcome<void> print(std::ostream& out, const Style& style, const std::vector<EndpointHash>& endpoints) {
-  return print_endpoint_responses(out, style, endpoints, kHashHeading, hash_row, write_hash);
+void print(std::ostream& out, const Style& style, const std::vector<EndpointHash>& endpoints) {
+  print_endpoint_responses(out, style, endpoints, kHashHeading, hash_row, write_hash);
 }
 
-Outcome<void> print(std::ostream& out, std::ostream& err, const Style& style,
-                    const std::vector<EndpointHealth>& endpoints) {
+void print(std::ostream& out, std::ostream& err, const Style& style,
+           const std::vector<EndpointHealth>& endpoints) {
   if (style.format != Format::kSimple)
     return print_endpoint_responses(out, style, endpoints, {"endpoint", "health", "took", "error"},
                                     health_row, write_health);
   for (const EndpointHealth& health : endpoints) print_simple(out, err, health);
-  return {};
 }
 
 }  // namespace tools::kvctl

@@ -29,11 +29,11 @@ struct EndpointHash {
   etcdserverpb::HashKVResponse hash;
 };
 
-Outcome<void> print(std::ostream& out, const Style& style, const std::vector<EndpointStatus>& endpoints);
-Outcome<void> print(std::ostream& out, const Style& style, const std::vector<EndpointHash>& endpoints);
+void print(std::ostream& out, const Style& style, const std::vector<EndpointStatus>& endpoints);
+void print(std::ostream& out, const Style& style, const std::vector<EndpointHash>& endpoints);
 
 /// In the simple format, unhealthy endpoints are printed to `err`, as etcdctl does.
-Outcome<void> print(std::ostream& out, std::ostream& err, const Style& style,
-                    const std::vector<EndpointHealth>& endpoints);
+void print(std::ostream& out, std::ostream& err, const Style& style,
+           const std::vector<EndpointHealth>& endpoints);
 
 }  // namespace tools::kvctl

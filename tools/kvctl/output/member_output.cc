@@ -48,47 +48,47 @@ std::string variable_value(const std::string& text) {
 
 }  // namespace
 
-Outcome<void> print_members(std::ostream& out, const Style& style, const MemberListResponse& response) {
+void print_members(std::ostream& out, const Style& style, const MemberListResponse& response) {
   std::vector<std::vector<std::string>> rows;
   for (const Member& member : response.members()) rows.push_back(member_row(member));
   switch (style.format) {
     case Format::kSimple:
       for (const auto& row : rows) print_row(out, row);
-      return {};
+      break;
     case Format::kTable:
       out << draw_table({"ID", "status", "name", "peer addrs", "client addrs", "is learner"}, rows);
-      return {};
+      break;
     case Format::kJson:
       out << to_json(response, style.hex) << '\n';
-      return {};
+      break;
     case Format::kJsonl:
       for (const Member& member : response.members()) out << to_json(member, style.hex) << '\n';
-      return {};
+      break;
     case Format::kFields:
       fields::print_header(out, response.header());
       for (const Member& member : response.members()) print_fields(out, member);
-      return {};
+      break;
     default:
-      return unsupported_format(style.format);
+      break;
   }
 }
 
-Outcome<void> print(std::ostream& out, const Style& style, const MemberChange& change) {
+void print(std::ostream& out, const Style& style, const MemberChange& change) {
   switch (style.format) {
     case Format::kSimple:
       out << "Member " << padded(change.member) << ' ' << change.what << " cluster "
           << padded(change.header.cluster_id()) << '\n';
-      return {};
+      break;
     case Format::kJson:
     case Format::kJsonl:
       out << to_json(change.response, style.hex) << '\n';
-      return {};
+      break;
     case Format::kFields:
       fields::print_header(out, change.header);
       out << "\"ID\" : " << change.member << '\n';
-      return {};
+      break;
     default:
-      return unsupported_format(style.format);
+      break;
   }
 }
 

@@ -12,8 +12,7 @@
 
 namespace tools::kvctl {
 
-Outcome<void> print_members(std::ostream& out, const Style& style,
-                            const etcdserverpb::MemberListResponse& response);
+void print_members(std::ostream& out, const Style& style, const etcdserverpb::MemberListResponse& response);
 
 /// The result of a membership change. In the simple format it is printed as "Member … `what` … cluster …".
 struct MemberChange {
@@ -22,7 +21,7 @@ struct MemberChange {
   std::uint64_t member = 0;
   std::string_view what;  ///< such as "removed from"
 };
-Outcome<void> print(std::ostream& out, const Style& style, const MemberChange& change);
+void print(std::ostream& out, const Style& style, const MemberChange& change);
 
 /// Returns the settings for starting the new member, as lines for a shell or an environment file. `peer_urls`
 /// is the value that the user gave.

@@ -7,23 +7,23 @@ namespace tools::kvctl {
 namespace {
 
 template <class Response>
-Outcome<void> print_as(std::ostream& out, const Style& style, const Response& response) {
+void print_as(std::ostream& out, const Style& style, const Response& response) {
   switch (style.format) {
     case Format::kSimple:
       simple::show(out, style, response);
-      return {};
+      break;
     case Format::kJson:
       out << to_json(response, style.hex) << '\n';
-      return {};
+      break;
     case Format::kJsonl:
     case Format::kRaw:
       lines::show(out, style, response);
-      return {};
+      break;
     case Format::kFields:
       fields::show(out, response);
-      return {};
+      break;
     default:
-      return unsupported_format(style.format);
+      break;
   }
 }
 
@@ -49,10 +49,6 @@ std::string watch_json(const etcdserverpb::WatchResponse& response, bool hex_ids
 
 }  // namespace
 
-std::unexpected<Failure> unsupported_format(Format format) {
-  return refuse_usage("this command does not support the output format " + std::string(format_name(format)));
-}
-
 void print_counts(const Context& context,
                   std::initializer_list<std::pair<std::string_view, std::uint64_t>> counts) {
   if (context.settings.format == Format::kSimple) return;
@@ -66,27 +62,25 @@ Style style_of(const Settings& settings) {
   return {.format = settings.format, .hex = settings.hex, .decode = settings.decode};
 }
 
-Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::RangeResponse& response) {
-  return print_as(out, style, response);
+void print(std::ostream& out, const Style& style, const etcdserverpb::RangeResponse& response) {
+  print_as(out, style, response);
 }
 
-Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::PutResponse& response) {
-  return print_as(out, style, response);
+void print(std::ostream& out, const Style& style, const etcdserverpb::PutResponse& response) {
+  print_as(out, style, response);
 }
 
-Outcome<void> print(std::ostream& out, const Style& style,
-                    const etcdserverpb::DeleteRangeResponse& response) {
-  return print_as(out, style, response);
+void print(std::ostream& out, const Style& style, const etcdserverpb::DeleteRangeResponse& response) {
+  print_as(out, style, response);
 }
 
-Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse& response) {
-  return print_as(out, style, response);
+void print(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse& response) {
+  print_as(out, style, response);
 }
 
-Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::WatchResponse& response) {
+void print(std::ostream& out, const Style& style, const etcdserverpb::WatchResponse& response) {
   if (style.format != Format::kJson) return print_as(out, style, response);
   out << watch_json(response, style.hex) << '\n';
-  return {};
 }
 
 std::string_view event_type(const mvccpb::Event& event) {

@@ -26,11 +26,12 @@ struct Style {
 
 Style style_of(const Settings& settings);
 
-/// Fails with kExitUsage if the format is not supported for this response.
-Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::RangeResponse& response);
-Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::PutResponse& response);
-Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::DeleteRangeResponse& response);
-Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse& response);
+/// Here and in the other headers of this folder, the format must be one that commands.cc lists for the
+/// command.
+void print(std::ostream& out, const Style& style, const etcdserverpb::RangeResponse& response);
+void print(std::ostream& out, const Style& style, const etcdserverpb::PutResponse& response);
+void print(std::ostream& out, const Style& style, const etcdserverpb::DeleteRangeResponse& response);
+void print(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse& response);
 
 struct KvJsonOptions {
   bool value = true;
@@ -44,7 +45,7 @@ struct KvJsonOptions {
 std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_options);
 
 /// Prints a response of a watch. A response without events is a progress notification.
-Outcome<void> print(std::ostream& out, const Style& style, const etcdserverpb::WatchResponse& response);
+void print(std::ostream& out, const Style& style, const etcdserverpb::WatchResponse& response);
 /// Returns one JSON object without a newline: {"type":"PUT",…} with the members of kv_json, and with the
 /// previous key-value pair as "prev".
 std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode = false);
@@ -60,9 +61,6 @@ void print_row(std::ostream& out, const std::vector<std::string>& row);
 /// In the formats json and jsonl, prints what a command has done as one object. Otherwise does nothing.
 void print_counts(const Context& context,
                   std::initializer_list<std::pair<std::string_view, std::uint64_t>> counts);
-
-/// The failure for an output format that a command does not support.
-std::unexpected<Failure> unsupported_format(Format format);
 
 /// Calls `visit` with the response in `op`, if there is one.
 void visit_response(const etcdserverpb::ResponseOp& op, const auto& visit) {

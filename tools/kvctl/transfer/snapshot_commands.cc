@@ -13,7 +13,6 @@
 #include "tools/common/table.h"
 #include "tools/common/units.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/output/output.h"
 #include "tools/kvctl/transfer/snapshot_verifier.h"
 
 namespace tools::kvctl {
@@ -74,35 +73,34 @@ struct SnapshotStatus {
   std::uint64_t bytes = 0;
 };
 
-Outcome<void> print_snapshot_status(Context& context, const SnapshotStatus& status) {
+void print_snapshot_status(Context& context, const SnapshotStatus& status) {
   const std::string hex = format_hex(status.hash, 8);
   std::ostream& out = context.io.out;
   switch (context.settings.format) {
     case Format::kSimple:
       out << hex << ", " << status.revision << ", " << status.keys << ", " << format_bytes(status.bytes)
           << '\n';
-      return {};
+      break;
     case Format::kTable:
       out << draw_table(
           {"hash", "revision", "total keys", "total size"},
           {{hex, std::to_string(status.revision), std::to_string(status.keys), format_bytes(status.bytes)}});
-      return {};
+      break;
     case Format::kFields:
       out << "\"Hash\" : " << status.hash << "\n\"Revision\" : " << status.revision
           << "\n\"Keys\" : " << status.keys << "\n\"Size\" : " << status.bytes << '\n';
-      return {};
+      break;
     case Format::kJson:
     case Format::kJsonl: {
       JsonWriter json;
       json.begin_object().key("hash").unsigned_number(status.hash).key("revision").number(status.revision);
       json.key("totalKey").unsigned_number(status.keys).key("totalSize").unsigned_number(status.bytes);
       out << json.end_object().text() << '\n';
-      return {};
+      break;
     }
     case Format::kRaw:
       break;
   }
-  return unsupported_format(context.settings.format);
 }
 
 /// Reads and verifies a whole snapshot.
@@ -143,7 +141,7 @@ Outcome<ExitCode> run_snapshot_status(Context& context) {
     TRY_ASSIGN(const auto found, kv::read_etcd_status(path));
     status = {.hash = found.hash, .revision = found.revision, .keys = found.keys, .bytes = found.bytes};
   }
-  TRY(print_snapshot_status(context, status));
+  print_snapshot_status(context, status);
   return kExitOk;
 }
 

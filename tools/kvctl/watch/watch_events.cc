@@ -22,7 +22,7 @@ Outcome<WatchResult> run_watch_loop(Watcher& watcher, std::int64_t limit, const 
 
 Outcome<int> handle_events(const Context& context, const std::vector<std::string>& command,
                            const etcdserverpb::WatchResponse& response) {
-  TRY(print(context.io.out, style_of(context.settings), response));
+  print(context.io.out, style_of(context.settings), response);
   if (!context.io.out.flush()) return refuse(kExitIo, "cannot write to standard output");
   if (command.empty()) return 0;
   for (const auto& event : response.events()) {

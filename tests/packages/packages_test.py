@@ -73,6 +73,8 @@ class Packages(unittest.TestCase):
         run(f"{APT} install ./new/*.deb")
         for program in ("kvd", "kvctl", "kvsnap", "kvwal"):
             run(f"{program} --version")
+        for document in ("alerts.yaml", *(f"guides/{guide.name}" for guide in (SOURCE / "man/guides").iterdir())):
+            self.assertTrue(exists(f"/usr/share/doc/kvd/{document}"), document)
         for page in (SOURCE / "man").glob("*.[1-8]"):
             self.assertTrue(exists(f"/usr/share/man/man{page.suffix[1:]}/{page.name}.gz"), page.name)
         self.assertEqual(run("systemctl is-active kvd", 3), "inactive\n")

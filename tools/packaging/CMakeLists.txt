@@ -10,6 +10,8 @@ install(FILES ${PROJECT_SOURCE_DIR}/man/kvd-wal.5 ${PROJECT_SOURCE_DIR}/man/kvd-
 install(FILES ${PROJECT_SOURCE_DIR}/man/kvctl.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT kvctl)
 install(FILES ${PROJECT_SOURCE_DIR}/man/kvsnap.1 ${PROJECT_SOURCE_DIR}/man/kvwal.1
   DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT kv-tools)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/man/guides DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kvd COMPONENT kvd)
+install(FILES alerts.yaml DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kvd COMPONENT kvd)
 install(FILES sysusers.conf DESTINATION lib/sysusers.d RENAME kvd.conf COMPONENT kvd)
 install(FILES tmpfiles.conf DESTINATION lib/tmpfiles.d RENAME kvd.conf COMPONENT kvd)
 

@@ -1,10 +1,12 @@
 #include "tools/kvctl/diagnosis/cluster_report.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "libkv/rpc/http_get.h"
 #include "tools/kvctl/cluster/endpoint_query.h"
+#include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/output/message_json.h"
 
 namespace tools::kvctl {
@@ -101,6 +103,34 @@ std::int64_t ClusterReport::revision() const {
     if (member.status) latest = std::max(latest, member.status->header().revision());
   }
   return latest;
+}
+
+Outcome<HistorySize> measure_history(Client& client, std::int64_t revision) {
+  constexpr std::chrono::seconds kTimeMax{3};
+  constexpr std::size_t kPrefixesMax = 10'000;
+  constexpr std::size_t kPrefixBytesMax = 128;
+  const KeyRange all = prefix_range("");
+  TRY_ASSIGN(const std::int64_t oldest, oldest_revision(client, all.key, revision));
+  HistorySize history;
+  std::map<std::string, std::uint64_t> prefixes;
+  const auto add = [&](const mvccpb::Event& event) {
+    if (!event.has_prev_kv()) return;
+    const std::string& key = event.kv().key();
+    const std::size_t bytes = event.prev_kv().ByteSizeLong();
+    history.bytes += bytes;
+    for (auto slash = key.find('/', 1); slash < kPrefixBytesMax; slash = key.find('/', slash + 1)) {
+      const std::string prefix = key.substr(0, slash + 1);
+      if (prefixes.size() < kPrefixesMax || prefixes.contains(prefix)) prefixes[prefix] += bytes;
+    }
+  };
+  const SteadyTime deadline = SteadyTime::clock::now() + kTimeMax;
+  TRY(replay_history(client, {.range = all, .revision = oldest + 1, .prev_kv = true}, revision, add,
+                     deadline));
+  history.is_complete = SteadyTime::clock::now() < deadline;
+  for (const auto& [prefix, bytes] : prefixes) {
+    if (bytes > history.bytes / 2) history.prefix = prefix;
+  }
+  return history;
 }
 
 Outcome<ClusterReport> read_cluster(const Context& context) {

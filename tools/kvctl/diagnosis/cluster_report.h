@@ -35,11 +35,19 @@ struct MemberReport {
   [[nodiscard]] bool leads() const { return status && status->leader() == member.id(); }
 };
 
+/// The old versions of keys, which a compaction would discard.
+struct HistorySize {
+  std::uint64_t bytes = 0;
+  bool is_complete = true;  ///< false: there was no time to read all of the history
+  std::string prefix;       ///< the longest one with more than half of the bytes; may be empty
+};
+
 struct ClusterReport {
   std::vector<MemberReport> members;
   std::vector<etcdserverpb::AlarmMember> alarms;
   std::vector<std::string> foreign_endpoints;  ///< in --endpoints, but they belong to another cluster
   std::chrono::steady_clock::time_point time;
+  std::optional<HistorySize> history = {};  ///< not set by read_cluster()
 
   /// Null if no member that was reached knows a leader that was reached.
   [[nodiscard]] const MemberReport* leader() const;
@@ -50,5 +58,8 @@ struct ClusterReport {
 /// Asks all members of the cluster at the same time, at the endpoints in --endpoints and at their client
 /// URLs. Members that cannot be reached are part of the report. Fails if the list of members cannot be read.
 Outcome<ClusterReport> read_cluster(const Context& context);
+
+/// Reads the history up to `revision`, for a few seconds at most. Needs permission to read all keys.
+Outcome<HistorySize> measure_history(Client& client, std::int64_t revision);
 
 }  // namespace tools::kvctl

@@ -28,12 +28,17 @@ std::string severity_name(Severity severity) {
 
 /// Reads the report again after a second if there are members that have not applied all committed entries. It
 /// is then certain that they are behind.
-Outcome<std::vector<Finding>> examine(const Context& context, const ClusterReport& report) {
+Outcome<std::vector<Finding>> examine(const Context& context, ClusterReport report) {
+  if (is_short_of_quota(report)) {
+    if (auto history = measure_history(context.client, report.revision()))
+      report.history = std::move(*history);
+  }
   const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
   const auto is_behind = [&](const MemberReport& member) { return missing_entries(report, member) > 0; };
   if (std::ranges::none_of(report.members, is_behind)) return find_problems(report, report, now);
   std::this_thread::sleep_for(kTimeToCatchUp);
-  TRY_ASSIGN(const ClusterReport later, read_cluster(context));
+  TRY_ASSIGN(ClusterReport later, read_cluster(context));
+  later.history = report.history;
   return find_problems(report, later, now);
 }
 

@@ -64,6 +64,12 @@ double share_above(const DurationCounts& durations, double bound) {
   return 1 - bucket->second / durations.count;
 }
 
+/// From 0 to 1, or more; 0 if it is not known.
+double used_quota(const MemberReport& member) {
+  const double quota = member.metrics.sum("etcd_server_quota_backend_bytes").value_or(0);
+  return quota > 0 ? member.metrics.sum("etcd_mvcc_db_total_size_in_bytes").value_or(0) / quota : 0;
+}
+
 class Examination {
  public:
   Examination(const ClusterReport& earlier, const ClusterReport& now, sys_seconds time)
@@ -164,6 +170,25 @@ class Examination {
     }
   }
 
+  /// A compaction destroys the history, so it is advised only if it may help. `then` follows each remedy.
+  [[nodiscard]] std::string space_advice(const MemberReport* member, const std::string& then) const {
+    const auto status = member != nullptr ? member->status.value_or(etcdserverpb::StatusResponse())
+                                          : etcdserverpb::StatusResponse();
+    const std::int64_t little = status.dbsize() / 10;
+    const std::string end = "kvctl defrag --cluster" + then + "; or raise --quota-backend-bytes";
+    const std::optional<HistorySize>& history = cluster_.history;
+    if (history && history->is_complete && std::cmp_less(history->bytes, little)) {
+      if (status.dbsize() - status.dbsizeinuse() > little) return end;
+      return "the current keys fill it: find them with kvctl du --depth 2, delete some, and run kvctl doctor "
+             "again; or raise --quota-backend-bytes";
+    }
+    std::string advice = "kvctl compaction " + std::to_string(cluster_.revision()) + " && " + end +
+                         ". Before that, kvctl du --history shows what fills it";
+    if (history && !history->prefix.empty())
+      advice += ": most old versions are below " + quote(history->prefix);
+    return advice;
+  }
+
   void check_alarms() {
     std::set<std::string> names;
     for (const auto& alarm : cluster_.alarms) {
@@ -171,12 +196,9 @@ class Examination {
                                             [](const MemberReport& one) { return one.member.id(); });
       const std::string name = member == cluster_.members.end() ? id_text(alarm.memberid()) : member->name();
       if (alarm.alarm() == etcdserverpb::NOSPACE) {
-        const std::int64_t revision =
-            member != cluster_.members.end() && member->status ? member->status->header().revision() : 0;
         add(Severity::kError, name,
             "the alarm NOSPACE is active: the database has reached its quota, and clients cannot add data",
-            "kvctl compaction " + std::to_string(revision) +
-                " && kvctl defrag --cluster && kvctl alarm disarm; or raise --quota-backend-bytes");
+            space_advice(member == cluster_.members.end() ? nullptr : &*member, " && kvctl alarm disarm"));
       } else {
         add(Severity::kError, name,
             "the alarm " + etcdserverpb::AlarmType_Name(alarm.alarm()) +
@@ -372,14 +394,12 @@ class Examination {
 
   void check_space(const MemberReport& member) {
     const MetricValues& metrics = member.metrics;
-    const double size = metrics.sum("etcd_mvcc_db_total_size_in_bytes").value_or(0);
     const double quota = metrics.sum("etcd_server_quota_backend_bytes").value_or(0);
-    if (quota > 0 && size > kNearLimit * quota) {
+    if (used_quota(member) > kNearLimit) {
       add(Severity::kWarning, member.name(),
-          "its database has used " + percent(size / quota) + " of the quota of " + bytes_text(quota) +
+          "its database has used " + percent(used_quota(member)) + " of the quota of " + bytes_text(quota) +
               "; when the quota is reached, clients cannot add data",
-          "kvctl compaction " + std::to_string(member.status->header().revision()) +
-              " && kvctl defrag --cluster; or raise --quota-backend-bytes");
+          space_advice(&member, ""));
     }
     const double inodes = metrics.sum("kvd_disk_free_inodes").value_or(raft::DiskSpace::kLowInodes);
     if (inodes < raft::DiskSpace::kLowInodes) {
@@ -484,6 +504,12 @@ std::uint64_t missing_entries(const ClusterReport& earlier, const MemberReport& 
 
 std::vector<Finding> find_problems(const ClusterReport& earlier, const ClusterReport& now, sys_seconds time) {
   return Examination(earlier, now, time).run();
+}
+
+bool is_short_of_quota(const ClusterReport& cluster) {
+  return std::ranges::count(cluster.alarms, etcdserverpb::NOSPACE, &etcdserverpb::AlarmMember::alarm) > 0 ||
+         std::ranges::any_of(cluster.members,
+                             [](const MemberReport& member) { return used_quota(member) > kNearLimit; });
 }
 
 }  // namespace tools::kvctl

@@ -35,4 +35,7 @@ std::vector<Finding> find_problems(const ClusterReport& earlier, const ClusterRe
 /// `earlier`.
 std::uint64_t missing_entries(const ClusterReport& earlier, const MemberReport& member);
 
+/// Whether a database is so full that the advice depends on ClusterReport::history.
+bool is_short_of_quota(const ClusterReport& cluster);
+
 }  // namespace tools::kvctl

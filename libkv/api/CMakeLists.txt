@@ -28,6 +28,7 @@ kvd_module(kv_api
     latency_histogram.cc
     lease_id.cc
     lease_service.cc
+    load_service.cc
     lock_service.cc
     long_reads.cc
     maintenance_service.cc
@@ -40,6 +41,7 @@ kvd_module(kv_api
     process_stats.cc
     range_stream.cc
     recipe.cc
+    request_log.cc
     session_service.cc
     sessions.cc
     snapshot_service.cc

@@ -43,13 +43,15 @@ struct ApiOptions {
 
 class AuditLog;
 class Metrics;
+class RequestLog;
 
 /// Must outlive the rpc server with which the services are registered.
 struct Context {
   KvServer& server;
   ApiOptions options;
-  Metrics* metrics = nullptr;  ///< not owned; null: no metrics are collected
-  AuditLog* audit = nullptr;   ///< not owned; null: writes are not recorded
+  Metrics* metrics = nullptr;      ///< not owned; null: no metrics are collected
+  AuditLog* audit = nullptr;       ///< not owned; null: writes are not recorded
+  RequestLog* requests = nullptr;  ///< not owned; null: slow requests and the load are not recorded
 };
 
 /// Registers all methods of the API.

@@ -43,6 +43,14 @@ void prepare(const Context& context, const CallPtr& call, std::string_view bytes
       return refuse(call, std::move(*refusal));
   }
   if (kSteps == Steps::kCheckAndDecode && !parse(call, bytes, request)) return;
+  if constexpr (std::is_same_v<Request, etcdserverpb::TxnRequest>) {
+    track_request(context, *call, bytes.size(), request);
+  } else if constexpr (std::is_same_v<Request, etcdserverpb::PutRequest>) {
+    track_request(context, *call, bytes.size(), request.key(), {});
+  } else if constexpr (std::is_same_v<Request, etcdserverpb::RangeRequest> ||
+                       std::is_same_v<Request, etcdserverpb::DeleteRangeRequest>) {
+    track_request(context, *call, bytes.size(), request.key(), request.range_end());
+  }
   next(request);
 }
 
@@ -162,6 +170,7 @@ constexpr auto make_table() {
 
       unary(kvd::Sessions::Open, kUser),
       unary(kvd::History::RevisionAt, kUser),
+      unary(kvd::Load::Recent, kAdmin, {}, kServe),
       stream<open_watch>(etcdserverpb::Watch::Watch, kPerRequest, "/watch"),
 
       // Only administrators may change users and roles. The state machine checks that when it applies the

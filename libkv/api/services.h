@@ -10,6 +10,7 @@
 #include "libkv/api/proto/election.pb.h"
 #include "libkv/api/proto/health.pb.h"
 #include "libkv/api/proto/history.pb.h"
+#include "libkv/api/proto/load.pb.h"
 #include "libkv/api/proto/lock.pb.h"
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/api/proto/sessions.pb.h"
@@ -43,6 +44,7 @@ Serve<etcdserverpb::LeaseTimeToLiveRequest> serve;
 Serve<etcdserverpb::LeaseLeasesRequest> serve;
 Serve<kvd::OpenSessionRequest> serve;
 Serve<kvd::RevisionAtRequest> serve;
+Serve<kvd::RecentLoadRequest> serve;
 Serve<etcdserverpb::AuthEnableRequest> serve;
 Serve<etcdserverpb::AuthDisableRequest> serve;
 Serve<etcdserverpb::AuthStatusRequest> serve;
@@ -97,5 +99,12 @@ OpenCall open_lock;
 OpenCall open_campaign;
 OpenCall open_observe;
 OpenCall open_health_watch;
+
+/// Reports a request of `bytes` to context.requests when its call ends. A transaction counts for the keys of
+/// its first operation.
+void track_request(const Context& context, rpc::ServerCall& call, std::size_t bytes, std::string_view key,
+                   std::string_view range_end);
+void track_request(const Context& context, rpc::ServerCall& call, std::size_t bytes,
+                   const etcdserverpb::TxnRequest& request);
 
 }  // namespace kv::api

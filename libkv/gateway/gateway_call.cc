@@ -109,6 +109,7 @@ void GatewayCall::send(std::string message) {
 
 void GatewayCall::reply(std::string message) {
   if (finished_.exchange(true)) return;
+  response_bytes_ = message.size();
   if (message.size() > kSmallMessageBytes && !parts_.types->server_streaming()) {
     // Shared because a posted task must be copyable.
     const auto json = std::make_shared<std::expected<std::string, rpc::Status>>(response_json(message));
@@ -126,6 +127,7 @@ void GatewayCall::reply(std::string message) {
 
 void GatewayCall::reply_in_pieces(const std::shared_ptr<rpc::ResponsePieces>& pieces) {
   if (finished_.exchange(true)) return;
+  response_bytes_ = pieces->size();
   post_urgent([this, self = shared_from_this(), pieces] {
     if (ended_) return;
     parts_.method->observer->sent();
@@ -197,7 +199,9 @@ void GatewayCall::end(const rpc::Status& status) {
 
 void GatewayCall::end_call(rpc::Code code) {
   if (std::exchange(ended_, true)) return;
-  parts_.method->observer->handled(code, Clock::now() - began_);
+  const auto took = Clock::now() - began_;
+  parts_.method->observer->handled(code, took);
+  if (on_end) on_end(*this, {code, took, response_bytes_});
   // The handler and this call refer to each other; resetting handler_ ends that.
   if (const auto handler = std::exchange(handler_, nullptr)) handler->on_done();
 }

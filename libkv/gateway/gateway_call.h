@@ -74,6 +74,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   const Parts parts_;
   std::atomic<bool> cancelled_ = false;
   std::atomic<bool> finished_ = false;
+  std::atomic<std::size_t> response_bytes_ = 0;  // of a unary call, before it becomes JSON
   std::atomic<std::size_t> posted_bytes_ =
       0;  ///< bytes of messages that are posted to the connection's thread
   // The following members are used on the connection's thread only.

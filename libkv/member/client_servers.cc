@@ -80,6 +80,7 @@ std::shared_ptr<const kv::rpc::HttpHandler> ClientServers::HttpServer::current_p
 ClientServers::ClientServers(const Config& config, kv::api::Metrics& metrics, raft::LogSink log)
     : config_(config),
       audit_(config.audit_log ? std::make_unique<kv::api::AuditLog>(*config.audit_log, log) : nullptr),
+      requests_(config.warning_unary_request_duration, log),
       metrics_(metrics),
       log_(std::move(log)) {}
 
@@ -106,8 +107,11 @@ raft::Result<void> ClientServers::start(HttpServer& http, const char* option, co
 raft::Result<void> ClientServers::listen(kv::KvServer& server,
                                          std::function<std::vector<kv::api::PeerMetrics>()> peers) {
   using enum kv::api::Pages;
-  const kv::api::Context& context = context_.emplace(kv::api::Context{
-      .server = server, .options = api_options(config_), .metrics = &metrics_, .audit = audit_.get()});
+  const kv::api::Context& context = context_.emplace(kv::api::Context{.server = server,
+                                                                      .options = api_options(config_),
+                                                                      .metrics = &metrics_,
+                                                                      .audit = audit_.get(),
+                                                                      .requests = &requests_});
   peers_ = std::move(peers);
   clients_ = kv::rpc::Server::create(rpc_options(config_, kClient), metrics_.observer(), log_);
   kv::api::register_services(*clients_, context);

@@ -13,6 +13,7 @@
 #include "libkv/api/context.h"
 #include "libkv/api/http_pages.h"
 #include "libkv/api/metrics.h"
+#include "libkv/api/request_log.h"
 #include "libkv/member/config.h"
 
 namespace kv::member {
@@ -52,6 +53,7 @@ class ClientServers {
 
   const Config& config_;
   const std::unique_ptr<kv::api::AuditLog> audit_;  // null unless --audit-log is set
+  kv::api::RequestLog requests_;
   kv::api::Metrics& metrics_;
   const raft::LogSink log_;
   std::optional<kv::api::Context> context_;

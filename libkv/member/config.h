@@ -108,6 +108,7 @@ struct Config {
   std::chrono::milliseconds grpc_keepalive_min_time{5000};
   std::chrono::milliseconds grpc_keepalive_timeout{20000};
   std::optional<api::AuditScope> audit_log;
+  std::chrono::nanoseconds warning_unary_request_duration = std::chrono::milliseconds(300);
 };
 
 }  // namespace kv::member

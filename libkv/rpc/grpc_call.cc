@@ -307,6 +307,7 @@ void GrpcCall::queue(std::size_t bytes, Message&& message) {
     return;
   }
   server_->worker().count_bytes(0, bytes);
+  response_bytes_ += bytes;
   method_.observer->sent();
   server_->output_queued(*this, size);
   const bool idle = output.size() == 0;
@@ -335,6 +336,7 @@ void GrpcCall::begin_pieces(std::shared_ptr<ResponsePieces> pieces) {
   unmade_bytes_ = pieces->size();
   if (unmade_bytes_ == 0) return reply({});
   server_->worker().count_bytes(0, unmade_bytes_);
+  response_bytes_ += unmade_bytes_;
   method_.observer->sent();
   server_->reserve(*this, kPieceBytes + pieces->memory_bytes());
   const auto prefix = frame_prefix(unmade_bytes_);
@@ -402,7 +404,9 @@ void GrpcCall::mark_finished(Code code) {
   unmade_bytes_ = 0;
   if (share.reserved > 0) server_->reserve(*this, 0);
   disarm();
-  method_.observer->handled(code, Clock::now() - began_);
+  const auto took = Clock::now() - began_;
+  method_.observer->handled(code, took);
+  if (on_end) on_end(*this, {code, took, response_bytes_});
   if (method_.unary) server_->worker().on_unary_finished();
   if (handler_) server_->worker().loop().at_turn_end(shared_from_this());
 }

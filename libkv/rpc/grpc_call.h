@@ -140,6 +140,7 @@ class GrpcCall final : public ServerCall,
   bool dispatched_ = false;  // the request of the unary call was received
   bool headers_sent_ = false;
   bool finished_ = false;  // by the handler, the deadline or the end of the connection
+  std::size_t response_bytes_ = 0;
   Status status_;
 };
 

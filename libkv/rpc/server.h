@@ -37,6 +37,12 @@ class ResponsePieces {
   [[nodiscard]] virtual std::expected<std::string, Status> next(std::size_t bytes) = 0;
 };
 
+struct CallEnd {
+  Code code = Code::kOk;
+  std::chrono::nanoseconds took{0};
+  std::size_t response_bytes = 0;
+};
+
 /// A gRPC call. It may outlive its connection; responses that are sent after the client disconnected are
 /// dropped. Thread-safe.
 class ServerCall {
@@ -102,6 +108,9 @@ class ServerCall {
   /// While `paused` is true, the StreamHandler gets no messages, and flow control makes the client wait. Must
   /// be called on the connection's thread.
   virtual void pause_requests(bool /*paused*/) {}
+
+  /// Optional. The handler can set it, and it is called when the call ends, both on the connection's thread.
+  std::function<void(const ServerCall&, const CallEnd&)> on_end;
 };
 
 using CallPtr = std::shared_ptr<ServerCall>;  // shared by the connection and the code that answers the call

@@ -160,6 +160,7 @@ MEMBERS = (
     (KV + "Compact", pb.CompactionRequest(revision=1 << 40), (ROOT,)),
     ("/kvd.Sessions/Open", b"", USER),
     ("/kvd.History/RevisionAt", b"", USER),
+    ("/kvd.Load/Recent", b"", (ROOT,)),
     ("/grpc.health.v1.Health/Check", b"", OPEN),
     ("/grpc.health.v1.Health/List", b"", OPEN),
 )

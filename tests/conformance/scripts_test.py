@@ -3,6 +3,7 @@
 
 import base64
 import json
+import os
 import re
 import subprocess
 import unittest
@@ -178,8 +179,58 @@ class History(ScriptTestCase):
             self.kvctl("compaction", self.kvctl("put", "other", "x", "--print-rev").decode().strip(), "--physical")
 
 
-class OneMemberDown(unittest.TestCase):
-    def test_only_that_member_is_blamed(self):
+class FullStore(ScriptTestCase):
+    flags = ("--quota-backend-bytes=4000000",)
+
+    def test_doctor_advises_a_compaction_only_if_it_helps(self):
+        def advice():
+            findings = json.loads(self.kvctl("doctor", "-w", "json", code=NO))["findings"]
+            return {finding["next"] for finding in findings if "quota" in finding["text"]}.pop()
+
+        for number in range(12):
+            self.kvctl("put", f"full/jobs/{number}", "-", stdin=os.urandom(290_000))
+        self.kvctl("defrag")
+        self.assertRegex(advice(), "^the current keys fill it: .*kvctl du")
+        self.kvctl("del", "full/", "--prefix")
+        self.assertRegex(advice(), '^kvctl compaction 14 .*below "full/jobs/"$')
+
+
+class Load(ScriptTestCase):
+    flags = ("--warning-unary-request-duration=1ms",)
+
+    def test_the_log_and_top_name_the_client_and_its_keys_to_root_only(self):
+        for line in ("user add root:r", "user add other:o", "auth enable"):
+            self.kvctl(*line.split())
+        reader = subprocess.Popen([testenv.binary("kvctl"), "bench", "put", "--prefix=hot/", "--connections=1", "--rate=10",
+                                   "--val-size=1400000", "--key-space=1", "--duration=60s", "--user=root:r"], env=self.environment())
+        try:
+            line = r'event=slow-request method=Put key="hot/\w+" took=\S+ request_bytes=14000\d\d '
+            line += r'response_bytes=\d+ client=127.0.0.1:\d+ user="root"'
+            wait_until(lambda: re.search(line, self.server.log()), "a slow request is logged")
+            top = ("top", "--clients", "--count=1", "--interval=300ms")
+            row = rb'(?m)^127.0.0.1 +root +Put +"hot/" +[1-9]'
+            wait_until(lambda: re.search(row, self.kvctl(*top, "--user=root:r")), "top shows the client")
+            self.assertRegex(self.kvctl(*top, "--user=other:o").decode(), "\n\nCLIENT: .*permission denied\n$")
+        finally:
+            reader.kill()
+            reader.wait()
+
+
+class ThreeMembers(unittest.TestCase):
+    def test_the_series_of_etcds_grafana_dashboard_exist(self):
+        names = """server_has_leader server_leader_changes_seen_total mvcc_db_total_size_in_bytes disk_wal_fsync_duration_seconds_bucket
+            disk_backend_commit_duration_seconds_bucket network_client_grpc_received_bytes_total network_client_grpc_sent_bytes_total
+            network_peer_received_bytes_total network_peer_sent_bytes_total network_peer_round_trip_time_seconds_bucket"""
+        series = [f"etcd_{name}[ {{]" for name in names.split()]
+        series += ["process_resident_memory_bytes ", 'grpc_server_handled_total{.*grpc_code="Unavailable"']
+        for service, kind in (("KV", "unary"), ("Watch", "bidi_stream"), ("Lease", "bidi_stream")):
+            labels = f'{{.*grpc_service="etcdserverpb.{service}".*grpc_type="{kind}"'
+            series += [f"grpc_server_started_total{labels}", f"grpc_server_handled_total{labels}"]
+        with Cluster("kvd", 3) as cluster:
+            for one in series:
+                wait_until(lambda one=one: re.search(f"(?m)^{one}", cluster.servers[0].http("/metrics")[1]), one)
+
+    def test_only_a_member_that_is_down_is_blamed(self):
         with Cluster("kvd", 3) as cluster:
             def kvctl(*words):
                 endpoints = ",".join(server.endpoint for server in cluster.servers)

@@ -233,6 +233,7 @@ void read_plain(const ParsedOptions& options, Config& config) {
   config.self_signed_cert_validity = static_cast<int>(options.number("self-signed-cert-validity"));
   config.grpc_keepalive_min_time = options.milliseconds("grpc-keepalive-min-time");
   config.grpc_keepalive_timeout = options.milliseconds("grpc-keepalive-timeout");
+  config.warning_unary_request_duration = options.duration("warning-unary-request-duration");
 }
 
 /// Reads the quota as etcd does: 0 means the default (ETCD_API.md#limits).

@@ -171,6 +171,8 @@ constexpr auto kOptions = std::to_array<OptionSpec>({
     supported("log-format", kChoice, "console", kMonitoring, "console (key=value) or json", "console|json"),
     supported("audit-log", kChoice, "off", kMonitoring, "log changes of users and members, or also of keys",
               "off|admin|keys"),
+    supported("warning-unary-request-duration", kDuration, "300ms", kMonitoring,
+              "log requests for keys that take this long"),
 
     supported("config-file", kText, "", kOther, "configuration file"),
     only_on_command_line("help", kSwitch, "print this help and exit"),
@@ -226,7 +228,6 @@ constexpr auto kOptions = std::to_array<OptionSpec>({
     ignored("log-outputs", kText),
     ignored("enable-log-rotation", kSwitch),
     ignored("log-rotation-config-json", kText),
-    ignored("warning-unary-request-duration", kDuration),
     ignored("warning-apply-duration", kDuration),
     ignored("enable-distributed-tracing", kSwitch),
     ignored("distributed-tracing-address", kText),

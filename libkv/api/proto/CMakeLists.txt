@@ -1,6 +1,6 @@
 # The messages of the etcd v3 API and of kvd's extensions. The generated headers are included like "libkv/api/proto/rpc.pb.h".
 # Generated code is compiled without kvd_warnings.
-set(protos auth.proto election.proto health.proto history.proto kv.proto lease.proto lock.proto rpc.proto sessions.proto)
+set(protos auth.proto election.proto health.proto history.proto kv.proto lease.proto load.proto lock.proto rpc.proto sessions.proto)
 set(generated)
 foreach(proto ${protos})
   string(REPLACE .proto "" stem ${proto})

@@ -19,6 +19,7 @@ kvd_test(api_test
     metrics_test.cc
     peer_urls_test.cc
     range_stream_test.cc
+    request_log_test.cc
     services_test.cc
     sessions_test.cc
     snapshot_service_test.cc

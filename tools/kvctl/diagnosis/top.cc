@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "tools/kvctl/cluster/endpoint_query.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/terminal_screen.h"
 #include "tools/kvctl/diagnosis/top_view.h"
@@ -48,10 +49,28 @@ class Observer {
       const auto more = prefix_lines(prefixes(before, now));
       lines.insert(lines.end(), more.begin(), more.end());
     }
+    if (context_.options.is_set("clients") ? context_.options.is_on("clients") : context_.io.out_is_terminal)
+      std::ranges::copy(clients(now), std::back_inserter(lines));
     return lines;
   }
 
  private:
+  std::vector<std::string> clients(const ClusterReport& now) {
+    std::vector<Endpoint> endpoints;
+    for (const MemberReport& member : now.members) {
+      const auto endpoint = parse_endpoint(member.endpoint);
+      if (member.status && endpoint && refusal_.empty()) endpoints.push_back(*endpoint);
+    }
+    const auto ask = [](Client& client, const Endpoint&) { return client.call(kvd::RecentLoadRequest()); };
+    std::vector<kvd::RecentLoadResponse> loads;
+    for (auto& load : query_all<Result<kvd::RecentLoadResponse>>(context_, endpoints, ask)) {
+      if (load) loads.push_back(std::move(*load));
+      if (!load && load.error().code == ErrorCode::kNoPermission) refusal_ = load.error().text;
+    }
+    if (!loads.empty()) return client_lines(loads);
+    return {"", "CLIENT: " + (refusal_.empty() ? "the members do not report their clients" : refusal_)};
+  }
+
   Outcome<std::vector<PrefixShare>> prefixes(const ClusterReport& before, const ClusterReport& now) {
     TRY_ASSIGN(const auto keys, sample_written_keys(context_.client, before.revision(), now.revision()));
     return busiest_prefixes(keys, kPrefixesShown);
@@ -61,6 +80,8 @@ class Observer {
   Client client_;
   const Context context_;
   std::optional<ClusterReport> last_;
+  std::string
+      refusal_;  // of the request for the clients, which is not repeated, as it would fill the audit log
 };
 
 /// Prints the lines after each interval.
@@ -134,6 +155,8 @@ Outcome<ExitCode> run_cluster_status(Context& context) {
 constexpr std::array kTopOptions = {
     duration_option("interval", "time between two updates", "2s"),
     count_option("count", "N", "exit after N updates (0: never)"),
+    OptionSpec{.name = "clients",
+               .help = "also show which clients and keys cause the load (default on a terminal)"},
     OptionSpec{.name = "prefixes",
                .help = "also show which prefixes are written most; needs permission to read all keys"},
 };

@@ -220,7 +220,7 @@ std::vector<std::string> top_lines(const ClusterReport& before, const ClusterRep
 }
 
 std::vector<std::string> overview_lines(const ClusterReport& before, const ClusterReport& now) {
-  const auto shorten = [](std::string text, std::size_t size) {
+  const auto shorten = [](const std::string& text, std::size_t size) {
     return text.size() <= size ? text : text.substr(0, size - 3) + "...";
   };
   std::vector<std::string> lines{top_lines(now, now).front(), ""};
@@ -239,6 +239,39 @@ std::vector<std::string> overview_lines(const ClusterReport& before, const Clust
         {role_of(member), shorten(printable(version), 18), std::to_string(missing_entries(before, member)),
          format_bytes(static_cast<std::uint64_t>(std::max<std::int64_t>(0, member.status->dbsize())))});
   }
+  append_table(lines, rows, 4);
+  return lines;
+}
+
+std::vector<std::string> client_lines(const std::vector<kvd::RecentLoadResponse>& members) {
+  struct Rates {
+    double requests = 0;
+    double bytes = 0;
+    double busy = 0;  // seconds per second
+  };
+  std::map<Row, Rates> sums;
+  for (const kvd::RecentLoadResponse& member : members) {
+    const double seconds = static_cast<double>(std::max<std::uint64_t>(member.microseconds(), 1)) / 1e6;
+    for (const kvd::LoadShare& share : member.shares()) {
+      Rates& sum = sums[share.method().empty() ? Row{"(others)", "", "", ""}
+                                               : Row{printable(share.client()),
+                                                     share.user().empty() ? "-" : printable(share.user()),
+                                                     printable(share.method()), quote(share.prefix())}];
+      sum.requests += static_cast<double>(share.requests()) / seconds;
+      sum.bytes += static_cast<double>(share.bytes()) / seconds;
+      sum.busy += static_cast<double>(share.microseconds()) / 1e6 / seconds;
+    }
+  }
+  std::vector<std::pair<Row, Rates>> sorted(sums.begin(), sums.end());
+  std::ranges::stable_sort(sorted, std::ranges::greater(), [](const auto& one) { return one.second.busy; });
+  sorted.resize(std::min(sorted.size(), kRequestsShown));
+  std::vector<Row> rows{{"CLIENT", "USER", "REQUEST", "KEYS", "REQ/S", "BYTES/S", "MEAN"}};
+  for (auto& [row, rates] : sorted) {
+    row.insert(row.end(), {rate_text(rates.requests), format_bytes(static_cast<std::uint64_t>(rates.bytes)),
+                           duration_text(rates.busy / rates.requests)});
+    rows.push_back(std::move(row));
+  }
+  std::vector<std::string> lines{""};
   append_table(lines, rows, 4);
   return lines;
 }

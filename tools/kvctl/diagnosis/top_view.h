@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "libkv/api/proto/load.pb.h"
 #include "tools/common/outcome.h"
 #include "tools/kvctl/diagnosis/cluster_report.h"
 
@@ -28,6 +29,9 @@ std::vector<std::string> top_lines(const ClusterReport& before, const ClusterRep
 
 /// Returns the lines of `cluster status`: one for each member. They have at most 100 characters.
 std::vector<std::string> overview_lines(const ClusterReport& before, const ClusterReport& now);
+
+/// Returns the lines for --clients: the requests that have taken most time at all members together.
+std::vector<std::string> client_lines(const std::vector<kvd::RecentLoadResponse>& members);
 
 /// Returns the lines for --prefixes: a heading, and the prefixes or why they are not known.
 std::vector<std::string> prefix_lines(const Outcome<std::vector<PrefixShare>>& prefixes);

@@ -33,6 +33,7 @@ class SingleThreadServer {
   SingleThreadServer() {
     shared_.refusals = std::make_unique<raft::RefusalLog>(raft::LogSink(), "refused");
     shared_.slow_tasks = std::make_unique<SlowTasks>(1, [] { return true; });
+    shared_.limits = std::make_unique<raft::RefusalLog>(raft::LogSink(), "limited");
     shared_.registry.add(
         {.path = "/etcdserverpb.KV/Range",
          .unary = [](const CallPtr& call, std::string_view request) { call->reply(std::string(request)); },

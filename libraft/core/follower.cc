@@ -61,8 +61,8 @@ void skip_committed(AppendEntries& append, Index commit) {
   }
 }
 
-/// Returns false for entries that no correct leader sends: with a gap, with a decreasing term or one above
-/// the message's term, or with a configuration that is invalid or has no voters.
+/// Returns false for entries that no correct leader sends: with a gap, with the term 0, a decreasing term or
+/// one above the message's term, or with a configuration that is invalid or has no voters.
 bool is_well_formed(const AppendEntries& append) {
   EntryId previous = append.previous;
   for (const Entry& entry : append.entries) {
@@ -70,6 +70,7 @@ bool is_well_formed(const AppendEntries& append) {
       const auto members = decode_membership(entry.bytes());
       if (!members || members->voters.empty()) return false;
     }
+    if (entry.term == Term()) return false;
     if (entry.index != previous.index.next() || entry.term < previous.term || entry.term > append.term)
       return false;
     previous = {entry.index, entry.term};

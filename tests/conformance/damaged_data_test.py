@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 import unittest
 from pathlib import Path
 
@@ -123,7 +124,11 @@ class Damage(OneMember):
         self.assertEqual(self.kvctl("get", "replaced", "--print-value-only").stdout, "2\n")
 
     def wait_for_doctor(self, is_damaged):
-        wait_until(lambda: ("is damaged" in self.kvctl("doctor", exits=None).stdout) == is_damaged, self.server.log_tail, 120)
+        def has_noticed():
+            time.sleep(0.2)
+            return ('condition="damaged"' in self.server.http("/metrics", SECONDS)[1]) == is_damaged
+        wait_until(has_noticed, self.server.log_tail, 120)
+        self.assertEqual("is damaged" in self.kvctl("doctor", exits=None).stdout, is_damaged)
 
     def test_a_running_member_notices_a_damaged_table_and_gives_no_backup(self):
         self.kvctl("put", "k", "old value")

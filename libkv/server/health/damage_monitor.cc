@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <condition_variable>
+#include <ctime>
 
 #include "libraft/base/thread_name.h"
 #include "libraft/base/thread_priority.h"
@@ -9,9 +10,15 @@
 namespace kv {
 namespace {
 
-/// The pause after a check is so many times as long as the check, within limits.
+/// The pause after a check is so many times its processor time, within limits.
 constexpr int kPausePerCheck = 100;
 constexpr std::chrono::hours kCheckPauseMax{1};
+
+std::chrono::nanoseconds processor_time_of_thread() {
+  timespec used{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+  return std::chrono::seconds(used.tv_sec) + std::chrono::nanoseconds(used.tv_nsec);
+}
 
 }  // namespace
 
@@ -27,11 +34,12 @@ void DamageMonitor::run(const std::stop_token& stop) {
   std::condition_variable_any stopping;
   Clock::duration pause = options_.pause_min;
   while (!stopping.wait_for(lock, stop, pause, [&stop] { return stop.stop_requested(); })) {
-    const Clock::time_point begin = Clock::now();
+    const auto begin = processor_time_of_thread();
     const auto verified = check(stop);
     const bool was_given_up = !verified && verified.error().code == raft::ErrorCode::kCancelled;
-    pause = std::clamp<Clock::duration>((was_given_up ? 1 : kPausePerCheck) * (Clock::now() - begin),
-                                        options_.pause_min, kCheckPauseMax);
+    pause = std::clamp<Clock::duration>(
+        (was_given_up ? 1 : kPausePerCheck) * (processor_time_of_thread() - begin), options_.pause_min,
+        kCheckPauseMax);
   }
 }
 

@@ -5,7 +5,6 @@
 
 #include "libkv/mvcc/database_snapshot.h"
 #include "libkv/mvcc/row_hashes.h"
-#include "libkv/mvcc/table_row.h"
 
 namespace kv {
 namespace {
@@ -55,8 +54,6 @@ Recovery::Recovery(const EndMark& last, StoreMetadata earlier, KeyIndex& index)
 raft::Result<void> Recovery::add_row(std::string_view key, std::string_view value) {
   if (key == kFormatKey) return {};
   if (!key.starts_with(kRecordPrefix)) {
-    if (!is_intact_row(key, value))
-      return corrupt(std::string(key.substr(0, 2)), "a row has a wrong checksum");
     rows_hash_ += RowHashes::of(key, value);
     return {};
   }

@@ -13,9 +13,13 @@ DatabaseSnapshot::DatabaseSnapshot(leveldb::DB& database, std::string path, std:
 
 DatabaseSnapshot::~DatabaseSnapshot() = default;
 
-raft::Result<std::optional<std::string>> DatabaseSnapshot::get(std::string_view key) const {
+leveldb::Iterator& DatabaseSnapshot::iterator() const {
   has_moved_ = true;
-  rows_->Seek(slice(key));
+  return *rows_;
+}
+
+raft::Result<std::optional<std::string>> DatabaseSnapshot::get(std::string_view key) const {
+  iterator().Seek(slice(key));
   RETURN_IF_ERROR(status());
   if (!rows_->Valid() || view(rows_->key()) != key) return std::optional<std::string>();
   return std::optional(rows_->value().ToString());
@@ -26,8 +30,7 @@ raft::Result<std::optional<std::pair<std::string, std::string>>> DatabaseSnapsho
   using Row = std::optional<std::pair<std::string, std::string>>;
   std::string after_prefix(prefix);
   after_prefix.append(32, '\xff');  // sorts after all keys with this prefix
-  has_moved_ = true;
-  rows_->Seek(slice(after_prefix));
+  iterator().Seek(slice(after_prefix));
   if (rows_->Valid()) {
     rows_->Prev();
   } else if (rows_->status().ok()) {

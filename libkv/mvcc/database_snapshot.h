@@ -46,6 +46,8 @@ class KV_EXPORT DatabaseSnapshot {
   [[nodiscard]] const std::string& path() const { return path_; }
 
  private:
+  /// For a lookup, which moves it away from the position.
+  [[nodiscard]] leveldb::Iterator& iterator() const;
   void copy_row();
 
   const std::shared_ptr<const void> owner_;  // shared by all readers; keeps the database open

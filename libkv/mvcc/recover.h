@@ -40,7 +40,7 @@ class KV_EXPORT Recovery {
   Recovery(const EndMark& last, StoreMetadata earlier, KeyIndex& index);
 
   /// Adds the next row. All rows under kRecordPrefix have to be passed, in key order. Of those of other
-  /// tables, the checksum is verified.
+  /// tables, only the hash is computed.
   raft::Result<void> add_row(std::string_view key, std::string_view value);
   /// Has to be called after the last row. Compares the rows with the totals in the last end mark.
   raft::Result<StoreMetadata> finish();

@@ -122,13 +122,13 @@ TEST_F(Reclaim, LeavesNoDeletedRowOfAnyTableWhereverItsTablesAre) {
       batch.Put(prefix + "b", "SECRET");
       batch.Put(prefix + "c", "kept");
       ASSERT_TRUE(database_->write(batch));
+      ASSERT_TRUE(is_in_a_file("SECRET"));
       if (random.below(2) == 0) database_->rows().CompactRange(&nowhere, &nowhere);
       batch.Clear();
       batch.Delete(prefix + "b");
       ASSERT_TRUE(database_->write(batch));
       if (random.below(2) == 0) database_->rows().CompactRange(&nowhere, &nowhere);
     }
-    ASSERT_TRUE(is_in_a_file("SECRET"));
     reclaim();
     ASSERT_FALSE(is_in_a_file("SECRET"));
     if (random.below(3) > 0) continue;

@@ -74,6 +74,37 @@ class Backups(BackupTest):
         self.run_tool("kvctl", "compaction", revision, "--endpoints", server.endpoint)
         self.restored(server.data_dir, "--at", wanted, code=LIMIT)
 
+    def test_the_edges_of_periods_are_restored_although_backups_cannot_go_back(self):
+        server = self.one_member()
+
+        def back_up_late(value: str) -> str:
+            """As if the write and a compaction had come between the time in the name and the backup. Returns that time."""
+            second = int(time.time())
+            self.run_tool("kvctl", "compaction", put(server, "k", "k", value=value), "--endpoints", server.endpoint)
+            self.back_up(server).rename(self.backups / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(second)))
+            time.sleep(1)  # the next name is after this write
+            return f"@{second}"
+
+        def check_edges(location, first: str, last: str) -> None:
+            periods = self.status(location)["periods"]
+            self.assertEqual(self.restored(location, "--at", periods[0]["from"]), {"k": first})
+            self.assertEqual(self.restored(location, "--at", periods[-1]["until"]), {"k": last})
+
+        back_up_late("first")
+        check_edges(self.backups, "first", "first")
+        named = back_up_late("second")
+        archiver = self.follow(server)
+        self.wait_until_restorable(moment())
+        end(archiver)
+        self.assertEqual(self.restored(self.backups, "--at", named), {"k": "first"})
+        # Only the next backup shows that the cluster was idle.
+        idle = moment()
+        wait_until(lambda: self.back_up(server).name.replace("Z.snap", "") > idle.replace(":", ""), "a later backup")
+        self.assertEqual(self.restored(self.backups, "--at", idle), {"k": "second"})
+        check_edges(self.backups, "first", "second")
+        self.run_tool("kvsnap", "upload", self.backups, "--remote", self.directory / "remote")
+        check_edges(f"rclone:{self.directory}/remote", "first", "second")
+
     def test_two_restores_of_one_backup_hand_out_different_revisions(self):
         server = self.one_member()
         backup = self.back_up(server)
@@ -112,7 +143,7 @@ class Backups(BackupTest):
         archiver = self.follow(server)
         self.wait_until_restorable(moment())
         end(archiver)
-        [base] = self.backups.glob("log/*.snap")
+        [base], [before] = self.backups.glob("log/*.snap"), self.status()["periods"]
         self.assertEqual(set(self.restored(base, "--archive", self.backups / "log")), set(keys))
 
         [report] = server.data_dir.glob("archiver-*[0-9]")
@@ -123,7 +154,7 @@ class Backups(BackupTest):
         archiver = self.follow(server)
         self.wait_until_restorable(moment())
         self.assertIn("deleted by the server", archiver.log.read_text())
-        self.assertEqual(len(self.status()["periods"]), 2)
+        self.assertEqual(self.status()["periods"][:-1], [before])
         self.assertEqual(set(self.restored(self.backups)), {*keys, "lost"})
         self.assertIn(": nothing", self.run_tool("kvsnap", "test", self.backups, "--data-dir", server.data_dir))
 

@@ -5,6 +5,7 @@
 #include <ctime>
 #include <functional>
 #include <set>
+#include <span>
 #include <tuple>
 
 #include "tools/common/escape.h"
@@ -27,6 +28,18 @@ bool is_newer(const Backup& one, const Backup& other) {
   return std::tie(one.index, one.time) > std::tie(other.index, other.time);
 }
 
+/// Whether its last change is dated later than it can have been made.
+bool has_wrong_times(const Backup& backup) {
+  return backup.changed > backup.time + kClockSlack;
+}
+
+/// Returns a time at which the cluster had the state of a backup. Earlier ones need the history of its keys,
+/// which may be compacted, so the time in its name is not enough.
+std::uint64_t time_of_state(const Catalog& catalog, const Backup& backup) {
+  if (!catalog.is_past(backup.time) && backup.changed > 0U) return *backup.changed;
+  return has_wrong_times(backup) ? backup.time : std::max(backup.time, backup.changed.value_or(0));
+}
+
 /// Returns, for each history, up to when its entries up to an index are known to have all writes.
 std::map<History, std::map<std::uint64_t, std::uint64_t>> complete_times(const Catalog& catalog) {
   std::map<History, std::map<std::uint64_t, std::uint64_t>> all;
@@ -36,7 +49,7 @@ std::map<History, std::map<std::uint64_t, std::uint64_t>> complete_times(const C
   };
   std::map<History, std::vector<ClockFault>> faults;
   for (const ClockFault& fault : clock_faults_of(catalog)) faults[history_of(fault)].push_back(fault);
-  for (const Backup& one : catalog.backups) add(history_of(one), one.index, one.time);
+  for (const Backup& one : catalog.backups) add(history_of(one), one.index, time_of_state(catalog, one));
   for (const Confirmed& one : catalog.confirmations) add(history_of(one), one.index, one.time);
   for (const Piece& one : catalog.pieces) {
     const bool is_wrong = one.time == one.last.time && is_misdated(faults[history_of(one)], one.time);
@@ -59,9 +72,14 @@ std::vector<Period> periods_by_backup(const Catalog& catalog) {
   for (const Backup& backup : catalog.backups) {
     const std::uint64_t last = archived[history_of(backup)].reach(backup.index);
     const std::uint64_t until = std::prev(complete[history_of(backup)].upper_bound(last))->second;
+    std::uint64_t from = backup.changed ? time_of_state(catalog, backup) : backup.time + kClockSlack;
+    for (const Piece& one : backup.changed ? std::span<const Piece>() : catalog.pieces) {
+      if (history_of(one) == history_of(backup) && one.last.index >= backup.index)
+        from = std::clamp(one.last.time, backup.time, from);
+    }
     periods.push_back({.cluster = backup.cluster,
                        .branch = backup.branch,
-                       .from = std::min(backup.time, until),
+                       .from = std::min(from, until),
                        .until = until,
                        .first = backup.index,
                        .last = last});
@@ -83,10 +101,7 @@ std::vector<Backup> backups_where(const Catalog& catalog, const BackupFilter& fi
 
 /// Whether `later` began after the end of `earlier`, at a revision that only a restore or a recovery gives.
 bool has_replaced(const Catalog& catalog, const History& later, const History& earlier) {
-  const Backup* first = nullptr;
-  for (const Backup& backup : catalog.backups) {
-    if (history_of(backup) == later && (first == nullptr || is_newer(*first, backup))) first = &backup;
-  }
+  const Backup* const first = first_backup(catalog, {.cluster = later.cluster, .branch = later.branch});
   const Period end = *newest_period(catalog, earlier);
   const Backup& last = *newest_backup(catalog, earlier);
   // An entry creates at most one revision.
@@ -113,10 +128,13 @@ std::vector<Backup> backups_for_time(const Catalog& catalog, std::uint64_t time)
   if (!found.empty()) return found;
   // The history of the keys in the next backup may go back far enough, if that is of the history of the time.
   const auto by_time = [](const Backup& one) { return one.time; };
-  const auto before = backups_where(catalog, [time](const Backup& one, auto&) { return one.time <= time; });
+  const auto is_later = [time](const Backup& one, const Period& period) {
+    return std::max(one.time, period.from) > time;
+  };
+  const auto before = backups_where(catalog, std::not_fn(is_later));
   const auto previous = std::ranges::max_element(before, {}, by_time);
-  found = backups_where(catalog, [&](const Backup& one, const Period&) {
-    return one.time > time && (before.empty() || history_of(one) == history_of(*previous));
+  found = backups_where(catalog, [&](const Backup& one, const Period& period) {
+    return is_later(one, period) && (before.empty() || history_of(one) == history_of(*previous));
   });
   if (found.empty()) return found;
   return {*std::ranges::min_element(found, {}, by_time)};
@@ -144,7 +162,7 @@ std::size_t count_expired(const Catalog& catalog, const std::vector<const Backup
   std::size_t base = 0;
   std::uint64_t latest = 0;
   for (std::size_t i = 0; i < backups.size(); ++i) {
-    const std::uint64_t time = backups[i]->time;
+    const std::uint64_t time = std::max(backups[i]->time, time_of_state(catalog, *backups[i]));
     if (!catalog.is_past(time) || time < latest) continue;
     if (time > cutoff) break;
     base = i;
@@ -167,7 +185,7 @@ std::set<const Backup*> needed_backups(const Catalog& catalog, std::uint64_t cut
     std::ranges::sort(backups, [](const Backup* one, const Backup* other) { return is_newer(*other, *one); });
     const auto expired = static_cast<std::ptrdiff_t>(count_expired(catalog, backups, cutoff));
     backups.erase(backups.begin(), backups.begin() + expired);
-    if (backups.front()->time <= cutoff)
+    if (std::max(backups.front()->time, time_of_state(catalog, *backups.front())) <= cutoff)
       newest_base[copy.first] = std::max(newest_base[copy.first], backups.front()->index);
   }
   std::set<const Backup*> needed;
@@ -234,6 +252,14 @@ std::optional<IndexSet::Range> IndexSet::first_not_in(const IndexSet& other, std
   return std::nullopt;
 }
 
+std::vector<Confirmed> confirmations_of(const Catalog& catalog) {
+  std::vector<Confirmed> all;
+  for (const auto& [history, times] : complete_times(catalog)) {
+    for (const auto& [index, time] : times) all.push_back({history.cluster, history.branch, index, time});
+  }
+  return all;
+}
+
 std::vector<ClockFault> clock_faults_of(const Catalog& catalog) {
   std::vector<ClockFault> all = catalog.clock_faults;
   for (const Piece& piece : catalog.pieces) {
@@ -274,24 +300,45 @@ std::vector<Period> periods_of(const Catalog& catalog) {
   return joined;
 }
 
+const Backup* first_backup(const Catalog& catalog, const Period& period) {
+  const Backup* first = nullptr;
+  for (const Backup& one : catalog.backups) {
+    if (history_of(one) == history_of(period) && one.index >= period.first &&
+        (first == nullptr || is_newer(*first, one)))
+      first = &one;
+  }
+  return first;
+}
+
 std::vector<Period> misdated_periods(const Catalog& catalog) {
   std::vector<Period> periods;
   for (const ClockFault& fault : clock_faults_of(catalog)) {
     // The clock was wrong at the earliest after the last entry whose time is right.
-    std::uint64_t first_backup = fault.until;
+    std::uint64_t begin = fault.until;
     std::uint64_t from = 0;
     for (const Backup& one : catalog.backups) {
-      if (history_of(one) == history_of(fault)) first_backup = std::min(first_backup, one.time);
+      if (history_of(one) == history_of(fault)) begin = std::min(begin, one.time);
     }
     for (const Piece& one : catalog.pieces) {
       if (history_of(one) == history_of(fault) && one.last.time <= fault.seen)
         from = std::max(from, one.last.time);
     }
-    if (first_backup == fault.until) continue;  // no period begins before its end
+    if (begin == fault.until) continue;  // no period begins before its end
     periods.push_back({.cluster = fault.cluster,
                        .branch = fault.branch,
-                       .from = std::max(from, first_backup),
+                       .from = std::max(from, begin),
                        .until = fault.until});
+  }
+  const std::vector<Period> begun = periods_by_backup(catalog);
+  for (std::size_t i = 0; i < begun.size(); ++i) {
+    const Backup& one = catalog.backups[i];
+    const std::uint64_t until = has_wrong_times(one) ? *one.changed : time_of_state(catalog, one);
+    const auto is_named = [&](const Period& period) {
+      return history_of(period) == history_of(one) && period.from <= begun[i].from && until <= period.until;
+    };
+    if ((has_wrong_times(one) || !catalog.is_past(until)) && std::ranges::none_of(periods, is_named))
+      periods.push_back(
+          {.cluster = one.cluster, .branch = one.branch, .from = begun[i].from, .until = until});
   }
   return periods;
 }
@@ -374,6 +421,7 @@ std::vector<Piece> choose_pieces(const std::vector<Piece>& pieces, std::uint64_t
     for (; next != sorted.end() && (*next)->first <= after + 1; ++next) {
       if ((*next)->last.index > furthest->last.index) furthest = *next;
     }
+    if (furthest->last.index <= after) break;  // the parts of a merged piece
     chosen.push_back(*furthest);
     after = furthest->last.index;
     if (time && furthest->last.time > *time) break;

@@ -31,7 +31,7 @@ History history_of(const File& file) {
   return {file.cluster, file.branch};
 }
 
-/// A snapshot that has all writes up to `time`.
+/// A snapshot that has all writes up to `time`, and may have some of the following seconds.
 struct Backup {
   std::uint64_t cluster = 0;
   std::uint64_t branch = 1;
@@ -39,6 +39,8 @@ struct Backup {
   std::int64_t revision = 0;
   std::uint64_t time = 0;
   std::uint64_t key = 0;  ///< tells apart the keys to which files are encrypted; 0: unknown
+  /// Its state has been the same since this time. Not set until the file has been read.
+  std::optional<std::uint64_t> changed;
   std::string path;
 };
 
@@ -131,6 +133,8 @@ class IndexSet {
   std::map<std::uint64_t, std::uint64_t> ranges_;  // they do not touch each other
 };
 
+/// Returns, in order, up to when the entries up to each index are known to have all writes.
+std::vector<Confirmed> confirmations_of(const Catalog& catalog);
 /// Returns the faults that are noted in the catalog or that its times show, without overlaps.
 std::vector<ClockFault> clock_faults_of(const Catalog& catalog);
 /// Whether an entry with this time may have been written earlier. The faults are those of its history.
@@ -148,6 +152,8 @@ struct Period {
 
 /// Returns the periods of which every state can be restored, in the order in which they end.
 std::vector<Period> periods_of(const Catalog& catalog);
+/// Returns the backup with which one of them begins.
+const Backup* first_backup(const Catalog& catalog, const Period& period);
 /// Returns those in which a state may only be found by its revision. They have no indexes.
 std::vector<Period> misdated_periods(const Catalog& catalog);
 /// Returns the last one of a history.

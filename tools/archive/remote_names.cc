@@ -80,6 +80,7 @@ void add_listed_backup(Catalog& catalog, std::string_view name, std::uint64_t by
   if (!rest.empty()) {
     backup.branch = take_number(rest, '-');
     backup.key = take_number(rest, '-', 16);
+    backup.changed = take_number(rest, '-');
   }
   if (backup.branch > 0) add_if_complete(catalog, catalog.backups, std::move(backup), bytes);
 }
@@ -90,7 +91,10 @@ std::string remote_stem(const Backup& backup) {
   const std::string name = backup_name(backup.time);
   std::string stem = name.substr(0, name.find('.')) + "-" + id_text(backup.cluster) + "-" +
                      std::to_string(backup.index) + "-" + std::to_string(backup.revision);
-  if (backup.key != 0) stem += "-" + std::to_string(backup.branch) + "-" + id_text(backup.key);
+  if (backup.key != 0) {
+    stem += "-" + std::to_string(backup.branch) + "-" + id_text(backup.key) + "-" +
+            std::to_string(backup.changed.value_or(0));
+  }
   return stem + ".snap";
 }
 

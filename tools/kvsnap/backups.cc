@@ -5,9 +5,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
-#include <map>
 #include <set>
-#include <tuple>
 
 #include "libkv/directory/data_directory.h"
 #include "libraft/base/durable_file.h"
@@ -54,11 +52,22 @@ Outcome<Mark> add_piece(const Piece& piece, const Mark& end, PrivateKey& key, co
   return last;
 }
 
+/// Returns the time of the last write.
+Outcome<std::uint64_t> verify_backup_file(const std::string& path) {
+  TRY_ASSIGN(const auto input, open_input(path));
+  HistoryVerifier verifier;
+  TRY(verifier.verify(*input));
+  return verifier.newest_time();
+}
+
 }  // namespace
 
-Outcome<void> verify_backup_file(const std::string& path) {
-  TRY_ASSIGN(const auto input, open_input(path));
-  TRY(HistoryVerifier().verify(*input));
+Outcome<void> inspect_backup(const BackupDirectory& directory, Backup& backup) {
+  TRY_ASSIGN(backup.changed, verify_backup_file(backup.path));
+  // The times of revisions stay ahead if they were wrong before a restore, but those of the new log do not.
+  const auto archive = Archive::open(directory.archive_of(history_of(backup)), backup.cluster);
+  const auto entry = archive ? archive->mark_at(raft::Index(backup.index)) : std::nullopt;
+  if (entry && entry->time < backup.changed) backup.changed = entry->time;
   return {};
 }
 
@@ -81,36 +90,34 @@ Outcome<Backups> Backups::open(const std::string& location) {
   return backups;
 }
 
-Outcome<void> Backups::leave_out_damaged(std::optional<std::uint64_t> cutoff) {
+Outcome<void> Backups::leave_out_damaged(std::uint64_t cutoff) {
   if (remote_) return {};
-  Outcome<void> all;
-  std::set<std::string> intact;
-  for (;;) {
-    const std::vector<std::string> expired =
-        cutoff ? expired_files(catalog_, *cutoff) : std::vector<std::string>();
-    std::map<History, const Backup*> oldest;
-    for (const Backup& backup : catalog_.backups) {
-      if (!cutoff || std::ranges::count(expired, backup.path) != 0) continue;
-      const Backup*& found = oldest[history_of(backup)];
-      if (found == nullptr || std::tie(backup.index, backup.time) < std::tie(found->index, found->time))
-        found = &backup;
-    }
-    const auto next = std::ranges::find_if(catalog_.backups, [&](const Backup& one) {
-      return !intact.contains(one.path) &&
-             (&one == oldest[history_of(one)] || &one == newest_backup(catalog_, history_of(one)));
-    });
+  for (Outcome<void> all;;) {
+    const std::vector<std::string> expired = expired_files(catalog_, cutoff);
+    Catalog kept = catalog_;
+    std::erase_if(kept.backups,
+                  [&](const Backup& one) { return std::ranges::count(expired, one.path) != 0; });
+    std::set<std::string> needed;
+    for (const Period& period : periods_of(kept))
+      needed.insert({first_backup(kept, period)->path, newest_backup(kept, history_of(period))->path});
+    const auto next = std::ranges::find_if(
+        catalog_.backups, [&](const Backup& one) { return !one.changed && needed.contains(one.path); });
     if (next == catalog_.backups.end()) return all;
-    if (const Outcome<void> verified = verify_backup_file(next->path); verified) {
-      intact.insert(next->path);
-    } else {
-      if (all) all = verified;
+    if (const Outcome<void> intact = inspect_backup(*directory_, *next); !intact) {
+      if (all) all = intact;
       catalog_.backups.erase(next);
     }
   }
 }
 
 Outcome<std::string> Backups::prepare(Target& target, const std::string& history, PrivateKey& key,
-                                      const std::string& work) const {
+                                      const std::string& work) {
+  for (Backup& one : catalog_.backups) {
+    // Only its content shows whether it has the state at this time. Damage is reported if it is chosen.
+    const bool is_close = one.time <= target.time && target.time <= one.time + kClockSlack;
+    if (directory_ && (is_close || !catalog_.is_past(one.time)))
+      static_cast<void>(inspect_backup(*directory_, one));
+  }
   for (const std::string& damage : catalog_.damage)
     std::fprintf(stderr, "kvsnap: warning: %s\n", damage.c_str());
   TRY_ASSIGN(const WantedState wanted, wanted_state(target, history));
@@ -129,7 +136,7 @@ Outcome<std::string> Backups::prepare(Target& target, const std::string& history
     std::fprintf(stderr, "%s: restoring this backup of cluster %s\n", backup.path.c_str(),
                  history_name(catalog_, history_of(backup)).c_str());
     const Catalog part = part_of(catalog_, backup.cluster, backup.branch);
-    target.confirmations = part.confirmations;
+    target.confirmations = confirmations_of(part);
     target.clock_faults = clock_faults_of(part);
     if (part.is_past(backup.time)) target.backup_time = backup.time;
     if (remote_) {
@@ -149,17 +156,13 @@ Outcome<std::string> Backups::fetch(const Backup& backup, PrivateKey& key, const
     TRY(remote_->download({backup.path}, work));
     TRY(key.unpack(work + "/" + backup.path, file));
   }
-  TRY(verify_backup_file(file));
+  if (remote_ || !backup.changed) TRY(verify_backup_file(file));
   return file;
 }
 
 Outcome<void> Backups::fetch_log(const Backup& backup, Target& target, PrivateKey& key,
                                  const std::string& work) const {
   std::vector<Piece> pieces = part_of(catalog_, backup.cluster, backup.branch).pieces;
-  for (const Piece& one : pieces) {
-    if (catalog_.is_past(one.time))
-      target.confirmations.push_back({one.cluster, one.branch, one.last.index, one.time});
-  }
   const std::uint64_t promised = last_mark(pieces).index;
   if (promised < backup.index) return {};
   // The last entry of the backup shows whether the pieces continue it.

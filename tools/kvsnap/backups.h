@@ -14,8 +14,8 @@ namespace tools::kvsnap {
 /// Whether the argument is a remote, or a directory with backups or an archive.
 bool names_backups(const std::string& location);
 
-/// Reads a whole snapshot. Fails with kExitData if it is damaged.
-Outcome<void> verify_backup_file(const std::string& path);
+/// Reads all of a backup in `directory`, and sets `changed`. Fails with kExitData if it is damaged.
+Outcome<void> inspect_backup(const BackupDirectory& directory, Backup& backup);
 
 class Backups {
  public:
@@ -26,13 +26,14 @@ class Backups {
   /// Only if it is not remote.
   [[nodiscard]] const BackupDirectory& directory() const { return *directory_; }
 
-  /// Verifies the newest backup of each history, and the oldest one that stays after `cutoff`. Leaves damaged
-  /// ones out of the catalog. Backups on a remote are not read. Returns the first failure.
-  Outcome<void> leave_out_damaged(std::optional<std::uint64_t> cutoff = {});
+  /// Inspects the backups on which the periods after `cutoff` depend: the first of each, and the newest of
+  /// each history. Leaves damaged ones out of the catalog, and returns the first failure. Backups on a remote
+  /// are not read.
+  Outcome<void> leave_out_damaged(std::uint64_t cutoff = 0);
   /// Returns the file of the best intact backup for `target`, and sets the archive and the evidence of the
   /// target. `history` is as --history takes it. Files of a remote are stored in `work`.
   Outcome<std::string> prepare(Target& target, const std::string& history, PrivateKey& key,
-                               const std::string& work) const;
+                               const std::string& work);
 
  private:
   [[nodiscard]] Outcome<std::string> fetch(const Backup& backup, PrivateKey& key,

@@ -165,7 +165,7 @@ Outcome<std::unique_ptr<PeekedInput>> open_from_backups(const ParsedOptions& par
   if (!target.archive.empty())
     return refuse_usage("--archive needs the file of a backup; a directory of backups has its own archive");
   PrivateKey key(parsed.text("identity"));
-  TRY_ASSIGN(const Backups backups, Backups::open(parsed.arguments().front()));
+  TRY_ASSIGN(Backups backups, Backups::open(parsed.arguments().front()));
   TRY_ASSIGN(const std::string file,
              backups.prepare(target, parsed.text("history"), key, work + "/download"));
   TRY_ASSIGN(auto snapshot, open_snapshot(parsed, file));

@@ -280,12 +280,10 @@ Outcome<void> roll_forward(WorkingState& state, const Target& target, Evidence& 
     if (const auto fault = fault_in_next_term(archive, state.machine().applied(), *target.time))
       evidence.clock_faults.push_back(*fault);
   }
-  evidence.is_from_log = state.machine().applied() != state.last();
-  if (evidence.is_from_log) {
-    evidence.from = roll.time();
-  } else if (snapshot_time != 0) {
-    evidence.from = snapshot_time;
-  }
+  const bool has_moved = state.machine().applied() != state.last();
+  const std::uint64_t last_time = has_moved ? roll.time() : snapshot_time;
+  evidence.is_from_log = has_moved || (last_time != 0 && last_time <= target.time);
+  if (evidence.is_from_log || evidence.from == 0) evidence.from = last_time;
   evidence.add_entry(snapshot_time);
   evidence.add(archive.confirmations(), state);
   evidence.add(target.confirmations, state);
@@ -317,7 +315,9 @@ Outcome<std::optional<std::int64_t>> revision_at(const kv::ReadView& view, const
   // The times in the history are later than those in the log if they were wrong before a restore.
   const bool is_proven = evidence.is_from_log && evidence.from != 0 && time <= evidence.until;
   const std::uint64_t next = around->after && !is_proven ? around->after->time : evidence.next;
-  if (evidence.is_wrong(next)) {
+  const bool is_after_backup = around->after && !evidence.is_from_log && target.backup_time &&
+                               next > *target.backup_time + kClockSlack;
+  if (evidence.is_wrong(next) || is_after_backup) {
     return refuse(kExitLimit, "the state at " + format_timestamp(time) +
                                   " is not known, because the next change is dated " +
                                   format_timestamp(next) + ": the clock of a server was wrong; use --rev" +

@@ -90,7 +90,7 @@ void warn_rarely(const std::string& topic, const std::string& text) {
 
 Outcome<Catalog> Sender::send(Backup backup) const {
   // A damaged backup would let the intact ones on the remote expire.
-  TRY(verify_backup_file(backup.path));
+  TRY(inspect_backup(directory, backup));
   backup.branch = branch;
   backup.key = recipients.id();
   TRY_ASSIGN(backup.path, remote.upload(backup.path, remote_stem(backup), recipients, work + "/backup.age"));

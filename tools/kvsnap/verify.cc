@@ -39,6 +39,7 @@ raft::Result<void> HistoryVerifier::finish(const SnapshotSummary& found) {
       metadata.mark.compacted != found.header.compacted) {
     return raft::fail(raft::ErrorCode::kCorruption, "the end mark", "does not match the header");
   }
+  newest_time_ = metadata.newest_time;
   return {};
 }
 

@@ -20,6 +20,8 @@ class HistoryVerifier {
 
   /// The versions of all keys, after verify().
   [[nodiscard]] kv::IndexView keys() const { return index_.view(); }
+  /// The time of the newest revision, after verify(); 0 if it has none.
+  [[nodiscard]] std::uint64_t newest_time() const { return newest_time_; }
 
  private:
   raft::Result<void> finish(const SnapshotSummary& found);
@@ -27,6 +29,7 @@ class HistoryVerifier {
   kv::NodePool pool_;
   kv::KeyIndex index_{pool_};
   std::optional<kv::Recovery> recovery_;
+  std::uint64_t newest_time_ = 0;
 };
 
 }  // namespace tools::kvsnap

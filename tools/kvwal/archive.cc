@@ -82,6 +82,7 @@ class Archiver {
     const Catalog backups = directory_.read_backups();
     const Backup* const newest = newest_backup(backups, history_);
     known_ = std::max(end_.index, newest == nullptr ? 0 : newest->index);
+    keep_confirmation_before(base.value());
     log_.emplace(*env_, wal_, base);
     return {};
   }
@@ -220,9 +221,18 @@ class Archiver {
     run_.push_back(entry);
   }
 
+  /// If a gap follows it, the last confirmation is the end of a period, and must not be replaced.
+  void keep_confirmation_before(std::uint64_t index) const {
+    const std::string path = confirmation_path(places_.archive, identity_.cluster, identity_.member);
+    if (const auto old = kv::read_confirmation(path); old && old->index < index)
+      static_cast<void>(
+          kv::write_confirmation(confirmation_path(places_.archive, old->cluster, old->time), *old));
+  }
+
   /// The log no longer has the entries up to `index`.
   void skip_to(std::uint64_t index) {
     flush();
+    keep_confirmation_before(index);
     const std::uint64_t reached = archived_.reach(last_);
     if (reached < index && (count_ > 0 || archived_.last() > 0)) {
       gaps_.push_back({raft::Index(reached + 1), raft::Index(index)});

@@ -5,7 +5,7 @@ import re
 import subprocess
 import time
 from contextlib import ExitStack, suppress
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 import testenv
 from calls import rows_of
@@ -17,6 +17,11 @@ from schedule import operation
 from world import Skipped
 
 MARGIN = 0.1  # seconds: times are rounded, and the clock of this machine may be adjusted
+EPOCH = datetime.fromtimestamp(0, UTC)
+
+
+def milliseconds(text: str) -> int:
+    return (datetime.fromisoformat(text) - EPOCH) // timedelta(milliseconds=1)
 
 
 def restore(world, source, *options) -> int:
@@ -131,21 +136,31 @@ def archive(world, numbers):
         end(process)
 
 
-@operation(every=15)
-def restore_archive(world, numbers):
-    """Restores a time that `kvsnap status` calls restorable."""
-    backups = world.directory / "backups"
-    periods = json.loads(world.tool("kvsnap", "status", backups, "-w", "json").stdout or "{}").get("periods", [])
-    times = [[datetime.fromisoformat(period[name]).timestamp() for name in ("from", "until")] for period in periods]
+def restore_promised(world, numbers, location, *options) -> None:
+    """Restores a time that `kvsnap status` calls restorable. Half of them are the first or the last millisecond of a period."""
+    status = json.loads(world.tool("kvsnap", "status", location, "-w", "json").stdout or "{}")
     now, ahead = time.time(), time.time() - time.monotonic()
-    spans = [(max(first, world.began + ahead) + 0.002, min(last, now) - 0.002) for first, last in times]
-    if not (spans := [(first, last) for first, last in spans if first < last]):
+    spans = [(milliseconds(one["from"]), min(milliseconds(one["until"]), int(now * 1000)), one["history"])
+             for one in status.get("periods", ())]
+    if not (spans := [span for span in spans if span[0] <= span[1]]):
         raise Skipped("no period can be restored")
-    at = numbers.uniform(*numbers.choice(spans))
-    revision = restore(world, backups, "--at", datetime.fromtimestamp(at, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z"))
-    moment = at - ahead
-    if any(begin - MARGIN < moment < end + MARGIN for begin, end in world.wrong_clocks):
-        return  # nobody knows the right times of these revisions
+    first, last, history = numbers.choice(spans)
+    at = numbers.choice((first, last, numbers.randint(first, last), numbers.randint(first, last)))
+    if any(milliseconds(one["from"]) <= at <= milliseconds(one["until"]) for one in status["misdated"]):
+        if not world.wrong_clocks:
+            raise Wrong("not-restorable", f"{location}: all clocks were right, but: {status}")
+        raise Skipped("a clock was wrong at that time")
+    text = (EPOCH + timedelta(milliseconds=at)).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    revision = restore(world, location, "--at", text, "--history", history, *options)
+    moment = at / 1000 - ahead
     possible = range(revisions_at(world.record, moment - MARGIN).start, revisions_at(world.record, moment + MARGIN).stop)
+    # A leader whose clock is behind repeats the time of the last entry before its term.
+    if any(revisions_at(world.record, begin - MARGIN).start < possible.stop and moment < end + MARGIN for begin, end in world.wrong_clocks):
+        return  # nobody knows the right times of these revisions
     if revision not in possible:
         raise Wrong("restored-wrong-time", f"the state at {moment - world.began:.1f} s is restored as revision {revision}, not {possible}")
+
+
+@operation(every=15)
+def restore_archive(world, numbers):
+    restore_promised(world, numbers, world.directory / "backups")

@@ -17,6 +17,7 @@ Backup backup_at(std::uint64_t index, std::uint64_t cluster = 1) {
           .index = index,
           .revision = static_cast<std::int64_t>(index),
           .time = index * 1000,
+          .changed = index * 1000,
           .path = "backup " + std::to_string(index)};
 }
 
@@ -59,6 +60,26 @@ TEST(Catalog, ChoosesOnlyBackupsThatLeadToTheState) {
   EXPECT_EQ(chosen_for(catalog, {.time = 40'000}), "50 ") << "its history may go back";
   EXPECT_EQ(chosen_for(catalog, {.time = 70'001}), "exit 79");
   EXPECT_EQ(chosen_for(catalog, {.revision = 19}), "10 ");
+}
+
+TEST(Catalog, ABackupCountsFromItsLastChangeAndNotFromItsName) {
+  Catalog catalog = with_a_gap();
+  catalog.backups[0].changed = 10'700;
+  catalog.backups[1].changed = 20'700;
+  EXPECT_EQ(periods_of(catalog)[0].from, 10'700U);
+  EXPECT_EQ(chosen_for(catalog, {.time = 20'699}), "10 ");
+  EXPECT_EQ(chosen_for(catalog, {.time = 10'699}), "10 ") << "its history may go back";
+  EXPECT_TRUE(expired_files(catalog, 20'699).empty());
+  catalog.backups[0].changed.reset();
+  EXPECT_EQ(periods_of(catalog)[0].from, 15'000U) << "the end of the piece with its last entry";
+  catalog.backups[2].changed = 99'000;
+  ASSERT_EQ(misdated_periods(catalog).size(), 1U);
+  EXPECT_EQ(misdated_periods(catalog)[0].from, 50'000U);
+  catalog.now = 80'000;
+  catalog.backups[2].time = 500'000;
+  catalog.backups[2].changed = 49'500;
+  EXPECT_EQ(periods_of(catalog)[1].from, 49'500U) << "only the clock that named it was wrong";
+  EXPECT_TRUE(misdated_periods(catalog).empty());
 }
 
 TEST(Catalog, NeverGuessesAHistory) {
@@ -159,7 +180,7 @@ TEST(RemoteNames, OnlyCompleteFilesWithOwnNamesAreListed) {
 TEST(RemoteNames, ANameHasTheBranchTheKeyAndTheLinks) {
   const std::string name = "log/c1-11-12-13000-2-7f-a1-b2-12000.kvlog";
   const Catalog listed =
-      parse_listing("80 " + name + ".80.age\n9 1970-01-01T000010Z-c1-10-10-2-7f.snap.9.age");
+      parse_listing("80 " + name + ".80.age\n9 1970-01-01T000010Z-c1-10-10-2-7f-9500.snap.9.age");
   ASSERT_EQ(listed.pieces.size(), 1U);
   EXPECT_EQ(remote_stem(listed.pieces[0]), name);
   EXPECT_EQ(std::pair(listed.pieces[0].before, listed.pieces[0].last.hash), std::pair(0xa1UL, 0xb2UL));

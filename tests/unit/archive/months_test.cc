@@ -101,14 +101,18 @@ class Months {
     return period && period->last == entries_[machine_.tip].mark.index;
   }
 
+  /// The name is a whole second, and the cluster may go on before its state is read.
   void back_up() {
-    const std::uint64_t index = entries_[machine_.tip].mark.index;
-    now_ += 1000;
+    now_ += 1000 + random_() % 1000;
+    const std::uint64_t time = now_ / 1000 * 1000;
+    if (one_in(2)) write();
+    const Mark last = entries_[machine_.tip].mark;
     machine_.directory.backups.push_back(
         {.cluster = machine_.cluster,
-         .index = index,
-         .revision = machine_.first_revision + static_cast<std::int64_t>(index),
-         .time = now_,
+         .index = last.index,
+         .revision = machine_.first_revision + static_cast<std::int64_t>(last.index),
+         .time = time,
+         .changed = last.time,
          .path = "backup " + std::to_string(now_)});
   }
 
@@ -266,13 +270,27 @@ class Months {
     const Period period = periods[random_() % periods.size()];
     if (period.cluster == kStranger) return;
     ASSERT_LE(period.until, now_ + kClockSlack);
-    const std::uint64_t time = period.from + random_() % (period.until - period.from + 1);
+    check_promise(period, period.from + random_() % (period.until - period.from + 1));
+    check_promise(period, period.from);
+    check_promise(period, period.until);
+    const std::uint64_t named = remote_.backups[random_() % remote_.backups.size()].time;
+    if (period.from <= named && named <= period.until) check_promise(period, named);
+    const Catalog own = part_of(remote_, period.cluster);
+    const bool has_branches =
+        std::ranges::any_of(own.backups, [&](const Backup& one) { return one.branch != period.branch; });
+    EXPECT_FALSE(has_branches && choose_backups(own, {})) << "a branch is guessed";
+  }
+
+  /// The history of the keys is always compacted, so a restore cannot go back from its backup.
+  void check_promise(const Period& period, std::uint64_t time) {
     const auto backups =
         choose_backups(remote_, {.cluster = period.cluster, .branch = period.branch, .time = time});
     ASSERT_TRUE(backups) << backups.error().text;
     const auto [state, next] = restore(backups->front(), time);
-    const auto faults = clock_faults_of(part_of(remote_, period.cluster, period.branch));
-    if (next != 0 && is_misdated(faults, entries_[next].mark.time)) {
+    const Catalog part = part_of(remote_, period.cluster, period.branch);
+    const std::vector<ClockFault> faults = clock_faults_of(part);
+    if (entries_[state].mark.time > time + kClockSlack ||
+        (next != 0 && is_misdated(faults, entries_[next].mark.time))) {
       ++counts["refusals"];
       EXPECT_TRUE(std::ranges::any_of(misdated_periods(remote_), [&](const Period& one) {
         return history_of(one) == history_of(period) && one.from <= time && time <= one.until;
@@ -284,10 +302,12 @@ class Months {
     EXPECT_TRUE(next == 0 ? entries_[state].mark.index == period.last : entries_[next].written > time)
         << "at " << time << ", from " << backups->front().path << " to entry " << entries_[state].mark.index
         << "; the next one is of " << entries_[next].written << ", and dated " << entries_[next].mark.time;
-    const Catalog own = part_of(remote_, period.cluster);
-    const bool has_branches =
-        std::ranges::any_of(own.backups, [&](const Backup& one) { return one.branch != period.branch; });
-    EXPECT_FALSE(has_branches && choose_backups(own, {})) << "a branch is guessed";
+    const std::uint64_t reached = entries_[state].mark.index;
+    EXPECT_TRUE(next != 0 || std::ranges::any_of(confirmations_of(part),
+                                                 [&](const Confirmed& one) {
+                                                   return one.index <= reached && one.time >= time;
+                                                 }))
+        << "the restore is not told that nothing else was written until " << time;
   }
 
   std::mt19937_64 random_;

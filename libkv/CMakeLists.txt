@@ -16,11 +16,12 @@ add_subdirectory(client)
 add_subdirectory(api)
 add_subdirectory(gateway)
 add_subdirectory(directory)
+add_subdirectory(backup)
 add_subdirectory(move)
 add_subdirectory(member)
 
 kvd_library(kv
-  LINKS kv_api kv_client kv_gateway kv_member kv_salvage
+  LINKS kv_api kv_backup kv_client kv_gateway kv_member kv_salvage
   ON raft
   DESCRIPTION "kvd's key-value store, server and client, for embedding"
   HEADERS libkv/api/context.h libkv/api/http_pages.h libkv/gateway/gateway.h libkv/rpc/client.h libkv/rpc/server.h

@@ -1,5 +1,5 @@
 add_subdirectory(common)
-add_subdirectory(archive)
+add_subdirectory(backups)
 add_subdirectory(kvd)
 add_subdirectory(kvctl)
 add_subdirectory(kvwal)

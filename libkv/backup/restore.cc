@@ -1,29 +1,24 @@
-#include "tools/kvsnap/target_state.h"
+#include "libkv/backup/restore.h"
 
 #include <leveldb/env.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <filesystem>
-#include <iostream>
 #include <limits>
 #include <utility>
 #include <vector>
 
+#include "libkv/backup/archive.h"
 #include "libkv/machine/past_state.h"
 #include "libkv/machine/state_directory.h"
 #include "libkv/machine/state_machine.h"
-#include "libkv/snapshot/state_sink.h"
+#include "libraft/base/escape.h"
+#include "libraft/base/timestamp.h"
+#include "libraft/base/units.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/disk/disk_env.h"
-#include "tools/archive/archive.h"
-#include "tools/common/error_exit.h"
-#include "tools/common/escape.h"
-#include "tools/common/progress.h"
-#include "tools/common/timestamp.h"
 
-namespace tools::kvsnap {
+namespace kv::backup {
 namespace {
 
 /// How much of the log is applied at once.
@@ -39,63 +34,17 @@ std::string number(raft::Index index) {
   return number(index.value());
 }
 
-/// The state of a snapshot in a database of its own, to which entries can be applied.
-class WorkingState {
- public:
-  explicit WorkingState(std::string directory) : directory_(std::move(directory)) {}
-
-  Outcome<void> load(PeekedInput& snapshot) {
-    cluster_ = snapshot.header().cluster_id;
-    last_ = snapshot.header().last;
-    std::error_code error;
-    std::filesystem::create_directories(directory_, error);
-    kv::StateSink sink({.env = env_.get(),
-                        .path = kv::state_path(directory_, last_.index),
-                        .cluster_id = cluster_,
-                        .file_checksum = kv::FileChecksum::kAllowed});
-    Progress progress(terminal(), "reading", "bytes");
-    std::uint64_t done = 0;
-    for (;;) {
-      TRY_ASSIGN(const std::string bytes, snapshot.read(kReadBytes));
-      if (bytes.empty()) break;
-      if (auto written = sink.write(bytes); !written) return refuse(failure_in(snapshot, written.error()));
-      done += bytes.size();
-      progress.update(done, snapshot.bytes_total());
-    }
-    if (const auto finished = sink.finish(); !finished) return refuse(failure_in(snapshot, finished.error()));
-    sink.take().reset();
-    return open();
-  }
-
-  [[nodiscard]] kv::KvStateMachine& machine() { return *machine_; }
-  [[nodiscard]] std::uint64_t cluster() const { return cluster_; }
-  /// The last entry of the snapshot.
-  [[nodiscard]] const raft::EntryId& last() const { return last_; }
-
-  static std::ostream* terminal() { return ::isatty(STDERR_FILENO) == 1 ? &std::cerr : nullptr; }
-
- private:
-  Outcome<void> open() {
-    TRY_ASSIGN(machine_, kv::KvStateMachine::open({.env = env_.get(),
-                                                   .path = directory_,
-                                                   .members = {},
-                                                   .cluster_id = cluster_,
-                                                   .log_base = last_.index,
-                                                   .first = {}}));
-    return {};
-  }
-
-  const std::string directory_;
-  const std::unique_ptr<leveldb::Env> env_ = raft::make_disk_env({});
-  std::uint64_t cluster_ = 0;
-  raft::EntryId last_;
-  std::unique_ptr<kv::KvStateMachine> machine_;
+/// The state of a snapshot, to which entries can be applied.
+struct WorkingState {
+  KvStateMachine& machine;
+  std::uint64_t cluster = 0;
+  raft::EntryId last;  // of the snapshot
 };
 
 /// Applies entries up to the target.
 class RollForward {
  public:
-  RollForward(kv::KvStateMachine& machine, const Target& target) : machine_(machine), target_(target) {}
+  RollForward(KvStateMachine& machine, const Target& target) : machine_(machine), target_(target) {}
 
   /// Returns false when the target is reached, or the entry cannot be applied.
   bool add(const raft::Entry& entry) {
@@ -111,9 +60,9 @@ class RollForward {
     return true;
   }
 
-  Outcome<void> finish() {
+  raft::Result<void> finish() {
     apply();
-    return fault_ ? refuse(*fault_) : Outcome<void>();
+    return fault_ ? raft::fail(*fault_) : raft::Result<void>();
   }
 
   /// Whether the archive has later entries than the target.
@@ -138,7 +87,7 @@ class RollForward {
     bytes_ = 0;
   }
 
-  kv::KvStateMachine& machine_;
+  KvStateMachine& machine_;
   const Target& target_;
   std::vector<raft::Entry> batch_;
   std::size_t bytes_ = 0;
@@ -160,22 +109,22 @@ std::string describe_problem(const std::string& archive, const ArchiveContent& c
 
 /// Passes the entries after `last` to `visit`. If the archive has the entry `last` itself, it must be the
 /// same, and its time is stored in `last_time`.
-Outcome<ArchiveContent> read_after(const Archive& archive, const std::string& directory,
-                                   const raft::EntryId& last, const ArchiveVisitor& visit,
-                                   std::uint64_t* last_time = nullptr) {
+raft::Result<ArchiveContent> read_after(const Archive& archive, const std::string& directory,
+                                        const raft::EntryId& last, const ArchiveVisitor& visit,
+                                        std::uint64_t* last_time = nullptr) {
   std::optional<raft::Term> term;
-  const auto before = archive.read(last.index.previous(), [&](const raft::Entry& entry) {
+  RETURN_IF_ERROR(archive.read(last.index.previous(), [&](const raft::Entry& entry) {
     term = entry.term;
     if (last_time != nullptr) *last_time = entry.time;
     return false;
-  });
-  if (!before) return refuse(failure_of(before.error()));
+  }));
   if (term && *term != last.term) {
-    return refuse(kExitData, directory + ": entry " + number(last.index) + " belongs to term " +
-                                 number(term->value()) + ", but to term " + number(last.term.value()) +
-                                 " in the snapshot, so they do not fit together");
+    return raft::fail(raft::ErrorCode::kCorruption, directory,
+                      "entry " + number(last.index) + " belongs to term " + number(term->value()) +
+                          ", but to term " + number(last.term.value()) +
+                          " in the snapshot, so they do not fit together");
   }
-  return outcome_of(archive.read(last.index, visit));
+  return archive.read(last.index, visit);
 }
 
 /// What is known about the time of a state, apart from its history. 0 stands for nothing.
@@ -193,9 +142,9 @@ struct Evidence {
   void add_entry(std::uint64_t time) {
     if (!is_wrong(time)) until = std::max(until, time);
   }
-  void add(const auto& confirmations, WorkingState& state) {
+  void add(const auto& confirmations, const WorkingState& state) {
     for (const auto& one : confirmations) {
-      if (one.cluster == state.cluster() && one.index <= state.machine().applied().index.value() &&
+      if (one.cluster == state.cluster && one.index <= state.machine.applied().index.value() &&
           one.time <= latest)
         until = std::max(until, one.time);
     }
@@ -204,19 +153,19 @@ struct Evidence {
 
 /// After a cluster was put back to an older copy of its data, indexes and terms are used again. The time of
 /// the last write shows whether a snapshot is from the same log: one of its entries must have it.
-Outcome<void> check_last_write(const Archive& archive, const std::string& directory, WorkingState& state,
-                               const Evidence& evidence) {
-  const kv::ReadView view = state.machine().view();
+raft::Result<void> check_last_write(const Archive& archive, const std::string& directory,
+                                    const WorkingState& state, const Evidence& evidence) {
+  const ReadView view = state.machine.view();
   const auto newest = view.revisions_around(std::numeric_limits<std::uint64_t>::max());
   if (!newest || !newest->before || evidence.is_wrong(newest->before->time)) return {};
   const std::uint64_t written = newest->before->time;
   // The oldest revisions may be from before a restore, and pass their time on to later ones.
   if (const auto earlier = view.revisions_around(written - 1); !earlier || !earlier->before) return {};
-  const std::uint64_t last = state.last().index.value();
+  const std::uint64_t last = state.last.index.value();
   const raft::Index first(last - std::min(last - 1, kComparedEntries));
   std::uint64_t previous = 0;
   bool is_skipped = false;
-  TRY(archive.read(
+  RETURN_IF_ERROR(archive.read(
       std::max(first, archive.segments().front().id.first).previous(), [&](const raft::Entry& entry) {
         is_skipped =
             previous != 0 && previous < written && (entry.time > written || entry.index.value() > last);
@@ -224,10 +173,10 @@ Outcome<void> check_last_write(const Archive& archive, const std::string& direct
         return !is_skipped && entry.index.value() <= last;
       }));
   if (!is_skipped) return {};
-  return refuse(kExitData, directory + ": has no entry for the last write in the snapshot, of " +
-                               format_timestamp(written) +
-                               ", so they are from different histories of the cluster; restore the snapshot "
-                               "alone, or choose another one");
+  return raft::fail(raft::ErrorCode::kCorruption, directory,
+                    "has no entry for the last write in the snapshot, of " + raft::format_timestamp(written) +
+                        ", so they are from different histories of the cluster; restore the snapshot "
+                        "alone, or choose another one");
 }
 
 /// A leader whose clock is behind the log repeats the last time. If the term that begins after `last` ends
@@ -246,185 +195,191 @@ std::optional<ClockFault> fault_in_next_term(const Archive& archive, const raft:
   return fault;
 }
 
-void warn_of_later_history(const std::string& directory, std::uint64_t cluster) {
+void warn_of_later_history(const std::string& directory, std::uint64_t cluster, const Observer& observer) {
   const std::vector<std::uint64_t> histories = histories_in(directory);
   if (histories.empty() || histories.back() == cluster) return;
-  std::fprintf(stderr,
-               "kvsnap: warning: %s: also has the later history of cluster %s, which does not continue this "
-               "backup; to list the "
-               "histories, run: kvsnap status %s\n",
-               directory.c_str(), id_text(histories.back()).c_str(), directory.c_str());
+  observer.warning(directory + ": also has the later history of cluster " +
+                   raft::format_hex(histories.back()) +
+                   ", which does not continue this backup; to list the histories, run: kvsnap status " +
+                   raft::shell_word(directory));
 }
 
-Outcome<void> roll_forward(WorkingState& state, const Target& target, Evidence& evidence) {
-  TRY_ASSIGN(const Archive archive, Archive::open(target.archive, state.cluster()));
-  warn_of_later_history(target.archive, state.cluster());
+raft::Result<void> roll_forward(const WorkingState& state, const Target& target, Evidence& evidence,
+                                const Observer& observer) {
+  ASSIGN_OR_RETURN(const Archive archive, Archive::open(target.archive, state.cluster));
+  warn_of_later_history(target.archive, state.cluster, observer);
   std::ranges::copy(archive.clock_faults(), std::back_inserter(evidence.clock_faults));
-  TRY(check_last_write(archive, target.archive, state, evidence));
-  RollForward roll(state.machine(), target);
-  Progress progress(WorkingState::terminal(), "applying the archive", "entries");
+  RETURN_IF_ERROR(check_last_write(archive, target.archive, state, evidence));
+  RollForward roll(state.machine, target);
   std::uint64_t done = 0;
   const auto visit = [&](const raft::Entry& entry) {
-    progress.update(++done, 0);
+    observer.progress(++done);
     evidence.add_entry(entry.time);
     if (target.time && entry.time > *target.time) evidence.next = entry.time;
     return roll.add(entry);
   };
   std::uint64_t snapshot_time = 0;
-  TRY_ASSIGN(ArchiveContent content,
-             read_after(archive, target.archive, state.last(), visit, &snapshot_time));
-  TRY(roll.finish());
+  ASSIGN_OR_RETURN(ArchiveContent content,
+                   read_after(archive, target.archive, state.last, visit, &snapshot_time));
+  RETURN_IF_ERROR(roll.finish());
   if (target.archive_end > content.last && !content.after_gap && !roll.is_reached())
     content.after_gap = target.archive_end.next();
   if (evidence.next > target.time.value_or(0) + kClockSlack) {
-    if (const auto fault = fault_in_next_term(archive, state.machine().applied(), *target.time))
+    if (const auto fault = fault_in_next_term(archive, state.machine.applied(), *target.time))
       evidence.clock_faults.push_back(*fault);
   }
-  const bool has_moved = state.machine().applied() != state.last();
+  const bool has_moved = state.machine.applied() != state.last;
   const std::uint64_t last_time = has_moved ? roll.time() : snapshot_time;
   evidence.is_from_log = has_moved || (last_time != 0 && last_time <= target.time);
   if (evidence.is_from_log || evidence.from == 0) evidence.from = last_time;
   evidence.add_entry(snapshot_time);
   evidence.add(archive.confirmations(), state);
   evidence.add(target.confirmations, state);
-  const kv::ReadView view = state.machine().view();
+  const ReadView view = state.machine.view();
   const bool is_reached = roll.is_reached() || (target.revision && *target.revision <= view.revision()) ||
                           (target.time && *target.time <= evidence.until);
   const std::string problem = describe_problem(target.archive, content);
   if (content.is_incomplete() && !is_reached) {
-    return refuse(kExitData, problem + "; to restore a later state, use a backup that was made after entry " +
-                                 number(content.after_gap.value_or(content.last.next()).previous()) +
-                                 "; to restore the last state before it, add --rev " +
-                                 std::to_string(view.revision()));
+    return raft::fail(raft::ErrorCode::kCorruption, "",
+                      problem + "; to restore a later state, use a backup that was made after entry " +
+                          number(content.after_gap.value_or(content.last.next()).previous()) +
+                          "; to restore the last state before it, add --rev " +
+                          std::to_string(view.revision()));
   }
-  if (!problem.empty()) std::fprintf(stderr, "kvsnap: warning: %s\n", problem.c_str());
-  std::fprintf(stderr, "%s: continued from entry %s to entry %s%s%s\n", target.archive.c_str(),
-               number(state.last().index).c_str(), number(state.machine().applied().index).c_str(),
-               roll.time() == 0 ? "" : (" of " + format_timestamp(roll.time())).c_str(),
-               roll.is_reached() ? "" : ", the last one");
+  if (!problem.empty()) observer.warning(problem);
+  observer.notice(target.archive + ": continued from entry " + number(state.last.index) + " to entry " +
+                  number(state.machine.applied().index) +
+                  (roll.time() == 0 ? "" : " of " + raft::format_timestamp(roll.time())) +
+                  (roll.is_reached() ? "" : ", the last one"));
   return {};
 }
 
 /// Returns the revision at the time of the target if it is not the newest one. Fails unless the recorded
 /// times prove which one it is.
-Outcome<std::optional<std::int64_t>> revision_at(const kv::ReadView& view, const Target& target,
-                                                 const Evidence& evidence) {
+raft::Result<std::optional<std::int64_t>> revision_at(const ReadView& view, const Target& target,
+                                                      const Evidence& evidence) {
   const std::uint64_t time = *target.time;
   const auto around = view.revisions_around(time);
-  if (!around) return refuse(*around.error().storage_error);
+  if (!around) return raft::fail(*around.error().storage_error);
   // The times in the history are later than those in the log if they were wrong before a restore.
   const bool is_proven = evidence.is_from_log && evidence.from != 0 && time <= evidence.until;
   const std::uint64_t next = around->after && !is_proven ? around->after->time : evidence.next;
   const bool is_after_backup = around->after && !evidence.is_from_log && target.backup_time &&
                                next > *target.backup_time + kClockSlack;
   if (evidence.is_wrong(next) || is_after_backup) {
-    return refuse(kExitLimit, "the state at " + format_timestamp(time) +
-                                  " is not known, because the next change is dated " +
-                                  format_timestamp(next) + ": the clock of a server was wrong; use --rev" +
-                                  (around->before ? "; the last revision before that change is " +
-                                                        std::to_string(around->before->revision)
-                                                  : ""));
+    return raft::fail(
+        raft::ErrorCode::kLimit, "",
+        "the state at " + raft::format_timestamp(time) + " is not known, because the next change is dated " +
+            raft::format_timestamp(next) + ": the clock of a server was wrong; use --rev" +
+            (around->before
+                 ? "; the last revision before that change is " + std::to_string(around->before->revision)
+                 : ""));
   }
   if (is_proven) return std::optional<std::int64_t>();
   if (around->before && around->after) return std::optional(around->before->revision);
   const auto oldest = view.revisions_around(1);
   const auto newest = view.revisions_around(std::numeric_limits<std::uint64_t>::max());
-  if (!oldest || !newest) return refuse(*(oldest ? newest : oldest).error().storage_error);
+  if (!oldest || !newest) return raft::fail(*(oldest ? newest : oldest).error().storage_error);
   const std::uint64_t from = oldest->after ? oldest->after->time : evidence.from;
   const std::uint64_t until = std::max(evidence.until, newest->before ? newest->before->time : 0);
-  const bool has_begun = around->before || view.revision() == kv::kRevisionOfEmptyStore ||
+  const bool has_begun = around->before || view.revision() == kRevisionOfEmptyStore ||
                          (evidence.from != 0 && evidence.from <= time);
   if (!around->after && has_begun && time <= until) return std::optional<std::int64_t>();
-  std::string text = "the state at " + format_timestamp(time) + " is not known; ";
+  std::string text = "the state at " + raft::format_timestamp(time) + " is not known; ";
   if (from == 0 || until == 0)
-    return refuse(kExitLimit,
-                  text + "the backup records no times; use --rev, or restore its only state without --at");
-  text += "the recorded times go from " + format_timestamp(from) + " to " + format_timestamp(until);
-  if (time <= until) return refuse(kExitLimit, text + "; use an older backup");
-  return refuse(kExitLimit, text + (target.archive.empty() ? "; continue with a log: --archive DIR" : "") +
-                                "; without --at, the last of these states is restored");
+    return raft::fail(
+        raft::ErrorCode::kLimit, "",
+        text + "the backup records no times; use --rev, or restore its only state without --at");
+  text +=
+      "the recorded times go from " + raft::format_timestamp(from) + " to " + raft::format_timestamp(until);
+  if (time <= until) return raft::fail(raft::ErrorCode::kLimit, "", text + "; use an older backup");
+  return raft::fail(raft::ErrorCode::kLimit, "",
+                    text + (target.archive.empty() ? "; continue with a log: --archive DIR" : "") +
+                        "; without --at, the last of these states is restored");
 }
 
 /// Returns the revision to which the state has to go back, or nothing if it is the right one.
-Outcome<std::optional<std::int64_t>> earlier_revision(const kv::KvStateMachine& machine, const Target& target,
-                                                      const Evidence& evidence) {
-  const kv::ReadView view = machine.view();
+raft::Result<std::optional<std::int64_t>> earlier_revision(const KvStateMachine& machine,
+                                                           const Target& target, const Evidence& evidence) {
+  const ReadView view = machine.view();
   if (target.revision) {
     if (*target.revision == view.revision()) return std::optional<std::int64_t>();
     if (*target.revision < view.revision()) return target.revision;
-    return refuse(kExitLimit, "revision " + std::to_string(*target.revision) +
-                                  " is not reached; the newest one is " + std::to_string(view.revision()) +
-                                  (target.archive.empty() ? "; continue with a log: --archive DIR" : ""));
+    return raft::fail(raft::ErrorCode::kLimit, "",
+                      "revision " + std::to_string(*target.revision) + " is not reached; the newest one is " +
+                          std::to_string(view.revision()) +
+                          (target.archive.empty() ? "; continue with a log: --archive DIR" : ""));
   }
   if (!target.time) return std::optional<std::int64_t>();
   return revision_at(view, target, evidence);
 }
 
-class StateInput final : public Input {
- public:
-  StateInput(std::unique_ptr<WorkingState> state, std::unique_ptr<raft::SnapshotSource> source,
-             std::string name)
-      : Input(std::move(name)), state_(std::move(state)), source_(std::move(source)) {}
-
-  Outcome<std::string> read(std::size_t bytes_max) override { return outcome_of(source_->read(bytes_max)); }
-
- private:
-  const std::unique_ptr<WorkingState> state_;
-  const std::unique_ptr<raft::SnapshotSource> source_;
-};
-
 }  // namespace
 
-Outcome<Target> Target::make(const ParsedOptions& parsed) {
-  Target target{.archive = parsed.text("archive"), .time = {}, .revision = {}};
-  if (parsed.is_set("at") && parsed.is_set("rev"))
-    return refuse_usage("--at and --rev cannot be used together");
-  if (parsed.is_set("at")) {
-    TRY_ASSIGN(target.time, parse_timestamp(parsed.text("at")));
-  }
-  if (parsed.is_set("rev")) target.revision = parsed.number("rev");
-  return target;
+Restore::Restore(const SnapshotHeader& header, std::string directory)
+    : directory_(std::move(directory)),
+      cluster_(header.cluster_id),
+      last_(header.last),
+      env_(raft::make_disk_env({})) {
+  std::error_code ignored;
+  std::filesystem::create_directories(directory_, ignored);
+  sink_.emplace(StateSinkOptions{.env = env_.get(),
+                                 .path = state_path(directory_, last_.index),
+                                 .cluster_id = cluster_,
+                                 .file_checksum = FileChecksum::kAllowed});
 }
 
-Outcome<std::unique_ptr<Input>> open_target(PeekedInput& snapshot, const Target& target,
-                                            const std::string& work) {
-  auto state = std::make_unique<WorkingState>(work);
-  TRY(state->load(snapshot));
+Restore::~Restore() = default;
+
+raft::Result<void> Restore::load(std::string_view bytes) {
+  if (!bytes.empty()) return sink_->write(bytes);
+  RETURN_IF_ERROR(sink_->finish());
+  sink_->take().reset();
+  ASSIGN_OR_RETURN(machine_, KvStateMachine::open({.env = env_.get(),
+                                                   .path = directory_,
+                                                   .members = {},
+                                                   .cluster_id = cluster_,
+                                                   .log_base = last_.index,
+                                                   .first = {}}));
+  return {};
+}
+
+raft::Result<std::unique_ptr<raft::SnapshotSource>> Restore::open(const Target& target,
+                                                                  const Observer& observer) {
+  const WorkingState state{.machine = *machine_, .cluster = cluster_, .last = last_};
   Evidence evidence{.clock_faults = target.clock_faults};
   if (target.backup_time <= evidence.latest) evidence.from = evidence.until = target.backup_time.value_or(0);
-  if (!target.archive.empty()) TRY(roll_forward(*state, target, evidence));
-  evidence.add(target.confirmations, *state);
-  const kv::KvStateMachine& machine = state->machine();
-  if (target.archive_end > machine.applied().index && !target.time && !target.revision) {
-    return refuse(kExitData, "entries " + number(machine.applied().index.next()) + " to " +
-                                 number(target.archive_end) +
-                                 " are missing; to restore the last state before them, add --rev " +
-                                 std::to_string(machine.view().revision()));
+  if (!target.archive.empty()) RETURN_IF_ERROR(roll_forward(state, target, evidence, observer));
+  evidence.add(target.confirmations, state);
+  if (target.archive_end > machine_->applied().index && !target.time && !target.revision) {
+    return raft::fail(raft::ErrorCode::kCorruption, "",
+                      "entries " + number(machine_->applied().index.next()) + " to " +
+                          number(target.archive_end) +
+                          " are missing; to restore the last state before them, add --rev " +
+                          std::to_string(machine_->view().revision()));
   }
-  TRY_ASSIGN(const std::optional<std::int64_t> revision, earlier_revision(machine, target, evidence));
-  auto source = revision ? kv::open_past_state(machine.open_rows(), state->cluster(), *revision)
-                         : machine.open_snapshot();
-  if (!source) return refuse(failure_in(snapshot, source.error()));
-  return std::make_unique<StateInput>(std::move(state), std::move(*source), snapshot.name());
+  ASSIGN_OR_RETURN(const std::optional<std::int64_t> revision, earlier_revision(*machine_, target, evidence));
+  return revision ? open_past_state(machine_->open_rows(), cluster_, *revision) : machine_->open_snapshot();
 }
 
-Outcome<std::string> check_archive(const std::string& directory, std::uint64_t cluster,
-                                   const raft::EntryId& last) {
-  TRY_ASSIGN(const Archive archive, Archive::open(directory, cluster));
+raft::Result<std::string> check_archive(const std::string& directory, std::uint64_t cluster,
+                                        const raft::EntryId& last, const Observer& observer) {
+  ASSIGN_OR_RETURN(const Archive archive, Archive::open(directory, cluster));
   std::uint64_t time = 0;
-  TRY_ASSIGN(const ArchiveContent content,
-             read_after(archive, directory, last, [&](const raft::Entry& entry) {
-               time = entry.time;
-               return true;
-             }));
+  ASSIGN_OR_RETURN(const ArchiveContent content,
+                   read_after(archive, directory, last, [&](const raft::Entry& entry) {
+                     time = entry.time;
+                     return true;
+                   }));
   const std::string problem = describe_problem(directory, content);
   if (content.is_incomplete())
-    return refuse(kExitData, problem + "; make a new backup now: kvctl snapshot save FILE");
-  if (!problem.empty()) std::fprintf(stderr, "kvsnap: warning: %s\n", problem.c_str());
-  warn_of_later_history(directory, cluster);
+    return raft::fail(raft::ErrorCode::kCorruption, "",
+                      problem + "; make a new backup now: kvctl snapshot save FILE");
+  if (!problem.empty()) observer.warning(problem);
+  warn_of_later_history(directory, cluster, observer);
   if (content.last <= last.index) return directory + ": has no later entries than the snapshot";
   return directory + ": OK, continues to entry " + number(content.last) +
-         (time == 0 ? "" : " of " + format_timestamp(time));
+         (time == 0 ? "" : " of " + raft::format_timestamp(time));
 }
 
-}  // namespace tools::kvsnap
+}  // namespace kv::backup

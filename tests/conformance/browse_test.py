@@ -254,6 +254,10 @@ class RestoresFromBackups(KvctlTestCase):
         self.assertEqual(restore("--archive", archive, "--at", then), ["app/a", "app/b"])
         self.assertEqual(restore("--archive", archive, "--rev", revision, "--permanent"), ["app/a", "app/b", "app/leased"])
         self.assertEqual(self.kvctl("get", "other", "-w", "raw"), b"new")
+        self.shell(f"kvsnap backup {self.server.data_dir} --to {self.directory}/backups")
+        self.kvctl("del", "app/b")
+        self.kvctl("restore-keys", "app/", "--snapshot", str(self.directory / "backups"))
+        self.assertEqual(self.kvctl("get", "app/b", "-w", "raw"), b"later")
         self.kvctl("restore-keys", "app/", "--snapshot", backup + "x", "--delete-new", code=NO_INPUT)
         self.kvctl("restore-keys", "app/", "--archive", archive, code=USAGE)
 

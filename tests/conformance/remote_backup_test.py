@@ -22,6 +22,7 @@ from api import Api  # noqa: E402
 from backups import CANT_CREATE, CONFIG, DATA, LIMIT, NO_PERMISSION, USAGE, BackupTest, end, moment, start  # noqa: E402
 from mounts import enter_namespace, mount_volume  # noqa: E402
 from ports import free_port  # noqa: E402
+from terminal import Terminal  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
 REMOTE = "far:kvd"
@@ -214,11 +215,34 @@ class RemoteBackups(BackupTest):
         self.assertEqual(set(self.restored(remote, "--identity", key, "--history", new)), {"common", "new"})
         self.assertEqual(set(self.restored(remote, "--identity", key, "--history", old)), {"common", "abandoned", "too"})
 
-        self.launch(testenv.binary("kvsnap"), "upload", self.backups, "--remote", self.storage, "--follow", "--interval", "200ms")
+        uploader = self.launch(testenv.binary("kvsnap"), "upload", self.backups, "--remote", self.storage, "--follow",
+                               "--interval", "200ms")
         for _ in range(2):
             wait_until(lambda: [path for path in self.storage.glob("*.snap.*") if path.suffix[1:].isdigit()], "the backup")
             for path in (*self.storage.glob("*.snap.*"), *self.backups.glob(".upload-*/lock")):
                 path.unlink(missing_ok=True)
+        wait_until(lambda: "have disappeared" in uploader.log.read_text() or
+                   any(path.unlink(missing_ok=True) for path in self.storage.glob("*.snap.*[0-9]")), "a warning")
+
+    def test_the_passphrase_of_a_key_is_asked_for_once(self):
+        server = self.members("a")[0].start().wait_healthy(30)
+        self.run_tool("kvsnap", "backup", server.data_dir, "--to", self.backups)
+        self.run_tool("kvctl", "put", "k", "v", "--endpoints", server.endpoint)
+        wait_until(lambda: self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log") and
+                   self.run_tool("kvwal", "grep", "k", self.backups / "log", code=None), "the write")
+        key, target = self.directory / "id_ed25519", self.unused_path()
+        keygen = testenv.tool("ssh-keygen", "openssh-client")
+        subprocess.run([keygen, "-q", "-t", "ed25519", "-a", "1", "-N", SECRET, "-f", key], check=True)
+        locked = key.read_bytes()
+        self.run_tool("kvsnap", "upload", self.backups, "--remote", self.storage, "--encrypt-to", f"{key}.pub")
+        restore = [testenv.binary("kvsnap"), "restore", f"rclone:{self.storage}", "--identity", key, "--data-dir", target]
+        terminal = Terminal(restore, env=testenv.environment(**self.environment))
+        self.addCleanup(os.close, terminal.terminal)
+        self.addCleanup(end, terminal.process)
+        terminal.wait_for(b"passphrase.*: ")
+        terminal.type(f"{SECRET}\n".encode())
+        terminal.wait_for(b"member .* of cluster")
+        self.assertEqual((self.keys_in(target), key.read_bytes()), ({"k": "v"}, locked))
 
     def test_a_restore_through_a_link_onto_a_volume_can_be_repeated(self):
         server = self.members("a")[0].start().wait_healthy(30)

@@ -2,26 +2,26 @@
 
 #include <algorithm>
 
+#include "libkv/backup/remote_names.h"
+#include "libkv/backup/segment.h"
 #include "libraft/base/checksum.h"
 #include "tests/fuzz/target.h"
-#include "tools/archive/remote_names.h"
-#include "tools/archive/segment.h"
 
 namespace fuzz {
 namespace {
 
-const tools::SegmentId kSegment{.cluster = 1, .first = raft::Index(5), .member = 2};
+const kv::backup::SegmentId kSegment{.cluster = 1, .first = raft::Index(5), .member = 2};
 
 /// Decodes the entries in a zstd frame, as if its checksum was correct.
 void read_run(std::string_view data) {
   const auto stated = ZSTD_getFrameContentSize(data.data(), data.size());
-  static_cast<void>(
-      tools::decode_run({.first = raft::Index(5),
-                         .count = 3,
-                         .bytes = static_cast<std::uint32_t>(std::min<std::size_t>(stated, tools::kRunBytes)),
-                         .compressed = static_cast<std::uint32_t>(data.size()),
-                         .data_checksum = raft::checksum(data)},
-                        data));
+  static_cast<void>(kv::backup::decode_run(
+      {.first = raft::Index(5),
+       .count = 3,
+       .bytes = static_cast<std::uint32_t>(std::min<std::size_t>(stated, kv::backup::kRunBytes)),
+       .compressed = static_cast<std::uint32_t>(data.size()),
+       .data_checksum = raft::checksum(data)},
+      data));
 }
 
 std::string compress(std::string_view bytes) {
@@ -32,18 +32,18 @@ std::string compress(std::string_view bytes) {
 
 }  // namespace
 
-/// The archive of a log (tools/archive/FORMAT.md).
+/// The archive of a log (libkv/backup/FORMAT.md).
 const Target kArchives{
     .name = "archives",
     .parse =
         [](std::string_view input) {
-          static_cast<void>(tools::parse_segment_name(input));
-          static_cast<void>(tools::check_segment_header(kSegment, input));
-          static_cast<void>(tools::decode_run_head(kSegment, input));
-          const tools::Catalog listed = tools::parse_listing(input);
-          static_cast<void>(tools::describe_periods(listed));
-          static_cast<void>(tools::choose_backups(listed, {}));
-          static_cast<void>(tools::expired_files(listed, tools::expiry_cutoff(listed, 14)));
+          static_cast<void>(kv::backup::parse_segment_name(input));
+          static_cast<void>(kv::backup::check_segment_header(kSegment, input));
+          static_cast<void>(kv::backup::decode_run_head(kSegment, input));
+          const kv::backup::Catalog listed = kv::backup::parse_listing(input);
+          static_cast<void>(kv::backup::describe_periods(listed));
+          static_cast<void>(kv::backup::choose_backups(listed, {}));
+          static_cast<void>(kv::backup::expired_files(listed, kv::backup::expiry_cutoff(listed, 14)));
           read_run(input);
           read_run(compress(input));
         },
@@ -57,18 +57,18 @@ const Target kArchives{
                                .payload = std::make_shared<const std::string>("payload"),
                                .time = index});
           }
-          const std::string run = tools::encode_run(kSegment, entries);
-          const std::string data = run.substr(tools::kRunHeadBytes);
+          const std::string run = kv::backup::encode_run(kSegment, entries);
+          const std::string data = run.substr(kv::backup::kRunHeadBytes);
           std::string raw(ZSTD_getFrameContentSize(data.data(), data.size()), '\0');
           ZSTD_decompress(raw.data(), raw.size(), data.data(), data.size());
           return std::vector<std::string>{
-              tools::segment_name(kSegment),
-              tools::encode_segment_header(kSegment),
-              run.substr(0, tools::kRunHeadBytes),
+              kv::backup::segment_name(kSegment),
+              kv::backup::encode_segment_header(kSegment),
+              run.substr(0, kv::backup::kRunHeadBytes),
               data,
               raw,
               "5 2026-12-17T020000Z-c1-10-9.snap.5.age\n80 log/c1-11-12-1797472801000.kvlog.80\n",
-              "5 2026-12-17T020000Z-c1-10-9-2-7f.snap.5.age\n"
+              "5 2026-12-17T020000Z-c1-10-9-2-7f-1797472800500.snap.5.age\n"
               "80 log/c1-11-12-1797472801000-2-7f-a1-b2-1797472800000.kvlog.80.age\n"};
         },
 };

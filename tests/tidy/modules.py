@@ -31,10 +31,11 @@ MODULES = {
     "libkv/api": ("kv_api", ["raft_base", "kv_proto", "kv_rpc", "kv_server", "kv_machine", "kv_auth", "kv_etcd", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot", "kv_watch"]),
     "libkv/gateway": ("kv_gateway", ["kv_api"]),
     "libkv/directory": ("kv_directory", ["raft_disk"]),
+    "libkv/backup": ("kv_backup", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_directory", "kv_machine", "kv_snapshot"]),
     "libkv/move": ("kv_move", ["kv_api"]),
     "libkv/member": ("kv_member", ["kv_client", "kv_directory", "kv_gateway", "kv_move", "raft_founding"]),
     "tools/common": ("tools_common", ["raft_base", "kv_client"]),
-    "tools/archive": ("tools_archive", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_directory", "kv_snapshot", "tools_common"]),
+    "tools/backups": ("tools_backups", ["kv_backup", "kv_etcd", "kv_member", "kv_salvage", "tools_common"]),
 }
 # These modules use the data types of core, but not the algorithm.
 CORE_TYPE_HEADERS = {f"libraft/core/{name}.h" for name in ("types", "message", "membership", "status", "describe")}
@@ -160,7 +161,7 @@ def check_tools(paths: list) -> list:
             mine, theirs = path.split("/")[1], included.split("/")[1]
             if path.startswith("lib"):
                 errors.append(f"{path}: includes {included}: the libraries do not know the tools")
-            elif path.startswith("tools/") and theirs not in (mine, "archive", "common"):
+            elif path.startswith("tools/") and theirs not in (mine, "backups", "common"):
                 errors.append(f"{path}: includes {included} of another tool")
     return errors
 

@@ -349,18 +349,4 @@ Outcome<std::uint64_t> parse_timestamp(std::string_view text, std::uint64_t now)
   return time;
 }
 
-std::string format_timestamp(std::uint64_t time) {
-  const auto seconds = static_cast<std::time_t>(time / 1000);
-  std::tm parts{};
-  ::gmtime_r(&seconds, &parts);
-  std::array<char, 64> text{};
-  const std::size_t length = std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%S", &parts);
-  std::string formatted(text.data(), length);
-  if (time % 1000 != 0) {
-    std::snprintf(text.data(), text.size(), ".%03u", static_cast<unsigned>(time % 1000));
-    formatted += text.data();
-  }
-  return formatted + 'Z';
-}
-
 }  // namespace tools

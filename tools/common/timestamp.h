@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "libraft/base/timestamp.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/common/outcome.h"
 
@@ -24,7 +25,6 @@ namespace tools {
 /// Fails with kExitUsage; the text has examples, or says why the time is ambiguous.
 Outcome<std::uint64_t> parse_timestamp(std::string_view text, std::uint64_t now = raft::wall_clock_now());
 
-/// Formats a time as in RFC 3339, in UTC: 2026-12-17T13:00:05.120Z, or without milliseconds if they are 0.
-std::string format_timestamp(std::uint64_t time);
+using raft::format_timestamp;
 
 }  // namespace tools

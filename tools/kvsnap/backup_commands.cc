@@ -2,28 +2,30 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstdlib>
 #include <cstring>
-#include <filesystem>
 #include <iostream>
 #include <thread>
 
+#include "libkv/backup/backup_directory.h"
 #include "libraft/base/durable_file.h"
-#include "tools/archive/backup_directory.h"
-#include "tools/archive/confirmation.h"
+#include "tools/backups/backups.h"
+#include "tools/backups/confirmation.h"
+#include "tools/backups/input_adapters.h"
+#include "tools/backups/open_input.h"
+#include "tools/backups/verify.h"
 #include "tools/common/escape.h"
 #include "tools/common/format.h"
 #include "tools/common/json_writer.h"
+#include "tools/common/scratch_directory.h"
 #include "tools/common/timestamp.h"
 #include "tools/common/units.h"
-#include "tools/kvsnap/backups.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/input_adapters.h"
-#include "tools/kvsnap/open_input.h"
 #include "tools/kvsnap/restore_options.h"
-#include "tools/kvsnap/verify.h"
 
 namespace tools::kvsnap {
+
+using namespace kv::backup;
+
 namespace {
 
 using std::chrono::milliseconds;
@@ -148,33 +150,17 @@ void print_status_json(const Catalog& catalog, const Risk& risk, bool is_good) {
   std::cout << json.end_array().end_object().text() << '\n';
 }
 
-/// Removes a directory in the destructor.
-struct ScratchDirectory {
-  std::string path;
-
-  ~ScratchDirectory() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path, ignored);
-  }
-};
-
 Outcome<void> restore_and_verify(const std::string& location, const std::string& history,
                                  const std::string& identity) {
-  const bool is_remote = location.starts_with(kRemotePrefix);
-  const char* const temporary = std::getenv("TMPDIR");
-  std::string pattern = (!is_remote             ? location
-                         : temporary != nullptr ? temporary
-                                                : "/var/tmp") +
-                        "/test.XXXXXX";
-  if (::mkdtemp(pattern.data()) == nullptr)
-    return refuse(kExitCantCreate, pattern + ": " + std::strerror(errno));
-  const ScratchDirectory work{pattern};
-  std::vector<std::string> words = {"--data-dir=" + work.path + "/data", "--history=" + history};
+  ScratchDirectory work;
+  TRY(location.starts_with(kRemotePrefix) ? work.create("test", "/var/tmp")
+                                          : work.create_in(location, "test"));
+  std::vector<std::string> words = {"--data-dir=" + work.path() + "/data", "--history=" + history};
   if (!identity.empty()) words.push_back("--identity=" + identity);
   words.insert(words.end(), {"--", location});
   TRY_ASSIGN(const ParsedOptions options, OptionParser(kRestoreOptions, {}).parse(words, {}, {}));
   TRY(restore(options));
-  TRY_ASSIGN(const auto input, open_input(work.path + "/data"));
+  TRY_ASSIGN(const auto input, open_input(work.path() + "/data"));
   TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(*input));
   std::cout << location << ": OK, " << found.mark.live_keys << " keys were restored and verified\n";
   return {};
@@ -216,13 +202,13 @@ Outcome<void> report_status(const ParsedOptions& parsed, Format format, std::str
   TRY_ASSIGN(Backups backups, Backups::open(location));
   if (auto intact = backups.leave_out_damaged(); !intact) result = std::move(intact);
   const Catalog& catalog = backups.catalog();
-  for (const std::string& damage : catalog.damage) std::cerr << "kvsnap: warning: " << damage << '\n';
+  for (const std::string& damage : catalog.damage) print_warning(damage);
   TRY_ASSIGN(const History live, live_history(backups, member, parsed.text("data-dir")));
   const Risk risk = assess(backups, live, member, now, parsed);
   if (newest_backup(catalog, live) != nullptr) history = risk.name;
-  if (const auto chosen = choose_backups(catalog, {}); !chosen && chosen.error().exit == kExitUsage)
-    std::cerr
-        << "kvsnap: warning: the newest history does not continue the others, so a restore needs --history\n";
+  if (const auto chosen = choose_backups(catalog, {});
+      !chosen && chosen.error().code == raft::ErrorCode::kInvalidArgument)
+    print_warning("the newest history does not continue the others, so a restore needs --history");
   if (result && catalog.backups.empty())
     result = refuse(kExitNoInput, location + ": contains no backup; run: systemctl start kvd-backup.service");
   if (result && !risk.is_acceptable()) {
@@ -279,7 +265,7 @@ Outcome<void> backup(const ParsedOptions& parsed) {
   const bool has_left = has_left_archive(data_dir, directory, confirmed.cluster).value_or(false);
   if (has_left || (newest != nullptr && newest->index > confirmed.index) ||
       directory.is_half_set_aside(history))
-    TRY(directory.set_aside(history));
+    TRY(directory.set_aside(history, print_warning));
   CopiedInput copied(*input, *file);
   TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(copied));
   TRY(file->finish());

@@ -5,11 +5,11 @@
 
 #include "libkv/etcd/database_writer.h"
 #include "libkv/snapshot/digest.h"
+#include "tools/backups/input_adapters.h"
+#include "tools/backups/open_input.h"
+#include "tools/backups/summary.h"
 #include "tools/common/atomic_file.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/input_adapters.h"
-#include "tools/kvsnap/open_input.h"
-#include "tools/kvsnap/summary.h"
 
 namespace tools::kvsnap {
 namespace {

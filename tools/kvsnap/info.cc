@@ -3,15 +3,15 @@
 
 #include "libraft/base/text.h"
 #include "libraft/core/describe.h"
+#include "tools/backups/open_input.h"
+#include "tools/backups/summary.h"
+#include "tools/backups/target_state.h"
 #include "tools/common/escape.h"
 #include "tools/common/format.h"
 #include "tools/common/json_writer.h"
 #include "tools/common/units.h"
 #include "tools/common/url.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/open_input.h"
-#include "tools/kvsnap/summary.h"
-#include "tools/kvsnap/target_state.h"
 
 namespace tools::kvsnap {
 namespace {

@@ -2,14 +2,14 @@
 #include <iostream>
 #include <limits>
 
+#include "tools/backups/keys.h"
+#include "tools/backups/open_input.h"
 #include "tools/common/key_diff.h"
 #include "tools/common/key_usage.h"
 #include "tools/common/kubernetes.h"
 #include "tools/common/table.h"
 #include "tools/common/terminal.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/keys.h"
-#include "tools/kvsnap/open_input.h"
 
 namespace tools::kvsnap {
 namespace {

@@ -16,17 +16,17 @@
 #include "libraft/base/wall_clock.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
+#include "tools/backups/backups.h"
+#include "tools/backups/etcd_input.h"
+#include "tools/backups/input_adapters.h"
+#include "tools/backups/new_directory.h"
+#include "tools/backups/open_input.h"
+#include "tools/backups/target_state.h"
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
 #include "tools/common/progress.h"
-#include "tools/kvsnap/backups.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/etcd_input.h"
-#include "tools/kvsnap/input_adapters.h"
 #include "tools/kvsnap/new_cluster.h"
-#include "tools/kvsnap/new_directory.h"
-#include "tools/kvsnap/open_input.h"
-#include "tools/kvsnap/target_state.h"
 
 namespace tools::kvsnap {
 namespace {
@@ -154,28 +154,6 @@ Outcome<std::unique_ptr<PeekedInput>> open_snapshot(const ParsedOptions& parsed,
   return PeekedInput::open(std::move(opened));
 }
 
-Outcome<std::unique_ptr<PeekedInput>> open_wanted_state(PeekedInput& snapshot, const Target& target,
-                                                        const std::string& work) {
-  TRY_ASSIGN(auto state, open_target(snapshot, target, work + "/state"));
-  return PeekedInput::open(std::move(state));
-}
-
-Outcome<std::unique_ptr<PeekedInput>> open_from_backups(const ParsedOptions& parsed, Target target,
-                                                        const std::string& work) {
-  if (!target.archive.empty())
-    return refuse_usage("--archive needs the file of a backup; a directory of backups has its own archive");
-  PrivateKey key(parsed.text("identity"));
-  TRY_ASSIGN(Backups backups, Backups::open(parsed.arguments().front()));
-  TRY_ASSIGN(const std::string file,
-             backups.prepare(target, parsed.text("history"), key, work + "/download"));
-  TRY_ASSIGN(auto snapshot, open_snapshot(parsed, file));
-  if (!target.is_set()) return snapshot;
-  auto state = open_wanted_state(*snapshot, target, work);
-  if (!state && state.error().exit == kExitLimit)
-    state.error().text += "; " + describe_periods(backups.catalog());
-  return state;
-}
-
 /// The directory for --wal-dir; nothing if the log is in the data directory.
 Outcome<std::optional<NewDirectory>> make_log_directory(const ParsedOptions& parsed) {
   const auto normal = [](const std::string& path) {
@@ -210,7 +188,7 @@ Outcome<void> restore(const ParsedOptions& parsed) {
   const std::string& source = parsed.arguments().front();
   const std::string output = parsed.text("output-dir");
   const bool chooses = names_backups(source);
-  TRY_ASSIGN(Target target, Target::make(parsed));
+  TRY_ASSIGN(const kv::backup::Target target, read_target(parsed));
   const Failure needs_output_dir{kExitUsage,
                                  "--archive, --at, --rev and directories of backups restore several members "
                                  "only with --output-dir, so that all get the same state"};
@@ -234,10 +212,9 @@ Outcome<void> restore(const ParsedOptions& parsed) {
   // Declared after the directories, so that its database is closed before they are removed.
   std::unique_ptr<PeekedInput> state;
   if (chooses) {
-    TRY_ASSIGN(state, open_from_backups(parsed, target, work));
+    TRY_ASSIGN(state, open_from_backups(source, parsed, target, work));
   } else if (target.is_set()) {
-    target.backup_time = parse_backup_name(std::filesystem::path(source).filename().string());
-    TRY_ASSIGN(state, open_wanted_state(*input, target, work));
+    TRY_ASSIGN(state, open_target(*input, target, work));
   } else {
     state = std::move(input);
   }

@@ -3,16 +3,14 @@
 
 #include <array>
 
+#include "tools/backups/backups.h"
 #include "tools/common/options.h"
-#include "tools/kvsnap/target_state.h"
 
 namespace tools::kvsnap {
 
-inline constexpr OptionSpec kIdentityOption =
-    text_option("identity", "FILE", "private key of age, for encrypted backups on a remote");
 inline constexpr auto kSourceOptions = std::to_array<OptionSpec>({
     kIdentityOption,
-    text_option("history", "ID", "restore the backups of this cluster, as kvsnap status lists it"),
+    kHistoryOption,
     {.name = "skip-hash-check", .help = "accept a copy of etcd's database, which may lack its last writes"},
 });
 inline constexpr auto kNewClusterOptions = std::to_array<OptionSpec>({

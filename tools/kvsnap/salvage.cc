@@ -10,15 +10,15 @@
 #include <iostream>
 
 #include "libkv/salvage/state_salvager.h"
+#include "tools/backups/directory.h"
+#include "tools/backups/etcd_input.h"
+#include "tools/backups/open_input.h"
+#include "tools/backups/verify.h"
 #include "tools/common/atomic_file.h"
 #include "tools/common/escape.h"
 #include "tools/common/progress.h"
 #include "tools/common/units.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/directory.h"
-#include "tools/kvsnap/etcd_input.h"
-#include "tools/kvsnap/open_input.h"
-#include "tools/kvsnap/verify.h"
 
 namespace tools::kvsnap {
 namespace {

@@ -16,6 +16,9 @@
 #include "tools/kvsnap/uploader.h"
 
 namespace tools::kvsnap {
+
+using namespace kv::backup;
+
 namespace {
 
 /// Members that share a directory take turns. The lock is held until the process ends.

@@ -6,17 +6,19 @@
 #include <cerrno>
 #include <cstring>
 #include <fstream>
-#include <iostream>
 #include <mutex>
 
+#include "libkv/backup/remote_names.h"
+#include "libkv/backup/remote_plan.h"
 #include "libraft/base/wall_clock.h"
-#include "tools/archive/remote_names.h"
-#include "tools/archive/remote_plan.h"
+#include "tools/backups/backups.h"
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
-#include "tools/kvsnap/backups.h"
 
 namespace tools::kvsnap {
+
+using namespace kv::backup;
+
 namespace {
 
 using namespace std::chrono_literals;
@@ -85,7 +87,7 @@ void warn_rarely(const std::string& topic, const std::string& text) {
   const auto now = std::chrono::steady_clock::now();
   if (now < next[topic]) return;
   next[topic] = now + 1min;
-  std::cerr << "kvsnap: warning: " + text + "\n";
+  print_warning(text);
 }
 
 Outcome<Catalog> Sender::send(Backup backup) const {
@@ -163,11 +165,11 @@ Outcome<void> Uploader::run_until(Clock::time_point end) {
 
 void Uploader::keep_listing() {
   if (!listing_.valid() && Clock::now() >= next_listing_) {
-    const bool is_first = !listing_began_;
+    const bool waits = !listing_began_;
     listing_began_ = Clock::now();
     recent_ = {};
     listing_ = std::async(std::launch::async, [this] { return remote_.list(); });
-    if (is_first) listing_.wait_for(kFirstListingWait);
+    if (waits) listing_.wait_for(kFirstListingWait);
   }
   if (!is_ready(listing_)) return;
   Outcome<Catalog> listing = listing_.get();
@@ -177,11 +179,15 @@ void Uploader::keep_listing() {
                   std::min<Clock::duration>(std::max<Clock::duration>(kRoundsPerListing * settings_.interval,
                                                                       kPausePerListingTime * took),
                                             kListingPauseMax);
+  const bool is_first = !listed_;
   const Sender before = sender_for(cluster_);
   take_listing(std::move(*listing));
-  const auto had = newest_period(before.stored, {cluster_, before.branch});
-  const auto has = newest_period(sender_for(cluster_).stored, {cluster_, before.branch});
-  if (had && (!has || has->last < had->last))
+  if (is_first) return;
+  const Sender after = sender_for(cluster_);
+  const Missing now = missing_files(after.local, after.stored, cutoff_for(cluster_));
+  const Missing known = missing_files(after.local, before.stored, cutoff_for(cluster_));
+  if (now.backups.size() > known.backups.size() || (now.newest && now.newest != known.newest) ||
+      (now.older && now.older != known.older))
     warn_rarely("lost", remote_.place() + ": files have disappeared or are incomplete; they are sent again");
 }
 
@@ -230,10 +236,9 @@ Outcome<void> Uploader::look() {
     // What has begun a new history in the directory does not continue the old one on the remote.
     chosen[own] = std::max(choice.branch, lowest);
     if (current && chosen[own] != *current) {
-      std::cerr << "kvsnap: warning: " << remote_.place() << ": has another history of cluster "
-                << id_text(cluster)
-                << ", which was put back to an older copy of its data; this one is uploaded as "
-                << history_name({}, {cluster, chosen[own]}) << '\n';
+      print_warning(remote_.place() + ": has another history of cluster " + id_text(cluster) +
+                    ", which was put back to an older copy of its data; this one is uploaded as " +
+                    history_name({}, {cluster, chosen[own]}));
     }
     if (cluster != cluster_) continue;
     rounds_behind_ = choice.is_ahead ? std::min(rounds_behind_, kRoundsBehindMax) + 1 : 0;

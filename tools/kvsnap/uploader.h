@@ -1,4 +1,4 @@
-// Carries out the plan for a remote (tools/archive/remote_plan.h).
+// Carries out the plan for a remote (libkv/backup/remote_plan.h).
 #pragma once
 
 #include <chrono>
@@ -9,8 +9,8 @@
 #include <set>
 #include <string>
 
-#include "tools/archive/backup_directory.h"
-#include "tools/kvsnap/remote.h"
+#include "libkv/backup/backup_directory.h"
+#include "tools/backups/remote.h"
 
 namespace tools::kvsnap {
 
@@ -25,18 +25,18 @@ struct UploadSettings {
 struct Sender {
   Remote remote;
   Recipients recipients;
-  BackupDirectory directory;
+  kv::backup::BackupDirectory directory;
   std::string work;
-  History own;
-  std::uint64_t branch = 1;  ///< on the remote
-  Catalog local;             ///< as remote_plan.h defines it, like the next one
-  Catalog stored;
+  kv::backup::History own;
+  std::uint64_t branch = 1;   ///< on the remote
+  kv::backup::Catalog local;  ///< as remote_plan.h defines it, like the next one
+  kv::backup::Catalog stored;
 
   /// Both return a catalog with the new file. A piece can end before the range does, unless `is_whole`.
   /// `name` tells apart the files of threads in `work`.
-  [[nodiscard]] Outcome<Catalog> send(Backup backup) const;
-  [[nodiscard]] Outcome<Catalog> send(const IndexSet::Range& range, const std::string& name,
-                                      bool is_whole = false) const;
+  [[nodiscard]] Outcome<kv::backup::Catalog> send(kv::backup::Backup backup) const;
+  [[nodiscard]] Outcome<kv::backup::Catalog> send(const kv::backup::IndexSet::Range& range,
+                                                  const std::string& name, bool is_whole = false) const;
 };
 
 /// The calling thread only uploads the newest entries. Three others list the remote, upload backups and older
@@ -57,8 +57,8 @@ class Uploader {
   Outcome<void> look();
   [[nodiscard]] Sender sender_for(std::uint64_t cluster) const;
   [[nodiscard]] std::uint64_t cutoff_for(std::uint64_t cluster) const;
-  void take_listing(Catalog listing);
-  void add_sent(const Catalog& files);
+  void take_listing(kv::backup::Catalog listing);
+  void add_sent(const kv::backup::Catalog& files);
   Outcome<void> send_newest();
   /// Returns false if the remote lacks no backup and no older entry.
   bool start_older();
@@ -67,20 +67,21 @@ class Uploader {
   void keep_listing();
   void note_progress();
 
-  BackupDirectory directory_;
+  kv::backup::BackupDirectory directory_;
   const Remote remote_;
   const UploadSettings settings_;
   Recipients recipients_;
-  Catalog local_;
-  std::uint64_t cluster_ = 0;                  // of the newest history in the directory
-  std::map<History, std::uint64_t> branches_;  // on the remote, for the histories in the directory
-  int rounds_behind_ = 0;                      // for which the remote has had later entries
-  Catalog stored_;                             // the last listing, and what was sent since it began
-  Catalog others_;                             // in that listing, and not sent by this process
-  Catalog recent_;                             // sent since the newest listing began
-  std::set<std::string> sent_;                 // the paths in stored_ that this process has sent
-  std::set<std::string> damaged_;              // backups that are not uploaded
-  std::string sending_;                        // the backup that is being uploaded
+  kv::backup::Catalog local_;
+  std::uint64_t cluster_ = 0;  // of the newest history in the directory
+  std::map<kv::backup::History, std::uint64_t>
+      branches_;                   // on the remote, for the histories in the directory
+  int rounds_behind_ = 0;          // for which the remote has had later entries
+  kv::backup::Catalog stored_;     // the last listing, and what was sent since it began
+  kv::backup::Catalog others_;     // in that listing, and not sent by this process
+  kv::backup::Catalog recent_;     // sent since the newest listing began
+  std::set<std::string> sent_;     // the paths in stored_ that this process has sent
+  std::set<std::string> damaged_;  // backups that are not uploaded
+  std::string sending_;            // the backup that is being uploaded
   std::uint64_t files_ = 0;
   std::optional<Clock::time_point> listed_;  // when the last successful listing began
   std::optional<Clock::time_point> listing_began_;
@@ -88,8 +89,8 @@ class Uploader {
   bool needs_tidying_ = false;
   std::optional<Clock::time_point> deletion_refused_;  // only used by the thread of tidying_
   // Last, because their threads use the other fields.
-  std::future<Outcome<Catalog>> listing_;
-  std::future<Outcome<Catalog>> older_;
+  std::future<Outcome<kv::backup::Catalog>> listing_;
+  std::future<Outcome<kv::backup::Catalog>> older_;
   std::future<bool> tidying_;  // whether pieces were merged
 };
 

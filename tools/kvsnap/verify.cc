@@ -1,47 +1,20 @@
 // kvsnap verify and hash: read the whole history of a snapshot.
-#include "tools/kvsnap/verify.h"
+#include "tools/backups/verify.h"
 
 #include <cinttypes>
 #include <cstdio>
 #include <iostream>
 
 #include "libkv/mvcc/history_hasher.h"
+#include "tools/backups/keys.h"
+#include "tools/backups/open_input.h"
+#include "tools/backups/target_state.h"
 #include "tools/common/format.h"
 #include "tools/common/json_writer.h"
 #include "tools/common/table.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/keys.h"
-#include "tools/kvsnap/open_input.h"
-#include "tools/kvsnap/target_state.h"
 
 namespace tools::kvsnap {
-
-Outcome<SnapshotSummary> HistoryVerifier::verify(Input& input) {
-  const RowVisitor visit{.header = [this](const kv::SnapshotHeader& header) -> raft::Result<void> {
-                           recovery_.emplace(header.revision, header.compacted, index_);
-                           return {};
-                         },
-                         .row =
-                             [this](std::string_view key, std::string_view value) {
-                               return key.starts_with(kv::kRecordPrefix) ? recovery_->add_row(key, value)
-                                                                         : raft::Result<void>();
-                             },
-                         .activity = "verifying"};
-  TRY_ASSIGN(SnapshotSummary found, read_summary(input, visit));
-  if (const auto whole = finish(found); !whole) return refuse(failure_in(input, whole.error()));
-  TRY(input.verify_rest());
-  return found;
-}
-
-raft::Result<void> HistoryVerifier::finish(const SnapshotSummary& found) {
-  ASSIGN_OR_RETURN(const kv::StoreMetadata metadata, recovery_->finish());
-  if (metadata.mark.applied != found.header.last || metadata.mark.revision != found.header.revision ||
-      metadata.mark.compacted != found.header.compacted) {
-    return raft::fail(raft::ErrorCode::kCorruption, "the end mark", "does not match the header");
-  }
-  newest_time_ = metadata.newest_time;
-  return {};
-}
 
 Outcome<void> verify(const ParsedOptions& parsed) {
   const Format format = parse_format(parsed.text("write-out"));
@@ -52,7 +25,9 @@ Outcome<void> verify(const ParsedOptions& parsed) {
   const std::uint64_t entry = found.header.last.index.value();
   const std::string archive = parsed.text("archive");
   Outcome<std::string> continuation;
-  if (!archive.empty()) continuation = check_archive(archive, found.header.cluster_id, found.header.last);
+  if (!archive.empty())
+    continuation = outcome_of(kv::backup::check_archive(archive, found.header.cluster_id, found.header.last,
+                                                        {.warning = print_warning}));
   if (format != Format::kSimple) {
     JsonWriter json;
     json.begin_object().key("ok").boolean(continuation.has_value());

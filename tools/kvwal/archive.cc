@@ -1,5 +1,5 @@
 // kvwal archive: copies the committed entries of a log to an archive.
-#include "tools/archive/archive.h"
+#include "libkv/backup/archive.h"
 
 #include <algorithm>
 #include <chrono>
@@ -9,15 +9,16 @@
 #include <thread>
 #include <vector>
 
+#include "libkv/backup/backup_directory.h"
+#include "libkv/backup/writer.h"
 #include "libkv/directory/data_directory.h"
 #include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/follower.h"
-#include "tools/archive/backup_directory.h"
-#include "tools/archive/confirmation.h"
-#include "tools/archive/writer.h"
+#include "tools/backups/confirmation.h"
+#include "tools/backups/input.h"
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
 #include "tools/common/timestamp.h"
@@ -26,6 +27,9 @@
 #include "tools/kvwal/source.h"
 
 namespace tools::kvwal {
+
+using namespace kv::backup;
+
 namespace {
 
 /// How often the log is read. This is also how many seconds of writes are lost together with the machine.
@@ -172,7 +176,7 @@ class Archiver {
   }
 
   Outcome<void> begin_next_history() {
-    TRY(directory_.set_aside(history_));
+    TRY(directory_.set_aside(history_, print_warning));
     return give_up();
   }
 

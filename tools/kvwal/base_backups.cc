@@ -4,10 +4,13 @@
 #include <cstdio>
 #include <filesystem>
 
-#include "tools/archive/backup_directory.h"
-#include "tools/archive/subprocess.h"
+#include "libkv/backup/backup_directory.h"
+#include "tools/backups/subprocess.h"
 
 namespace tools::kvwal {
+
+using namespace kv::backup;
+
 namespace {
 
 /// Files can also be damaged later.

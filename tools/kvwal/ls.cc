@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "tools/archive/archive.h"
+#include "libkv/backup/archive.h"
 #include "tools/common/escape.h"
 #include "tools/common/json_writer.h"
 #include "tools/common/timestamp.h"
@@ -91,7 +91,7 @@ Outcome<void> list(const ParsedOptions& parsed) {
   std::vector<Run> runs;
   std::uint64_t cluster = 0;
   const auto add = [&](const raft::Entry& entry) { add_entry(runs, entry, cluster); };
-  const std::vector<std::uint64_t> histories = histories_in(given);
+  const std::vector<std::uint64_t> histories = kv::backup::histories_in(given);
   Outcome<void> read = histories.empty() ? read_entries(given, raft::Index(), add) : Outcome<void>();
   for (const std::uint64_t history : histories) {
     cluster = history;

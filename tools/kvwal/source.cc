@@ -5,12 +5,15 @@
 #include <filesystem>
 #include <utility>
 
+#include "libkv/backup/archive.h"
 #include "libraft/disk/disk_env.h"
-#include "tools/archive/archive.h"
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
 
 namespace tools::kvwal {
+
+using namespace kv::backup;
+
 namespace {
 
 /// Passes the entries of an archive to `visit`, also those after gaps.

@@ -5,11 +5,11 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "libkv/backup/archive.h"
 #include "libkv/machine/complete_state.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/read_only.h"
-#include "tools/archive/archive.h"
 #include "tools/common/error_exit.h"
 #include "tools/common/escape.h"
 #include "tools/common/timestamp.h"
@@ -68,7 +68,7 @@ Outcome<void> verify_history(const std::string& directory, std::uint64_t cluster
 
 Outcome<void> verify(const ParsedOptions& parsed) {
   const std::string& given = parsed.arguments().front();
-  if (const std::vector<std::uint64_t> histories = histories_in(given); !histories.empty()) {
+  if (const std::vector<std::uint64_t> histories = kv::backup::histories_in(given); !histories.empty()) {
     Outcome<void> all;
     for (const std::uint64_t cluster : histories) {
       if (auto verified = verify_history(given, cluster); all) all = std::move(verified);

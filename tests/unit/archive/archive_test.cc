@@ -1,5 +1,5 @@
 // The archive of a log: its format, several writers, interruptions, gaps and damage.
-#include "tools/archive/archive.h"
+#include "libkv/backup/archive.h"
 
 #include <gtest/gtest.h>
 
@@ -8,12 +8,12 @@
 #include <iterator>
 #include <set>
 
+#include "libkv/backup/writer.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
 #include "tests/support/temporary_directory.h"
-#include "tools/archive/writer.h"
 
-namespace tools {
+namespace kv::backup {
 namespace {
 
 constexpr std::uint64_t kCluster = 0xc1;
@@ -210,9 +210,9 @@ TEST_F(ArchiveTest, ANewerFormatIsRefused) {
   EXPECT_EQ(check_segment_header(id, header).error().code, raft::ErrorCode::kMismatch);
 }
 
-/// Returns the bytes in the example of tools/archive/FORMAT.md.
+/// Returns the bytes in the example of libkv/backup/FORMAT.md.
 std::string example() {
-  std::ifstream in(KVD_SOURCE_DIR "/tools/archive/FORMAT.md");
+  std::ifstream in(KVD_SOURCE_DIR "/libkv/backup/FORMAT.md");
   std::string bytes;
   bool inside = false;
   for (std::string line; std::getline(in, line);) {
@@ -249,4 +249,4 @@ TEST_F(ArchiveTest, TheExampleInTheDocumentationIsWhatIsWritten) {
 }
 
 }  // namespace
-}  // namespace tools
+}  // namespace kv::backup

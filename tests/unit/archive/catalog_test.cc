@@ -1,14 +1,14 @@
 // What backups can restore, what expires, and the names on a remote.
-#include "tools/archive/catalog.h"
+#include "libkv/backup/catalog.h"
 
 #include <gtest/gtest.h>
 
 #include <random>
 #include <set>
 
-#include "tools/archive/remote_names.h"
+#include "libkv/backup/remote_names.h"
 
-namespace tools {
+namespace kv::backup {
 namespace {
 
 /// Entry N was written at second N.
@@ -38,7 +38,7 @@ Catalog with_a_gap() {
 
 std::string chosen_for(const Catalog& catalog, const WantedState& wanted) {
   const auto chosen = choose_backups(catalog, wanted);
-  if (!chosen) return "exit " + std::to_string(chosen.error().exit);
+  if (!chosen) return std::string(raft::name(chosen.error().code));
   std::string text;
   for (const Backup& backup : *chosen) text += std::to_string(backup.index) + " ";
   return text;
@@ -58,7 +58,7 @@ TEST(Catalog, ChoosesOnlyBackupsThatLeadToTheState) {
   EXPECT_EQ(chosen_for(catalog, {}), "50 ");
   EXPECT_EQ(chosen_for(catalog, {.time = 25'000}), "20 10 ");
   EXPECT_EQ(chosen_for(catalog, {.time = 40'000}), "50 ") << "its history may go back";
-  EXPECT_EQ(chosen_for(catalog, {.time = 70'001}), "exit 79");
+  EXPECT_EQ(chosen_for(catalog, {.time = 70'001}), "limit");
   EXPECT_EQ(chosen_for(catalog, {.revision = 19}), "10 ");
 }
 
@@ -85,25 +85,25 @@ TEST(Catalog, ABackupCountsFromItsLastChangeAndNotFromItsName) {
 TEST(Catalog, NeverGuessesAHistory) {
   Catalog catalog = with_a_gap();
   catalog.pieces.push_back(piece_of(2, 90, 2));
-  EXPECT_EQ(chosen_for(catalog, {}), "exit 66") << "the newest history has no backup";
+  EXPECT_EQ(chosen_for(catalog, {}), "not-found") << "the newest history has no backup";
   catalog.backups.push_back(backup_at(55, 2));
-  EXPECT_EQ(chosen_for(catalog, {}), "exit 64") << "it was not restored from the first one";
+  EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument") << "it was not restored from the first one";
   EXPECT_EQ(chosen_for(catalog, {.cluster = 2}), "55 ");
-  EXPECT_EQ(chosen_for(catalog, {.time = 60'000}), "exit 64");
-  EXPECT_EQ(chosen_for(catalog, {.revision = 60}), "exit 64");
+  EXPECT_EQ(chosen_for(catalog, {.time = 60'000}), "invalid-argument");
+  EXPECT_EQ(chosen_for(catalog, {.revision = 60}), "invalid-argument");
   EXPECT_EQ(chosen_for(catalog, {.cluster = 1, .time = 60'000}), "50 ");
 }
 
 TEST(Catalog, ARestoredClusterReplacesThoseThatEndedBeforeIt) {
   Catalog catalog = with_a_gap();
   catalog.backups.push_back(backup_at(80, 2));
-  EXPECT_EQ(chosen_for(catalog, {}), "exit 64");
-  EXPECT_EQ(chosen_for(catalog, {.time = 75'000}), "exit 79");
+  EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument");
+  EXPECT_EQ(chosen_for(catalog, {.time = 75'000}), "limit");
   catalog.backups.back().revision += 1'000'000'000;
   EXPECT_EQ(chosen_for(catalog, {}), "80 ");
   catalog.confirmations.push_back({.cluster = 2, .index = 80, .time = 99'000});
   catalog.confirmations.push_back({.cluster = 1, .index = 60, .time = 90'000});
-  EXPECT_EQ(chosen_for(catalog, {}), "exit 64") << "both have been running";
+  EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument") << "both have been running";
 }
 
 TEST(Catalog, ATimeInTheFutureEndsNoPeriodAndIsNamed) {
@@ -189,4 +189,4 @@ TEST(RemoteNames, ANameHasTheBranchTheKeyAndTheLinks) {
 }
 
 }  // namespace
-}  // namespace tools
+}  // namespace kv::backup

@@ -7,10 +7,10 @@
 #include <random>
 #include <set>
 
-#include "tools/archive/remote_names.h"
-#include "tools/archive/remote_plan.h"
+#include "libkv/backup/remote_names.h"
+#include "libkv/backup/remote_plan.h"
 
-namespace tools {
+namespace kv::backup {
 namespace {
 
 constexpr std::uint64_t kHour = 3'600'000;
@@ -285,7 +285,7 @@ class Months {
   void check_promise(const Period& period, std::uint64_t time) {
     const auto backups =
         choose_backups(remote_, {.cluster = period.cluster, .branch = period.branch, .time = time});
-    ASSERT_TRUE(backups) << backups.error().text;
+    ASSERT_TRUE(backups) << backups.error().text();
     const auto [state, next] = restore(backups->front(), time);
     const Catalog part = part_of(remote_, period.cluster, period.branch);
     const std::vector<ClockFault> faults = clock_faults_of(part);
@@ -358,4 +358,4 @@ TEST(Months, ABusyDayLeavesAFewHundredPieces) {
 }
 
 }  // namespace
-}  // namespace tools
+}  // namespace kv::backup

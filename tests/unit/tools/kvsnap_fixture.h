@@ -15,8 +15,8 @@
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "tests/support/temporary_directory.h"
-#include "tools/kvsnap/keys.h"
-#include "tools/kvsnap/open_input.h"
+#include "tools/backups/keys.h"
+#include "tools/backups/open_input.h"
 
 namespace tools::kvsnap {
 

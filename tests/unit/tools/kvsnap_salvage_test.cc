@@ -8,9 +8,9 @@
 #include "libkv/snapshot/format.h"
 #include "libraft/base/bytes.h"
 #include "tests/unit/tools/kvsnap_fixture.h"
-#include "tools/kvsnap/open_input.h"
+#include "tools/backups/open_input.h"
+#include "tools/backups/verify.h"
 #include "tools/kvsnap/salvage.h"
-#include "tools/kvsnap/verify.h"
 
 namespace tools::kvsnap {
 namespace {

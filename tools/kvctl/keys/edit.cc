@@ -8,12 +8,12 @@
 #include <sstream>
 
 #include "tools/common/escape.h"
+#include "tools/common/scratch_directory.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/conditions.h"
 #include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/process/child.h"
-#include "tools/kvctl/process/scratch_directory.h"
 
 namespace tools::kvctl {
 namespace {
@@ -22,7 +22,7 @@ namespace {
 class TemporaryFile {
  public:
   Outcome<void> create(const std::string& value) {
-    TRY(directory_.create("edit"));
+    TRY(directory_.create("kvctl-edit"));
     std::ofstream out(path(), std::ios::binary);
     out << value;
     out.close();

@@ -73,7 +73,6 @@ Outcome<std::unique_ptr<Child>> Child::start(Notifier& notifier, const ChildOpti
     supervise({.words = word_pointers.data(),
                .environment = environment_pointers.data(),
                .input = options.input,
-               .output = options.output,
                .control = control[1],
                .exec_error = errors[1],
                .grace = options.grace,

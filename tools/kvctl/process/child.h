@@ -24,7 +24,6 @@ struct ChildOptions {
   std::vector<std::string> words;  ///< the program, which is looked up in PATH, and its arguments
   EnvironmentVariables variables;  ///< added to kvctl's environment, except for values that do not fit in one
   int input = -1;                  ///< file descriptor for standard input; -1: that of kvctl
-  int output = -1;                 ///< the same for standard output
   /// The time between SIGTERM and SIGKILL when the command is terminated.
   std::chrono::milliseconds grace{5000};
   /// See Child::set_deadline().

@@ -89,7 +89,6 @@ bool has_own_proc() {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (own_group) setpgid(0, 0);
   if (plan.input >= 0) dup2(plan.input, STDIN_FILENO);
-  if (plan.output >= 0) dup2(plan.output, STDOUT_FILENO);
   for (int number = 1; number <= SIGSYS; ++number) {
     struct sigaction action{};
     if (sigaction(number, nullptr, &action) == 0 && action.sa_handler != SIG_IGN) signal(number, SIG_DFL);
@@ -209,7 +208,7 @@ void supervise(const SupervisorPlan& plan) {
   prctl(PR_SET_NAME, "kv-supervisor");  // survives `pkill kvctl`
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   for_each_numbered("/proc/self/fd", [&plan](int directory, int descriptor) {
-    const std::array needed = {directory, plan.control, plan.exec_error, plan.input, plan.output};
+    const std::array needed = {directory, plan.control, plan.exec_error, plan.input};
     if (std::ranges::count(needed, descriptor) + std::ranges::count(inheritance.descriptors, descriptor) == 0)
       close(descriptor);
   });

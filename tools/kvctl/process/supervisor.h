@@ -24,7 +24,6 @@ struct SupervisorPlan {
   char* const* words = nullptr;
   char* const* environment = nullptr;
   int input = -1;  ///< see ChildOptions
-  int output = -1;
   /// A socket of packets. It brings the orders, and takes the status of the command as from waitpid().
   int control = -1;
   int exec_error = -1;                 ///< a pipe that gets errno if the command cannot be started

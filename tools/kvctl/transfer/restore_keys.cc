@@ -1,15 +1,21 @@
 // restore-keys: brings keys back to an earlier state, from the history or from a backup.
 #include <algorithm>
+#include <csignal>
+#include <filesystem>
 #include <limits>
 
+#include "tools/backups/backups.h"
+#include "tools/backups/keys.h"
+#include "tools/backups/open_input.h"
 #include "tools/common/escape.h"
 #include "tools/common/progress.h"
+#include "tools/common/scratch_directory.h"
 #include "tools/common/terminal.h"
 #include "tools/common/timestamp.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/past_state.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/transfer/backup_keys.h"
+#include "tools/kvctl/process/signals.h"
 #include "tools/kvctl/transfer/key_restorer.h"
 #include "tools/kvctl/transfer/key_selection.h"
 
@@ -21,6 +27,8 @@ constexpr std::array kRestoreOptions = {
     count_option("rev", "N", "restore the state as of revision N"),
     text_option("snapshot", "FILE", "take the keys from this backup instead of the history"),
     text_option("archive", "DIR", "continue the backup with the log that is archived in DIR"),
+    kIdentityOption,
+    kHistoryOption,
     OptionSpec{.name = "exact", .help = "the arguments are keys, not prefixes"},
     OptionSpec{.name = "glob", .help = "the arguments are patterns with *, ? and [...]"},
     duration_option("ttl", "restore keys whose lease has ended with a new lease of this TTL"),
@@ -72,21 +80,45 @@ Outcome<RestoreSource> history_source(Context& context, KeySelection& selection)
   return RestoreSource{keys_in_cluster(context.client, selection, state.revision), std::move(name)};
 }
 
-Outcome<RestoreSource> backup_source(const ParsedOptions& options, KeySelection& selection) {
-  BackupState state{.snapshot = options.text("snapshot"),
-                    .archive = options.text("archive"),
-                    .time = std::nullopt,
-                    .revision = options.number("rev")};
-  std::string name = "from " + printable(state.snapshot);
-  if (!state.archive.empty()) name += " and " + printable(state.archive);
-  if (state.revision != 0) name += " as of revision " + std::to_string(state.revision);
-  if (options.is_set("at")) {
-    if (options.is_set("rev")) return refuse_usage("--rev and --at cannot be used together");
-    TRY_ASSIGN(state.time, parse_timestamp(options.text("at")));
-    name += " as of " + format_timestamp(*state.time);
+Outcome<kv::LiveKeyMap> backup_keys(const ParsedOptions& options, const kv::backup::Target& target,
+                                    const std::string& prefix) {
+  Notifier notifier;
+  SignalCatcher signals(notifier);
+  ScratchDirectory scratch;
+  TRY(scratch.create("kvctl-restore"));
+  // No key has been changed yet, and nothing but these files needs to be cleaned up.
+  const std::stop_callback on_signal(signals.interrupted(), [&] {
+    std::error_code ignored;
+    std::filesystem::rename(scratch.path(), scratch.path() + ".ended", ignored);
+    std::filesystem::remove_all(scratch.path() + ".ended", ignored);
+    const int number = signals.take().value_or(SIGTERM);
+    std::signal(number, SIG_DFL);
+    std::raise(number);
+  });
+  const std::string source = options.text("snapshot");
+  std::unique_ptr<PeekedInput> input;
+  if (names_backups(source)) {
+    TRY_ASSIGN(input, open_from_backups(source, options, target, scratch.path()));
+  } else {
+    TRY_ASSIGN(auto opened, open_input(source));
+    TRY_ASSIGN(input, PeekedInput::open(std::move(opened)));
+    if (!target.archive.empty() || target.time) {
+      TRY_ASSIGN(input, open_target(*input, target, scratch.path()));
+    }
   }
-  std::vector<std::unique_ptr<KeySequence>> parts(1);
-  TRY_ASSIGN(parts[0], backup_keys(state, selection.common_prefix()));
+  return read_keys(*input, options, {.prefix = prefix});
+}
+
+Outcome<RestoreSource> backup_source(const ParsedOptions& options, KeySelection& selection) {
+  TRY_ASSIGN(kv::backup::Target target, read_target(options));
+  if (target.revision == 0) target.revision.reset();
+  std::string name = "from " + printable(options.text("snapshot"));
+  if (!target.archive.empty()) name += " and " + printable(target.archive);
+  if (target.revision) name += " as of revision " + std::to_string(*target.revision);
+  if (target.time) name += " as of " + format_timestamp(*target.time);
+  TRY_ASSIGN(kv::LiveKeyMap keys, backup_keys(options, target, selection.common_prefix()));
+  std::vector<std::unique_ptr<KeySequence>> parts;
+  parts.push_back(std::make_unique<MapSequence<kv::LiveKeyMap>>(std::move(keys)));
   return RestoreSource{selected_keys(std::move(parts), selection), std::move(name)};
 }
 

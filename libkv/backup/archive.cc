@@ -1,0 +1,391 @@
+#include "libkv/backup/archive.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <map>
+#include <set>
+#include <sstream>
+#include <utility>
+
+#include "libraft/base/bytes.h"
+#include "libraft/base/checksum.h"
+#include "libraft/base/units.h"
+
+namespace kv::backup {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::string_view kConfirmationSuffix = ".confirmed";
+constexpr std::string_view kClockFaultSuffix = ".clock";
+
+/// Reads the runs of a segment one by one.
+class SegmentReader {
+ public:
+  explicit SegmentReader(const StoredSegment& segment)
+      : id_(segment.id), path_(segment.path), in_(path_, std::ios::binary) {}
+
+  raft::Result<void> open() {
+    if (!in_) return raft::fail(raft::ErrorCode::kIo, path_, "cannot be read");
+    const std::string header = take(kSegmentHeaderBytes);
+    // Interrupted before the header was written.
+    if (header.size() < kSegmentHeaderBytes) return {};
+    auto checked = check_segment_header(id_, header);
+    if (!checked && checked.error().code == raft::ErrorCode::kCorruption) {
+      report(0, raft::Index());
+      return {};
+    }
+    return checked;
+  }
+
+  /// Returns the head of the next run, or nothing at the end.
+  std::optional<RunHead> next() {
+    while (in_ && !damaged_head_) {
+      at_ = offset_;
+      const std::string bytes = take(kRunHeadBytes);
+      if (bytes.size() < kRunHeadBytes) return std::nullopt;
+      const raft::Index expected = head_ ? head_->last().next() : id_.first;
+      head_ = decode_run_head(id_, bytes);
+      if (head_) return head_;
+      report(at_, expected);
+      damaged_head_ = true;  // the next run cannot be found
+    }
+    return std::nullopt;
+  }
+
+  void skip() {
+    in_.seekg(head_->compressed, std::ios::cur);
+    offset_ += head_->compressed;
+  }
+
+  /// Returns the entries of the run, or nothing if they are damaged or incomplete.
+  std::optional<std::vector<raft::Entry>> entries() {
+    const std::string data = take(head_->compressed);
+    if (data.size() < head_->compressed) return std::nullopt;
+    auto entries = decode_run(*head_, data);
+    if (!entries) report(at_, head_->last());
+    return entries;
+  }
+
+  /// The same without decompressing them.
+  std::optional<std::string> verified_data() {
+    std::string data = take(head_->compressed);
+    if (data.size() < head_->compressed) return std::nullopt;
+    if (raft::checksum(data) == head_->data_checksum) return data;
+    report(at_, head_->last());
+    return std::nullopt;
+  }
+
+  [[nodiscard]] raft::Index damaged_until() const { return damaged_until_; }
+  [[nodiscard]] const std::vector<std::string>& damage() const { return damage_; }
+
+ private:
+  std::string take(std::size_t bytes) {
+    std::string buffer(bytes, '\0');
+    in_.read(buffer.data(), static_cast<std::streamsize>(bytes));
+    buffer.resize(static_cast<std::size_t>(in_.gcount()));
+    offset_ += buffer.size();
+    return buffer;
+  }
+
+  void report(std::uint64_t offset, raft::Index last) {
+    damaged_until_ = std::max(damaged_until_, last);
+    damage_.push_back(path_ + ": damaged at byte " + std::to_string(offset));
+  }
+
+  const SegmentId id_;
+  const std::string path_;
+  std::ifstream in_;
+  std::uint64_t offset_ = 0;
+  std::uint64_t at_ = 0;  // of the current run
+  std::optional<RunHead> head_;
+  bool damaged_head_ = false;
+  raft::Index damaged_until_;
+  std::vector<std::string> damage_;
+};
+
+/// Puts the entries of several segments together.
+class Assembly {
+ public:
+  Assembly(const Archive& archive, raft::Index after, const ArchiveVisitor& visit)
+      : archive_(archive), next_(after.next()), visit_(visit) {}
+
+  raft::Result<ArchiveContent> read() {
+    for (;;) {
+      ASSIGN_OR_RETURN(const bool progress, read_one());
+      if (stopped_ || !progress) break;
+    }
+    content_.last = next_.previous();
+    if (stopped_) return std::move(content_);
+    // A confirmation shows that entries are missing at the end.
+    for (const Confirmation& confirmed : archive_.confirmations()) {
+      const raft::Index index(confirmed.index);
+      if (index > content_.last)
+        content_.after_gap = std::max(index.next(), content_.after_gap.value_or(index));
+    }
+    if (later_) content_.after_gap = later_;
+    return std::move(content_);
+  }
+
+ private:
+  /// Continues with the newest segment that has the next entry. Returns false if there is none.
+  raft::Result<bool> read_one() {
+    later_.reset();
+    const auto& segments = archive_.segments();
+    const auto later = std::ranges::partition_point(
+        segments, [this](const StoredSegment& one) { return one.id.first <= next_; });
+    if (later != segments.end()) found_later(later->id.first);
+    for (auto i = static_cast<std::size_t>(later - segments.begin()); i-- > 0;) {
+      if (done_.contains(i)) continue;
+      const raft::Index before = next_;
+      ASSIGN_OR_RETURN(const bool at_end, read_segment(segments[i]));
+      if (at_end) done_.insert(i);
+      if (stopped_ || next_ > before) return true;
+    }
+    return false;
+  }
+
+  /// Returns false if the segment has later entries, which may be used when others have filled a gap.
+  raft::Result<bool> read_segment(const StoredSegment& segment) {
+    SegmentReader reader(segment);
+    RETURN_IF_ERROR(reader.open());
+    bool at_end = true;
+    while (const auto head = reader.next()) {
+      if (head->last() < next_) {
+        reader.skip();
+        continue;
+      }
+      if (head->first > next_) {
+        found_later(head->first);
+        at_end = false;
+        break;
+      }
+      const auto entries = reader.entries();
+      if (!entries) continue;
+      if (!continues(*entries)) {
+        return raft::fail(raft::ErrorCode::kCorruption, segment.path,
+                          "does not continue entry " + std::to_string(last_->index.value()) +
+                              " of another segment: they are from different histories of the cluster");
+      }
+      if (!visit(*entries)) break;
+    }
+    for (const std::string& text : reader.damage()) {
+      if (std::ranges::count(content_.damage, text) == 0) content_.damage.push_back(text);
+    }
+    content_.damaged_until = std::max(content_.damaged_until, reader.damaged_until());
+    return at_end;
+  }
+
+  /// Whether a run with the next entry can be from the same log as the last one.
+  [[nodiscard]] bool continues(const std::vector<raft::Entry>& entries) const {
+    if (!last_) return true;
+    const std::size_t next = next_.value() - entries.front().index.value();
+    return next == 0 ? entries.front().term >= last_->term
+                     : mark_of(entries[next - 1]).hash == mark_of(*last_).hash;
+  }
+
+  bool visit(const std::vector<raft::Entry>& entries) {
+    for (const raft::Entry& entry : entries) {
+      if (entry.index != next_) continue;
+      if (!visit_(entry)) {
+        stopped_ = true;
+        return false;
+      }
+      next_ = next_.next();
+    }
+    last_ = entries.back();
+    return true;
+  }
+
+  void found_later(raft::Index first) { later_ = std::min(first, later_.value_or(first)); }
+
+  const Archive& archive_;
+  raft::Index next_;
+  const ArchiveVisitor& visit_;
+  ArchiveContent content_;
+  std::set<std::size_t> done_;  // segments that have no later entries
+  std::optional<raft::Index> later_;
+  std::optional<raft::Entry> last_;  // that was visited
+  bool stopped_ = false;
+};
+
+raft::Result<std::vector<fs::path>> files_in(const std::vector<std::string>& directories) {
+  std::vector<fs::path> paths;
+  for (const std::string& directory : directories) {
+    std::error_code error;
+    for (fs::directory_iterator file(directory, error), end; !error && file != end; file.increment(error))
+      paths.push_back(file->path());
+    if (!error) continue;
+    const bool missing = error == std::errc::no_such_file_or_directory;
+    return raft::fail(missing ? raft::ErrorCode::kNotFound : raft::ErrorCode::kIo, directory,
+                      error.message());
+  }
+  return paths;
+}
+
+std::vector<std::string> split_directories(const std::string& list) {
+  std::error_code ignored;
+  if (!list.contains(',') || fs::exists(list, ignored)) return {list};
+  std::vector<std::string> directories;
+  std::istringstream parts(list);
+  for (std::string part; std::getline(parts, part, ',');) directories.push_back(part);
+  return directories;
+}
+
+/// Returns 0 if it is not known.
+std::uint64_t time_of_first_entry(const StoredSegment& segment) {
+  SegmentReader reader(segment);
+  const auto entries = reader.open() && reader.next() ? reader.entries() : std::nullopt;
+  return entries ? entries->front().time : 0;
+}
+
+}  // namespace
+
+Mark mark_of(const raft::Entry& entry) {
+  std::string head;
+  raft::ByteWriter writer(head);
+  for (const std::uint64_t field : {entry.index.value(), entry.term.value(), entry.time}) writer.u64(field);
+  writer.u8(static_cast<std::uint8_t>(entry.type));
+  const std::uint64_t hash = raft::checksum(entry.bytes(), raft::checksum(head));
+  return {.index = entry.index.value(), .time = entry.time, .hash = std::max<std::uint64_t>(hash, 1)};
+}
+
+raft::Result<ArchiveFiles> list_archive(const std::string& directory) {
+  const std::vector<std::string> directories = split_directories(directory);
+  ArchiveFiles files;
+  ASSIGN_OR_RETURN(const auto before, files_in(directories));
+  for (const fs::path& path : before) {
+    if (const auto note = path.extension() == kClockFaultSuffix ? read_note(path.string(), 3) : std::nullopt)
+      files.clock_faults.push_back({.cluster = (*note)[0], .seen = (*note)[1], .until = (*note)[2]});
+    if (path.extension() != kConfirmationSuffix) continue;
+    if (const auto confirmed = read_confirmation(path.string())) files.confirmations.push_back(*confirmed);
+  }
+  // Listed again, because a confirmation can be about a segment that has just been created.
+  ASSIGN_OR_RETURN(const auto paths, files_in(directories));
+  for (const fs::path& path : paths) {
+    if (const auto id = parse_segment_name(path.filename().string()))
+      files.segments.push_back({*id, path.string()});
+  }
+  std::ranges::sort(files.segments, {}, &StoredSegment::id);
+  return files;
+}
+
+std::string confirmation_path(const std::string& directory, std::uint64_t cluster, std::uint64_t member) {
+  return directory + "/" + raft::format_hex(cluster) + "-" + raft::format_hex(member) +
+         std::string(kConfirmationSuffix);
+}
+
+raft::Result<void> note_clock_fault(const std::string& directory, const ClockFault& fault) {
+  return write_note(directory + "/" + raft::format_hex(fault.cluster) + "-" + std::to_string(fault.seen) +
+                        std::string(kClockFaultSuffix),
+                    {fault.cluster, fault.seen, fault.until});
+}
+
+std::vector<std::uint64_t> histories_in(const std::string& directory) {
+  const auto files = list_archive(directory);
+  if (!files) return {};
+  std::vector<std::uint64_t> clusters;
+  std::map<std::uint64_t, std::uint64_t> begins;
+  for (const StoredSegment& segment : files->segments) {
+    if (!begins.contains(segment.id.cluster)) clusters.push_back(segment.id.cluster);
+    if (begins[segment.id.cluster] == 0) begins[segment.id.cluster] = time_of_first_entry(segment);
+  }
+  std::ranges::sort(clusters, {}, [&](std::uint64_t cluster) { return begins.at(cluster); });
+  return clusters;
+}
+
+FileState file_state(const std::string& path) {
+  struct stat found{};
+  if (::stat(path.c_str(), &found) != 0) return {};
+  const std::int64_t written = found.st_mtim.tv_sec * 1000 + found.st_mtim.tv_nsec / 1'000'000;
+  return {.bytes = static_cast<std::uint64_t>(found.st_size),
+          .written = static_cast<std::uint64_t>(std::max<std::int64_t>(written, 0))};
+}
+
+raft::Result<ScannedSegment> scan_segment(const StoredSegment& segment) {
+  ScannedSegment scanned{.state = file_state(segment.path), .pieces = {}, .damage = {}};
+  if (scanned.state == FileState()) return scanned;  // it was deleted in the meantime
+  SegmentReader reader(segment);
+  RETURN_IF_ERROR(reader.open());
+  std::vector<Piece>& pieces = scanned.pieces;
+  RunHead last_head;
+  std::string last_data;
+  const auto end_piece = [&] {
+    if (pieces.empty()) return;
+    if (const auto entries = decode_run(last_head, last_data)) pieces.back().last = mark_of(entries->back());
+    pieces.back().time = pieces.back().last.time;
+  };
+  while (const auto head = reader.next()) {
+    auto data = reader.verified_data();
+    if (!data) continue;
+    if (pieces.empty() || pieces.back().last.index + 1 != head->first.value()) {
+      end_piece();
+      pieces.push_back({.cluster = segment.id.cluster,
+                        .first = head->first.value(),
+                        .written = scanned.state.written,
+                        .path = segment.path});
+    }
+    pieces.back().last.index = head->last().value();
+    last_head = *head;
+    last_data = std::move(*data);
+  }
+  end_piece();
+  scanned.damage = reader.damage();
+  return scanned;
+}
+
+std::optional<Mark> mark_in(const StoredSegment& segment, raft::Index index) {
+  SegmentReader reader(segment);
+  if (!reader.open()) return std::nullopt;
+  auto head = reader.next();
+  for (; head && head->last() < index; head = reader.next()) reader.skip();
+  const auto entries = head && head->first <= index ? reader.entries() : std::nullopt;
+  return entries ? std::optional(mark_of((*entries)[index.value() - head->first.value()])) : std::nullopt;
+}
+
+raft::Result<Archive> Archive::open(const std::string& directory, std::optional<std::uint64_t> cluster) {
+  ASSIGN_OR_RETURN(ArchiveFiles files, list_archive(directory));
+  std::vector<StoredSegment>& segments = files.segments;
+  if (cluster) std::erase_if(segments, [&](const StoredSegment& one) { return one.id.cluster != *cluster; });
+  if (segments.empty()) {
+    const std::string of = cluster ? " of cluster " + raft::format_hex(*cluster) : "";
+    return raft::fail(raft::ErrorCode::kNotFound, directory,
+                      "contains no log" + of + "; kvwal archive creates one");
+  }
+  const std::uint64_t found = segments.front().id.cluster;
+  if (segments.back().id.cluster != found)
+    return raft::fail(raft::ErrorCode::kMismatch, directory, "contains the logs of several clusters");
+  std::erase_if(files.confirmations, [found](const Confirmation& one) { return one.cluster != found; });
+  std::erase_if(files.clock_faults, [found](const ClockFault& one) { return one.cluster != found; });
+  return Archive(std::move(files));
+}
+
+raft::Result<ArchiveContent> Archive::read(raft::Index after, const ArchiveVisitor& visit) const {
+  return Assembly(*this, after, visit).read();
+}
+
+std::optional<Mark> Archive::mark_at(raft::Index index) const {
+  for (auto segment = segments().rbegin(); segment != segments().rend(); ++segment) {
+    if (const auto mark = segment->id.first <= index ? mark_in(*segment, index) : std::nullopt) return mark;
+  }
+  return std::nullopt;
+}
+
+raft::Result<std::vector<Piece>> Archive::pieces(raft::Index after) const {
+  std::vector<Piece> found;
+  std::set<std::uint64_t> complete;  // members whose older segments are not needed
+  for (auto segment = segments().rbegin(); segment != segments().rend(); ++segment) {
+    if (complete.contains(segment->id.member)) continue;
+    ASSIGN_OR_RETURN(const ScannedSegment scanned, scan_segment(*segment));
+    found.insert(found.end(), scanned.pieces.begin(), scanned.pieces.end());
+    if (segment->id.first <= after && !scanned.pieces.empty() &&
+        scanned.pieces.back().last.index >= after.value())
+      complete.insert(segment->id.member);
+  }
+  return found;
+}
+
+}  // namespace kv::backup

@@ -1,0 +1,496 @@
+#include "libkv/backup/catalog.h"
+
+#include <algorithm>
+#include <array>
+#include <ctime>
+#include <functional>
+#include <set>
+#include <span>
+#include <tuple>
+
+#include "libraft/base/timestamp.h"
+#include "libraft/base/units.h"
+
+namespace kv::backup {
+namespace {
+
+constexpr const char* kBackupNameFormat = "%Y-%m-%dT%H%M%SZ.snap";
+/// The least by which a restore or a recovery increases the revision, unless it is told otherwise.
+constexpr std::int64_t kDistinctRevisions = 1'000'000'000;
+/// The time of a backup has no milliseconds.
+constexpr std::uint64_t kBackupTimeStep = 1000;
+constexpr std::uint64_t kDayMilliseconds = 86'400'000;
+/// After so long without any file, the clock is not trusted until it has run for kClockProbation.
+constexpr std::uint64_t kSuspiciousPause = 60 * kDayMilliseconds;
+constexpr std::uint64_t kClockProbation = kDayMilliseconds / 2;
+
+bool is_newer(const Backup& one, const Backup& other) {
+  return std::tie(one.index, one.time) > std::tie(other.index, other.time);
+}
+
+/// Whether its last change is dated later than it can have been made.
+bool has_wrong_times(const Backup& backup) {
+  return backup.changed > backup.time + kClockSlack;
+}
+
+/// Returns a time at which the cluster had the state of a backup. Earlier ones need the history of its keys,
+/// which may be compacted, so the time in its name is not enough.
+std::uint64_t time_of_state(const Catalog& catalog, const Backup& backup) {
+  if (!catalog.is_past(backup.time) && backup.changed > 0U) return *backup.changed;
+  return has_wrong_times(backup) ? backup.time : std::max(backup.time, backup.changed.value_or(0));
+}
+
+/// Returns, for each history, up to when its entries up to an index are known to have all writes.
+std::map<History, std::map<std::uint64_t, std::uint64_t>> complete_times(const Catalog& catalog) {
+  std::map<History, std::map<std::uint64_t, std::uint64_t>> all;
+  const auto add = [&](const History& history, std::uint64_t index, std::uint64_t time) {
+    std::uint64_t& known = all[history][index];
+    if (catalog.is_past(time)) known = std::max(known, time);
+  };
+  std::map<History, std::vector<ClockFault>> faults;
+  for (const ClockFault& fault : clock_faults_of(catalog)) faults[history_of(fault)].push_back(fault);
+  for (const Backup& one : catalog.backups) add(history_of(one), one.index, time_of_state(catalog, one));
+  for (const Confirmed& one : catalog.confirmations) add(history_of(one), one.index, one.time);
+  for (const Piece& one : catalog.pieces) {
+    const bool is_wrong = one.time == one.last.time && is_misdated(faults[history_of(one)], one.time);
+    add(history_of(one), one.last.index, is_wrong ? 0 : one.time);
+  }
+  for (auto& [history, times] : all) {
+    std::uint64_t latest = 0;
+    for (auto& [index, time] : times) time = latest = std::max(latest, time);
+  }
+  return all;
+}
+
+/// Returns the period that begins with each backup.
+std::vector<Period> periods_by_backup(const Catalog& catalog) {
+  std::map<History, IndexSet> archived;
+  for (const Piece& piece : catalog.pieces) archived[history_of(piece)].add(piece.first, piece.last.index);
+  auto complete = complete_times(catalog);
+  std::vector<Period> periods;
+  periods.reserve(catalog.backups.size());
+  for (const Backup& backup : catalog.backups) {
+    const std::uint64_t last = archived[history_of(backup)].reach(backup.index);
+    const std::uint64_t until = std::prev(complete[history_of(backup)].upper_bound(last))->second;
+    std::uint64_t from = backup.changed ? time_of_state(catalog, backup) : backup.time + kClockSlack;
+    for (const Piece& one : backup.changed ? std::span<const Piece>() : catalog.pieces) {
+      if (history_of(one) == history_of(backup) && one.last.index >= backup.index)
+        from = std::clamp(one.last.time, backup.time, from);
+    }
+    periods.push_back({.cluster = backup.cluster,
+                       .branch = backup.branch,
+                       .from = std::min(from, until),
+                       .until = until,
+                       .first = backup.index,
+                       .last = last});
+  }
+  return periods;
+}
+
+using BackupFilter = std::function<bool(const Backup&, const Period&)>;
+
+std::vector<Backup> backups_where(const Catalog& catalog, const BackupFilter& filter) {
+  const std::vector<Period> periods = periods_by_backup(catalog);
+  std::vector<Backup> found;
+  for (std::size_t i = 0; i < periods.size(); ++i) {
+    if (filter(catalog.backups[i], periods[i])) found.push_back(catalog.backups[i]);
+  }
+  std::ranges::sort(found, is_newer);
+  return found;
+}
+
+/// Whether `later` began after the end of `earlier`, at a revision that only a restore or a recovery gives.
+bool has_replaced(const Catalog& catalog, const History& later, const History& earlier) {
+  const Backup* const first = first_backup(catalog, {.cluster = later.cluster, .branch = later.branch});
+  const Period end = *newest_period(catalog, earlier);
+  const Backup& last = *newest_backup(catalog, earlier);
+  // An entry creates at most one revision.
+  const std::uint64_t reached = static_cast<std::uint64_t>(last.revision) + (end.last - last.index);
+  return later.cluster != earlier.cluster && first->revision >= kDistinctRevisions &&
+         static_cast<std::uint64_t>(first->revision) > reached && end.until <= first->time + kBackupTimeStep;
+}
+
+/// Returns backups of several histories if it is not obvious which one is meant.
+std::vector<Backup> backups_for_newest(const Catalog& catalog, const History& history) {
+  std::set<History> rivals;
+  for (const Backup& backup : catalog.backups) rivals.insert(history_of(backup));
+  std::erase_if(rivals, [&](const History& other) { return has_replaced(catalog, history, other); });
+  const std::uint64_t newest = newest_backup(catalog, history)->index;
+  return backups_where(catalog, [&](const Backup& one, const Period& period) {
+    return history_of(one) == history ? period.last >= newest : rivals.contains(history_of(one));
+  });
+}
+
+std::vector<Backup> backups_for_time(const Catalog& catalog, std::uint64_t time) {
+  auto found = backups_where(catalog, [time](const Backup&, const Period& period) {
+    return period.from <= time && time <= period.until;
+  });
+  if (!found.empty()) return found;
+  // The history of the keys in the next backup may go back far enough, if that is of the history of the time.
+  const auto by_time = [](const Backup& one) { return one.time; };
+  const auto is_later = [time](const Backup& one, const Period& period) {
+    return std::max(one.time, period.from) > time;
+  };
+  const auto before = backups_where(catalog, std::not_fn(is_later));
+  const auto previous = std::ranges::max_element(before, {}, by_time);
+  found = backups_where(catalog, [&](const Backup& one, const Period& period) {
+    return is_later(one, period) && (before.empty() || history_of(one) == history_of(*previous));
+  });
+  if (found.empty()) return found;
+  return {*std::ranges::min_element(found, {}, by_time)};
+}
+
+std::vector<Backup> backups_for_revision(const Catalog& catalog, std::int64_t revision) {
+  auto found = backups_where(catalog, [](const Backup&, const Period&) { return true; });
+  const Backup oldest = *std::ranges::min_element(found, {}, &Backup::revision);
+  std::erase_if(found, [&](const Backup& one) { return one.revision > revision; });
+  if (found.empty()) found = {oldest};
+  const Backup nearest = *std::ranges::max_element(found, {}, &Backup::revision);
+  std::erase_if(found,
+                [&](const Backup& one) { return nearest.revision - one.revision >= kDistinctRevisions / 2; });
+  // Branches have the same revisions.
+  std::ranges::copy_if(catalog.backups, std::back_inserter(found), [&](const Backup& one) {
+    return one.cluster == nearest.cluster && one.branch != nearest.branch;
+  });
+  return found;
+}
+
+/// Of the backups of one history and key, in order, returns the number of those that are not needed. Neither
+/// a time in the future nor one that goes back makes a backup replace those before it.
+std::size_t count_expired(const Catalog& catalog, const std::vector<const Backup*>& backups,
+                          std::uint64_t cutoff) {
+  std::size_t base = 0;
+  std::uint64_t latest = 0;
+  for (std::size_t i = 0; i < backups.size(); ++i) {
+    const std::uint64_t time = std::max(backups[i]->time, time_of_state(catalog, *backups[i]));
+    if (!catalog.is_past(time) || time < latest) continue;
+    if (time > cutoff) break;
+    base = i;
+    latest = time;
+  }
+  return base;
+}
+
+std::set<const Backup*> needed_backups(const Catalog& catalog, std::uint64_t cutoff) {
+  using Copy = std::pair<History, std::uint64_t>;  // with its key
+  std::map<Copy, std::vector<const Backup*>> copies;
+  std::map<Copy, std::uint64_t> ends;
+  for (const Backup& one : catalog.backups) copies[{history_of(one), one.key}].push_back(&one);
+  for (const Piece& one : catalog.pieces) {
+    std::uint64_t& end = ends[{history_of(one), one.key}];
+    end = std::max(end, one.written);
+  }
+  std::map<History, std::uint64_t> newest_base;
+  for (auto& [copy, backups] : copies) {
+    std::ranges::sort(backups, [](const Backup* one, const Backup* other) { return is_newer(*other, *one); });
+    const auto expired = static_cast<std::ptrdiff_t>(count_expired(catalog, backups, cutoff));
+    backups.erase(backups.begin(), backups.begin() + expired);
+    if (std::max(backups.front()->time, time_of_state(catalog, *backups.front())) <= cutoff)
+      newest_base[copy.first] = std::max(newest_base[copy.first], backups.front()->index);
+  }
+  std::set<const Backup*> needed;
+  for (const auto& [copy, backups] : copies) {
+    // Its key was given up before the cutoff.
+    if (backups.back()->index < newest_base[copy.first] &&
+        std::max(backups.back()->time, ends[copy]) < cutoff)
+      continue;
+    needed.insert(backups.begin(), backups.end());
+  }
+  return needed;
+}
+
+}  // namespace
+
+Catalog part_of(const Catalog& catalog, std::uint64_t cluster, std::optional<std::uint64_t> branch,
+                std::optional<std::uint64_t> key) {
+  Catalog part{.now = catalog.now};
+  const auto is_in = [&](const auto& one) {
+    return one.cluster == cluster && branch.value_or(one.branch) == one.branch;
+  };
+  const auto has_key = [&](const auto& one) { return is_in(one) && key.value_or(one.key) == one.key; };
+  std::ranges::copy_if(catalog.backups, std::back_inserter(part.backups), has_key);
+  std::ranges::copy_if(catalog.pieces, std::back_inserter(part.pieces), has_key);
+  std::ranges::copy_if(catalog.confirmations, std::back_inserter(part.confirmations), is_in);
+  std::ranges::copy_if(catalog.clock_faults, std::back_inserter(part.clock_faults), is_in);
+  std::ranges::copy_if(catalog.unfinished, std::back_inserter(part.unfinished),
+                       [&](const Unfinished& one) { return one.cluster == cluster || one.cluster == 0; });
+  return part;
+}
+
+Mark last_mark(const std::vector<Piece>& pieces) {
+  const auto last = std::ranges::max_element(pieces, {}, [](const Piece& one) { return one.last.index; });
+  return last == pieces.end() ? Mark() : last->last;
+}
+
+IndexSet::IndexSet(const std::vector<Piece>& pieces) {
+  for (const Piece& piece : pieces) add(piece.first, piece.last.index);
+}
+
+void IndexSet::add(std::uint64_t first, std::uint64_t last) {
+  auto at = ranges_.upper_bound(first);
+  if (at != ranges_.begin() && std::prev(at)->second + 1 >= first) --at;
+  while (at != ranges_.end() && at->first <= last + 1) {
+    first = std::min(first, at->first);
+    last = std::max(last, at->second);
+    at = ranges_.erase(at);
+  }
+  ranges_.emplace(first, last);
+}
+
+std::uint64_t IndexSet::reach(std::uint64_t after) const {
+  const auto later = ranges_.upper_bound(after + 1);
+  return later == ranges_.begin() ? after : std::max(after, std::prev(later)->second);
+}
+
+std::optional<IndexSet::Range> IndexSet::first_not_in(const IndexSet& other, std::uint64_t after) const {
+  for (const auto& [first, last] : ranges_) {
+    const std::uint64_t known = other.reach(std::max(after, first - 1));
+    if (known >= last) continue;
+    const auto next = other.ranges_.upper_bound(known);
+    return Range{known + 1, next == other.ranges_.end() ? last : std::min(last, next->first - 1)};
+  }
+  return std::nullopt;
+}
+
+std::vector<Confirmed> confirmations_of(const Catalog& catalog) {
+  std::vector<Confirmed> all;
+  for (const auto& [history, times] : complete_times(catalog)) {
+    for (const auto& [index, time] : times) all.push_back({history.cluster, history.branch, index, time});
+  }
+  return all;
+}
+
+std::vector<ClockFault> clock_faults_of(const Catalog& catalog) {
+  std::vector<ClockFault> all = catalog.clock_faults;
+  for (const Piece& piece : catalog.pieces) {
+    const std::uint64_t seen = std::min(piece.time, catalog.now);
+    if (piece.last.time > seen + kClockSlack)
+      all.push_back(
+          {.cluster = piece.cluster, .branch = piece.branch, .seen = seen, .until = piece.last.time});
+  }
+  std::ranges::sort(all, {}, [](const ClockFault& one) { return std::pair(history_of(one), one.seen); });
+  std::vector<ClockFault> joined;
+  for (const ClockFault& fault : all) {
+    if (joined.empty() || history_of(joined.back()) != history_of(fault) || joined.back().until < fault.seen)
+      joined.push_back(fault);
+    joined.back().until = std::max(joined.back().until, fault.until);
+  }
+  return joined;
+}
+
+bool is_misdated(const std::vector<ClockFault>& faults, std::uint64_t time) {
+  return std::ranges::any_of(faults,
+                             [time](const ClockFault& one) { return one.seen < time && time <= one.until; });
+}
+
+std::vector<Period> periods_of(const Catalog& catalog) {
+  std::vector<Period> all = periods_by_backup(catalog);
+  std::ranges::sort(all, {},
+                    [](const Period& one) { return std::tuple(history_of(one), one.first, one.from); });
+  std::vector<Period> joined;
+  for (const Period& period : all) {
+    if (joined.empty() || history_of(joined.back()) != history_of(period) ||
+        joined.back().last < period.first)
+      joined.push_back(period);
+    joined.back().from = std::min(joined.back().from, period.from);
+    joined.back().until = std::max(joined.back().until, period.until);
+    joined.back().last = std::max(joined.back().last, period.last);
+  }
+  std::ranges::stable_sort(joined, {}, &Period::until);
+  return joined;
+}
+
+const Backup* first_backup(const Catalog& catalog, const Period& period) {
+  const Backup* first = nullptr;
+  for (const Backup& one : catalog.backups) {
+    if (history_of(one) == history_of(period) && one.index >= period.first &&
+        (first == nullptr || is_newer(*first, one)))
+      first = &one;
+  }
+  return first;
+}
+
+std::vector<Period> misdated_periods(const Catalog& catalog) {
+  std::vector<Period> periods;
+  for (const ClockFault& fault : clock_faults_of(catalog)) {
+    // The clock was wrong at the earliest after the last entry whose time is right.
+    std::uint64_t begin = fault.until;
+    std::uint64_t from = 0;
+    for (const Backup& one : catalog.backups) {
+      if (history_of(one) == history_of(fault)) begin = std::min(begin, one.time);
+    }
+    for (const Piece& one : catalog.pieces) {
+      if (history_of(one) == history_of(fault) && one.last.time <= fault.seen)
+        from = std::max(from, one.last.time);
+    }
+    if (begin == fault.until) continue;  // no period begins before its end
+    periods.push_back({.cluster = fault.cluster,
+                       .branch = fault.branch,
+                       .from = std::max(from, begin),
+                       .until = fault.until});
+  }
+  const std::vector<Period> begun = periods_by_backup(catalog);
+  for (std::size_t i = 0; i < begun.size(); ++i) {
+    const Backup& one = catalog.backups[i];
+    const std::uint64_t until = has_wrong_times(one) ? *one.changed : time_of_state(catalog, one);
+    const auto is_named = [&](const Period& period) {
+      return history_of(period) == history_of(one) && period.from <= begun[i].from && until <= period.until;
+    };
+    if ((has_wrong_times(one) || !catalog.is_past(until)) && std::ranges::none_of(periods, is_named))
+      periods.push_back(
+          {.cluster = one.cluster, .branch = one.branch, .from = begun[i].from, .until = until});
+  }
+  return periods;
+}
+
+std::optional<Period> newest_period(const Catalog& catalog, const History& history) {
+  std::optional<Period> newest;
+  for (const Period& period : periods_of(catalog)) {
+    if (history_of(period) == history && (!newest || period.last > newest->last)) newest = period;
+  }
+  return newest;
+}
+
+History newest_history(const Catalog& catalog) {
+  std::pair<std::uint64_t, History> newest;
+  for (const auto& [history, times] : complete_times(catalog))
+    newest = std::max(newest, std::pair(times.rbegin()->second, history));
+  return newest.second;
+}
+
+const Backup* newest_backup(const Catalog& catalog, const History& history) {
+  const Backup* newest = nullptr;
+  for (const Backup& backup : catalog.backups) {
+    if (history_of(backup) == history && (newest == nullptr || is_newer(backup, *newest))) newest = &backup;
+  }
+  return newest;
+}
+
+std::string history_name(const Catalog& catalog, const History& history) {
+  const auto is_later = [&](const auto& one) { return one.cluster == history.cluster && one.branch > 1; };
+  const bool has_branches = is_later(history) || std::ranges::any_of(catalog.backups, is_later) ||
+                            std::ranges::any_of(catalog.pieces, is_later);
+  return raft::format_hex(history.cluster) + (has_branches ? "." + std::to_string(history.branch) : "");
+}
+
+std::string describe_periods(const Catalog& catalog) {
+  std::string text;
+  for (const Period& period : periods_of(catalog)) {
+    text += text.empty() ? "these can be restored: " : ", ";
+    text += raft::format_timestamp(period.from) + " to " + raft::format_timestamp(period.until) +
+            " of cluster " + history_name(catalog, history_of(period));
+  }
+  return text.empty() ? "nothing can be restored" : text;
+}
+
+raft::Result<std::vector<Backup>> choose_backups(const Catalog& catalog, const WantedState& wanted) {
+  if (catalog.backups.empty())
+    return raft::fail(raft::ErrorCode::kNotFound, "", "there is no backup; kvsnap backup makes one");
+  const Catalog part = wanted.cluster ? part_of(catalog, *wanted.cluster, wanted.branch) : catalog;
+  const History newest =
+      part.backups.empty() ? History{*wanted.cluster, wanted.branch.value_or(1)} : newest_history(part);
+  if (part.backups.empty() || (!wanted.time && !wanted.revision && newest_backup(part, newest) == nullptr)) {
+    return raft::fail(raft::ErrorCode::kNotFound, "",
+                      "there is no backup of cluster " + history_name(catalog, newest) +
+                          "; choose another one with --history; " + describe_periods(catalog));
+  }
+  std::vector<Backup> found = wanted.time       ? backups_for_time(part, *wanted.time)
+                              : wanted.revision ? backups_for_revision(part, *wanted.revision)
+                                                : backups_for_newest(part, newest);
+  if (found.empty()) {
+    return raft::fail(raft::ErrorCode::kLimit, "",
+                      "the state at " + raft::format_timestamp(*wanted.time) +
+                          " is not known; without --at, the newest one is restored; " +
+                          describe_periods(catalog));
+  }
+  if (std::ranges::all_of(found, [&](const Backup& one) { return history_of(one) == history_of(found[0]); }))
+    return found;
+  return raft::fail(
+      raft::ErrorCode::kInvalidArgument, "",
+      std::string(wanted.time || wanted.revision ? "several histories may have had this state"
+                                                 : "the newest history does not continue the others") +
+          "; choose one with --history; " + describe_periods(catalog));
+}
+
+std::vector<Piece> choose_pieces(const std::vector<Piece>& pieces, std::uint64_t after,
+                                 std::optional<std::uint64_t> time) {
+  std::vector<const Piece*> sorted;
+  for (const Piece& piece : pieces) {
+    if (piece.last.index > after) sorted.push_back(&piece);
+  }
+  std::ranges::sort(sorted, {}, &Piece::first);
+  std::vector<Piece> chosen;
+  for (auto next = sorted.begin(); next != sorted.end() && (*next)->first <= after + 1;) {
+    const Piece* furthest = *next;
+    for (; next != sorted.end() && (*next)->first <= after + 1; ++next) {
+      if ((*next)->last.index > furthest->last.index) furthest = *next;
+    }
+    if (furthest->last.index <= after) break;  // the parts of a merged piece
+    chosen.push_back(*furthest);
+    after = furthest->last.index;
+    if (time && furthest->last.time > *time) break;
+  }
+  return chosen;
+}
+
+std::uint64_t expiry_cutoff(const Catalog& catalog, std::uint64_t days) {
+  if (days > catalog.now / kDayMilliseconds) return 0;
+  const std::uint64_t kept = days * kDayMilliseconds;
+  std::uint64_t trusted = 0;
+  const auto add = [&](std::uint64_t time) {
+    if (time + kClockProbation < catalog.now) trusted = std::max(trusted, time);
+  };
+  for (const Backup& one : catalog.backups) add(one.time);
+  for (const Piece& one : catalog.pieces) add(std::min(one.time, one.written));
+  const std::uint64_t now = trusted != 0 && catalog.now - trusted > kSuspiciousPause ? trusted : catalog.now;
+  return now - std::min(now, kept);
+}
+
+std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cutoff) {
+  std::vector<std::string> files;
+  const std::set<const Backup*> needed = needed_backups(catalog, cutoff);
+  std::map<History, std::uint64_t> oldest_kept;  // the index
+  for (const Backup& backup : catalog.backups) {
+    if (!needed.contains(&backup)) {
+      files.push_back(backup.path);
+      continue;
+    }
+    std::uint64_t& oldest = oldest_kept.try_emplace(history_of(backup), backup.index).first->second;
+    oldest = std::min(oldest, backup.index);
+  }
+  // Without any segment, the archiver and kvsnap restore --archive would take the history for an unknown one.
+  std::map<History, std::uint64_t> last;
+  for (const Piece& one : catalog.pieces)
+    last[history_of(one)] = std::max(last[history_of(one)], one.last.index);
+  std::map<std::string, bool> is_needed;  // a damaged segment has several pieces
+  for (const Piece& piece : catalog.pieces) {
+    is_needed[piece.path] |=
+        (piece.written >= cutoff && catalog.is_past(piece.written)) ||
+        piece.last.index >= std::min(oldest_kept[history_of(piece)], last[history_of(piece)]);
+  }
+  for (const auto& [path, is] : is_needed) {
+    if (!is) files.push_back(path);
+  }
+  for (const Unfinished& file : catalog.unfinished) {
+    if (file.written + kDayMilliseconds < cutoff) files.push_back(file.path);
+  }
+  return files;
+}
+
+std::string backup_name(std::uint64_t time) {
+  const auto seconds = static_cast<std::time_t>(time / 1000);
+  std::tm parts{};
+  ::gmtime_r(&seconds, &parts);
+  std::array<char, 64> name{};
+  return {name.data(), std::strftime(name.data(), name.size(), kBackupNameFormat, &parts)};
+}
+
+std::optional<std::uint64_t> parse_backup_name(std::string_view name) {
+  std::tm parts{};
+  if (::strptime(std::string(name).c_str(), kBackupNameFormat, &parts) == nullptr) return std::nullopt;
+  const std::time_t seconds = ::timegm(&parts);
+  const std::uint64_t time = static_cast<std::uint64_t>(seconds) * 1000;
+  return seconds > 0 && backup_name(time) == name ? std::optional(time) : std::nullopt;
+}
+
+}  // namespace kv::backup

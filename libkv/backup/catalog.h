@@ -1,0 +1,198 @@
+// What a set of backups and archived entries can restore, from which files, and which it no longer needs.
+// Pure functions. Times are in milliseconds since 1970.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <limits>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "libkv/export.h"
+#include "libraft/base/result.h"
+
+namespace kv::backup {
+
+/// States that have followed each other. A cluster that is put back to an older copy of its data uses the
+/// same log indexes again, and so begins its next branch.
+struct History {
+  std::uint64_t cluster = 0;
+  std::uint64_t branch = 1;
+
+  auto operator<=>(const History&) const = default;
+};
+
+/// The history of one of the following types.
+template <class File>
+History history_of(const File& file) {
+  return {file.cluster, file.branch};
+}
+
+/// A snapshot that has all writes up to `time`, and may have some of the following seconds.
+struct Backup {
+  std::uint64_t cluster = 0;
+  std::uint64_t branch = 1;
+  std::uint64_t index = 0;
+  std::int64_t revision = 0;
+  std::uint64_t time = 0;
+  std::uint64_t key = 0;  ///< tells apart the keys to which files are encrypted; 0: unknown
+  /// Its state has been the same since this time. Not set until the file has been read.
+  std::optional<std::uint64_t> changed;
+  std::string path;
+};
+
+/// Identifies a log entry by its content.
+struct Mark {
+  std::uint64_t index = 0;
+  std::uint64_t time = 0;  ///< by the clock of the leader
+  std::uint64_t hash = 0;  ///< 0: unknown; `time` may then be later than that of the entry
+};
+
+/// Consecutive intact entries in a file. Together with those before them, they have all writes up to `time`.
+struct Piece {
+  std::uint64_t cluster = 0;
+  std::uint64_t branch = 1;
+  std::uint64_t first = 0;
+  std::uint64_t before = 0;  ///< the hash of the entry before the first one; 0: unknown
+  Mark last;
+  std::uint64_t time = 0;
+  std::uint64_t written = 0;  ///< determines its age
+  std::uint64_t key = 0;
+  std::uint64_t bytes = 0;
+  std::string path;
+};
+
+/// The entries up to `index` have all writes up to `time`.
+struct Confirmed {
+  std::uint64_t cluster = 0;
+  std::uint64_t branch = 1;
+  std::uint64_t index = 0;
+  std::uint64_t time = 0;
+};
+
+/// A leader's clock was ahead: when it was `seen`, there were entries with times up to `until`.
+struct ClockFault {
+  std::uint64_t cluster = 0;
+  std::uint64_t branch = 1;
+  std::uint64_t seen = 0;
+  std::uint64_t until = 0;
+};
+
+/// A file whose writing was interrupted.
+struct Unfinished {
+  std::uint64_t cluster = 0;  ///< 0: unknown
+  std::uint64_t written = 0;
+  std::string path;
+};
+
+/// Clocks that differ by more than this are not both right.
+inline constexpr std::uint64_t kClockSlack = 10'000;
+
+/// The content of a directory of backups, or of its remote copy.
+struct Catalog {
+  std::vector<Backup> backups;
+  std::vector<Piece> pieces;
+  std::vector<Confirmed> confirmations;
+  std::vector<ClockFault> clock_faults;
+  std::vector<Unfinished> unfinished;
+  std::vector<std::string> damage;
+  std::uint64_t now = std::numeric_limits<std::int64_t>::max();  ///< when it was read
+
+  /// A time in the future proves nothing.
+  [[nodiscard]] bool is_past(std::uint64_t time) const { return time <= now + kClockSlack; }
+};
+
+/// Returns the files of a cluster: those of all branches and keys, or only of the given ones.
+KV_EXPORT Catalog part_of(const Catalog& catalog, std::uint64_t cluster,
+                          std::optional<std::uint64_t> branch = {}, std::optional<std::uint64_t> key = {});
+
+/// Returns the last entry of the pieces; its index is 0 if there are none.
+KV_EXPORT Mark last_mark(const std::vector<Piece>& pieces);
+
+/// A set of log indexes.
+class KV_EXPORT IndexSet {
+ public:
+  using Range = std::pair<std::uint64_t, std::uint64_t>;  ///< the first and the last index
+
+  IndexSet() = default;
+  /// The pieces must be of one history.
+  explicit IndexSet(const std::vector<Piece>& pieces);
+
+  void add(std::uint64_t first, std::uint64_t last);
+  /// Returns the highest index up to which all after `after` are in the set; `after` if the next one is not.
+  [[nodiscard]] std::uint64_t reach(std::uint64_t after) const;
+  /// Returns the lowest range after `after` that is in this set, but not in `other`.
+  [[nodiscard]] std::optional<Range> first_not_in(const IndexSet& other, std::uint64_t after) const;
+  /// Returns 0 if the set is empty.
+  [[nodiscard]] std::uint64_t last() const { return ranges_.empty() ? 0 : ranges_.rbegin()->second; }
+
+ private:
+  std::map<std::uint64_t, std::uint64_t> ranges_;  // they do not touch each other
+};
+
+/// Returns, in order, up to when the entries up to each index are known to have all writes.
+KV_EXPORT std::vector<Confirmed> confirmations_of(const Catalog& catalog);
+/// Returns the faults that are noted in the catalog or that its times show, without overlaps.
+KV_EXPORT std::vector<ClockFault> clock_faults_of(const Catalog& catalog);
+/// Whether an entry with this time may have been written earlier. The faults are those of its history.
+KV_EXPORT bool is_misdated(const std::vector<ClockFault>& faults, std::uint64_t time);
+
+/// A period of one history.
+struct Period {
+  std::uint64_t cluster = 0;
+  std::uint64_t branch = 1;
+  std::uint64_t from = 0;
+  std::uint64_t until = 0;
+  std::uint64_t first = 0;  ///< the last entry of the state at `from`
+  std::uint64_t last = 0;
+};
+
+/// Returns the periods of which every state can be restored, in the order in which they end.
+KV_EXPORT std::vector<Period> periods_of(const Catalog& catalog);
+/// Returns the backup with which one of them begins.
+KV_EXPORT const Backup* first_backup(const Catalog& catalog, const Period& period);
+/// Returns those in which a state may only be found by its revision. They have no indexes.
+KV_EXPORT std::vector<Period> misdated_periods(const Catalog& catalog);
+/// Returns the last one of a history.
+KV_EXPORT std::optional<Period> newest_period(const Catalog& catalog, const History& history);
+/// Returns the history that was archived or backed up last. Its cluster is 0 if there is none.
+KV_EXPORT History newest_history(const Catalog& catalog);
+/// Returns null if the history has no backup.
+KV_EXPORT const Backup* newest_backup(const Catalog& catalog, const History& history);
+/// Returns the ID of the cluster and, if it has several branches, a dot and the number of this one.
+KV_EXPORT std::string history_name(const Catalog& catalog, const History& history);
+/// For error messages: "these can be restored: TIME to TIME of cluster ID, ...".
+KV_EXPORT std::string describe_periods(const Catalog& catalog);
+
+/// A state that is to be restored. Without a time and a revision, it is the newest one.
+struct WantedState {
+  std::optional<std::uint64_t> cluster;
+  std::optional<std::uint64_t> branch;
+  std::optional<std::uint64_t> time;
+  std::optional<std::int64_t> revision;
+};
+/// Returns the backups from which the state can be restored, the best one first. Errors: kInvalidArgument
+/// if the history is not obvious, kNotFound if it has no backup, kLimit if the time is in no period.
+KV_EXPORT raft::Result<std::vector<Backup>> choose_backups(const Catalog& catalog, const WantedState& wanted);
+/// Returns few pieces of one history with the entries after `after`, in order: up to a gap, or to an entry
+/// that is later than `time`.
+KV_EXPORT std::vector<Piece> choose_pieces(const std::vector<Piece>& pieces, std::uint64_t after,
+                                           std::optional<std::uint64_t> time);
+
+/// Returns the beginning of the last `days` days. If the clock may have jumped ahead in the last hours, they
+/// are counted from the time before that.
+KV_EXPORT std::uint64_t expiry_cutoff(const Catalog& catalog, std::uint64_t days);
+/// Returns the files that no state after `cutoff` needs, backups first. So each history keeps its newest
+/// backup before that time, and all later files.
+KV_EXPORT std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cutoff);
+
+/// Returns the name of a backup, such as 2026-12-17T020000Z.snap.
+KV_EXPORT std::string backup_name(std::uint64_t time);
+/// Returns the time in such a name, or nothing if it is another one.
+KV_EXPORT std::optional<std::uint64_t> parse_backup_name(std::string_view name);
+
+}  // namespace kv::backup

@@ -1,0 +1,185 @@
+#include "libkv/backup/remote_plan.h"
+
+#include <algorithm>
+#include <ranges>
+#include <set>
+#include <tuple>
+
+namespace kv::backup {
+namespace {
+
+/// Merging sends entries a second time.
+constexpr std::size_t kMergedPiecesMin = 4;
+
+enum class Agreement : std::uint8_t { kSame, kUnknown, kAhead, kDifferent };
+
+/// Without an archive, only the order of the backups shows that a cluster has gone back.
+Agreement compare_backups(const Catalog& local, const Catalog& remote) {
+  if (local.backups.empty()) return Agreement::kUnknown;
+  const Backup& own = *newest_backup(local, history_of(local.backups.front()));
+  const bool went_back =
+      local.is_past(own.time) && std::ranges::any_of(remote.backups, [&](const Backup& one) {
+        return one.index > own.index && one.time < own.time;
+      });
+  return went_back ? Agreement::kDifferent : Agreement::kUnknown;
+}
+
+/// Logs that have one entry in common also have all before it.
+Agreement compare_logs(const Catalog& local, const MarkAt& mark_at, const Catalog& remote) {
+  if (local.pieces.empty()) return compare_backups(local, remote);
+  const Mark own = last_mark(local.pieces);
+  const IndexSet archived(local.pieces);
+  std::optional<Mark> common;
+  bool is_ahead = false;
+  for (const Piece& piece : remote.pieces) {
+    const std::uint64_t index = piece.last.index;
+    if (index > own.index && contradicts(own, piece.last)) return Agreement::kDifferent;
+    is_ahead = is_ahead || index > own.index;
+    if ((!common || index > common->index) && archived.reach(index - 1) >= index) common = piece.last;
+  }
+  const std::optional<Mark> same = common ? mark_at(common->index) : std::nullopt;
+  if (same && contradicts(*same, *common)) return Agreement::kDifferent;
+  return is_ahead ? Agreement::kAhead : same ? Agreement::kSame : Agreement::kUnknown;
+}
+
+bool shows_clock_fault(const Piece& piece) {
+  return piece.last.time > piece.time + kClockSlack;
+}
+
+/// Whether the name of a piece proves as much as that of a part of it.
+bool replaces(const Piece& whole, const Piece& part) {
+  return (shows_clock_fault(whole) || !shows_clock_fault(part)) &&
+         (whole.last.index > part.last.index || whole.time >= part.time);
+}
+
+/// Returns the pieces that are in no other one, in order, and adds the others to `merged`. The order is
+/// total, so uploaders with different listings never both delete what the other one keeps.
+std::vector<const Piece*> largest_pieces(const Catalog& stored, std::vector<std::string>& merged) {
+  std::vector<const Piece*> sorted;
+  sorted.reserve(stored.pieces.size());
+  for (const Piece& piece : stored.pieces) sorted.push_back(&piece);
+  std::ranges::sort(sorted, [](const Piece* one, const Piece* other) {
+    return std::tie(one->first, other->last.index, other->time, one->path) <
+           std::tie(other->first, one->last.index, one->time, other->path);
+  });
+  std::vector<const Piece*> largest;
+  for (const Piece* piece : sorted) {
+    if (largest.empty() || piece->last.index > largest.back()->last.index) {
+      largest.push_back(piece);
+    } else if (replaces(*largest.back(), *piece)) {
+      merged.push_back(piece->path);
+    }
+  }
+  return largest;
+}
+
+}  // namespace
+
+bool contradicts(const Mark& entry, const Mark& other) {
+  if (entry.index == other.index && other.hash != 0) return entry.hash != other.hash;
+  return entry.index <= other.index && other.time != 0 && entry.time > other.time;
+}
+
+BranchChoice choose_branch(const Catalog& local, const MarkAt& mark_at, const Catalog& remote,
+                           std::optional<std::uint64_t> current) {
+  std::set<History> histories;
+  for (const Backup& one : remote.backups) histories.insert(history_of(one));
+  for (const Piece& one : remote.pieces) histories.insert(history_of(one));
+  if (histories.empty()) return {.branch = current.value_or(1)};
+  if (current) histories.insert({histories.begin()->cluster, *current});
+  const std::uint64_t highest = histories.rbegin()->branch;
+  for (const auto& [cluster, branch] : histories | std::views::reverse) {
+    const Agreement found = compare_logs(local, mark_at, part_of(remote, cluster, branch));
+    if (found == Agreement::kSame ||
+        (found != Agreement::kDifferent && (branch == highest || branch == current)))
+      return {.branch = branch, .is_ahead = found == Agreement::kAhead};
+  }
+  return {.branch = highest + 1};
+}
+
+Missing missing_files(const Catalog& local, const Catalog& stored, std::uint64_t cutoff) {
+  // Other members upload too, so their backups can make those in the directory unnecessary.
+  Catalog both{.backups = stored.backups, .pieces = local.pieces, .now = local.now};
+  std::ranges::copy_if(local.backups, std::back_inserter(both.backups), [&](const Backup& own) {
+    return std::ranges::none_of(
+        stored.backups, [&](const Backup& one) { return one.index == own.index && one.time == own.time; });
+  });
+  for (Backup& one : both.backups) one.branch = one.key = 1;
+  for (Piece& one : both.pieces) one.branch = one.key = 1;
+  const std::vector<std::string> paths = expired_files(both, cutoff);
+  const std::set<std::string> expired(paths.begin(), paths.end());
+  Missing missing;
+  std::optional<std::uint64_t> oldest;
+  std::uint64_t stored_base = 0;
+  std::uint64_t local_base = 0;
+  for (std::size_t i = 0; i < both.backups.size(); ++i) {
+    const Backup& backup = both.backups[i];
+    if (expired.contains(backup.path)) continue;
+    oldest = std::min(backup.index, oldest.value_or(backup.index));
+    std::uint64_t& base = i < stored.backups.size() ? stored_base : local_base;
+    base = std::max(base, backup.index);
+    if (i >= stored.backups.size()) missing.backups.push_back(backup);
+  }
+  std::ranges::sort(missing.backups, std::greater(),
+                    [](const Backup& one) { return std::pair(one.index, one.time); });
+  const IndexSet own(local.pieces);
+  const IndexSet known(stored.pieces);
+  const std::uint64_t base = stored_base != 0 ? stored_base : local_base;
+  missing.newest = own.first_not_in(known, base);
+  // The entries before the oldest backup restore nothing, and are only sent as long as none can expire.
+  const bool is_young =
+      std::ranges::all_of(both.backups, [&](const Backup& one) { return one.time > cutoff; }) &&
+      std::ranges::all_of(local.pieces, [&](const Piece& one) { return one.written > cutoff; });
+  missing.older = own.first_not_in(known, is_young ? 0 : oldest.value_or(0));
+  if (missing.older) missing.older->second = std::min(missing.older->second, base);
+  if (missing.older && missing.older->first > base) missing.older.reset();
+  return missing;
+}
+
+std::uint64_t time_of_piece(const Catalog& local, const Catalog& stored, std::uint64_t begin,
+                            const Mark& last) {
+  std::uint64_t time = 0;
+  const auto add = [&](std::uint64_t index, std::uint64_t until) {
+    if (index <= last.index && local.is_past(until)) time = std::max(time, until);
+  };
+  for (const Confirmed& one : local.confirmations) add(one.index, one.time);
+  for (const Backup& one : local.backups) add(one.index, one.time);
+  for (const Piece& one : stored.pieces) add(one.last.index, one.time);
+  for (const ClockFault& fault : clock_faults_of(local)) {
+    if (is_misdated({fault}, last.time))
+      return time + kClockSlack < last.time && time < begin ? time : fault.seen;
+  }
+  return std::max(time, last.time);
+}
+
+std::vector<IndexSet::Range> ranges_to_merge(const Catalog& local, const Catalog& stored,
+                                             std::uint64_t span) {
+  std::vector<std::string> ignored;
+  const std::vector<const Piece*> pieces = largest_pieces(stored, ignored);
+  const IndexSet own(local.pieces);
+  const auto group_of = [span](const Piece* one) {
+    return std::pair(one->time / span, shows_clock_fault(*one));
+  };
+  std::vector<IndexSet::Range> ranges;
+  for (std::size_t begin = 0, end = 0; begin < pieces.size(); begin = end) {
+    const std::uint64_t first = pieces[begin]->first;
+    std::uint64_t bytes = pieces[begin]->bytes;
+    for (end = begin + 1; end < pieces.size(); ++end) {
+      bytes += pieces[end]->bytes;
+      if (group_of(pieces[end]) != group_of(pieces[begin]) || bytes > kPieceBytesMax ||
+          own.reach(first - 1) < pieces[end]->last.index)
+        break;
+    }
+    if (end - begin >= kMergedPiecesMin && pieces[begin]->time / span < stored.now / span)
+      ranges.emplace_back(first, pieces[end - 1]->last.index);
+  }
+  return ranges;
+}
+
+std::vector<std::string> merged_files(const Catalog& stored) {
+  std::vector<std::string> merged;
+  largest_pieces(stored, merged);
+  return merged;
+}
+
+}  // namespace kv::backup

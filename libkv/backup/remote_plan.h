@@ -1,0 +1,54 @@
+// What an uploader has to do, so that a remote can restore what its directory of backups can. Pure functions.
+// `local` is always one history in the directory, and `stored` its copy on the remote with the current key.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "libkv/backup/catalog.h"
+
+namespace kv::backup {
+
+/// A piece has about this many bytes at most, so that a slow connection makes progress.
+inline constexpr std::uint64_t kPieceBytesMax = 32U << 20U;
+
+/// Whether two entries cannot be in one log, whose times never decrease.
+KV_EXPORT bool contradicts(const Mark& entry, const Mark& other);
+
+/// Returns the mark of an entry of `local`, or nothing if it cannot be read.
+using MarkAt = std::function<std::optional<Mark>(std::uint64_t index)>;
+
+struct BranchChoice {
+  std::uint64_t branch = 1;
+  bool is_ahead = false;  ///< it has later entries than `local`, so the choice must be made again
+};
+/// Returns the branch on the remote that `local` continues: a new one if it contradicts those that are there.
+/// `remote` has the files of its cluster, except those that are known to come from `local`, which were sent
+/// to the branch `current`.
+KV_EXPORT BranchChoice choose_branch(const Catalog& local, const MarkAt& mark_at, const Catalog& remote,
+                                     std::optional<std::uint64_t> current);
+
+struct Missing {
+  std::vector<Backup> backups;            ///< the newest one first
+  std::optional<IndexSet::Range> newest;  ///< the next entries that the newest state needs
+  std::optional<IndexSet::Range> older;
+};
+/// Returns what the remote lacks, without what would have expired there at `cutoff`.
+KV_EXPORT Missing missing_files(const Catalog& local, const Catalog& stored, std::uint64_t cutoff);
+
+/// Returns the time for a new piece whose first entry is dated `begin`. Its entries must all be misdated, or
+/// none. In the first case, the result is before their times, so that the name shows the fault.
+KV_EXPORT std::uint64_t time_of_piece(const Catalog& local, const Catalog& stored, std::uint64_t begin,
+                                      const Mark& last);
+
+/// Returns the ranges of entries that are in so many pieces that one should replace them. Each is from an
+/// interval of the length `span` that has ended.
+KV_EXPORT std::vector<IndexSet::Range> ranges_to_merge(const Catalog& local, const Catalog& stored,
+                                                       std::uint64_t span);
+/// Returns the pieces whose entries are all in another one.
+KV_EXPORT std::vector<std::string> merged_files(const Catalog& stored);
+
+}  // namespace kv::backup

@@ -1,0 +1,82 @@
+#include "libkv/backup/writer.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "libraft/base/durable_file.h"
+
+namespace kv::backup {
+namespace {
+
+constexpr std::uint64_t kSegmentBytes = 64U << 20U;
+/// Readers find a run by going through those before it.
+constexpr std::uint64_t kSegmentRuns = 4096;
+
+raft::Result<void> errno_error(const std::string& path) {
+  const auto code = errno == ENOSPC || errno == EDQUOT ? raft::ErrorCode::kNoSpace : raft::ErrorCode::kIo;
+  return raft::fail(code, path, std::strerror(errno));
+}
+
+struct stat status_of(int fd) {
+  struct stat found{};
+  ::fstat(fd, &found);
+  return found;
+}
+
+}  // namespace
+
+raft::Result<void> ArchiveWriter::write(std::span<const raft::Entry> entries) {
+  const raft::Index first = entries.front().index;
+  // After this process was resumed from a snapshot of its machine, it would overwrite what it wrote later.
+  if (fd_ >= 0 && std::cmp_greater(status_of(fd_).st_size, size_))
+    return raft::fail(raft::ErrorCode::kAlreadyExists, segment_name(segment_),
+                      "another process has written to it");
+  // Old segments are deleted regularly, and an idle member may still have one open.
+  if (fd_ >= 0 &&
+      (first != next_ || size_ >= kSegmentBytes || runs_ >= kSegmentRuns || status_of(fd_).st_nlink == 0))
+    close();
+  if (fd_ < 0) RETURN_IF_ERROR(open_segment(first));
+  if (auto written = append(encode_run(segment_, entries)); !written) {
+    close();  // what was written of the run is ignored
+    return written;
+  }
+  ++runs_;
+  next_ = entries.back().index.next();
+  return {};
+}
+
+raft::Result<void> ArchiveWriter::open_segment(raft::Index first) {
+  segment_ = {.cluster = cluster_, .first = first, .member = member_};
+  const std::string path = directory_ + "/" + segment_name(segment_);
+  // A file with this name lacks this entry, so it is incomplete or damaged, and is written again.
+  fd_ = ::open(path.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  if (fd_ < 0) return errno_error(path);
+  if (::flock(fd_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    close();
+    return raft::fail(raft::ErrorCode::kAlreadyExists, path, "another process is writing it");
+  }
+  size_ = 0;
+  runs_ = 0;
+  auto begun = ::ftruncate(fd_, 0) == 0 ? append(encode_segment_header(segment_)) : errno_error(path);
+  if (begun) begun = raft::sync_path(directory_);
+  if (!begun) close();
+  return begun;
+}
+
+raft::Result<void> ArchiveWriter::append(std::string_view bytes) {
+  const std::string path = directory_ + "/" + segment_name(segment_);
+  size_ += bytes.size();
+  return raft::write_all(fd_, bytes) && ::fdatasync(fd_) == 0 ? raft::Result<void>() : errno_error(path);
+}
+
+void ArchiveWriter::close() {
+  if (fd_ >= 0) ::close(std::exchange(fd_, -1));
+}
+
+}  // namespace kv::backup

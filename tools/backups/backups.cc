@@ -1,0 +1,234 @@
+#include "tools/backups/backups.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <set>
+
+#include "libkv/backup/remote_plan.h"
+#include "libkv/directory/data_directory.h"
+#include "libraft/base/durable_file.h"
+#include "tools/backups/open_input.h"
+#include "tools/backups/verify.h"
+#include "tools/common/error_exit.h"
+#include "tools/common/units.h"
+
+namespace tools {
+
+using namespace kv::backup;
+
+namespace {
+
+/// An uploader may replace pieces by merged ones while they are downloaded.
+constexpr int kRelistingsMax = 3;
+
+Outcome<WantedState> wanted_state(const Target& target, std::string_view history) {
+  WantedState wanted{.time = target.time, .revision = target.revision};
+  if (history.empty()) return wanted;
+  const std::size_t dot = history.find('.');
+  wanted.cluster = parse_number<std::uint64_t>(history.substr(0, dot), 16);
+  if (dot != std::string_view::npos) wanted.branch = parse_number<std::uint64_t>(history.substr(dot + 1), 10);
+  if (wanted.cluster && (wanted.branch || dot == std::string_view::npos)) return wanted;
+  return refuse_usage("--history must be the hexadecimal ID of a cluster, as kvsnap status lists it");
+}
+
+/// Turns a downloaded piece into a segment in `work`/log, if it has what its name says and continues the
+/// entry `end`. Returns its last entry.
+Outcome<Mark> add_piece(const Piece& piece, const Mark& end, PrivateKey& key, const std::string& work) {
+  const SegmentId id{.cluster = piece.cluster, .first = raft::Index(piece.first), .member = piece.last.index};
+  const StoredSegment segment{.id = id, .path = work + "/unchecked"};
+  ::unlink(segment.path.c_str());
+  TRY(key.unpack(work + "/" + piece.path, segment.path));
+  TRY_ASSIGN(const ScannedSegment scanned, scan_segment(segment));
+  const Mark last = last_mark(scanned.pieces);
+  if (scanned.pieces.size() != 1 || scanned.pieces[0].first != piece.first ||
+      last.index != piece.last.index || contradicts(last, piece.last))
+    return refuse(kExitData, piece.path + ": is damaged");
+  const std::uint64_t hash =
+      piece.first > end.index ? piece.before : mark_in(segment, raft::Index(end.index)).value_or(Mark()).hash;
+  if (hash != 0 && end.hash != 0 && hash != end.hash)
+    return refuse(kExitData,
+                  piece.path + ": belongs to another history than entry " + std::to_string(end.index));
+  TRY(raft::rename_durably(segment.path, work + "/log/" + segment_name(id)));
+  return last;
+}
+
+/// Returns the time of the last write.
+Outcome<std::uint64_t> verify_backup_file(const std::string& path) {
+  TRY_ASSIGN(const auto input, open_input(path));
+  HistoryVerifier verifier;
+  TRY(verifier.verify(*input));
+  return verifier.newest_time();
+}
+
+}  // namespace
+
+Outcome<void> inspect_backup(const BackupDirectory& directory, Backup& backup) {
+  TRY_ASSIGN(backup.changed, verify_backup_file(backup.path));
+  // The times of revisions stay ahead if they were wrong before a restore, but those of the new log do not.
+  const auto archive = Archive::open(directory.archive_of(history_of(backup)), backup.cluster);
+  const auto entry = archive ? archive->mark_at(raft::Index(backup.index)) : std::nullopt;
+  if (entry && entry->time < backup.changed) backup.changed = entry->time;
+  return {};
+}
+
+bool names_backups(const std::string& location) {
+  if (location.starts_with(kRemotePrefix)) return true;
+  std::error_code ignored;
+  if (!std::filesystem::is_directory(location, ignored) ||
+      kv::DataDirectory(location).state() != kv::DataDirectory::State::kEmpty)
+    return false;
+  const BackupDirectory directory(location);
+  const Catalog catalog = directory.read_backups();
+  return !catalog.backups.empty() || !catalog.damage.empty() || !histories_in(directory.archive()).empty();
+}
+
+Outcome<std::unique_ptr<PeekedInput>> open_from_backups(const std::string& location,
+                                                        const ParsedOptions& parsed, Target target,
+                                                        const std::string& work) {
+  if (!target.archive.empty())
+    return refuse_usage("--archive needs the file of a backup; a directory of backups has its own archive");
+  PrivateKey key(parsed.text("identity"));
+  TRY_ASSIGN(Backups backups, Backups::open(location));
+  TRY_ASSIGN(const std::string file,
+             backups.prepare(target, parsed.text("history"), key, work + "/download"));
+  TRY_ASSIGN(auto opened, open_input(file));
+  TRY_ASSIGN(auto snapshot, PeekedInput::open(std::move(opened)));
+  if (!target.is_set()) return snapshot;
+  auto state = open_target(*snapshot, target, work);
+  if (!state && state.error().exit == kExitLimit)
+    state.error().text += "; " + describe_periods(backups.catalog());
+  return state;
+}
+
+Outcome<Backups> Backups::open(const std::string& location) {
+  Backups backups;
+  if (location.starts_with(kRemotePrefix)) {
+    TRY_ASSIGN(backups.catalog_, backups.remote_.emplace(location).list());
+  } else {
+    TRY(check_readable(backups.directory_.emplace(location).archive()));
+    TRY_ASSIGN(backups.catalog_, backups.directory_->read());
+  }
+  return backups;
+}
+
+Outcome<void> Backups::leave_out_damaged(std::uint64_t cutoff) {
+  if (remote_) return {};
+  for (Outcome<void> all;;) {
+    const std::vector<std::string> expired = expired_files(catalog_, cutoff);
+    Catalog kept = catalog_;
+    std::erase_if(kept.backups,
+                  [&](const Backup& one) { return std::ranges::count(expired, one.path) != 0; });
+    std::set<std::string> needed;
+    for (const Period& period : periods_of(kept))
+      needed.insert({first_backup(kept, period)->path, newest_backup(kept, history_of(period))->path});
+    const auto next = std::ranges::find_if(
+        catalog_.backups, [&](const Backup& one) { return !one.changed && needed.contains(one.path); });
+    if (next == catalog_.backups.end()) return all;
+    if (const Outcome<void> intact = inspect_backup(*directory_, *next); !intact) {
+      if (all) all = intact;
+      catalog_.backups.erase(next);
+    }
+  }
+}
+
+Outcome<std::string> Backups::prepare(Target& target, const std::string& history, PrivateKey& key,
+                                      const std::string& work) {
+  for (Backup& one : catalog_.backups) {
+    // Only its content shows whether it has the state at this time. Damage is reported if it is chosen.
+    const bool is_close = one.time <= target.time && target.time <= one.time + kClockSlack;
+    if (directory_ && (is_close || !catalog_.is_past(one.time)))
+      static_cast<void>(inspect_backup(*directory_, one));
+  }
+  for (const std::string& damage : catalog_.damage) print_warning(damage);
+  TRY_ASSIGN(const WantedState wanted, wanted_state(target, history));
+  TRY_ASSIGN(const std::vector<Backup> candidates, choose_backups(catalog_, wanted));
+  std::set<std::uint64_t> wrong_keys;
+  Outcome<std::string> file = std::string();
+  for (const Backup& backup : candidates) {
+    if (wrong_keys.contains(backup.key)) continue;
+    if (!file) print_warning(file.error().text + "; another backup is tried");
+    file = fetch(backup, key, work);
+    if (!file && file.error().exit == kExitData) continue;
+    if (!file && file.error().exit != kExitNoPermission && file.error().exit != kExitUsage) return file;
+    if (!file && backup.key != 0) wrong_keys.insert(backup.key);
+    if (!file) continue;
+    std::fprintf(stderr, "%s: restoring this backup of cluster %s\n", backup.path.c_str(),
+                 history_name(catalog_, history_of(backup)).c_str());
+    const Catalog part = part_of(catalog_, backup.cluster, backup.branch);
+    target.confirmations = confirmations_of(part);
+    target.clock_faults = clock_faults_of(part);
+    if (remote_) {
+      TRY(fetch_log(backup, target, key, work));
+    } else if (!part.pieces.empty()) {
+      target.archive = directory_->archive_of(history_of(backup));
+    }
+    break;
+  }
+  return file;
+}
+
+Outcome<std::string> Backups::fetch(const Backup& backup, PrivateKey& key, const std::string& work) const {
+  std::string file = remote_ ? work + "/" + backup_name(backup.time) : backup.path;
+  if (remote_) {
+    TRY(raft::create_directories_durably(work));
+    TRY(remote_->download({backup.path}, work));
+    TRY(key.unpack(work + "/" + backup.path, file));
+  }
+  if (remote_ || !backup.changed) TRY(verify_backup_file(file));
+  return file;
+}
+
+Outcome<void> Backups::fetch_log(const Backup& backup, Target& target, PrivateKey& key,
+                                 const std::string& work) const {
+  std::vector<Piece> pieces = part_of(catalog_, backup.cluster, backup.branch).pieces;
+  const std::uint64_t promised = last_mark(pieces).index;
+  if (promised < backup.index) return {};
+  // The last entry of the backup shows whether the pieces continue it.
+  Mark end{.index = backup.index - (IndexSet(pieces).reach(backup.index - 1) >= backup.index ? 1 : 0)};
+  std::set<std::string> failed;
+  std::set<std::uint64_t> wrong_keys;
+  std::optional<Failure> unreadable;
+  for (int relistings = 0; !target.time || end.time <= *target.time;) {
+    std::erase_if(
+        pieces, [&](const Piece& one) { return failed.contains(one.path) || wrong_keys.contains(one.key); });
+    const std::vector<Piece> chosen = choose_pieces(pieces, end.index, target.time);
+    if (chosen.empty() && end.index >= backup.index) break;
+    end.index += chosen.empty() ? 1 : 0;
+    std::vector<std::string> names;
+    for (const Piece& piece : chosen) {
+      if (::access((work + "/" + piece.path).c_str(), F_OK) != 0) names.push_back(piece.path);
+    }
+    TRY(remote_->download(names, work));
+    for (const Piece& piece : chosen) {
+      const bool is_gone = ::access((work + "/" + piece.path).c_str(), F_OK) != 0;
+      if (is_gone && relistings++ < kRelistingsMax) {
+        TRY_ASSIGN(const Catalog listing, remote_->list());
+        pieces = part_of(listing, backup.cluster, backup.branch).pieces;
+        break;
+      }
+      const Outcome<Mark> added = add_piece(piece, end, key, work);
+      if (added) {
+        end = *added;
+        target.archive = work + "/log";
+        continue;
+      }
+      // Its entries are a gap, unless they are in another piece or are not needed.
+      const ExitCode exit = added.error().exit;
+      if (exit != kExitData && exit != kExitNoPermission && exit != kExitUsage) return refuse(added.error());
+      print_warning(added.error().text);
+      failed.insert(piece.path);
+      if (exit != kExitData) unreadable = added.error();
+      if (exit != kExitData && piece.key != 0) wrong_keys.insert(piece.key);
+      break;
+    }
+  }
+  if (end.index >= promised || (target.time && end.time > *target.time)) return {};
+  if (unreadable && !target.revision && !target.time) return refuse(*unreadable);
+  target.archive_end = raft::Index(promised);
+  return {};
+}
+
+}  // namespace tools

@@ -1,0 +1,59 @@
+// The backups that an argument names: those in a directory, or on a remote.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "libkv/backup/backup_directory.h"
+#include "tools/backups/remote.h"
+#include "tools/backups/target_state.h"
+
+namespace tools {
+
+inline constexpr OptionSpec kIdentityOption =
+    text_option("identity", "FILE", "private key of age, for encrypted backups on a remote");
+inline constexpr OptionSpec kHistoryOption =
+    text_option("history", "ID", "restore the backups of this cluster, as kvsnap status lists it");
+
+/// Whether the argument is a remote, or a directory with backups or an archive.
+bool names_backups(const std::string& location);
+
+/// Like open_target(), but chooses the files, also by the two options above.
+Outcome<std::unique_ptr<PeekedInput>> open_from_backups(const std::string& location,
+                                                        const ParsedOptions& parsed,
+                                                        kv::backup::Target target, const std::string& work);
+
+/// Reads all of a backup in `directory`, and sets `changed`. Fails with kExitData if it is damaged.
+Outcome<void> inspect_backup(const kv::backup::BackupDirectory& directory, kv::backup::Backup& backup);
+
+class Backups {
+ public:
+  static Outcome<Backups> open(const std::string& location);
+
+  [[nodiscard]] const kv::backup::Catalog& catalog() const { return catalog_; }
+  [[nodiscard]] bool is_remote() const { return remote_.has_value(); }
+  /// Only if it is not remote.
+  [[nodiscard]] const kv::backup::BackupDirectory& directory() const { return *directory_; }
+
+  /// Inspects the backups on which the periods after `cutoff` depend: the first of each, and the newest of
+  /// each history. Leaves damaged ones out of the catalog, and returns the first failure. Backups on a remote
+  /// are not read.
+  Outcome<void> leave_out_damaged(std::uint64_t cutoff = 0);
+  /// Returns the file of the best intact backup for `target`, and sets the archive and the evidence of the
+  /// target. `history` is as --history takes it. Files of a remote are stored in `work`.
+  Outcome<std::string> prepare(kv::backup::Target& target, const std::string& history, PrivateKey& key,
+                               const std::string& work);
+
+ private:
+  [[nodiscard]] Outcome<std::string> fetch(const kv::backup::Backup& backup, PrivateKey& key,
+                                           const std::string& work) const;
+  [[nodiscard]] Outcome<void> fetch_log(const kv::backup::Backup& backup, kv::backup::Target& target,
+                                        PrivateKey& key, const std::string& work) const;
+
+  std::optional<Remote> remote_;
+  std::optional<kv::backup::BackupDirectory> directory_;
+  kv::backup::Catalog catalog_;
+};
+
+}  // namespace tools

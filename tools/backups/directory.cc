@@ -1,0 +1,204 @@
+#include "tools/backups/directory.h"
+
+#include <leveldb/env.h>
+
+#include <optional>
+#include <utility>
+
+#include "libkv/directory/data_directory.h"
+#include "libkv/machine/complete_state.h"
+#include "libkv/machine/state_directory.h"
+#include "libkv/member/founding_file.h"
+#include "libkv/salvage/member_salvager.h"
+#include "libraft/disk/disk_env.h"
+#include "libraft/disk/overlay_env.h"
+#include "libraft/disk/read_only.h"
+#include "libraft/log/inspect.h"
+#include "tools/backups/new_directory.h"
+#include "tools/common/error_exit.h"
+
+namespace tools {
+namespace {
+
+/// A running member can delete entries from its log between the moments at which its state and its log are
+/// pinned. This is so rare that a second attempt succeeds.
+constexpr int kAttempts = 3;
+
+/// The files of a member and its complete state. The fields are in the order of creation, as each needs those
+/// before it.
+struct OpenState {
+  OpenState(const kv::DataDirectory& directory, const kv::Identity& identity)
+      : paths{.states = directory.states(), .log = directory.log()},
+        initial_members(kv::member::members_of_first_state(directory, identity)) {}
+
+  kv::MemberPaths paths;
+  std::vector<kv::MemberInfo> initial_members;
+  std::unique_ptr<leveldb::Env> disk = raft::make_posix_env({});
+  raft::OverlayEnv files{disk.get(), raft::OverlayWork::kRun};  // as they were at one moment
+  raft::OverlayEnv applied{&files, raft::OverlayWork::kRun};    // with the entries of the log
+  std::optional<NewDirectory> work;                             // for a state that is built again
+  std::unique_ptr<leveldb::Env> work_disk = raft::make_disk_env({});
+  std::unique_ptr<kv::KvStateMachine> machine;
+  std::string warning;
+  std::optional<raft::Error> log_fault;  // why the log could not be applied
+};
+
+std::string describe_rest(const kv::CompleteState& state) {
+  if (state.uncertain == 0) return "";
+  return "the log has " + std::to_string(state.uncertain) + " more commands, up to entry " +
+         std::to_string(state.log.last.value()) + ", which are not known to be committed and are left out; " +
+         "if all other members are lost, kvd recover includes them";
+}
+
+raft::Result<void> open_machine(OpenState& state, const kv::Identity& identity) {
+  RETURN_IF_ERROR(kv::pin_member(state.files, state.paths));
+  const kv::CompleteStateOptions options{.env = &state.applied,
+                                         .paths = state.paths,
+                                         .cluster_id = identity.cluster,
+                                         .self = raft::NodeId(identity.member),
+                                         .initial_members = state.initial_members};
+  auto complete = kv::open_complete_state(options);
+  if (complete) {
+    state.machine = std::move(complete->machine);
+    state.warning = describe_rest(*complete);
+    return {};
+  }
+  // The state may still be readable without the log.
+  auto machine = kv::open_state_without_log(options);
+  if (!machine) return raft::fail(std::move(complete.error()));
+  state.machine = std::move(*machine);
+  state.log_fault = std::move(complete.error());
+  state.warning = "only the entries up to " + std::to_string(state.machine->applied().index.value()) +
+                  " are included, because the log cannot be used: " + state.log_fault->text();
+  return {};
+}
+
+raft::Result<std::unique_ptr<OpenState>> open_state(const std::string& directory,
+                                                    const kv::Identity& identity) {
+  for (int attempt = 1;; ++attempt) {
+    auto state = std::make_unique<OpenState>(kv::DataDirectory::find(directory), identity);
+    const auto opened = open_machine(*state, identity);
+    const auto fault = opened ? state->log_fault : std::optional(opened.error());
+    if (fault && fault->code == raft::ErrorCode::kCorruption && attempt < kAttempts) continue;
+    if (!opened) return raft::fail(opened.error());
+    return state;
+  }
+}
+
+class DirectoryInput final : public Input {
+ public:
+  DirectoryInput(std::unique_ptr<OpenState> state, std::unique_ptr<raft::SnapshotSource> source,
+                 std::string name)
+      : Input(std::move(name)), state_(std::move(state)), source_(std::move(source)) {}
+
+  Outcome<std::string> read(std::size_t bytes_max) override { return outcome_of(source_->read(bytes_max)); }
+  Outcome<void> verify_rest() override {
+    const raft::Result<void> log =
+        state_->log_fault ? raft::fail(*state_->log_fault) : verify_files(state_->paths.log);
+    // The log can be elsewhere (--wal-dir of kvd). The warning says that it was not found.
+    if (!log && log.error().code != raft::ErrorCode::kNotFound) return refuse(damage_in(name(), log.error()));
+    const auto directory = kv::DataDirectory::find(name());
+    if (const auto identity = directory.identity(); identity && log) {
+      if (const auto own = directory.check_log(*identity); !own) return refuse(kExitData, own.error().text());
+    }
+    TRY_ASSIGN(const auto states, kv::stored_states(state_->files, state_->paths.states));
+    for (const kv::StoredState& one : states) {
+      const auto whole = verify_files(one.path);
+      if (whole) continue;
+      Failure failure = failure_of(whole.error());
+      failure.text += "; nothing is missing, because the log has the entries, but check the disk";
+      return refuse(std::move(failure));
+    }
+    return {};
+  }
+  Outcome<void> rewind() override {
+    TRY_ASSIGN(source_, state_->machine->open_snapshot());
+    return {};
+  }
+
+ private:
+  raft::Result<void> verify_files(const std::string& path) {
+    ASSIGN_OR_RETURN(const auto database,
+                     raft::ReadOnlyDatabase::open(state_->files, path, raft::LogRecoveryMode::kPointInTime));
+    return database->verify();
+  }
+
+  const std::unique_ptr<OpenState> state_;
+  std::unique_ptr<raft::SnapshotSource> source_;
+};
+
+/// Says what is lost of a log whose entries up to `applied` are in the saved state.
+std::string describe_log_loss(OpenState& state, raft::Index applied) {
+  const auto log = raft::inspect_log(state.files, state.paths.log);
+  if (log && log->end_is_known && log->log.state.last == applied) return "";
+  return "the log is included up to entry " + std::to_string(applied.value()) +
+         (log && log->log.state.last > applied
+              ? "; the writes in later entries, at least up to entry " +
+                    std::to_string(log->log.state.last.value()) + ", are lost"
+              : "; an unknown number of later writes may be lost");
+}
+
+/// Builds a new state in `state.work`.
+Outcome<void> rebuild(OpenState& state, const kv::Identity& identity, SalvagedDirectory& salvaged) {
+  TRY(kv::pin_member(state.files, state.paths));
+  auto rebuilt =
+      kv::rebuild_state(state.files, state.paths, identity.cluster, *state.work_disk, state.work->partial());
+  if (rebuilt) {
+    state.machine = std::move(rebuilt->machine);
+    salvaged.rebuilt = std::move(rebuilt->content);
+    return {};
+  }
+  if (state.initial_members.empty()) return refuse(failure_of(rebuilt.error()));
+  // The log may still begin with the first entry of the cluster.
+  TRY_ASSIGN(state.machine, kv::open_state_for_log({.env = state.work_disk.get(),
+                                                    .paths = {.states = state.work->partial() + "/first"},
+                                                    .cluster_id = identity.cluster,
+                                                    .initial_members = state.initial_members},
+                                                   kv::kBootstrapEntry.index));
+  TRY(kv::apply_damaged_log(*state.machine, state.files, state.paths.log));
+  if (state.machine->applied() == kv::kBootstrapEntry) return refuse(failure_of(rebuilt.error()));
+  return {};
+}
+
+}  // namespace
+
+Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory) {
+  TRY(check_readable(directory));
+  const auto identity = kv::DataDirectory(directory).identity();
+  if (!identity) return refuse(damage_in(directory, identity.error()));
+  auto state = open_state(directory, *identity);
+  if (!state) return refuse(damage_in(directory, state.error()));
+  TRY_ASSIGN(auto source, (*state)->machine->open_snapshot());
+  if (const std::string& warning = (*state)->warning; !warning.empty())
+    print_warning(directory + ": " + warning);
+  return std::make_unique<DirectoryInput>(std::move(*state), std::move(source), directory);
+}
+
+Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, const std::string& work) {
+  TRY(check_readable(directory));
+  SalvagedDirectory salvaged;
+  const auto identity = kv::DataDirectory(directory).identity();
+  if (!identity) salvaged.damage.push_back(identity.error().text());
+  const kv::Identity known = identity ? *identity : kv::Identity();
+  auto state = open_state(directory, known);
+  if (!state) {
+    salvaged.damage.push_back(state.error().text());
+    TRY_ASSIGN(NewDirectory created, NewDirectory::make(work));
+    state = std::make_unique<OpenState>(kv::DataDirectory::find(directory), known);
+    (*state)->work.emplace(std::move(created));
+    TRY(rebuild(**state, known, salvaged));
+  } else if ((*state)->log_fault) {
+    salvaged.damage.push_back((*state)->log_fault->text());
+  }
+  OpenState& open = **state;
+  const raft::Index before = open.machine->applied().index;
+  if (!salvaged.damage.empty() && before.value() > 0)
+    TRY(kv::apply_damaged_log(*open.machine, open.files, open.paths.log));
+  salvaged.log_loss =
+      salvaged.damage.empty() ? open.warning : describe_log_loss(open, open.machine->applied().index);
+  TRY_ASSIGN(auto source, open.machine->open_snapshot());
+  salvaged.input = std::make_unique<DirectoryInput>(std::move(*state), std::move(source), directory);
+  return salvaged;
+}
+
+}  // namespace tools

@@ -1,0 +1,35 @@
+// Creates a data directory atomically.
+#pragma once
+
+#include <string>
+
+#include "tools/common/outcome.h"
+
+namespace tools {
+
+/// The files are created in `<path>.partial`, which finish() renames to `path`. If `path` exists, it may be a
+/// mount point or a symbolic link, so they are created in a directory in it, and finish() moves them up and
+/// gives them to the owner of `path`. If the object is destroyed before that, they are deleted.
+class NewDirectory {
+ public:
+  /// Exit codes of failures: 73 if `path` contains more than lost+found, or if `<path>.partial` exists and is
+  /// not from an interrupted restore; 74 for I/O errors.
+  static Outcome<NewDirectory> make(const std::string& path);
+  NewDirectory(NewDirectory&& other) noexcept;
+  NewDirectory& operator=(NewDirectory&&) = delete;
+  ~NewDirectory();
+
+  /// Returns the directory in which to create the files.
+  [[nodiscard]] const std::string& partial() const { return partial_; }
+  /// Renames the directory to its final path. It is durable when the function returns.
+  Outcome<void> finish();
+
+ private:
+  NewDirectory(std::string path, std::string partial);
+  Outcome<void> move_up();
+
+  std::string path_;
+  std::string partial_;  // empty: nothing to remove
+};
+
+}  // namespace tools

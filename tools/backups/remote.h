@@ -1,0 +1,75 @@
+// The remote copy of a directory of backups. rclone transfers the files, and age encrypts them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "libkv/backup/catalog.h"
+#include "tools/common/outcome.h"
+
+namespace tools {
+
+/// What tells a remote from a file in the arguments of a command.
+inline constexpr std::string_view kRemotePrefix = "rclone:";
+
+/// The public keys to which files are encrypted.
+class Recipients {
+ public:
+  /// `list` has keys of age and files with such keys, separated by commas. If it is empty, nothing is
+  /// encrypted. Fails with kExitConfig.
+  static Outcome<Recipients> read(const std::string& list);
+
+  [[nodiscard]] bool encrypts() const { return !keys_.empty(); }
+  /// For the names of the files. It does not depend on the order of the keys.
+  [[nodiscard]] std::uint64_t id() const;
+  /// Fails with kExitConfig.
+  [[nodiscard]] Outcome<void> encrypt(const std::string& file, const std::string& to) const;
+
+ private:
+  std::string keys_;  // one in each line, sorted
+};
+
+/// The private key. It is read when it is first needed, so a passphrase is asked for once. Thread: one.
+class PrivateKey {
+ public:
+  explicit PrivateKey(std::string path) : path_(std::move(path)) {}
+
+  /// Renames a downloaded file, and decrypts it if it is encrypted. Exit codes of failures: 64 without a key,
+  /// 77 with a wrong one, 65 if the file is damaged.
+  [[nodiscard]] Outcome<void> unpack(const std::string& file, const std::string& to);
+
+ private:
+  const std::string path_;
+  std::optional<Outcome<std::string>> text_;
+};
+
+/// All functions fail with kExitUnavailable if rclone fails, and with kExitNotFound if a program is not
+/// installed. Thread: any.
+class Remote {
+ public:
+  /// `place` is a path as rclone takes it, with or without kRemotePrefix.
+  explicit Remote(std::string_view place);
+
+  [[nodiscard]] const std::string& place() const { return place_; }
+  /// The catalog is empty if the place does not exist.
+  [[nodiscard]] Outcome<kv::backup::Catalog> list() const;
+  /// Uploads a file, and returns its name. It is first encrypted to `scratch`.
+  [[nodiscard]] Outcome<std::string> upload(const std::string& file, const std::string& stem,
+                                            const Recipients& recipients, const std::string& scratch) const;
+  /// Copies files, as they are, into a directory. Those that do not exist are left out.
+  [[nodiscard]] Outcome<void> download(const std::vector<std::string>& names,
+                                       const std::string& directory) const;
+  [[nodiscard]] Outcome<void> remove(const std::vector<std::string>& names) const;
+
+ private:
+  /// `names` are the only files to which the command applies, unless there are none.
+  [[nodiscard]] Outcome<std::string> rclone(const std::vector<std::string>& arguments,
+                                            const std::vector<std::string>& names = {}) const;
+
+  std::string place_;
+};
+
+}  // namespace tools

@@ -139,7 +139,9 @@ class Chart(unittest.TestCase):
     def restore(self) -> None:
         (commands,) = self.guide.blocks("Restore")
         self.type("kubectl exec store-0 -- kvctl put greeting 'after the backup'")
+        old = self.type("kubectl get pvc data-store-0 -o jsonpath='{.spec.volumeName}'")
         self.type(commands)
+        self.assertEqual(self.plane.api.call("GET", f"/api/v1/persistentvolumes/{old}")["spec"]["persistentVolumeReclaimPolicy"], "Retain")
         self.await_members(3)
 
     def without_tls(self) -> None:

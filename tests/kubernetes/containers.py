@@ -161,6 +161,7 @@ class Containers:
             if "volumeName" not in spec and not api.find(f"/api/v1/persistentvolumes/{name}"):
                 api.call("POST", "/api/v1/persistentvolumes", {"metadata": {"name": name}, "spec": {
                     "capacity": spec["resources"]["requests"], "accessModes": spec["accessModes"], "hostPath": {"path": f"/{name}"},
+                    "persistentVolumeReclaimPolicy": "Delete",
                     "claimRef": {key: claim["metadata"][key] for key in ("namespace", "name", "uid")}}})
 
     @staticmethod

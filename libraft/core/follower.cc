@@ -92,7 +92,9 @@ bool has_active_leader(const Follower& follower, const SharedState& shared) {
 }
 
 RoleChange on_tick(Follower& follower, SharedState& shared) {
-  ++follower.elapsed_ticks;
+  // A voter gives its leader up by beginning an election.
+  if (++follower.elapsed_ticks >= follower.timeout_ticks && !shared.membership().is_voter(shared.self))
+    follower.leader.reset();
   const bool alone = shared.membership().peers_of(shared.self).empty();
   const bool due =
       follower.elapsed_ticks >= follower.timeout_ticks + election_delay_ticks(shared, follower.leader) ||

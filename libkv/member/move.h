@@ -19,12 +19,6 @@ KV_EXPORT raft::Result<void> order_move(const Config& config);
 /// conversion.
 KV_EXPORT std::optional<std::string> describe_move(const Config& config);
 
-/// Puts the files of etcd back in their place, and cancels an ordered move. The data of kvd stays, but kvd no
-/// longer starts with it. Can be repeated, also where nothing was moved. Returns what was done, in several
-/// lines. Errors: kUnavailable (kvd is running), kNotFound (etcd's files are not there), kMismatch,
-/// kCorruption, and those of the disk.
-KV_EXPORT raft::Result<std::string> move_back(const std::string& data_dir);
-
 /// If a move was ordered: converts the data, waits until a majority of etcd's members have done so, and makes
 /// the directory that of a member of their cluster. Continues after an interruption at any point.
 /// Otherwise fails with kMismatch if etcd has served in the directory of a member.

@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "libkv/member/move.h"
+#include "libkv/move/move_files.h"
 #include "libraft/base/durable_file.h"
 
 namespace tools::kvd {
@@ -49,7 +50,7 @@ raft::Result<void> write_manifest(const Manifest& manifest) {
 
 raft::Result<void> move_back_command(const Config& config) {
   ASSIGN_OR_RETURN(const std::string done,
-                   as_owner(config, [&] { return kv::member::move_back(config.data_dir); }));
+                   as_owner(config, [&] { return kv::move::move_back(config.data_dir); }));
   std::fputs(done.c_str(), stdout);
   return {};
 }

@@ -73,10 +73,10 @@ std::int64_t unix_seconds() {
   return std::chrono::duration_cast<std::chrono::seconds>(now).count();
 }
 
-void answer_members(const Context& context, const CallPtr& call) {
+void answer_members(const Context& context, const CallPtr& call, const std::vector<MemberInfo>& members) {
   MessageArena arena;
   auto& response = arena.make<etcdserverpb::MemberListResponse>();
-  list(context, context.server.members(), response);
+  list(context, members, response);
   reply(call, response);
 }
 
@@ -112,10 +112,11 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberProm
 
 void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberListRequest& request) {
   const auto answer = [&context, call, linearizable = request.linearizable()](const Caller&) {
-    if (!linearizable) return answer_members(context, call);
-    context.server.read([&context, call](const std::expected<ReadView, RequestFailure>& view) {
+    if (!linearizable) return answer_members(context, call, context.server.members());
+    context.server.read_members([&context, call](const std::expected<ReadView, RequestFailure>& view) {
       if (!view) return refuse(call, status_of(view.error()));
-      call->post_urgent([&context, call] { answer_members(context, call); });
+      call->post_urgent(
+          [&context, call, members = context.server.members()] { answer_members(context, call, members); });
     });
   };
   if (context.options.open_member_list) return answer(Caller());

@@ -20,6 +20,8 @@ struct MemberInfo {
   bool promote_when_caught_up = false;
   /// The voting member that is removed when this one has become a voting member.
   std::optional<raft::NodeId> replaces = {};
+  /// The peer URLs are from the member itself, or from a copy of it, and not from an administrator.
+  bool has_announced_urls = false;
 
   bool operator==(const MemberInfo&) const = default;
 };

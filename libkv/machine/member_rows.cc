@@ -16,7 +16,8 @@ constexpr std::uint8_t kLearner = 1U << 0U;
 constexpr std::uint8_t kPromoteWhenCaughtUp = 1U << 1U;
 constexpr std::uint8_t kReplaces = 1U << 2U;
 constexpr std::uint8_t kRemoved = 1U << 3U;
-constexpr std::uint8_t kKnownFlags = kLearner | kPromoteWhenCaughtUp | kReplaces | kRemoved;
+constexpr std::uint8_t kAnnounced = 1U << 4U;
+constexpr std::uint8_t kKnownFlags = kLearner | kPromoteWhenCaughtUp | kReplaces | kRemoved | kAnnounced;
 
 void write_list(raft::ByteWriter& writer, const std::vector<std::string>& items) {
   writer.varint(items.size());
@@ -35,6 +36,7 @@ std::uint8_t flags_of(const MemberInfo& member) {
   if (member.learner) flags |= kLearner;
   if (member.promote_when_caught_up) flags |= kPromoteWhenCaughtUp;
   if (member.replaces) flags |= kReplaces;
+  if (member.has_announced_urls) flags |= kAnnounced;
   return flags;
 }
 
@@ -55,6 +57,7 @@ void read_body(raft::ByteReader& reader, std::uint8_t flags, MemberInfo& member)
   member.learner = (flags & kLearner) != 0;
   member.promote_when_caught_up = (flags & kPromoteWhenCaughtUp) != 0;
   if ((flags & kReplaces) != 0) member.replaces = raft::NodeId(reader.u64());
+  member.has_announced_urls = (flags & kAnnounced) != 0;
   member.name = reader.bytes();
   member.peer_urls = read_list(reader);
   member.client_urls = read_list(reader);

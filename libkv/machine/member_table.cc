@@ -90,12 +90,13 @@ std::expected<MemberInfo, KvError> MemberTable::remove(const RemoveMemberOp& op)
   return member;
 }
 
-std::expected<MemberInfo, KvError> MemberTable::update(const UpdateMemberOp& op, bool may_share_urls) {
+std::expected<MemberInfo, KvError> MemberTable::update(const UpdateMemberOp& op, bool is_announced) {
   MemberInfo* const member = find_mutable(op.member);
   if (member == nullptr) return std::unexpected(KvError::kMemberNotFound);
   MemberInfo updated = *member;
   updated.peer_urls = op.peer_urls;
-  if (!may_share_urls && url_taken(updated)) return std::unexpected(KvError::kPeerUrlExists);
+  updated.has_announced_urls = is_announced;
+  if (!is_announced && url_taken(updated)) return std::unexpected(KvError::kPeerUrlExists);
   *member = updated;
   changed_.insert(op.member);
   return updated;

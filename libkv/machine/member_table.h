@@ -38,11 +38,11 @@ class MemberTable {
   void publish(const PublishMemberOp& op);
   /// These return the member as it is after the change, or for remove() as it was before.
   /// `inherits_urls`: whether a member that replaces a learner may use the URLs of the voter that the learner
-  /// was to replace (kInheritedUrlsVersion). `may_share_urls`: whether another member may still have the new
-  /// URLs (kSwappedUrlsVersion).
+  /// was to replace (kInheritedUrlsVersion). `is_announced`: the member itself reports the new URLs, which
+  /// another one may still have (kSwappedUrlsVersion).
   std::expected<MemberInfo, KvError> add(const AddMemberOp& op, bool inherits_urls = true);
   std::expected<MemberInfo, KvError> remove(const RemoveMemberOp& op);
-  std::expected<MemberInfo, KvError> update(const UpdateMemberOp& op, bool may_share_urls = false);
+  std::expected<MemberInfo, KvError> update(const UpdateMemberOp& op, bool is_announced = false);
   std::expected<MemberInfo, KvError> promote(const PromoteMemberOp& op);
   /// Updates the table after a configuration was applied. Learners that were waiting to become voters are
   /// voters now, and members that a new voter replaces are removed.

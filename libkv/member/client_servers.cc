@@ -6,7 +6,6 @@
 #include "libkv/api/http_access.h"
 #include "libkv/gateway/gateway.h"
 #include "libkv/member/node_options.h"
-#include "libkv/member/open_files.h"
 
 namespace kv::member {
 namespace {

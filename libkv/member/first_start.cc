@@ -308,13 +308,11 @@ std::string FirstStart::on_cluster(const raft::FoundingReport& report, const std
   // The ID of an initial member depends on its URLs and the token. The members of a restored cluster have
   // other IDs, and no founders.
   const auto is_known = [&](const kv::MemberInfo& initial) {
-    const raft::NodeId moved(kv::member_id(initial.peer_urls, kMovedToken));
-    return std::ranges::find(member_list->members, moved, &kv::MemberInfo::id) !=
-               member_list->members.end() ||
-           std::ranges::find(report.founders, moved, &raft::Founder::member) != report.founders.end() ||
-           std::ranges::find(report.founders, initial.id, &raft::Founder::member) != report.founders.end() ||
-           std::ranges::find(member_list->members, initial.id, &kv::MemberInfo::id) !=
-               member_list->members.end();
+    const auto has = [&](raft::NodeId id) {
+      return find_member(member_list->members, id) != nullptr ||
+             std::ranges::count(report.founders, id, &raft::Founder::member) != 0;
+    };
+    return has(initial.id) || has(raft::NodeId(kv::member_id(initial.peer_urls, kMovedToken)));
   };
   if (config_.join_token && config_.join_token->cluster != cluster) return "it belongs to another cluster";
   if (!config_.joins && !report.founders.empty() && std::ranges::none_of(initial_.members, is_known)) {

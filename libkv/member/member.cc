@@ -10,7 +10,6 @@
 #include "libkv/member/backup_support.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/client_servers.h"
-#include "libkv/member/file_check.h"
 #include "libkv/member/move.h"
 #include "libkv/member/participant.h"
 #include "libkv/member/recovery.h"
@@ -22,11 +21,6 @@ namespace kv::member {
 namespace {
 
 using std::chrono::milliseconds;
-
-/// A new member waits up to this time until the cluster knows its name before it serves clients. etcd does
-/// the same, with its option --wait-cluster-ready-timeout. Without a majority, clients can then still make
-/// requests that need none. A member without a state rejects all requests from then on, and says why.
-constexpr milliseconds kPublishWaitMax{5000};
 
 /// Interval between measurements of the round-trip time to peers, as in etcd.
 constexpr milliseconds kSampleInterval{4000};
@@ -70,7 +64,6 @@ class RunningNode final : public Member {
   void serve_clients_if_due();
   void check_certificates();
   void report_expiries(const std::vector<CertificateExpiry>& expiries);
-  [[nodiscard]] bool may_serve() const;
   void save_index();
   std::optional<raft::DiskSpace> measure_disk_space();
 
@@ -82,7 +75,6 @@ class RunningNode final : public Member {
   std::optional<ClientServers> client_servers_;
   bool accepts_clients_ = false;
   bool serving_ = false;
-  std::chrono::steady_clock::time_point serve_deadline_;
   std::chrono::steady_clock::time_point next_sample_;
   ExpiryLog expiry_log_;
   std::chrono::steady_clock::time_point next_certificate_check_;
@@ -99,7 +91,6 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
   participant_ = std::move(participant);
   RETURN_IF_ERROR(
       client_servers_->listen(participant_->server(), [this] { return participant_->peers().metrics(); }));
-  serve_deadline_ = config_.environment.now() + scaled(config_, kPublishWaitMax);
   serve_clients_if_due();
   return {};
 }
@@ -127,18 +118,8 @@ Adjustments RunningNode::monitors() {
               }};
 }
 
-/// A crash can take entries from the state that clients have seen, so these are applied first. A single
-/// member has committed all that it has written.
-bool RunningNode::may_serve() const {
-  const raft::LogState& log = participant_->storage().log().initial_state();
-  const raft::Index applied = participant_->server().status().applied;
-  if (applied < log.commit) return false;
-  const bool is_complete = applied >= log.last || participant_->server().members().size() > 1;
-  return (is_complete && participant_->published()) || config_.environment.now() >= serve_deadline_;
-}
-
 void RunningNode::serve_clients_if_due() {
-  if (serving_ || !may_serve()) return;
+  if (serving_ || !participant_->may_serve()) return;
   const bool is_first = !std::exchange(accepts_clients_, true);
   if (is_first) client_servers_->serve_clients();
   if (!server().has_state()) {

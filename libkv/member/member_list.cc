@@ -29,21 +29,6 @@ constexpr std::chrono::milliseconds kRequestInterval{200};
 
 constexpr std::uint8_t kJoinFormat = 3;  // of the request and of its response
 
-/// Returns the addresses of other members in the settings.
-std::vector<std::string> peer_urls_in_settings(const Config& config) {
-  std::vector<std::string> all = config.join_peers;
-  for (const auto& [name, urls] : config.initial_cluster) {
-    if (name != config.name && !config.join_token) all.insert(all.end(), urls.begin(), urls.end());
-  }
-  return all;
-}
-
-raft::Error no_response_error(const Config& config, const std::string& errors) {
-  const std::string source = config.join_token ? "--peer" : "--initial-cluster";
-  return {ErrorCode::kUnavailable, "no member listed in " + source + " responded",
-          errors.empty() ? "it lists only this member" : errors};
-}
-
 raft::Error unknown_member_error(const Config& config, std::uint64_t cluster) {
   const std::string own = raft::comma_list(raft::sorted(texts(config.initial_advertise_peer_urls)));
   const std::string add = "kvctl member add " + raft::shell_word(config.name);
@@ -116,7 +101,9 @@ class JoinAnswers {
       if (error.code != ErrorCode::kUnavailable) return fail(error);
       texts += (texts.empty() ? "" : "; ") + error.text();
     }
-    return fail(no_response_error(config_, texts));
+    const std::string source = config_.join_token ? "--peer" : "--initial-cluster";
+    return fail(ErrorCode::kUnavailable, "no member listed in " + source + " responded",
+                texts.empty() ? "it lists only this member" : texts);
   }
 
  private:
@@ -302,25 +289,23 @@ raft::Result<MemberList> decode_member_list(std::string_view bytes) {
   return member_list;
 }
 
-raft::Result<MemberList> fetch_member_list(const Config& config,
-                                           const std::function<bool(const MemberList&)>& suffices) {
-  MemberListQuery query(config);
-  RETURN_IF_ERROR(query.ask(peer_urls_in_settings(config)));
-  std::optional<raft::Result<MemberList>> last;  // a list, or else a response that was not understood
-  std::string errors;
-  while (!query.is_done()) {
-    auto response = query.next(kRequestTimeout);
-    if (!response) continue;
-    raft::Result<MemberList>& list = response->list;
-    if (list && (!suffices || suffices(*list))) return std::move(list);
-    if (!list && list.error().code == ErrorCode::kUnavailable) {
-      errors += (errors.empty() ? "" : "; ") + list.error().text();
-    } else if (list || !last) {
-      last = std::move(list);
-    }
+std::vector<std::string> peer_urls_in_settings(const Config& config) {
+  std::vector<std::string> all = config.join_peers;
+  for (const auto& [name, urls] : config.initial_cluster) {
+    if (name != config.name && !config.join_token) all.insert(all.end(), urls.begin(), urls.end());
   }
-  if (last) return std::move(*last);
-  return fail(no_response_error(config, errors));
+  return all;
+}
+
+bool any_member_list(const Config& config, const std::vector<std::string>& peer_urls,
+                     const std::function<bool(const MemberList&)>& fits, std::chrono::milliseconds timeout) {
+  MemberListQuery query(config);
+  if (!query.ask(peer_urls, timeout)) return false;
+  while (!query.is_done()) {
+    const auto response = query.next(timeout);
+    if (response && response->list && fits(*response->list)) return true;
+  }
+  return false;
 }
 
 raft::Result<MemberList> find_member_list(const Config& config, const std::function<void()>& waiting,

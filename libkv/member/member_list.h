@@ -83,10 +83,13 @@ class MemberListQuery {
   std::unique_ptr<raft::MemberListClient> client_;  // last, because its requests refer to this object
 };
 
-/// Asks the other members in the settings, and returns the first list that `suffices`, or else the last one.
-/// Returns kUnavailable if none responds.
-raft::Result<MemberList> fetch_member_list(const Config& config,
-                                           const std::function<bool(const MemberList&)>& suffices = nullptr);
+/// Returns the addresses of the other members in the settings.
+std::vector<std::string> peer_urls_in_settings(const Config& config);
+
+/// Whether a server at one of the `peer_urls` responds with a list that `fits`.
+bool any_member_list(const Config& config, const std::vector<std::string>& peer_urls,
+                     const std::function<bool(const MemberList&)>& fits,
+                     std::chrono::milliseconds timeout = kRequestTimeout);
 
 /// Returns the members of a new cluster according to the settings. The cluster has no ID yet.
 MemberList initial_member_list(const Config& config);

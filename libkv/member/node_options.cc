@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <limits>
 
-#include "libkv/member/open_files.h"
 #include "libkv/server/space/space_policy.h"
+#include "libraft/disk/open_files.h"
 
 namespace kv::member {
 namespace {
@@ -17,6 +18,12 @@ constexpr int kTicksPerHeartbeat = 10;
 
 /// A member that restarts within this time continues to receive a snapshot.
 constexpr std::chrono::minutes kRestartMax{5};
+
+constexpr std::size_t kMonitoringFiles = 16;
+constexpr std::size_t kPeerFilesMin = 32;
+/// Enough for the maximum number of connections from other members, and for those to them.
+constexpr std::size_t kPeerFilesMax = 512;
+constexpr std::size_t kPeerShare = 16;
 
 /// As in etcd.
 milliseconds request_timeout(const Config& config) {
@@ -79,6 +86,19 @@ milliseconds scaled(const Config& config, milliseconds usual) {
 std::optional<raft::TlsOptions> peer_tls_of(const Config& config) {
   if (!config.uses_peer_tls) return std::nullopt;
   return config.peer_tls;
+}
+
+DescriptorLimits descriptor_limits(std::size_t open_files_max) {
+  const std::size_t all = std::min<std::size_t>(open_files_max, std::numeric_limits<int>::max());
+  const std::size_t peers = all - raft::disk_files_max(all);
+  const std::size_t monitoring = peers - std::clamp(all / kPeerShare, kPeerFilesMin, kPeerFilesMax);
+  return {.clients = static_cast<int>(monitoring - kMonitoringFiles),
+          .monitoring = static_cast<int>(monitoring),
+          .peers = static_cast<int>(peers)};
+}
+
+DescriptorLimits descriptor_limits() {
+  return descriptor_limits(raft::open_files_limit().now);
 }
 
 raft::Result<raft::PeerAddress> address_of(const kv::MemberInfo& member) {

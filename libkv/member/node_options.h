@@ -1,4 +1,4 @@
-// Converts the configuration to the options of libraft and libkv.
+// Converts the configuration, and the limit of open files, to the options of libraft and libkv.
 #pragma once
 
 #include <functional>
@@ -43,5 +43,23 @@ kv::ReplicaServerOptions server_options(const Config& config, const MemberList& 
 
 /// Adds the name of the option to an error about an address that cannot be used.
 raft::Error with_option_name(std::string_view option, raft::Error error);
+
+/// A member does not start with a lower limit: clients would soon find no room.
+inline constexpr std::size_t kOpenFilesMin = 512;
+
+/// For each kind of connection, the descriptor from which on its sockets are refused
+/// (raft::ListenerOptions::descriptors_max). The disk has all descriptors above `peers` for itself, other
+/// members have those above `monitoring`, and so on, even if clients try to open any number of connections.
+struct DescriptorLimits {
+  int clients = 0;
+  int monitoring = 0;  ///< for --listen-metrics-urls
+  int peers = 0;
+};
+
+/// Requires open_files_max >= kOpenFilesMin.
+DescriptorLimits descriptor_limits(std::size_t open_files_max);
+
+/// The same for the current limit of this process.
+DescriptorLimits descriptor_limits();
 
 }  // namespace kv::member

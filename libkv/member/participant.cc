@@ -18,6 +18,11 @@ namespace {
 /// How soon the name and the client URLs are sent again. Each further time takes twice as long.
 constexpr std::chrono::seconds kPublishIntervalMin{1};
 
+/// A new member waits up to this time until the cluster knows its name before it serves clients. etcd does
+/// the same, with its option --wait-cluster-ready-timeout. Without a majority, clients can then still make
+/// requests that need none.
+constexpr std::chrono::milliseconds kPublishWaitMax{5000};
+
 /// How long a member that has founded a cluster alone also gives way to former peers that know it by another
 /// ID, as those of a restored cluster do. Later, a wrong URL in some other cluster must not stop it.
 constexpr std::chrono::minutes kProbation{10};
@@ -100,7 +105,7 @@ raft::Result<void> Participant::bind_peer_port() {
     on_other_cluster(cluster, id, true);
   };
   options.is_leader = [this] { return is_current_leader(); };
-  options.on_unknown_peer = [this] { unknown_peers_.on_connected(); };
+  options.on_unknown_peer = [this] { peers_->on_unknown_peer(); };
   options.on_removed = [this](const std::string&) { removed_.store(true, std::memory_order_relaxed); };
   auto transport = config_.environment.transport(std::move(options));
   if (!transport) return raft::fail(with_option_name("listen-peer-urls", std::move(transport.error())));
@@ -188,12 +193,6 @@ void Participant::write_last_start_file() {
 raft::Result<void> Participant::start_replica() {
   const bool urls_changed = !last_start_.peer_urls.replaces.empty();
   peers_.emplace(config_, list_, urls_changed, *transport_, log_);
-  if (machine().members().empty() && list_.members.empty()) {
-    // This member was stopped before it received a snapshot, and does not know the addresses of its peers.
-    const auto has_members = [](const MemberList& list) { return !list.members.empty(); };
-    ASSIGN_OR_RETURN(const MemberList others, fetch_member_list(config_, has_members));
-    peers_->connect(others.members);
-  }
   ReplicaServerOptions options = server_options(config_, list_, last_start_.peer_urls);
   if (config_.jwt) {
     ASSIGN_OR_RETURN(options.auth.jwt, Jwt::load(*config_.jwt));
@@ -218,6 +217,7 @@ raft::Result<void> Participant::start_replica() {
       .peer_urls_updated = [this] { peer_urls_updated_ = true; }};
   ASSIGN_OR_RETURN(server_, ReplicaServer::start(options, parts, log_, std::move(events)));
   is_running_ = true;
+  serve_deadline_ = config_.environment.now() + scaled(config_, kPublishWaitMax);
   return transport_->start_without_thread(
       [this](raft::NodeId from, std::vector<raft::Message> messages) {
         server_->receive(from, std::move(messages));
@@ -244,11 +244,7 @@ raft::Result<void> Participant::tick() {
   const std::vector<MemberInfo> known = server_->members();
   peers_->log_names(known);
   // A new member has no table of members until it has received a snapshot.
-  if (auto members = unknown_peers_.poll(known.empty() ? list_.members : known, now)) {
-    // Other members may not know yet that a member was removed.
-    std::erase_if(*members, [this](const MemberInfo& member) { return machine().was_removed(member.id); });
-    peers_->add(*members);
-  }
+  peers_->look_up(*server_, known.empty() ? list_.members : known, now);
   return {};
 }
 
@@ -283,7 +279,7 @@ raft::Result<void> Participant::on_removed() {
     return !other->learner || other->promote_when_caught_up || other->replaces.has_value();
   };
   if (!config_.replace_lost_members ||
-      !has_successor(fetch_member_list(config_, has_successor).value_or(MemberList()))) {
+      !any_member_list(config_, peer_urls_in_settings(config_), has_successor)) {
     return raft::fail(raft::ErrorCode::kMismatch, config_.data_dir,
                       "this member was removed from the cluster; to add it again, run kvctl member add and "
                       "use an empty --data-dir");
@@ -311,12 +307,21 @@ void Participant::publish(Clock::time_point now) {
   server_->write(std::move(op), [](const std::expected<kv::Outcome, kv::RequestFailure>&) {});
 }
 
+/// A crash can take entries from the state that clients have seen, so these are applied first. A single
+/// member has committed all that it has written.
+bool Participant::may_serve() const {
+  const raft::LogState& log = storage_->log().initial_state();
+  const raft::Index applied = server_->status().applied;
+  if (applied < log.commit) return false;
+  const bool is_complete = applied >= log.last || server_->members().size() > 1;
+  return (is_complete && published()) || config_.environment.now() >= serve_deadline_;
+}
+
 bool Participant::published() const {
-  for (const kv::MemberInfo& member : server_->members()) {
-    if (member.id != list_.self) continue;
-    return member.name == config_.name && member.client_urls == texts(config_.advertise_client_urls);
-  }
-  return false;
+  return std::ranges::any_of(server_->members(), [this](const kv::MemberInfo& member) {
+    return member.id == list_.self && member.name == config_.name &&
+           member.client_urls == texts(config_.advertise_client_urls);
+  });
 }
 
 std::string Participant::status_line() const {

@@ -19,7 +19,6 @@
 #include "libkv/member/member.h"
 #include "libkv/member/peers.h"
 #include "libkv/member/storage.h"
-#include "libkv/member/unknown_peers.h"
 #include "libraft/founding/founding.h"
 
 namespace kv::member {
@@ -51,6 +50,8 @@ class Participant {
   [[nodiscard]] bool is_removed() const {
     return removed_.load(std::memory_order_relaxed) || server_->removed();
   }
+  /// Whether clients may connect. Without a state, the server still rejects all their requests.
+  [[nodiscard]] bool may_serve() const;
   /// Whether the cluster has this member's name and client URLs, according to the entries applied here.
   [[nodiscard]] bool published() const;
   [[nodiscard]] std::string status_line() const;
@@ -89,10 +90,10 @@ class Participant {
   raft::Founders founders_;  // of the cluster; empty if they are not known
   LastStart last_start_;     // content of the file last-start
   Clock::time_point probation_end_;
+  Clock::time_point serve_deadline_;
   Clock::time_point next_publish_;
   std::chrono::seconds publish_interval_;
   bool is_replaced_ = false;  // the next start sets the data aside
-  UnknownPeers unknown_peers_{config_};
 
   // Set by other threads.
   raft::Error failure_;  // once, before has_failed_

@@ -9,6 +9,10 @@
 namespace kv::member {
 namespace {
 
+constexpr std::chrono::seconds kLookupInterval{5};
+/// The time for which each call of look_up() works on the requests.
+constexpr std::chrono::milliseconds kLookupTime{5};
+
 void add_missing(const std::vector<std::string>& urls, std::vector<std::string>& to) {
   for (const std::string& url : urls) {
     if (std::ranges::find(to, url) == to.end()) to.push_back(url);
@@ -20,11 +24,11 @@ void add_missing(const std::vector<std::string>& urls, std::vector<std::string>&
 Peers::Peers(const Config& config, const MemberList& member_list, bool urls_changed,
              raft::PeerTransport& transport, raft::LogSink log)
     : config_(config),
+      cluster_(member_list.cluster),
       self_(member_list.self),
       urls_changed_(urls_changed),
       transport_(transport),
-      log_(std::move(log)),
-      table_(member_list.members) {
+      log_(std::move(log)) {
   for (const kv::MemberInfo& member : member_list.members) {
     if (member.id != self_) connected_.insert(member.id);
   }
@@ -42,39 +46,33 @@ void Peers::log_names(const std::vector<kv::MemberInfo>& members) {
   }
 }
 
-void Peers::connect(const std::vector<kv::MemberInfo>& members) {
-  const std::lock_guard lock(mutex_);
-  std::erase_if(reported_, [&](const kv::MemberInfo& member) {
-    const auto entry = std::ranges::find(members, member.id, &kv::MemberInfo::id);
-    return entry != members.end() && std::ranges::find(table_, *entry) == table_.end();
-  });
-  table_ = members;
-  update_transport();
-}
-
-void Peers::add(const std::vector<kv::MemberInfo>& members) {
-  const std::lock_guard lock(mutex_);
-  reported_ = members;
-  update_transport();
-}
-
-/// Requires the lock.
-void Peers::update_transport() {
-  std::vector<kv::MemberInfo> members;
-  for (const kv::MemberInfo& member : table_) members.push_back(with_configured_urls(member));
-  for (const kv::MemberInfo& member : reported_) {
-    const auto known = std::ranges::find(members, member.id, &kv::MemberInfo::id);
-    if (known == members.end()) {
-      members.push_back(member);
-    } else {
-      add_missing(member.peer_urls, known->peer_urls);
+void Peers::look_up(ReplicaServer& server, const std::vector<kv::MemberInfo>& known, Clock::time_point now) {
+  if (server.has_leader()) led_at_ = now;
+  const bool is_lost = known.empty() || now - led_at_ >= kLookupInterval;
+  if (!lookup_ && now >= next_lookup_ && (must_ask_.exchange(false) || is_lost)) {
+    next_lookup_ = now + kLookupInterval;
+    std::vector<std::string> urls = peer_urls_in_settings(config_);
+    for (const kv::MemberInfo& member : known) add_missing(member.peer_urls, urls);
+    for (const std::string& own : texts(config_.initial_advertise_peer_urls)) std::erase(urls, own);
+    static_cast<void>(lookup_.emplace(config_).ask(urls));  // those before an error are enough
+  }
+  while (lookup_ && !lookup_->is_done()) {
+    const auto response = lookup_->next(kLookupTime);
+    if (!response) return;
+    if (!response->list || response->list->cluster != cluster_) continue;
+    for (const kv::MemberInfo& member : response->list->members) {
+      if (member.id != self_) server.add_peer_urls(member.id, member.peer_urls);
     }
   }
+  lookup_.reset();
+}
+
+void Peers::connect(const std::vector<kv::MemberInfo>& members) {
   std::set<raft::NodeId> current_peers;
   for (const kv::MemberInfo& member : members) {
     if (member.id == self_) continue;
     current_peers.insert(member.id);
-    const auto address = address_of(member);
+    const auto address = address_of(with_configured_urls(member, members));
     const auto known = address ? transport_.set_peer(*address) : raft::fail(address.error());
     if (!known) {
       log_event(log_, raft::LogLevel::kWarning, "peer-address-invalid",
@@ -91,16 +89,17 @@ void Peers::update_transport() {
 /// all URLs in the table are outdated, but the option may have been updated together with this member's own
 /// URLs. If this member has got the address of another one, they may all have been shuffled, so it tries
 /// every address for every member. The handshake tells who is there.
-kv::MemberInfo Peers::with_configured_urls(kv::MemberInfo member) const {
+kv::MemberInfo Peers::with_configured_urls(kv::MemberInfo member,
+                                           const std::vector<kv::MemberInfo>& table) const {
   if (!urls_changed_) return member;
   const auto configured = config_.initial_cluster.find(member.name);
   if (configured != config_.initial_cluster.end()) add_missing(configured->second, member.peer_urls);
   const std::vector<std::string> own = texts(config_.initial_advertise_peer_urls);
-  const bool is_shuffled = std::ranges::any_of(table_, [&](const kv::MemberInfo& other) {
+  const bool is_shuffled = std::ranges::any_of(table, [&](const kv::MemberInfo& other) {
     return other.id != self_ && std::ranges::find_first_of(other.peer_urls, own) != other.peer_urls.end();
   });
   if (!is_shuffled) return member;
-  for (const kv::MemberInfo& other : table_) add_missing(other.peer_urls, member.peer_urls);
+  for (const kv::MemberInfo& other : table) add_missing(other.peer_urls, member.peer_urls);
   return member;
 }
 

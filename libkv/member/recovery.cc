@@ -6,8 +6,6 @@
 #include <cinttypes>
 #include <cstdio>
 #include <filesystem>
-#include <fstream>
-#include <iterator>
 #include <memory>
 #include <utility>
 
@@ -72,10 +70,9 @@ std::string render(const RecoveryOrder& order) {
 }
 
 raft::Result<std::optional<RecoveryOrder>> read_recovery_order(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  std::error_code error;
-  if (!in && !fs::exists(path, error)) return std::optional<RecoveryOrder>();
-  const std::string text{std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
+  const auto content = DataDirectory(fs::path(path).parent_path()).read(path);
+  if (!content) return std::optional<RecoveryOrder>();
+  const std::string& text = *content;
   RecoveryOrder order;
   std::uint64_t index = 0;
   std::uint64_t term = 0;
@@ -90,28 +87,13 @@ raft::Result<std::optional<RecoveryOrder>> read_recovery_order(const std::string
   return std::optional(std::move(order));
 }
 
-/// Removes the work directory in the destructor.
-class WorkDirectory {
- public:
-  explicit WorkDirectory(std::string path) : path_(std::move(path)) {}
-  ~WorkDirectory() {
-    std::error_code ignored;
-    fs::remove_all(path_, ignored);
-  }
-  WorkDirectory(const WorkDirectory&) = delete;
-  WorkDirectory& operator=(const WorkDirectory&) = delete;
-
-  raft::Result<void> create() const {
-    std::error_code error;
-    fs::remove_all(path_, error);
-    if (!error) fs::create_directory(path_, error);
-    if (error) return fail(ErrorCode::kIo, path_, error.message());
-    return {};
-  }
-
- private:
-  const std::string path_;
-};
+/// Removes the work directory when the result is destroyed.
+std::shared_ptr<void> remove_work_later(const std::string& data_dir) {
+  return {nullptr, [path = work_directory(data_dir)](void*) {
+            std::error_code ignored;
+            fs::remove_all(path, ignored);
+          }};
+}
 
 /// Keeps members and other recoveries from opening the log. A database allows only one process at a time.
 raft::Result<std::shared_ptr<void>> lock_log(const DataDirectory& directory) {
@@ -171,7 +153,8 @@ raft::Result<void> copy_old_data(const RecoveryOptions& options) {
   options.progress("copying the old data");
   const std::string copy = unfinished_copy(options.data_dir);
   std::error_code error;
-  fs::create_directory(copy, error);
+  fs::remove_all(work_directory(options.data_dir), error);
+  if (!error) fs::create_directories(copy, error);
   if (error) return fail(ErrorCode::kIo, copy, error.message());
   const DataDirectory old(options.data_dir);
   for (const std::string& part :
@@ -244,8 +227,7 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   RETURN_IF_ERROR(check_not_diverged(data_dir));
   ASSIGN_OR_RETURN(auto lock, lock_log({data_dir, options.wal_dir}));
   RETURN_IF_ERROR(DataDirectory(data_dir, options.wal_dir).check_log(old));
-  const WorkDirectory work(work_directory(data_dir));
-  RETURN_IF_ERROR(work.create());
+  const auto work = remove_work_later(data_dir);
   RETURN_IF_ERROR(copy_old_data(options));
   // The log is applied to a second copy, because entries that are not committed must not get into the old
   // state: the other members may come back before the recovery is complete.
@@ -302,13 +284,8 @@ void log_recovery(const Recovery& recovery, const raft::LogSink& log) {
 
 RecoveryOptions recovery_options(const Config& config, RecoveryProgress progress) {
   const auto is_running = [&config](std::uint64_t cluster, const kv::MemberInfo& member) {
-    MemberListQuery query(config);
-    if (!query.ask(member.peer_urls, kProbeTimeout)) return false;
-    while (!query.is_done()) {
-      const auto response = query.next(kProbeTimeout);
-      if (response && response->list && response->list->cluster == cluster) return true;
-    }
-    return false;
+    const auto is_of_cluster = [cluster](const MemberList& list) { return list.cluster == cluster; };
+    return any_member_list(config, member.peer_urls, is_of_cluster, kProbeTimeout);
   };
   return {config.data_dir, config.directory().log(), is_running, std::move(progress)};
 }
@@ -345,7 +322,7 @@ raft::Result<bool> finish_recovery(const std::string& data_dir, const std::strin
   ASSIGN_OR_RETURN(const auto order, read_recovery_order(DataDirectory(data_dir).recovery_file()));
   if (!order) return false;
   progress("replacing the old data by that of the new cluster");
-  const WorkDirectory work(work_directory(data_dir));
+  const auto work = remove_work_later(data_dir);
   std::error_code error;
   const std::string copy = unfinished_copy(data_dir);
   if (fs::exists(copy, error)) RETURN_IF_ERROR(raft::rename_durably(copy, data_dir + "/" + order->copy));

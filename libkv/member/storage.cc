@@ -3,12 +3,16 @@
 #include <leveldb/env.h>
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/state_directory.h"
+#include "libkv/member/last_start.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
+#include "libraft/disk/tables.h"
+#include "libraft/log/recover.h"
 
 namespace kv::member {
 namespace {
@@ -35,6 +39,25 @@ std::size_t spread(std::size_t bytes, const MemberList& list) {
   const auto before_self = std::ranges::count_if(
       list.members, [&](const kv::MemberInfo& member) { return member.id < list.self; });
   return bytes * (40 + 120 * (static_cast<std::size_t>(before_self) + 1) / (list.members.size() + 1)) / 100;
+}
+
+constexpr int kFileCheckAttempts = 4;
+/// A file that the member removes while it is read looks like damage, but it is another file each time.
+constexpr int kEqualErrorsOfDamage = 3;
+
+raft::Result<void> verify_files_once(leveldb::Env& env, const DataDirectory& directory,
+                                     const std::string& state, raft::Index applied) {
+  ASSIGN_OR_RETURN(const Identity identity, directory.identity());
+  RETURN_IF_ERROR(directory.check_log(identity));
+  RETURN_IF_ERROR(read_last_start(directory));
+  RETURN_IF_ERROR(raft::check_database_files(env, state));
+  ASSIGN_OR_RETURN(const raft::RecoveredLog log, raft::verify_log(env, directory.log()));
+  if (log.state.last < applied && !log.is_new) {
+    return raft::fail(
+        raft::ErrorCode::kCorruption, directory.log(),
+        "ends with entry " + std::to_string(log.state.last.value()) + ", before the last applied one");
+  }
+  return {};
 }
 
 }  // namespace
@@ -87,6 +110,20 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   adjust.state(state);
   ASSIGN_OR_RETURN(self.machine_, KvStateMachine::open(state));
   return storage;
+}
+
+raft::Result<void> verify_files(const DataDirectory& directory, const std::string& state,
+                                raft::Index applied) {
+  // Not the Env of the member, in which every error is final.
+  const auto env = raft::make_posix_env({});
+  std::string previous;
+  for (int attempt = 0, equal = 0; attempt < kFileCheckAttempts; ++attempt) {
+    auto verified = verify_files_once(*env, directory, state, applied);
+    if (verified) return verified;
+    equal = std::exchange(previous, verified.error().text()) == verified.error().text() ? equal + 1 : 1;
+    if (equal == kEqualErrorsOfDamage) return verified;
+  }
+  return raft::fail(raft::ErrorCode::kCancelled, directory.log(), "changes too often to be verified");
 }
 
 }  // namespace kv::member

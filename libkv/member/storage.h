@@ -38,4 +38,9 @@ class Storage {
   std::unique_ptr<KvStateMachine> machine_;
 };
 
+/// Reads the whole Raft log, which must reach the entry `applied`, and the files that say whose `directory`
+/// is. Checks that the database in `state` has all its files. The member may write meanwhile.
+raft::Result<void> verify_files(const DataDirectory& directory, const std::string& state,
+                                raft::Index applied);
+
 }  // namespace kv::member

@@ -115,6 +115,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   }
   void move_leader(raft::NodeId target, TransferDone done) override;
   void read(ReadDone done) override { requests_.read(std::move(done)); }
+  void read_members(const ReadDone& done) override { read(members_.after_removals(done)); }
   void keep_alive(std::int64_t lease, LeaseDone done) override {
     if (has_diverged()) return done(std::unexpected(ServerError::kCorrupt));
     leases_.keep_alive(lease, std::move(done));
@@ -188,6 +189,9 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   }
   bool removed() const override { return peers_.is_removed(); }
   void confirm_removal() override { members_.confirm_removal(); }
+  void add_peer_urls(raft::NodeId member, const std::vector<std::string>& urls) override {
+    peers_.add_urls(member, urls);
+  }
   void stop() override;
 
  private:

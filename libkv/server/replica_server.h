@@ -135,6 +135,8 @@ class ReplicaServer : public KvServer {
   /// A peer has reported that the removal of this member is complete, which it cannot learn from its own log.
   /// Answers the requests that wait for this.
   virtual void confirm_removal() {}
+  /// The list of another member has these URLs for a member. They are tried as well.
+  virtual void add_peer_urls(raft::NodeId /*member*/, const std::vector<std::string>& /*urls*/) {}
   /// Fails all waiting requests with kStopped and stops all threads. Afterwards the parts can be destroyed.
   /// Can be called repeatedly.
   virtual void stop() = 0;

@@ -252,6 +252,8 @@ class KvServer {
   }
   [[nodiscard]] virtual std::uint64_t bytes_on_disk() const = 0;
   [[nodiscard]] virtual std::uint64_t bytes_in_use() const = 0;
+  /// Like read(), but also waits until no member that members() lacks is needed for a majority any more.
+  virtual void read_members(const ReadDone& done) { read(done); }
 };
 
 }  // namespace kv

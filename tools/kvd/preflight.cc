@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "libkv/member/certificates.h"
-#include "libkv/member/open_files.h"
+#include "libkv/member/node_options.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/tls_context.h"
 #include "tools/common/exit_codes.h"

@@ -1,11 +1,9 @@
 #include "libkv/server/membership/membership_manager.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 #include <variant>
 
-#include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/url.h"
 #include "libraft/core/describe.h"
@@ -48,7 +46,7 @@ void MembershipManager::update() {
                  .configuration = machine_.configuration().members,
                  .removed = machine_.was_removed(context_.self()),
                  .removed_members = machine_.removed_members()});
-  answer_changes(Clock::time_point());
+  answer_waiting();
 }
 
 /// The member table changes with membership commands, and with the configurations that complete such a
@@ -64,60 +62,70 @@ void MembershipManager::on_tick(Clock::time_point now) {
   if (now - connections_checked_at_ < kConnectionCheckInterval) return;
   connections_checked_at_ = now;
   connections_.update(now, context_.members(), [this](raft::NodeId id) { return context_.connected(id); });
-  answer_changes(now);
+  answer_waiting(now);
   withdraw_replacement(now);
 }
 
 void MembershipManager::fail_requests() {
   promotions_.fail_requests();
   is_stopped_ = true;
-  answer_changes(Clock::time_point());
+  answer_waiting();
 }
 
 void MembershipManager::confirm_removal() {
   is_removal_confirmed_ = true;
-  answer_changes(Clock::time_point());
+  answer_waiting();
 }
 
-/// The command only changes the member table. Until the configuration has followed, the quorum is the old
-/// one. A repeated removal, which finds no member, waits as well.
-WriteDone MembershipManager::after_configuration(raft::NodeId member, bool is_removal, WriteDone done) {
-  return [this, member, is_removal, done = std::move(done)](std::expected<Outcome, RequestFailure> outcome) {
-    const bool waits =
-        outcome && (outcome->result || (is_removal && outcome->result.error() == KvError::kMemberNotFound));
-    if (!waits) return done(std::move(outcome));
-    {
-      const std::lock_guard lock(mutex_);
-      changes_.push_back({member, is_removal, std::move(*outcome), done, Clock::now() + request_timeout_});
-    }
-    answer_changes(Clock::time_point());
+/// A command only changes the member table. Until the configuration has followed, the quorum is the old one.
+template <class Result, class Done>
+void MembershipManager::answer_when_configured(std::optional<raft::NodeId> voter, Result result, Done done) {
+  const auto answer = [result = std::move(result), done = std::move(done)](const auto& failure) {
+    done(failure ? std::unexpected(*failure) : result);
   };
-}
-
-void MembershipManager::answer_changes(Clock::time_point now) {
-  std::unique_lock lock(mutex_);
-  if (changes_.empty()) return;
-  const raft::Membership committed = machine_.configuration().members;
-  const auto is_complete = [&](const PendingChange& change) {
-    if (!change.is_removal) return committed.is_voter(change.member) && !committed.joint();
-    return !committed.has(change.member) || (change.member == context_.self() && is_removal_confirmed_);
-  };
-  const auto others = std::ranges::stable_partition(changes_, [&](const PendingChange& change) {
-    return !is_complete(change) && now < change.deadline && !is_stopped_;
-  });
-  std::vector<PendingChange> ended(std::make_move_iterator(others.begin()),
-                                   std::make_move_iterator(others.end()));
-  changes_.erase(others.begin(), others.end());
-  lock.unlock();
-  for (PendingChange& change : ended) {
-    if (is_complete(change)) {
-      change.done(std::move(change.outcome));
-    } else {
-      change.done(std::unexpected(
-          RequestFailure{is_stopped_ ? ServerError::kStopped : ServerError::kTimeout, Stage::kProposed,
-                         "the change has begun, but is not complete; keep all members running until it is"}));
-    }
+  {
+    const std::lock_guard lock(mutex_);
+    waiting_.push_back({voter, answer, Clock::now() + request_timeout_});
   }
+  answer_waiting();
+}
+
+/// A repeated removal, which finds no member, waits as well.
+WriteDone MembershipManager::after_configuration(std::optional<raft::NodeId> voter, WriteDone done) {
+  return [this, voter, done = std::move(done)](std::expected<Outcome, RequestFailure> outcome) {
+    const bool waits =
+        outcome && (outcome->result || (!voter && outcome->result.error() == KvError::kMemberNotFound));
+    waits ? answer_when_configured(voter, std::move(outcome), done) : done(std::move(outcome));
+  };
+}
+
+ReadDone MembershipManager::after_removals(const ReadDone& done) {
+  return [this, done](std::expected<ReadView, RequestFailure> view) {
+    view ? answer_when_configured(std::nullopt, std::move(view), done) : done(std::move(view));
+  };
+}
+
+void MembershipManager::answer_waiting(Clock::time_point now) {
+  std::unique_lock lock(mutex_);
+  if (waiting_.empty()) return;
+  const raft::Membership committed = machine_.configuration().members;
+  const bool needs_removed = std::ranges::any_of(machine_.removed_members(), [&](raft::NodeId id) {
+    return committed.has(id) && !(id == context_.self() && is_removal_confirmed_);
+  });
+  const auto is_complete = [&](const Waiting& one) {
+    return one.voter ? committed.is_voter(*one.voter) && !committed.joint() : !needs_removed;
+  };
+  std::vector<Waiting> ended;
+  std::erase_if(waiting_, [&](const Waiting& one) {
+    const bool ends = is_complete(one) || now >= one.deadline || is_stopped_;
+    if (ends) ended.push_back(one);
+    return ends;
+  });
+  lock.unlock();
+  const RequestFailure failure{
+      is_stopped_ ? ServerError::kStopped : ServerError::kTimeout, Stage::kProposed,
+      "the change has begun, but is not complete; keep all members running until it is"};
+  for (const Waiting& one : ended) one.answer(is_complete(one) ? std::nullopt : std::optional(failure));
 }
 
 /// A member whose volume was not mounted can return before its successor has caught up. That one is gone
@@ -161,10 +169,10 @@ PromotionVerdict MembershipManager::check_promotion(raft::NodeId learner) const 
 
 void MembershipManager::change(Operation operation, WriteDone done, const WriteOptions& options) {
   if (const auto* const promotion = std::get_if<PromoteMemberOp>(&operation)) {
-    return promote(*promotion, after_configuration(promotion->member, false, std::move(done)), options);
+    return promote(*promotion, after_configuration(promotion->member, std::move(done)), options);
   }
-  if (const auto* const removal = std::get_if<RemoveMemberOp>(&operation))
-    done = after_configuration(removal->member, true, std::move(done));
+  if (std::holds_alternative<RemoveMemberOp>(operation))
+    done = after_configuration(std::nullopt, std::move(done));
   if (const auto error = check_change(operation)) {
     return done(std::unexpected(RequestFailure{*error, Stage::kQueued}));
   }

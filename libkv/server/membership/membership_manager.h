@@ -12,8 +12,8 @@
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/member_component.h"
 #include "libkv/server/member_context.h"
-#include "libkv/server/membership/connection_tracker.h"
 #include "libkv/server/membership/peer_directory.h"
+#include "libkv/server/membership/reconfiguration.h"
 #include "libkv/server/requests/forwarded_requests.h"
 
 namespace kv {
@@ -38,6 +38,9 @@ class MembershipManager final : public MemberComponent {
   /// See KvServer::change_members.
   void change(Operation operation, WriteDone done, const WriteOptions& options);
 
+  /// Delays a response until the cluster needs no removed member any more. See KvServer::read_members.
+  ReadDone after_removals(const ReadDone& done);
+
   /// See ReplicaServer::replace_lost_member.
   std::string replace_lost(raft::NodeId lost, std::uint64_t nonce);
 
@@ -58,18 +61,18 @@ class MembershipManager final : public MemberComponent {
   void fail_requests() override;
 
  private:
-  /// A removal or a promotion that was applied, and waits for the configuration.
-  struct PendingChange {
-    raft::NodeId member;
-    bool is_removal = false;
-    Outcome outcome;
-    WriteDone done;
+  /// A response that waits until the configuration has no removed member, and `voter` can vote.
+  struct Waiting {
+    std::optional<raft::NodeId> voter;
+    std::function<void(std::optional<RequestFailure>)> answer;
     Clock::time_point deadline;
   };
 
   void update();
-  WriteDone after_configuration(raft::NodeId member, bool is_removal, WriteDone done);
-  void answer_changes(Clock::time_point now);
+  template <class Result, class Done>
+  void answer_when_configured(std::optional<raft::NodeId> voter, Result result, Done done);
+  WriteDone after_configuration(std::optional<raft::NodeId> voter, WriteDone done);
+  void answer_waiting(Clock::time_point now = {});
   void withdraw_replacement(Clock::time_point now);
   [[nodiscard]] std::optional<ServerError> check_change(const Operation& operation) const;
   [[nodiscard]] PromotionVerdict check_promotion(raft::NodeId learner) const;
@@ -88,7 +91,7 @@ class MembershipManager final : public MemberComponent {
   std::atomic<bool> is_removal_confirmed_ = false;
   std::atomic<bool> is_stopped_ = false;
   std::mutex mutex_;  // guards the following member
-  std::vector<PendingChange> changes_;
+  std::vector<Waiting> waiting_;
 };
 
 }  // namespace kv

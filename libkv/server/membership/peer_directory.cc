@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "libkv/server/membership/reconfiguration.h"
+#include "libraft/base/url.h"
 
 namespace kv {
 namespace {
@@ -33,6 +34,11 @@ void PeerDirectory::set_reported_urls(raft::NodeId member, const std::vector<std
   if (reported_urls_.size() >= raft::kMembersMax && !reported_urls_.contains(member)) return;
   reported_urls_[member] = urls;
   notify();
+}
+
+void PeerDirectory::add_urls(raft::NodeId member, const std::vector<std::string>& urls) {
+  if (!std::ranges::includes(raft::sorted(urls_in(all(), member)), raft::sorted(urls)))
+    set_reported_urls(member, urls);
 }
 
 void PeerDirectory::configured(const raft::Membership& membership) {

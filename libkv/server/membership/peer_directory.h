@@ -13,7 +13,7 @@
 
 namespace kv {
 
-/// Thread-safe, but each of the functions that change it must only be called by one thread at a time.
+/// Thread-safe.
 class PeerDirectory {
  public:
   /// Receives all members to connect to, including this one. May be null. Not called concurrently.
@@ -37,6 +37,8 @@ class PeerDirectory {
   /// until that entry changes. If this member has been down or disconnected, the other one may not be in the
   /// table yet, but may already be the leader, whom this member must answer to catch up.
   void set_reported_urls(raft::NodeId member, const std::vector<std::string>& urls);
+  /// The same for URLs from the table of a third member, if they are not known yet.
+  void add_urls(raft::NodeId member, const std::vector<std::string>& urls);
 
   /// All members to connect to, including this one if its URLs are known.
   [[nodiscard]] std::vector<MemberInfo> all() const;

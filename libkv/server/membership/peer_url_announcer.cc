@@ -28,50 +28,20 @@ const MemberInfo* find_owner(const std::vector<MemberInfo>& members, raft::NodeI
 
 }  // namespace
 
-/// Commands of clients have a user, so an update without one was announced under the ID of this member. If it
-/// has other URLs, a copy of this member has run elsewhere, and this one takes its address back.
-void PeerUrlAnnouncer::on_applied(AppliedBatch& batch) {
-  if (!batch.holds<MembersResult>() || own_.urls.empty()) return;
-  for (const raft::Entry& entry : batch.entries) {
-    const auto header = entry.type == raft::EntryType::kCommand ? peek_header(entry.bytes()) : std::nullopt;
-    if (!header || header->origin != context_.self()) continue;
-    const auto command = decode_command(entry.bytes());
-    const auto* const update = command ? std::get_if<UpdateMemberOp>(&command->operation) : nullptr;
-    if (update == nullptr || command->principal || update->member != context_.self()) continue;
-    if (sorted(update->peer_urls) == own_.urls) continue;
-    const std::lock_guard lock(mutex_);
-    urls_of_copy_ = sorted(update->peer_urls);
-    is_update_due_ = true;
-  }
-}
-
 void PeerUrlAnnouncer::on_message(raft::NodeId from, const ComponentMessage& message) {
   auto urls = decode_peer_urls_message(message);
   if (!urls) return;
+  if (!context_.connected(from)) callbacks_.urls_reported(from, *urls);
   const std::lock_guard lock(mutex_);
-  if (received_urls_.size() < raft::kMembersMax || received_urls_.contains(from))
-    received_urls_[from] = std::move(*urls);
+  if (reported_urls_.size() >= raft::kMembersMax) reported_urls_.clear();
+  reported_urls_[from] = std::move(*urls);
 }
 
 void PeerUrlAnnouncer::on_tick(Clock::time_point now) {
   if (now - sent_at_ < kPeerUrlsInterval) return;
   sent_at_ = now;
-  process_received_urls();
   send_urls();
-  if (is_update_due_ && context_.has_leader() && !is_updating_.exchange(true)) announce();
-}
-
-void PeerUrlAnnouncer::process_received_urls() {
-  std::map<raft::NodeId, Urls> received;
-  {
-    const std::lock_guard lock(mutex_);
-    received.swap(received_urls_);
-    if (earlier_urls_.size() >= raft::kMembersMax) earlier_urls_.clear();
-    for (const auto& [member, urls] : received) earlier_urls_[member] = urls;
-  }
-  for (const auto& [member, urls] : received) {
-    if (!context_.connected(member)) callbacks_.urls_reported(member, urls);
-  }
+  if ((is_update_due_ || is_displaced()) && context_.has_leader() && !is_updating_.exchange(true)) announce();
 }
 
 /// Reports the configured URLs until the member table was updated. After that it reports those in the table
@@ -102,7 +72,7 @@ void PeerUrlAnnouncer::propose_unless_changed() {
   if (self == nullptr) return;
   const Urls known = sorted(self->peer_urls);
   if (known == own_.urls) return finish_update();
-  if (!may_replace(known)) {
+  if (!self->has_announced_urls && std::ranges::count(own_.replaces, known) == 0) {
     context_.report(raft::LogLevel::kWarning, "peer-urls-ignored",
                     {{"urls", comma_list(own_.urls)},
                      {"current", comma_list(known)},
@@ -123,17 +93,19 @@ void PeerUrlAnnouncer::propose_unless_changed() {
   context_.propose(UpdateMemberOp{self->id, own_.urls}, [](const auto&) {});
 }
 
-bool PeerUrlAnnouncer::may_replace(const Urls& known) const {
-  const std::lock_guard lock(mutex_);
-  return known == urls_of_copy_ || std::ranges::count(own_.replaces, known) != 0;
+/// Whether a copy of this member has run elsewhere, and has announced its URLs.
+bool PeerUrlAnnouncer::is_displaced() const {
+  return !own_.urls.empty() && std::ranges::any_of(context_.members(), [this](const MemberInfo& member) {
+    return member.id == context_.self() && member.has_announced_urls && sorted(member.peer_urls) != own_.urls;
+  });
 }
 
 /// Members that have swapped their addresses would otherwise wait for each other.
 bool PeerUrlAnnouncer::has_moved_away(raft::NodeId member) const {
   if (!callbacks_.may_share_urls || !callbacks_.may_share_urls()) return false;
   const std::lock_guard lock(mutex_);
-  const auto reported = earlier_urls_.find(member);
-  return reported != earlier_urls_.end() &&
+  const auto reported = reported_urls_.find(member);
+  return reported != reported_urls_.end() &&
          std::ranges::find_first_of(reported->second, own_.urls) == reported->second.end();
 }
 

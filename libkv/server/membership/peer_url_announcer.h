@@ -42,16 +42,14 @@ class PeerUrlAnnouncer final : public MemberComponent {
         is_update_due_(!own_.replaces.empty()) {}
 
   // MemberComponent
-  void on_applied(AppliedBatch& batch) override;
   void on_message(raft::NodeId from, const ComponentMessage& message) override;
   void on_tick(Clock::time_point now) override;
 
  private:
   void send_urls();
-  void process_received_urls();
   void announce();
   void propose_unless_changed();
-  [[nodiscard]] bool may_replace(const std::vector<std::string>& known) const;
+  [[nodiscard]] bool is_displaced() const;
   [[nodiscard]] bool has_moved_away(raft::NodeId member) const;
   void finish_update();
 
@@ -62,11 +60,8 @@ class PeerUrlAnnouncer final : public MemberComponent {
   std::atomic<bool> is_update_due_;        // the member table must still be updated
   std::atomic<bool> is_updating_ = false;  // an update is in progress
   std::atomic<bool> has_warned_ = false;
-  mutable std::mutex mutex_;  // guards the following members
-  /// What the others have reported: since on_tick() last processed it, and before that.
-  std::map<raft::NodeId, std::vector<std::string>> received_urls_;
-  std::map<raft::NodeId, std::vector<std::string>> earlier_urls_;
-  std::vector<std::string> urls_of_copy_;  // that another process has announced for this member
+  mutable std::mutex mutex_;                                        // guards the following member
+  std::map<raft::NodeId, std::vector<std::string>> reported_urls_;  // by the others
 };
 
 }  // namespace kv

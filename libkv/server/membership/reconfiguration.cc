@@ -90,6 +90,26 @@ struct ReconfigurationCheck {
 
 }  // namespace
 
+void ConnectionTracker::update(Clock::time_point now, const std::vector<MemberInfo>& members,
+                               const Connected& connected) {
+  std::lock_guard lock(mutex_);
+  std::map<raft::NodeId, Clock::time_point> since;
+  for (const MemberInfo& member : members) {
+    if (member.id == self_ || !connected(member.id)) continue;
+    const auto known = connected_since_.find(member.id);
+    since.emplace(member.id, known == connected_since_.end() ? now : known->second);
+  }
+  connected_since_ = std::move(since);
+}
+
+ConnectionState ConnectionTracker::connection_state(Clock::time_point now, raft::NodeId id) const {
+  if (id == self_) return ConnectionState::kActive;
+  std::lock_guard lock(mutex_);
+  const auto known = connected_since_.find(id);
+  if (known == connected_since_.end()) return ConnectionState::kDisconnected;
+  return now - known->second >= kActiveAfter ? ConnectionState::kActive : ConnectionState::kRecent;
+}
+
 const MemberInfo* find_member(const std::vector<MemberInfo>& members, raft::NodeId id) {
   const auto found = std::ranges::find(members, id, &MemberInfo::id);
   return found == members.end() ? nullptr : &*found;

@@ -5,6 +5,8 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -25,6 +27,25 @@ enum class ConnectionState : std::uint8_t {
   kActive,        ///< connected for at least kActiveAfter, or this member itself
 };
 using ConnectionStateOf = std::function<ConnectionState(raft::NodeId)>;
+
+/// Checks the connections at intervals, and does not notice interruptions between two checks. Thread-safe.
+class ConnectionTracker {
+ public:
+  using Clock = std::chrono::steady_clock;
+  using Connected = std::function<bool(raft::NodeId)>;
+
+  explicit ConnectionTracker(raft::NodeId self) : self_(self) {}
+
+  /// Checks the connections to `members`, and forgets all other members.
+  void update(Clock::time_point now, const std::vector<MemberInfo>& members, const Connected& connected);
+
+  [[nodiscard]] ConnectionState connection_state(Clock::time_point now, raft::NodeId id) const;
+
+ private:
+  const raft::NodeId self_;
+  mutable std::mutex mutex_;  // guards the following member
+  std::map<raft::NodeId, Clock::time_point> connected_since_;
+};
 
 /// The member with this ID, or null.
 const MemberInfo* find_member(const std::vector<MemberInfo>& members, raft::NodeId id);

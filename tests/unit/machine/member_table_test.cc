@@ -363,7 +363,7 @@ Row sealed(NodeId id, std::string body) {
 
 TEST(MemberRows, RowsOfANewerVersionAreRejected) {
   for (const std::string& head :
-       {std::string("\x03\x00", 2), std::string("\x02\x10", 2), std::string("\x01\x02", 2)}) {
+       {std::string("\x03\x00", 2), std::string("\x02\x20", 2), std::string("\x01\x02", 2)}) {
     const auto [key, value] = sealed(kA, head + std::string("\x01x\x00\x00", 4));
     const auto decoded = decode_member(key, value);
     ASSERT_FALSE(decoded.has_value());

@@ -89,6 +89,18 @@ TEST_F(PeerUrlAnnouncerTest, UrlsThatAnAdministratorHasSetAreKept) {
   EXPECT_EQ(context_.sent.back().second, message_with({"by hand", "new"}));
 }
 
+TEST_F(PeerUrlAnnouncerTest, UrlsThatACopyHasAnnouncedAreTakenBack) {
+  PeerUrlAnnouncer announcer = make_announcer({.urls = {"old"}, .replaces = {}});
+  context_.table[0].peer_urls = {"elsewhere"};
+  announcer.on_tick(kBegan);
+  EXPECT_TRUE(context_.reads.empty()) << "they are from an administrator";
+  context_.table[0].has_announced_urls = true;
+  announcer.on_tick(kBegan + seconds(1));
+  answer_reads();
+  ASSERT_EQ(context_.proposed.size(), 1U);
+  EXPECT_EQ(std::get<UpdateMemberOp>(context_.proposed[0]), (UpdateMemberOp{NodeId(1), {"old"}}));
+}
+
 TEST_F(PeerUrlAnnouncerTest, WaitsWhileAnotherMemberUsesTheUrls) {
   PeerUrlAnnouncer announcer = make_announcer({.urls = {"two"}, .replaces = {{"old"}}});
   announcer.on_tick(kBegan);

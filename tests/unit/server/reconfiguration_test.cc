@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include "libkv/machine/command_version.h"
-#include "libkv/server/membership/connection_tracker.h"
 
 namespace kv {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <limits>
 
-#include "libkv/member/open_files.h"
+#include "libkv/member/node_options.h"
 #include "libraft/disk/open_files.h"
 
 namespace kv::member {

@@ -16,7 +16,7 @@ namespace {
 constexpr int kExitUsage = 64;
 
 constexpr std::string_view kUsage =
-    "usage: sim [--seeds N | --minutes M] [--from SEED] [--jobs N] [--keep-going]\n"
+    "usage: sim [--seeds N | --minutes M] [--from SEED] [--step N] [--jobs N] [--keep-going]\n"
     "       sim --seed SEED [--trace]\n"
     "\n"
     "Simulates one cluster for each seed, in virtual time and with random faults, and checks it.\n"
@@ -25,6 +25,7 @@ constexpr std::string_view kUsage =
     "                 never happened\n"
     "  --minutes M    run as many seeds as fit in M minutes\n"
     "  --from SEED    the first seed (default 1)\n"
+    "  --step N       run every Nth seed only (default 1)\n"
     "  --jobs N       worker processes (default: the number of cores)\n"
     "  --keep-going   continue after a failure\n"
     "  --seed SEED    run one seed, and print its options and, if it fails, its last events\n"
@@ -74,6 +75,8 @@ Arguments parse(char** argv) {
       arguments.run.minutes = value;
     } else if (option == "--from") {
       arguments.run.first_seed = whole;
+    } else if (option == "--step") {
+      arguments.run.step = whole;
     } else if (option == "--jobs") {
       arguments.run.jobs = static_cast<unsigned>(whole);
     } else {

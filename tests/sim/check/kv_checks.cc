@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <utility>
 
 #include "libraft/core/describe.h"
 #include "tests/sim/check/outcome_text.h"
@@ -39,8 +40,21 @@ void KvChecks::check_state_hashes(raft::NodeId node, std::span<const kv::StateHa
   }
 }
 
+void KvChecks::check_continuation(raft::NodeId node, raft::Term previous,
+                                  std::span<const raft::Entry> entries) {
+  for (const raft::Entry& entry : entries) {
+    const auto known =
+        previous_terms_.try_emplace(mix(fingerprint(entry), entry.index.value()), previous).first;
+    if (known->second != std::exchange(previous, entry.term)) {
+      verdict_.fail_in_any_case("member " + raft::describe(node) + ": applies entry " +
+                                std::to_string(entry.index.value()) + " after those of another history");
+    }
+  }
+}
+
 void KvChecks::check_applied(raft::NodeId node, std::span<const raft::Entry> entries,
                              std::span<const kv::AppliedCommand> outcomes) {
+  if (verdict_.is_forked()) return;
   for (const raft::Entry& entry : entries) {
     const std::size_t index = entry.index.value();
     const kv::AppliedCommand* outcome = nullptr;
@@ -135,6 +149,7 @@ void KvChecks::apply_to_models(raft::NodeId node, const raft::Entry& entry, cons
 }
 
 void KvChecks::check_state(raft::NodeId node, raft::EntryId applied, const kv::ReadView& view) {
+  if (verdict_.is_forked()) return;
   const std::size_t index = applied.index.value();
   if (index >= entries_.size()) {
     fail(node, "has applied entry " + std::to_string(index) + ", which no other member has applied");
@@ -157,6 +172,7 @@ void KvChecks::check_state(raft::NodeId node, raft::EntryId applied, const kv::R
 
 void KvChecks::check_read(raft::NodeId node, const std::string& key, const std::string& range_end,
                           std::int64_t revision, const kv::RangeResult& result) {
+  if (verdict_.is_forked()) return;
   const kv::RangeResult expected = model_.range(key, range_end, revision);
   if (expected == result) return;
   fail(node, "a read at revision " + std::to_string(revision) + " gave " + text(result) +

@@ -9,6 +9,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "libkv/machine/command_version.h"
@@ -37,6 +38,9 @@ class KvChecks {
   /// Checks entries that `node` has applied. `outcomes` has one element for each command among them.
   void check_applied(raft::NodeId node, std::span<const raft::Entry> entries,
                      std::span<const kv::AppliedCommand> outcomes);
+  /// Checks that the entries follow one of the term `previous` wherever they are applied, so that no member
+  /// continues one history with another. This holds after a fork too, which ends the other checks.
+  void check_continuation(raft::NodeId node, raft::Term previous, std::span<const raft::Entry> entries);
   /// Checks the whole state of `node`, whose last applied entry is `applied`. Called after a start, after the
   /// installation of a snapshot, and at the end.
   void check_state(raft::NodeId node, raft::EntryId applied, const kv::ReadView& view);
@@ -79,6 +83,7 @@ class KvChecks {
   void fail(raft::NodeId node, const std::string& what);
 
   Verdict& verdict_;
+  std::unordered_map<std::uint64_t, raft::Term> previous_terms_;  // by the fingerprints of entries
   const EventQueue& queue_;
   KvModel model_;
   SessionModel sessions_;

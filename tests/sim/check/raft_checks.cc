@@ -37,6 +37,30 @@ void RaftChecks::replace_disk(NodeId node) {
   replaced_disks_.insert(node);
 }
 
+void RaftChecks::break_promise(NodeId node, const std::string& what) {
+  if (has_forgotten_promises()) verdict_.fork();
+  fail(node, what);
+}
+
+void RaftChecks::forget_promises(NodeId node) {
+  Term& term = forgotten_terms_[node];
+  term = std::max(term, disks_[node].image.hard_state().term);
+  replace_disk(node);
+  const EntryId newest{highest_committed(), committed_.back().term};
+  if (std::ranges::none_of(disks_, [&](const auto& other) { return other.second.image.covers(newest); }))
+    verdict_.fork();
+}
+
+void RaftChecks::check_term(NodeId from, Term term) {
+  const auto forgotten = forgotten_terms_.find(from);
+  if (forgotten != forgotten_terms_.end() && term < forgotten->second) verdict_.fork();
+}
+
+raft::Configuration RaftChecks::committed_configuration() const {
+  if (configurations_.empty()) return {};
+  return {configurations_.rbegin()->first, configurations_.rbegin()->second};
+}
+
 void RaftChecks::check_loss(NodeId leader, const std::string& peer) {
   coverage_.hit(CoverageEvent::kLossFound);
   if (std::ranges::none_of(replaced_disks_, [&](NodeId id) { return raft::describe(id) == peer; }))
@@ -95,8 +119,12 @@ void RaftChecks::complete_write(NodeId node) {
 
 void RaftChecks::check_step(NodeId node, const CoreState& before, const raft::Core& core) {
   const raft::CoreStatus after = core.status();
-  if (const auto broken = raft::broken_invariant(core)) fail(node, *broken);
-  if (const auto broken = raft::broken_transition(before.status, after)) fail(node, *broken);
+  for (const auto& broken : {raft::broken_invariant(core), raft::broken_transition(before.status, after)}) {
+    if (broken) verdict_.fail_in_any_case("member " + raft::describe(node) + ": " + *broken);
+  }
+  if (before.membership != core.membership() || before.status.role != after.role)
+    voters_.insert(core.membership().voters.begin(), core.membership().voters.end());
+  if (verdict_.is_forked()) return;
   if (core.membership().joint() && !before.membership.joint())
     coverage_.hit(CoverageEvent::kJointConfiguration);
   if (after.role == raft::RoleName::kLeader) check_leader(node, before.status, core);
@@ -119,9 +147,9 @@ void RaftChecks::check_leader(NodeId node, const raft::CoreStatus& before, const
   const Term term = core.status().term;
   if (before.role == raft::RoleName::kLeader && before.term == term) return;
   const auto [leader, fresh] = leaders_.emplace(term, node);
-  if (!fresh && leader->second != node) {
-    fail(node,
-         "leads term " + std::to_string(term.value()) + ", as does member " + raft::describe(leader->second));
+  if (!fresh && (leader->second != node || forgotten_terms_.contains(node))) {
+    break_promise(node, "leads term " + std::to_string(term.value()) + ", as does member " +
+                            raft::describe(leader->second));
   }
   if (fresh) coverage_.hit(CoverageEvent::kLeaderChange);
   // Entries of later terms do not matter: if the member was paused during its election, there may already be
@@ -129,7 +157,7 @@ void RaftChecks::check_leader(NodeId node, const raft::CoreStatus& before, const
   const EntryId needed = newest_committed_before(term);
   if (needed.index >= core.log().base().index &&
       core.log().term_at(needed.index) != std::optional<Term>(needed.term)) {
-    fail(node, "was elected without the committed entry " + text(needed));
+    break_promise(node, "was elected without the committed entry " + text(needed));
   }
 }
 
@@ -196,7 +224,7 @@ void RaftChecks::check_new_commit(NodeId node, const CoreState& before, const ra
   if (core.log().term_at(after.commit) != std::optional<Term>(after.term) && led)
     fail(node, "commits up to " + std::to_string(after.commit.value()) + ", an entry of an earlier term");
   if (!durable_on_quorum(before.membership, entry) && !durable_on_quorum(core.membership(), entry)) {
-    fail(node, "commits " + text(entry) + ", which is not on the disks of a quorum");
+    break_promise(node, "commits " + text(entry) + ", which is not on the disks of a quorum");
   }
   committed_.push_back({entry.term, std::max(before.status.term, after.term)});
 }
@@ -210,10 +238,11 @@ bool RaftChecks::durable_on_quorum(const raft::Membership& membership, EntryId e
 }
 
 void RaftChecks::check_vote(NodeId from, NodeId to, Term term) {
+  check_term(from, term);
   const auto [vote, fresh] = votes_.emplace(std::pair(from, term), to);
   if (!fresh && vote->second != to) {
-    fail(from, "votes for " + raft::describe(to) + " in term " + std::to_string(term.value()) +
-                   ", in which it voted for " + raft::describe(vote->second));
+    break_promise(from, "votes for " + raft::describe(to) + " in term " + std::to_string(term.value()) +
+                            ", in which it voted for " + raft::describe(vote->second));
   }
   const raft::HardState& durable = disks_[from].image.hard_state();
   const bool kept = durable.term > term || (durable.term == term && durable.voted_for == to);
@@ -232,6 +261,7 @@ void RaftChecks::check_message(NodeId from, NodeId to, const raft::Message& mess
   }
   const auto* reply = std::get_if<raft::AppendReply>(&message);
   if (reply == nullptr) return;
+  check_term(from, reply->term);
   if (image.hard_state().term < reply->term) {
     fail(from,
          "sends a message in term " + std::to_string(reply->term.value()) + " before the term is on disk");

@@ -31,6 +31,14 @@ class RaftChecks {
   void complete_write(raft::NodeId node);
   /// The disk of the member was changed while it was down: its next start may find anything.
   void replace_disk(raft::NodeId node);
+  /// The same for a disk that has lost promises on which others may rely. If the member breaks one, this is a
+  /// fork and no failure.
+  void forget_promises(raft::NodeId node);
+  [[nodiscard]] bool has_forgotten_promises() const { return !forgotten_terms_.empty(); }
+  /// Whether any member has had this one as a voter in its configuration.
+  [[nodiscard]] bool was_voter(raft::NodeId node) const { return voters_.contains(node); }
+  /// The newest committed configuration.
+  [[nodiscard]] raft::Configuration committed_configuration() const;
   /// A leader reports that the disk of the member with this description has lost entries.
   void check_loss(raft::NodeId leader, const std::string& peer);
   /// Whether a majority of the voters other than `node` has everything that is in the log of `node`.
@@ -74,11 +82,15 @@ class RaftChecks {
   void check_vote(raft::NodeId from, raft::NodeId to, raft::Term term);
   [[nodiscard]] bool durable_on_quorum(const raft::Membership& membership, raft::EntryId entry);
   void fail(raft::NodeId node, const std::string& what);
+  void break_promise(raft::NodeId node, const std::string& what);
+  void check_term(raft::NodeId from, raft::Term term);
 
   Verdict& verdict_;
   Coverage& coverage_;
   std::map<raft::NodeId, Disk> disks_;
   std::set<raft::NodeId> replaced_disks_;
+  std::map<raft::NodeId, raft::Term> forgotten_terms_;  // the highest that each had on its disk
+  std::set<raft::NodeId> voters_;
   std::map<raft::Term, raft::NodeId> leaders_;
   std::map<std::pair<raft::NodeId, raft::Term>, raft::NodeId> votes_;
   std::vector<Committed> committed_;                        // by log index

@@ -1,7 +1,6 @@
 // Records the first failure of a simulation.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -10,18 +9,22 @@ namespace sim {
 
 class Verdict {
  public:
+  /// For the checks that assume a single history. They end with a fork.
   void fail(std::string what) {
-    if (observe_) return observe_(what);
+    if (!is_forked_) fail_in_any_case(std::move(what));
+  }
+  void fail_in_any_case(std::string what) {
     if (!failure_) failure_ = std::move(what);
   }
-  /// From now on, failures are only passed to `observer`. For losses that Raft cannot prevent.
-  void only_observe(std::function<void(const std::string&)> observer) { observe_ = std::move(observer); }
+  /// An old copy or a clone of a member has broken a promise of that member, so there may be two histories.
+  void fork() { is_forked_ = true; }
+  [[nodiscard]] bool is_forked() const { return is_forked_; }
   [[nodiscard]] bool failed() const { return failure_.has_value(); }
   [[nodiscard]] const std::string& failure() const { return *failure_; }
 
  private:
   std::optional<std::string> failure_;
-  std::function<void(const std::string&)> observe_;
+  bool is_forked_ = false;
 };
 
 }  // namespace sim

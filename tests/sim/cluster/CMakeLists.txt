@@ -1,6 +1,8 @@
 target_sources(sim_lib PRIVATE
   auth_clients.cc
+  careless_operator.cc
   clients.cc
+  clone.cc
   deposed_faults.cc
   faults.cc
   fiber.cc

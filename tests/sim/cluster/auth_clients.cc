@@ -5,7 +5,7 @@
 namespace sim {
 namespace {
 
-constexpr std::uint64_t kAuthRandomStream = 6;
+constexpr std::uint64_t kAuthRandomStream = 11;
 const std::string kRoot = "root";
 /// The first key after all keys that these clients write.
 const std::string kKeysEnd = "auth0";

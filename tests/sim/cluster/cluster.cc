@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "libraft/core/describe.h"
 #include "libraft/net/handshake.h"
 
 namespace sim {
@@ -62,18 +63,26 @@ Cluster::~Cluster() {
 /// As in libraft/net, a member only accepts messages from members of its own cluster.
 void Cluster::deliver(raft::NodeId from, raft::NodeId to, std::vector<raft::Message> messages) {
   Cluster* at = this;
-  Node* target = node(to);
+  Node* target = servers_.clone_at(to) != nullptr ? servers_.clone_at(to) : node(to);
+  const Node* const clone = servers_.clone_at(from);
+  const raft::NodeId sender = clone != nullptr ? clone->self() : from;
   if (other_ != nullptr && (target == nullptr || !target->running())) {
     at = other_;
     target = other_->node(to);
   }
   if (target == nullptr || !target->running()) return;
-  const raft::Hello hello{.cluster_id = servers_.cluster_id(), .sender = from, .receiver = to};
-  if (raft::check_hello(hello, {.cluster_id = at->servers_.cluster_id(), .self = to, .peer = {}})) {
+  const raft::Hello hello{.cluster_id = servers_.cluster_id(), .sender = sender, .receiver = target->self()};
+  if (raft::check_hello(hello,
+                        {.cluster_id = at->servers_.cluster_id(), .self = target->self(), .peer = {}})) {
     coverage_.hit(CoverageEvent::kOtherClusterRejected);
     return;
   }
-  target->receive(from, std::move(messages));
+  const bool is_accepted = target->host().port()->accepts(sender, from);
+  if (clone != nullptr)
+    coverage_.hit(is_accepted ? CoverageEvent::kCloneAccepted : CoverageEvent::kCloneRefused);
+  if (!is_accepted) return;
+  if (clone != nullptr) verdict_.fork();
+  target->receive(sender, std::move(messages));
 }
 
 Node& Cluster::add_node(raft::NodeId id, Server& host) {
@@ -196,6 +205,23 @@ void Cluster::reconnect(raft::NodeId id) {
   for (const auto& [other, unused] : nodes_) network_.heal(id, other);
 }
 
+std::string Cluster::describe_members() {
+  std::string text;
+  for (const Node* member : nodes()) {
+    text += "\n  " + describe(member->self()) + " at " + member->host().host() + ": ";
+    text += !member->running() ? "down"
+                               : describe(member->status()) +
+                                     " applied=" + std::to_string(member->machine().applied().index.value()) +
+                                     " " + describe(member->membership());
+  }
+  for (const kv::MemberInfo& member :
+       leader() == nullptr ? std::vector<kv::MemberInfo>() : leader()->machine().members()) {
+    text += "\n  the leader has " + describe(member.id) + " at " + raft::comma_list(member.peer_urls) +
+            (member.replaces ? " in place of " + describe(*member.replaces) : "");
+  }
+  return text;
+}
+
 void Cluster::compare_with_model(raft::NodeId id) {
   const Node& member = *node(id);
   kv_.check_state(id, member.machine().applied(), member.machine().view());
@@ -203,6 +229,7 @@ void Cluster::compare_with_model(raft::NodeId id) {
 
 void Cluster::add_totals() {
   ++coverage_.seeds;
+  if (is_forked()) coverage_.hit(CoverageEvent::kForked);
   coverage_.events += queue_.event_count();
   coverage_.virtual_micros += now();
   coverage_.entries += kv_.highest_applied().value();

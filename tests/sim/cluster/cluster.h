@@ -89,9 +89,12 @@ class Cluster {
 
   // Result
 
-  void fail(std::string what) { verdict_.fail(std::move(what)); }
+  void fail(std::string what) { verdict_.fail_in_any_case(std::move(what)); }
+  [[nodiscard]] bool is_forked() const { return verdict_.is_forked(); }
   [[nodiscard]] bool failed() const { return verdict_.failed(); }
   [[nodiscard]] const std::string& failure() const { return verdict_.failure(); }
+  /// A line for each member, each after a line break.
+  [[nodiscard]] std::string describe_members();
   /// Compares the state of a running member with the model.
   void compare_with_model(raft::NodeId id);
   /// Adds the totals of this simulation to the coverage.

@@ -13,6 +13,7 @@ constexpr Micros kPartitionMax = 10 * kSecond;
 constexpr Micros kPauseMax = 8 * kSecond;
 constexpr Micros kStallMax = 5 * kSecond;
 constexpr Micros kForgottenMax = 2 * kSecond;
+constexpr Micros kOldCopyMax = 15 * kSecond;
 
 }  // namespace
 
@@ -33,6 +34,8 @@ void Faults::start() {
   repeat(faults.transfer, &Faults::transfer);
   repeat(faults.bad_network, &Faults::bad_network);
   repeat(faults.membership, &Faults::change_members);
+  repeat(faults.addresses, &Faults::change_addresses);
+  repeat(faults.clones, &Faults::clone_member);
   repeat(faults.stale_replies, &Faults::stale_replies);
 }
 
@@ -44,6 +47,7 @@ void Faults::stop() {
   calm.delay_typical = std::min(calm.delay_typical, cluster_.options().tick);
   cluster_.network().set_options(calm);
   cluster_.network().heal_all();
+  cluster_.servers().stop_clones();
   for (Node* node : cluster_.nodes()) {
     node->set_clock_rate(1000);
     node->stall_disk(0);
@@ -213,28 +217,36 @@ void Faults::forget_writes() {
   const Node* victim = choose_victim();
   if (victim == nullptr) return;
   const auto copy = std::make_shared<const Node::DiskCopy>(victim->copy_disk());
-  cluster_.queue().after(random_.below(kForgottenMax), [this, copy, id = victim->self()] {
-    if (!stopped_) restore_copy(id, *copy);
-  });
+  cluster_.queue().after(random_.below(cluster_.options().faults.is_careless ? kOldCopyMax : kForgottenMax),
+                         [this, copy, id = victim->self()] {
+                           if (!stopped_) restore_copy(id, *copy);
+                         });
 }
 
-/// No protocol survives every such loss. So a member forgets only what a majority has without it, and neither
-/// its vote nor a configuration.
+/// No protocol survives every such loss. So unless the operator is careless, a member forgets only what a
+/// majority has without it, and neither its vote nor a configuration.
 void Faults::restore_copy(raft::NodeId id, const Node::DiskCopy& copy) {
   Node* victim = cluster_.node(id);
+  if (!victim->running()) return;
+  const bool is_harmless = may_forget(*victim, copy);
+  if (!is_harmless && !cluster_.options().faults.is_careless) return;
+  cluster_.coverage().hit(is_harmless ? CoverageEvent::kWritesForgotten : CoverageEvent::kPromisesForgotten);
+  victim->crash_and_restore(copy, is_harmless);
+}
+
+bool Faults::may_forget(const Node& victim, const Node::DiskCopy& copy) {
   const Node* leader = cluster_.leader();
-  if (!victim->running() || leader == nullptr || leader == victim || leader->membership().joint()) return;
-  const Node::DiskCopy now = victim->copy_disk();
-  const raft::Index newest = leader->core().shared().configurations.newest().index;
-  const bool is_harmless = now.hard_state == copy.hard_state && now.configuration == copy.configuration &&
-                           newest == copy.configuration && newest <= leader->status().commit &&
-                           cluster_.raft().is_replicated(id, leader->membership().voters);
+  if (cluster_.options().faults.is_careless || leader == nullptr || leader == &victim ||
+      leader->membership().joint())
+    return false;
   // A configuration that follows could make a majority of the acknowledgements that were forgotten.
-  const bool may_count_later =
-      cluster_.options().faults.membership > 0 && victim->status().last.index > leader->status().commit;
-  if (!is_harmless || may_count_later) return;
-  cluster_.coverage().hit(CoverageEvent::kWritesForgotten);
-  victim->crash_and_restore(copy);
+  if (cluster_.options().faults.membership > 0 && victim.status().last.index > leader->status().commit)
+    return false;
+  const Node::DiskCopy now = victim.copy_disk();
+  const raft::Index newest = leader->core().shared().configurations.newest().index;
+  return now.hard_state == copy.hard_state && now.configuration == copy.configuration &&
+         newest == copy.configuration && newest <= leader->status().commit &&
+         cluster_.raft().is_replicated(victim.self(), leader->membership().voters);
 }
 
 void Faults::empty_disk() {
@@ -247,7 +259,10 @@ void Faults::empty_disk() {
   if (kind < 25) {
     if (servers.unmount(id)) note("start without a volume", victim);
     cluster_.queue().after(random_.below(kStallMax), [this] {
-      if (!stopped_ && cluster_.servers().mount_in_time()) note("mount a volume in time", nullptr);
+      if (stopped_) return;
+      Servers& all = cluster_.servers();
+      if (cluster_.options().faults.is_careless ? all.mount_any() : all.mount_in_time())
+        note("mount a volume", nullptr);
     });
   } else if (kind < 55) {
     if (servers.empty_disk(id)) note("empty a disk", victim);

@@ -38,6 +38,8 @@ class Faults {
   void bad_network();
   void stale_replies();
   void change_members();
+  void change_addresses();
+  void clone_member();
 
   void read_from_deposed_leader(raft::NodeId old, Micros patience);
   void repeat_reads(raft::NodeId old, std::uint64_t write, Micros until);
@@ -47,6 +49,7 @@ class Faults {
   void cut_groups(const std::vector<Node*>& all, bool one_way);
   void cut_ring(const std::vector<Node*>& all);
   void restore_copy(raft::NodeId id, const Node::DiskCopy& copy);
+  [[nodiscard]] bool may_forget(const Node& victim, const Node::DiskCopy& copy);
   void request_change(const kv::Operation& operation);
   void add_member();
   void promote_member(raft::NodeId learner);

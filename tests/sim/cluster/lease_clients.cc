@@ -5,7 +5,7 @@
 namespace sim {
 namespace {
 
-constexpr std::uint64_t kLeaseRandomStream = 4;
+constexpr std::uint64_t kLeaseRandomStream = 9;
 
 }  // namespace
 

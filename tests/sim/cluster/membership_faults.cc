@@ -1,4 +1,4 @@
-// Adds, removes and replaces members while other faults happen.
+// Adds, removes, replaces, moves and clones members while other faults happen.
 #include <algorithm>
 
 #include "tests/sim/cluster/faults.h"
@@ -8,13 +8,15 @@ namespace {
 
 constexpr std::size_t kMembersMax = 7;
 constexpr Micros kTimeout = 5 * kSecond;
+constexpr Micros kCloneMax = 15 * kSecond;
 
 }  // namespace
 
-/// While disks are lost, members are only added: a removal could take the majority away.
+/// While disks are lost, only a careless operator removes members: it could take the majority away.
 void Faults::change_members() {
   Node* at = cluster_.leader();
   if (at == nullptr) return;
+  const FaultOptions& faults = cluster_.options().faults;
   const auto all = at->machine().members();
   const std::size_t members = all.size();
   const std::uint64_t what = random_.below(10);
@@ -22,7 +24,8 @@ void Faults::change_members() {
       all, [](const kv::MemberInfo& member) { return member.learner && !member.promote_when_caught_up; });
   if (learner != all.end() && random_.percent(40)) {
     promote_member(learner->id);
-  } else if (what < 4 || members <= 2 || cluster_.options().faults.emptied_disk > 0) {
+  } else if (what < 4 || members <= (faults.is_careless ? 1 : 2) ||
+             (faults.emptied_disk > 0 && !faults.is_careless)) {
     if (members < kMembersMax) add_member();
   } else if (what < 7) {
     remove_member();
@@ -62,6 +65,11 @@ void Faults::add_member() {
   note("add a member", nullptr);
   request_change(add);
   cluster_.join(id);
+  if (cluster_.options().faults.emptied_disk == 0 || random_.percent(60)) return;
+  cluster_.queue().after(random_.below(2 * kSecond), [this, id] {
+    if (!stopped_ && cluster_.node(id)->running() && cluster_.servers().empty_disk(id))
+      note("empty the disk of a new member", cluster_.node(id));
+  });
 }
 
 void Faults::promote_member(raft::NodeId learner) {
@@ -88,6 +96,24 @@ void Faults::replace_member() {
   note("replace a member", nullptr);
   request_change(add);
   cluster_.join(id);
+}
+
+void Faults::change_addresses() {
+  std::vector<Node*> members = cluster_.running();
+  if (members.empty()) return;
+  for (std::uint64_t keep = random_.between(1, members.size()); members.size() > keep;)
+    members.erase(members.begin() + static_cast<std::ptrdiff_t>(random_.below(members.size())));
+  note("change addresses", members.front());
+  cluster_.servers().rotate_addresses(members);
+}
+
+void Faults::clone_member() {
+  Node* const original = choose_victim();
+  if (original == nullptr) return;
+  note("start a clone", original);
+  Server& clone = cluster_.servers().clone(*original).host();
+  if (random_.percent(30)) original->crash(false);
+  cluster_.queue().after(random_.below(kCloneMax), [&clone] { clone.stop(false); });
 }
 
 }  // namespace sim

@@ -114,7 +114,8 @@ void Network::send_slowly(Connection& connection, const Packet& packet, std::uin
 
 void Network::call(raft::NodeId from, raft::NodeId to, std::function<void()> arrived) {
   if (is_cut(from, to) || random_.permille(options_.loss_permille)) return;
-  const Micros delay = options_.delay_min + random_.long_tailed(options_.delay_typical);
+  const Micros delay =
+      distances_[from] + distances_[to] + options_.delay_min + random_.long_tailed(options_.delay_typical);
   queue_.after(delay, [this, from, to, arrives = std::move(arrived)] {
     if (!is_cut(from, to)) arrives();
   });

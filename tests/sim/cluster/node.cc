@@ -56,6 +56,7 @@ void Node::attach(kv::ReplicaServerParts& parts) {
   parts.runner = this;
   machine_ = parts.machine;
   applied_version_ = machine_->command_version();
+  applied_term_ = machine_->applied().term;
 }
 
 void Node::on_started(Stages stages) {
@@ -73,8 +74,20 @@ void Node::begin_running() {
   opened_before_ = true;
   context_.trace.note(context_.queue.now(), "start", self_.value(), log_->initial_state().last.value(),
                       machine_->applied().index.value(), [&] { return describe(status()); });
-  context_.network.listen(self_);
+  context_.network.listen(host_.address());
   schedule_tick();
+}
+
+bool Node::serves() const {
+  return host_.participant()->may_serve() && server_->has_state();
+}
+
+void Node::check_service() {
+  const raft::Index least = std::max(raft::Index(1), log_->initial_state().commit);
+  if (serves() && machine_->applied().index < least) {
+    context_.verdict.fail_in_any_case("member " + describe(self_) + ": serves a state without entry " +
+                                      std::to_string(least.value()));
+  }
 }
 
 void Node::drop_clients() {
@@ -114,11 +127,11 @@ Node::DiskCopy Node::copy_disk() const {
           .configuration = core().shared().configurations.newest().index};
 }
 
-void Node::crash_and_restore(const DiskCopy& copy) {
+void Node::crash_and_restore(const DiskCopy& copy, bool is_harmless) {
   stop("and forgets what it has written", 3);
   disk().restart_process();
   disk().restore(copy.files);
-  context_.raft.replace_disk(self_);
+  is_harmless ? context_.raft.replace_disk(self_) : context_.raft.forget_promises(self_);
   on_stopped_();
 }
 
@@ -174,11 +187,10 @@ bool Node::survives() {
   }
   const raft::Error* const failure = host_.participant()->failure();
   if (failure == nullptr) return true;
-  if (!disk().fault_happened()) {
-    context_.verdict.fail("member " + describe(self_) +
-                          ": stopped, although its disk had no fault: " + failure->text());
-  }
+  const raft::Error error = *failure;
+  const bool has_cause = disk().fault_happened();
   crash(random_.percent(70));
+  if (!has_cause) host_.report(error);
   return false;
 }
 
@@ -206,14 +218,14 @@ void Node::disconnected(raft::NodeId peer) {
   if (running()) when_awake([this, peer] { server_->disconnected(peer); });
 }
 
-void Node::send(raft::NodeId to, std::vector<raft::Message> messages) {
+void Node::send(raft::NodeId address, raft::NodeId to, std::vector<raft::Message> messages) {
   if (!running()) return;
   for (const raft::Message& message : messages) {
     context_.raft.check_message(self_, to, message);
     context_.trace.note(context_.queue.now(), "send", self_.value(), to.value(), message.index(),
                         [&] { return "to " + describe(to) + " " + describe(message); });
   }
-  context_.network.send(self_, to, std::move(messages));
+  context_.network.send(host_.address(), address, std::move(messages));
 }
 
 void Node::write(kv::Operation operation, const kv::WriteOptions& options, kv::WriteDone done,

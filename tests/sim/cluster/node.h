@@ -65,7 +65,10 @@ class Node final : private kv::ServerRunner {
   /// The process is about to end, and has done so.
   void drop_clients();
   void detach();
-  void send(raft::NodeId to, std::vector<raft::Message> messages);
+  /// `address` is that of the server at which the member `to` was found.
+  void send(raft::NodeId address, raft::NodeId to, std::vector<raft::Message> messages);
+  /// Checks that the state is one of the cluster if clients are served.
+  void check_service();
   void schedule_step();
 
   // Faults.
@@ -84,8 +87,8 @@ class Node final : private kv::ServerRunner {
   /// Requires running().
   [[nodiscard]] DiskCopy copy_disk() const;
   /// Stops the member, and replaces the content of its disk: it forgets everything that it has written since
-  /// the copy.
-  void crash_and_restore(const DiskCopy& copy);
+  /// the copy. `is_harmless`: nobody relies on that.
+  void crash_and_restore(const DiskCopy& copy, bool is_harmless = true);
   /// Replaces the state by that of `other`, as released builds did with a diverged one. This member must be
   /// down, the other one running.
   void take_state_of(const Node& other);
@@ -137,6 +140,8 @@ class Node final : private kv::ServerRunner {
   /// authentication is disabled.
   [[nodiscard]] std::optional<kv::Principal> principal_of(const std::string& user) const;
   [[nodiscard]] kv::WriteOptions as_root() const { return {.principal = principal_of("root")}; }
+  /// Whether kvd would answer requests that need no leader.
+  [[nodiscard]] bool serves() const;
   /// Whether the member is receiving a snapshot.
   [[nodiscard]] bool is_receiving_snapshot() const;
   [[nodiscard]] bool has_pending_writes() const { return server_->status().proposals_pending > 0; }
@@ -216,6 +221,7 @@ class Node final : private kv::ServerRunner {
   kv::KvStateMachine* machine_ = nullptr;
   kv::ReplicaServer* server_ = nullptr;
   std::uint32_t applied_version_ = 0;  // the command version before the batch that is being applied
+  raft::Term applied_term_;            // of the entry before that batch
   Stages stages_;
   std::optional<raft::DriverStages> driver_;
   std::map<std::uint64_t, std::unique_ptr<kv::WatchStream>> streams_;

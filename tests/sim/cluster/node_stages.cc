@@ -171,6 +171,8 @@ void Node::work_in_background() {
 
 void Node::on_applied(const kv::AppliedBatch& batch) {
   raft::testing::FaultEnv::run_background();
+  context_.kv.check_continuation(self_, std::exchange(applied_term_, batch.entries.back().term),
+                                 batch.entries);
   context_.kv.check_applied(self_, batch.entries, batch.outcomes);
   if (std::exchange(applied_version_, machine_->command_version()) < kv::kRemovedUrlsVersion)
     context_.kv.record_removals_by_old_commands(machine_->removed_members());
@@ -202,6 +204,7 @@ void Node::count_events(const kv::AppliedCommand& applied) {
 void Node::on_snapshot_installed() {
   raft::testing::FaultEnv::run_background();
   context_.coverage.hit(CoverageEvent::kSnapshotInstalled);
+  applied_term_ = machine_->applied().term;
   context_.kv.check_state(self_, machine_->applied(), machine_->view());
   check_state_hashes();
   schedule_watches();

@@ -17,7 +17,7 @@ raft::Result<std::string> unavailable(const char* why) {
 
 PeerPort::PeerPort(Server& server, raft::AsioTransportOptions options)
     : server_(server), options_(std::move(options)) {
-  for (const raft::PeerAddress& peer : options_.peers) peers_[peer.id].host = peer.endpoints.front().host;
+  for (const raft::PeerAddress& peer : options_.peers) peers_[peer.id].endpoints = peer.endpoints;
 }
 
 raft::Result<void> PeerPort::start(raft::ReceiveHandler /*receive*/, raft::DisconnectHandler /*lost*/) {
@@ -32,43 +32,76 @@ void PeerPort::stop() {
 raft::Result<void> PeerPort::set_peer(raft::PeerAddress address) {
   if (address.endpoints.empty())
     return raft::fail(raft::ErrorCode::kInvalidArgument, "peer", "has no address");
-  peers_[address.id].host = address.endpoints.front().host;
+  peers_[address.id].endpoints = std::move(address.endpoints);
   return {};
 }
 
+/// As in libraft/net, a connection is kept for as long as it works.
+const Server* PeerPort::find(raft::NodeId id) const {
+  const auto peer = peers_.find(id);
+  if (peer == peers_.end()) return nullptr;
+  const Server* best = nullptr;
+  for (const raft::Endpoint& endpoint : peer->second.endpoints) {
+    const Server* const other = server_.find(endpoint.host);
+    if (other == nullptr || other->last_member() != id) continue;
+    if (best == nullptr || (is_connected(other) && (other == peer->second.found || !is_connected(best))))
+      best = other;
+  }
+  return peer->second.found = best;
+}
+
+bool PeerPort::is_connected(const Server* other) const {
+  return other != nullptr && server_.context().network.is_connected(server_.address(), other->address());
+}
+
 void PeerPort::send(raft::NodeId to, std::vector<raft::Message> messages) {
-  if (server_.member() != nullptr && knows_address_of(to)) server_.member()->send(to, std::move(messages));
+  const Server* const other = find(to);
+  if (server_.member() != nullptr && other != nullptr)
+    server_.member()->send(other->address(), to, std::move(messages));
 }
 
 bool PeerPort::connected(raft::NodeId peer) const {
-  return knows_address_of(peer) && server_.context().network.is_connected(options_.self, peer);
+  return is_connected(find(peer));
+}
+
+bool PeerPort::accepts(raft::NodeId peer, raft::NodeId sender) const {
+  const Server* const other = find(peer);
+  if (other == nullptr) return true;
+  const raft::PeerCounters link{
+      .peer = peer, .connected = is_connected(other), .process = other->address().value()};
+  return !link.is_other_process(sender.value());
 }
 
 void PeerPort::wake() {
   if (server_.member() != nullptr) server_.member()->schedule_step();
 }
 
-/// The other side does what libraft/net/incoming_connection.cc does.
 void PeerPort::dial() {
   const Network& network = server_.context().network;
   for (auto& [id, peer] : peers_) {
-    const Server* const other = server_.find(peer.host);
-    if (other == nullptr || other->port() == nullptr || other->is_paused()) continue;
-    if (network.is_cut(server_.address(), other->address()) ||
-        network.is_cut(other->address(), server_.address()))
-      continue;
-    const raft::AsioTransportOptions& its = other->port()->options_;
-    const raft::Hello hello{.cluster_id = options_.cluster_id, .sender = options_.self, .receiver = id};
-    if (const auto refusal = raft::check_hello(hello, {.cluster_id = its.cluster_id, .self = its.self})) {
-      if (refusal->code != raft::RefusalCode::kCluster) continue;
-      its.on_other_cluster(options_.cluster_id, id);
-      if (its.on_other_leader && options_.is_leader()) its.on_other_leader(options_.cluster_id, id);
-    } else if (its.is_removed(options_.self)) {
-      options_.on_removed("");
-    } else if (std::exchange(peer.accepted_by, other->process()) != other->process() &&
-               !other->port()->knows_address_of(options_.self)) {
-      its.on_unknown_peer();
+    for (const raft::Endpoint& endpoint : peer.endpoints) {
+      const Server* const other = server_.find(endpoint.host);
+      if (other == nullptr || other->port() == nullptr || other->is_paused()) continue;
+      if (!network.is_cut(server_.address(), other->address()) &&
+          !network.is_cut(other->address(), server_.address()))
+        shake_hands(id, peer, *other);
     }
+  }
+}
+
+/// The other side does what libraft/net/incoming_connection.cc does.
+void PeerPort::shake_hands(raft::NodeId id, Peer& peer, const Server& other) {
+  const raft::AsioTransportOptions& its = other.port()->options_;
+  const raft::Hello hello{.cluster_id = options_.cluster_id, .sender = options_.self, .receiver = id};
+  if (const auto refusal = raft::check_hello(hello, {.cluster_id = its.cluster_id, .self = its.self})) {
+    if (refusal->code != raft::RefusalCode::kCluster) return;
+    its.on_other_cluster(options_.cluster_id, id);
+    if (its.on_other_leader && options_.is_leader()) its.on_other_leader(options_.cluster_id, id);
+  } else if (its.is_removed(options_.self)) {
+    options_.on_removed("");
+  } else if (std::exchange(peer.accepted_by, other.process()) != other.process() &&
+             !other.port()->knows_address_of(options_.self)) {
+    its.on_unknown_peer();
   }
 }
 

@@ -39,6 +39,8 @@ class PeerPort final : public raft::PeerTransport {
   void wake() override;
 
   [[nodiscard]] bool knows_address_of(raft::NodeId peer) const { return peers_.contains(peer); }
+  /// Whether messages of this member are accepted from the server with the address `sender`.
+  [[nodiscard]] bool accepts(raft::NodeId peer, raft::NodeId sender) const;
   /// Makes a handshake with each server at the address of a peer, if that can be reached.
   void dial();
   /// Returns the response to a request for the list of members; empty if there is none.
@@ -46,9 +48,15 @@ class PeerPort final : public raft::PeerTransport {
 
  private:
   struct Peer {
-    std::string host;
-    std::uint64_t accepted_by = 0;  // the process that has accepted the last handshake
+    std::vector<raft::Endpoint> endpoints;
+    std::uint64_t accepted_by = 0;     // the process that has accepted the last handshake
+    mutable const Server* found = {};  // by the last call of find()
   };
+
+  /// The server at one of the addresses of the peer that has its data, or null.
+  [[nodiscard]] const Server* find(raft::NodeId id) const;
+  [[nodiscard]] bool is_connected(const Server* other) const;
+  void shake_hands(raft::NodeId id, Peer& peer, const Server& other);
 
   Server& server_;
   const raft::AsioTransportOptions options_;

@@ -42,8 +42,8 @@ Server::Server(raft::NodeId number, const SimContext& context, Events events)
   const raft::CoreOptions& core = all.replica.core;
   settings_.name = name_of(number);
   settings_.data_dir = kDataDirectory;
-  settings_.listen_peer_urls = {*raft::parse_url(peer_urls_of(number).front())};
-  settings_.initial_advertise_peer_urls = settings_.listen_peer_urls;
+  settings_.sets_peer_urls = true;
+  move_to(name_of(number));
   settings_.heartbeat_interval = milliseconds_of(all.tick * core.heartbeat_ticks);
   const std::uint64_t more_ticks = all.mixed_settings ? random_.below(core.election_ticks) : 0;
   settings_.election_timeout = milliseconds_of(all.election_timeout() + (all.tick * more_ticks));
@@ -66,6 +66,19 @@ std::unique_ptr<Server::Disk> Server::replace_disk(std::unique_ptr<Disk> disk) {
   RAFT_CHECK(!participant_);
   settings_.environment.disk = disk.get();
   return std::exchange(disk_, std::move(disk));
+}
+
+void Server::move_to(const std::string& host) {
+  settings_.listen_peer_urls = {*raft::parse_url("http://" + host + ":2380")};
+  settings_.initial_advertise_peer_urls = settings_.listen_peer_urls;
+}
+
+void Server::clone(const Server& original, Node& member) {
+  settings_.name = original.settings_.name;
+  disk_->restore(original.disk_->image());
+  is_upgraded_ = original.is_upgraded_;
+  member_ = &member;
+  is_clone_ = true;
 }
 
 void Server::set_member(Node* member) {
@@ -210,6 +223,7 @@ void Server::on_main_thread_idle() {
     if (member_ != nullptr) member_->begin_running();
     events_.started();
   }
+  if (member_ != nullptr) member_->check_service();
   port_->dial();
   tick_later();
 }

@@ -56,10 +56,19 @@ class Server {
   /// Puts another disk in the place of the present one, which is returned. There must be no process.
   std::unique_ptr<Disk> replace_disk(std::unique_ptr<Disk> disk);
 
+  /// Changes the host in its peer URL. There must be no process.
+  void move_to(const std::string& host);
+  [[nodiscard]] const std::string& host() const { return settings_.listen_peer_urls.front().host; }
+  /// Gives this new server the name and the data of `original`. It keeps its own address.
+  void clone(const Server& original, Node& member);
+  /// The replica has stopped with this error, although the disk had no fault.
+  void report(const raft::Error& error) { events_.failed(error); }
+
   /// The member whose data is on the disk, or will be; may be null.
   [[nodiscard]] Node* member() const { return member_; }
   void set_member(Node* member);
-  /// In the network: the ID of its last member.
+  [[nodiscard]] raft::NodeId last_member() const { return is_clone_ ? member_->self() : address_; }
+  /// In the network: the ID of its last member, unless this is a clone.
   [[nodiscard]] raft::NodeId address() const { return address_; }
   void set_address(raft::NodeId address) { address_ = address; }
   [[nodiscard]] const kv::member::Config& settings() const { return settings_; }
@@ -99,8 +108,9 @@ class Server {
   std::unique_ptr<Disk> disk_;
   kv::member::Config settings_;
   raft::NodeId address_;
-  const bool is_upgraded_;  // it supports the newest commands, whatever the cluster uses
+  bool is_upgraded_;  // it supports the newest commands, whatever the cluster uses
   Node* member_ = nullptr;
+  bool is_clone_ = false;
 
   std::uint64_t process_ = 1;
   kv::member::Config config_;  // of the process

@@ -7,6 +7,7 @@
 #include "libkv/member/founding_file.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libraft/core/describe.h"
+#include "libraft/core/effects.h"
 #include "tests/sim/cluster/cluster.h"
 
 namespace sim {
@@ -37,8 +38,11 @@ Servers::Machine& Servers::add(raft::NodeId number, Peers peers) {
       .replaced =
           [this, &machine] {
             cluster_.coverage().hit(CoverageEvent::kOldDataSetAside);
+            const kv::DataDirectory directory = machine.server->settings().directory();
+            const bool has_diverged = directory.read(directory.resync_file()).has_value();
             machine.data = Data::kUsual;
             give_up_member(machine);
+            if (has_diverged) replace_disk(machine);  // kvd would rename a directory of the real machine
           },
       .find = [this](const std::string& host) { return cluster_.server_at(host); }};
   machine.server = std::make_unique<Server>(number, cluster_.context(), std::move(events));
@@ -86,22 +90,26 @@ void Servers::configure(const Machine& machine, kv::member::Config& config) {
   if (machine.peers == Peers::kAllWithToken)
     config.join_token = kv::Identity{.cluster = cluster_id_, .member = machine.number.value()};
   for (const Machine& other : machines_) {
-    const Node* const member = other.server->member();
-    const bool is_listed = machine.peers == Peers::kFounders
-                               ? raft::is_in(founders_, other.number)
-                               : member == nullptr || !cluster_.is_retired(member->self());
-    if (!is_listed) continue;
+    const bool is_original = machine.peers == Peers::kFounders;
+    if (is_original ? !raft::is_in(founders_, other.number) : !is_on(other) && &other != &machine) continue;
+    const std::vector<std::string> urls =
+        is_original ? peer_urls_of(other.number) : raft::texts(other.server->settings().listen_peer_urls);
     if (!config.join_token) {
-      config.initial_cluster[name_of(other.number)] = peer_urls_of(other.number);
+      config.initial_cluster[name_of(other.number)] = urls;
     } else if (&other != &machine) {
-      config.join_peers.push_back(peer_urls_of(other.number).front());
+      config.join_peers.push_back(urls.front());
     }
   }
 }
 
+bool Servers::is_on(const Machine& machine) const {
+  const Node* const member = machine.server->member();
+  return !machine.is_off && (member == nullptr || !cluster_.is_retired(member->self()));
+}
+
 bool Servers::complete() const {
   return std::ranges::all_of(machines_, [](const Machine& one) {
-    return one.server->member() != nullptr && one.data == Data::kUsual;
+    return one.is_off || (one.server->member() != nullptr && one.data == Data::kUsual);
   });
 }
 
@@ -110,9 +118,13 @@ raft::NodeId Servers::address(std::size_t server) const {
 }
 
 Server* Servers::find(const std::string& host) {
-  const auto found = std::ranges::find_if(
-      machines_, [&](const Machine& one) { return one.server->settings().name == host; });
-  return found == machines_.end() ? nullptr : found->server.get();
+  for (const Machine& machine : machines_) {
+    if (machine.server->host() == host) return machine.server.get();
+  }
+  for (Clone& clone : clones_) {
+    if (clone.server().host() == host) return &clone.server();
+  }
+  return nullptr;
 }
 
 /// A member that has lost its data could vote twice in a term. A server that has lost its disk and whose
@@ -129,6 +141,17 @@ void Servers::on_identified(Machine& machine, std::uint64_t cluster, raft::NodeI
     return;
   }
   if (server.member() != nullptr && server.member()->self() == id) return;
+  // The history that has survived a fork may not know that the member has run.
+  const bool is_unknown =
+      cluster_.is_forked() && cluster_.node(id) != nullptr && &cluster_.node(id)->host() == &server;
+  if ((machine.may_return == id || is_unknown) && server.member() == nullptr) {
+    cluster_.coverage().hit(CoverageEvent::kLearnerReturned);
+    returned_.insert(id);
+    lost_.erase(id);
+    cluster_.raft().replace_disk(id);
+    cluster_.bring_back(id);
+    return server.set_member(cluster_.node(id));
+  }
   if (cluster_.node(id) != nullptr)
     return cluster_.fail("member " + describe(id) + " takes part again, although it has lost its data");
   if (server.member() != nullptr)
@@ -141,7 +164,12 @@ void Servers::on_identified(Machine& machine, std::uint64_t cluster, raft::NodeI
 void Servers::on_failed(Machine& machine, const raft::Error& error) {
   const Node* const member = machine.server->member();
   if (error.code == raft::ErrorCode::kUnavailable) return restart(machine);
-  if (machine.data == Data::kIncomplete) {
+  if (error.where == raft::LostHistory::kPlace && cluster_.is_forked()) {
+    cluster_.coverage().hit(CoverageEvent::kLossReported);
+    reported_loss_ = error.what;
+    give_up_member(machine);
+    replace_disk(machine);
+  } else if (machine.data == Data::kIncomplete) {
     cluster_.coverage().hit(CoverageEvent::kIncompleteDirectoryRefused);
     give_up_member(machine);
     replace_disk(machine);
@@ -183,7 +211,12 @@ std::unique_ptr<Server::Disk> Servers::replace_disk(Machine& machine) {
 }
 
 void Servers::give_up_member(Machine& machine) {
-  if (const Node* const member = machine.server->member()) cluster_.retire(member->self());
+  if (const Node* const member = machine.server->member()) {
+    const raft::NodeId id = member->self();
+    cluster_.retire(id);
+    lost_.insert(id);
+    machine.may_return = cluster_.raft().was_voter(id) || is_named(id) ? std::nullopt : std::optional(id);
+  }
   machine.server->set_member(nullptr);
   machine.lost_data = true;
   machine.volume_has_place = false;
@@ -205,6 +238,18 @@ bool Servers::has_data(Machine& machine) {
 
 /// If members are lost before a majority has founded the cluster, the others may rightly found another one.
 bool Servers::may_lose(const Machine& machine) {
+  if (cluster_.options().faults.is_careless) {
+    // Without any of the servers that its settings name, a server cannot know of the cluster.
+    return std::ranges::any_of(machines_,
+                               [&](Machine& one) {
+                                 return &one != &machine && one.server->member() != nullptr && is_on(one) &&
+                                        has_data(one);
+                               }) &&
+           (founders_.size() == 1 || std::ranges::any_of(machines_, [&](Machine& one) {
+              return &one != &machine && raft::is_in(founders_, one.number) &&
+                     one.server->member() != nullptr && has_data(one);
+            }));
+  }
   const Node* const member = machine.server->member();
   const auto others = std::ranges::count_if(machines_, [&](Machine& one) {
     const bool counts = one.server->member() != nullptr || member == nullptr;
@@ -212,13 +257,10 @@ bool Servers::may_lose(const Machine& machine) {
   });
   if (2 * static_cast<std::size_t>(others) <= machines_.size()) return false;
   // Members that are being added may not count yet.
-  if (cluster_.options().faults.membership > 0 && static_cast<std::size_t>(others) + 1 < machines_.size())
-    return false;
-  return !machine.joins() || member == nullptr || is_named(member->self()) || has_vote(member->self());
+  return cluster_.options().faults.membership == 0 ||
+         static_cast<std::size_t>(others) + 1 == machines_.size();
 }
 
-/// A learner that has not told the cluster its name may run again with an empty disk, because it has never
-/// voted.
 bool Servers::is_named(raft::NodeId member) {
   return std::ranges::any_of(cluster_.running(), [member](const Node* node) {
     const std::vector<kv::MemberInfo> table = node->machine().members();
@@ -227,10 +269,8 @@ bool Servers::is_named(raft::NodeId member) {
   });
 }
 
-bool Servers::has_vote(raft::NodeId member) {
-  return std::ranges::any_of(cluster_.running(), [member](const Node* node) {
-    return raft::is_in(node->machine().configuration().members.voters, member);
-  });
+Servers::Machine& Servers::machine_of(const Node& member) {
+  return *std::ranges::find(machines_, &member.host(), [](const Machine& one) { return one.server.get(); });
 }
 
 Servers::Machine* Servers::machine_that_may_lose(raft::NodeId member) {
@@ -298,7 +338,10 @@ void Servers::mount(Machine& machine) {
   give_up_member(machine);
   machine.server->replace_disk(std::move(machine.volume));
   machine.server->set_member(machine.volume_member);
-  cluster_.bring_back(machine.volume_member->self());
+  const raft::NodeId id = machine.volume_member->self();
+  cluster_.bring_back(id);
+  lost_.erase(id);
+  if (returned_.contains(id)) cluster_.raft().forget_promises(id);
 }
 
 bool Servers::mount_again() {

@@ -6,9 +6,11 @@
 #include <list>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "tests/sim/cluster/clone.h"
 #include "tests/sim/cluster/server.h"
 
 namespace sim {
@@ -38,7 +40,7 @@ class Servers {
   [[nodiscard]] Server* find(const std::string& host);
 
   /// Empties the disk of the server on which this member runs. The member never comes back. Does nothing and
-  /// returns false if no majority of the members would have its data.
+  /// returns false if no majority of the members would have its data, or with a careless operator, none.
   bool empty_disk(raft::NodeId member);
   /// The same for some of kDirectoryParts, one for each bit in `parts`. The server is started with the
   /// others. If it refuses to, its disk is emptied, as the error message says.
@@ -54,6 +56,26 @@ class Servers {
   /// Stops one of the servers that belong to no cluster yet, and restarts it after a while. With `empty`, its
   /// disk is emptied, if a majority does not need it.
   void interrupt(Random& random, bool empty);
+  /// The last error with which a member has stopped because the leader lacked its entries. Its disk was
+  /// emptied then, as the manual says.
+  [[nodiscard]] const std::string& reported_loss() const { return reported_loss_; }
+
+  // careless_operator.cc
+
+  /// Mounts a volume again, whatever has become of its member. Returns false if there is none.
+  bool mount_any();
+  /// Restarts each of these running members at the address of the next one, or a single one at a new address.
+  void rotate_addresses(const std::vector<Node*>& members);
+  /// Starts a copy of this member at a new address, and returns it.
+  Node& clone(const Node& member);
+  /// The clone with this address in the network, or null.
+  [[nodiscard]] Node* clone_at(raft::NodeId address);
+  void stop_clones();
+  /// Does what the messages of the servers ask for: gives those that wait the addresses of all others, and
+  /// switches off those without a place. Removes members that no server will run again.
+  void tidy_up();
+  /// Whether members whose data is gone are at least half of the voters of a configuration that counts.
+  [[nodiscard]] bool has_lost_majority();
 
  private:
   /// Which other servers the settings name.
@@ -73,7 +95,9 @@ class Servers {
     bool lost_data = false;                // the cluster may count on a disk that was emptied
     std::unique_ptr<Server::Disk> volume;  // is not mounted, and has the data of volume_member
     Node* volume_member = nullptr;
-    bool volume_has_place = false;  // it was a voter, and no successor has lost its disk since
+    bool volume_has_place = false;           // it was a voter, and no successor has lost its disk since
+    bool is_off = false;                     // for good
+    std::optional<raft::NodeId> may_return;  // a learner that never had a vote, and has lost its disk here
     std::unique_ptr<Server> server;
 
     [[nodiscard]] bool joins() const {
@@ -94,14 +118,19 @@ class Servers {
   bool has_data(Machine& machine);
   bool may_lose(const Machine& machine);
   bool is_named(raft::NodeId member);
-  bool has_vote(raft::NodeId member);
+  Machine& machine_of(const Node& member);
+  [[nodiscard]] bool is_on(const Machine& machine) const;
   void mount(Machine& machine);
 
   Cluster& cluster_;
   Random random_;
   std::vector<raft::NodeId> founders_;
   std::list<Machine> machines_;
+  std::list<Clone> clones_;
+  std::set<raft::NodeId> lost_;      // members whose disks were lost
+  std::set<raft::NodeId> returned_;  // see Machine::may_return
   std::uint64_t cluster_id_ = 0;
+  std::string reported_loss_;
 };
 
 }  // namespace sim

@@ -8,7 +8,7 @@
 namespace sim {
 namespace {
 
-constexpr std::uint64_t kSessionRandomStream = 5;
+constexpr std::uint64_t kSessionRandomStream = 10;
 constexpr std::uint32_t kDoublingsMax = 6;
 
 /// The result of the write will never be known, and further attempts are useless.

@@ -10,7 +10,7 @@
 namespace sim {
 namespace {
 
-constexpr std::uint64_t kWatchRandomStream = 7;
+constexpr std::uint64_t kWatchRandomStream = 12;
 /// The mean time between two reads of a client after catch_up().
 constexpr Micros kCatchUpThinkTime = 20 * kMillisecond;
 

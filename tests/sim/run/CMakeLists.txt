@@ -1,4 +1,5 @@
 target_sources(sim_lib PRIVATE
+  aftermath.cc
   availability.cc
   coverage.cc
   options.cc

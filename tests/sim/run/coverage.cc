@@ -30,6 +30,22 @@ std::string_view name(CoverageEvent what) {
       return "disks that forgot completed writes";
     case CoverageEvent::kLossFound:
       return "lost entries found by a leader";
+    case CoverageEvent::kPromisesForgotten:
+      return "old copies that lack promises";
+    case CoverageEvent::kForked:
+      return "runs with two histories";
+    case CoverageEvent::kLossReported:
+      return "members that stopped because the leader lacked their entries";
+    case CoverageEvent::kQuorumLost:
+      return "runs that ended without a majority";
+    case CoverageEvent::kLearnerReturned:
+      return "learners that ran again with an empty disk";
+    case CoverageEvent::kAddressChanged:
+      return "changed addresses";
+    case CoverageEvent::kCloneRefused:
+      return "messages of clones refused";
+    case CoverageEvent::kCloneAccepted:
+      return "messages of clones accepted";
     case CoverageEvent::kVolumeBackInTime:
       return "volumes mounted before their members were replaced";
     case CoverageEvent::kRemovedMemberStopped:

@@ -13,6 +13,8 @@ constexpr std::uint64_t kOptionsRandomStream = 1000;
 constexpr std::uint64_t kImpairmentRandomStream = 1001;
 /// Every seed that is a multiple of this has an impairment instead of the other faults.
 constexpr std::uint64_t kImpairedEvery = 7;
+/// Of the others, those that follow a multiple of this have a careless operator.
+constexpr std::uint64_t kCarelessEvery = 3;
 
 constexpr std::array<std::string_view, 14> kImpairmentNames = {
     "none",     "far-members", "narrow-links", "slow-logs",   "far-member",     "slow-log", "slow-state",
@@ -93,6 +95,19 @@ void draw_first_starts(SimOptions& options, Random& random) {
   options.grown = options.founding && faults.emptied_disk > 0 && random.percent(60);
   options.restored =
       options.members > 2 && !options.founding && faults.emptied_disk == 0 && random.percent(30);
+}
+
+/// Combines what draw_first_starts() keeps apart.
+void draw_careless_operator(SimOptions& options, Random& random) {
+  FaultOptions& faults = options.faults;
+  const auto maybe = [&random](std::uint64_t percent) -> Micros {
+    return random.percent(percent) ? random.between(5, 25) * kSecond : 0;
+  };
+  faults.is_careless = true;
+  faults.emptied_disk = maybe(60);
+  faults.forgotten_writes = maybe(40);
+  faults.addresses = maybe(40);
+  faults.clones = maybe(25);
 }
 
 }  // namespace
@@ -195,7 +210,12 @@ SimOptions options_of_seed(std::uint64_t seed) {
   }
   options.mixed_settings = random.percent(30);
   options.late_ticks = !options.mixed_settings && !options.replica.core.lease_reads;
-  if (has_old_commands && options.faults.emptied_disk == 0) options.command_version = kv::kTermVersion - 1;
+  if (has_old_commands) {
+    options.command_version = random.percent(50)
+                                  ? kv::kTermVersion - 1
+                                  : narrow(random.between(kv::kTermVersion, kv::kSupportedVersion - 1));
+  }
+  if (seed % kCarelessEvery == 1) draw_careless_operator(options, random);
   return options;
 }
 
@@ -242,7 +262,8 @@ std::string describe(const SimOptions& o) {
       << " forgotten_writes=" << o.faults.forgotten_writes << " emptied_disk=" << o.faults.emptied_disk
       << " first_start=" << o.faults.first_start << " transfer=" << o.faults.transfer
       << " bad_network=" << o.faults.bad_network << " membership=" << o.faults.membership
-      << " stale_replies=" << o.faults.stale_replies << "\n"
+      << " stale_replies=" << o.faults.stale_replies << " addresses=" << o.faults.addresses
+      << " clones=" << o.faults.clones << " careless=" << o.faults.is_careless << "\n"
       << "impairment: " << name(o.impairment.kind) << " of_leader=" << o.impairment.of_leader
       << " delay_us=" << o.impairment.delay << " lease_ttl=" << o.impairment.lease_ttl << "\n";
   return out.str();

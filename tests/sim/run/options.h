@@ -65,6 +65,11 @@ struct FaultOptions {
   Micros stale_replies =
       0;  ///< a leader is disconnected, and receives only replies from an earlier term of its own
   Micros membership = 0;
+  Micros addresses = 0;  ///< a member gets a new address, or several swap theirs
+  Micros clones = 0;     ///< a copy of a member runs at another address, beside it or while it is stopped
+  /// The operator loses disks, restores old copies, mounts volumes and removes members at any moment, also
+  /// if this costs the majority or committed entries (aftermath.h).
+  bool is_careless = false;
 };
 
 /// kFarMembers, kNarrowLinks and kSlowLogs affect all members alike, the others only one.

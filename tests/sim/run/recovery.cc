@@ -42,15 +42,7 @@ class Recovery {
 
  private:
   void fail(const std::string& what) {
-    std::string states;
-    for (const Node* node : cluster_.nodes()) {
-      states += "\n  " + describe(node->self()) + ": " +
-                (node->running() ? describe(node->status()) +
-                                       " applied=" + std::to_string(node->machine().applied().index.value()) +
-                                       " " + describe(node->membership())
-                                 : std::string("down"));
-    }
-    cluster_.fail("after the faults ended: " + what + states);
+    cluster_.fail("after the faults ended: " + what + cluster_.describe_members());
   }
 
   /// Waits until no write of a client that has given up can still be on its way to a leader.
@@ -117,7 +109,7 @@ class Recovery {
     bool written = false;
     while (cluster_.now() < until && !cluster_.failed()) {
       Node* node = cluster_.node(id);
-      if (node == nullptr || !node->running()) {
+      if (node == nullptr || !node->running() || !node->serves()) {
         cluster_.run_for(cluster_.options().election_timeout());
         continue;
       }
@@ -137,7 +129,7 @@ class Recovery {
   }
 
   bool have_converged() {
-    const raft::Index all = cluster_.kv().highest_applied();
+    const raft::Index all = cluster_.is_forked() ? log_end() : cluster_.kv().highest_applied();
     return std::ranges::all_of(restored_, [&](NodeId id) {
       const Node* node = cluster_.node(id);
       return node->running() && node->machine().applied().index == all && node->status().last.index == all;

@@ -72,7 +72,7 @@ bool passes(std::uint64_t seed, Coverage& coverage) {
     const std::uint64_t number = shared.next++;
     const bool over = options.minutes > 0 ? Clock::now() >= until : number >= options.seeds;
     if (over) break;
-    const std::uint64_t seed = options.first_seed + number;
+    const std::uint64_t seed = options.first_seed + (number * options.step);
     shared.running[job] = seed;
     if (!passes(seed, shared.coverage[job])) record_failure(shared, seed);
     shared.running[job] = kNone;

@@ -11,7 +11,8 @@ namespace sim {
 struct RunOptions {
   std::uint64_t first_seed = 1;
   std::uint64_t seeds = 100;
-  double minutes = 0;  ///< if more than 0: the time to run for, instead of `seeds`
+  std::uint64_t step = 1;  ///< from one seed to the next
+  double minutes = 0;      ///< if more than 0: the time to run for, instead of `seeds`
   unsigned jobs = 1;
   bool keep_going = false;  ///< continue after a failure
 };

@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "tests/sim/cluster/faults.h"
+#include "tests/sim/run/aftermath.h"
 #include "tests/sim/run/availability.h"
 #include "tests/sim/run/recovery.h"
 
@@ -20,7 +21,6 @@ constexpr Micros kWatchesCatchUp = 900 * kSecond;
 /// The latter requires that the membership did not change. Returns the restored members.
 std::vector<raft::NodeId> restore_members(Cluster& cluster) {
   Random random(cluster.options().seed, kRestoreRandomStream);
-  cluster.stop_earlier_members();
   if (!cluster.servers().complete()) {
     for (Node* node : cluster.nodes()) cluster.restart(*node);
     if (!cluster.run_until(kFirstStarts, [&] { return cluster.servers().complete(); }))
@@ -28,9 +28,9 @@ std::vector<raft::NodeId> restore_members(Cluster& cluster) {
   }
   std::vector<raft::NodeId> restored;
   for (const Node* node : cluster.nodes()) restored.push_back(node->self());
-  const bool bare_majority = cluster.options().faults.membership == 0 &&
-                             cluster.options().faults.emptied_disk == 0 && restored.size() > 2 &&
-                             random.percent(50);
+  const bool bare_majority =
+      cluster.options().faults.membership == 0 && cluster.options().faults.emptied_disk == 0 &&
+      !cluster.options().faults.is_careless && restored.size() > 2 && random.percent(50);
   if (bare_majority) {
     cluster.coverage().hit(CoverageEvent::kBareMajorityRestored);
     while (restored.size() > cluster.options().members / 2 + 1) {
@@ -41,6 +41,15 @@ std::vector<raft::NodeId> restore_members(Cluster& cluster) {
   }
   for (const raft::NodeId id : restored) cluster.restart(*cluster.node(id));
   return restored;
+}
+
+void expect_service(Cluster& cluster) {
+  const std::vector<raft::NodeId> restored = restore_members(cluster);
+  if (!cluster.failed()) expect_recovery(cluster, restored);
+  if (cluster.failed() || cluster.is_forked()) return;
+  cluster.watch_clients().catch_up();
+  if (!cluster.run_until(kWatchesCatchUp, [&] { return cluster.watches_caught_up(); }))
+    cluster.fail("after the faults ended, a watch did not receive all events");
 }
 
 /// Runs the cluster from whose backup the simulated one was restored. A minority of its members keeps
@@ -84,14 +93,10 @@ SeedResult run_seed(const SimOptions& options, Trace& trace, Coverage& coverage)
   cluster.lease_clients().stop();
   cluster.session_clients().stop();
   cluster.auth_clients().stop();
-  const std::vector<raft::NodeId> restored = restore_members(cluster);
-  if (!cluster.failed()) expect_recovery(cluster, restored);
-  cluster.watch_clients().catch_up();
-  if (!cluster.failed() && !cluster.run_until(kWatchesCatchUp, [&] { return cluster.watches_caught_up(); })) {
-    cluster.fail("after the faults ended, a watch did not receive all events");
-  }
+  cluster.stop_earlier_members();
+  if (!options.faults.is_careless || await_one_history(cluster)) expect_service(cluster);
   if (earlier && earlier->failed()) cluster.fail("the cluster before the restore: " + earlier->failure());
-  if (!cluster.failed()) cluster.clients().check();
+  if (!cluster.failed() && !cluster.is_forked()) cluster.clients().check();
   cluster.add_totals();
   return {cluster.failed(), cluster.failed() ? cluster.failure() : "", trace.hash()};
 }

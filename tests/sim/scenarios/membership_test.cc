@@ -3,7 +3,9 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "tests/sim/run/aftermath.h"
 #include "tests/sim/scenarios/scenario.h"
 
 namespace sim {
@@ -59,6 +61,27 @@ TEST(Membership, ARemovalFailsWhileTheOthersStillNeedTheMember) {
   });
 }
 
+/// An operator whose removal has timed out looks at the list instead.
+TEST(Membership, AMemberThatTheListLacksMayBeSwitchedOffAtOnce) {
+  for_seeds_with(
+      [](SimOptions& options) {
+        options.members = 2;
+        options.write_typical = 50 * kMillisecond;
+      },
+      [](Scenario& s) {
+        s.put_to_leader();
+        Node& stays = s.leader();
+        const NodeId leaves = s.follower().self();
+        s.cluster().clients().write(stays, kv::RemoveMemberOp{leaves}, kSecond);
+        reach(s, "the command is applied", [&] { return stays.machine().members().size() == 1; });
+        bool is_listed = true;
+        stays.host().participant()->server().read_members([&](const ReadResult& view) { is_listed = !view; });
+        reach(s, "the members are listed", [&] { return !is_listed; });
+        s.cluster().retire(leaves);
+        s.put(stays);
+      });
+}
+
 TEST(Membership, ANewMemberHasNoStateBeforeItsFirstSnapshot) {
   for_seeds(3, [](Scenario& s) {
     s.put_to_leader();
@@ -70,6 +93,17 @@ TEST(Membership, ANewMemberHasNoStateBeforeItsFirstSnapshot) {
     s.cluster().reconnect(id);
     reach(s, "it has a state", [&] { return server.has_state(); });
     EXPECT_EQ(server.members().size(), 4U);
+  });
+}
+
+TEST(Membership, ALearnerDoesNotReportALeaderThatIsGone) {
+  for_seeds(3, [](Scenario& s) {
+    s.put_to_leader();
+    Node& learner = *s.cluster().node(s.add_member(false));
+    s.put(learner);
+    s.cluster().isolate(learner.self());
+    s.wait_election_timeouts(3);
+    EXPECT_FALSE(learner.status().leader);
   });
 }
 
@@ -123,6 +157,108 @@ TEST(Membership, FoundingEndsOnSlowLinks) {
       });
 }
 
+/// The worst of each kind that seeds draw, and it does not get better.
+TEST(Membership, FoundingJoiningAndReplacingEndOnEveryLink) {
+  constexpr Micros kBound = 40 * kSecond;
+  const std::vector<NetworkOptions> links = {
+      {.delay_min = 300 * kMillisecond},
+      {.delay_typical = 80 * kMillisecond, .in_order = false},
+      {.loss_permille = 150, .duplicate_permille = 100, .replay_permille = 30, .in_order = false},
+      {.bytes_per_second = 20'000, .queue_bytes_max = 4000},
+      {.snapshot_bytes_per_second = 1000}};
+  for (std::size_t link = 0; link < links.size(); ++link) {
+    SCOPED_TRACE("link " + std::to_string(link));
+    for_seeds_with(
+        [&](SimOptions& options) {
+          options.founding = true;
+          options.network = links[link];
+        },
+        [](Scenario& s) {
+          Cluster& cluster = s.cluster();
+          const auto all_vote = [&cluster](std::size_t voters) {
+            return [&cluster, voters] {
+              const Node* const leader = cluster.leader();
+              return leader != nullptr && cluster.running().size() == voters &&
+                     !leader->membership().joint() && leader->membership().voters.size() == voters &&
+                     std::ranges::all_of(cluster.running(), [&](const Node* member) {
+                       return leader->membership().is_voter(member->self()) && member->serves();
+                     });
+            };
+          };
+          reach(s, "the cluster is founded", all_vote(3), kBound);
+          const NodeId id = cluster.next_id();
+          cluster.clients().write(s.leader(), addition_of(id), kBound);
+          cluster.join(id);
+          reach(s, "a member joins", all_vote(4), kBound);
+          ASSERT_TRUE(cluster.servers().empty_disk(s.follower().self()));
+          reach(s, "a member is replaced", all_vote(4), kBound);
+        });
+  }
+}
+
+bool is_at_its_address(Scenario& s, const Node* member) {
+  const Node* const leader = s.cluster().leader();
+  return leader != nullptr &&
+         std::ranges::any_of(leader->machine().members(), [&](const kv::MemberInfo& one) {
+           return one.id == member->self() &&
+                  one.peer_urls == raft::texts(member->host().settings().listen_peer_urls);
+         });
+}
+
+void start_serving(Scenario& s) {
+  s.put_to_leader();
+  s.cluster().run_for(3 * kSecond);
+}
+
+TEST(Addresses, MembersThatHaveSwappedThemFindEachOther) {
+  for_seeds(3, [](Scenario& s) {
+    start_serving(s);
+    std::vector<Node*> members = s.cluster().running();
+    members.resize(1 + (s.cluster().options().seed % 3));
+    s.cluster().servers().rotate_addresses(members);
+    reach(
+        s, "the cluster has the new addresses",
+        [&] { return std::ranges::all_of(members, std::bind_front(is_at_its_address, std::ref(s))); },
+        30 * kSecond);
+  });
+}
+
+TEST(Clone, BesideItsMemberChangesNothing) {
+  for_seeds(3, [](Scenario& s) {
+    start_serving(s);
+    const raft::Term term = s.leader().status().term;
+    const Node& original = s.cluster().options().seed % 2 == 0 ? s.leader() : s.follower();
+    s.cluster().servers().clone(original);
+    s.cluster().clients().start();
+    s.cluster().run_for(15 * kSecond);
+    EXPECT_GT(s.cluster().coverage().count_of(CoverageEvent::kCloneRefused), 0U);
+    EXPECT_FALSE(s.cluster().is_forked());
+    EXPECT_EQ(s.leader().status().term, term);
+    EXPECT_TRUE(is_at_its_address(s, &original));
+    s.cluster().servers().stop_clones();
+  });
+}
+
+/// Meanwhile a member that the original has never heard of becomes the leader.
+TEST(Clone, DoesNotKeepTheAddressOfItsMember) {
+  for_seeds(3, [](Scenario& s) {
+    Cluster& cluster = s.cluster();
+    start_serving(s);
+    Node& original = s.follower();
+    original.crash(false);
+    cluster.servers().clone(original);
+    reach(s, "the clone takes the address", [&] { return !is_at_its_address(s, &original); });
+    const NodeId added = s.add_member();
+    s.await_voter(added);
+    cluster.servers().stop_clones();
+    s.leader().transfer(added);
+    reach(s, "the new member leads", [&] { return cluster.leader() == cluster.node(added); });
+    cluster.restart(original);
+    reach(
+        s, "the member has its address again", [&] { return is_at_its_address(s, &original); }, 30 * kSecond);
+  });
+}
+
 TEST(Membership, ASlowLeaderStaysIfTheOthersAreNoMajority) {
   for_seeds(3, [](Scenario& s) {
     s.put_to_leader();
@@ -163,12 +299,11 @@ TEST(Membership, AStalePeerDoesNotStopAClusterThatHasData) {
   EXPECT_NE(alone.leader(), nullptr);
 }
 
-/// Raft cannot prevent this loss, so the checks only observe. The new history is shorter or longer than the
+/// Raft cannot prevent this loss. The new history is shorter or longer than the
 /// lost one.
 TEST(Membership, AMemberStopsIfTheLeaderLacksWhatItHasCommitted) {
   for (std::uint64_t seed = 1; seed <= kScenarioSeeds; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
-    std::string report;
     Scenario s(fault_free_options(seed));
     Cluster& cluster = s.cluster();
     s.put_to_leader(2);
@@ -180,12 +315,9 @@ TEST(Membership, AMemberStopsIfTheLeaderLacksWhatItHasCommitted) {
     behind.crash(false);
     s.put(complete, 5);
     const raft::Index committed = complete.status().commit;
-    copied.crash_and_restore(copy);
+    copied.crash_and_restore(copy, false);
     complete.crash(false);
     ASSERT_FALSE(cluster.failed()) << cluster.failure();
-    cluster.context().verdict.only_observe([&report](const std::string& what) {
-      if (what.contains("has lost committed entries")) report = what;
-    });
     cluster.restart(copied);
     cluster.restart(behind);
     s.put_to_leader(seed % 2 == 0 ? 1 : 10);
@@ -195,8 +327,10 @@ TEST(Membership, AMemberStopsIfTheLeaderLacksWhatItHasCommitted) {
     cluster.run_for(5 * kSecond);
     EXPECT_FALSE(has_served);
     EXPECT_FALSE(complete.running());
+    const std::string& report = cluster.servers().reported_loss();
     EXPECT_TRUE(report.contains(" to " + std::to_string(committed.value()) + " of this member")) << report;
-    EXPECT_NE(cluster.leader(), nullptr);
+    EXPECT_TRUE(await_one_history(cluster));
+    EXPECT_FALSE(cluster.failed()) << cluster.failure();
   }
 }
 

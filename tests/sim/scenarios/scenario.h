@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <cstdlib>
 #include <memory>
 #include <string>
 #include <vector>
@@ -62,7 +63,7 @@ class Scenario {
  private:
   Micros time_limit() const { return 30 * cluster_->options().election_timeout(); }
 
-  Trace trace_{Trace::Output::kNone};
+  Trace trace_{std::getenv("KVD_SIM_TRACE") != nullptr ? Trace::Output::kPrint : Trace::Output::kNone};
   Coverage coverage_;
   EventQueue queue_;
   std::unique_ptr<Cluster> cluster_;

@@ -1,0 +1,104 @@
+// What an operator does without asking whether the cluster can bear it, and the cleaning up afterwards.
+#include <algorithm>
+#include <array>
+#include <string>
+#include <vector>
+
+#include "tests/sim/cluster/cluster.h"
+
+namespace sim {
+
+bool Servers::mount_any() {
+  const auto machine =
+      std::ranges::find_if(machines_, [](const Machine& one) { return one.volume != nullptr; });
+  if (machine == machines_.end() || machine->data != Data::kUsual || !may_lose(*machine)) return false;
+  mount(*machine);
+  return true;
+}
+
+void Servers::rotate_addresses(const std::vector<Node*>& members) {
+  std::vector<std::string> hosts;
+  hosts.reserve(members.size());
+  for (const Node* member : members) hosts.push_back(member->host().host());
+  if (members.size() == 1) hosts = {name_of(cluster_.next_id())};
+  for (std::size_t i = 0; i < members.size(); ++i) {
+    Machine& machine = machine_of(*members[i]);
+    cluster_.coverage().hit(CoverageEvent::kAddressChanged);
+    restart(machine);
+    machine.server->move_to(hosts[(i + 1) % hosts.size()]);
+    machine.peers = Peers::kAllAsExisting;
+  }
+}
+
+Node& Servers::clone(const Node& member) {
+  const Machine& machine = machine_of(member);
+  Clone& clone =
+      clones_.emplace_back(*machine.server, cluster_.next_id(),
+                           [this, &machine](kv::member::Config& config) { configure(machine, config); });
+  clone.server().start();
+  return clone.member();
+}
+
+Node* Servers::clone_at(raft::NodeId address) {
+  for (Clone& clone : clones_) {
+    if (clone.server().address() == address) return &clone.member();
+  }
+  return nullptr;
+}
+
+void Servers::stop_clones() {
+  for (Clone& clone : clones_) clone.server().stop(false);
+}
+
+void Servers::tidy_up() {
+  Node* const leader = cluster_.leader();
+  if (leader == nullptr || leader->machine().applied().index < leader->status().last.index) return;
+  const std::vector<kv::MemberInfo> members = leader->machine().members();
+  const auto is_at = [](const kv::MemberInfo& member, const Machine& machine) {
+    return member.peer_urls == raft::texts(machine.server->settings().listen_peer_urls);
+  };
+  for (Machine& machine : machines_) {
+    if (!is_on(machine) || (machine.server->member() != nullptr && machine.data != Data::kOutdated)) continue;
+    const bool has_place = std::ranges::any_of(members, [&](const kv::MemberInfo& member) {
+      return is_at(member, machine) &&
+             (cluster_.node(member.id) == nullptr || cluster_.is_retired(member.id));
+    });
+    if (!has_place) {
+      give_up_member(machine);
+      machine.server->stop(false);
+      machine.is_off = true;
+    } else if (machine.peers != Peers::kAllAsExisting && machine.data != Data::kSecondCluster) {
+      machine.peers = Peers::kAllAsExisting;
+      restart(machine);
+    }
+  }
+  for (const kv::MemberInfo& member : members) {
+    const bool has_server = std::ranges::any_of(machines_, [&](const Machine& machine) {
+      const Node* const own = machine.server->member();
+      return is_on(machine) && (own == nullptr ? is_at(member, machine) : own->self() == member.id);
+    });
+    if (!has_server) cluster_.clients().write(*leader, kv::RemoveMemberOp{member.id}, kSecond);
+  }
+}
+
+/// A member that was switched off after its removal only counts if a disk may have forgotten that.
+bool Servers::has_lost_majority() {
+  const bool may_forget = cluster_.is_forked() || cluster_.raft().has_forgotten_promises();
+  const auto is_lost = [&](raft::NodeId id) {
+    return lost_.contains(id) || cluster_.node(id) == nullptr || (may_forget && cluster_.is_retired(id));
+  };
+  const auto lacks_majority = [&](const raft::Membership& members) {
+    return std::ranges::any_of(std::array{&members.voters, &members.outgoing}, [&](const auto* voters) {
+      return !voters->empty() &&
+             2 * static_cast<std::size_t>(std::ranges::count_if(*voters, is_lost)) >= voters->size();
+    });
+  };
+  const raft::Configuration committed = cluster_.raft().committed_configuration();
+  return lacks_majority(committed.members) ||
+         std::ranges::any_of(cluster_.running(), [&](const Node* member) {
+           const raft::Configuration& newest = member->core().shared().configurations.newest();
+           return (may_forget || newest.index >= committed.index) && lacks_majority(newest.members);
+         });
+}
+
+}  // namespace sim

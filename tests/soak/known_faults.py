@@ -11,9 +11,4 @@ class KnownFault:
     breaks_cluster: bool = False  # the run ends there
 
 
-KNOWN_FAULTS = (
-    KnownFault("after a removal has timed out, the member is no longer listed, although it is still needed", ("remove-member",),
-               r"^removed-member-needed: ", breaks_cluster=True),
-    KnownFault("a member that the cluster has at another address stays cut off if the leader has joined since it last ran",
-               ("add-member", "replace-member", "lose-disk"), r"^displaced: ", breaks_cluster=True),
-)
+KNOWN_FAULTS = ()

@@ -1,8 +1,9 @@
-"""Lost disks, and old copies and clones of a data directory."""
+"""Lost disks, volumes that are mounted late, and old copies and clones of a data directory."""
 
 import time
 
-from operators.members import id_of, is_settled, regain_address, settle
+from machine import copy
+from operators.members import changing, id_of, is_settled, settle
 from operators.restarts import stop
 from schedule import operation
 from world import period
@@ -20,6 +21,23 @@ def lose_disk(world, numbers):
             world.linger(numbers.uniform(0, 2))
             world.start(machine)
         settle(world, machine, instead_of=member)
+
+
+@operation(every=50)
+def late_volume(world, numbers):
+    """The member starts without its volume, which is back before, during or after its replacement."""
+    with world.risk(), changing(world), world.scratch() as directory:
+        with world.claim(numbers, where=is_settled) as (machine,):
+            machine.is_settled = False
+            world.crashes.append(time.monotonic())
+            machine.switch_off()
+            copy(machine.data_dir, directory / "volume")
+            machine.replace_data()
+            world.start(machine)
+            world.linger(numbers.uniform(0, 4))
+            machine.replace_data(directory / "volume")
+            world.start(machine)
+        settle(world, machine)
 
 
 @operation(every=40)
@@ -43,7 +61,6 @@ def clone(world, numbers):
     """A copy of a member runs for a while at other addresses, beside the member or while that is stopped."""
     with world.risk(), world.scratch() as directory, period(world.amnesias):
         with world.claim(numbers, where=is_settled) as (machine,):
-            member, snapshots = id_of(world, machine), machine.installed_snapshots()
             twin, is_stopped = world.spare(like=machine), numbers.random() < 0.3
             machine.is_settled = False
             machine.copy_data(directory / "copy")
@@ -56,5 +73,5 @@ def clone(world, numbers):
             twin.switch_off()
             if is_stopped:
                 world.start(machine)
-        regain_address(world, machine, member, snapshots)
+        settle(world, machine, "displaced")
         world.retire(twin)

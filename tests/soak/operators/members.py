@@ -1,10 +1,12 @@
 """Changes of members, one at a time. A command may fail and still take effect, so each is repeated until the list shows it."""
 
 import signal
+import time
 from contextlib import contextmanager, nullcontext, suppress
 
 from calls import write
 from findings import Wrong
+from machine import copy
 from schedule import operation
 from world import Skipped
 
@@ -37,18 +39,6 @@ def settle(world, machine, kind: str = "stuck", instead_of: str = "") -> None:
 
     world.until(lambda: is_ready() and world.revision_at(machine), f"{machine} votes and serves", kind)
     machine.votes = machine.is_settled = True
-
-
-def regain_address(world, machine, member: str, snapshots: int) -> None:
-    """The member announces its address by itself. kvd(8) asks the operator to do it if the member has needed a snapshot."""
-
-    def is_listed() -> bool:
-        if not (entries := world.entries_of(machine)) and machine.installed_snapshots() > snapshots:
-            world.kvctl("member", "update", member, "--peer-urls", machine.peer_url)
-        return bool(entries)
-
-    world.until(is_listed, f"the cluster has {machine} at its address", "displaced", pause=0.3)
-    settle(world, machine, "displaced")
 
 
 def register(world, machine, *command) -> None:
@@ -116,7 +106,7 @@ def change_address(world, numbers):
     """Moves a member with its data to another machine. The operator registers the address, or the member announces it."""
     with changing(world), world.claim(numbers, where=is_settled) as (old,):
         member, new = id_of(world, old), world.spare(like=old)
-        old.is_settled, snapshots = False, new.installed_snapshots()
+        old.is_settled = False
         if numbers.random() < 0.5:
             with suppress(Skipped):
                 world.kvctl("member", "update", member, "--peer-urls", new.peer_url)
@@ -128,8 +118,29 @@ def change_address(world, numbers):
             new.votes, old.votes = True, False
             world.members = [*(machine for machine in world.members if machine is not old), new]
             world.start(new)
-        regain_address(world, new, member, snapshots)
+        settle(world, new, "displaced")
         world.retire(old)
+
+
+@operation(every=50)
+def swap_addresses(world, numbers):
+    """The disks of two or three members come back in each other's machines."""
+    with changing(world), world.claim(numbers, numbers.randint(2, 3), is_settled) as machines, world.scratch() as directory:
+        if len(machines) < 2 or world.old_program:
+            raise Skipped("there are too few members of this build")
+        for machine in machines:
+            machine.is_settled = False
+            machine.switch_off()
+            copy(machine.data_dir, directory / machine.name)
+        world.crashes.append(time.monotonic())
+        owners = [(machine.name, machine.joins) for machine in machines]
+        for machine, owner in zip(machines, owners[1:] + owners[:1], strict=True):
+            machine.name, machine.joins = owner
+            machine.replace_data(directory / machine.name)
+        for machine in machines:
+            world.start(machine)
+        for machine in machines:
+            settle(world, machine, "displaced")
 
 
 @operation(every=20)

@@ -1,11 +1,17 @@
 """Changes of users, roles and permissions."""
 
+import queue
 import time
+from contextlib import suppress
 
 from api import grpc, rpc_pb2 as pb
+from calls import write
 from checkers.permissions import Account
+from findings import Wrong
 from machine import PASSWORD, ROOT
 from schedule import operation
+from user_api import UserApi
+from watch_stream import Ended, WatchStream
 from world import CALL_SECONDS, Skipped
 
 ACCOUNTS = 3
@@ -66,3 +72,21 @@ def change_user(world, numbers):
     account.states.append((time.monotonic(), None))
     send(world, *requests)
     account.states.append((time.monotonic(), then))
+
+
+@operation(every=10, needs=("logins",))
+def revoke_under_watch(world, numbers):
+    """A user with an open watch loses its permission, and must not see what is written afterwards."""
+    account, machine = new_account(world), world.some_member(numbers)
+    with UserApi(machine.endpoint, account.name, account.password) as api, suppress(Ended, queue.Empty):
+        api.range(account.own, CALL_SECONDS)
+        with WatchStream(api.plain, (("token", api.token),)) as stream:
+            stream.create(account.own)
+            if stream.next(CALL_SECONDS).canceled:
+                raise Skipped("the watch is refused")
+            send(world, numbers.choice((pb.AuthRoleRevokePermissionRequest(role=account.name, key=account.own.decode()),
+                                        pb.AuthUserRevokeRoleRequest(name=account.name, role=account.name),
+                                        pb.AuthUserDeleteRequest(name=account.name))))
+            write(world, world.some_member(numbers), {account.own: world.value(numbers)})
+            if stream.next(CALL_SECONDS).events:
+                raise Wrong("leak", f"{machine} sends an event to {account.name}, who has lost the permission for it")

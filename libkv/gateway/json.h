@@ -15,6 +15,8 @@
 #include <expected>
 #include <string>
 
+#include "libkv/json/message.h"
+
 namespace kv::gateway {
 
 /// Maximum nesting of JSON values. Each nested transaction takes three levels.
@@ -23,9 +25,11 @@ inline constexpr std::size_t kJsonDepthMax = 1024;
 /// An error message.
 using JsonError = std::string;
 
-/// Writes the fields in the order and with the names of the .proto file, without fields that have their
-/// default value. 64-bit integers are written as strings, bytes as base64, enums as names.
-std::string to_json(const google::protobuf::Message& message);
+inline std::string to_json(const google::protobuf::Message& message) {
+  JsonWriter json(JsonEscapes::kGo);
+  write_json(json, message, JsonDialect::kGateway);
+  return json.take();
+}
 
 /// Reads fields with their names in the .proto file or in lowerCamelCase. Unknown fields are ignored, and
 /// null means the default value. Numbers may be strings, and enums may be names or numbers.

@@ -27,14 +27,15 @@ MODULES = {
     "libkv/server": ("kv_server", ["raft_base", "raft_core", "raft_node", "kv_mvcc", "kv_auth", "kv_lease", "kv_session", "kv_machine", "kv_watch"]),
     "libkv/rpc": ("kv_rpc", ["raft_base", "raft_socket"]),
     "libkv/api/proto": ("kv_proto", []),
+    "libkv/json": ("kv_json", ["raft_base", "kv_proto"]),
     "libkv/client": ("kv_client", ["raft_base", "kv_proto", "kv_rpc"]),
     "libkv/api": ("kv_api", ["raft_base", "kv_proto", "kv_rpc", "kv_server", "kv_machine", "kv_auth", "kv_etcd", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot", "kv_watch"]),
-    "libkv/gateway": ("kv_gateway", ["kv_api"]),
+    "libkv/gateway": ("kv_gateway", ["kv_api", "kv_json"]),
     "libkv/directory": ("kv_directory", ["raft_disk"]),
     "libkv/backup": ("kv_backup", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_directory", "kv_machine", "kv_snapshot"]),
     "libkv/move": ("kv_move", ["kv_api", "kv_directory"]),
     "libkv/member": ("kv_member", ["kv_client", "kv_directory", "kv_gateway", "kv_move", "raft_founding"]),
-    "tools/common": ("tools_common", ["raft_base", "kv_client"]),
+    "tools/common": ("tools_common", ["raft_base", "kv_client", "kv_json"]),
     "tools/backups": ("tools_backups", ["kv_backup", "kv_etcd", "kv_member", "kv_salvage", "tools_common"]),
 }
 # These modules use the data types of core, but not the algorithm.

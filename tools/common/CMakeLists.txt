@@ -12,7 +12,6 @@ kvd_module(tools_common
     histogram.cc
     initial_cluster.cc
     join_token.cc
-    json_writer.cc
     key_diff.cc
     key_usage.cc
     kubernetes.cc
@@ -26,4 +25,4 @@ kvd_module(tools_common
     table.cc
     terminal.cc
     timestamp.cc
-  LINKS raft_base kv_client Boost::program_options OpenSSL::Crypto)
+  LINKS raft_base kv_client kv_json Boost::program_options OpenSSL::Crypto)

@@ -34,11 +34,11 @@
   COMMAND(lock_command, kKeyFormats)                      \
   COMMAND(elect_command, kKeyFormats)                     \
   GROUP("Leases")                                         \
-  COMMAND(lease_grant_command, kJsonFormats)              \
-  COMMAND(lease_revoke_command, kJsonFormats)             \
-  COMMAND(lease_timetolive_command, kJsonFormats)         \
-  COMMAND(lease_list_command, kJsonFormats)               \
-  COMMAND(lease_keep_alive_command, kJsonFormats)         \
+  COMMAND(lease_grant_command, kChangeFormats)            \
+  COMMAND(lease_revoke_command, kChangeFormats)           \
+  COMMAND(lease_timetolive_command, kChangeFormats)       \
+  COMMAND(lease_list_command, kChangeFormats)             \
+  COMMAND(lease_keep_alive_command, kChangeFormats)       \
   COMMAND(lease_run_command, kAnyFormat)                  \
   GROUP("Cluster")                                        \
   COMMAND(cluster_status_command, kTextFormat)            \

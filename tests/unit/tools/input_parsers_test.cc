@@ -6,7 +6,6 @@
 #include <sstream>
 
 #include "libraft/base/base64.h"
-#include "tools/kvctl/output/message_json.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/saved_settings.h"
 #include "tools/kvctl/transfer/import_line.h"

@@ -6,7 +6,7 @@
 #include <sstream>
 
 #include "tools/kvctl/output/endpoint_output.h"
-#include "tools/kvctl/output/message_json.h"
+#include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {

@@ -58,11 +58,10 @@ void add_urls(const std::string& list, Request& request) {
 /// Prints the response and, in the simple format, the settings for starting the new member.
 void print_added(Context& context, const MemberAddResponse& response, const std::string& name) {
   const bool learner = response.member().islearner();
-  print(context.io.out, style_of(context.settings),
-        MemberChange{.response = response,
-                     .header = response.header(),
-                     .member = response.member().id(),
-                     .what = learner ? "added as learner to" : "added to"});
+  const std::uint64_t id = response.member().id();
+  show_response(context, response,
+                change_text(response.header(), id, learner ? "added as learner to" : "added to"),
+                field_line("ID", id));
   if (context.settings.format == Format::kSimple) {
     context.io.out << '\n'
                    << start_settings(response, name, context.options.text("peer-urls")) << '\n'
@@ -83,7 +82,7 @@ Outcome<ExitCode> run_list(Context& context) {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(!context.settings.serializable);
   TRY_ASSIGN(const auto response, context.client.call(request));
-  print_members(context.io.out, style_of(context.settings), response);
+  print_members(context, response);
   return kExitOk;
 }
 
@@ -128,11 +127,10 @@ Outcome<ExitCode> run_replace(Context& context) {
 
 /// Sends a request that changes one member, and prints the response.
 template <class Request>
-Outcome<ExitCode> change(Context& context, const Request& request, std::string_view what) {
+Outcome<ExitCode> change(Context& context, const Request& request, const std::string& what) {
   TRY_ASSIGN(const auto response, context.client.call(request));
-  print(
-      context.io.out, style_of(context.settings),
-      MemberChange{.response = response, .header = response.header(), .member = request.id(), .what = what});
+  show_response(context, response, change_text(response.header(), request.id(), what),
+                field_line("ID", request.id()));
   return kExitOk;
 }
 

@@ -6,7 +6,6 @@
 #include "tools/common/units.h"
 #include "tools/kvctl/cluster/endpoint_query.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/output/message_json.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
@@ -23,35 +22,23 @@ constexpr std::array kDefragOptions = {
     OptionSpec{.name = "strict", .help = "fail, instead of warning, if deleted data has to remain for now"},
 };
 
-void print_alarms(std::ostream& out, const Style& style, const AlarmResponse& response) {
-  switch (style.format) {
-    case Format::kSimple:
-      for (const auto& alarm : response.alarms()) {
-        out << "memberID:" << alarm.memberid() << " alarm:" << AlarmType_Name(alarm.alarm()) << " \n";
-      }
-      break;
-    case Format::kJson:
-      out << to_json(response, style.hex) << '\n';
-      break;
-    case Format::kJsonl:
-      for (const auto& alarm : response.alarms()) out << to_json(alarm, style.hex) << '\n';
-      break;
-    case Format::kFields:
-      fields::print_header(out, response.header());
-      for (const auto& alarm : response.alarms()) {
-        out << "\"MemberID\" : " << alarm.memberid() << "\n\"AlarmType\" : " << AlarmType_Name(alarm.alarm())
-            << "\n\n";
-      }
-      break;
-    default:
-      break;
+void print_alarms(const Context& context, const AlarmResponse& response) {
+  const bool in_lines = context.settings.format == Format::kJsonl;
+  std::string text;
+  std::string fields;
+  for (const auto& alarm : response.alarms()) {
+    const std::string& type = AlarmType_Name(alarm.alarm());
+    text += "memberID:" + std::to_string(alarm.memberid()) + " alarm:" + type + " \n";
+    fields += field_line("MemberID", alarm.memberid()) + "\"AlarmType\" : " + type + "\n\n";
+    if (in_lines) context.io.out << to_json(alarm, context.settings.hex) << '\n';
   }
+  if (!in_lines) show_response(context, response, text, fields);
 }
 
 Outcome<ExitCode> run_alarm_list(Context& context) {
   etcdserverpb::AlarmRequest request;  // by default GET, for all members
   TRY_ASSIGN(const auto response, context.client.call(request));
-  print_alarms(context.io.out, style_of(context.settings), response);
+  print_alarms(context, response);
   return kExitOk;
 }
 
@@ -69,7 +56,7 @@ Outcome<ExitCode> run_alarm_disarm(Context& context) {
     *disarmed.mutable_header() = response.header();
     disarmed.mutable_alarms()->MergeFrom(response.alarms());
   }
-  print_alarms(context.io.out, style_of(context.settings), disarmed);
+  print_alarms(context, disarmed);
   return kExitOk;
 }
 

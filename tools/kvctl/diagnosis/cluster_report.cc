@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "libkv/rpc/http_get.h"
+#include "tools/common/escape.h"
 #include "tools/kvctl/cluster/endpoint_query.h"
 #include "tools/kvctl/keys/history.h"
-#include "tools/kvctl/output/message_json.h"
 
 namespace tools::kvctl {
 namespace {

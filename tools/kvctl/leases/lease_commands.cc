@@ -6,11 +6,13 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/lease_renewer.h"
+#include "libraft/base/text.h"
+#include "tools/common/escape.h"
 #include "tools/common/terminal.h"
 #include "tools/common/units.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
-#include "tools/kvctl/output/message_json.h"
+#include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
@@ -26,12 +28,11 @@ constexpr std::array kLeaseTimeOptions = {
 constexpr std::array kLeaseKeepOptions = {
     OptionSpec{.name = "once", .help = "renew the lease once and exit"}};
 
-/// Prints the response as JSON, or `text` in the simple format.
-Outcome<ExitCode> print_lease_response(Context& context, const google::protobuf::Message& message,
-                                       const std::string& text) {
-  const bool is_simple = context.settings.format == Format::kSimple;
-  context.io.out << (is_simple ? text : to_json(message, context.settings.hex) + '\n') << std::flush;
-  return kExitOk;
+/// Prints a response that has an ID and a TTL.
+void show_lease(const Context& context, const auto& response, const std::string& text,
+                const std::string& more_fields = {}) {
+  show_response(context, response, "lease " + lease_text(response.id()) + " " + text + "\n",
+                field_line("ID", response.id()) + field_line("TTL", response.ttl()) + more_fields);
 }
 
 Outcome<ExitCode> run_lease_grant(Context& context) {
@@ -50,11 +51,10 @@ Outcome<ExitCode> run_lease_grant(Context& context) {
   TRY_ASSIGN(const auto response, context.client.call(request));
   if (context.options.is_on("print-id")) {
     context.io.out << lease_text(response.id()) << '\n';
-    return kExitOk;
+  } else {
+    show_lease(context, response, "granted with TTL(" + std::to_string(response.ttl()) + "s)");
   }
-  return print_lease_response(
-      context, response,
-      "lease " + lease_text(response.id()) + " granted with TTL(" + std::to_string(response.ttl()) + "s)\n");
+  return kExitOk;
 }
 
 Outcome<ExitCode> run_lease_revoke(Context& context) {
@@ -62,7 +62,8 @@ Outcome<ExitCode> run_lease_revoke(Context& context) {
   TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.arguments()[0]));
   request.set_id(id);
   TRY_ASSIGN(const auto response, context.client.call(request));
-  return print_lease_response(context, response, "lease " + lease_text(id) + " revoked\n");
+  show_response(context, response, "lease " + lease_text(id) + " revoked\n");
+  return kExitOk;
 }
 
 Outcome<ExitCode> run_lease_time(Context& context) {
@@ -71,27 +72,27 @@ Outcome<ExitCode> run_lease_time(Context& context) {
   request.set_id(id);
   request.set_keys(context.options.is_on("keys"));
   TRY_ASSIGN(const auto response, context.client.call(request));
-  std::string text = "lease " + lease_text(id);
-  if (response.grantedttl() == 0 && response.ttl() <= 0) {
-    text += " already expired";
-  } else {
-    text += " granted with TTL(" + std::to_string(response.grantedttl()) + "s), remaining(" +
-            std::to_string(response.ttl()) + "s)";
-    if (context.options.is_on("keys")) {
-      text += ", attached keys([";
-      for (int i = 0; i < response.keys_size(); ++i)
-        text += (i == 0 ? "" : " ") + name_for(context.io.out, response.keys(i));
-      text += "])";
-    }
-  }
-  return print_lease_response(context, response, text + "\n");
+  std::string text = "granted with TTL(" + std::to_string(response.grantedttl()) + "s), remaining(" +
+                     std::to_string(response.ttl()) + "s)";
+  const auto name = [&context](const std::string& key) { return name_for(context.io.out, key); };
+  if (request.keys()) text += ", attached keys([" + raft::joined(response.keys(), " ", name) + "])";
+  std::string fields = field_line("GrantedTTL", response.grantedttl());
+  for (const std::string& key : response.keys()) fields += "\"Key\" : " + quote(key) + '\n';
+  show_lease(context, response, response.grantedttl() == 0 && response.ttl() <= 0 ? "already expired" : text,
+             fields);
+  return kExitOk;
 }
 
 Outcome<ExitCode> run_lease_list(Context& context) {
   TRY_ASSIGN(const auto response, context.client.call(etcdserverpb::LeaseLeasesRequest()));
   std::string text = "found " + std::to_string(response.leases_size()) + " leases\n";
-  for (const auto& lease : response.leases()) text += lease_text(lease.id()) + "\n";
-  return print_lease_response(context, response, text);
+  std::string fields;
+  for (const auto& lease : response.leases()) {
+    text += lease_text(lease.id()) + "\n";
+    fields += field_line("ID", lease.id());
+  }
+  show_response(context, response, text, fields);
+  return kExitOk;
 }
 
 /// The time between renewals: a third of the TTL, so that two renewals in a row may fail.
@@ -106,13 +107,11 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
   LeaseRenewer renewer(context.client);
   for (;;) {
     TRY_ASSIGN(const auto response, renewer.renew(id, timeout, {}));
-    if (response.ttl() <= 0) {
-      TRY(print_lease_response(context, response, "lease " + lease_text(id) + " expired or revoked.\n"));
-      return kExitNo;
-    }
-    TRY(print_lease_response(
+    const bool has_ended = response.ttl() <= 0;
+    show_lease(
         context, response,
-        "lease " + lease_text(id) + " keepalived with TTL(" + std::to_string(response.ttl()) + ")\n"));
+        has_ended ? "expired or revoked." : "keepalived with TTL(" + std::to_string(response.ttl()) + ")");
+    if (has_ended) return kExitNo;
     if (context.options.is_on("once")) return kExitOk;
     std::this_thread::sleep_for(renew_interval(response.ttl()));
   }

@@ -6,26 +6,9 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/terminal.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/output/message_json.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
-
-/// Prints a response in the format of --write-out: json and jsonl print it as one object, the format fields
-/// prints its header followed by `fields`, and all other formats print `text`.
-template <class Response>
-void show_response(Context& context, const Response& response, const std::string& text,
-                   const std::string& fields = {}) {
-  std::ostream& out = context.io.out;
-  if (context.settings.format == Format::kJson || context.settings.format == Format::kJsonl) {
-    out << to_json(response, context.settings.hex) << '\n';
-  } else if (context.settings.format == Format::kFields) {
-    kvctl::fields::print_header(out, response.header());
-    out << fields;
-  } else {
-    out << value_for(out, text);
-  }
-}
 
 /// Sends a request, and prints the response like show_response().
 template <class Request>

@@ -5,7 +5,7 @@
 #include "tools/common/table.h"
 #include "tools/common/terminal.h"
 #include "tools/common/units.h"
-#include "tools/kvctl/output/message_json.h"
+#include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {

@@ -1,15 +1,13 @@
 #include "tools/kvctl/output/member_output.h"
 
-#include <array>
-#include <charconv>
-#include <cstdio>
+#include <sstream>
 
 #include "libraft/base/text.h"
 #include "tools/common/escape.h"
 #include "tools/common/join_token.h"
 #include "tools/common/table.h"
 #include "tools/common/terminal.h"
-#include "tools/kvctl/output/message_json.h"
+#include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
@@ -19,9 +17,8 @@ using etcdserverpb::MemberListResponse;
 
 /// Formats an ID like Go's %16x, with leading spaces.
 std::string padded(std::uint64_t id) {
-  std::array<char, 24> text{};
-  std::snprintf(text.data(), text.size(), "%16llx", static_cast<unsigned long long>(id));
-  return text.data();
+  const std::string text = id_text(id);
+  return std::string(16 - text.size(), ' ') + text;
 }
 
 std::vector<std::string> member_row(const Member& member) {
@@ -48,48 +45,25 @@ std::string variable_value(const std::string& text) {
 
 }  // namespace
 
-void print_members(std::ostream& out, const Style& style, const MemberListResponse& response) {
+void print_members(const Context& context, const MemberListResponse& response) {
+  const Format format = context.settings.format;
   std::vector<std::vector<std::string>> rows;
-  for (const Member& member : response.members()) rows.push_back(member_row(member));
-  switch (style.format) {
-    case Format::kSimple:
-      for (const auto& row : rows) print_row(out, row);
-      break;
-    case Format::kTable:
-      out << draw_table({"ID", "status", "name", "peer addrs", "client addrs", "is learner"}, rows);
-      break;
-    case Format::kJson:
-      out << to_json(response, style.hex) << '\n';
-      break;
-    case Format::kJsonl:
-      for (const Member& member : response.members()) out << to_json(member, style.hex) << '\n';
-      break;
-    case Format::kFields:
-      fields::print_header(out, response.header());
-      for (const Member& member : response.members()) print_fields(out, member);
-      break;
-    default:
-      break;
+  std::ostringstream fields;
+  for (const Member& member : response.members()) {
+    rows.push_back(member_row(member));
+    print_fields(fields, member);
+    if (format == Format::kSimple) print_row(context.io.out, rows.back());
+    if (format == Format::kJsonl) context.io.out << to_json(member, context.settings.hex) << '\n';
   }
+  if (format == Format::kTable)
+    context.io.out << draw_table({"ID", "status", "name", "peer addrs", "client addrs", "is learner"}, rows);
+  if (format == Format::kJson || format == Format::kFields)
+    show_response(context, response, "", fields.str());
 }
 
-void print(std::ostream& out, const Style& style, const MemberChange& change) {
-  switch (style.format) {
-    case Format::kSimple:
-      out << "Member " << padded(change.member) << ' ' << change.what << " cluster "
-          << padded(change.header.cluster_id()) << '\n';
-      break;
-    case Format::kJson:
-    case Format::kJsonl:
-      out << to_json(change.response, style.hex) << '\n';
-      break;
-    case Format::kFields:
-      fields::print_header(out, change.header);
-      out << "\"ID\" : " << change.member << '\n';
-      break;
-    default:
-      break;
-  }
+std::string change_text(const etcdserverpb::ResponseHeader& header, std::uint64_t member,
+                        const std::string& what) {
+  return "Member " + padded(member) + ' ' + what + " cluster " + padded(header.cluster_id()) + '\n';
 }
 
 std::string start_settings(const etcdserverpb::MemberAddResponse& response, const std::string& name,

@@ -12,16 +12,11 @@
 
 namespace tools::kvctl {
 
-void print_members(std::ostream& out, const Style& style, const etcdserverpb::MemberListResponse& response);
+void print_members(const Context& context, const etcdserverpb::MemberListResponse& response);
 
-/// The result of a membership change. In the simple format it is printed as "Member … `what` … cluster …".
-struct MemberChange {
-  const google::protobuf::Message& response;
-  const etcdserverpb::ResponseHeader& header;
-  std::uint64_t member = 0;
-  std::string_view what;  ///< such as "removed from"
-};
-void print(std::ostream& out, const Style& style, const MemberChange& change);
+/// Returns "Member … `what` … cluster …", where `what` is for example "removed from".
+std::string change_text(const etcdserverpb::ResponseHeader& header, std::uint64_t member,
+                        const std::string& what);
 
 /// Returns the settings for starting the new member, as lines for a shell or an environment file. `peer_urls`
 /// is the value that the user gave.

@@ -1,7 +1,6 @@
 #include "tools/kvctl/output/output.h"
 
 #include "tools/common/terminal.h"
-#include "tools/kvctl/output/message_json.h"
 
 namespace tools::kvctl {
 namespace {
@@ -48,6 +47,27 @@ std::string watch_json(const etcdserverpb::WatchResponse& response, bool hex_ids
 }
 
 }  // namespace
+
+std::string to_json(const google::protobuf::Message& message, bool hex_ids) {
+  JsonWriter json(JsonEscapes::kGo, hex_ids);
+  write_json(json, message);
+  return json.take();
+}
+
+void show_response(const Context& context, const google::protobuf::Message& response,
+                   const etcdserverpb::ResponseHeader& header, const std::string& text,
+                   const std::string& fields) {
+  std::ostream& out = context.io.out;
+  if (context.settings.format == Format::kJson || context.settings.format == Format::kJsonl) {
+    out << to_json(response, context.settings.hex) << '\n';
+  } else if (context.settings.format == Format::kFields) {
+    fields::print_header(out, header);
+    out << fields;
+  } else {
+    out << value_for(out, text);
+  }
+  out.flush();
+}
 
 void print_counts(const Context& context,
                   std::initializer_list<std::pair<std::string_view, std::uint64_t>> counts) {

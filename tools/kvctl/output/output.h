@@ -6,8 +6,8 @@
 #include <string_view>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/json/message.h"
 #include "tools/common/json_writer.h"
-#include "tools/common/outcome.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/settings.h"
 
@@ -32,6 +32,24 @@ void print(std::ostream& out, const Style& style, const etcdserverpb::RangeRespo
 void print(std::ostream& out, const Style& style, const etcdserverpb::PutResponse& response);
 void print(std::ostream& out, const Style& style, const etcdserverpb::DeleteRangeResponse& response);
 void print(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse& response);
+
+/// Converts a message as etcdctl does. `hex_ids`: see JsonWriter.
+std::string to_json(const google::protobuf::Message& message, bool hex_ids);
+
+/// Prints any other response: as one object in the formats json and jsonl, as its header followed by `fields`
+/// in the format fields, and as `text` in all others.
+void show_response(const Context& context, const google::protobuf::Message& response,
+                   const etcdserverpb::ResponseHeader& header, const std::string& text,
+                   const std::string& fields);
+void show_response(const Context& context, const auto& response, const std::string& text,
+                   const std::string& fields = {}) {
+  show_response(context, response, response.header(), text, fields);
+}
+
+/// Returns a line of the format fields.
+inline std::string field_line(const std::string& name, std::integral auto value) {
+  return '"' + name + "\" : " + std::to_string(value) + '\n';
+}
 
 struct KvJsonOptions {
   bool value = true;

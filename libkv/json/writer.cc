@@ -1,13 +1,12 @@
-#include "tools/common/json_writer.h"
+#include "libkv/json/writer.h"
 
 #include <algorithm>
 
 #include "libraft/base/base64.h"
+#include "libraft/base/units.h"
 #include "libraft/base/utf8.h"
-#include "tools/common/escape.h"
-#include "tools/common/units.h"
 
-namespace tools {
+namespace kv {
 
 JsonWriter& JsonWriter::key(std::string_view name) {
   comma();
@@ -23,12 +22,17 @@ JsonWriter& JsonWriter::string(std::string_view text) {
   return *this;
 }
 
+JsonWriter& JsonWriter::base64(std::string_view bytes) {
+  raw("\"").out_.append(raft::base64_encode(bytes)).push_back('"');
+  return *this;
+}
+
 JsonWriter& JsonWriter::id(std::uint64_t value) {
-  return hex_ids_ ? string(id_text(value)) : unsigned_number(value);
+  return hex_ids_ ? string(raft::format_hex(value)) : unsigned_number(value);
 }
 
 JsonWriter& JsonWriter::real(double value, int digits) {
-  return raw(format_fixed(value, digits));
+  return raw(raft::format_fixed(value, digits));
 }
 
 JsonWriter& JsonWriter::open(char bracket) {
@@ -67,7 +71,7 @@ void JsonWriter::append_ascii(char c) {
   } else if (c == '\t') {
     out_ += "\\t";
   } else if (static_cast<unsigned char>(c) < 0x20 || (html && escapes_ == JsonEscapes::kGo)) {
-    out_ += "\\u" + format_hex(static_cast<unsigned char>(c), 4);
+    out_ += "\\u" + raft::format_hex(static_cast<unsigned char>(c), 4);
   } else {
     out_ += c;
   }
@@ -95,7 +99,7 @@ void JsonWriter::append_string(std::string_view text) {
 
 JsonWriter& JsonWriter::member(std::string_view name, std::string_view bytes) {
   if (raft::is_utf8(bytes)) return key(name).string(bytes);
-  return key(std::string(name) + "_b64").string(raft::base64_encode(bytes));
+  return key(std::string(name) + "_b64").base64(bytes);
 }
 
-}  // namespace tools
+}  // namespace kv

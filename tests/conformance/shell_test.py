@@ -130,6 +130,11 @@ class Commands(ShellTestCase):
         holder.send_signal(signal.SIGCONT)
         self.assertEqual(holder.wait(SECONDS), LOST)
 
+    def test_killing_kvctl_by_its_command_line_spares_the_supervisor(self):
+        holder = self.service([testenv.binary("kvctl"), "lock", "named", "sh", "-c", "echo $PPID; exec sleep 99"])
+        supervisor = Path(f"/proc/{int(holder.stdout.readline())}")
+        self.assertEqual([(supervisor / name).read_text().strip("\0\n") for name in ("comm", "cmdline")], ["kv-supervisor"] * 2)
+
     def test_what_a_successful_command_has_started_goes_on(self):
         pid = int(self.kvctl("lock", "daemon", "sh", "-c", "sleep 99 >/dev/null 2>&1 & echo $!"))
         self.assertTrue(is_running(pid))

@@ -18,6 +18,9 @@ kvd_module(tools_common
     line_reader.cc
     option_tables.cc
     options.cc
+    process/child.cc
+    process/signals.cc
+    process/supervisor.cc
     program.cc
     progress.cc
     password.cc

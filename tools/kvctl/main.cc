@@ -8,12 +8,12 @@
 #include <vector>
 
 #include "tools/common/password.h"
+#include "tools/common/process/signals.h"
+#include "tools/common/process/supervisor.h"
 #include "tools/kvctl/dispatch.h"
-#include "tools/kvctl/process/signals.h"
-#include "tools/kvctl/process/supervisor.h"
 
 int main(int argc, char** argv) {
-  tools::kvctl::record_inheritance();
+  tools::record_inheritance({argv, argv + argc});
   // protobuf would write to standard error that a name is not UTF-8; the server reports it.
   google::protobuf::SetLogHandler(nullptr);
   std::ios::sync_with_stdio(false);
@@ -27,6 +27,6 @@ int main(int argc, char** argv) {
                       .out_is_terminal = isatty(STDOUT_FILENO) == 1,
                       .is_called_etcdctl = std::string_view(argv[0]).ends_with("etcdctl")};
   const int exit = tools::kvctl::run({argv + 1, argv + argc}, tools::process_environment, io);
-  tools::kvctl::end_by_caught_signal(exit);
+  tools::end_by_caught_signal(exit);
   return exit;
 }

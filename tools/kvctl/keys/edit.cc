@@ -8,12 +8,12 @@
 #include <sstream>
 
 #include "tools/common/escape.h"
+#include "tools/common/process/child.h"
 #include "tools/common/scratch_directory.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/conditions.h"
 #include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
-#include "tools/kvctl/process/child.h"
 
 namespace tools::kvctl {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 
 #include "libkv/client/lock.h"
+#include "tools/common/process/child.h"
+#include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/process/child.h"
-#include "tools/kvctl/process/signals.h"
 
 namespace tools::kvctl {
 

@@ -4,10 +4,10 @@
 
 #include "libkv/client/pages.h"
 #include "libkv/client/watcher.h"
+#include "tools/common/process/signals.h"
 #include "tools/common/progress.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/leases/run_while_held.h"
-#include "tools/kvctl/process/signals.h"
 #include "tools/kvctl/transfer/mirror_writer.h"
 
 namespace tools::kvctl {

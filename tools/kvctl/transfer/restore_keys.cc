@@ -8,6 +8,7 @@
 #include "tools/backups/keys.h"
 #include "tools/backups/open_input.h"
 #include "tools/common/escape.h"
+#include "tools/common/process/signals.h"
 #include "tools/common/progress.h"
 #include "tools/common/scratch_directory.h"
 #include "tools/common/terminal.h"
@@ -15,7 +16,6 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/past_state.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/process/signals.h"
 #include "tools/kvctl/transfer/key_restorer.h"
 #include "tools/kvctl/transfer/key_selection.h"
 

@@ -1,40 +1,9 @@
 #include "tools/kvctl/watch/event_command.h"
 
-#include <sys/mman.h>
-#include <unistd.h>
-
-#include <cerrno>
-#include <string_view>
-#include <system_error>
-
-#include "libraft/base/durable_file.h"
 #include "tools/common/escape.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
-namespace {
-
-/// An anonymous file in memory.
-class MemoryFile {
- public:
-  MemoryFile() : handle_(memfd_create("kvctl-event", MFD_CLOEXEC)) {}
-  ~MemoryFile() {
-    if (handle_ >= 0) close(handle_);
-  }
-  MemoryFile(const MemoryFile&) = delete;
-  MemoryFile& operator=(const MemoryFile&) = delete;
-
-  Outcome<void> fill(std::string_view bytes) {
-    if (handle_ >= 0 && raft::write_all(handle_, bytes) && lseek(handle_, 0, SEEK_SET) == 0) return {};
-    return refuse(kExitOs, "cannot pass the event to the command: " + std::generic_category().message(errno));
-  }
-  [[nodiscard]] int handle() const { return handle_; }
-
- private:
-  int handle_;
-};
-
-}  // namespace
 
 EnvironmentVariables event_variables(const mvccpb::Event& event, std::int64_t revision) {
   const std::string type(event_type(event));
@@ -54,13 +23,14 @@ EnvironmentVariables event_variables(const mvccpb::Event& event, std::int64_t re
 
 Outcome<int> run_handler(const std::vector<std::string>& words, EnvironmentVariables variables,
                          std::string_view input) {
-  MemoryFile file;
-  TRY(file.fill(input));
+  const MemoryFile file(input);
+  if (file.fd() < 0)
+    return refuse(kExitOs, "cannot pass the event to the command: no file can be created in memory");
   Notifier notifier;
   std::optional<SignalCatcher> signals(std::in_place, notifier);
-  TRY_ASSIGN(
-      auto child,
-      Child::start(notifier, {.words = words, .variables = std::move(variables), .input = file.handle()}));
+  TRY_ASSIGN(auto child, Child::start(notifier, {.words = words,
+                                                 .variables = std::move(variables),
+                                                 .streams = {file.fd(), -1, -1}}));
   const int number = pass_signals(notifier, *signals, *child);
   const int exit = child->exit_code();
   child.reset();

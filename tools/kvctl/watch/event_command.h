@@ -7,7 +7,7 @@
 
 #include "libkv/api/proto/kv.pb.h"
 #include "tools/common/outcome.h"
-#include "tools/kvctl/process/child.h"
+#include "tools/common/process/child.h"
 
 namespace tools::kvctl {
 

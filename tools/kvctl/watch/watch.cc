@@ -1,7 +1,7 @@
 // watch: prints the changes of keys as they happen, or from an earlier revision on.
+#include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/process/signals.h"
 #include "tools/kvctl/watch/watch_events.h"
 #include "tools/kvctl/watch/watch_interactive.h"
 #include "tools/kvctl/watch/watch_on_change.h"

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "tools/common/line_reader.h"
+#include "tools/common/process/signals.h"
 #include "tools/kvctl/keys/txn_parser.h"
-#include "tools/kvctl/process/signals.h"
 #include "tools/kvctl/watch/watch_events.h"
 #include "tools/kvctl/watch/watch_request.h"
 

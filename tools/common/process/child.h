@@ -3,39 +3,59 @@
 
 #include <sys/types.h>
 
+#include <array>
 #include <chrono>
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "tools/common/outcome.h"
-#include "tools/kvctl/process/notifier.h"
-#include "tools/kvctl/process/signals.h"
-#include "tools/kvctl/process/supervisor.h"
+#include "tools/common/process/signals.h"
+#include "tools/common/process/supervisor.h"
 
-namespace tools::kvctl {
+namespace tools {
 
 using EnvironmentVariables = std::vector<std::pair<std::string, std::string>>;
 
 struct ChildOptions {
   std::vector<std::string> words;  ///< the program, which is looked up in PATH, and its arguments
-  EnvironmentVariables variables;  ///< added to kvctl's environment, except for values that do not fit in one
-  int input = -1;                  ///< file descriptor for standard input; -1: that of kvctl
+  EnvironmentVariables variables;  ///< added to the environment, except for values that do not fit in one
+  /// The descriptors for its standard input, output and error; -1: that of this program.
+  std::array<int, 3> streams = {-1, -1, -1};
   /// The time between SIGTERM and SIGKILL when the command is terminated.
   std::chrono::milliseconds grace{5000};
   /// See Child::set_deadline().
   raft::BootClock::time_point deadline = raft::BootClock::time_point::max();
 };
 
+/// A file that is only in memory, and only readable by this user.
+class MemoryFile {
+ public:
+  explicit MemoryFile(std::string_view text = "");
+  ~MemoryFile();
+  MemoryFile(const MemoryFile&) = delete;
+  MemoryFile& operator=(const MemoryFile&) = delete;
+
+  /// Negative if the file could not be created.
+  [[nodiscard]] int fd() const { return fd_; }
+  /// Where other processes find it.
+  [[nodiscard]] std::string path() const;
+  [[nodiscard]] std::string text() const;
+
+ private:
+  int fd_;
+};
+
 /// Whether a value can be passed in an environment variable: it has no NUL bytes, and does not exceed the
 /// kernel's limit.
 bool fits_environment(const std::string& value);
 
-/// A command that runs under a supervisor (see supervisor.h). If kvctl dies, the command is terminated with
-/// all its descendants. Used by one thread; an internal thread waits for the command to end.
+/// A command that runs under a supervisor (see supervisor.h). If this program dies, the command is terminated
+/// with all its descendants. Used by one thread; an internal thread waits for the command to end.
 class Child {
  public:
   /// Starts the command. Fails with kExitNotFound if the program does not exist, with kExitCannotRun if it
@@ -51,7 +71,7 @@ class Child {
 
   /// Sends a signal to the command, and to its descendants in the same process group.
   void signal(int number) const { order({.kind = SupervisorOrder::Kind::kSignal, .signal = number}); }
-  /// The command and all its descendants are killed at this time, also if kvctl is suspended then.
+  /// The command and all its descendants are killed at this time, also if this program is suspended then.
   void set_deadline(raft::BootClock::time_point deadline) const {
     order({.kind = SupervisorOrder::Kind::kDeadline, .deadline = deadline});
   }
@@ -87,4 +107,4 @@ int pass_signals(Notifier& notifier, SignalCatcher& signals, const Child& child,
 /// Runs a command to its end and returns its exit code. Fails like Child::start.
 Outcome<int> run_child(const ChildOptions& options);
 
-}  // namespace tools::kvctl
+}  // namespace tools

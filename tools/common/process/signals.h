@@ -1,9 +1,11 @@
-// Catches signals, so that kvctl can end its command and release locks and leases before it ends itself.
+// Catches signals, so that a program can end its command and release locks and leases before it ends itself.
 #pragma once
 
 #include <signal.h>
 
+#include <condition_variable>
 #include <deque>
+#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <thread>
@@ -11,9 +13,16 @@
 #include <vector>
 
 #include "tools/common/exit_codes.h"
-#include "tools/kvctl/process/notifier.h"
 
-namespace tools::kvctl {
+namespace tools {
+
+/// Lets one thread wait for a lost lease, a signal, or the end of a child process. What its conditions read
+/// is written with `mutex` held, and `changed` is notified afterwards. Must outlive all threads that notify
+/// it.
+struct Notifier {
+  std::mutex mutex;
+  std::condition_variable changed;
+};
 
 /// Catches the signals that ask a program to end, as long as it exists, except those that are ignored. A
 /// signal that was not taken has its usual effect afterwards. Only one can exist at a time. Used by one
@@ -63,4 +72,4 @@ ExitCode exit_code_of_signal(int number);
 /// after Ctrl-C, and systemd counts a stop as clean, only if the process has ended in this way.
 void end_by_caught_signal(int exit);
 
-}  // namespace tools::kvctl
+}  // namespace tools

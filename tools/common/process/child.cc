@@ -1,19 +1,19 @@
-#include "tools/kvctl/process/child.h"
+#include "tools/common/process/child.h"
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <cstdint>
-#include <string_view>
 #include <system_error>
 
-namespace tools::kvctl {
+namespace tools {
 namespace {
 
 /// The kernel limits a variable, including its name, to 128 KiB (MAX_ARG_STRLEN).
@@ -50,6 +50,29 @@ Failure cannot_run(const std::string& program, int error) {
 
 }  // namespace
 
+MemoryFile::MemoryFile(std::string_view text) : fd_(::memfd_create("kvd", MFD_CLOEXEC)) {
+  if (::fchmod(fd_, S_IRUSR | S_IWUSR) != 0 || ::pwrite(fd_, text.data(), text.size(), 0) != std::ssize(text))
+    ::close(std::exchange(fd_, -1));
+}
+
+MemoryFile::~MemoryFile() {
+  if (fd_ >= 0) ::close(fd_);
+}
+
+std::string MemoryFile::path() const {
+  return "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(fd_);
+}
+
+std::string MemoryFile::text() const {
+  std::string all;
+  std::array<char, 16384> buffer{};
+  for (;;) {
+    const ssize_t count = ::pread(fd_, buffer.data(), buffer.size(), static_cast<off_t>(all.size()));
+    if (count <= 0) return all;
+    all.append(buffer.data(), static_cast<std::size_t>(count));
+  }
+}
+
 bool fits_environment(const std::string& value) {
   return value.size() <= kVariableBytesMax && value.find('\0') == std::string::npos;
 }
@@ -72,7 +95,7 @@ Outcome<std::unique_ptr<Child>> Child::start(Notifier& notifier, const ChildOpti
     close(control[0]);
     supervise({.words = word_pointers.data(),
                .environment = environment_pointers.data(),
-               .input = options.input,
+               .streams = options.streams,
                .control = control[1],
                .exec_error = errors[1],
                .grace = options.grace,
@@ -146,4 +169,4 @@ Outcome<int> run_child(const ChildOptions& options) {
   return child->exit_code();
 }
 
-}  // namespace tools::kvctl
+}  // namespace tools

@@ -1,4 +1,4 @@
-#include "tools/kvctl/process/signals.h"
+#include "tools/common/process/signals.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -10,7 +10,7 @@
 #include <cerrno>
 #include <cstdlib>
 
-namespace tools::kvctl {
+namespace tools {
 namespace {
 
 /// Carries signal numbers from the handler to the thread. It is never closed, as a handler may still run.
@@ -93,4 +93,4 @@ void end_by_caught_signal(int exit) {
     raise(number);
 }
 
-}  // namespace tools::kvctl
+}  // namespace tools

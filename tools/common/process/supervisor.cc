@@ -1,4 +1,4 @@
-#include "tools/kvctl/process/supervisor.h"
+#include "tools/common/process/supervisor.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -23,7 +23,7 @@
 
 #include "tools/common/exit_codes.h"
 
-namespace tools::kvctl {
+namespace tools {
 namespace {
 
 using raft::BootClock;
@@ -31,8 +31,11 @@ using raft::BootClock;
 /// The longest wait without looking at the clock, which may have advanced while the system was suspended.
 constexpr std::chrono::milliseconds kSupervisorWaitMax{250};
 
+constexpr const char* kSupervisorName = "kv-supervisor";
+
 struct Inheritance {
-  std::vector<int> descriptors = {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO};
+  std::span<char> command_line;
+  std::vector<int> descriptors;
   std::vector<int> ignored_signals;
 } inheritance;
 
@@ -88,7 +91,10 @@ bool has_own_proc() {
 [[noreturn]] void exec_command(const SupervisorPlan& plan, bool own_group) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (own_group) setpgid(0, 0);
-  if (plan.input >= 0) dup2(plan.input, STDIN_FILENO);
+  for (int standard = STDIN_FILENO; const int stream : plan.streams) {
+    if (stream >= 0) dup2(stream, standard);
+    ++standard;
+  }
   for (int number = 1; number <= SIGSYS; ++number) {
     struct sigaction action{};
     if (sigaction(number, nullptr, &action) == 0 && action.sa_handler != SIG_IGN) signal(number, SIG_DFL);
@@ -193,8 +199,8 @@ class Supervisor {
 
 }  // namespace
 
-void record_inheritance() {
-  inheritance.descriptors.clear();
+void record_inheritance(std::span<char*> command_line) {
+  inheritance.command_line = {command_line.front(), std::strchr(command_line.back(), 0)};
   for_each_numbered("/proc/self/fd", [](int directory, int descriptor) {
     if (descriptor != directory) inheritance.descriptors.push_back(descriptor);
   });
@@ -205,11 +211,17 @@ void record_inheritance() {
 }
 
 void supervise(const SupervisorPlan& plan) {
-  prctl(PR_SET_NAME, "kv-supervisor");  // survives `pkill kvctl`
+  // Whoever kills the program by its name or its arguments must not hit the process that cleans up.
+  prctl(PR_SET_NAME, kSupervisorName);
+  std::ranges::fill(inheritance.command_line, 0);
+  std::string_view(kSupervisorName).copy(inheritance.command_line.data(), inheritance.command_line.size());
   prctl(PR_SET_CHILD_SUBREAPER, 1);
+  signal(SIGCHLD, SIG_DFL);
   for_each_numbered("/proc/self/fd", [&plan](int directory, int descriptor) {
-    const std::array needed = {directory, plan.control, plan.exec_error, plan.input};
-    if (std::ranges::count(needed, descriptor) + std::ranges::count(inheritance.descriptors, descriptor) == 0)
+    const auto is_in = [descriptor](const auto& list) { return std::ranges::count(list, descriptor) != 0; };
+    const bool is_inherited =
+        inheritance.command_line.empty() ? fcntl(descriptor, F_GETFD) == 0 : is_in(inheritance.descriptors);
+    if (!is_inherited && !is_in(plan.streams) && !is_in(std::array{directory, plan.control, plan.exec_error}))
       close(descriptor);
   });
   const int terminal = open("/dev/tty", O_RDONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
@@ -226,4 +238,4 @@ void supervise(const SupervisorPlan& plan) {
   _exit(0);
 }
 
-}  // namespace tools::kvctl
+}  // namespace tools

@@ -1,14 +1,17 @@
-// The process between kvctl and a command that it runs. It ends the command with all its descendants when
-// kvctl asks for that, dies, or is suspended for too long.
+// The process between a program and a command that it runs. It ends the command with all its descendants when
+// the program asks for that, dies, or is suspended for too long.
 #pragma once
 
+#include <array>
 #include <chrono>
+#include <span>
 
 #include "libraft/base/boot_clock.h"
 
-namespace tools::kvctl {
+namespace tools {
 
-/// A message from kvctl to the supervisor. The end of the messages means that everything is to be terminated.
+/// A message from the program to the supervisor. The end of the messages means that everything is to be
+/// terminated.
 struct SupervisorOrder {
   enum class Kind {
     kSignal,    ///< pass `signal` on to the command, and to its descendants in the same process group
@@ -23,7 +26,7 @@ struct SupervisorOrder {
 struct SupervisorPlan {
   char* const* words = nullptr;
   char* const* environment = nullptr;
-  int input = -1;  ///< see ChildOptions
+  std::array<int, 3> streams{};  ///< see ChildOptions
   /// A socket of packets. It brings the orders, and takes the status of the command as from waitpid().
   int control = -1;
   int exec_error = -1;                 ///< a pipe that gets errno if the command cannot be started
@@ -31,16 +34,18 @@ struct SupervisorPlan {
   raft::BootClock::time_point deadline;
 };
 
-/// Notes the descriptors and the ignored signals that kvctl has inherited, so that commands inherit the same,
-/// and nothing else. Then restores the default actions of SIGPIPE and SIGCHLD. Call it first in main().
-void record_inheritance();
+/// Notes the descriptors and the ignored signals that the program has inherited, so that commands inherit the
+/// same, and nothing else. Then restores the default actions of SIGPIPE and SIGCHLD. Call it first in main().
+/// Without it, commands inherit all descriptors that lack FD_CLOEXEC.
+void record_inheritance(std::span<char*> command_line);
 
 /// The body of the supervisor. Call it after fork(), with all signals blocked. It allocates no memory, as
 /// other threads may have held locks during the fork.
 ///
-/// If there is a terminal, the command stays in the process group of kvctl, so that it can use the terminal
-/// and job control applies to it. Otherwise it gets a group of its own, and receives signals for kvctl's
-/// group only once. The supervisor moves to a session of its own, and survives the death of both groups.
+/// If there is a terminal, the command stays in the process group of the program, so that it can use the
+/// terminal and job control applies to it. Otherwise it gets a group of its own, and receives signals for the
+/// program's group only once. The supervisor moves to a session of its own, and survives the death of both
+/// groups.
 [[noreturn]] void supervise(const SupervisorPlan& plan);
 
-}  // namespace tools::kvctl
+}  // namespace tools

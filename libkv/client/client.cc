@@ -109,10 +109,6 @@ Client::~Client() = default;
 
 Client Client::at(const Endpoint& endpoint) const {
   Settings settings = settings_;
-  // A member that is down must not delay a request to all members.
-  settings.waits_for_servers &= settings.endpoints.size() == 1 &&
-                                settings.endpoints[0].host == endpoint.host &&
-                                settings.endpoints[0].port == endpoint.port;
   settings.endpoints = {endpoint};
   return {*this, std::move(settings)};
 }

@@ -16,4 +16,10 @@ inline void pause_for(SteadyTime::duration time, const Until& until) {
   std::condition_variable_any().wait_until(lock, until.stop, end, [] { return false; });
 }
 
+/// For connections that Client does not make. Call it when no endpoint could be reached since `began`, with
+/// the reasons in `faults`. Returns whether to try again (see Settings::waits_for_servers), and then pauses
+/// first.
+KV_EXPORT bool await_restart(const Settings& settings, SteadyTime began, std::string_view faults,
+                             const Until& until = {});
+
 }  // namespace kv::client

@@ -1,6 +1,16 @@
 #include "libkv/client/settings.h"
 
+#include "libkv/client/error_class.h"
+#include "libkv/client/pause.h"
+
 namespace kv::client {
+
+bool await_restart(const Settings& settings, SteadyTime began, std::string_view faults, const Until& until) {
+  const bool is_late = settings.timeout.count() != 0 && SteadyTime::clock::now() >= began + settings.timeout;
+  if (is_late || !settings.waits_for_servers || is_tls_mismatch(faults)) return false;
+  pause_for(std::chrono::milliseconds(200), until);
+  return true;
+}
 
 rpc::ChannelOptions channel_options(const Settings& settings, const Endpoint& endpoint,
                                     std::chrono::milliseconds timeout) {

@@ -19,10 +19,7 @@ Result<void> SnapshotDownload::open(const Until& until) {
   const SteadyTime began = SteadyTime::clock::now();
   for (std::size_t i = 0; !settings_.endpoints.empty() && (i == 0 || !until.is_over()); ++i) {
     if (i > 0 && i % settings_.endpoints.size() == 0) {
-      const bool is_late =
-          settings_.timeout.count() != 0 && SteadyTime::clock::now() >= began + settings_.timeout;
-      if (is_late || !settings_.waits_for_servers || is_tls_mismatch(errors)) break;
-      pause_for(std::chrono::milliseconds(200), until);
+      if (!await_restart(settings_, began, errors, until)) break;
       errors.clear();
     }
     const auto connected = connection_->connect();

@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 from cli_test import CONFLICT, DATA, NO, OK, USAGE, KvctlTestCase
@@ -230,7 +231,7 @@ class ThreeMembers(unittest.TestCase):
             for one in series:
                 wait_until(lambda one=one: re.search(f"(?m)^{one}", cluster.servers[0].http("/metrics")[1]), one)
 
-    def test_only_a_member_that_is_down_is_blamed(self):
+    def test_only_a_member_that_is_down_is_blamed_unless_it_returns_in_time(self):
         with Cluster("kvd", 3) as cluster:
             def kvctl(*words):
                 endpoints = ",".join(server.endpoint for server in cluster.servers)
@@ -241,11 +242,16 @@ class ThreeMembers(unittest.TestCase):
             self.assertEqual([kvctl(*line.split()).returncode for line in ("user add root:r", "auth enable")], [OK, OK])
             follower.kill()
             limit = f"{5 * testenv.time_scale()}s"
-            health = kvctl("endpoint", "health", "--user=root:r", "--timeout", limit)
+            health = kvctl("endpoint", "health", "--user=root:r", "--timeout", limit, "--dial-timeout=2s")
             self.assertEqual((health.returncode, health.stdout.count("is healthy")), (NO, 2), health.stderr)
             status = kvctl("cluster", "status", "--user=root:r")
             roles = re.findall(r"(?m)^n\d +[0-9a-f]+ +(leader|follower|does not respond)(?: +kvd \S+ +\d+ .*B)?$", status.stdout)
             self.assertEqual((status.returncode, sorted(roles)), (NO, ["does not respond", "follower", "leader"]), status.stdout)
+            with ThreadPoolExecutor() as pool:
+                patient = pool.submit(kvctl, "endpoint", "status", "--cluster", "--user=root:r", f"--timeout={60 * testenv.time_scale()}s")
+                self.assertRaises(TimeoutError, patient.result, 2.5)  # longer than the default of --dial-timeout
+                follower.start()
+                self.assertEqual(patient.result().returncode, OK, patient.result().stderr)
 
 
 if __name__ == "__main__":

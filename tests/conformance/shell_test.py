@@ -180,16 +180,20 @@ class Waiting(ShellTestCase):
         third.wait_for(b"slots/")
 
     def test_an_explicit_limit_covers_a_restart(self):
+        lease = self.kvctl("lease", "grant", "600", "--print-id").decode().strip()
         self.server.terminate()
         limit = f"{SECONDS}s"
         waiting = [self.start(*words) for words in (
             ("put", "restart", "1", "--timeout", limit), ("lock", "restart", "--wait", limit, "--dial-timeout", "100ms", "true"),
             ("watch", "restart", "--rev", "1", "--once", "--timeout", limit),
             ("snapshot", "save", str(self.directory / "s"), "--timeout", limit))]
+        waiting += [self.start(*line.split(), "--timeout", limit) for line in (
+            f"lease keep-alive {lease} --once", "bench put --total 1 --connections 1 --streams 1 --warm-up 0s",
+            "top --count 1 --interval 100ms", f"endpoint hashkv --endpoints {self.server.endpoint},{self.server.endpoint}")]
         with contextlib.suppress(subprocess.TimeoutExpired):
             waiting[0].process.wait(2.5)  # longer than the default of --dial-timeout
         self.server.start()
-        self.assertEqual([one.end() for one in waiting], [OK] * 4, [one.err for one in waiting])
+        self.assertEqual([one.end() for one in waiting], [OK] * len(waiting), [one.err for one in waiting])
 
 
 class Watching(ShellTestCase):

@@ -4,18 +4,24 @@
 #include <thread>
 #include <utility>
 
+#include "libkv/client/pause.h"
+
 namespace tools::kvctl {
 
 BenchDriver::BenchDriver(const kv::client::Settings& settings, std::size_t threads) : settings_(settings) {
   for (std::size_t i = 0; i < threads; ++i) loops_.push_back(kv::rpc::ClientLoop::create());
 }
 
-Outcome<std::shared_ptr<kv::rpc::Channel>> BenchDriver::connect(std::size_t number, std::size_t thread) {
+Outcome<std::shared_ptr<kv::rpc::Channel>> BenchDriver::connect(std::size_t number, std::size_t thread,
+                                                                bool waits) {
   const Endpoint& endpoint = settings_.endpoints[number % settings_.endpoints.size()];
-  auto channel = kv::rpc::Channel::connect(*loops_[thread],
-                                           channel_options(settings_, endpoint, settings_.dial_timeout));
-  if (channel) return std::move(*channel);
-  return refuse(kExitUnavailable, endpoint.text + ": could not connect: " + channel.error().what);
+  for (const SteadyTime began = SteadyTime::clock::now();;) {
+    auto channel = kv::rpc::Channel::connect(*loops_[thread],
+                                             channel_options(settings_, endpoint, settings_.dial_timeout));
+    if (channel) return std::move(*channel);
+    if (!waits || !await_restart(settings_, began, channel.error().what))
+      return refuse(kExitUnavailable, endpoint.text + ": could not connect: " + channel.error().what);
+  }
 }
 
 Outcome<void> BenchDriver::wait_until(const std::function<bool()>& done,

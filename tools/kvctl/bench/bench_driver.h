@@ -19,8 +19,9 @@ class BenchDriver {
   BenchDriver(const kv::client::Settings& settings, std::size_t threads);
 
   /// Opens a connection, which the event loop number `thread` serves. Consecutive numbers connect to the
-  /// endpoints in turn.
-  Outcome<std::shared_ptr<kv::rpc::Channel>> connect(std::size_t number, std::size_t thread);
+  /// endpoints in turn. `waits`: for a server that is restarting, if the settings say so.
+  Outcome<std::shared_ptr<kv::rpc::Channel>> connect(std::size_t number, std::size_t thread,
+                                                     bool waits = true);
   /// Calls `step` every 10 ms until `done` returns true. `step` returns the number of responses so far. Fails
   /// if `step` fails, or if no response arrives within settings.timeout.
   Outcome<void> wait_until(const std::function<bool()>& done,

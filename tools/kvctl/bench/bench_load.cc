@@ -101,7 +101,7 @@ class Bench {
   void finish_stream();
 
  private:
-  Outcome<void> dial(std::size_t connection);
+  Outcome<void> dial(std::size_t connection, bool waits);
   [[nodiscard]] std::uint64_t done() const;
   Outcome<void> resume_parked();
   void issue_due_calls(const std::stop_token& stop);
@@ -210,8 +210,8 @@ void Bench::finish_stream() {
   running_.fetch_sub(1, std::memory_order_acq_rel);
 }
 
-Outcome<void> Bench::dial(std::size_t connection) {
-  TRY_ASSIGN(channels_[connection], driver_.connect(connection, connection % plan_.threads));
+Outcome<void> Bench::dial(std::size_t connection, bool waits) {
+  TRY_ASSIGN(channels_[connection], driver_.connect(connection, connection % plan_.threads, waits));
   return {};
 }
 
@@ -222,7 +222,7 @@ Outcome<void> Bench::connect() {
   // Neither two streams nor two runs may draw the same keys: the server would find them in its caches.
   raft::Random seeds(std::random_device{}());
   for (std::size_t i = 0; i < plan_.connections; ++i) {
-    TRY(dial(i));
+    TRY(dial(i, true));
     for (std::size_t j = 0; j < plan_.streams; ++j)
       streams_.push_back(
           std::make_unique<Stream>(*this, state_, *records_[i % plan_.threads], i, seeds.next()));
@@ -248,7 +248,7 @@ Outcome<void> Bench::resume_parked() {
     const std::size_t i = stream->connection();
     if (!channels_[i]->connected() && !tried[i]) {
       tried[i] = true;
-      static_cast<void>(dial(i));
+      static_cast<void>(dial(i, false));
     }
     if (channels_[i]->connected() || state_.stop || (plan_.total == 0 && Clock::now() >= state_.end)) {
       stream->start(channels_[i]);

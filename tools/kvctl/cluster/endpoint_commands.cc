@@ -56,7 +56,7 @@ Outcome<ExitCode> run_endpoint_status(Context& context) {
 
 Outcome<ExitCode> run_health(Context& context) {
   TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
-  const auto results = query_all<EndpointHealth>(context, endpoints, query_health);
+  const auto results = query_all<EndpointHealth>(context.client, endpoints, query_health);
   print(context.io.out, context.io.err, style_of(context.settings), results);
   for (const EndpointHealth& health : results) {
     if (!health.healthy) return refuse(kExitNo, "unhealthy cluster");

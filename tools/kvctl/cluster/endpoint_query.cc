@@ -17,4 +17,10 @@ Outcome<std::vector<Endpoint>> endpoints_to_query(Context& context) {
   return endpoints;
 }
 
+Client without_waiting(const Client& client) {
+  kv::client::Settings settings = client.settings();
+  settings.waits_for_servers = false;
+  return {client, std::move(settings)};
+}
+
 }  // namespace tools::kvctl

@@ -20,16 +20,19 @@ inline constexpr std::array kEndpointOptions = {
 /// Returns the endpoints of --endpoints or, with --cluster, the client URLs of all members.
 Outcome<std::vector<Endpoint>> endpoints_to_query(Context& context);
 
+/// Returns a client that does not wait for servers that are restarting, to find out which ones respond now.
+Client without_waiting(const Client& client);
+
 /// Sends the request to all endpoints at the same time, so that the timeouts of unresponsive endpoints do not
 /// add up.
 template <class Result>
-std::vector<Result> query_all(const Context& context, const std::vector<Endpoint>& endpoints,
+std::vector<Result> query_all(const Client& cluster, const std::vector<Endpoint>& endpoints,
                               std::function<Result(Client&, const Endpoint&)> query) {
   std::vector<std::future<Result>> pending;
   pending.reserve(endpoints.size());
   for (const Endpoint& endpoint : endpoints) {
-    pending.push_back(std::async(std::launch::async, [&context, &endpoint, query] {
-      Client client = context.client.at(endpoint);
+    pending.push_back(std::async(std::launch::async, [&cluster, &endpoint, query] {
+      Client client = cluster.at(endpoint);
       return query(client, endpoint);
     }));
   }
@@ -46,7 +49,7 @@ template <class Item, class Response>
 Outcome<ExitCode> query_and_print(Context& context, std::string_view what,
                                   std::function<Outcome<Response>(Client&, const Endpoint&)> query) {
   TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
-  const auto results = query_all<Outcome<Response>>(context, endpoints, std::move(query));
+  const auto results = query_all<Outcome<Response>>(context.client, endpoints, std::move(query));
   std::vector<Item> successful;
   ExitCode first_failure = kExitOk;
   for (std::size_t i = 0; i < results.size(); ++i) {

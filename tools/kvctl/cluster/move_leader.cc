@@ -1,6 +1,7 @@
 // move-leader: finds the leader first, because only the leader can transfer its leadership.
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/escape.h"
+#include "tools/kvctl/cluster/endpoint_query.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 
@@ -35,7 +36,7 @@ Outcome<ExitCode> run_move_leader(Context& context) {
   TRY_ASSIGN(const auto target, find_member(members, context.options.arguments()[0]));
   TRY_ASSIGN(const Leader leader, find_leader(context, members));
   for (const Endpoint& endpoint : leader.endpoints) {
-    Client client = context.client.at(endpoint);
+    Client client = without_waiting(context.client).at(endpoint);
     const auto status = client.call(etcdserverpb::StatusRequest());
     if (!status || status->header().member_id() != leader.id) continue;
     etcdserverpb::MoveLeaderRequest request;

@@ -49,10 +49,10 @@ bool same_address(const Endpoint& a, const Endpoint& b) {
   return a.host == b.host && a.port == b.port && a.unix_path == b.unix_path;
 }
 
-/// Returns --endpoints and the client URLs of all members, without duplicates. URLs that kvctl cannot use are
+/// Returns `all` and the client URLs of all members, without duplicates. URLs that kvctl cannot use are
 /// left out.
-std::vector<Endpoint> all_endpoints(const Context& context, const etcdserverpb::MemberListResponse& members) {
-  std::vector<Endpoint> all = context.settings.endpoints;
+std::vector<Endpoint> all_endpoints(std::vector<Endpoint> all,
+                                    const etcdserverpb::MemberListResponse& members) {
   for (const Member& member : members.members()) {
     for (const std::string& url : member.clienturls()) {
       const auto endpoint = parse_endpoint(url);
@@ -133,10 +133,10 @@ Outcome<HistorySize> measure_history(Client& client, std::int64_t revision) {
   return history;
 }
 
-Outcome<ClusterReport> read_cluster(const Context& context) {
-  TRY_ASSIGN(const auto members, context.client.call(etcdserverpb::MemberListRequest()));
-  const std::vector<Endpoint> endpoints = all_endpoints(context, members);
-  const auto reports = query_all<EndpointReport>(context, endpoints, read_endpoint);
+Outcome<ClusterReport> read_cluster(Client& client) {
+  TRY_ASSIGN(const auto members, client.call(etcdserverpb::MemberListRequest()));
+  const std::vector<Endpoint> endpoints = all_endpoints(client.settings().endpoints, members);
+  const auto reports = query_all<EndpointReport>(without_waiting(client), endpoints, read_endpoint);
   ClusterReport cluster{
       .members = {}, .alarms = {}, .foreign_endpoints = {}, .time = std::chrono::steady_clock::now()};
   for (const Member& member : members.members()) {
@@ -160,7 +160,7 @@ Outcome<ClusterReport> read_cluster(const Context& context) {
       cluster.foreign_endpoints.push_back(endpoints[i].text);
   }
   if (!std::ranges::any_of(cluster.members, reports_alarm)) return cluster;
-  TRY_ASSIGN(const auto alarms, context.client.call(etcdserverpb::AlarmRequest()));
+  TRY_ASSIGN(const auto alarms, client.call(etcdserverpb::AlarmRequest()));
   cluster.alarms.assign(alarms.alarms().begin(), alarms.alarms().end());
   return cluster;
 }

@@ -57,7 +57,7 @@ struct ClusterReport {
 
 /// Asks all members of the cluster at the same time, at the endpoints in --endpoints and at their client
 /// URLs. Members that cannot be reached are part of the report. Fails if the list of members cannot be read.
-Outcome<ClusterReport> read_cluster(const Context& context);
+Outcome<ClusterReport> read_cluster(Client& client);
 
 /// Reads the history up to `revision`, for a few seconds at most. Needs permission to read all keys.
 Outcome<HistorySize> measure_history(Client& client, std::int64_t revision);

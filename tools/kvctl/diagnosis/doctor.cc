@@ -37,7 +37,7 @@ Outcome<std::vector<Finding>> examine(const Context& context, ClusterReport repo
   const auto is_behind = [&](const MemberReport& member) { return missing_entries(report, member) > 0; };
   if (std::ranges::none_of(report.members, is_behind)) return find_problems(report, report, now);
   std::this_thread::sleep_for(kTimeToCatchUp);
-  TRY_ASSIGN(ClusterReport later, read_cluster(context));
+  TRY_ASSIGN(ClusterReport later, read_cluster(context.client));
   later.history = report.history;
   return find_problems(report, later, now);
 }
@@ -96,7 +96,7 @@ void print_findings(const Context& context, const std::vector<Finding>& findings
 }
 
 Outcome<ExitCode> run_doctor(Context& context) {
-  TRY_ASSIGN(const ClusterReport report, read_cluster(context));
+  TRY_ASSIGN(const ClusterReport report, read_cluster(context.client));
   TRY_ASSIGN(const std::vector<Finding> findings, examine(context, report));
   print_findings(context, findings, report.members.size());
   const auto is_problem = [](const Finding& finding) { return finding.severity != Severity::kNote; };

@@ -32,17 +32,11 @@ Settings settings_for_updates(Settings settings) {
 class Observer {
  public:
   explicit Observer(const Context& context)
-      : settings_(settings_for_updates(context.settings)),
-        client_(context.client, settings_),
-        context_{.settings = settings_,
-                 .options = context.options,
-                 .command = context.command,
-                 .client = client_,
-                 .io = context.io} {}
+      : context_(context), client_(context.client, settings_for_updates(context.settings)) {}
 
   /// Returns the lines to show. The first ones have no rates. Fails if no member can be reached.
   Outcome<std::vector<std::string>> observe() {
-    TRY_ASSIGN(ClusterReport now, read_cluster(context_));
+    TRY_ASSIGN(ClusterReport now, read_cluster(client_));
     const ClusterReport before = std::exchange(last_, now).value_or(now);
     std::vector<std::string> lines = top_lines(before, now);
     if (context_.options.is_on("prefixes")) {
@@ -63,7 +57,7 @@ class Observer {
     }
     const auto ask = [](Client& client, const Endpoint&) { return client.call(kvd::RecentLoadRequest()); };
     std::vector<kvd::RecentLoadResponse> loads;
-    for (auto& load : query_all<Result<kvd::RecentLoadResponse>>(context_, endpoints, ask)) {
+    for (auto& load : query_all<Result<kvd::RecentLoadResponse>>(client_, endpoints, ask)) {
       if (load) loads.push_back(std::move(*load));
       if (!load && load.error().code == ErrorCode::kNoPermission) refusal_ = load.error().text;
     }
@@ -72,20 +66,20 @@ class Observer {
   }
 
   Outcome<std::vector<PrefixShare>> prefixes(const ClusterReport& before, const ClusterReport& now) {
-    TRY_ASSIGN(const auto keys, sample_written_keys(context_.client, before.revision(), now.revision()));
+    TRY_ASSIGN(const auto keys, sample_written_keys(client_, before.revision(), now.revision()));
     return busiest_prefixes(keys, kPrefixesShown);
   }
 
-  const Settings settings_;
+  const Context& context_;
   Client client_;
-  const Context context_;
   std::optional<ClusterReport> last_;
-  std::string
-      refusal_;  // of the request for the clients, which is not repeated, as it would fill the audit log
+  // Of the request for the clients, which is not repeated, as it would fill the audit log.
+  std::string refusal_;
 };
 
 /// Prints the lines after each interval.
 Outcome<ExitCode> print_lines(Context& context, std::int64_t count) {
+  TRY(context.client.call(etcdserverpb::MemberListRequest()));  // waits for a restart, unlike the updates
   Observer observer(context);
   auto next = std::chrono::steady_clock::now();
   TRY(observer.observe());
@@ -139,12 +133,10 @@ Outcome<ExitCode> run_top(Context& context) {
 
 Outcome<ExitCode> run_cluster_status(Context& context) {
   // The lag is measured against what was committed at the first report.
-  const Settings settings = settings_for_updates(context.settings);
-  TRY_ASSIGN(const ClusterReport before, read_cluster(context));
+  TRY_ASSIGN(const ClusterReport before, read_cluster(context.client));
   const auto responds = [](const MemberReport& member) { return member.status.has_value(); };
-  Client client(context.client, settings);
-  TRY_ASSIGN(const ClusterReport now,
-             read_cluster({settings, context.options, context.command, client, context.io}));
+  Client client(context.client, settings_for_updates(context.settings));
+  TRY_ASSIGN(const ClusterReport now, read_cluster(client));
   for (const std::string& line : overview_lines(before, now)) context.io.out << line << '\n';
   const bool is_well =
       now.leader() != nullptr && now.alarms.empty() && std::ranges::all_of(now.members, responds);

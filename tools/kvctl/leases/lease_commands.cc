@@ -6,6 +6,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/lease_renewer.h"
+#include "libkv/client/pause.h"
 #include "libraft/base/text.h"
 #include "tools/common/escape.h"
 #include "tools/common/terminal.h"
@@ -106,7 +107,12 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
       context.settings.timeout.count() == 0 ? milliseconds(60000) : context.settings.timeout;
   LeaseRenewer renewer(context.client);
   for (;;) {
-    TRY_ASSIGN(const auto response, renewer.renew(id, timeout, {}));
+    const SteadyTime began = SteadyTime::clock::now();
+    auto renewed = renewer.renew(id, timeout, {});
+    while (!renewed && renewed.error().is_temporary() &&
+           await_restart(context.settings, began, renewed.error().text))
+      renewed = renewer.renew(id, timeout, {});
+    TRY_ASSIGN(const auto response, std::move(renewed));
     const bool has_ended = response.ttl() <= 0;
     show_lease(
         context, response,

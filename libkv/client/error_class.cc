@@ -26,8 +26,9 @@ constexpr std::array kKnownErrors = {
     KnownError{"raft proposal dropped", {kTemporary, Retry::kAnywhere}},
     KnownError{"etcdserver: rpc not supported for learner", {kTemporary, Retry::kElsewhere}},
     KnownError{"etcdserver: unhealthy cluster", {kTemporary, Retry::kLater}},
+    KnownError{"etcdserver: not leader", {kTemporary}},
+    KnownError{"etcdserver: request timed out, leader transfer took too long", {kTemporary}},
     KnownError{"etcdserver: re-configuration failed due to not enough started members", {kConflict}},
-    KnownError{"etcdserver: not capable", {kProtocol}},
     KnownError{"etcdserver: invalid client api version", {kProtocol}},
     KnownError{"etcdserver: key not found", {kNotFound}},
     KnownError{"etcdserver: request is too large", {kLimit}},
@@ -46,13 +47,12 @@ constexpr std::array kKnownErrors = {
     KnownError{"etcdserver: permission is not granted to the role", {kNotFound}},
 };
 
-/// In a new cluster, the members are about to enable a feature that all of them support.
-bool is_feature_pending(std::string_view message) {
-  return message.starts_with("etcdserver: not capable") && message.ends_with("are about to agree on it");
-}
-
 std::optional<ErrorClass> find_known_error(std::string_view message) {
-  if (is_feature_pending(message)) return ErrorClass{kTemporary, Retry::kAnywhere};
+  if (message.starts_with("etcdserver: not capable")) {
+    // In a new cluster, the members are about to enable a feature that all of them support.
+    return message.ends_with("are about to agree on it") ? ErrorClass{kTemporary, Retry::kAnywhere}
+                                                         : ErrorClass{kProtocol};
+  }
   const auto found = std::ranges::find(kKnownErrors, message, &KnownError::text);
   if (found == kKnownErrors.end()) return std::nullopt;
   return found->error_class;

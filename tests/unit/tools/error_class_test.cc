@@ -87,7 +87,11 @@ const std::vector<Row>& table() {
       same(Code::kResourceExhausted, "etcdserver: mvcc: database space exceeded", {ErrorCode::kLimit}),
       same(Code::kResourceExhausted, "grpc: received message larger than max (3 vs. 2)", {ErrorCode::kLimit}),
       same(Code::kFailedPrecondition, "etcdserver: lease already exists", {ErrorCode::kConflict}),
+      same(Code::kFailedPrecondition, "etcdserver: not leader", {ErrorCode::kTemporary}),
+      same(Code::kUnknown, "etcdserver: request timed out, leader transfer took too long",
+           {ErrorCode::kTemporary}),
       same(Code::kFailedPrecondition, "etcdserver: not capable", {ErrorCode::kProtocol}),
+      same(Code::kFailedPrecondition, "etcdserver: not capable: it needs version 7", {ErrorCode::kProtocol}),
       same(Code::kFailedPrecondition,
            "etcdserver: not capable: it needs version 3, the cluster has 1: all members know it, and are "
            "about "

@@ -74,6 +74,20 @@ class Input(ScriptTestCase):
             self.kvctl("import", stdin=text, code=DATA)
         self.assertEqual(self.values("o/"), wanted)
 
+    def test_other_fields_are_used_or_refused_and_never_change_a_value(self):
+        self.kvctl("put", "conf", "text")  # both are also base64
+        ours, etcds = self.objects("get", "conf")[0], json.loads(self.kvctl("get", "conf", "-w", "json"))["kvs"][0]
+        for one in (ours, etcds, ours | {"header": "mine"}, ours | {"flags": "mine"}):
+            self.kvctl("del", "conf")
+            self.kvctl("import", stdin=json.dumps(one, sort_keys=True).encode())
+            self.assertEqual(self.values("conf"), {"conf": "text"}, one)
+        self.kvctl("import", stdin=json.dumps(ours | {"ttl": "2m"}).encode())
+        self.assertEqual(self.granted_ttl("conf"), 120)
+        for ttl in ("1e", -1, True):
+            self.kvctl("import", stdin=json.dumps(ours | {"ttl": ttl}).encode(), code=DATA)
+        self.kvctl("import", stdin=self.kvctl("del", "conf", "--prev-kv", "-w", "json"), code=DATA)
+        self.kvctl("import", stdin=self.kvctl("get", "conf", "-w", "json", "--allow-missing"))
+
     def test_a_document_can_be_longer_than_a_line(self):
         text = json.dumps([{"key": f"long/{number}", "value": "x" * 1_000_000} for number in range(18)]).encode()
         self.assertEqual(json.loads(self.kvctl("import", "--dry-run", "-w", "json", stdin=text))["read"], 18)

@@ -25,18 +25,21 @@ struct Exported {
 /// The times to live with which leases were granted. 0 for those that have ended.
 class GrantedTtls {
  public:
-  Outcome<std::int64_t> of(Client& client, std::int64_t lease) {
+  Outcome<std::int64_t> of(const Context& context, std::int64_t lease) {
+    if (lease == 0 || gave_up_) return 0;
     if (const auto known = ttls_.find(lease); known != ttls_.end()) return known->second;
     etcdserverpb::LeaseTimeToLiveRequest request;
     request.set_id(lease);
+    const auto found = context.client.call(request);
     // A member that is cut off still serves --consistency s, but cannot answer this.
-    const auto found = client.call(request);
-    if (!found && !found.error().is_temporary()) return refuse(found.error());
-    gave_up_ = !found;
+    gave_up_ = !found && found.error().is_temporary() && context.settings.serializable;
+    if (!found && !gave_up_) return refuse(found.error());
+    if (gave_up_ && context.notices() != nullptr)
+      *context.notices() << "note: leases are exported without their times to live: " << found.error().text
+                         << '\n';
     if (ttls_.size() == kLeasesMax) ttls_.clear();
     return ttls_[lease] = found ? found->grantedttl() : 0;
   }
-  [[nodiscard]] bool gave_up() const { return gave_up_; }
 
  private:
   static constexpr std::size_t kLeasesMax = 100'000;
@@ -58,9 +61,7 @@ Outcome<Exported> export_range(Context& context, KeyRange range) {
     TRY_ASSIGN(const auto page, pages.next());
     for (const auto& kv : page.kvs()) {
       std::string line = kv_json(kv, json_options);
-      TRY_ASSIGN(const std::int64_t ttl, kv.lease() == 0 || ttls.gave_up()
-                                             ? Outcome<std::int64_t>(0)
-                                             : ttls.of(context.client, kv.lease()));
+      TRY_ASSIGN(const std::int64_t ttl, ttls.of(context, kv.lease()));
       if (ttl > 0) line.insert(line.size() - 1, ",\"ttl\":" + std::to_string(ttl));
       context.io.out << line << '\n';
     }

@@ -6,7 +6,9 @@
 
 #include "libraft/base/base64.h"
 #include "libraft/base/units.h"
+#include "tools/common/escape.h"
 #include "tools/common/line_reader.h"
+#include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {
 namespace {
@@ -37,7 +39,7 @@ Outcome<std::string> take_bytes(const json::object& object, const std::string& n
 }
 
 /// IDs are numbers, decimal strings in dumps of kvsnap, or hexadecimal strings with --hex.
-std::int64_t number_in(const json::value& value) {
+std::int64_t lease_in(const json::value& value) {
   if (const auto* text = value.if_string()) {
     const std::string_view digits(text->data(), text->size());
     return raft::parse_number<std::int64_t>(digits).value_or(
@@ -48,28 +50,43 @@ std::int64_t number_in(const json::value& value) {
   return error ? 0 : number;
 }
 
+/// Whether an object is a key of `etcdctl get -w json`, which has base64 where kvctl has text. Both have
+/// revisions, but only kvctl puts the value right after the key. As jq may have sorted them, the key has to
+/// tell as well.
+bool is_from_etcdctl(const json::object& object) {
+  const auto* const key = object.find("key");
+  const auto* const value = object.find("value");
+  if (key == object.end() || value == object.end() || value == key + 1 || !object.contains("create_revision"))
+    return false;
+  const auto decoded = take_bytes(object, "key", true);
+  const bool has_its_order = object.contains("version") && value > object.find("version");
+  return decoded && (has_its_order || (printable(*decoded) == *decoded && take_bytes(object, "value", true)));
+}
+
 /// `of_etcd`: the object is known to be from etcdctl, which leaves out empty values.
 Outcome<ImportLine> read_object(const json::value& value, bool of_etcd) {
   const json::object* object = value.if_object();
   if (object == nullptr) return bad_line("not a JSON object");
-  // kvctl writes the value before the revisions, etcd after them.
-  const auto* const value_at = object->find("value");
-  const bool is_etcds = of_etcd || (object->contains("create_revision") && object->contains("value") &&
-                                    value_at > object->find("version"));
-  const auto* const flags = object->if_contains("flags");
-  ImportLine result{.key = {}, .value = {}, .had_flags = flags != nullptr && *flags != json::value(0)};
+  const auto member = [object](std::string_view name) {
+    return object->contains(name) ? object->at(name) : json::value();
+  };
+  const bool is_etcds = of_etcd || is_from_etcdctl(*object);
+  const bool is_consuls = member("flags").is_number();
+  ImportLine result{.key = {}, .value = {}, .had_flags = is_consuls && member("flags") != 0};
   TRY_ASSIGN(result.key, take_bytes(*object, "key", is_etcds));
-  const bool is_empty = value_at == object->end() ? of_etcd : flags != nullptr && value_at->value().is_null();
-  if (!is_empty) {
-    TRY_ASSIGN(result.value, take_bytes(*object, "value", is_etcds || flags != nullptr));
+  if (object->contains("value") ? !is_consuls || !object->at("value").is_null() : !of_etcd) {
+    TRY_ASSIGN(result.value, take_bytes(*object, "value", is_etcds || is_consuls));
   }
   if (result.key.empty()) return bad_line("the key is empty");
-  const auto* lease = object->if_contains("lease");
-  result.had_lease =
-      lease != nullptr && !lease->is_null() && *lease != json::value(0) && *lease != json::value("0");
-  if (result.had_lease) result.lease = number_in(*lease);
-  if (const auto* ttl = object->if_contains("ttl")) result.ttl = std::max<std::int64_t>(0, number_in(*ttl));
-  result.had_lease = result.had_lease || result.ttl > 0;
+  const auto is_set = [](const json::value& one) { return !one.is_null() && one != 0 && one != "0"; };
+  result.had_lease = is_set(member("lease")) || is_set(member("ttl"));
+  result.lease = lease_in(member("lease"));
+  if (const json::value ttl = member("ttl"); is_set(ttl)) {
+    const auto seconds = read_ttl(ttl.is_string() ? std::string(ttl.get_string()) : json::serialize(ttl));
+    if (!seconds)
+      return bad_line("\"ttl\" must be a whole number of seconds, or a duration such as \"1m30s\"");
+    result.ttl = seconds->count();
+  }
   return result;
 }
 
@@ -79,8 +96,9 @@ std::unexpected<Failure> at_position(const std::string& what, std::size_t number
 
 Outcome<void> read_document(const json::value& document, std::size_t line, const ImportVisitor& visit) {
   const json::object* object = document.if_object();
-  const bool of_etcd = object != nullptr && object->contains("header");
-  if (of_etcd && !object->contains("kvs") && !object->contains("count")) return {};
+  const bool of_etcd = object != nullptr && object->contains("header") && !object->contains("key") &&
+                       !object->contains("key_b64");
+  if (of_etcd && object->size() == 1) return {};  // etcdctl has found no keys
   const json::value* list = of_etcd ? object->if_contains("kvs") : &document;
   if (list == nullptr || !list->is_array()) {
     auto one = read_object(document, false);

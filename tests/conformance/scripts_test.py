@@ -105,7 +105,8 @@ class Input(ScriptTestCase):
 
 class CommandLines(ScriptTestCase):
     def test_a_format_is_used_or_refused_before_anything_is_done(self):
-        for words in (("put", "f", "1"), ("incr", "f"), ("lease", "grant", "9"), ("import",), ("tree",), ("top",), ("role", "add", "r")):
+        for words in (("put", "f", "1"), ("incr", "f"), ("lease", "grant", "9"), ("import",), ("tree",), ("top",), ("role", "add", "r"),
+                      ("lock", "f")):
             self.assertEqual(self.kvctl(*words, "-w", "table", code=USAGE), b"")
             self.assertRegex(self.stderr, f"^Error: kvctl {words[0]}.* supports (only )?the output format")
         self.kvctl("get", "f", code=NO)
@@ -114,6 +115,16 @@ class CommandLines(ScriptTestCase):
         self.kvctl("del", "f")
         self.assertEqual(json.loads(self.kvctl("restore-keys", "f", f"--rev={revision}", "-w", "json"))["created"], 1)
         self.assertTrue(self.kvctl("defrag", "-w", "json").startswith(b"Finished"))
+        self.assertEqual(self.kvctl("lock", "f", "-w", "table", "echo", "ran"), b"ran\n")
+        self.assertEqual(self.kvctl("incr", "f", KVCTL_WRITE_OUT="table"), b"2\n")
+
+    def test_a_lease_has_one_notation_in_text_and_is_a_number_in_fields(self):
+        self.assertIn(b'"ID" : 2748\n"TTL" : 600\n', self.kvctl("lease", "grant", "600", "--id", "abc", "-w", "fields"))
+        self.kvctl("put", "noted", "1", "--lease", "abc")
+        self.assertIn(b'"GrantedTTL" : 600\n"Key" : "noted"\n', self.kvctl("lease", "timetolive", "abc", "--keys", "-w", "fields"))
+        kvwal = self.run_raw([testenv.binary("kvwal"), "grep", "noted", str(self.server.data_dir)]).stdout
+        for text in (self.kvctl("lease", "list"), self.kvctl("log", "noted"), kvwal):
+            self.assertIn(b"0000000000000abc", text)
 
     def test_under_the_name_etcdctl_commands_can_be_abbreviated(self):
         etcdctl = self.directory / "etcdctl"

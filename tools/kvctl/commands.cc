@@ -31,7 +31,7 @@
   COMMAND(watch_command, kKeyFormats)                     \
   COMMAND(wait_key_command, kKeyFormats)                  \
   GROUP("Locks and elections")                            \
-  COMMAND(lock_command, kKeyFormats)                      \
+  COMMAND(lock_command, kAnyFormat)                       \
   COMMAND(elect_command, kKeyFormats)                     \
   GROUP("Leases")                                         \
   COMMAND(lease_grant_command, kChangeFormats)            \

@@ -191,8 +191,9 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
           : parse_with_saved_settings(command.spec.options, words, environment));
   TRY(check_arguments("kvctl", command.spec, parsed.arguments().size()));
   TRY_ASSIGN(Settings settings, read_settings(parsed));
-  // A format in the environment is meant for the commands that have a choice.
-  if (command.formats.size() == 1 && parsed.origin("write-out") != "--write-out")
+  // A format in the environment is meant for the commands that have it.
+  if (std::ranges::count(command.formats, settings.format) == 0 &&
+      parsed.origin("write-out") != "--write-out")
     settings.format = Format::kSimple;
   TRY(require_format("kvctl " + std::string(command.spec.name), settings.format, command.formats));
   if (!command.offline) TRY(read_credentials(parsed, "user", "password", io.ask_secret, settings));

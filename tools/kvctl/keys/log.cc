@@ -44,7 +44,7 @@ class LogPrinter {
     }
     out_ << "revision " << kv.mod_revision()
          << (is_deletion ? ", deleted" : ", version " + std::to_string(kv.version()));
-    if (kv.lease() != 0) out_ << ", lease " << std::hex << kv.lease() << std::dec;
+    if (kv.lease() != 0) out_ << ", lease " << lease_text(kv.lease());
     out_ << (time == 0 ? "" : ", " + format_timestamp(time)) << '\n';
     if (is_deletion) return;
     const auto decoded = settings.decode && !settings.hex ? kubernetes_yaml(kv.value()) : std::nullopt;

@@ -70,6 +70,9 @@ Outcome<ExitCode> run_lock(Context& context) {
   if (options.number("slots") < 1) return refuse_usage("--slots must be at least 1");
   if (options.number("conflict-exit-code") > 255)
     return refuse_usage("--conflict-exit-code must be at most 255");
+  using enum Format;
+  if (context.command.empty())  // otherwise nothing is printed
+    TRY(require_format("kvctl lock", context.settings.format, {kSimple, kJson, kJsonl, kFields, kRaw}));
   TRY_ASSIGN(const auto ttl, read_ttl(options.text("ttl")));
   const SteadyTime deadline = lock_deadline(options);
   std::string holder;

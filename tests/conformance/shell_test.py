@@ -121,6 +121,16 @@ class Commands(ShellTestCase):
                     wait_until(lambda pids=pids: not any(map(is_running, pids)), "the command has ended with its descendants")
                 self.assertFalse(any(map(is_running, pids)))
 
+    def test_nothing_outlives_a_lost_lock(self):
+        family = "(setsid sleep 99 & echo pid=$!); sleep 99 & echo pid=$! pid=$$ all; kvctl lease revoke $KV_LEASE; wait"
+        for name, start in itertools.product(("lock", "elect"), ('exec "$@"', 'echo data | "$@"')):
+            with self.subTest(name, start=start):
+                terminal = self.terminal(["bash", "-c", f'({start}); echo "exit=$?."; exec sleep 99', "bash", *self.runners()[name],
+                                          "bash", "-c", family])
+                terminal.wait_for(b"exit=%d\\." % LOST)
+                pids = [word[4:] for word in terminal.shown.split() if word.startswith(b"pid=")]
+                self.assertEqual([is_running(pid) for pid in pids], [False] * 3)
+
     def test_the_command_ends_before_the_lock_of_a_stopped_kvctl_expires(self):
         holder = self.service([testenv.binary("kvctl"), "lock", "frozen", "--ttl", "3", "sh", "-c", 'trap "" TERM; echo $$; exec sleep 99'])
         pid = holder.stdout.readline()
@@ -142,8 +152,9 @@ class Commands(ShellTestCase):
 
     def test_a_waiter_ends_by_its_signal_unless_that_is_ignored(self):
         self.start("lock", "held").wait_for(b"held/")
-        for number in (signal.SIGINT, signal.SIGTERM):
-            waiter = self.service(["env", "--default-signal", "--ignore-signal=HUP", testenv.binary("kvctl"), "lock", "held", "true"])
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2, signal.SIGALRM):
+            waiter = self.service(["prlimit", "--core=0", "env", "--default-signal", "--ignore-signal=HUP", testenv.binary("kvctl"),
+                                   "lock", "held", "true"])
             wait_until(lambda: self.waiters("held") == 2, "it is in the queue")
             waiter.send_signal(signal.SIGHUP)
             waiter.send_signal(number)

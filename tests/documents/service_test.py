@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests tools/systemd/kvd.service with a real systemd, on machines with a clean Debian.
+"""Tests tools/systemd/kvd.service, and kvctl in a service, with a real systemd, on machines with a clean Debian.
 
 usage: debian.sh /usr/bin/python3 -B service_test.py
 """
@@ -107,6 +107,57 @@ class Service(unittest.TestCase):
         output = start.communicate(timeout=SECONDS)[0]
         self.assertEqual(start.returncode, 0, output)
         self.assertEqual(b.show("NRestarts"), "0")
+
+
+class Commands(unittest.TestCase):
+    """kvctl as the main process of a service that runs a command. flock is the control."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.machine = Machine("d")
+        (cls.machine.root / "family").write_text("sleep 9999 & setsid sleep 9999 & echo began >/run/$1; wait")
+        cls.machine.run("kvctl cert create --initial-cluster d=https://10.0.0.4:2380 --output-dir /root/certs && "
+                        f"echo 'timeout = {SECONDS}s' >>/root/certs/d/kvctl.conf && cp /root/certs/d/* /etc/kvd && chown kvd: /etc/kvd/* && "
+                        "systemctl start kvd && kvctl put event 1")
+
+    def until(self, condition: str) -> None:
+        self.machine.run(f"until {condition}; do [ $SECONDS -lt 60 ] || exit 1; sleep 0.05; done")
+
+    def stop(self, unit: str) -> str:
+        """Returns the result of a unit after it was stopped."""
+        return self.machine.run(f"systemctl stop {unit}; systemctl show --value --property Result {unit}").strip()
+
+    def test_doctor_needs_no_options_on_a_member_with_tls(self):
+        self.assertIn("1 member checked", self.machine.run("kvctl doctor || [ $? = 1 ]"))  # the disk may be slow
+
+    def test_a_holder_stops_cleanly_and_leaves_nothing_behind(self):
+        runners = {"flock": "flock -o /run/file", "lock": "kvctl lock NAME --ttl 600", "elect": "kvctl elect NAME me --ttl 600",
+                   "lease": "kvctl lease run --ttl 600", "watch": "kvctl watch event --rev 1 --"}
+        # With KillMode=process, systemd leaves the command to kvctl, where flock would leave it running.
+        ways = (("control-group", "SIGTERM"), ("process", "SIGTERM"), ("process", "SIGINT"), ("process", "SIGHUP"), ("process", "SIGKILL"))
+        units = {f"{name}-{mode}-{signal}": (runner, mode, signal) for name, runner in runners.items() for mode, signal in ways
+                 if name != "flock" or mode == "control-group"}
+        for unit, (runner, mode, signal) in units.items():
+            self.machine.run(f"systemd-run --unit {unit} -p KillMode={mode} -p KillSignal={signal} {runner.replace('NAME', unit)} "
+                             f"env --default-signal bash /family {unit}")
+        for unit, (_, _, signal) in units.items():
+            with self.subTest(unit):
+                has_processes = f"grep -qs . /sys/fs/cgroup/system.slice/{unit}.service/cgroup.procs"
+                self.until(f"test -s /run/{unit} && {has_processes}")
+                self.assertEqual(self.stop(unit), "signal" if signal == "SIGKILL" else "success")
+                self.until(f"! {has_processes}")
+                if signal != "SIGKILL":
+                    self.machine.run(f"kvctl get --prefix {unit}/", exits=1)
+
+    def test_a_waiter_stops_cleanly_and_leaves_the_queue(self):
+        self.machine.run("kvctl put queue/first 1")
+        for name, runner in (("lock", "kvctl lock queue --ttl 600"), ("elect", "kvctl elect queue me --ttl 600")):
+            for signal in ("SIGTERM", "SIGINT", "SIGHUP"):
+                with self.subTest(name, signal=signal):
+                    self.machine.run(f"systemd-run --unit waiting-{name}-{signal} -p KillSignal={signal} {runner} touch /run/ran")
+                    self.until('[ "$(kvctl get --prefix queue/ --count-only)" = 2 ]')
+                    self.assertEqual(self.stop(f"waiting-{name}-{signal}"), "success")
+                    self.assertEqual(self.machine.run("kvctl get --prefix queue/ --count-only; test ! -e /run/ran"), "1\n")
 
 
 if __name__ == "__main__":

@@ -148,7 +148,8 @@ class CommandLines(ScriptTestCase):
         self.kvctl("get", "saved", "--context", "nowhere", code=CONFIG, **saved)
         file.write_text(f"context = there\n{contexts}")
         self.kvctl("get", "saved", "--endpoints", self.server.endpoint, **saved)  # gets nothing from the context of other servers
-        for line, message in (("endpoint = a:1", "line 1"), ("timeout = soon", "duration"), ("[", "line 1"), ("user = a:secret", "chmod")):
+        for line, message in (("endpoint = a:1", "line 1"), ("timeout = soon", "duration"), ("[", "line 1"),
+                              ("user = a\nuser = b", "twice"), ("user = a:secret", "chmod")):
             file.write_text(line)
             file.chmod(0o644)
             self.kvctl("get", "saved", code=CONFIG, **saved)

@@ -30,6 +30,7 @@ extern const Target kHttp1Requests;
 extern const Target kHttp2Frames;
 extern const Target kJsonRequests;
 extern const Target kKubernetesValues;
+extern const Target kKvctlInput;
 extern const Target kLogRecords;
 extern const Target kPeerFrames;
 extern const Target kSnapshots;

@@ -8,8 +8,8 @@ std::span<const Target* const> targets() {
   static constexpr std::array kAll{&kApiRequests,      &kArchives,      &kCommands,    &kConfigurationFiles,
                                    &kDatabaseFiles,    &kDatabaseRows,  &kEtcdLogs,    &kFoundingMessages,
                                    &kGrpcMessages,     &kHttp1Requests, &kHttp2Frames, &kJsonRequests,
-                                   &kKubernetesValues, &kLogRecords,    &kPeerFrames,  &kSnapshots,
-                                   &kTypedText,        &kUrls};
+                                   &kKubernetesValues, &kKvctlInput,    &kLogRecords,  &kPeerFrames,
+                                   &kSnapshots,        &kTypedText,     &kUrls};
   return kAll;
 }
 

@@ -30,6 +30,9 @@ const Target kTypedText{
                                           "2026-12-17T14:00:05.120+01:00",
                                           "Thu Dec 17 02:00:05 PM CET 2026",
                                           "@1797516005.12",
+                                          "yesterday 12:16",
+                                          "1:30:05.5 PM +0545",
+                                          "today",
                                           "backups/2026-12-17T020000Z.snap",
                                           "\uFEFFput\u00a0k \"a\\\"\u00a0\"\r\r\n'b''c'\r",
                                           std::string("\xff\xfe\x61\0\r\0\n\0\x3d\xd8\0\xde", 12)};

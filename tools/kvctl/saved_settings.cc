@@ -89,6 +89,7 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
     if (line.empty() || line.starts_with('#')) continue;
     if (line.size() > 2 && line.starts_with('[') && line.ends_with(']')) {
       section = boost::trim_copy(line.substr(1, line.size() - 2));
+      if (section.empty()) return invalid("the context has no name");
       saved.contexts.try_emplace(section);
       continue;
     }
@@ -96,6 +97,8 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
     if (equals == std::string::npos) return invalid("must be NAME = VALUE, or [CONTEXT]");
     const std::string name = boost::trim_copy(line.substr(0, equals));
     std::string value = boost::trim_copy(line.substr(equals + 1));
+    if (value.size() >= 2 && value.front() == value.back() && (value.front() == '"' || value.front() == '\''))
+      value = value.substr(1, value.size() - 2);
     if (name == "context" && section.empty()) {
       saved.current = value;
       continue;
@@ -108,7 +111,10 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
     if (!checked) return invalid(checked.error().text);
     if (option->placeholder == "FILE" && !value.empty())
       value = std::filesystem::path(path).parent_path() / value;
-    saved.contexts[section.empty() ? "default" : section][std::string(allowed.resolve(*option).name)] = value;
+    if (!saved.contexts[section.empty() ? "default" : section]
+             .emplace(allowed.resolve(*option).name, value)
+             .second)
+      return invalid(quote(name) + " is set twice in this context");
   }
   return saved;
 }

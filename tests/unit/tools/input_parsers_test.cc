@@ -1,11 +1,14 @@
-// The parsers of import and of saved settings, with random input.
+// The parsers of import, of saved settings and of times of day, with random input.
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <ctime>
+#include <iomanip>
 #include <random>
 #include <sstream>
 
 #include "libraft/base/base64.h"
+#include "tools/common/timestamp.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/saved_settings.h"
 #include "tools/kvctl/transfer/import_line.h"
@@ -84,6 +87,59 @@ TEST(SavedSettingsFile, IsReadOrRefusedWithTheNumberOfALine) {
                 (parsed.error().exit == kExitConfig && parsed.error().text.starts_with("file line ")))
         << "seed " << seed;
   }
+}
+
+TEST(SavedSettingsFile, GivesBackWhatWasWrittenInAnyStyle) {
+  for (unsigned seed = 0; seed < kParserSeeds; ++seed) {
+    std::mt19937 random(seed);
+    const auto one_of = [&random](const std::vector<std::string>& texts) {
+      return texts[random() % texts.size()];
+    };
+    const std::string end = one_of({"\n", "\r\n", " \n\n", "\n# [c]\n"});
+    std::string text = one_of({"", "\uFEFF"});
+    decltype(SavedSettings::contexts) wanted;
+    for (const std::string context : {"default", "a b", "z"}) {
+      text.append("[").append(context).append("]").append(end);
+      for (const std::string name : {"user", "password", "cacert"}) {
+        const std::string value = "/" + one_of({"a", "a=b", "a #b", "[a]", "a\"b", "\u00e4\\"});
+        const std::string mark = one_of({"", "\"", "'"});
+        text.append(name)
+            .append(one_of({"=", " = ", "\t=  "}))
+            .append(mark)
+            .append(value)
+            .append(mark)
+            .append(end);
+        wanted[context][name] = value;
+      }
+    }
+    std::istringstream in(text);
+    EXPECT_EQ(parse_saved_settings(in, "file").value().contexts, wanted) << "seed " << seed << "\n" << text;
+  }
+}
+
+TEST(TimeOfDay, IsTheLastMomentAtWhichTheClockShowedIt) {
+  for (unsigned seed = 0; seed < kParserSeeds; ++seed) {
+    std::mt19937 random(seed);
+    const std::array zones = {"UTC0", "EST5", "NPT-5:45", "LINT-14", "SST11"};
+    ::setenv("TZ", zones[seed % zones.size()], 1);
+    ::tzset();
+    const auto now = static_cast<std::time_t>(1'800'000'000 + random() % 100'000'000);
+    const auto read = [now](const char* format, std::time_t then) {
+      std::tm local{};
+      std::ostringstream text;
+      text << std::put_time(::localtime_r(&then, &local), format);
+      return static_cast<std::time_t>(
+          parse_timestamp(text.str(), static_cast<std::uint64_t>(now) * 1000).value_or(0) / 1000);
+    };
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    const std::time_t then = now - static_cast<std::time_t>(random() % 86'400);
+    for (const char* format : {"%H:%M:%S", "%I:%M:%S %p", "%H:%M:%S %z"})
+      EXPECT_EQ(read(format, then), then) << format;
+    EXPECT_EQ(read("%H:%M", now), now - now % 60);
+    EXPECT_EQ(read("yesterday %H:%M:%S", now), now - 86'400);
+  }
+  ::unsetenv("TZ");
+  ::tzset();
 }
 
 }  // namespace

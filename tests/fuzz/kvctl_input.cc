@@ -1,0 +1,66 @@
+#include <sstream>
+
+#include "libraft/base/check.h"
+#include "tests/fuzz/target.h"
+#include "tools/kvctl/keys/txn_parser.h"
+#include "tools/kvctl/output/output.h"
+#include "tools/kvctl/saved_settings.h"
+#include "tools/kvctl/transfer/import_line.h"
+
+namespace fuzz {
+namespace {
+
+/// Every key that import accepts survives another export and import.
+tools::Outcome<void> check_imported(const tools::kvctl::ImportLine& line, std::size_t) {
+  mvccpb::KeyValue kv;
+  kv.set_key(line.key);
+  kv.set_value(line.value);
+  kv.set_create_revision(2);
+  kv.set_version(1);
+  const auto again = tools::kvctl::parse_import_line(tools::kvctl::kv_json(kv, {}));
+  RAFT_CHECK(again && again->key == line.key && again->value == line.value);
+  RAFT_CHECK(line.ttl >= 0 && (line.had_lease || (line.ttl == 0 && line.lease == 0)));
+  return {};
+}
+
+void parse_kvctl_input(std::string_view input) {
+  std::istringstream keys{std::string(input)};
+  const auto imported = tools::kvctl::read_import(keys, check_imported);
+  RAFT_CHECK(imported || imported.error().text.starts_with("line ") ||
+             imported.error().text.starts_with("element "));
+  std::istringstream settings{std::string(input)};
+  const auto saved = tools::kvctl::parse_saved_settings(settings, "file");
+  RAFT_CHECK(saved ||
+             (saved.error().exit == tools::kExitConfig && saved.error().text.starts_with("file line ")));
+  std::istringstream transaction{std::string(input)};
+  const auto request =
+      tools::kvctl::parse_transaction(transaction, [](std::string_view) {}, [] { return true; });
+  RAFT_CHECK(request || request.error().text.starts_with("line "));
+}
+
+}  // namespace
+
+const Target kKvctlInput{
+    .name = "kvctl_input",
+    .parse = parse_kvctl_input,
+    .corpus =
+        [] {
+          return std::vector<std::string>{
+              R"({"key":"a","value_b64":"/w==","lease":7,"ttl":60})"
+              "\n"
+              R"({"key":"b","value":"","lease":"1f","ttl":"1m"})",
+              R"({"header":{"revision":3},"kvs":[{"key":"YQ==","create_revision":2,"version":1,"value":"MQ=="}],"count":1})",
+              R"({"key":"YQ==","create_revision":2,"version":1,"value":"MQ==","lease":7})",
+              "[\n"
+              R"({"key":"a","flags":1,"value":"MQ=="},)"
+              "\n"
+              R"({"key":"b/","flags":0,"value":null})"
+              "\n]",
+              "context = b\n# text\nuser = 'u'\n[b]\r\ntimeout=3s\ncert = c.crt\ninsecure-skip-tls-verify = "
+              "true\n",
+              "value(\"a\") = \"1\"\nlease(\"a\") != \"1f\"\n\nput 'a b' \"\\x00\" --lease 1f\n\ndel \"\" "
+              "--prefix --all\n\n\n"};
+        },
+};
+
+}  // namespace fuzz

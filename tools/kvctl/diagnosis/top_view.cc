@@ -178,6 +178,12 @@ Row method_row(const ClusterReport& before, const ClusterReport& now, double sec
           rate_text(method.failures), mean_text(durations), quantile_text(durations, 0.99)};
 }
 
+/// Keeps the lines of the overview within 100 columns.
+std::string shortened(const std::string& text, std::size_t size) {
+  const std::string shown = printable(text);
+  return shown.size() <= size ? shown : printable(shown.substr(0, size - 3)) + "...";
+}
+
 }  // namespace
 
 std::vector<PrefixShare> busiest_prefixes(std::span<const std::string> keys, std::size_t count_max) {
@@ -197,13 +203,16 @@ std::vector<std::string> top_lines(const ClusterReport& before, const ClusterRep
   const MemberReport* leader = now.leader();
   std::string summary = std::to_string(now.members.size()) +
                         (now.members.size() == 1 ? " member" : " members") +
-                        (leader == nullptr ? ", no leader" : ", leader " + printable(leader->name())) +
+                        (leader == nullptr ? ", no leader" : ", leader " + shortened(leader->name(), 26)) +
                         ", revision " + std::to_string(now.revision());
   if (seconds > 0) {
     const auto revisions = static_cast<double>(std::max<std::int64_t>(0, now.revision() - before.revision()));
     summary += ", " + rate_text(revisions / seconds) + " writes/s";
   }
-  for (const auto& alarm : now.alarms) summary += ", alarm " + etcdserverpb::AlarmType_Name(alarm.alarm());
+  for (const auto& alarm : now.alarms) {
+    const std::string text = ", alarm " + etcdserverpb::AlarmType_Name(alarm.alarm());
+    if (!summary.contains(text)) summary += text;
+  }
   std::vector<std::string> lines{summary, ""};
   std::vector<Row> members{
       {"MEMBER", "ROLE", "LAG", "REQ/S", "MEAN", "P99", "FSYNC", "SIZE", "CLIENTS", "WATCHES"}};
@@ -220,13 +229,10 @@ std::vector<std::string> top_lines(const ClusterReport& before, const ClusterRep
 }
 
 std::vector<std::string> overview_lines(const ClusterReport& before, const ClusterReport& now) {
-  const auto shorten = [](const std::string& text, std::size_t size) {
-    return text.size() <= size ? text : text.substr(0, size - 3) + "...";
-  };
   std::vector<std::string> lines{top_lines(now, now).front(), ""};
   std::vector<Row> rows{{"MEMBER", "ID", "ROLE", "VERSION", "LAG", "SIZE"}};
   for (const MemberReport& member : now.members) {
-    Row& row = rows.emplace_back(Row{shorten(printable(member.name()), 30), id_text(member.member.id())});
+    Row& row = rows.emplace_back(Row{shortened(member.name(), 26), id_text(member.member.id())});
     if (!member.status) {
       row.push_back(member.member.name().empty() ? "has not started" : "does not respond");
       continue;
@@ -236,7 +242,7 @@ std::vector<std::string> overview_lines(const ClusterReport& before, const Clust
         builds.empty() ? "etcd " + member.status->version() : "kvd " + builds.front().label("version");
     row.insert(
         row.end(),
-        {role_of(member), shorten(printable(version), 18), std::to_string(missing_entries(before, member)),
+        {role_of(member), shortened(version, 15), std::to_string(missing_entries(before, member)),
          format_bytes(static_cast<std::uint64_t>(std::max<std::int64_t>(0, member.status->dbsize())))});
   }
   append_table(lines, rows, 4);

@@ -24,10 +24,6 @@ Format parse_format(std::string_view name) {
   return found == kFormatNames.end() ? Format::kSimple : found->first;
 }
 
-std::string_view format_name(Format format) {
-  return std::ranges::find(kFormatNames, format, [](const auto& known) { return known.first; })->second;
-}
-
 Outcome<void> require_format(std::string_view command, Format format, const std::vector<Format>& supported) {
   if (std::ranges::find(supported, format) != supported.end()) return {};
   std::string names;

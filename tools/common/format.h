@@ -13,7 +13,6 @@ enum class Format : std::uint8_t { kSimple, kJson, kJsonl, kRaw, kFields, kTable
 
 /// `name` must be the name of a format.
 Format parse_format(std::string_view name);
-std::string_view format_name(Format format);
 
 /// Fails with kExitUsage unless `format` is one of `supported`. `command` is named in the message, e.g.
 /// "kvctl du".

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/unit/tools/kvctl_fixture.h"
-#include "tools/kvctl/watch/event_command.h"
+#include "tools/kvctl/watch/watch_events.h"
 
 namespace tools::kvctl {
 namespace {

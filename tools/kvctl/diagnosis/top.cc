@@ -11,12 +11,15 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/terminal_screen.h"
 #include "tools/kvctl/diagnosis/top_view.h"
-#include "tools/kvctl/diagnosis/write_sample.h"
+#include "tools/kvctl/keys/history.h"
 
 namespace tools::kvctl {
 namespace {
 
 constexpr std::size_t kPrefixesShown = 10;
+constexpr std::int64_t kSampledRevisionsMax = 256;
+constexpr std::size_t kSampledKeysMax = 1024;
+constexpr std::chrono::seconds kSampleTimeMax{1};
 /// How often keys and signals are checked while the members respond.
 constexpr std::chrono::milliseconds kKeyInterval{50};
 constexpr std::chrono::milliseconds kDialTimeoutMax{1000};
@@ -65,8 +68,16 @@ class Observer {
     return {"", "CLIENT: " + (refusal_.empty() ? "the members do not report their clients" : refusal_)};
   }
 
+  /// Samples the last changes with a short watch of all keys, so the server does no work for this at other
+  /// times.
   Outcome<std::vector<PrefixShare>> prefixes(const ClusterReport& before, const ClusterReport& now) {
-    TRY_ASSIGN(const auto keys, sample_written_keys(client_, before.revision(), now.revision()));
+    std::vector<std::string> keys;
+    const auto add = [&keys](const mvccpb::Event& event) {
+      if (keys.size() < kSampledKeysMax) keys.push_back(event.kv().key());
+    };
+    const std::int64_t first = std::max(before.revision(), now.revision() - kSampledRevisionsMax) + 1;
+    TRY(replay_history(client_, {.range = prefix_range(""), .revision = first}, now.revision(), add,
+                       SteadyTime::clock::now() + kSampleTimeMax));
     return busiest_prefixes(keys, kPrefixesShown);
   }
 

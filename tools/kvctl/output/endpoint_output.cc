@@ -63,7 +63,7 @@ std::vector<std::string> hash_row(const EndpointHash& endpoint) {
 }
 
 void print_fields(std::ostream& out, const EndpointHash& endpoint) {
-  fields::print_header(out, endpoint.hash.header());
+  print_header(out, endpoint.hash.header());
   out << "\"Endpoint\" : " << quote(endpoint.endpoint) << '\n';
   out << "\"Hash\" : " << endpoint.hash.hash() << '\n';
   out << "\"HashRevision\" : " << endpoint.hash.hash_revision() << "\n\n";
@@ -77,7 +77,7 @@ void write_hash(JsonWriter& json, const EndpointHash& endpoint) {
 
 void print_fields(std::ostream& out, const EndpointStatus& endpoint) {
   const StatusResponse& status = endpoint.status;
-  fields::print_header(out, status.header());
+  print_header(out, status.header());
   out << "\"Version\" : " << quote(status.version()) << '\n';
   out << "\"StorageVersion\" : " << quote(status.storageversion()) << '\n';
   out << "\"DBSize\" : " << status.dbsize() << '\n';

@@ -1,49 +1,25 @@
 #include "tools/kvctl/output/output.h"
 
+#include "tools/common/kubernetes.h"
 #include "tools/common/terminal.h"
 
 namespace tools::kvctl {
 namespace {
 
-template <class Response>
-void print_as(std::ostream& out, const Style& style, const Response& response) {
-  switch (style.format) {
-    case Format::kSimple:
-      simple::show(out, style, response);
-      break;
-    case Format::kJson:
-      out << to_json(response, style.hex) << '\n';
-      break;
-    case Format::kJsonl:
-    case Format::kRaw:
-      lines::show(out, style, response);
-      break;
-    case Format::kFields:
-      fields::show(out, response);
-      break;
-    default:
-      break;
-  }
+void write_number(JsonWriter& json, std::string_view name, std::int64_t value) {
+  if (value != 0) json.key(name).number(value);
 }
 
-/// Like Go's JSON encoding of clientv3.WatchResponse, whose fields have no JSON names of their own.
-std::string watch_json(const etcdserverpb::WatchResponse& response, bool hex_ids) {
-  JsonWriter json(JsonEscapes::kGo, hex_ids);
-  json.begin_object().key("Header");
-  write_json(json, response.header());
-  json.key("Events");
-  if (response.events().empty()) {
-    json.null();
-  } else {
-    json.begin_array();
-    for (const auto& event : response.events()) write_json(json, event);
-    json.end_array();
+void write_kv(JsonWriter& json, const mvccpb::KeyValue& kv, const KvJsonOptions& json_options) {
+  json.member("key", kv.key());
+  if (json_options.value) json.member("value", kv.value());
+  if (json_options.value && json_options.decode) write_decoded(json, kv.value());
+  if (json_options.metadata) {
+    write_number(json, "create_revision", kv.create_revision());
+    write_number(json, "mod_revision", kv.mod_revision());
+    write_number(json, "version", kv.version());
   }
-  json.key("CompactRevision").number(response.compact_revision());
-  json.key("Canceled").boolean(response.canceled());
-  json.key("Created").boolean(response.created());
-  json.end_object();
-  return json.take();
+  if (kv.lease() != 0) json.key("lease").id(static_cast<std::uint64_t>(kv.lease()));
 }
 
 }  // namespace
@@ -61,7 +37,7 @@ void show_response(const Context& context, const google::protobuf::Message& resp
   if (context.settings.format == Format::kJson || context.settings.format == Format::kJsonl) {
     out << to_json(response, context.settings.hex) << '\n';
   } else if (context.settings.format == Format::kFields) {
-    fields::print_header(out, header);
+    print_header(out, header);
     out << fields;
   } else {
     out << value_for(out, text);
@@ -82,25 +58,32 @@ Style style_of(const Settings& settings) {
   return {.format = settings.format, .hex = settings.hex, .decode = settings.decode};
 }
 
-void print(std::ostream& out, const Style& style, const etcdserverpb::RangeResponse& response) {
-  print_as(out, style, response);
+void print_header(std::ostream& out, const etcdserverpb::ResponseHeader& header) {
+  out << "\"ClusterID\" : " << header.cluster_id() << '\n';
+  out << "\"MemberID\" : " << header.member_id() << '\n';
+  out << "\"Revision\" : " << header.revision() << '\n';
+  out << "\"RaftTerm\" : " << header.raft_term() << '\n';
 }
 
-void print(std::ostream& out, const Style& style, const etcdserverpb::PutResponse& response) {
-  print_as(out, style, response);
+std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_options) {
+  JsonWriter json(JsonEscapes::kPlain, json_options.hex_ids);
+  json.begin_object();
+  write_kv(json, kv, json_options);
+  json.end_object();
+  return json.take();
 }
 
-void print(std::ostream& out, const Style& style, const etcdserverpb::DeleteRangeResponse& response) {
-  print_as(out, style, response);
-}
-
-void print(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse& response) {
-  print_as(out, style, response);
-}
-
-void print(std::ostream& out, const Style& style, const etcdserverpb::WatchResponse& response) {
-  if (style.format != Format::kJson) return print_as(out, style, response);
-  out << watch_json(response, style.hex) << '\n';
+std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode) {
+  JsonWriter json(JsonEscapes::kPlain, hex_ids);
+  json.begin_object().key("type").string(event_type(event));
+  write_kv(json, event.kv(), {.value = event.type() == mvccpb::Event::PUT, .decode = decode});
+  if (event.has_prev_kv()) {
+    json.key("prev").begin_object();
+    write_kv(json, event.prev_kv(), {.decode = decode});
+    json.end_object();
+  }
+  json.end_object();
+  return json.take();
 }
 
 std::string_view event_type(const mvccpb::Event& event) {

@@ -80,38 +80,7 @@ void print_row(std::ostream& out, const std::vector<std::string>& row);
 void print_counts(const Context& context,
                   std::initializer_list<std::pair<std::string_view, std::uint64_t>> counts);
 
-/// Calls `visit` with the response in `op`, if there is one.
-void visit_response(const etcdserverpb::ResponseOp& op, const auto& visit) {
-  if (op.has_response_range()) visit(op.response_range());
-  if (op.has_response_put()) visit(op.response_put());
-  if (op.has_response_delete_range()) visit(op.response_delete_range());
-  if (op.has_response_txn()) visit(op.response_txn());
-}
-
-// One namespace per format: see output_simple.cc, output_fields.cc and output_lines.cc.
-namespace simple {
-void print_kv(std::ostream& out, const Style& style, const mvccpb::KeyValue& kv);
-void show(std::ostream& out, const Style& style, const etcdserverpb::RangeResponse& response);
-void show(std::ostream& out, const Style& style, const etcdserverpb::PutResponse& response);
-void show(std::ostream& out, const Style& style, const etcdserverpb::DeleteRangeResponse& response);
-void show(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse& response);
-void show(std::ostream& out, const Style& style, const etcdserverpb::WatchResponse& response);
-}  // namespace simple
-namespace fields {
+/// Prints the header of a response in the format fields.
 void print_header(std::ostream& out, const etcdserverpb::ResponseHeader& header);
-void show(std::ostream& out, const etcdserverpb::RangeResponse& response);
-void show(std::ostream& out, const etcdserverpb::PutResponse& response);
-void show(std::ostream& out, const etcdserverpb::DeleteRangeResponse& response);
-void show(std::ostream& out, const etcdserverpb::TxnResponse& response);
-void show(std::ostream& out, const etcdserverpb::WatchResponse& response);
-}  // namespace fields
-namespace lines {
-/// For the formats jsonl and raw: prints all key-value pairs of a response.
-void show(std::ostream& out, const Style& style, const etcdserverpb::RangeResponse& response);
-void show(std::ostream& out, const Style& style, const etcdserverpb::PutResponse& response);
-void show(std::ostream& out, const Style& style, const etcdserverpb::DeleteRangeResponse& response);
-void show(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse& response);
-void show(std::ostream& out, const Style& style, const etcdserverpb::WatchResponse& response);
-}  // namespace lines
 
 }  // namespace tools::kvctl

@@ -3,8 +3,6 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/watch/watch_events.h"
-#include "tools/kvctl/watch/watch_interactive.h"
-#include "tools/kvctl/watch/watch_on_change.h"
 #include "tools/kvctl/watch/watch_request.h"
 
 namespace tools::kvctl {

@@ -1,5 +1,4 @@
-#include "tools/kvctl/watch/watch_interactive.h"
-
+// watch --interactive: reads requests from standard input, like etcdctl.
 #include <algorithm>
 #include <memory>
 #include <mutex>

@@ -1,10 +1,10 @@
-#include "tools/kvctl/watch/watch_on_change.h"
-
+// watch --on-change: runs a command with the current keys, at the start and after each burst of changes.
 #include <thread>
 
 #include "libkv/client/pages.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/watch/event_command.h"
+#include "tools/kvctl/watch/watch_events.h"
+#include "tools/kvctl/watch/watch_request.h"
 
 namespace tools::kvctl {
 namespace {

@@ -1,4 +1,4 @@
-// The options and arguments of a watch, on the command line or in a request of watch --interactive.
+// The options and arguments of a watch, and its other modes.
 #pragma once
 
 #include <cstdint>
@@ -7,8 +7,8 @@
 
 #include "libkv/client/watcher.h"
 #include "tools/common/options.h"
+#include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/request_options.h"
-#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 
@@ -36,5 +36,14 @@ struct WatchArguments {
 /// If the arguments do not contain a key, it is taken from KVCTL_WATCH_KEY or ETCDCTL_WATCH_KEY in the
 /// environment, as with etcdctl.
 Outcome<WatchArguments> parse_watch(const ParsedOptions& options, std::ostream* notices);
+
+/// watch --interactive: reads `watch ...` and `progress` requests until the end of standard input, which also
+/// ends all watches. An invalid request or a watch that fails is reported, and the others continue. Returns
+/// 0, or the exit code of the last watch or command that failed.
+Outcome<ExitCode> run_interactive_watch(const Context& context);
+
+/// watch --on-change: ends when the command fails, after `arguments.limit` runs, or at `deadline`. After the
+/// first run, it waits for servers that are not available, and a compaction does it no harm.
+Outcome<ExitCode> run_on_change(const Context& context, const WatchArguments& arguments, SteadyTime deadline);
 
 }  // namespace tools::kvctl

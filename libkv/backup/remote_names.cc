@@ -32,9 +32,11 @@ std::uint64_t take_number(std::string_view& text, char end, int base = 10) {
 std::optional<std::uint64_t> size_in(std::string_view name, const std::string& stem) {
   if (name.size() <= stem.size()) return std::nullopt;
   std::string_view rest = name.substr(stem.size() + 1);
+  const bool is_encrypted = name.ends_with(kEncryptedSuffix);
+  const bool has_writer = std::ranges::count(rest, '.') > (is_encrypted ? 1 : 0);
+  const std::uint64_t writer = has_writer ? take_number(rest, '.', 16) : 0;
   const std::uint64_t bytes = take_number(rest, '.');
-  return stored_name(stem, bytes, name.ends_with(kEncryptedSuffix)) == name ? std::optional(bytes)
-                                                                            : std::nullopt;
+  return stored_name(stem, bytes, is_encrypted, writer) == name ? std::optional(bytes) : std::nullopt;
 }
 
 template <class Item>
@@ -110,8 +112,10 @@ std::string remote_stem(const Piece& piece) {
   return stem + ".kvlog";
 }
 
-std::string stored_name(const std::string& stem, std::uint64_t bytes, bool is_encrypted) {
-  return stem + "." + std::to_string(bytes) + std::string(is_encrypted ? kEncryptedSuffix : "");
+std::string stored_name(const std::string& stem, std::uint64_t bytes, bool is_encrypted,
+                        std::uint64_t writer) {
+  return stem + (writer == 0 ? "" : "." + raft::format_hex(writer)) + "." + std::to_string(bytes) +
+         std::string(is_encrypted ? kEncryptedSuffix : "");
 }
 
 Catalog parse_listing(std::string_view listing) {

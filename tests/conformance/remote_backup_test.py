@@ -224,6 +224,23 @@ class RemoteBackups(BackupTest):
         wait_until(lambda: "have disappeared" in uploader.log.read_text() or
                    any(path.unlink(missing_ok=True) for path in self.storage.glob("*.snap.*[0-9]")), "a warning")
 
+    def test_a_key_may_be_unable_to_delete_files_and_to_create_buckets(self):
+        server = self.members("a")[0].start().wait_healthy(30)
+        rclone = self.directory / "rclone"
+        rclone.write_text(f"""#!/bin/sh
+case "$*" in *copyto*--s3-no-check-bucket*) ;; *" copyto "* | *" delete "*) echo AccessDenied >&2; exit 1 ;; esac
+exec {testenv.tool("rclone", "rclone")} "$@"
+""")
+        rclone.chmod(0o700)
+        self.environment["PATH"] = f"{self.directory}:{os.environ['PATH']}"
+        for key in ("first", "second"):
+            self.run_tool("kvctl", "put", key, "v", "--endpoints", server.endpoint)
+            self.run_tool("kvsnap", "backup", server.data_dir, "--to", self.backups)
+            self.run_tool("kvsnap", "upload", self.backups, "--remote", self.storage, "--keep-days", "0")
+        self.assertIn("cannot be deleted", self.said)
+        self.assertEqual(len(self.stored()), 2)
+        self.assertEqual(set(self.restored(f"rclone:{self.storage}")), {"first", "second"})
+
     def test_the_passphrase_of_a_key_is_asked_for_once(self):
         server = self.members("a")[0].start().wait_healthy(30)
         self.run_tool("kvsnap", "backup", server.data_dir, "--to", self.backups)

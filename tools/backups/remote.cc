@@ -3,8 +3,10 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
 #include <fstream>
+#include <random>
 #include <set>
 #include <sstream>
 
@@ -64,6 +66,11 @@ Outcome<std::string> read_private_key(const std::string& path) {
   }
   if (text.empty()) return refuse(kExitNoPermission, path + ": contains no key");
   return text.contains("PRIVATE KEY-----") ? unlock_ssh_key(path, text) : text;
+}
+
+/// Without the slash, rclone first asks whether it is a file, which a key for only this folder must not.
+std::string as_folder(const std::string& place) {
+  return place.ends_with('/') || place.ends_with(':') ? place : place + "/";
 }
 
 /// rclone takes a colon in a relative path for the end of a remote's name.
@@ -127,7 +134,10 @@ Outcome<void> PrivateKey::unpack(const std::string& file, const std::string& to)
 }
 
 Remote::Remote(std::string_view place)
-    : place_(place.substr(place.starts_with(kRemotePrefix) ? kRemotePrefix.size() : 0)) {}
+    : place_(place.substr(place.starts_with(kRemotePrefix) ? kRemotePrefix.size() : 0)) {
+  // Newer versions of rclone would leave temporary files with names that do not say whose they are.
+  ::setenv("RCLONE_INPLACE", "true", 0);
+}
 
 Outcome<std::string> Remote::rclone(const std::vector<std::string>& arguments,
                                     const std::vector<std::string>& names) const {
@@ -151,7 +161,7 @@ Outcome<std::string> Remote::rclone(const std::vector<std::string>& arguments,
 
 Outcome<Catalog> Remote::list() const {
   TRY_ASSIGN(const std::string listing, rclone({"lsf", "--recursive", "--max-depth=2", "--files-only",
-                                                "--format=sp", "--separator= ", "--", place_}));
+                                                "--format=sp", "--separator= ", "--", as_folder(place_)}));
   Catalog catalog = parse_listing(listing);
   catalog.now = raft::wall_clock_now();
   return catalog;
@@ -161,8 +171,10 @@ Outcome<std::string> Remote::upload(const std::string& file, const std::string& 
                                     const Recipients& recipients, const std::string& scratch) const {
   if (recipients.encrypts()) TRY(recipients.encrypt(file, scratch));
   const std::string source = local_path(recipients.encrypts() ? scratch : file);
-  std::string name = stored_name(stem, file_state(source).bytes, recipients.encrypts());
-  const std::string target = place_ + (place_.ends_with('/') || place_.ends_with(':') ? "" : "/") + name;
+  // On SFTP, the uploads of two members to one name would be mixed.
+  static const std::uint64_t kWriter = std::random_device()();
+  std::string name = stored_name(stem, file_state(source).bytes, recipients.encrypts(), kWriter);
+  const std::string target = as_folder(place_) + name;
   // By default, rclone first creates the bucket, which a key that is limited to its objects must not.
   // A complete file is never written again, because a restore may be reading it.
   auto sent = rclone(
@@ -177,12 +189,13 @@ Outcome<std::string> Remote::upload(const std::string& file, const std::string& 
 
 Outcome<void> Remote::download(const std::vector<std::string>& names, const std::string& directory) const {
   if (!names.empty())
-    TRY(rclone({"copy", "--retries=3", "--transfers=16", "--", place_, local_path(directory)}, names));
+    TRY(rclone({"copy", "--retries=3", "--transfers=16", "--", as_folder(place_), local_path(directory)},
+               names));
   return {};
 }
 
 Outcome<void> Remote::remove(const std::vector<std::string>& names) const {
-  if (!names.empty()) TRY(rclone({"delete", "--", place_}, names));
+  if (!names.empty()) TRY(rclone({"delete", "--", as_folder(place_)}, names));
   return {};
 }
 

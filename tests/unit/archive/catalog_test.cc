@@ -7,6 +7,7 @@
 #include <set>
 
 #include "libkv/backup/remote_names.h"
+#include "libkv/backup/remote_plan.h"
 
 namespace kv::backup {
 namespace {
@@ -177,10 +178,18 @@ TEST(RemoteNames, OnlyCompleteFilesWithOwnNamesAreListed) {
   EXPECT_EQ(cut.unfinished.size(), 2U);
 }
 
+TEST(RemoteNames, TwoWritersOfOnePieceHaveTheirOwnFilesOfWhichOneIsKept) {
+  const std::string stem = remote_stem(piece_of(11, 12));
+  const Catalog listed =
+      parse_listing("80 " + stored_name(stem, 80, false, 7) + "\n80 " + stored_name(stem, 80, false, 0x1f));
+  EXPECT_EQ(listed.pieces.size(), 2U);
+  EXPECT_EQ(merged_files(listed), std::vector{stem + ".7.80"});
+}
+
 TEST(RemoteNames, ANameHasTheBranchTheKeyAndTheLinks) {
   const std::string name = "log/c1-11-12-13000-2-7f-a1-b2-12000.kvlog";
   const Catalog listed =
-      parse_listing("80 " + name + ".80.age\n9 1970-01-01T000010Z-c1-10-10-2-7f-9500.snap.9.age");
+      parse_listing("80 " + name + ".e4.80.age\n9 1970-01-01T000010Z-c1-10-10-2-7f-9500.snap.9.age");
   ASSERT_EQ(listed.pieces.size(), 1U);
   EXPECT_EQ(remote_stem(listed.pieces[0]), name);
   EXPECT_EQ(std::pair(listed.pieces[0].before, listed.pieces[0].last.hash), std::pair(0xa1UL, 0xb2UL));

@@ -146,10 +146,12 @@ def restore_promised(world, numbers, location, *options) -> None:
         raise Skipped("no period can be restored")
     first, last, history = numbers.choice(spans)
     at = numbers.choice((first, last, numbers.randint(first, last), numbers.randint(first, last)))
-    if any(milliseconds(one["from"]) <= at <= milliseconds(one["until"]) for one in status["misdated"]):
-        if not world.wrong_clocks:
+    for begin, until in ((milliseconds(one["from"]), milliseconds(one["until"])) for one in status["misdated"]):
+        # A backup that has stalled for some seconds looks like one with a wrong clock.
+        if not world.wrong_clocks and until - begin > 1000 * world.patience:
             raise Wrong("not-restorable", f"{location}: all clocks were right, but: {status}")
-        raise Skipped("a clock was wrong at that time")
+        if begin <= at <= until:
+            raise Skipped("a clock was wrong at that time")
     text = (EPOCH + timedelta(milliseconds=at)).isoformat(timespec="milliseconds").replace("+00:00", "Z")
     revision = restore(world, location, "--at", text, "--history", history, *options)
     moment = at / 1000 - ahead

@@ -73,7 +73,7 @@ class Chart(unittest.TestCase):
         self.assertEqual([pod.exits for pod in self.containers.started], [[], [], []])
         self.type("kubectl exec store-0 -- kvctl --endpoints https://store.default.svc:2379 --timeout 60s endpoint health")
         with self.assertRaisesRegex(AssertionError, "certificate"):
-            self.type("kubectl exec store-0 -- kvctl --cert '' --key '' --timeout 2s get greeting")
+            self.type(f"kubectl exec store-0 -- kvctl --cert '' --key '' --timeout {5 * testenv.time_scale():.0f}s get greeting")
         self.assertIn("etcd_server_has_leader 1", self.type(f"curl -sf http://{self.containers.pod('store-0').address}:2381/metrics"))
 
     def refuse(self) -> None:

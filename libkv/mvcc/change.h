@@ -50,13 +50,17 @@ struct ChangesOp {
   std::int64_t to = 0;    ///< last revision, inclusive; at most the newest revision of the store
   bool previous = false;
   std::size_t revisions_max = 1000;
-  /// No further revision is read once the result has this size. The changes of one revision are never split.
+  /// No further revision is read once the result has this size.
   std::size_t bytes_max = 1U << 20U;
+  /// A revision that exceeds this size is split. A result has either whole revisions, or a part of `from`.
+  std::size_t part_bytes_max = SIZE_MAX;
+  std::uint32_t from_sub = 0;  ///< if not 0, `from` is continued at this change; then `to` must be `from`
 };
 
 struct ChangesResult {
   std::vector<Change> changes;  ///< in ascending order of revision
-  std::int64_t next = 0;        ///< first revision that was not read
+  std::int64_t next = 0;        ///< first revision that was not read, or only in part
+  std::uint32_t next_sub = 0;   ///< if not 0, the first change of `next` that was not read
 };
 
 }  // namespace kv

@@ -23,7 +23,9 @@ Change change_of(const Revision& revision, const Record& record) {
 /// Collects changes until a limit of the request is reached.
 class ChangeCollector {
  public:
-  explicit ChangeCollector(const ChangesOp& op) : op_(op) { result_.next = op.to + 1; }
+  ChangeCollector(const ReadContext& context, const ChangesOp& op) : context_(context), op_(op) {
+    result_.next = op.to + 1;
+  }
 
   raft::Result<Database::Step> take(std::string_view key, std::string_view bytes) {
     const Database::Step stop{.stop = true, .seek = {}};
@@ -31,54 +33,61 @@ class ChangeCollector {
     ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
     if (parsed.is_mark) return Database::Step{};
     if (parsed.revision.main > op_.to) return stop;
-    if (parsed.revision.main != last_ && full()) {
-      result_.next = parsed.revision.main;
+    const bool continues = parsed.revision.main == last_;
+    if (continues ? bytes_ - bytes_before_last_ >= op_.part_bytes_max : full()) {
+      end_before(parsed.revision, continues);
       return stop;
     }
-    if (parsed.revision.main != last_) ++revisions_;
+    if (!continues) {
+      ++revisions_;
+      bytes_before_last_ = bytes_;
+    }
     last_ = parsed.revision.main;
     ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(parsed.revision, bytes));
     result_.changes.push_back(change_of(parsed.revision, decoded.record));
     bytes_ += result_.changes.back().bytes();
+    if (op_.previous) find_previous(result_.changes.back());
     return Database::Step{};
   }
 
-  ChangesResult result() && { return std::move(result_); }
+  /// Reads the previous values, and returns the result.
+  raft::Result<ChangesResult> finish() && {
+    RETURN_IF_ERROR(context_.records.read_previous(previous_, result_.changes));
+    return std::move(result_);
+  }
 
  private:
   [[nodiscard]] bool full() const { return revisions_ >= op_.revisions_max || bytes_ >= op_.bytes_max; }
 
+  void end_before(const Revision& next, bool is_within_revision) {
+    result_.next = next.main;
+    if (is_within_revision && next.main == op_.from) {
+      result_.next_sub = next.sub;
+    } else {
+      std::erase_if(result_.changes, [&](const Change& one) { return one.revision.main == next.main; });
+      std::erase_if(previous_, [this](const auto& one) { return one.first >= result_.changes.size(); });
+    }
+  }
+
+  /// Notes the previous version of the last change, unless it has been compacted.
+  void find_previous(const Change& change) {
+    if (change.is_create() || change.revision.main <= context_.compacted) return;
+    const Entry* const entry = context_.index.find(change.kv.key);
+    const auto before = entry == nullptr ? std::nullopt : version_at(*entry, change.revision.main - 1);
+    if (!before || before->deleted != 0) return;
+    previous_.emplace_back(result_.changes.size() - 1, before->revision());
+    bytes_ += before->size;
+  }
+
+  const ReadContext& context_;
   const ChangesOp& op_;
   ChangesResult result_;
+  std::vector<std::pair<std::size_t, Revision>> previous_;  // with the index of their change
   std::int64_t last_ = 0;
   std::size_t revisions_ = 0;
   std::size_t bytes_ = 0;
+  std::size_t bytes_before_last_ = 0;
 };
-
-/// Adds the previous value of each key, unless it has been compacted.
-raft::Result<void> add_previous(const ReadContext& context, std::vector<Change>& changes) {
-  struct Previous {
-    Change* change;
-    Revision revision;
-    KeyValueView kv;
-  };
-  std::vector<Previous> found;
-  for (Change& change : changes) {
-    if (change.is_create() || change.revision.main <= context.compacted) continue;
-    const Entry* const entry = context.index.find(change.kv.key);
-    if (entry == nullptr) continue;
-    const auto before = version_at(*entry, change.revision.main - 1);
-    if (!before || before->deleted != 0) continue;
-    found.push_back({.change = &change, .revision = before->revision(), .kv = {.key = change.kv.key}});
-  }
-  std::vector<WantedRecord> wanted;
-  wanted.reserve(found.size());
-  for (Previous& one : found) wanted.push_back({.revision = one.revision, .key = one.kv.key, .out = &one.kv});
-  RecordMemory memory;
-  RETURN_IF_ERROR(context.records.read_once(wanted, memory));
-  for (const Previous& one : found) one.change->previous = one.kv.copy();
-  return {};
-}
 
 }  // namespace
 
@@ -86,17 +95,14 @@ std::expected<ChangesResult, ReadFault> ReadView::changes(const ChangesOp& op) c
   const ReadContext context = impl_->context();
   if (op.from < context.compacted) return refuse(KvError::kCompacted);
   if (op.to > context.revision) return refuse(KvError::kFutureRevision);
-  ChangeCollector collector(op);
+  ChangeCollector collector(context, op);
   auto read = impl_->core()->database->scan(
-      RecordKey({op.from, 0}),
+      RecordKey({op.from, op.from_sub}),
       [&](std::string_view key, std::string_view value) { return collector.take(key, value); });
   if (!read) return storage_error(std::move(read.error()));
-  ChangesResult result = std::move(collector).result();
-  if (op.previous) {
-    if (auto added = add_previous(context, result.changes); !added)
-      return storage_error(std::move(added.error()));
-  }
-  return result;
+  auto result = std::move(collector).finish();
+  if (!result) return storage_error(std::move(result.error()));
+  return std::move(*result);
 }
 
 }  // namespace kv

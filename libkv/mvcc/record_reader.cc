@@ -79,6 +79,20 @@ raft::Result<void> RecordReader::read_once(std::span<const WantedRecord> wanted,
   return misses.size() >= kOrderedScanMin ? read_in_order(misses, memory) : read_scattered(misses, memory);
 }
 
+raft::Result<void> RecordReader::read_previous(std::span<const std::pair<std::size_t, Revision>> previous,
+                                               std::span<Change> changes) const {
+  std::vector<KeyValueView> found(previous.size());
+  std::vector<WantedRecord> wanted;
+  for (std::size_t i = 0; i < previous.size(); ++i) {
+    found[i].key = changes[previous[i].first].kv.key;
+    wanted.push_back({.revision = previous[i].second, .key = found[i].key, .out = &found[i]});
+  }
+  RecordMemory memory;
+  RETURN_IF_ERROR(read_once(wanted, memory));
+  for (std::size_t i = 0; i < previous.size(); ++i) changes[previous[i].first].previous = found[i].copy();
+  return {};
+}
+
 bool RecordReader::find_pending(const WantedRecord& wanted) const {
   if (pending_ != nullptr && !pending_->empty() && wanted.revision >= pending_->front().revision) {
     const auto at =

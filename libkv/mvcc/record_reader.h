@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "libkv/mvcc/change.h"
 #include "libkv/mvcc/database.h"
 #include "libkv/mvcc/key_value.h"
 #include "libkv/mvcc/revision.h"
@@ -58,6 +59,9 @@ class RecordReader {
   /// The same for records that will hardly be read again, such as previous values: they are not cached.
   [[nodiscard]] raft::Result<void> read_once(std::span<const WantedRecord> wanted,
                                              RecordMemory& memory) const;
+  /// Sets Change::previous for pairs of an index in `changes` and the revision of the previous record.
+  [[nodiscard]] raft::Result<void> read_previous(std::span<const std::pair<std::size_t, Revision>> previous,
+                                                 std::span<Change> changes) const;
 
  private:
   // These three set the fields if they find the record.

@@ -43,16 +43,7 @@ raft::Result<void> Store::read_previous() {
   for (std::span rest(unread_previous_); !rest.empty();) {
     const auto part = rest.first(std::min(rest.size(), kPreviousAtOnce));
     rest = rest.subspan(part.size());
-    std::vector<KeyValueView> found(part.size());
-    std::vector<WantedRecord> wanted;
-    for (std::size_t i = 0; i < part.size(); ++i) {
-      found[i].key = collected_.changes[part[i].first].kv.key;
-      wanted.push_back({.revision = part[i].second, .key = found[i].key, .out = &found[i]});
-    }
-    RecordMemory memory;
-    RETURN_IF_ERROR(context().records.read_once(wanted, memory));
-    for (std::size_t i = 0; i < part.size(); ++i)
-      collected_.changes[part[i].first].previous = found[i].copy();
+    RETURN_IF_ERROR(context().records.read_previous(part, collected_.changes));
   }
   unread_previous_.clear();
   return {};

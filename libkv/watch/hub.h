@@ -3,7 +3,8 @@
 // As in etcd, a watcher is either synced or unsynced. A synced watcher receives each revision when it is
 // applied. An unsynced watcher first needs older revisions. The most recent ones are in memory, the others
 // are read from disk in slices of limited size. A slice is sent to all unsynced watchers that need it, and is
-// cached for a while, so that watchers which are at different revisions can share it.
+// cached for a while, so that watchers which are at different revisions can share it. A large revision is
+// read in parts, of which only the events are kept that the waiting watchers need.
 //
 // If the queue of a stream is full, its watchers are blocked. A blocked watcher only stores its next
 // revision, and is unsynced when it continues.
@@ -14,6 +15,7 @@
 #include <cstdint>
 #include <expected>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -42,6 +44,7 @@ struct WatchLimits {
   /// Maximum size of a slice of history. Revisions are not split to meet the limit.
   std::size_t slice_revisions_max = 1000;
   std::size_t slice_bytes_max = 1U << 20U;
+  std::size_t part_bytes_max = 4U << 20U;  ///< a larger revision is read in parts of this size
   std::size_t watches_per_stream_max = 100000;
   std::size_t key_bytes_per_stream_max = 64U << 20U;
 };
@@ -117,6 +120,14 @@ class Hub {
     std::int64_t from = 0;
     std::int64_t to = 0;
     bool with_previous = false;
+    std::uint64_t large_read = 0;  ///< if not 0, it has only the events for the watchers with this number
+
+    [[nodiscard]] bool serves(const Watcher& watcher) const;
+  };
+  struct LargeRevision {
+    ChangesOp next_read;
+    Slice slice;
+    std::list<RevisionEvents> parts = {};
   };
 
   HubStream* find(StreamId id);
@@ -136,6 +147,7 @@ class Hub {
   void make_unsynced(Watcher& watcher, std::int64_t next);
   void serve_from_memory(const Watcher& first);
   void serve_from_history(const HistorySlice& history);
+  void add_part(const ChangesOp& op, ChangesResult read);
   void serve(const Slice& slice);
   void serve_one(Watcher& watcher, const Slice& slice);
   [[nodiscard]] std::vector<Watcher*> unsynced_watchers_in(const Slice& slice) const;
@@ -154,6 +166,8 @@ class Hub {
   std::vector<StreamId> full_streams_;  // streams whose queues are full
   std::optional<ChangesOp> reading_;    // the read that is in progress
   bool reading_replaced_ = false;  // the state has been replaced during the read, so the result is of no use
+  std::optional<LargeRevision> large_;  // while it is read
+  std::uint64_t large_reads_ = 0;
   std::vector<Watcher*> matched_watchers_;  // watchers that the current revision matches
   WatchCounts counts_;
   std::size_t watches_with_previous_ = 0;

@@ -34,6 +34,7 @@ void Hub::installed(std::int64_t revision, std::int64_t compacted) {
   current_ = revision;
   recent_.restart(revision + 1);
   history_.clear();
+  large_.reset();
   reading_replaced_ = reading_.has_value();
   unsync_readers();
   compacted_ = std::max(compacted_, compacted);
@@ -138,7 +139,9 @@ void Hub::serve_from_history(const HistorySlice& history) {
 /// Reads only up to the next revision that is in memory, so that its events are not encoded again.
 std::optional<ChangesOp> Hub::take_read() {
   const WatcherList& waiting = groups_.at(WatcherState::kReadingDisk);
-  if (reading_ || waiting.empty()) return std::nullopt;
+  if (reading_) return std::nullopt;
+  if (large_) return reading_ = large_->next_read;
+  if (waiting.empty()) return std::nullopt;
   const bool previous = watches_with_previous_ > 0;
   const std::int64_t from = waiting.front()->next;
   const std::int64_t in_memory = recent_.first(previous);
@@ -146,7 +149,8 @@ std::optional<ChangesOp> Hub::take_read() {
                        .to = std::min(in_memory, history_.next_after(from).value_or(in_memory)) - 1,
                        .previous = previous,
                        .revisions_max = options_.limits.slice_revisions_max,
-                       .bytes_max = options_.limits.slice_bytes_max};
+                       .bytes_max = options_.limits.slice_bytes_max,
+                       .part_bytes_max = options_.limits.part_bytes_max};
   return reading_;
 }
 
@@ -154,6 +158,8 @@ void Hub::complete_read(HistoryRead read, std::int64_t compacted) {
   RAFT_CHECK(reading_);
   const ChangesOp op = *std::exchange(reading_, std::nullopt);
   if (std::exchange(reading_replaced_, false)) return;
+  if (read && (large_ || read->next_sub > 0)) return add_part(op, std::move(*read));
+  large_.reset();
   if (read) {
     const HistorySlice& slice = history_.add({.from = op.from,
                                               .to = read->next - 1,
@@ -179,14 +185,46 @@ void Hub::complete_read(HistoryRead read, std::int64_t compacted) {
   cancel_compacted_watchers();
 }
 
-/// Returns the unsynced watchers whose next revision is in the slice. Does not include blocked ones.
+void Hub::add_part(const ChangesOp& op, ChangesResult read) {
+  if (!large_) {
+    large_ = {.next_read = op,
+              .slice = {.revisions = {}, .from = op.from, .to = op.from, .with_previous = op.previous}};
+    ++large_reads_;
+    for (Watcher* watcher : unsynced_watchers_in(large_->slice)) watcher->large_read = large_reads_;
+    large_->slice.large_read = large_reads_;
+    large_->next_read.to = op.from;
+  }
+  RevisionEvents& kept = large_->parts.emplace_back(RevisionEvents{.revision = op.from, .events = {}});
+  large_->slice.revisions.push_back(&kept);
+  for (RevisionEvents& part : to_events(std::move(read.changes))) {
+    counts_.encoded += part.events.size();
+    for (Event& event : part.events) {
+      std::size_t needed = 0;
+      groups_.unsynced().visit(event.key, [&](const Watcher& watcher) {
+        if (watcher.large_read == large_reads_ && watcher.wants(event))
+          needed = std::max(needed, event.message(watcher.request.prev_kv).size());
+      });
+      if (needed == 0) continue;
+      event.encoded.resize(needed);
+      event.encoded.shrink_to_fit();
+      kept.events.push_back(std::move(event));
+    }
+  }
+  kept.events.shrink_to_fit();
+  large_->next_read.from_sub = read.next_sub;
+  if (read.next_sub == 0) serve(std::exchange(large_, std::nullopt)->slice);
+}
+
+bool Hub::Slice::serves(const Watcher& watcher) const {
+  return watcher.state != WatcherState::kBlocked && from <= watcher.next && watcher.next <= to &&
+         (with_previous || !watcher.request.prev_kv) && (large_read == 0 || large_read == watcher.large_read);
+}
+
 std::vector<Watcher*> Hub::unsynced_watchers_in(const Slice& slice) const {
   std::vector<Watcher*> found;
   for (const WatcherState state : {WatcherState::kUnsynced, WatcherState::kReadingDisk}) {
     for (Watcher* watcher : groups_.at(state)) {
-      if (watcher->next < slice.from || watcher->next > slice.to) continue;
-      if (watcher->request.prev_kv && !slice.with_previous) continue;
-      found.push_back(watcher);
+      if (slice.serves(*watcher)) found.push_back(watcher);
     }
   }
   return found;
@@ -196,10 +234,8 @@ void Hub::serve(const Slice& slice) {
   for (const RevisionEvents* revision : slice.revisions) {
     for (const Event& event : revision->events) {
       groups_.unsynced().visit(event.key, [&](Watcher& watcher) {
-        if (watcher.state == WatcherState::kBlocked || watcher.next < slice.from) return;
-        if (revision->revision < watcher.next || !watcher.wants(event)) return;
-        if (watcher.request.prev_kv && !slice.with_previous) return;
-        watcher.matched.push_back(&event);
+        if (slice.serves(watcher) && revision->revision >= watcher.next && watcher.wants(event))
+          watcher.matched.push_back(&event);
       });
     }
   }

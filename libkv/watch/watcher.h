@@ -46,6 +46,7 @@ struct Watcher {
   std::int64_t next = 0;
   bool sent_events = false;  // whether events were sent since the last periodic progress notification
   std::vector<const Event*> matched;  // events that are about to be sent; empty otherwise
+  std::uint64_t large_read = 0;       // the last read of a large revision that has kept its events
 
   // Used by WatcherGroups and WatchIndex.
   WatcherState state = WatcherState::kSynced;

@@ -60,6 +60,34 @@ TEST_F(StoreChanges, AKeyThatARequestDeletesAndPutsAgainIsCreatedWithoutPrevious
   EXPECT_EQ(store_->view().changes({.from = 3, .to = 3, .previous = true})->changes, expected);
 }
 
+TEST_F(StoreChanges, ALargeRevisionIsReadInPartsAndPreviousValuesCount) {
+  const std::string value(10000, 'v');
+  for (const char* key : {"a", "b", "c", "d"}) put(key, value);
+  remove("a", "b");
+  remove("b", "e");
+  const auto read = [this](std::int64_t from, std::uint32_t from_sub, std::size_t bytes_max) {
+    return store_->view()
+        .changes({.from = from,
+                  .to = 7,
+                  .previous = true,
+                  .bytes_max = bytes_max,
+                  .part_bytes_max = 15000,
+                  .from_sub = from_sub})
+        .value();
+  };
+  for (const std::size_t bytes_max : {5000U, 100000U}) {
+    const ChangesResult whole = read(6, 0, bytes_max);
+    EXPECT_EQ(whole.changes, std::vector{gone(6, 0, "a", KeyValue{"a", value, 2, 2, 1, 0})});
+    EXPECT_EQ((Revision{whole.next, whole.next_sub}), (Revision{7, 0}));
+  }
+  const ChangesResult first = read(7, 0, 5000);
+  EXPECT_EQ(first.changes.size(), 2U);
+  EXPECT_EQ((Revision{first.next, first.next_sub}), (Revision{7, 2}));
+  const ChangesResult last = read(7, 2, 5000);
+  EXPECT_EQ(last.changes, std::vector{gone(7, 2, "d", KeyValue{"d", value, 5, 5, 1, 0})});
+  EXPECT_EQ((Revision{last.next, last.next_sub}), (Revision{8, 0}));
+}
+
 TEST_F(StoreChanges, PreviousValuesAreReadFromDiskIfTheyAreNotCached) {
   cache_bytes_ = 1;
   reopen();

@@ -51,9 +51,16 @@ class HubTest : public ::testing::Test {
     }
     ChangesResult result{.changes = {}, .next = op.to + 1};
     std::size_t revisions = 0;
+    std::size_t bytes = 0;
     for (const Change& change : history_) {
       const std::int64_t main = change.revision.main;
-      if (main < op.from || main > op.to) continue;
+      if (change.revision < Revision{op.from, op.from_sub} || main > op.to) continue;
+      if (main == op.from && bytes >= op.part_bytes_max) {
+        result.next = main;
+        result.next_sub = change.revision.sub;
+        break;
+      }
+      bytes += change.bytes();
       if (result.changes.empty() || result.changes.back().revision.main != main) {
         if (++revisions > op.revisions_max) {
           result.next = main;

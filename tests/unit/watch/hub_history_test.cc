@@ -41,6 +41,50 @@ TEST_F(HubTest, OlderEventsAreReadFromDiskInSlices) {
                                 "events 0 at 6: +a@6", "events 0 at 7: +a@7"}));
 }
 
+class HubWithLargeRevision : public HubTest {
+ protected:
+  /// Revision 2 deletes a, b and c, which are read one by one.
+  void SetUp() override {
+    options_.limits.part_bytes_max = 1;
+    std::vector<Change> changes;
+    for (const char* key : {"a", "b", "c"}) {
+      changes.push_back(delete_at(2, key, key_value(key, "v", 1, 1, 1)));
+      changes.back().revision.sub = static_cast<std::uint32_t>(changes.size() - 1);
+    }
+    apply(std::move(changes), Collect::kNothing);
+  }
+  std::shared_ptr<Recorder> watch(Hub::StreamId id, WatchRequest request) {
+    auto sink = open(id);
+    request.start_revision = 2;
+    hub().create(id, std::move(request));
+    sink->calls.clear();
+    while (hub().sync_watchers()) {
+    }
+    return sink;
+  }
+};
+
+TEST_F(HubWithLargeRevision, ItsEventsAreSentTogetherAlsoToWatchersThatComeWhileItIsRead) {
+  const auto plain = watch(1, {.key = "a", .range_end = "c"});
+  const auto previous = watch(2, {.key = "b", .prev_kv = true});
+  answer(hub().take_read().value());
+  const auto late = watch(3, {.key = "a", .range_end = "d"});
+  settle();
+  EXPECT_EQ(plain->calls, Calls{"events 0 at 2: -a@2 -b@2"});
+  EXPECT_EQ(previous->calls, Calls{"events 0 at 2: -b@2(prev)"});
+  EXPECT_EQ(late->calls, Calls{"events 0 at 2: -a@2 -b@2 -c@2"});
+  EXPECT_EQ(hub().counts().behind, 0U);
+}
+
+TEST_F(HubWithLargeRevision, NoPartIsSentIfTheRestIsCompacted) {
+  const auto sink = watch(1, {.key = "a", .range_end = "d"});
+  answer(hub().take_read().value());
+  put("x", Collect::kNothing);
+  compact(3);
+  settle();
+  EXPECT_EQ(sink->calls, Calls{"canceled 0 compacted 3"});
+}
+
 /// The watchers are added one after the other, each at an earlier revision, so they cannot share a read.
 TEST_F(HubTest, HistoryIsEncodedOnceForWatchersAtDifferentRevisions) {
   options_.limits.slice_revisions_max = 10;
@@ -222,6 +266,7 @@ TEST_F(HubTest, NoEventIsLostDuplicatedReorderedOrSplit) {
   options_.limits.recent_bytes_max = 2000;
   options_.limits.history_bytes_max = 2000;
   options_.limits.slice_revisions_max = 7;
+  options_.limits.part_bytes_max = 1;
   struct Watch {
     std::shared_ptr<Recorder> sink;
     std::int64_t id;

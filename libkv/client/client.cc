@@ -49,11 +49,8 @@ std::string_view advice(bool tls, std::string_view fault) {
   if (tls && is("wrong version number")) return " (the server does not use TLS; use http://)";
   if (tls && is("certificate has expired")) return " (see CERTIFICATES EXPIRED in kvd-recovery(7))";
   if (tls && is("closed by the peer")) return " (the server may be at its limit of connections)";
-  if (is("closed by the peer")) {
-    return " (the server may be at its limit of connections; if the server uses TLS, use https://; also "
-           "check "
-           "that this is its client port)";
-  }
+  if (is("closed by the peer"))
+    return " (if the server uses TLS, use https://; also check that this is its client port)";
   return {};
 }
 

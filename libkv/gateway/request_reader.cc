@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "libkv/gateway/json.h"
+#include "libkv/rpc/grpc_frame.h"
 
 namespace kv::gateway {
 namespace {
@@ -15,12 +16,6 @@ boost::json::parse_options parser_options() {
   boost::json::parse_options options;
   options.max_depth = kJsonDepthMax;
   return options;
-}
-
-std::unexpected<rpc::Status> too_large(std::size_t size, std::size_t limit) {
-  return std::unexpected(rpc::Status{rpc::Code::kResourceExhausted,
-                                     "grpc: received message larger than max (" + std::to_string(size) +
-                                         " vs. " + std::to_string(limit) + ")"});
 }
 
 }  // namespace
@@ -50,7 +45,8 @@ std::expected<std::optional<std::string>, rpc::Status> RequestReader::next() {
   used_ += used;
   value_bytes_ += used;
   if (!error && !parser_.done()) {
-    if (value_bytes_ > 2 * bytes_max_) return too_large(value_bytes_, 2 * bytes_max_);
+    if (value_bytes_ > 2 * bytes_max_)
+      return std::unexpected(rpc::message_too_large(value_bytes_, 2 * bytes_max_));
     if (!has_ended_) return std::nullopt;
     parser_.finish(error);
   }
@@ -61,7 +57,7 @@ std::expected<std::optional<std::string>, rpc::Status> RequestReader::next() {
       google::protobuf::MessageFactory::generated_factory()->GetPrototype(&type_)->New());
   if (auto read = from_json(parser_.release(), *message); !read) return malformed(std::move(read.error()));
   std::string bytes = message->SerializeAsString();
-  if (bytes.size() > bytes_max_) return too_large(bytes.size(), bytes_max_);
+  if (bytes.size() > bytes_max_) return std::unexpected(rpc::message_too_large(bytes.size(), bytes_max_));
   return bytes;
 }
 

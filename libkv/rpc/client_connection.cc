@@ -131,6 +131,8 @@ void ClientConnection::on_bytes(std::string_view bytes) {
   if (lost_) return;
   keepalive_.on_data_received(loop_.now());
   ping_overdue_ = false;
+  if (const auto reason = ready_ ? parse_h2_refusal(bytes) : std::nullopt)
+    return disconnect({Code::kUnavailable, name_ + ": refused by the server: " + std::string(*reason)});
   if (!session_.receive(bytes)) {
     return disconnect(
         {Code::kUnavailable, name_ + ": not an HTTP/2 server, or a protocol error: " + violation_});

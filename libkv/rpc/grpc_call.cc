@@ -17,11 +17,6 @@ constexpr Header kContentType{"content-type", "application/grpc", true};
 constexpr Header kAcceptEncoding{"grpc-accept-encoding", "gzip,identity", true};
 constexpr Header kStatusOk{"grpc-status", "0", true};
 
-Status message_too_large(std::size_t size, std::size_t limit) {
-  return {Code::kResourceExhausted, "grpc: received message larger than max (" + std::to_string(size) +
-                                        " vs. " + std::to_string(limit) + ")"};
-}
-
 std::string code_text(Code code) {
   return std::to_string(static_cast<int>(code));
 }
@@ -155,14 +150,12 @@ void GrpcCall::pause_requests(bool paused) {
   if (!paused && server_ != nullptr && !paused_input_.empty()) server_->resume_input_later(*this);
 }
 
-/// The request of a unary call is always read. If necessary, its handler waits.
+/// What arrives of the request of a unary call is always read. If necessary, its handler waits.
 bool GrpcCall::must_pause_input() const {
   return !finished_ && !method_.unary && (is_paused_ || server_->must_pause_input(*this));
 }
 
-/// Input that has to wait keeps the window of its stream closed, but not that of the connection.
 void GrpcCall::on_data(std::string_view bytes) {
-  server_->session().consume_connection(bytes.size());
   if (paused_input_.empty()) bytes.remove_prefix(read_messages(bytes));
   paused_input_.append(bytes);
   hold_input();
@@ -184,7 +177,11 @@ std::size_t GrpcCall::read_messages(std::string_view bytes) {
     if (!handle_frame(reader_.next(bytes))) break;
   }
   const std::size_t used = finished_ ? size : size - bytes.size();
-  server_->session().consume_stream(*this, used);
+  if (finished_ || !method_.unary) {
+    server_->session().consume(*this, used);
+  } else {
+    server_->expect_request(*this, reader_.awaited_bytes());
+  }
   return used;
 }
 
@@ -198,8 +195,7 @@ void GrpcCall::hold_input() {
 /// client's requests use too much together.
 bool GrpcCall::hold(std::size_t bytes) {
   if (server_->hold_request(*this, head_bytes_ + bytes)) return true;
-  server_->report_limit("request_memory");
-  finish_on_loop({Code::kResourceExhausted, "etcdserver: too many requests"});
+  finish_at_limit("request_memory", {Code::kResourceExhausted, "etcdserver: too many requests"});
   return false;
 }
 
@@ -209,8 +205,8 @@ bool GrpcCall::handle_frame(const FrameReader::Frame& frame) {
     case FrameReader::Kind::kNeedMore:
       return false;
     case FrameReader::Kind::kTooLarge:
-      server_->report_limit("message_size");
-      finish_on_loop(
+      finish_at_limit(
+          "message_size",
           message_too_large(frame.length, server_->worker().shared().options.receive_message_bytes_max));
       return false;
     case FrameReader::Kind::kBadFlag:
@@ -241,8 +237,7 @@ bool GrpcCall::decompress_and_dispatch(std::string_view compressed) {
       dispatch(inflated.bytes);
       return true;
     case Inflated::Outcome::kTooLarge:
-      server_->report_limit("message_size");
-      finish_on_loop(message_too_large(limit + 1, limit));
+      finish_at_limit("message_size", message_too_large(limit + 1, limit));
       return false;
     case Inflated::Outcome::kBroken:
       finish_on_loop({Code::kInternal, "grpc: failed to decompress the received message"});

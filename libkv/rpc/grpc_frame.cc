@@ -26,6 +26,11 @@ std::array<char, kFramePrefixBytes> frame_prefix(std::size_t size) {
           static_cast<char>(size)};
 }
 
+Status message_too_large(std::size_t size, std::size_t limit) {
+  return {Code::kResourceExhausted, "grpc: received message larger than max (" + std::to_string(size) +
+                                        " vs. " + std::to_string(limit) + ")"};
+}
+
 FrameReader::Frame FrameReader::check(std::string_view prefix) const {
   const std::uint32_t length = read_length(prefix);
   const auto flag = static_cast<unsigned char>(prefix[0]);
@@ -75,6 +80,11 @@ FrameReader::Frame FrameReader::next(std::string_view& input) {
   frame.message = partial_;
   delivered_ = true;
   return frame;
+}
+
+std::size_t FrameReader::awaited_bytes() const {
+  if (delivered_ || prefix_size_ < kFramePrefixBytes) return 0;
+  return kFramePrefixBytes + read_length({prefix_.data(), kFramePrefixBytes});
 }
 
 std::string FrameReader::take(const Frame& last) {

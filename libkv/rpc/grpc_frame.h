@@ -8,12 +8,17 @@
 #include <string>
 #include <string_view>
 
+#include "libkv/rpc/status.h"
+
 namespace kv::rpc {
 
 constexpr std::size_t kFramePrefixBytes = 5;
 
 /// Returns the prefix of an uncompressed message. Requires size < 2^32.
 std::array<char, kFramePrefixBytes> frame_prefix(std::size_t size);
+
+/// The status of a call whose message exceeds the limit.
+Status message_too_large(std::size_t size, std::size_t limit);
 
 /// Splits a byte stream into messages. Only messages that span several calls of next() are copied. Holds at
 /// most one message, and never reserves more than eight times the received bytes.
@@ -44,6 +49,8 @@ class FrameReader {
   [[nodiscard]] bool at_boundary() const { return prefix_size_ == 0 || delivered_; }
   /// The size of the message that is held, because it is incomplete or spans several inputs.
   [[nodiscard]] std::size_t held_bytes() const { return partial_.size(); }
+  /// The size of the incomplete message with its prefix; 0 if there is none, or if that is not known yet.
+  [[nodiscard]] std::size_t awaited_bytes() const;
 
  private:
   bool fill_prefix(std::string_view& input);

@@ -110,14 +110,12 @@ int H2Callbacks::invalid_frame(nghttp2_session*, const nghttp2_frame* frame, int
   return 0;
 }
 
-int H2Callbacks::data_chunk(nghttp2_session*, std::uint8_t, std::int32_t id, const std::uint8_t* data,
+/// Input that has to wait keeps the window of its stream closed, but never that of the connection.
+int H2Callbacks::data_chunk(nghttp2_session* session, std::uint8_t, std::int32_t id, const std::uint8_t* data,
                             std::size_t size, void* user) {
   H2Session& self = session_of(user);
-  if (H2Stream* stream = self.find(id)) {
-    self.events_.on_data(*stream, view(data, size));
-  } else {
-    self.consume_connection(size);
-  }
+  nghttp2_session_consume_connection(session, size);
+  if (H2Stream* stream = self.find(id)) self.events_.on_data(*stream, view(data, size));
   return 0;
 }
 

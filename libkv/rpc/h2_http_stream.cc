@@ -35,14 +35,13 @@ void H2HttpStream::refuse_at_limit(std::string_view limit, int status) {
 void H2HttpStream::on_data(std::string_view bytes) {
   if (answered_ && !exchange_) return server_->session().consume(*this, bytes.size());
   if (has_streamed_body_) {
-    server_->session().consume_connection(bytes.size());
     unread_body_.append(bytes);
     resume_body();
   } else {
-    server_->session().consume(*this, bytes.size());
-    if (request_.body.size() + bytes.size() > server_->worker().shared().options.http_body_bytes_max)
-      return refuse_at_limit("body_size", 413);
+    const std::size_t limit = server_->worker().shared().options.http_body_bytes_max;
+    if (request_.body.size() + bytes.size() > limit) return refuse_at_limit("body_size", 413);
     request_.body.append(bytes);
+    if (request_.body.size() > kRequestWindowBytes / 2) server_->expect_request(*this, limit);
   }
   if (!server_->hold_request(*this, held_bytes + bytes.size())) refuse_at_limit("request_memory", 429);
 }
@@ -60,7 +59,7 @@ void H2HttpStream::resume_input() {
   const auto exchange = exchange_;
   if (!exchange || !exchange->wants_body() || (unread_body_.empty() && !has_unread_end_)) return;
   const std::string piece = std::exchange(unread_body_, {});
-  server_->session().consume_stream(*this, piece.size());
+  server_->session().consume(*this, piece.size());
   static_cast<void>(server_->hold_request(*this, held_bytes - piece.size()));
   exchange->on_body(piece, std::exchange(has_unread_end_, false));
   server_->flush();  // sends the window update

@@ -47,6 +47,7 @@ bool H2Server::receive(std::string_view bytes) {
 void H2Server::produce(std::string& out, std::size_t bytes_max) {
   session_.produce(out, bytes_max);
   resume_input();
+  admit_large_requests();
   run_deferred();
   start_slow_task();
 }
@@ -75,6 +76,7 @@ void H2Server::reserve(ServerStream& stream, std::size_t bytes) {
 void H2Server::output_queued(ServerStream& stream, std::size_t bytes) {
   OutputShare share = stream.share;
   if (share.queued == 0) stream.has_progressed = true;  // the client has read all there was
+  admitted_bytes_ -= std::exchange(stream.admitted_bytes, 0);
   share.queued += bytes;
   set_share(stream, share);
 }
@@ -103,8 +105,26 @@ bool H2Server::hold_request(ServerStream& stream, std::size_t bytes) {
          !holds_too_much(bytes <= kSmallRequestBytes || stream.share.kind == OutputShare::Kind::kStream);
 }
 
+void H2Server::expect_request(ServerStream& stream, std::size_t bytes) {
+  if (bytes <= kRequestWindowBytes / 2 || stream.admitted_bytes > 0 || !stream.window_tasks.empty()) return;
+  large_requests_.push(streams_.shared(stream), [this, &stream, bytes] {
+    stream.admitted_bytes = bytes;
+    admitted_bytes_ += bytes;
+    session_.open_window(stream, bytes);
+    flush();
+  });
+  admit_large_requests();
+}
+
+/// While the thread is short of memory, each connection has one at a time.
+void H2Server::admit_large_requests() {
+  const std::size_t limit = worker_.request_bytes > kThreadRequestBytesMax / 2 ? 1 : kLargeRequestsBytesMax;
+  while (large_requests_.size() > 0 && admitted_bytes_ < limit) large_requests_.pop().second();
+}
+
 void H2Server::add(std::int32_t id, std::shared_ptr<ServerStream> stream) {
   session_.attach(id, *stream);
+  worker_.request_bytes += kCallBytes;
   stream->opened_at = worker_.loop().now();
   static_cast<void>(hold_request(*stream, head_.bytes()));
   streams_.add(std::move(stream));
@@ -113,6 +133,7 @@ void H2Server::add(std::int32_t id, std::shared_ptr<ServerStream> stream) {
 void H2Server::close(ServerStream& stream) {
   set_share(stream, {});
   static_cast<void>(hold_request(stream, 0));
+  worker_.request_bytes -= kCallBytes;
   stream.on_closed();
   worker_.loop().retire(streams_.remove(stream));
 }
@@ -131,8 +152,8 @@ void H2Server::on_headers_end(std::int32_t id, H2Stream*, bool trailers) {
     on_violation("malformed request headers");
     return session_.reset(id, H2Error::kProtocol);
   }
-  if (streams_.size() >= kOpenStreamsMax || holds_too_much(head_.bytes() <= kSmallRequestBytes)) {
-    report_limit(streams_.size() >= kOpenStreamsMax ? "open_streams" : "request_memory");
+  if (holds_too_much(head_.bytes() <= kSmallRequestBytes)) {
+    report_limit("request_memory");
     return session_.reset(id, H2Error::kRefusedStream);
   }
   if (head_.too_large()) report_limit("header_size");
@@ -259,7 +280,8 @@ void H2Server::defer(TaskQueue& queue, ServerStream& stream, Work&& task) {
 }
 
 void H2Server::drop_tasks(ServerStream& stream) {
-  for (TaskQueue* queue : {&urgent_, &paced_, &slow_}) queue->drop(stream);
+  for (TaskQueue* queue : {&urgent_, &paced_, &slow_, &large_requests_}) queue->drop(stream);
+  admitted_bytes_ -= std::exchange(stream.admitted_bytes, 0);
   stream.parked_tasks.clear();
 }
 

@@ -73,6 +73,9 @@ class H2Server final : public Protocol, private H2Events {
   /// Sets how much memory the request of `stream` uses. Returns false if the client's requests use too much
   /// together, so that this one must be refused.
   [[nodiscard]] bool hold_request(ServerStream& stream, std::size_t bytes);
+  /// The only request of `stream` has up to `bytes`. If they are many, the client may send them when there is
+  /// memory for them. May be called repeatedly.
+  void expect_request(ServerStream& stream, std::size_t bytes);
   /// Calls stream.resume_input() when must_pause_input() is false, at the end of this turn or later.
   void resume_input_later(ServerStream& stream);
   /// Whether the handler of a request may run at `now`, instead of being passed to run_handler().
@@ -110,6 +113,7 @@ class H2Server final : public Protocol, private H2Events {
   void open_call(std::int32_t id);
   void add(std::int32_t id, std::shared_ptr<ServerStream> stream);
   void resume_input();
+  void admit_large_requests();
   [[nodiscard]] bool is_short() const { return worker_.queued_bytes() > kThreadQueueBytesMax; }
   [[nodiscard]] bool has_time(Loop::Clock::time_point now) const {
     return now - worker_.loop().now() < kTimeSlice;
@@ -143,7 +147,8 @@ class H2Server final : public Protocol, private H2Events {
   TaskQueue urgent_{&ServerStream::urgent_tasks};
   TaskQueue paced_{&ServerStream::paced_tasks};
   TaskQueue slow_{&ServerStream::slow_tasks};
-  bool is_paced_next_ = false;                  // the first two queues take turns
+  TaskQueue large_requests_{&ServerStream::window_tasks};  // that wait for their windows
+  bool is_paced_next_ = false;                             // the first two queues take turns
   bool has_progressed_ = false;                 // large responses, since the last check for stalled streams
   Loop::Clock::time_point last_deferred_turn_;  // the turn in which deferred tasks ran last
   std::shared_ptr<H2Server*> slow_task_owner_;  // shared with the running slow task; null if there is none
@@ -157,6 +162,7 @@ class H2Server final : public Protocol, private H2Events {
   CallbackTimer final_goaway_timer_;
   CallbackTimer stall_timer_;
   std::size_t request_bytes_ = 0;    // total of all streams
+  std::size_t admitted_bytes_ = 0;   // the same
   bool shutdown_announced_ = false;  // the client was notified of the shutdown
   bool final_goaway_sent_ = false;   // the final GOAWAY frame is queued
   bool disconnecting_ =

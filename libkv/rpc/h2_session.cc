@@ -1,5 +1,6 @@
 #include "libkv/rpc/h2_session.h"
 
+#include <algorithm>
 #include <array>
 #include <memory>
 #include <utility>
@@ -17,9 +18,6 @@ constexpr std::size_t kSettingsPerFrameMax = 32;
 constexpr std::size_t kContinuationsMax = 8;
 constexpr std::size_t kSendHeaderBytesMax = 1 << 20;  // no practical limit: the peer decides what it accepts
 constexpr std::size_t kInlineHeadersMax = 16;         // enough for all calls without metadata
-
-static_assert(4 * kWindowUpdateBytes <=
-              kStreamWindowBytes);  // the peer's window must not be exhausted between two updates
 
 using OptionPtr = std::unique_ptr<nghttp2_option, decltype(&nghttp2_option_del)>;
 
@@ -89,6 +87,15 @@ std::string h2_error_name(std::uint32_t code) {
   return nghttp2_http2_strerror(code);
 }
 
+std::string h2_refusal(std::string_view reason) {
+  return goaway_frame(0, reason);
+}
+
+std::optional<std::string_view> parse_h2_refusal(std::string_view bytes) {
+  const std::string_view reason = bytes.substr(std::min(bytes.size(), h2_refusal({}).size()));
+  return bytes == h2_refusal(reason) ? std::optional(reason) : std::nullopt;
+}
+
 H2Session::H2Session(const H2Options& options, H2Events& events) : events_(events), side_(options.side) {
   static const OptionPtr kOptions = make_options();
   const auto create = side_ == H2Side::kServer ? nghttp2_session_server_new3 : nghttp2_session_client_new3;
@@ -101,16 +108,16 @@ H2Session::~H2Session() {
 }
 
 void H2Session::submit_preface(const H2Options& options) {
-  std::array<nghttp2_settings_entry, 3> entries;
-  std::size_t count = 0;
-  entries[count++] = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindowBytes};
-  entries[count++] = {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, kHeaderListBytesMax};
+  std::vector<nghttp2_settings_entry> entries{{NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, kHeaderListBytesMax}};
   if (side_ == H2Side::kClient) {
-    entries[count++] = {NGHTTP2_SETTINGS_ENABLE_PUSH, 0};
-  } else if (options.concurrent_streams_max != 0xFFFFFFFFU) {
-    entries[count++] = {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, options.concurrent_streams_max};
+    entries.push_back({NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kResponseWindowBytes});
+    entries.push_back({NGHTTP2_SETTINGS_ENABLE_PUSH, 0});
+  } else {
+    static_assert(kRequestWindowBytes == NGHTTP2_INITIAL_WINDOW_SIZE);
+    entries.push_back(
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, std::min(options.concurrent_streams_max, kOpenStreamsMax)});
   }
-  RAFT_CHECK(nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, entries.data(), count) == 0);
+  RAFT_CHECK(nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, entries.data(), entries.size()) == 0);
   RAFT_CHECK(nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindowBytes) ==
              0);
 }
@@ -206,22 +213,13 @@ void H2Session::reset(std::int32_t id, H2Error error) {
 }
 
 void H2Session::consume(H2Stream& stream, std::size_t count) {
-  consume_stream(stream, count);
-  consume_connection(count);
+  nghttp2_session_consume_stream(session_, stream.id, count);
 }
 
-void H2Session::consume_stream(H2Stream& stream, std::size_t count) {
-  stream.unconsumed += count;
-  if (stream.unconsumed >= kWindowUpdateBytes) {
-    nghttp2_session_consume_stream(session_, stream.id, std::exchange(stream.unconsumed, 0));
-  }
-}
-
-void H2Session::consume_connection(std::size_t count) {
-  unconsumed_ += count;
-  if (unconsumed_ >= kWindowUpdateBytes) {
-    nghttp2_session_consume_connection(session_, std::exchange(unconsumed_, 0));
-  }
+/// Up to half of the window can be taken by padding for which nghttp2 has not sent an update yet.
+void H2Session::open_window(H2Stream& stream, std::size_t bytes) {
+  const auto size = static_cast<std::int32_t>(std::min<std::size_t>(2 * bytes, NGHTTP2_MAX_WINDOW_SIZE));
+  nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, stream.id, size);
 }
 
 void H2Session::ping() {

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -27,6 +28,12 @@ enum class H2Error : std::uint32_t {
 
 /// The name of a code in RFC 9113.
 std::string h2_error_name(std::uint32_t code);
+
+/// What a server sends before it closes a connection that it does not serve: a GOAWAY frame. No SETTINGS
+/// precede it, or gRPC's clients would take the connection for established, and try again without a pause.
+std::string h2_refusal(std::string_view reason);
+/// Returns the reason if these first bytes from a server are h2_refusal().
+std::optional<std::string_view> parse_h2_refusal(std::string_view bytes);
 
 struct Header {
   std::string_view name;
@@ -71,7 +78,7 @@ enum class H2Side { kServer, kClient };
 
 struct H2Options {
   H2Side side = H2Side::kServer;
-  std::uint32_t concurrent_streams_max = 0xFFFFFFFFU;  ///< that the peer may open
+  std::uint32_t concurrent_streams_max = 0;  ///< that a client may open
 };
 
 /// Used on the event loop's thread only.
@@ -105,11 +112,10 @@ class H2Session {
   void resume(H2Stream& stream);
   void reset(std::int32_t id, H2Error error);
 
-  /// Returns flow control credit to the peer. Window updates are sent in large steps.
+  /// Returns flow control credit of a stream to the peer. Window updates are sent in large steps.
   void consume(H2Stream& stream, std::size_t count);
-  /// The same for only one of the two windows.
-  void consume_stream(H2Stream& stream, std::size_t count);
-  void consume_connection(std::size_t count);
+  /// Lets the peer send `bytes` on this stream in total, of which none have to be consumed.
+  void open_window(H2Stream& stream, std::size_t bytes);
 
   void ping();
   /// Server: announces a shutdown. The client should open no more streams; goaway() follows after a round
@@ -129,7 +135,6 @@ class H2Session {
   H2Stream* headers_stream_ = nullptr;  // the stream whose headers are being received
   std::string* out_ = nullptr;          // the output of produce()
   std::size_t out_bytes_max_ = 0;
-  std::size_t unconsumed_ = 0;  // bytes that were consumed, but not yet returned to the connection's window
   // The result of the last look-up. Consecutive callbacks often refer to the same stream.
   std::int32_t found_id_ = 0;
   H2Stream* found_ = nullptr;

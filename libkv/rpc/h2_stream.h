@@ -29,8 +29,6 @@ class H2Stream {
   std::int32_t id = 0;
   std::size_t index = kNoIndex;  ///< position in the StreamTable
   SendQueue output;
-  std::size_t unconsumed =
-      0;  ///< used by H2Session: bytes that were consumed, but not yet returned to the stream's window
   bool output_ended = false;  ///< no more data will be added to `output`
 };
 

@@ -16,14 +16,15 @@ constexpr std::size_t kWriteBytesMax = 256 * 1024;
 /// behind it.
 constexpr int kUnsentBytesMax = 128 * 1024;
 
-/// Flow control windows: how much a peer may send before it receives a window update. A stream can transfer a
-/// message of 1 MiB without waiting for one. The window of a stream also limits how much input is buffered
-/// while its requests are not processed.
-constexpr std::int32_t kStreamWindowBytes = 4 * 1024 * 1024;
+/// Flow control windows: how much a peer may send before it receives a window update. That of a request is
+/// small, so that a client whose requests wait cannot pile up more: etcd's clients repeat their renewals
+/// twice a second, and the repetitions would delay the renewals of other leases.
+constexpr std::size_t kRequestWindowBytes = 65535;
+constexpr std::int32_t kResponseWindowBytes = 4 * 1024 * 1024;
 constexpr std::int32_t kConnectionWindowBytes = 16 * 1024 * 1024;
-/// Window updates are sent when this much was consumed.
-constexpr std::size_t kWindowUpdateBytes = 256 * 1024;
-static_assert(kStreamWindowBytes <= kConnectionWindowBytes);
+/// A large request gets a window of its own size while the large requests of its connection that are not
+/// answered yet have less than this. Until then it waits.
+constexpr std::size_t kLargeRequestsBytesMax = 16 * 1024 * 1024;
 
 /// Limits for responses that are queued because the client has not read them (output_budget.h). Above the
 /// limit of a stream, its further requests wait; the lower one applies while the connection is above its own.
@@ -52,10 +53,12 @@ constexpr std::chrono::milliseconds kMemoryCheckInterval{250};
 
 /// Limits for the memory of requests that are incomplete or not answered yet, including their headers: for a
 /// connection, for a thread, and for a connection while the thread is above its limit. Further requests are
-/// refused.
+/// refused: they arrive within their first window, so that they cannot be made to wait.
 constexpr std::size_t kConnectionRequestBytesMax = 256 * 1024 * 1024;
 constexpr std::size_t kThreadRequestBytesMax = 1024 * 1024 * 1024;
 constexpr std::size_t kConnectionRequestBytesMin = 16 * 1024 * 1024;
+/// What an open call counts for its thread besides: about the memory of a watch stream or of a waiting lock.
+constexpr std::size_t kCallBytes = 2048;
 /// Requests up to this size, and those of streams, are accepted until an eighth more is used.
 constexpr std::size_t kSmallRequestBytes = 4096;
 
@@ -69,8 +72,8 @@ constexpr std::size_t kInputPieceBytes = 8 * 1024;
 /// Finished calls are removed from the queue of deferred tasks when there are at least this many.
 constexpr std::size_t kFinishedDeferredMax = 64;
 
-/// Maximum number of open streams on a connection. It applies even if MAX_CONCURRENT_STREAMS is higher.
-constexpr std::size_t kOpenStreamsMax = 100000;
+/// The highest MAX_CONCURRENT_STREAMS that the server announces. Further calls wait in the client.
+constexpr std::uint32_t kOpenStreamsMax = 100000;
 
 /// Maximum size of the names and values in a header block. HTTP/2 adds 32 bytes for each header.
 constexpr std::size_t kHeaderListBytesMax = 64 * 1024;

@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "libkv/rpc/h2_session.h"
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/server_worker.h"
 #include "libkv/rpc/transport.h"
@@ -140,7 +141,8 @@ raft::Result<std::unique_ptr<raft::Listener>> ServerImpl::make_listener(
                                 .descriptors_max = shared_.options.descriptors_max,
                                 .is_full = [this](const auto& peer) { return reason_if_full(peer); },
                                 .on_refused = [this] { shared_.report(ConnectionEvent::kRefused); },
-                                .handshake_threads = workers_.size()};
+                                .handshake_threads = workers_.size(),
+                                .refusal = h2_refusal};
   if (tls) {
     // Listeners with the same files share them, so that changes are loaded and logged once.
     if (!last_tls_ || last_tls_->first != *tls) {

@@ -15,7 +15,8 @@ namespace kv::rpc {
 /// Used on the event loop's thread only.
 class ServerStream : public H2Stream {
  public:
-  /// Receives a part of the body. The stream must call H2Session::consume() when it has processed it.
+  /// Receives a part of the body. The stream must call H2Session::consume() when it has processed it,
+  /// or H2Server::expect_request().
   virtual void on_data(std::string_view bytes) = 0;
   virtual void on_peer_end() = 0;
   /// The stream was closed, or the connection was lost. Always the last function that is called.
@@ -33,9 +34,11 @@ class ServerStream : public H2Stream {
   std::list<Work> urgent_tasks;  ///< see TaskQueue
   std::list<Work> paced_tasks;
   std::list<Work> slow_tasks;
+  std::list<Work> window_tasks;
   std::list<Work> parked_tasks;  ///< paced ones that wait until the client reads this stream
   OutputShare share;
-  std::size_t held_bytes = 0;  ///< memory that the request uses
+  std::size_t held_bytes = 0;      ///< memory that the request uses
+  std::size_t admitted_bytes = 0;  ///< of a large request that has got its window, until it is answered
   std::chrono::steady_clock::time_point opened_at;
   bool was_answered = false;   ///< some of its output was sent
   bool has_progressed = true;  ///< since the last check for stalled streams

@@ -110,6 +110,9 @@ void Listener::on_accept(AcceptLoop& loop, const error_code& error, StreamSocket
   if (const std::string reason = reason_to_refuse(socket.native_handle(), remote); !reason.empty()) {
     report_refused(remote, reason);
     error_code ignored;
+    // The buffer of a new socket has room, so this does not block.
+    if (options_.refusal != nullptr && !options_.tls)
+      socket.send(boost::asio::buffer(options_.refusal(reason)), 0, ignored);
     socket.close(ignored);
   } else if (!remote.empty()) {
     set_tcp_options(socket, options_.timeouts);

@@ -39,6 +39,8 @@ struct ListenerOptions {
   std::function<std::string(const std::string& remote)> is_full;
   std::function<void()> on_refused;   ///< called for each refused connection; may be null
   std::size_t handshake_threads = 1;  ///< with `tls`: see Handshakes
+  /// Returns what a refused connection is sent, unless it may use TLS. May be null.
+  std::string (*refusal)(std::string_view reason) = nullptr;
 };
 
 /// Every connection from outside enters the process here. All sockets of a listener have the same options.

@@ -24,47 +24,56 @@ class Client:
 
     def __init__(self, port: int, on_message, window: int = 1 << 20):
         self.on_message, self.ended_streams = on_message, set()
-        self._has_settings = False
+        self._first_credit = None  # of each stream, from the server's settings
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=30)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.next_stream = 1
-        self._bytes, self._messages = bytearray(), {}
+        self._bytes, self._messages, self._credit = bytearray(), {}, {}
         self._window, self._read = window, 0
         settings = frame(SETTINGS, 0, 0, struct.pack(">HI", INITIAL_WINDOW, window))
         more = window - DEFAULT_WINDOW
         self.send(PREFACE + settings + (frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", more)) if more > 0 else b""))
-        while not self._has_settings:  # until the server's settings have arrived, few streams may be open
+        while self._first_credit is None:  # until the server's settings have arrived, few streams may be open
             if not self.read():
                 raise ConnectionError("the server closed before it sent anything")
 
     def send(self, data: bytes) -> None:
         self.socket.sendall(data)
 
-    def call(self, path: str, *bodies: bytes, ends: bool = True) -> int:
+    def call(self, path: str, *bodies: bytes, ends: bool = True, **headers: str) -> int:
         """Opens a stream, sends these messages, and returns the number of the stream."""
         stream, self.next_stream = self.next_stream, self.next_stream + 2
-        self.send(frame(HEADERS, END_HEADERS, stream, request_head(path)) + self._data(stream, bodies, ends))
+        self._send_data(stream, self._data(stream, bodies, ends), frame(HEADERS, END_HEADERS, stream, request_head(path, **headers)))
         return stream
 
-    def call_many(self, path: str, bodies: list) -> None:
-        """Makes many unary calls with few writes to the socket."""
-        block, out = request_head(path), []
+    def call_many(self, path: str, bodies: list, **headers: str) -> None:
+        """Makes many small unary calls with few writes to the socket."""
+        block, out = request_head(path, **headers), []
         for body in bodies:
-            out.append(frame(HEADERS, END_HEADERS, self.next_stream, block) + self._data(self.next_stream, (body,), True))
+            out.append(frame(HEADERS, END_HEADERS, self.next_stream, block) + b"".join(self._data(self.next_stream, (body,), True)))
             self.next_stream += 2
         self.send(b"".join(out))
 
     def send_messages(self, stream: int, *bodies: bytes) -> None:
-        self.send(self._data(stream, bodies, False))
+        self._send_data(stream, self._data(stream, bodies, False))
+
+    def _send_data(self, stream: int, frames: list, out: bytes = b"") -> None:
+        """Reads while the window of the stream is used up."""
+        for one in frames:
+            self._credit[stream] = self._credit.get(stream, self._first_credit) - (len(one) - 9)
+            while self._credit[stream] < 0 and stream not in self.ended_streams:
+                self.send(out)
+                out = b""
+                if not self.read():
+                    raise ConnectionError("the server has closed the connection")
+            out += one
+        self.send(out)
 
     @staticmethod
-    def _data(stream: int, bodies: tuple, ends: bool) -> bytes:
+    def _data(stream: int, bodies: tuple, ends: bool) -> list:
         joined = b"".join(map(message, bodies))
         cut = [joined[at : at + 16384] for at in range(0, len(joined), 16384)] or [b""]
-        return b"".join(
-            frame(DATA, END_STREAM if ends and number == len(cut) else 0, stream, part)
-            for number, part in enumerate(cut, 1)
-        )
+        return [frame(DATA, END_STREAM if ends and number == len(cut) else 0, stream, part) for number, part in enumerate(cut, 1)]
 
     def read(self) -> bool:
         """Reads and handles the data that has arrived. Returns False if the server has closed the connection."""
@@ -87,7 +96,9 @@ class Client:
             self._handle_data(stream, body)
         elif kind == SETTINGS and not flags & ACK:
             self.send(frame(SETTINGS, ACK, 0))
-            self._has_settings = True
+            self._first_credit = dict(struct.iter_unpack(">HI", body)).get(INITIAL_WINDOW, DEFAULT_WINDOW)
+        elif kind == WINDOW_UPDATE and stream in self._credit:
+            self._credit[stream] += int.from_bytes(body, "big")
         elif kind == PING and not flags & ACK:
             self.send(frame(PING, ACK, 0, body))
         elif kind == RST_STREAM or (kind == HEADERS and flags & END_STREAM):

@@ -5,6 +5,7 @@
 #include <future>
 #include <optional>
 
+#include "libkv/rpc/h2_session.h"
 #include "tests/support/descriptor_limit.h"
 #include "tests/support/temporary_directory.h"
 #include "tests/support/wait_limit.h"
@@ -116,7 +117,7 @@ TEST(Limits, LeavesTheDescriptorsAboveTheLimitFree) {
   TestServer server({.io_threads = 1, .descriptors_max = next});
   RawSocket client(server.port);
   EXPECT_TRUE(client.read_to_end());
-  EXPECT_EQ(client.received, "");
+  EXPECT_TRUE(parse_h2_refusal(client.received).value_or("").starts_with("too many open files"));
   EXPECT_TRUE(server.logged("event=connections-refused address=127.0.0.1:"));
 }
 
@@ -125,7 +126,9 @@ TEST(Limits, RefusesConnectionsBeyondTheMaximum) {
   TestClient client(server.port);
   EXPECT_EQ(client.call("Unary", "in").response, "in");
   auto loop = ClientLoop::create();
-  EXPECT_FALSE(Channel::connect(*loop, {.host = "127.0.0.1", .port = server.port}));
+  const auto refused = Channel::connect(*loop, {.host = "127.0.0.1", .port = server.port});
+  ASSERT_FALSE(refused);
+  EXPECT_TRUE(refused.error().text().contains("the limit of 1 client connections")) << refused.error().text();
   EXPECT_EQ(client.call("Unary", "still in").response, "still in");
 }
 
@@ -141,13 +144,13 @@ TEST(Limits, RefusesConnectionsBeyondTheMaximumForAnAddress) {
   // There is room again as soon as the server has noticed that the connection was closed.
   const auto limit = std::chrono::steady_clock::now() + raft::testing::kWaitLimit;
   std::string received;
-  while (received.empty() && std::chrono::steady_clock::now() < limit) {
+  while (!received.starts_with("HTTP/") && std::chrono::steady_clock::now() < limit) {
     RawSocket next(server.port);
     next.send("GET / HTTP/1.1\r\nConnection: close\r\n\r\n");
     next.read_to_end();
     received = next.received;
   }
-  EXPECT_NE(received, "");
+  EXPECT_TRUE(received.starts_with("HTTP/"));
 }
 
 TEST(Limits, QueuesCallsBeyondTheServersConcurrentStreams) {

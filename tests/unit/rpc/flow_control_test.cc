@@ -62,6 +62,45 @@ TEST(FlowControl, StreamsThatAreNotReadDelayNoLargeResponse) {
   EXPECT_TRUE(client.socket.read_until("hhhhhhhh"));
 }
 
+TEST(FlowControl, LargeRequestsWaitForEachOtherAndSmallOnesPassThem) {
+  constexpr int kAdmitted = kLargeRequestsBytesMax >> 20U;
+  TestServer server({.io_threads = 1});
+  Signal answered;
+  TestClient client(server.port);
+  for (int i = 0; i < 2 * kAdmitted; ++i) {
+    client.channel->unary("/test.Echo/Hang", std::string(1 << 20, 'l'), {}, [&](const UnaryResult& result) {
+      EXPECT_EQ(result.status, Status{});
+      answered.raise();
+    });
+  }
+  for (int round = 1; round <= 2; ++round) {
+    ASSERT_TRUE(server.hanging.wait(round * kAdmitted));
+    EXPECT_EQ(client.call("Unary", "a small call").response, "a small call");
+    const auto calls = server.hung_calls();
+    EXPECT_EQ(std::ssize(calls), round * kAdmitted);
+    for (const CallPtr& call : calls) call->reply({});
+  }
+  EXPECT_TRUE(answered.wait(2 * kAdmitted));
+}
+
+TEST(FlowControl, ALargeRequestThatIsCanceledMakesRoomForTheNext) {
+  TestServer server({.io_threads = 1, .receive_message_bytes_max = kLargeRequestsBytesMax});
+  LazyClient client(server);
+  const auto prefix = frame_prefix(kLargeRequestsBytesMax);
+  const auto begin = [&](std::uint32_t stream) {
+    client.socket.send(h2_call(stream, "/test.Echo/Unary") +
+                       h2_frame(kData, 0, stream, {prefix.data(), prefix.size()}));
+    return h2_frame(kWindowUpdate, 0, stream, "size").substr(0, 9);
+  };
+  ASSERT_TRUE(client.socket.read_until(begin(1)));
+  const std::string second_window = begin(3);
+  client.socket.send(h2_frame(kPing, 0, 0, "all read"));
+  ASSERT_TRUE(client.socket.read_until("all read"));
+  EXPECT_FALSE(client.socket.received.contains(second_window));
+  client.cancel(1);
+  EXPECT_TRUE(client.socket.read_until(second_window));
+}
+
 TEST(FlowControl, ResponsesInPiecesArriveWhole) {
   TestServer server;
   TestClient client(server.port);

@@ -104,8 +104,8 @@ class ObserveCall final : public rpc::StreamHandler {
 }  // namespace
 
 std::unique_ptr<rpc::StreamHandler> open_campaign(const Context& context, const CallPtr& call,
-                                                  SharedState& state) {
-  return open_waiting_call(context, call, state.calls_waiting_for_election, read_campaign, answer_campaign);
+                                                  SharedState& /*state*/) {
+  return open_waiting_call(context, call, read_campaign, answer_campaign);
 }
 
 std::unique_ptr<rpc::StreamHandler> open_observe(const Context& context, const CallPtr& call,

@@ -152,7 +152,7 @@ Status status_of(ServerError error) {
       return {Code::kUnavailable, "etcdserver: server stopped"};
     case ServerError::kTooManyRequests:
       // etcd declares this code, but sends Unknown. Clients handle both.
-      return {Code::kResourceExhausted, "etcdserver: too many requests"};
+      return {Code::kResourceExhausted, std::string(kTooManyRequestsText)};
     case ServerError::kNoSpace:
       return status_of(KvError::kNoSpace);
     case ServerError::kTooLarge:

@@ -8,6 +8,8 @@
 
 namespace kv::api {
 
+inline constexpr std::string_view kTooManyRequestsText = "etcdserver: too many requests";
+
 /// Errors that the API detects itself, before it passes a request on.
 enum class ApiError : std::uint8_t {
   kEmptyKey,

@@ -43,9 +43,7 @@ void answer_later(const Context& context, const rpc::CallPtr& call, std::int64_t
   const auto read = [&context, call, revision](const std::stop_token& stop) {
     hash<Response>(context, call, revision, stop);
   };
-  with_caller(context, call, [call, &reads, read](const Caller&) {
-    if (!reads.add(read)) call->finish_at_limit("waiting_hashes", status_of(ServerError::kTooManyRequests));
-  });
+  with_caller(context, call, [call, &reads, read](const Caller&) { reads.add(read, call); });
 }
 
 }  // namespace

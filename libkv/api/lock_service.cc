@@ -33,8 +33,8 @@ void answer_lock(const Context& context, const CallPtr& call, const WaitRequest&
 }  // namespace
 
 std::unique_ptr<rpc::StreamHandler> open_lock(const Context& context, const CallPtr& call,
-                                              SharedState& state) {
-  return open_waiting_call(context, call, state.calls_waiting_for_lock, read_lock, answer_lock);
+                                              SharedState& /*state*/) {
+  return open_waiting_call(context, call, read_lock, answer_lock);
 }
 
 void serve(const Context& context, const CallPtr& call, v3lockpb::UnlockRequest& request) {

@@ -7,22 +7,15 @@
 
 namespace kv::api {
 
-LongReads::~LongReads() {
-  thread_.request_stop();
-  if (thread_.joinable()) thread_.join();
-}
-
-bool LongReads::add(Read read) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (waiting_.size() >= kLongReadsMax) return false;
-    waiting_.push_back(std::move(read));
-    if (!std::exchange(started_, true)) {
-      thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
-    }
+void LongReads::add(Read read, rpc::CallPtr call) {
+  const std::lock_guard lock(mutex_);
+  if (waiting_.size() >= next_sweep_) {
+    std::erase_if(waiting_, [](const auto& one) { return one.second && one.second->cancelled(); });
+    next_sweep_ = 2 * waiting_.size() + 1;
   }
+  waiting_.emplace_back(std::move(read), std::move(call));
+  if (!thread_.joinable()) thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
   added_.notify_one();
-  return true;
 }
 
 void LongReads::run(const std::stop_token& stop) {
@@ -33,7 +26,7 @@ void LongReads::run(const std::stop_token& stop) {
     {
       std::unique_lock lock(mutex_);
       if (!added_.wait(lock, stop, [this] { return !waiting_.empty(); }) || stop.stop_requested()) return;
-      read = std::move(waiting_.front());
+      read = std::move(waiting_.front().first);
       waiting_.pop_front();
     }
     read(stop);

@@ -7,35 +7,29 @@
 #include <functional>
 #include <mutex>
 #include <thread>
+#include <utility>
+
+#include "libkv/rpc/server.h"
 
 namespace kv::api {
 
-/// Maximum number of waiting reads. Further ones are refused.
-inline constexpr std::size_t kLongReadsMax = 16;
-
-/// add() is thread-safe.
+/// The number of waiting reads is limited by that of open calls. add() is thread-safe.
 class LongReads {
  public:
   /// A read must return soon after `stop` was requested, which happens when the server stops.
   using Read = std::function<void(const std::stop_token& stop)>;
 
-  LongReads() = default;
-  /// Stops the running read and discards the waiting ones.
-  ~LongReads();
-  LongReads(const LongReads&) = delete;
-  LongReads& operator=(const LongReads&) = delete;
-
-  /// Returns false if too many reads are waiting.
-  [[nodiscard]] bool add(Read read);
+  /// The read may be dropped if `call`, which may be null, is cancelled before its turn.
+  void add(Read read, rpc::CallPtr call = nullptr);
 
  private:
   void run(const std::stop_token& stop);
 
-  std::mutex mutex_;  // guards the members below, except thread_
+  std::mutex mutex_;  // guards the members below
   std::condition_variable_any added_;
-  std::deque<Read> waiting_;
-  bool started_ = false;
-  std::jthread thread_;  // started by the first read
+  std::deque<std::pair<Read, rpc::CallPtr>> waiting_;
+  std::size_t next_sweep_ = 0;  // at this number of reads, those of cancelled calls are dropped
+  std::jthread thread_;         // started by the first read; last, so that it is stopped first
 };
 
 }  // namespace kv::api

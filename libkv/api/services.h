@@ -22,8 +22,6 @@ namespace kv::api {
 struct SharedState {
   LongReads long_reads;
   SnapshotStreams snapshots;
-  std::atomic<std::size_t> calls_waiting_for_lock = 0;
-  std::atomic<std::size_t> calls_waiting_for_election = 0;
   std::atomic<std::size_t> waiting_renewals = 0;
 };
 

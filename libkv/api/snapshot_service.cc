@@ -78,17 +78,19 @@ void serve_stream(const Context& context, const rpc::CallPtr& call,
     return refuse(call,
                   {rpc::Code::kInvalidArgument, "kvd: the metadata snapshot-format must be etcd or kvd"});
   }
-  if (context.server.has_diverged()) return refuse(call, status_of(ServerError::kCorrupt));
   with_caller(context, call, [&context, &streams = state.snapshots, call, format](const Caller& caller) {
-    auto content = open_content(context.server, format);
-    rpc::Status status;
-    if (!content) {
-      status = {rpc::Code::kDataLoss, content.error().text()};
-    } else if (!streams.add(call, std::move(*content))) {
-      status = status_of(ServerError::kTooManyRequests);
-    }
-    if (context.audit != nullptr) context.audit->record_snapshot(*call, caller, status);
-    if (!status.ok()) refuse(call, status);
+    streams.add(call, [&context, call, format, caller]() -> std::unique_ptr<SnapshotContent> {
+      if (context.server.has_diverged()) {
+        refuse(call, status_of(ServerError::kCorrupt));
+        return nullptr;
+      }
+      auto content = open_content(context.server, format);
+      const auto status = content ? rpc::Status{} : rpc::Status{rpc::Code::kDataLoss, content.error().text()};
+      if (context.audit != nullptr) context.audit->record_snapshot(*call, caller, status);
+      if (content) return std::move(*content);
+      refuse(call, status);
+      return nullptr;
+    });
   });
 }
 

@@ -1,9 +1,9 @@
 #include "libkv/api/snapshot_streams.h"
 
 #include <chrono>
-#include <iterator>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "libkv/api/context.h"
 #include "libkv/api/proto/rpc.pb.h"
@@ -62,27 +62,28 @@ class SnapshotStreams::Stream {
   bool finished_ = false;
 };
 
-SnapshotStreams::SnapshotStreams() = default;
-SnapshotStreams::~SnapshotStreams() = default;
-
-bool SnapshotStreams::add(rpc::CallPtr call, std::unique_ptr<SnapshotContent> content) {
+void SnapshotStreams::add(rpc::CallPtr call, Open open) {
   const std::lock_guard lock(mutex_);
-  if (open_ >= kSnapshotStreamsMax) return false;
-  added_.push_back(std::make_unique<Stream>(std::move(call), std::move(content)));
-  return ++open_ > 1 || thread_.add([this](const std::stop_token& stop) { run(stop); });
+  waiting_.emplace_back(std::move(call), std::move(open));
+  if (!std::exchange(is_running_, true)) thread_.add([this](const std::stop_token& stop) { run(stop); });
 }
 
 void SnapshotStreams::run(const std::stop_token& stop) {
   raft::set_thread_name("snapshot-save");
   std::vector<std::unique_ptr<Stream>> streams;
   while (!stop.stop_requested()) {
-    const std::size_t ended = std::erase_if(streams, [](const auto& stream) { return stream->is_over(); });
+    std::erase_if(streams, [](const auto& stream) { return stream->is_over(); });
     {
-      const std::lock_guard lock(mutex_);
-      open_ -= ended;
-      if (open_ == 0) return;
-      std::move(added_.begin(), added_.end(), std::back_inserter(streams));
-      added_.clear();
+      std::unique_lock lock(mutex_);
+      std::erase_if(waiting_, [](const auto& one) { return one.first->cancelled(); });
+      is_running_ = !streams.empty() || !waiting_.empty();
+      if (!is_running_) return;
+      if (!waiting_.empty() && streams.size() < kSnapshotStreamsMax) {
+        const auto [call, open] = std::move(waiting_.front());
+        waiting_.pop_front();
+        lock.unlock();
+        if (auto content = open()) streams.push_back(std::make_unique<Stream>(call, std::move(content)));
+      }
     }
     bool progressed = false;
     for (const auto& stream : streams) {

@@ -4,12 +4,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <stop_token>
 #include <string>
-#include <vector>
+#include <utility>
 
 #include "libkv/api/long_reads.h"
 #include "libkv/rpc/server.h"
@@ -18,7 +20,7 @@
 namespace kv::api {
 
 /// Maximum number of concurrent snapshots. Each keeps the disk space of data that is deleted meanwhile from
-/// being released.
+/// being released. Further ones wait.
 inline constexpr std::size_t kSnapshotStreamsMax = 8;
 
 /// The content of a snapshot file, except for the checksum at its end. Thread: one at a time.
@@ -37,22 +39,21 @@ class SnapshotContent {
 /// add() is thread-safe.
 class SnapshotStreams {
  public:
-  SnapshotStreams();
-  /// Aborts the snapshots that are still being sent.
-  ~SnapshotStreams();
+  /// Returns null if it has finished the call with an error.
+  using Open = std::function<std::unique_ptr<SnapshotContent>()>;
 
-  /// Sends `content` and its checksum, and finishes `call`. Slow clients do not delay others. Returns false
-  /// if there are too many snapshots already.
-  [[nodiscard]] bool add(rpc::CallPtr call, std::unique_ptr<SnapshotContent> content);
+  /// When it is the turn of `call`, sends the content and its checksum, and finishes the call. Slow clients
+  /// do not delay the other snapshots that are being sent. The destructor aborts them.
+  void add(rpc::CallPtr call, Open open);
 
  private:
   class Stream;
 
   void run(const std::stop_token& stop);
 
-  std::mutex mutex_;                            // guards the next two members
-  std::vector<std::unique_ptr<Stream>> added_;  // not yet taken over by run()
-  std::size_t open_ = 0;                        // all streams; run() runs while there are any
+  std::mutex mutex_;  // guards the next two members
+  std::deque<std::pair<rpc::CallPtr, Open>> waiting_;
+  bool is_running_ = false;
   LongReads thread_;
 };
 

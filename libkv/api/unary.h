@@ -18,6 +18,8 @@
 namespace kv::api {
 
 inline void refuse(const rpc::CallPtr& call, rpc::Status status) {
+  if (status.message == kTooManyRequestsText)
+    return call->finish_at_limit("too_many_requests", std::move(status));
   call->finish(std::move(status));
 }
 

@@ -9,9 +9,8 @@ namespace {
 
 class WaitingCall final : public rpc::StreamHandler {
  public:
-  WaitingCall(const Context& context, rpc::CallPtr call, std::atomic<std::size_t>& waiting,
-              ParseWaitRequest* parse, AnswerWaitRequest* answer)
-      : context_(context), call_(std::move(call)), waiting_(waiting), parse_(parse), answer_(answer) {}
+  WaitingCall(const Context& context, rpc::CallPtr call, ParseWaitRequest* parse, AnswerWaitRequest* answer)
+      : context_(context), call_(std::move(call)), parse_(parse), answer_(answer) {}
 
   void on_message(std::string_view bytes) override {
     if (std::exchange(asked_, true)) {
@@ -20,9 +19,6 @@ class WaitingCall final : public rpc::StreamHandler {
     if (auto refusal = intercept(context_, *call_)) return refuse(call_, std::move(*refusal));
     WaitRequest request;
     if (!parse_(call_, bytes, request)) return;
-    counted_ = true;
-    if (++waiting_ > kWaitersMax)
-      return call_->finish_at_limit("waiting_calls", status_of(ServerError::kTooManyRequests));
     waiter_ = std::make_shared<QueueWaiter>(
         context_, call_, request,
         [&context = context_, call = call_, answer = answer_, request](const QueueEntry& entry) {
@@ -34,27 +30,24 @@ class WaitingCall final : public rpc::StreamHandler {
     if (!asked_) refuse(call_, {rpc::Code::kInternal, "grpc: no request message"});
   }
   void on_done() override {
-    if (counted_) --waiting_;
     if (waiter_) waiter_->cancel();
   }
 
  private:
   const Context& context_;
   const rpc::CallPtr call_;
-  std::atomic<std::size_t>& waiting_;
   ParseWaitRequest* const parse_;
   AnswerWaitRequest* const answer_;
   std::shared_ptr<QueueWaiter> waiter_;  // shared with its pending callbacks
   bool asked_ = false;
-  bool counted_ = false;
 };
 
 }  // namespace
 
 std::unique_ptr<rpc::StreamHandler> open_waiting_call(const Context& context, const rpc::CallPtr& call,
-                                                      std::atomic<std::size_t>& waiting,
+
                                                       ParseWaitRequest* parse, AnswerWaitRequest* answer) {
-  return std::make_unique<WaitingCall>(context, call, waiting, parse, answer);
+  return std::make_unique<WaitingCall>(context, call, parse, answer);
 }
 
 }  // namespace kv::api

@@ -1,8 +1,6 @@
 // The calls Lock and Campaign, which wait until the caller obtains the lock or is elected.
 #pragma once
 
-#include <atomic>
-#include <cstddef>
 #include <memory>
 #include <string_view>
 
@@ -11,9 +9,6 @@
 
 namespace kv::api {
 
-/// Maximum number of waiting calls of one method on one member. Further calls are refused.
-inline constexpr std::size_t kWaitersMax = 65536;
-
 /// Parses a request. Returns false if it has answered the call with an error.
 using ParseWaitRequest = bool(const rpc::CallPtr& call, std::string_view bytes, WaitRequest& request);
 /// Sends the response.
@@ -21,9 +16,9 @@ using AnswerWaitRequest = void(const Context& context, const rpc::CallPtr& call,
                                const QueueEntry& entry);
 
 /// Creates the handler of a call that waits in a queue. The method is unary, but handled like a stream,
-/// because only streams are notified when the client goes away. `waiting` is the number of such calls.
+/// because only streams are notified when the client goes away.
 std::unique_ptr<rpc::StreamHandler> open_waiting_call(const Context& context, const rpc::CallPtr& call,
-                                                      std::atomic<std::size_t>& waiting,
+
                                                       ParseWaitRequest* parse, AnswerWaitRequest* answer);
 
 }  // namespace kv::api

@@ -1,5 +1,4 @@
 // The service etcdserverpb.Watch (ETCD_API.md#watch).
-#include <deque>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -104,7 +103,7 @@ WatchRequest to_watch(etcdserverpb::WatchCreateRequest& request) {
   return watch;
 }
 
-/// Handles the requests of one stream in order. Used on the call's thread only.
+/// Passes on the requests of one stream in order. Used on the call's thread only.
 class WatchRequestHandler : public std::enable_shared_from_this<WatchRequestHandler> {
  public:
   WatchRequestHandler(const Context& context, CallPtr call, const WatchStreamOptions& options)
@@ -113,69 +112,57 @@ class WatchRequestHandler : public std::enable_shared_from_this<WatchRequestHand
         sink_(std::make_shared<CallSink>(context, call_)),
         stream_(context.server.watches().open(sink_, options)) {}
 
-  void handle(etcdserverpb::WatchRequest request) {
-    if (stream_ == nullptr) return;
-    if (!identifying_caller_) return refuse_unless(forward(request));
-    waiting_bytes_ += request.ByteSizeLong() + sizeof(request);
-    if (waiting_bytes_ > kWaitingBytesMax) return refuse_unless(false);
-    waiting_.push_back(std::move(request));
+  void handle(std::string_view bytes) {
+    etcdserverpb::WatchRequest request;
+    if (!parse(call_, bytes, request)) return;
+    batch_bytes_ += bytes.size() + sizeof(WatchRequest);
+    if (request.has_create_request()) return create(to_watch(*request.mutable_create_request()));
+    if (request.has_cancel_request()) return passed(stream_->cancel(request.cancel_request().watch_id()));
+    if (request.has_progress_request()) passed(stream_->request_progress());
   }
   void close() { stream_.reset(); }
 
  private:
-  void refuse_unless(bool accepted) {
-    if (!accepted) call_->finish_at_limit("waiting_watch_requests", status_of(ServerError::kTooManyRequests));
-  }
+  /// After requests of this size, the stream is not read until they have been processed.
+  static constexpr std::size_t kBatchBytes = 128U << 10U;
 
-  bool forward(etcdserverpb::WatchRequest& request) {
-    if (request.has_create_request()) return create(*request.mutable_create_request());
-    if (request.has_cancel_request()) return stream_->cancel(request.cancel_request().watch_id());
-    if (request.has_progress_request()) return stream_->request_progress();
-    return true;
-  }
-
-  bool create(etcdserverpb::WatchCreateRequest& request) {
-    WatchRequest watch = to_watch(request);
-    if (!context_.server.auth_enabled()) return stream_->create(std::move(watch));
-    auto known = identify_caller(context_, *call_);
-    if (known) return create_as(*known, std::move(watch));
-    identifying_caller_ = true;
+  void create(WatchRequest watch) {
+    if (!context_.server.auth_enabled()) return passed(stream_->create(std::move(watch)));
+    if (const auto known = identify_caller(context_, *call_)) return create_as(*known, std::move(watch));
+    call_->pause_requests(true);
     await_caller(context_, call_,
                  [self = shared_from_this(), watch = std::move(watch)](const CallerOrError& caller) {
-                   if (self->stream_ != nullptr) self->on_caller_identified(caller, watch);
+                   if (self->stream_ == nullptr) return;
+                   self->call_->pause_requests(false);
+                   self->create_as(caller, watch);
                  });
-    return true;
   }
 
-  bool create_as(const CallerOrError& caller, WatchRequest watch) {
-    if (!caller) return stream_->refuse(reason_of(caller.error()));
-    if (auto reason = watch_refusal(context_, *caller, watch)) return stream_->refuse(std::move(*reason));
+  void create_as(const CallerOrError& caller, WatchRequest watch) {
+    auto refusal = caller ? watch_refusal(context_, *caller, watch) : reason_of(caller.error());
+    if (refusal) return passed(stream_->refuse(std::move(*refusal)));
     if (*caller) sink_->set_user((*caller)->user);
-    return stream_->create(std::move(watch));
+    passed(stream_->create(std::move(watch)));
   }
 
-  /// Continues with the requests that arrived in the meantime. They may have to wait again.
-  void on_caller_identified(const CallerOrError& caller, WatchRequest watch) {
-    identifying_caller_ = false;
-    refuse_unless(create_as(caller, std::move(watch)));
-    waiting_bytes_ = 0;
-    for (auto& request : std::exchange(waiting_, {})) handle(std::move(request));
+  void passed(bool is_accepted) {
+    if (!is_accepted) return refuse(call_, status_of(ServerError::kTooManyRequests));
+    if (batch_bytes_ < kBatchBytes) return;
+    batch_bytes_ = 0;
+    call_->pause_requests(true);
+    stream_->await_requests([call = call_] { call->post_urgent([call] { call->pause_requests(false); }); });
   }
-
-  static constexpr std::size_t kWaitingBytesMax = 4U << 20U;
 
   const Context& context_;
   const CallPtr call_;
   const std::shared_ptr<CallSink> sink_;  // shared with the thread of the watches
   std::unique_ptr<WatchStream> stream_;   // null after close()
-  bool identifying_caller_ = false;       // a request waits until this member can verify the caller's token
-  std::deque<etcdserverpb::WatchRequest> waiting_;  // requests behind it
-  std::size_t waiting_bytes_ = 0;
+  std::size_t batch_bytes_ = 0;
 };
 
 class WatchCall final : public rpc::StreamHandler {
  public:
-  WatchCall(const Context& context, const CallPtr& call) : call_(call) {
+  WatchCall(const Context& context, const CallPtr& call) {
     auto refusal = intercept(context, *call);
     if (!refusal && context.server.has_diverged()) refusal = status_of(ServerError::kCorrupt);
     if (refusal) {
@@ -188,8 +175,7 @@ class WatchCall final : public rpc::StreamHandler {
   }
 
   void on_message(std::string_view bytes) override {
-    etcdserverpb::WatchRequest request;
-    if (requests_ != nullptr && parse(call_, bytes, request)) requests_->handle(std::move(request));
+    if (requests_ != nullptr) requests_->handle(bytes);
   }
   /// The client can still receive responses.
   void on_half_close() override {}
@@ -198,7 +184,6 @@ class WatchCall final : public rpc::StreamHandler {
   }
 
  private:
-  const CallPtr call_;
   std::shared_ptr<WatchRequestHandler>
       requests_;  // shared with pending callbacks; null if the stream was refused
 };

@@ -44,6 +44,9 @@ class WatchService::Stream final : public WatchStream {
     const Hub::StreamId id = id_;
     return ask([id](Hub& hub) { hub.request_progress(id); });
   }
+  void await_requests(const std::function<void()>& done) override {
+    service_.push(Request{[done](Hub&) { done(); }, nullptr});
+  }
 
  private:
   bool ask(std::function<void(Hub&)> run) {

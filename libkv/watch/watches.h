@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -111,6 +112,8 @@ class WatchStream {
   /// Requests a progress notification with kNoWatchId. It is sent immediately, or not at all if a watch of
   /// the stream is not synced.
   [[nodiscard]] virtual bool request_progress() = 0;
+  /// Calls `done`, on any thread, when the earlier requests no longer wait. Not if the member stops first.
+  virtual void await_requests(const std::function<void()>& done) { done(); }
 };
 
 struct WatchStreamOptions {

@@ -19,6 +19,7 @@ from cluster import Cluster  # noqa: E402
 from errors_test import outcome  # noqa: E402
 from raw_grpc import WATCH, Client, ConnectionGroup, create_watch  # noqa: E402
 from raw_steps import get, put, txn  # noqa: E402
+from waiting import wait_until  # noqa: E402
 from watch_stream import WatchStream, parse_response  # noqa: E402
 
 PATIENCE = 30 * testenv.time_scale()
@@ -301,6 +302,7 @@ class Overload(FaultMatrixTestCase):
             if refused:
                 break
         self.assertTrue(refused)
+        wait_until(lambda: 'reason="too_many_requests"' in self.cluster.servers[0].log(), "the limit is logged", 60)
         self.assertLessEqual({text for code, text in told.values() if code != "OK"}, {TOO_MANY[1]} | LEADER_ERRORS)
         found = {kv.key for kv in self.api.range(b"asked/", range_end=b"asked0", timeout=PATIENCE).kvs}
         self.assertEqual(found & refused, set())

@@ -52,7 +52,20 @@ TEST_F(Hash, MethodHashReturnsTheHashOfTheHistory) {
   EXPECT_EQ(all.header().revision(), 2);
 }
 
-TEST(LongReads, AreLimitedAndStopInTheDestructor) {
+TEST_F(Hash, ManyRequestsWaitForTheirTurn) {
+  constexpr int kCalls = 200;
+  put("foo", std::string(100000, 'v'));
+  std::latch answered(kCalls);
+  for (int i = 0; i < kCalls; ++i) {
+    channel_->unary(kHashKv, "", {.timeout = raft::testing::kWaitLimit}, [&](const rpc::UnaryResult& result) {
+      EXPECT_EQ(result.status, rpc::Status{});
+      answered.count_down();
+    });
+  }
+  answered.wait();
+}
+
+TEST(LongReads, StopInTheDestructor) {
   std::latch running(1);
   std::atomic<int> ran = 0;
   {
@@ -61,10 +74,9 @@ TEST(LongReads, AreLimitedAndStopInTheDestructor) {
       if (ran++ == 0) running.count_down();
       while (!stop.stop_requested()) std::this_thread::yield();
     };
-    ASSERT_TRUE(reads.add(read));
+    reads.add(read);
     running.wait();
-    for (std::size_t i = 0; i < kLongReadsMax; ++i) EXPECT_TRUE(reads.add(read));
-    EXPECT_FALSE(reads.add(read));
+    reads.add(read);
   }
   EXPECT_EQ(ran, 1);
 }

@@ -112,6 +112,13 @@ TEST_F(Snapshot, IgnoresFurtherRequests) {
   EXPECT_NE(receive(0).status, rpc::Status{});
 }
 
+TEST_F(Snapshot, MoreThanCanBeSentAtOnceWaitForTheirTurn) {
+  put("a", std::string(100000, 'v'));
+  std::vector<std::jthread> clients;
+  for (std::size_t i = 0; i < 3 * kSnapshotStreamsMax; ++i)
+    clients.emplace_back([this] { EXPECT_TRUE(verify(receive().file())); });
+}
+
 TEST_F(Snapshot, IsServedByLearners) {
   member_.learner = true;
   EXPECT_EQ(receive().status, rpc::Status{});

@@ -116,6 +116,13 @@ TEST_F(WatchServiceTest, SendsCreatedThenEventsThenCanceled) {
   EXPECT_TRUE(canceled.cancel_reason().empty());
 }
 
+TEST_F(WatchServiceTest, RequestsWaitForEarlierOnesAndKeepTheirOrder) {
+  constexpr int kWatches = 3000;
+  Stream stream = open();
+  for (int i = 0; i < kWatches; ++i) stream.create(std::string(100, 'k'));
+  for (int i = 0; i < kWatches; ++i) ASSERT_EQ(stream.next().watch_id(), i);
+}
+
 TEST_F(WatchServiceTest, NewWatchesDoNotReceiveEarlierEvents) {
   for (int i = 0; i < 50; ++i) {
     const std::int64_t revision = put("a", "1").header().revision();

@@ -1,18 +1,21 @@
 #!/usr/bin/env python3
-"""Large responses, and requests of the JSON API whose bodies do not end."""
+"""Large responses, many leases, and requests of the JSON API whose bodies do not end."""
 
 import base64
 import http.client
 import json
 import socket
 import sys
+import time
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import wire
 from api import Api
 from cluster import Cluster
+from raw_grpc import Client, ConnectionGroup
 from raw_http2 import DATA, END_HEADERS, GOAWAY, HEADERS, CONTINUATION, Connection, field, frame, request_head, take_frames
 from waiting import wait_until
 
@@ -111,6 +114,25 @@ class Connections(unittest.TestCase):
             frames = take_frames(bytearray(self.read_until(connection.socket, b"header_size")))
         self.assertEqual(frames[-1][0], GOAWAY)
         wait_until(lambda: 'reason="header_size"' in self.server.log(), "the limit is logged", 60)
+
+
+class ManyLeases(unittest.TestCase):
+    def test_leases_with_checkpoints_are_renewed_with_few_writes(self):
+        server, leases, answers = self.enterContext(Cluster("kvd", 1)).servers[0], range(1, 1001), []
+        with ConnectionGroup() as group:
+            client = group.add(Client(server.client_port, lambda _, data: answers.append(data)))
+            client.call_many("/etcdserverpb.Lease/LeaseGrant", [wire.int_field(1, 3600) + wire.int_field(2, one) for one in leases])
+            group.read_until(lambda: len(answers) == len(leases), 120, "granted")
+        server.kill()
+        server.start().wait_healthy(60)
+        time.sleep(2.5)  # until the new leader has stored their remaining time
+        before, ttls = server.metric("etcd_server_proposals_committed_total"), []
+        with ConnectionGroup() as group:
+            client = group.add(Client(server.client_port, lambda _, data: ttls.append(dict(wire.decode(data)).get(3))))
+            client.call("/etcdserverpb.Lease/LeaseKeepAlive", *(wire.int_field(1, one) for one in leases))
+            group.read_until(lambda: len(ttls) == len(leases), 120, "renewed")
+        self.assertEqual(set(ttls), {3600})
+        self.assertLess(server.metric("etcd_server_proposals_committed_total") - before, len(leases) / 2)
 
 
 if __name__ == "__main__":

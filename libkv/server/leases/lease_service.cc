@@ -10,6 +10,18 @@ namespace {
 /// member that sent them.
 constexpr std::size_t kAwaitingRevokeMax = 64;
 
+/// Those who wait for one checkpoint that restores the full TTL of their leases. Renewals are late after a
+/// hang, and a write for each of them would make the next ones late too.
+struct AwaitedResets {
+  static constexpr std::size_t kLeasesMax = 1000;
+
+  void operator()(const std::expected<Outcome, RequestFailure>& outcome) const {
+    for (const auto& done : waiting) done(outcome && outcome->result);
+  }
+
+  std::vector<std::function<void(bool is_applied)>> waiting;
+};
+
 bool is_about_leases(const AppliedCommand& one) {
   if (one.is_retry) return false;  // was processed when the first attempt was applied
   return one.outcome.result && (std::holds_alternative<LeaseGrantResult>(*one.outcome.result) ||
@@ -71,19 +83,22 @@ void LeaseService::renew(std::int64_t lease, Reply reply) {
         break;
       }
       case Renewal::kNeedsCheckpoint: {
-        const auto retry = [this, lease, reply](const auto& outcome) {
-          if (outcome && outcome->result) return renew(lease, reply);
-          reply(std::nullopt);
-        };
-        proposals_.emplace_back(LeaseCheckpointOp{.term = term_, .leases = {{lease, 0}}}, retry);
+        const auto* const last =
+            proposals_.empty() ? nullptr : proposals_.back().second.target<AwaitedResets>();
+        if (last == nullptr || last->waiting.size() == AwaitedResets::kLeasesMax)
+          proposals_.emplace_back(LeaseCheckpointOp{.term = term_, .leases = {}}, AwaitedResets());
+        auto& [checkpoint, done] = proposals_.back();  // the next tick proposes it
+        std::get<LeaseCheckpointOp>(checkpoint).leases.push_back({lease, 0});
+        done.target<AwaitedResets>()->waiting.emplace_back([this, lease, reply](bool is_applied) {
+          is_applied ? renew(lease, reply) : reply(std::nullopt);
+        });
         break;
       }
       case Renewal::kNotLeader:
         break;
     }
   }
-  if (response) return reply(response);
-  propose_queued();
+  if (response) reply(response);
 }
 
 std::optional<LeaseTtl> LeaseService::local_ttl(std::int64_t lease) const {

@@ -127,7 +127,15 @@ Renewal LeaseTimers::renew(std::int64_t id, Time asked, Time now) {
   const auto found = leases_.find(id);
   if (found == leases_.end()) return Renewal::kUnknown;
   Lease& lease = found->second;
-  if (has_expired(lease, now)) return Renewal::kExpired;
+  if (has_expired(lease, now)) {
+    // It is revoked first, because the renewals of the client's other leases wait behind this one.
+    if (!lease.revoke_proposed) {
+      const Time first = by_expiry_.begin()->first - Time::duration(1);
+      by_expiry_.erase({std::exchange(lease.end, first), id});
+      by_expiry_.emplace(first, id);
+    }
+    return Renewal::kExpired;
+  }
   if (lease.has_checkpoint) {
     // The log contains a lower TTL for this lease. Until a checkpoint has replaced it by the full TTL, a new
     // leader would let the lease expire too early. No other checkpoint of this lease may be proposed in the

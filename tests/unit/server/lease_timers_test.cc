@@ -56,6 +56,18 @@ TEST_F(LeaseTimersTest, ALeaseExpiresAfterItsTtl) {
   EXPECT_EQ(pass(milliseconds(20)), Ids{1});
 }
 
+TEST_F(LeaseTimersTest, AnExpiredLeaseIsRevokedFirstIfARenewalWaitsForThat) {
+  lead();
+  for (std::int64_t id = 1; id <= 1000; ++id) timers_.granted(id, 1, now_);
+  timers_.expire_until(LeaseTimers::Time::min());
+  EXPECT_EQ(pass(seconds(2)), Ids{});
+  timers_.expire_until(now_);
+  EXPECT_EQ(renew(900), Renewal::kExpired);
+  const Ids revoked = pass(seconds(1));
+  ASSERT_EQ(revoked.size(), 1000U);
+  EXPECT_EQ(revoked.front(), 900);
+}
+
 TEST_F(LeaseTimersTest, LeasesDoNotExpireOnAFollower) {
   timers_.granted(1, 2, now_);
   EXPECT_EQ(pass(seconds(10)), Ids{});

@@ -13,7 +13,7 @@ set_tests_properties(soak_upgrade PROPERTIES TIMEOUT 3000 LABELS soak FIXTURES_R
 
 # Small enough for ThreadSanitizer.
 kvd_python_test(soak_users SCRIPT soak.py LABELS chaos ARGUMENTS --seed 19 --seconds 15 --only change-user kill
-  --without writer bulk-writer watcher lease-holder locker stranger
+  --without writer bulk-writer watcher lease-holder locker stranger application
   --require change-user=20 leader-crash=4 served=1 denied=1 login-again=1)
 
 kvd_python_test(soak_checkers SCRIPT checkers_test.py LABELS soak)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the rate of small requests of this build with that of another build of kvd.
+"""Compares the rate and the processor time of small requests of this build with that of another build of kvd.
 
 The speed of a machine can change more within seconds than two builds differ. So both clusters keep running, and take short turns.
 Two clusters of the same build also differ as long as they run, so each round has new ones.
@@ -17,27 +17,27 @@ from cluster import Cluster
 from load import bench, fill
 
 KEYS = 20000
+FIGURES = {"calls_per_second": "per second", "cpu_us": "us of processor time"}
 PAUSE_SECONDS = 0.7  # after a turn, so that the work that it leaves behind does not slow down the other cluster
 
 
-def one_round(other: str, members: int, operation: str, turns: int) -> tuple[float, float]:
-    """Returns the rates of the other build and of this one."""
+def one_round(other: str, members: int, operation: str, turns: int) -> dict:
+    """Returns each of the FIGURES for the other build and for this one."""
     with Cluster("kvd", members, program=other) as before, Cluster("kvd", members) as now:
-        rates = {before: [], now: []}
-        for cluster in rates:
+        found = {before: [], now: []}
+        for cluster in found:
             fill(cluster, KEYS)
         for turn in range(turns):
             for cluster in (before, now) if turn % 2 else (now, before):
-                found = bench(cluster, operation, connections=8, streams=32, key_space=KEYS, duration="2s", warm_up="0.1s")
-                rates[cluster].append(found["calls_per_second"])
+                found[cluster].append(bench(cluster, operation, connections=8, streams=32, key_space=KEYS, duration="2s", warm_up="0.1s"))
                 time.sleep(PAUSE_SECONDS)
-    return statistics.mean(rates[before]), statistics.mean(rates[now])
+    return {name: tuple(statistics.mean(turn[name] for turn in one) for one in found.values()) for name in FIGURES}
 
 
-def compare(rounds: list[tuple[float, float]]) -> str:
+def compare(rounds: list[tuple[float, float]], unit: str) -> str:
     ratios = [new / old for old, new in rounds]
-    other_rate, own_rate = map(statistics.mean, zip(*rounds, strict=True))
-    return (f"{own_rate:,.0f} instead of {other_rate:,.0f} per second: {100 * (own_rate / other_rate - 1):+.1f} %, "
+    other, own = map(statistics.mean, zip(*rounds, strict=True))
+    return (f"{own:,.1f} instead of {other:,.1f} {unit}: {100 * (own / other - 1):+.1f} %, "
             f"standard error {100 * statistics.stdev(ratios) / len(ratios) ** 0.5:.1f} %")
 
 
@@ -50,4 +50,5 @@ if __name__ == "__main__":
     options = parser.parse_args()
     for size in (1, 3):
         results = [one_round(options.other, size, options.operation, options.turns) for _ in range(options.rounds)]
-        print(f"{options.operation}, members: {size}: {compare(results)}", flush=True)
+        for name, unit in FIGURES.items():
+            print(f"{options.operation}, members: {size}: {compare([result[name] for result in results], unit)}", flush=True)

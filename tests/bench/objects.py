@@ -25,12 +25,16 @@ def program() -> Path:
     return path
 
 
-def run(cluster: Cluster, command: str, **options) -> dict:
-    """Returns the client's result, with the processor time of all servers in `cpu`."""
+def command_line(cluster: Cluster, command: str, **options) -> list:
     files = cluster.servers[0].tls
     endpoints = ",".join(f"https://{server.ip_address}:{server.tls_port}" for server in cluster.servers)
     options |= {"endpoints": endpoints, "cacert": files.authority, "cert": files.certificate, "key": files.key}
-    words = [program(), *(f"-{name}={value}" for name, value in options.items()), command]
+    return [program(), *(f"-{name}={value}" for name, value in options.items()), command]
+
+
+def run(cluster: Cluster, command: str, **options) -> dict:
+    """Returns the client's result, with the processor time of all servers in `cpu`."""
+    words = command_line(cluster, command, **options)
     used = cpu_seconds(cluster.servers)
     return json.loads(subprocess.check_output(words)) | {"cpu": cpu_seconds(cluster.servers) - used}
 
@@ -43,9 +47,15 @@ def device_bytes(directory: Path) -> int:
     return int(counters.read_text().split()[6]) * 512 if counters.exists() else 0
 
 
-def peak_mib(cluster: Cluster) -> float:
-    statuses = (Path(f"/proc/{server.process.pid}/status").read_text() for server in cluster.servers)
+def peak_mib(servers: list) -> float:
+    statuses = (Path(f"/proc/{server.process.pid}/status").read_text() for server in servers)
     return max(int(status.split("VmHWM:")[1].split()[0]) for status in statuses) / 1024
+
+
+def reset_peak(server) -> float:
+    """Returns the MiB that the server uses now, which become its peak."""
+    Path(f"/proc/{server.process.pid}/clear_refs").write_text("5")
+    return peak_mib([server])
 
 
 def seconds_to_start(server) -> float:
@@ -76,7 +86,7 @@ def updates(cluster: Cluster, name: str, **load) -> Iterator[Figure]:
     yield Figure(f"{name}: a member's disk, for an update", written / found["updates"] / len(cluster.servers) / 1000, "kB")
     yield Figure(f"{name}: list of all", listed["seconds"], "s")
     yield Figure(f"{name}: its processor time in the client", listed["own_cpu"], "s")
-    yield Figure(f"{name}: peak memory of a member", peak_mib(cluster), "MiB")
+    yield Figure(f"{name}: peak memory of a member", peak_mib(cluster.servers), "MiB")
 
 
 def floor(cluster: Cluster, name: str, **load) -> Figure:
@@ -102,7 +112,7 @@ def pods(kind: str, settings) -> Iterator[Figure]:
             yield Figure(f"{name}: list of all", run(cluster, "update", list="0.5s", **load)["list"], "s")
     with cluster_of(kind, 1, settings) as cluster:
         run(cluster, "watch", watchers=300, objects=6, size=500_000)
-        yield Figure("300 watchers of 6 x 500 kB: peak memory", peak_mib(cluster), "MiB")
+        yield Figure("300 watchers of 6 x 500 kB: peak memory", peak_mib(cluster.servers), "MiB")
 
 
 def application(kind: str, settings) -> Iterator[Figure]:
@@ -112,12 +122,11 @@ def application(kind: str, settings) -> Iterator[Figure]:
                                   ("a list at 10 Mbit/s", settings.keys // 40, {"link": 1_250_000})):
         with cluster_of(kind, 1, settings) as cluster:
             run(cluster, "create", objects=kilobytes // 10, size=10_000)
-            Path(f"/proc/{cluster.servers[0].process.pid}/clear_refs").write_text("5")  # resets the peak
-            before = peak_mib(cluster)
+            before = reset_peak(cluster.servers[0])
             found = run(cluster, "application", **load)
             yield Figure(f"{name}: lost leases", found["lost"], "")
             yield Figure(f"{name}: failed writes", found["failed"], "")
             yield Figure(f"{name}: longest write", 1000 * found["longest"], "ms")
-            yield Figure(f"{name}: more memory", peak_mib(cluster) - before, "MiB")
+            yield Figure(f"{name}: more memory", peak_mib(cluster.servers) - before, "MiB")
             if "beside" not in load:
                 yield Figure(f"{name}: duration", found["seconds"], "s")

@@ -15,7 +15,9 @@ import fairness
 import floods
 import growth
 import impaired
+import leases
 import objects
+import scale
 import testenv
 from api import Api, rpc_pb2
 from cluster import Cluster
@@ -283,6 +285,8 @@ TABLES = {
     "floods": Table("A client while others flood the server", flooded, is_long=True),
     "application": Table("A lease of 5 s and small writes on a connection that also carries much else", objects.application,
                          is_long=True),
+    "leases": Table("One client keeps many leases of 20 s alive at three members", leases.measure, is_long=True),
+    "scale": Table("Processor time for a call, key, version or lease, by their number", scale.measure, is_long=True),
     "keys": Table("By the number of keys", by_keys, is_long=True),
     "connections": Table("By the number of connections", by_connections, is_long=True),
     "values": Table("By the size of the values, in bytes", by_value_size, is_long=True),

@@ -1,6 +1,6 @@
 // Uses a cluster as Kubernetes' API server does, with etcd's Go client, and prints the result as JSON.
 //
-// usage: objects [OPTION...] create|update|list|watch|floor|application
+// usage: objects [OPTION...] create|update|list|watch|floor|application|leases
 package main
 
 import (
@@ -265,10 +265,10 @@ func watch(client *clientv3.Client) result {
 func main() {
 	flag.Parse()
 	commands := map[string]func(*clientv3.Client) result{"create": create, "update": update, "watch": watch,
-		"list": listOnce, "application": application, "floor": func(*clientv3.Client) result { return floor() }}
+		"list": listOnce, "application": application, "leases": leases, "floor": func(*clientv3.Client) result { return floor() }}
 	command, known := commands[flag.Arg(0)]
 	if !known {
-		log.Fatal("usage: objects [OPTION...] create|update|list|watch|floor|application")
+		log.Fatal("usage: objects [OPTION...] create|update|list|watch|floor|application|leases")
 	}
 	must(0, json.NewEncoder(os.Stdout).Encode(command(connect())))
 }

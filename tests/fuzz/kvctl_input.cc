@@ -46,20 +46,15 @@ const Target kKvctlInput{
     .corpus =
         [] {
           return std::vector<std::string>{
-              R"({"key":"a","value_b64":"/w==","lease":7,"ttl":60})"
-              "\n"
-              R"({"key":"b","value":"","lease":"1f","ttl":"1m"})",
+              R"({"key":"a","value_b64":"/w==","lease":7,"ttl":60}
+                 {"key":"b","value":"","lease":"1f","ttl":"1m"})",
               R"({"header":{"revision":3},"kvs":[{"key":"YQ==","create_revision":2,"version":1,"value":"MQ=="}],"count":1})",
               R"({"key":"YQ==","create_revision":2,"version":1,"value":"MQ==","lease":7})",
-              "[\n"
-              R"({"key":"a","flags":1,"value":"MQ=="},)"
-              "\n"
-              R"({"key":"b/","flags":0,"value":null})"
-              "\n]",
+              R"([{"key":"a","flags":1,"value":"MQ=="},
+                  {"key":"b/","flags":0,"value":null}])",
               "context = b\n# text\nuser = 'u'\n[b]\r\ntimeout=3s\ncert = c.crt\ninsecure-skip-tls-verify = "
               "true\n",
-              "value(\"a\") = \"1\"\nlease(\"a\") != \"1f\"\n\nput 'a b' \"\\x00\" --lease 1f\n\ndel \"\" "
-              "--prefix --all\n\n\n"};
+              "value(\"a\") = \"1\"\n\nput 'a b' \"\\x00\" --lease 1f\n\ndel \"\" --prefix --all\n\n\n"};
         },
 };
 

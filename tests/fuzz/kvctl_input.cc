@@ -52,8 +52,7 @@ const Target kKvctlInput{
               R"({"key":"YQ==","create_revision":2,"version":1,"value":"MQ==","lease":7})",
               R"([{"key":"a","flags":1,"value":"MQ=="},
                   {"key":"b/","flags":0,"value":null}])",
-              "context = b\n# text\nuser = 'u'\n[b]\r\ntimeout=3s\ncert = c.crt\ninsecure-skip-tls-verify = "
-              "true\n",
+              "context = b\n# text\nuser = 'u'\n[b]\r\ntimeout=3s\ncert = c.crt\n",
               "value(\"a\") = \"1\"\n\nput 'a b' \"\\x00\" --lease 1f\n\ndel \"\" --prefix --all\n\n\n"};
         },
 };

@@ -30,6 +30,10 @@ constexpr std::chrono::minutes kProbation{10};
 /// Maximum number of joining servers whose requests are remembered.
 constexpr std::size_t kJoinRequestsMax = 64;
 
+/// A restart must not let a snapshot overwrite the only copy of lost entries, nor serve a diverged state.
+constexpr const char* kLostHistoryFile = "/lost-history-";
+constexpr const char* kDivergedFile = "/diverged-";
+
 raft::Result<void> check_former_cluster(const DataDirectory& directory) {
   const auto text = directory.read(directory.former_cluster_file());
   if (!text) return {};
@@ -72,6 +76,9 @@ raft::Result<void> Participant::start(const std::stop_token& stop) {
     RETURN_IF_ERROR(first_start->open());
     ASSIGN_OR_RETURN(list_, first_start->wait(stop));
   }
+  if (const auto lost = directory_.read(own_file(kLostHistoryFile)))
+    return raft::fail(raft::ErrorCode::kCorruption, own_file(kLostHistoryFile), *lost);
+  was_diverged_ = directory_.read(own_file(kDivergedFile)).has_value();
   // The peer port comes first. If it is in use, another process may be using the data directory as well. At
   // the first start it is open already, and answers the members that have not founded the cluster yet.
   if (!first_start) RETURN_IF_ERROR(bind_peer_port());
@@ -86,6 +93,11 @@ raft::Result<void> Participant::start(const std::stop_token& stop) {
   return start_replica();
 }
 
+/// The file no longer applies after a recovery or a replacement.
+std::string Participant::own_file(const char* prefix) const {
+  return directory_.root() + prefix + raft::format_hex(list_.cluster) + "-" + raft::describe(list_.self);
+}
+
 void Participant::stop() {
   if (server_) server_->stop();
   if (transport_) transport_->stop();
@@ -98,12 +110,8 @@ raft::Result<void> Participant::bind_peer_port() {
     founders_ = founding->state.founders;
   options.member_list = [this](std::string_view request) { return respond_to_member_list_request(request); };
   options.is_removed = [this](raft::NodeId id) { return machine().was_removed(id); };
-  options.on_other_cluster = [this](std::uint64_t cluster, raft::NodeId id) {
-    on_other_cluster(cluster, id, false);
-  };
-  options.on_other_leader = [this](std::uint64_t cluster, raft::NodeId id) {
-    on_other_cluster(cluster, id, true);
-  };
+  options.on_other_cluster = std::bind_front(&Participant::on_other_cluster, this, false);
+  options.on_other_leader = std::bind_front(&Participant::on_other_cluster, this, true);
   options.is_leader = [this] { return is_current_leader(); };
   options.on_unknown_peer = [this] { peers_->on_unknown_peer(); };
   options.on_removed = [this](const std::string&) { removed_.store(true, std::memory_order_relaxed); };
@@ -159,7 +167,7 @@ bool Participant::is_current_leader() const {
 /// A member that is not the leader may have missed that this server was removed from its cluster. It is only
 /// believed while nothing was written here. A cluster that was restored or recovered has no founders, so its
 /// former members cannot stop it.
-void Participant::on_other_cluster(std::uint64_t cluster, raft::NodeId wanted, bool is_leader) {
+void Participant::on_other_cluster(bool is_leader, std::uint64_t cluster, raft::NodeId wanted) {
   const bool is_alone = founders_.size() == 1 && machine().members().size() == 1;
   const bool is_new = config_.environment.now() < probation_end_;
   const bool is_believed =
@@ -169,15 +177,14 @@ void Participant::on_other_cluster(std::uint64_t cluster, raft::NodeId wanted, b
 
 /// Saves the options of this start. Must be called before the cluster is informed of them.
 raft::Result<void> Participant::update_last_start() {
-  std::vector<std::string> known;
+  const std::vector<MemberInfo> members = machine().members();
   ASSIGN_OR_RETURN(const auto last, read_last_start(directory_));
-  for (const kv::MemberInfo& member : machine().members()) {
-    if (member.id != list_.self) continue;
-    known = member.peer_urls;
-    // If the last start was by a version that did not write this file, only the cluster knows which member
-    // the directory belongs to.
-    if (!last && !member.name.empty()) RETURN_IF_ERROR(check_owner(member.name, known, config_));
-  }
+  const MemberInfo* const self = find_member(members, list_.self);
+  const auto known = self != nullptr ? self->peer_urls : std::vector<std::string>();
+  // If the last start was by a version that did not write this file, only the cluster knows which member
+  // the directory belongs to.
+  if (!last && self != nullptr && !self->name.empty())
+    RETURN_IF_ERROR(check_owner(self->name, known, config_));
   last_start_ = make_last_start(last, config_, known);
   if (last != last_start_) write_last_start_file();
   return {};
@@ -207,9 +214,6 @@ raft::Result<void> Participant::start_replica() {
       .failed =
           [this](const raft::Error& error) {
             failure_ = error;
-            if (error.where == raft::LostHistory::kPlace)
-              failure_.what +=
-                  "; read them with kvwal dump, and see OLD DATA DIRECTORY STARTED in kvd-recovery(7)";
             has_failed_ = true;
           },
       .diverged = [this](const Divergence&) { has_diverged_ = true; },
@@ -226,6 +230,12 @@ raft::Result<void> Participant::start_replica() {
 }
 
 raft::Result<void> Participant::tick() {
+  if (has_failed_ && failure_.where == raft::LostHistory::kPlace) {
+    const std::string text =
+        failure_.what + "; read them with kvwal dump, and see OLD DATA DIRECTORY STARTED in kvd-recovery(7)";
+    static_cast<void>(directory_.write(own_file(kLostHistoryFile), failure_.where + " " + text));
+    return raft::fail(failure_.code, failure_.where, text);
+  }
   if (has_failed_) return raft::fail(failure_);
   if (is_removed()) return on_removed();
   RETURN_IF_ERROR(directory_.check_unchanged({.cluster = list_.cluster, .member = list_.self.value()}));
@@ -256,6 +266,7 @@ bool Participant::must_restart() {
 void Participant::on_diverged() {
   const auto ordered = order_resync(config_, list_.self, server_->members(), server_->status().applied);
   if (!ordered) {
+    static_cast<void>(directory_.write(own_file(kDivergedFile), ""));
     return log_event(
         log_, raft::LogLevel::kError, "state-recovery-failed",
         {{"error", ordered.error().text()}, {"action", "this member continues to reject requests"}});
@@ -311,9 +322,11 @@ void Participant::publish(Clock::time_point now) {
 /// member has committed all that it has written.
 bool Participant::may_serve() const {
   const raft::LogState& log = storage_->log().initial_state();
-  const raft::Index applied = server_->status().applied;
-  if (applied < log.commit) return false;
-  const bool is_complete = applied >= log.last || server_->members().size() > 1;
+  const ServerStatus status = server_->status();
+  const bool has_peers = server_->members().size() > 1;
+  if (status.applied < log.commit) return false;
+  if (was_diverged_ && has_peers && !status.diverged && status.agreed_index == raft::Index()) return false;
+  const bool is_complete = status.applied >= log.last || has_peers;
   return (is_complete && published()) || config_.environment.now() >= serve_deadline_;
 }
 

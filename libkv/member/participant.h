@@ -72,11 +72,12 @@ class Participant {
   std::string respond_to_member_list_request(std::string_view bytes);
   std::string respond_to_join_request(std::uint64_t nonce);
   [[nodiscard]] bool is_current_leader() const;
-  void on_other_cluster(std::uint64_t cluster, raft::NodeId wanted, bool is_leader);
+  void on_other_cluster(bool is_leader, std::uint64_t cluster, raft::NodeId wanted);
   void on_diverged();
   raft::Result<void> on_removed();
   void write_last_start_file();
   void publish(Clock::time_point now);
+  [[nodiscard]] std::string own_file(const char* prefix) const;
   [[nodiscard]] std::string election_line() const;
   [[nodiscard]] std::string name_of(raft::NodeId id) const;
   [[nodiscard]] KvStateMachine& machine() const { return storage_->machine(); }
@@ -93,7 +94,8 @@ class Participant {
   Clock::time_point serve_deadline_;
   Clock::time_point next_publish_;
   std::chrono::seconds publish_interval_;
-  bool is_replaced_ = false;  // the next start sets the data aside
+  bool was_diverged_ = false;  // before this start
+  bool is_replaced_ = false;   // the next start sets the data aside
 
   // Set by other threads.
   raft::Error failure_;  // once, before has_failed_

@@ -60,8 +60,9 @@ void Peers::look_up(ReplicaServer& server, const std::vector<kv::MemberInfo>& kn
     const auto response = lookup_->next(kLookupTime);
     if (!response) return;
     if (!response->list || response->list->cluster != cluster_) continue;
-    for (const kv::MemberInfo& member : response->list->members) {
-      if (member.id != self_) server.add_peer_urls(member.id, member.peer_urls);
+    const std::vector<kv::MemberInfo>& listed = response->list->members;
+    for (const kv::MemberInfo& member : listed) {
+      if (member.id != self_) server.add_peer_urls(member.id, with_configured_urls(member, listed).peer_urls);
     }
   }
   lookup_.reset();

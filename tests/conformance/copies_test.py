@@ -75,10 +75,15 @@ class Copies(unittest.TestCase):
             copied.start()
             behind.start()
             kvctl("put", "lock", "second", "--if-absent")
-            for _ in range(2):
-                self.assertEqual(complete.start().wait_exit(WAIT_SECONDS), DAMAGED)
-                self.assertIn("has lost committed entries", complete.log_tail(3))
+            self.assertEqual(complete.start().wait_exit(WAIT_SECONDS), DAMAGED)
+            self.assertIn("has lost committed entries", complete.log_tail(3))
             self.assertEqual(kvctl("get", "lock", "--print-value-only"), "second\n")
+
+            # It does not ask the others again, whose snapshot could overwrite its data.
+            copied.kill()
+            behind.kill()
+            self.assertEqual(complete.start().wait_exit(WAIT_SECONDS), DAMAGED)
+            self.assertIn("has lost committed entries", complete.log_tail(1))
 
     def test_members_that_have_got_each_others_addresses_find_each_other(self):
         with started_cluster(3) as (cluster, kvctl):

@@ -98,9 +98,18 @@ class Divergence(unittest.TestCase):
             self.assertEqual(kvctl(healthy.endpoint, "put", "x", "y").returncode, 0)
             self.assertIn("differs from that of a majority", victim.http("/readyz")[1])
             self.assertIn("corrupt cluster", kvctl(victim.endpoint, "snapshot", "save", str(victim.directory / "b")).stderr)
+            # A restart does not make it forget that, although nobody is there to compare with.
+            for server in cluster.servers:
+                server.kill()
+            victim.start()
+            self.assertNotEqual(kvctl(victim.endpoint, "get", "k/008", "--consistency=s", "--timeout=7s").returncode, 0)
+            victim.kill()
+            for server in cluster.servers:
+                server.start()
+            wait_for(lambda: "event=state-recovery-failed" in victim.log().rpartition("---- start")[2], "it compares", cluster.servers)
             subprocess.run(["rm", "-r", str(aside[0])], check=True)
             victim.terminate()
-            self.check_repair(cluster, victim, 4)
+            self.check_repair(cluster, victim, 6)
 
     def test_repair_after_the_log_was_compacted_with_settings_that_name_no_peer(self):
         with Cluster("kvd", 3, flags=("--snapshot-count=50", "--snapshot-catchup-entries=10")) as cluster:

@@ -180,21 +180,13 @@ void MembershipManager::change(Operation operation, WriteDone done, const WriteO
 }
 
 void MembershipManager::promote(const PromoteMemberOp& op, WriteDone done, const WriteOptions& options) {
-  promotions_.submit({.learner = op.member},
-                     [this, op, options, done = std::move(done)](const auto& verdict) {
-                       const auto refuse = [&done](ServerError error) {
-                         done(std::unexpected(RequestFailure{error, Stage::kQueued}));
-                       };
-                       if (!verdict) return refuse(verdict.error());
-                       switch (*verdict) {
-                         case PromotionVerdict::kAllowed:
-                           return context_.write(op, done, options);
-                         case PromotionVerdict::kNotInSync:
-                           return refuse(ServerError::kLearnerNotReady);
-                         case PromotionVerdict::kNotEnoughStarted:
-                           return refuse(ServerError::kNotEnoughStarted);
-                       }
-                     });
+  promotions_.submit(
+      {.learner = op.member}, [this, op, options, done = std::move(done)](const auto& verdict) {
+        if (verdict == PromotionVerdict::kAllowed) return context_.write(op, done, options);
+        const ServerError refusal = verdict == PromotionVerdict::kNotInSync ? ServerError::kLearnerNotReady
+                                                                            : ServerError::kNotEnoughStarted;
+        done(std::unexpected(RequestFailure{verdict ? refusal : verdict.error(), Stage::kQueued}));
+      });
 }
 
 /// The new member does not count before it has caught up and can vote. Until then, the lost one remains a

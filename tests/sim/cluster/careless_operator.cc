@@ -50,6 +50,13 @@ void Servers::stop_clones() {
   for (Clone& clone : clones_) clone.server().stop(false);
 }
 
+void Servers::restart_waiting() {
+  for (Machine& machine : machines_) {
+    const Node* const member = machine.server->member();
+    if (is_on(machine) && member != nullptr && !member->running()) restart(machine);
+  }
+}
+
 void Servers::tidy_up() {
   Node* const leader = cluster_.leader();
   if (leader == nullptr || leader->machine().applied().index < leader->status().last.index) return;

@@ -71,6 +71,8 @@ class Servers {
   /// The clone with this address in the network, or null.
   [[nodiscard]] Node* clone_at(raft::NodeId address);
   void stop_clones();
+  /// Restarts the servers that run no member yet, so that their settings have the present addresses.
+  void restart_waiting();
   /// Does what the messages of the servers ask for: gives those that wait the addresses of all others, and
   /// switches off those without a place. Removes members that no server will run again.
   void tidy_up();

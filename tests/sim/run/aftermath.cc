@@ -22,8 +22,10 @@ bool has_one_history(Cluster& cluster) {
     return member != nullptr && member->running() && member->status().leader == leader->self() &&
            member->machine().state_hash() == leader->machine().state_hash();
   };
+  // An old copy of a removed member that was the only voter cannot know of the others, nor they of it.
   const auto leads_too = [&](const Node* other) {
-    return other != leader && other->status().role == raft::RoleName::kLeader;
+    return other != leader && other->status().role == raft::RoleName::kLeader &&
+           (leader->membership().has(other->self()) || other->membership().has(leader->self()));
   };
   return std::ranges::all_of(leader->membership().peers_of(leader->self()), has_same_state) &&
          std::ranges::none_of(cluster.running(), leads_too);
@@ -41,7 +43,7 @@ bool has_reported_its_end(Cluster& cluster) {
 }  // namespace
 
 bool await_one_history(Cluster& cluster) {
-  for (Node* member : cluster.nodes()) cluster.restart(*member);
+  cluster.servers().restart_waiting();
   int calm = 0;
   int ended = 0;
   for (const Micros until = cluster.now() + kAftermathMax; cluster.now() < until && !cluster.failed();) {

@@ -79,7 +79,10 @@ void serve_stream(const Context& context, const rpc::CallPtr& call,
                   {rpc::Code::kInvalidArgument, "kvd: the metadata snapshot-format must be etcd or kvd"});
   }
   with_caller(context, call, [&context, &streams = state.snapshots, call, format](const Caller& caller) {
-    streams.add(call, [&context, call, format, caller]() -> std::unique_ptr<SnapshotContent> {
+    const auto check = [&context, caller] {
+      return access_error(context, with_current_auth_revision(context, caller), Access::kAdmin);
+    };
+    streams.add(call, check, [&context, call, format, caller]() -> std::unique_ptr<SnapshotContent> {
       if (context.server.has_diverged()) {
         refuse(call, status_of(ServerError::kCorrupt));
         return nullptr;

@@ -25,14 +25,15 @@ constexpr std::chrono::milliseconds kPollInterval{5};
 /// The snapshot for one client. Used on the sending thread only.
 class SnapshotStreams::Stream {
  public:
-  Stream(rpc::CallPtr call, std::unique_ptr<SnapshotContent> content)
-      : call_(std::move(call)), content_(std::move(content)) {}
+  Stream(rpc::CallPtr call, Check check, std::unique_ptr<SnapshotContent> content)
+      : call_(std::move(call)), check_(std::move(check)), content_(std::move(content)) {}
 
   /// Whether nothing more is to be sent.
   [[nodiscard]] bool is_over() const { return finished_ || call_->cancelled(); }
   [[nodiscard]] bool may_send() const { return call_->queued_bytes() < kQueuedBytesMax; }
 
   void send_next() {
+    if (auto refusal = check_()) return finish(std::move(*refusal));
     auto bytes = content_->read(kBlobBytes);
     if (!bytes) return finish({rpc::Code::kDataLoss, bytes.error().text()});
     const std::optional<std::uint64_t> left = content_->bytes_left();
@@ -57,14 +58,15 @@ class SnapshotStreams::Stream {
   }
 
   const rpc::CallPtr call_;
+  const Check check_;
   const std::unique_ptr<SnapshotContent> content_;
   Digest digest_;
   bool finished_ = false;
 };
 
-void SnapshotStreams::add(rpc::CallPtr call, Open open) {
+void SnapshotStreams::add(rpc::CallPtr call, Check check, Open open) {
   const std::lock_guard lock(mutex_);
-  waiting_.emplace_back(std::move(call), std::move(open));
+  waiting_.emplace_back(std::move(call), std::move(check), std::move(open));
   if (!std::exchange(is_running_, true)) thread_.add([this](const std::stop_token& stop) { run(stop); });
 }
 
@@ -75,14 +77,15 @@ void SnapshotStreams::run(const std::stop_token& stop) {
     std::erase_if(streams, [](const auto& stream) { return stream->is_over(); });
     {
       std::unique_lock lock(mutex_);
-      std::erase_if(waiting_, [](const auto& one) { return one.first->cancelled(); });
+      std::erase_if(waiting_, [](const auto& one) { return std::get<rpc::CallPtr>(one)->cancelled(); });
       is_running_ = !streams.empty() || !waiting_.empty();
       if (!is_running_) return;
       if (!waiting_.empty() && streams.size() < kSnapshotStreamsMax) {
-        const auto [call, open] = std::move(waiting_.front());
+        const auto [call, check, open] = std::move(waiting_.front());
         waiting_.pop_front();
         lock.unlock();
-        if (auto content = open()) streams.push_back(std::make_unique<Stream>(call, std::move(content)));
+        if (auto content = open())
+          streams.push_back(std::make_unique<Stream>(call, check, std::move(content)));
       }
     }
     bool progressed = false;

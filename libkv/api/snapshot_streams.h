@@ -11,7 +11,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
-#include <utility>
+#include <tuple>
 
 #include "libkv/api/long_reads.h"
 #include "libkv/rpc/server.h"
@@ -41,10 +41,12 @@ class SnapshotStreams {
  public:
   /// Returns null if it has finished the call with an error.
   using Open = std::function<std::unique_ptr<SnapshotContent>()>;
+  /// Returns the error with which the call ends if its user has lost the permission. Called for each part.
+  using Check = std::function<std::optional<rpc::Status>()>;
 
   /// When it is the turn of `call`, sends the content and its checksum, and finishes the call. Slow clients
   /// do not delay the other snapshots that are being sent. The destructor aborts them.
-  void add(rpc::CallPtr call, Open open);
+  void add(rpc::CallPtr call, Check check, Open open);
 
  private:
   class Stream;
@@ -52,7 +54,7 @@ class SnapshotStreams {
   void run(const std::stop_token& stop);
 
   std::mutex mutex_;  // guards the next two members
-  std::deque<std::pair<rpc::CallPtr, Open>> waiting_;
+  std::deque<std::tuple<rpc::CallPtr, Check, Open>> waiting_;
   bool is_running_ = false;
   LongReads thread_;
 };

@@ -123,6 +123,15 @@ class TokenValidity(Tokens):
             self.assertEqual((answer.created, answer.canceled), (True, True))
             self.assertIn(PERMISSION_DENIED[1], answer.reason)
 
+    def test_a_download_ends_when_its_user_is_no_longer_root(self):
+        token = self.add_user("downloader", "root")
+        for number in range(30):  # more than the buffers on the way hold
+            self.root.as_user(self.tokens["root"], "/etcdserverpb.KV/Put", pb.PutRequest(key=b"big/%d" % number, value=bytes(1_000_000)))
+        parts = self.root.maintenance.Snapshot(pb.SnapshotRequest(), metadata=metadata_of(token))
+        next(parts)
+        self.admin("UserRevokeRole", name="downloader", role="root")
+        self.assertEqual(outcome(list, parts), PERMISSION_DENIED)
+
     def test_a_refused_watch_gets_no_events(self):
         with WatchStream(self.root.channel, metadata_of(self.tokens["norole"])) as stream:
             stream.create(key=b"r/w")

@@ -16,7 +16,7 @@ bool Servers::mount_any() {
   return true;
 }
 
-void Servers::rotate_addresses(const std::vector<Node*>& members) {
+void Servers::rotate_addresses(const std::vector<Node*>& members, bool tells_them) {
   std::vector<std::string> hosts;
   hosts.reserve(members.size());
   for (const Node* member : members) hosts.push_back(member->host().host());
@@ -26,7 +26,7 @@ void Servers::rotate_addresses(const std::vector<Node*>& members) {
     cluster_.coverage().hit(CoverageEvent::kAddressChanged);
     restart(machine);
     machine.server->move_to(hosts[(i + 1) % hosts.size()]);
-    machine.peers = Peers::kAllAsExisting;
+    if (tells_them) machine.peers = Peers::kAllAsExisting;
   }
 }
 

@@ -65,7 +65,8 @@ class Servers {
   /// Mounts a volume again, whatever has become of its member. Returns false if there is none.
   bool mount_any();
   /// Restarts each of these running members at the address of the next one, or a single one at a new address.
-  void rotate_addresses(const std::vector<Node*>& members);
+  /// Unless `tells_them`, their settings may still have the old addresses of the others.
+  void rotate_addresses(const std::vector<Node*>& members, bool tells_them = true);
   /// Starts a copy of this member at a new address, and returns it.
   Node& clone(const Node& member);
   /// The clone with this address in the network, or null.

@@ -215,7 +215,7 @@ TEST(Addresses, MembersThatHaveSwappedThemFindEachOther) {
     start_serving(s);
     std::vector<Node*> members = s.cluster().running();
     members.resize(1 + (s.cluster().options().seed % 3));
-    s.cluster().servers().rotate_addresses(members);
+    s.cluster().servers().rotate_addresses(members, false);
     reach(
         s, "the cluster has the new addresses",
         [&] { return std::ranges::all_of(members, std::bind_front(is_at_its_address, std::ref(s))); },
@@ -260,7 +260,10 @@ TEST(Clone, DoesNotKeepTheAddressOfItsMember) {
 }
 
 TEST(Membership, ASlowLeaderStaysIfTheOthersAreNoMajority) {
-  for_seeds(3, [](Scenario& s) {
+  const auto hands_over = [](SimOptions& options) {
+    options.replica.core.disk_stall_ticks = 2 * options.replica.core.election_ticks;
+  };
+  for_seeds_with(hands_over, [](Scenario& s) {
     s.put_to_leader();
     Node& leader = s.leader();
     const raft::Term term = leader.status().term;

@@ -113,9 +113,7 @@ raft::Result<void> FirstStart::open() {
 void FirstStart::add_peer(const std::string& name, const std::vector<std::string>& urls,
                           std::optional<raft::NodeId> member) {
   Peer peer{.name = name, .urls = raft::sorted(urls), .endpoints = {}, .member = member};
-  for (const std::string& text : peer.urls) {
-    if (const auto url = raft::parse_url(text)) peer.endpoints.push_back({url->host, url->port});
-  }
+  if (auto address = address_of({.peer_urls = peer.urls})) peer.endpoints = std::move(address->endpoints);
   const bool known = std::ranges::find(peers_, peer.urls, &Peer::urls) != peers_.end();
   if (!known && !peer.endpoints.empty() && peers_.size() < raft::kMembersMax)
     peers_.push_back(std::move(peer));

@@ -211,22 +211,17 @@ raft::Result<void> check_others_stopped(const RecoveryOptions& options, std::uin
   return {};
 }
 
-/// A diverged state must not become the only one.
-raft::Result<void> check_not_diverged(const std::string& data_dir) {
-  std::error_code error;
-  const std::string order = DataDirectory(data_dir).resync_file();
-  if (!fs::exists(order, error)) return {};
-  return fail(ErrorCode::kMismatch, order,
-              "exists, because the data of this member had diverged from that of the majority; recover "
-              "another member, or restore a backup with kvsnap restore");
-}
-
 raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& options) {
   const std::string& data_dir = options.data_dir;
-  ASSIGN_OR_RETURN(const Identity old, DataDirectory(data_dir).identity());
-  RETURN_IF_ERROR(check_not_diverged(data_dir));
-  ASSIGN_OR_RETURN(auto lock, lock_log({data_dir, options.wal_dir}));
-  RETURN_IF_ERROR(DataDirectory(data_dir, options.wal_dir).check_log(old));
+  const DataDirectory directory(data_dir, options.wal_dir);
+  ASSIGN_OR_RETURN(const Identity old, directory.identity());
+  if (directory.read(directory.resync_file())) {
+    return fail(ErrorCode::kMismatch, directory.resync_file(),
+                "exists, because the data of this member had diverged from that of the majority; recover "
+                "another member, or restore a backup with kvsnap restore");
+  }
+  ASSIGN_OR_RETURN(auto lock, lock_log(directory));
+  RETURN_IF_ERROR(directory.check_log(old));
   const auto work = remove_work_later(data_dir);
   RETURN_IF_ERROR(copy_old_data(options));
   // The log is applied to a second copy, because entries that are not committed must not get into the old
@@ -246,34 +241,33 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   recovery.old_revision = state.machine->view().revision();
   // The new log begins behind all old entries, in the current term.
   const raft::EntryId base{recovery.last.next(), state.log.hard_state.term};
-  RETURN_IF_ERROR(raft::create_directories_durably(DataDirectory(data_dir).states()));
+  RETURN_IF_ERROR(raft::create_directories_durably(directory.states()));
   // Like a snapshot from a leader, the new state is not used before the log accepts it
   // (libkv/machine/FORMAT.md).
   ASSIGN_OR_RETURN(const kv::SnapshotHeader header,
                    write_new_state(options, *env, *state.machine, base, recovery.identity.cluster, self,
-                                   kv::state_path(DataDirectory(data_dir).states(), base.index)));
+                                   kv::state_path(directory.states(), base.index)));
   recovery.revision = header.revision;
   state.machine.reset();
 
   const RecoveryOrder order{
       .identity = recovery.identity, .base = base, .copy = name_of_copy(data_dir, old.cluster)};
   recovery.copy = data_dir + "/" + order.copy;
-  RETURN_IF_ERROR(raft::write_durably(DataDirectory(data_dir).recovery_file(), render(order)));
+  RETURN_IF_ERROR(raft::write_durably(directory.recovery_file(), render(order)));
   lock.reset();
   RETURN_IF_ERROR(finish_recovery(data_dir, options.wal_dir, options.progress));
   return std::optional(std::move(recovery));
 }
 
 void log_recovery(const Recovery& recovery, const raft::LogSink& log) {
-  std::string others;
-  for (const kv::MemberInfo& member : recovery.others) {
-    others += (others.empty() ? "" : ",") + (member.name.empty() ? raft::describe(member.id) : member.name);
-  }
+  std::vector<std::string> others;
+  for (const kv::MemberInfo& member : recovery.others)
+    others.push_back(member.name.empty() ? raft::describe(member.id) : member.name);
   log_event(log, raft::LogLevel::kWarning, "cluster-recovered",
             {{"cluster", raft::describe(raft::NodeId(recovery.identity.cluster))},
              {"revision", std::to_string(recovery.revision)},
              {"uncertain_commands", std::to_string(recovery.uncertain)},
-             {"removed_members", others},
+             {"removed_members", raft::comma_list(others)},
              {"old_data", recovery.copy},
              {"action",
               "remove --force-new-cluster, delete the data directories of the removed members, and add them "

@@ -1,6 +1,7 @@
 #include "libkv/server/membership/peer_directory.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "libkv/server/membership/reconfiguration.h"
@@ -64,10 +65,8 @@ bool PeerDirectory::is_configured(raft::NodeId id) const {
 
 /// Requires the lock.
 std::vector<MemberInfo> PeerDirectory::list() const {
-  std::vector<MemberInfo> members;
-  members.reserve(peers_.size());
-  for (const auto& [id, member] : peers_) members.push_back(member);
-  return members;
+  const auto members = std::views::values(peers_);
+  return {members.begin(), members.end()};
 }
 
 /// Members that were removed from the table remain peers while they are part of the current or the last

@@ -28,18 +28,25 @@ const MemberInfo* find_owner(const std::vector<MemberInfo>& members, raft::NodeI
 
 }  // namespace
 
+/// The transport must not be called while it delivers a message, so the URLs are used at the next tick.
 void PeerUrlAnnouncer::on_message(raft::NodeId from, const ComponentMessage& message) {
   auto urls = decode_peer_urls_message(message);
   if (!urls) return;
-  if (!context_.connected(from)) callbacks_.urls_reported(from, *urls);
   const std::lock_guard lock(mutex_);
   if (reported_urls_.size() >= raft::kMembersMax) reported_urls_.clear();
-  reported_urls_[from] = std::move(*urls);
+  reported_urls_[from] = *urls;
+  if (new_urls_.size() < raft::kMembersMax) new_urls_[from] = std::move(*urls);
 }
 
 void PeerUrlAnnouncer::on_tick(Clock::time_point now) {
   if (now - sent_at_ < kPeerUrlsInterval) return;
   sent_at_ = now;
+  std::unique_lock lock(mutex_);
+  const auto received = std::exchange(new_urls_, {});
+  lock.unlock();
+  for (const auto& [member, urls] : received) {
+    if (!context_.connected(member)) callbacks_.urls_reported(member, urls);
+  }
   send_urls();
   if ((is_update_due_ || is_displaced()) && context_.has_leader() && !is_updating_.exchange(true)) announce();
 }

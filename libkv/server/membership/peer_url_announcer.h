@@ -60,8 +60,9 @@ class PeerUrlAnnouncer final : public MemberComponent {
   std::atomic<bool> is_update_due_;        // the member table must still be updated
   std::atomic<bool> is_updating_ = false;  // an update is in progress
   std::atomic<bool> has_warned_ = false;
-  mutable std::mutex mutex_;                                        // guards the following member
+  mutable std::mutex mutex_;                                        // guards the following members
   std::map<raft::NodeId, std::vector<std::string>> reported_urls_;  // by the others
+  std::map<raft::NodeId, std::vector<std::string>> new_urls_;       // those since the last tick
 };
 
 }  // namespace kv

@@ -6,6 +6,7 @@
 
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/ids.h"
+#include "libraft/base/url.h"
 
 namespace kv {
 namespace {
@@ -25,9 +26,8 @@ struct ReconfigurationCheck {
 
   template <class Condition>
   [[nodiscard]] std::size_t count_voters(Condition condition) const {
-    return static_cast<std::size_t>(
-        std::count_if(members.begin(), members.end(),
-                      [&](const MemberInfo& member) { return !member.learner && condition(member); }));
+    const auto counts = [&](const MemberInfo& member) { return !member.learner && condition(member); };
+    return static_cast<std::size_t>(std::ranges::count_if(members, counts));
   }
   [[nodiscard]] std::size_t voters() const {
     return count_voters([](const MemberInfo&) { return true; });
@@ -133,11 +133,9 @@ const MemberInfo* find_lost_member(const std::vector<MemberInfo>& members,
                                    std::vector<std::string> peer_urls) {
   std::ranges::sort(peer_urls);
   for (const MemberInfo& member : members) {
-    std::vector<std::string> urls = member.peer_urls;
-    std::ranges::sort(urls);
     const bool is_being_replaced = std::ranges::any_of(
         members, [&member](const MemberInfo& other) { return other.replaces == member.id; });
-    if (urls == peer_urls && !is_being_replaced) return &member;
+    if (raft::sorted(member.peer_urls) == peer_urls && !is_being_replaced) return &member;
   }
   return nullptr;
 }

@@ -164,14 +164,14 @@ raft::Result<MemberList> member_list_for_identity(const Config& config, const Id
     });
     return MemberList{.cluster = known.cluster, .self = known.self, .members = std::move(founding->members)};
   }
-  if (config.joins) return known;
-  // The first start may have failed before the initial state was written.
+  // The initial state may not have reached the disk.
   if (founding) {
     MemberList list = known;
     list.members = members_of_first_state(config.directory(), identity);
     list.is_initial_member = !list.members.empty();
     return list;
   }
+  if (config.joins) return known;
   // Versions that did not write this file computed the ID of the cluster from those of its members.
   MemberList initial = initial_member_list(config);
   std::vector<std::uint64_t> ids;

@@ -157,6 +157,21 @@ TEST(LostDisk, EveryCombinationOfMissingPartsHeals) {
   }
 }
 
+/// Operators often change --initial-cluster-state to "existing" after the first start.
+TEST(LostDisk, AFounderBuildsItsStateAgainWhateverItsSettingsSay) {
+  for_seeds_with([](SimOptions& options) { options.founding = true; },
+                 [](Scenario& s) {
+                   constexpr std::uint64_t kOnlyTheState = 8;
+                   s.put_to_leader(3);
+                   Node& member = s.follower();
+                   s.cluster().servers().rotate_addresses({&member});
+                   s.cluster().run_for(10 * kSecond);
+                   ASSERT_TRUE(s.cluster().servers().remove_parts(member.self(), kOnlyTheState));
+                   s.cluster().run_for(kSecond);
+                   EXPECT_TRUE(member.running());
+                 });
+}
+
 /// Runs `script` with a cluster that has grown from one member to three, and the ID of that one.
 template <class Script>
 void for_grown_clusters(Script script) {

@@ -21,6 +21,13 @@ std::string names(const std::vector<raft::NodeId>& members) {
   return text;
 }
 
+std::vector<MemberInfo> members_of(const raft::Membership& configuration) {
+  std::vector<MemberInfo> members;
+  for (const raft::NodeId id : configuration.peers_of(raft::NodeId()))
+    members.push_back({.id = id, .learner = !raft::is_in(configuration.voters, id)});
+  return members;
+}
+
 raft::LogFields fields(const Comparison& found, std::string action) {
   return {{"index", std::to_string(found.index.value())},
           {"own_hash", hash_text(found.own_hash)},
@@ -65,7 +72,7 @@ bool DivergenceDetector::due(Clock::time_point now) {
 void DivergenceDetector::on_tick(Clock::time_point now) {
   if (!due(now)) return;
   compared_at_ = now;
-  const std::vector<MemberInfo> members = context_.members();
+  const auto members = options_.configuration ? members_of(options_.configuration()) : context_.members();
   StateHashMessage message;
   Comparison found;
   {

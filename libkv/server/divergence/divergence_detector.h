@@ -16,6 +16,7 @@
 #include "libkv/server/divergence/state_comparison.h"
 #include "libkv/server/member_component.h"
 #include "libkv/server/member_context.h"
+#include "libraft/core/membership.h"
 
 namespace kv {
 
@@ -47,6 +48,9 @@ struct DivergenceDetectorOptions {
   std::chrono::milliseconds election_timeout{1000};
   /// Hands over the leadership, which a diverged member must not keep. May be null.
   std::function<void()> resign = {};
+  /// Returns the applied configuration, whose voters decide: member tables can differ as well. If it is null,
+  /// those in the table do.
+  std::function<raft::Membership()> configuration = {};
 };
 
 /// Thread-safe.

@@ -70,6 +70,21 @@ TEST_F(DivergenceDetectorTest, ADivergedMemberRaisesNoAlarm) {
   EXPECT_TRUE(members_[2]->context.proposed.empty());
 }
 
+TEST_F(DivergenceDetectorTest, TheVotersOfTheConfigurationDecideWhateverTheMemberTableSays) {
+  testing::FakeMemberContext context(NodeId(3));
+  context.table = {{.id = NodeId(3)}};
+  DivergenceDetector detector(
+      1, context,
+      {.state = [] { return StateHash{.index = raft::Index(32), .hash = kAnother}; },
+       .configuration = [] { return raft::Membership{.voters = {NodeId(1), NodeId(2), NodeId(3)}}; }});
+  const std::string body = encode_state_hash_message(
+      {.incarnation = 1, .state_hashes = {{.index = raft::Index(32), .hash = kTheirs}}});
+  for (const NodeId other : {NodeId(1), NodeId(2)})
+    detector.on_message(other, {.kind = ComponentMessageKind::kStateHashes, .body = body});
+  detector.on_tick(now_);
+  EXPECT_TRUE(detector.has_diverged());
+}
+
 TEST_F(DivergenceDetectorTest, HashesOfDifferentVersionsAreNotCompared) {
   add(kTheirs, 1);
   add(kTheirs, 1);

@@ -73,7 +73,7 @@ void Peers::connect(const std::vector<kv::MemberInfo>& members) {
   for (const kv::MemberInfo& member : members) {
     if (member.id == self_) continue;
     current_peers.insert(member.id);
-    const auto address = address_of(with_configured_urls(member, members));
+    const auto address = address_of(urls_changed_ ? with_configured_urls(member, members) : member);
     const auto known = address ? transport_.set_peer(*address) : raft::fail(address.error());
     if (!known) {
       log_event(log_, raft::LogLevel::kWarning, "peer-address-invalid",
@@ -92,9 +92,10 @@ void Peers::connect(const std::vector<kv::MemberInfo>& members) {
 /// every address for every member. The handshake tells who is there.
 kv::MemberInfo Peers::with_configured_urls(kv::MemberInfo member,
                                            const std::vector<kv::MemberInfo>& table) const {
-  if (!urls_changed_) return member;
   const auto configured = config_.initial_cluster.find(member.name);
   if (configured != config_.initial_cluster.end()) add_missing(configured->second, member.peer_urls);
+  if (!urls_changed_) return member;
+  if (member.name.empty()) add_missing(peer_urls_in_settings(config_), member.peer_urls);
   const std::vector<std::string> own = texts(config_.initial_advertise_peer_urls);
   const bool is_shuffled = std::ranges::any_of(table, [&](const kv::MemberInfo& other) {
     return other.id != self_ && std::ranges::find_first_of(other.peer_urls, own) != other.peer_urls.end();

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "libkv/server/membership/reconfiguration.h"
 #include "tests/sim/cluster/cluster.h"
 
 namespace sim {
@@ -81,8 +82,11 @@ void Servers::tidy_up() {
   }
   for (const kv::MemberInfo& member : members) {
     const bool has_server = std::ranges::any_of(machines_, [&](const Machine& machine) {
-      const Node* const own = machine.server->member();
-      return is_on(machine) && (own == nullptr ? is_at(member, machine) : own->self() == member.id);
+      if (const Node* const own = machine.server->member()) return is_on(machine) && own->self() == member.id;
+      // After a swap, two lost members can have its address.
+      const kv::MemberInfo* const lost =
+          kv::find_lost_member(members, raft::texts(machine.server->settings().listen_peer_urls));
+      return is_on(machine) && lost != nullptr && (lost->id == member.id || lost->replaces == member.id);
     });
     if (!has_server) cluster_.clients().write(*leader, kv::RemoveMemberOp{member.id}, kSecond);
   }

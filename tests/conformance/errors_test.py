@@ -331,7 +331,7 @@ class MembersThatNeverStart(ErrorTestCase):
 
 
 class Outages(ErrorTestCase):
-    SIZE, FLAGS = 3, ("--heartbeat-interval=20", "--election-timeout=100")
+    SIZE, FLAGS = 3, ("--heartbeat-interval=20", "--election-timeout=800")  # a request must arrive before the leader steps down
 
     def test_errors_without_a_follower_and_without_a_leader(self):
         time.sleep(ACTIVE_AFTER_SECONDS + testenv.time_scale())

@@ -13,6 +13,8 @@ bool Servers::mount_any() {
   const auto machine =
       std::ranges::find_if(machines_, [](const Machine& one) { return one.volume != nullptr; });
   if (machine == machines_.end() || machine->data != Data::kUsual || !may_lose(*machine)) return false;
+  if (cluster_.node(machine->volume_member->self()) != machine->volume_member)
+    return false;  // it runs elsewhere
   mount(*machine);
   return true;
 }

@@ -86,6 +86,7 @@ void Cluster::deliver(raft::NodeId from, raft::NodeId to, std::vector<raft::Mess
 }
 
 Node& Cluster::add_node(raft::NodeId id, Server& host) {
+  if (nodes_.contains(id)) former_nodes_.push_back(std::move(nodes_[id]));
   return *(nodes_[id] = std::make_unique<Node>(id, host, [this, id] { on_node_stopped(id); }));
 }
 

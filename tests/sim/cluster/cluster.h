@@ -45,7 +45,7 @@ class Cluster {
   [[nodiscard]] std::vector<Node*> running();
   /// The leader with the highest term, or null if there is none.
   [[nodiscard]] Node* leader();
-  /// For the server that is about to run a member for the first time.
+  /// For the server that is about to run a member for the first time there.
   Node& add_node(raft::NodeId id, Server& host);
   /// An id that was never used before.
   raft::NodeId next_id() { return raft::NodeId(next_id_++); }
@@ -116,6 +116,8 @@ class Cluster {
   const SimContext context_{options_, queue_, network_, trace_, coverage_, verdict_, raft_, kv_};
   Random random_;
   std::map<raft::NodeId, std::unique_ptr<Node>> nodes_;
+  std::vector<std::unique_ptr<Node>>
+      former_nodes_;  // whose IDs run on other servers now; events refer to them
   std::set<raft::NodeId> retired_;
   std::uint64_t next_id_ = 1;
   Cluster* other_ = nullptr;  // the earlier or the restored one, whose members have the same addresses

@@ -84,6 +84,10 @@ void Node::check_addresses() {
   for (const auto* peers : {&membership().voters, &membership().outgoing, &membership().learners}) {
     for (const raft::NodeId peer : *peers) {
       if (peer == self_ || knows_address_of(peer) || machine_->applied().index < status().commit) continue;
+      // After a crash, the commit index may be from before the addition of a learner. No election needs that
+      // one.
+      if (peers == &membership().learners && core().shared().configurations.newest().index > status().commit)
+        continue;
       if (machine_->command_version() >= kv::kRemovedUrlsVersion &&
           !context_.kv.was_removed_by_old_command(peer))
         context_.verdict.fail("member " + describe(self_) + ": does not know the address of member " +

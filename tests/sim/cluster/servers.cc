@@ -142,15 +142,15 @@ void Servers::on_identified(Machine& machine, std::uint64_t cluster, raft::NodeI
   }
   if (server.member() != nullptr && server.member()->self() == id) return;
   // The history that has survived a fork may not know that the member has run.
-  const bool is_unknown =
-      cluster_.is_forked() && cluster_.node(id) != nullptr && &cluster_.node(id)->host() == &server;
-  if ((machine.may_return == id || is_unknown) && server.member() == nullptr) {
+  if (server.member() == nullptr && lost_.contains(id) &&
+      (may_return_.erase(id) > 0 || cluster_.is_forked())) {
     cluster_.coverage().hit(CoverageEvent::kLearnerReturned);
     returned_.insert(id);
     lost_.erase(id);
     cluster_.raft().replace_disk(id);
     cluster_.bring_back(id);
-    return server.set_member(cluster_.node(id));
+    Node* const earlier = cluster_.node(id);
+    return server.set_member(&earlier->host() == &server ? earlier : &cluster_.add_node(id, server));
   }
   if (cluster_.node(id) != nullptr)
     return cluster_.fail("member " + describe(id) + " takes part again, although it has lost its data");
@@ -215,7 +215,8 @@ void Servers::give_up_member(Machine& machine) {
     const raft::NodeId id = member->self();
     cluster_.retire(id);
     lost_.insert(id);
-    machine.may_return = cluster_.raft().was_voter(id) || is_named(id) ? std::nullopt : std::optional(id);
+    may_return_.erase(id);
+    if (!cluster_.raft().was_voter(id) && !is_named(id)) may_return_.insert(id);
   }
   machine.server->set_member(nullptr);
   machine.lost_data = true;

@@ -98,9 +98,8 @@ class Servers {
     bool lost_data = false;                // the cluster may count on a disk that was emptied
     std::unique_ptr<Server::Disk> volume;  // is not mounted, and has the data of volume_member
     Node* volume_member = nullptr;
-    bool volume_has_place = false;           // it was a voter, and no successor has lost its disk since
-    bool is_off = false;                     // for good
-    std::optional<raft::NodeId> may_return;  // a learner that never had a vote, and has lost its disk here
+    bool volume_has_place = false;  // it was a voter, and no successor has lost its disk since
+    bool is_off = false;            // for good
     std::unique_ptr<Server> server;
 
     [[nodiscard]] bool joins() const {
@@ -130,8 +129,9 @@ class Servers {
   std::vector<raft::NodeId> founders_;
   std::list<Machine> machines_;
   std::list<Clone> clones_;
-  std::set<raft::NodeId> lost_;      // members whose disks were lost
-  std::set<raft::NodeId> returned_;  // see Machine::may_return
+  std::set<raft::NodeId> lost_;        // members whose disks were lost
+  std::set<raft::NodeId> may_return_;  // those among them that have had neither a name nor a vote
+  std::set<raft::NodeId> returned_;    // and have run again with an empty disk
   std::uint64_t cluster_id_ = 0;
   std::string reported_loss_;
 };

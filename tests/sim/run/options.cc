@@ -216,6 +216,9 @@ SimOptions options_of_seed(std::uint64_t seed) {
                                   : narrow(random.between(kv::kTermVersion, kv::kSupportedVersion - 1));
   }
   if (seed % kCarelessEvery == 1) draw_careless_operator(options, random);
+  // With these commands, a server that loses its disk twice can lose its place, which needs an operator.
+  options.faults.is_careless |=
+      options.command_version < kv::kInheritedUrlsVersion && options.faults.emptied_disk > 0;
   return options;
 }
 

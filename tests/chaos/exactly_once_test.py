@@ -110,7 +110,8 @@ def check(writers: list, endpoint: str) -> list:
     if counts != list(range(1, len(counts) + 1)):
         faults.append(f"the returned numbers are not 1 to {len(counts)}: {counts}")
     listed = subprocess.run(
-        [testenv.binary("kvctl"), f"--endpoints={endpoint}", "get", "", "--prefix", "-w", "jsonl"],
+        [testenv.binary("kvctl"), f"--endpoints={endpoint}", f"--timeout={TIMEOUT_SECONDS * testenv.time_scale():.0f}s",
+         "get", "", "--prefix", "-w", "jsonl"],
         capture_output=True,
         text=True,
         env=testenv.environment(),

@@ -223,7 +223,7 @@ class FullStore(ScriptTestCase):
 
 
 class Load(ScriptTestCase):
-    flags = ("--warning-unary-request-duration=1ms",)
+    flags = ("--warning-unary-request-duration=1ms", "--bcrypt-cost=4")
 
     def test_the_log_and_top_name_the_client_and_its_keys_to_root_only(self):
         for line in ("user add root:r", "user add other:o", "auth enable"):
@@ -234,7 +234,7 @@ class Load(ScriptTestCase):
             line = r'event=slow-request method=Put key="hot/\w+" took=\S+ request_bytes=14000\d\d '
             line += r'response_bytes=\d+ client=127.0.0.1:\d+ user="root"'
             wait_until(lambda: re.search(line, self.server.log()), "a slow request is logged")
-            top = ("top", "--clients", "--count=1", "--interval=300ms")
+            top = ("top", "--clients", "--count=1", "--interval=300ms", "--timeout=20s")
             row = rb'(?m)^127.0.0.1 +root +Put +"hot/" +[1-9]'
             wait_until(lambda: re.search(row, self.kvctl(*top, "--user=root:r")), "top shows the client")
             self.assertRegex(self.kvctl(*top, "--user=other:o").decode(), "\n\nCLIENT: .*permission denied\n$")

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libkv/server/membership/reconfiguration.h"
@@ -68,6 +69,13 @@ void Servers::tidy_up() {
     return member.peer_urls == raft::texts(machine.server->settings().listen_peer_urls);
   };
   for (Machine& machine : machines_) {
+    const Node* const own = machine.server->member();
+    const bool has_diverged =
+        own != nullptr && own->running() && machine.server->participant()->server().has_diverged();
+    if (std::exchange(machine.has_diverged, has_diverged) && has_diverged) {
+      give_up_member(machine);
+      replace_disk(machine);
+    }
     if (!is_on(machine) || (machine.server->member() != nullptr && machine.data != Data::kOutdated)) continue;
     const bool has_place = std::ranges::any_of(members, [&](const kv::MemberInfo& member) {
       return is_at(member, machine) &&

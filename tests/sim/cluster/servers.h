@@ -75,7 +75,8 @@ class Servers {
   /// Restarts the servers that run no member yet, so that their settings have the present addresses.
   void restart_waiting();
   /// Does what the messages of the servers ask for: gives those that wait the addresses of all others, and
-  /// switches off those without a place. Removes members that no server will run again.
+  /// switches off those without a place. Removes members that no server will run again, and empties the disks
+  /// of those that stay diverged.
   void tidy_up();
   /// Whether members whose data is gone are at least half of the voters of a configuration that counts.
   [[nodiscard]] bool has_lost_majority();
@@ -100,6 +101,7 @@ class Servers {
     Node* volume_member = nullptr;
     bool volume_has_place = false;  // it was a voter, and no successor has lost its disk since
     bool is_off = false;            // for good
+    bool has_diverged = false;      // at the last tidy_up()
     std::unique_ptr<Server> server;
 
     [[nodiscard]] bool joins() const {

@@ -75,6 +75,7 @@ void Servers::tidy_up() {
     if (std::exchange(machine.has_diverged, has_diverged) && has_diverged) {
       give_up_member(machine);
       replace_disk(machine);
+      return;  // it may have been the leader
     }
     if (!is_on(machine) || (machine.server->member() != nullptr && machine.data != Data::kOutdated)) continue;
     const bool has_place = std::ranges::any_of(members, [&](const kv::MemberInfo& member) {

@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 
+#include <algorithm>
 #include <cmath>
 #include <utility>
 #include <vector>
@@ -16,8 +17,17 @@ constexpr int kTriesMax = 16;
 /// The interval at which expired tokens are removed.
 constexpr std::chrono::seconds kTokenSweepInterval{5};
 
+/// Limits for attempts that share the check of another one: their number, and the size of their user and
+/// password. Others get a check of their own.
+constexpr std::size_t kJoinedMax = 8192;
+constexpr std::size_t kJoinedBytesMax = 512;
+
 void wipe(std::string& secret) {
   OPENSSL_cleanse(secret.data(), secret.size());
+}
+
+bool has_left(const Credentials& client) {
+  return client.is_abandoned && client.is_abandoned();
 }
 
 std::unexpected<AuthRefusal> failure(ServerError error, Stage stage = Stage::kQueued) {
@@ -64,14 +74,55 @@ void Authenticator::start_attempt(const AttemptPtr& attempt) {
 void Authenticator::enqueue(const AttemptPtr& attempt) {
   if (!check_attempt_limit(attempt)) return;
   // Sources of failures come last, so that guesses delay nobody else, wherever they come from.
-  const double failures = attempts_.failures_from(attempt->source, Clock::now());
-  const bool taken =
-      passwords_.add({.run = [this, attempt] { verify(attempt); },
-                      .dropped = [attempt](ServerError error) { attempt->done(failure(error)); },
-                      .source = attempt->source,
-                      .delay = static_cast<std::size_t>(std::ceil(failures)),
-                      .is_abandoned = attempt->credentials.is_abandoned});
-  if (!taken) attempt->done(failure(ServerError::kTooManyRequests));
+  const auto delay =
+      static_cast<std::size_t>(std::ceil(attempts_.failures_from(attempt->source, Clock::now())));
+  const auto check = begin_or_join(attempt, delay);
+  if (!check) return;
+  const auto run = [this, check] {
+    const auto attempts = take_attempts(*check);
+    const auto table = context_.auth();
+    std::optional<bool> is_right;
+    for (const AttemptPtr& one : attempts) verify(one, *table, is_right);
+  };
+  const auto drop = [this, check](ServerError error) {
+    for (const AttemptPtr& one : take_attempts(*check)) one->done(failure(error));
+  };
+  const auto is_abandoned = [this, check] {
+    const std::lock_guard lock(mutex_);
+    return std::ranges::all_of(check->attempts,
+                               [](const AttemptPtr& one) { return has_left(one->credentials); });
+  };
+  if (!passwords_.add({.run = run,
+                       .dropped = drop,
+                       .source = attempt->source,
+                       .delay = delay,
+                       .is_abandoned = is_abandoned}))
+    drop(ServerError::kTooManyRequests);
+}
+
+/// After a restart, all clients of an application log in at once.
+std::shared_ptr<Authenticator::SharedCheck> Authenticator::begin_or_join(const AttemptPtr& attempt,
+                                                                         std::size_t delay) {
+  const Credentials& given = attempt->credentials;
+  std::string text = std::to_string(delay) + ' ' + std::to_string(given.user.size()) + ' ' + given.user;
+  text += given.password;
+  const TokenDigest key = digest_of_secret(text);
+  wipe(text);
+  const std::lock_guard lock(mutex_);
+  std::shared_ptr<SharedCheck>& check = checks_[key];
+  if (!check || joined_ == kJoinedMax || text.size() > kJoinedBytesMax)
+    return check = std::make_shared<SharedCheck>(key, std::vector{attempt});
+  check->attempts.push_back(attempt);
+  ++joined_;
+  return nullptr;
+}
+
+std::vector<Authenticator::AttemptPtr> Authenticator::take_attempts(SharedCheck& check) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = checks_.find(check.key); found != checks_.end() && found->second.get() == &check)
+    checks_.erase(found);
+  joined_ -= check.attempts.size() - 1;
+  return std::exchange(check.attempts, {});
 }
 
 bool Authenticator::check_attempt_limit(const AttemptPtr& attempt) {
@@ -88,29 +139,30 @@ bool Authenticator::check_attempt_limit(const AttemptPtr& attempt) {
 bool Authenticator::is_too_late(const Attempt& attempt, Clock::time_point now) const {
   const Credentials& given = attempt.credentials;
   const Clock::duration waited = now - attempt.since;
-  if (waited >= options_.request_timeout || (given.is_abandoned && given.is_abandoned())) return true;
+  if (waited >= options_.request_timeout || has_left(given)) return true;
   return given.deadline && waited > last_check_ && *given.deadline - now < 2 * last_check_;
 }
 
 /// Runs on the password thread. Takes the same time whether or not the user exists, so that the response does
-/// not reveal it.
-void Authenticator::verify(const AttemptPtr& attempt) {
+/// not reveal it. `is_right` is the result for all attempts of a check.
+void Authenticator::verify(const AttemptPtr& attempt, const AuthTable& table, std::optional<bool>& is_right) {
   const auto now = Clock::now();
   const Credentials& given = attempt->credentials;
   if (is_too_late(*attempt, now)) return attempt->done(failure(ServerError::kTimeout));
   if (!check_attempt_limit(attempt)) return;  // other attempts may have failed in the meantime
-  const auto table = context_.auth();
-  const User* const user = table->find_user(given.user);
+  const User* const user = table.find_user(given.user);
   if (user != nullptr && user->no_password) {
     failures_.failed(given.user, given.client, "the user has no password", now);
     attempts_.failed(given.user, attempt->source, now);
     return attempt->done(failure(ServerError::kNoPasswordUser));
   }
-  const bool right = verify_password(given.password, user == nullptr ? dummy_hash() : user->password_hash);
-  last_check_ = Clock::now() - now;
-  if (!right || user == nullptr) return refuse(attempt, KvError::kAuthFailed);
-  if (options_.jwt) return issue_jwt(attempt, table->revision());
-  register_token(attempt, table->revision());
+  if (!is_right) {
+    is_right = verify_password(given.password, user == nullptr ? dummy_hash() : user->password_hash);
+    last_check_ = Clock::now() - now;
+  }
+  if (!*is_right || user == nullptr) return refuse(attempt, KvError::kAuthFailed);
+  if (options_.jwt) return issue_jwt(attempt, table.revision());
+  register_token(attempt, table.revision());
 }
 
 std::string Authenticator::dummy_hash() {

@@ -13,6 +13,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "libkv/auth/auth_table.h"
 #include "libkv/machine/state_machine.h"
@@ -76,6 +77,11 @@ class KV_EXPORT Authenticator final : public MemberComponent {
     bool is_for_member = false;
   };
   using AttemptPtr = std::shared_ptr<Attempt>;  // shared by the callbacks of its steps
+  /// Attempts with the same user and password that wait for the password thread, which verifies it once.
+  struct SharedCheck {
+    TokenDigest key;
+    std::vector<AttemptPtr> attempts;
+  };
   struct Waiting {
     std::string token;
     std::string client;
@@ -85,9 +91,12 @@ class KV_EXPORT Authenticator final : public MemberComponent {
 
   void start_attempt(const AttemptPtr& attempt);
   void enqueue(const AttemptPtr& attempt);
+  /// Returns null if the attempt has joined a check that waits already.
+  [[nodiscard]] std::shared_ptr<SharedCheck> begin_or_join(const AttemptPtr& attempt, std::size_t delay);
+  [[nodiscard]] std::vector<AttemptPtr> take_attempts(SharedCheck& check);
   [[nodiscard]] bool check_attempt_limit(const AttemptPtr& attempt);
   [[nodiscard]] bool is_too_late(const Attempt& attempt, Clock::time_point now) const;
-  void verify(const AttemptPtr& attempt);
+  void verify(const AttemptPtr& attempt, const AuthTable& table, std::optional<bool>& is_right);
   void issue_jwt(const AttemptPtr& attempt, std::uint64_t revision);
   void register_token(const AttemptPtr& attempt, std::uint64_t revision);
   void on_token_registered(const AttemptPtr& attempt, const std::string& secret,
@@ -115,6 +124,8 @@ class KV_EXPORT Authenticator final : public MemberComponent {
   std::mutex mutex_;                               // guards the following members
   std::multimap<std::uint64_t, Waiting> waiting_;  // by the log index in the token
   bool closed_ = false;
+  std::map<TokenDigest, std::shared_ptr<SharedCheck>> checks_;  // that further attempts may join
+  std::size_t joined_ = 0;                                      // attempts that have joined a check
 
   PasswordThread passwords_;  // last, because its work uses all other members
 };

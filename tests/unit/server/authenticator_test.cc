@@ -2,9 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <atomic>
 #include <fstream>
 #include <future>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -235,6 +237,41 @@ TEST_F(AuthenticatorTest, RejectsPasswordsWhenTheQueueIsFull) {
   go_on.set_value();
   EXPECT_TRUE(first.get_future().get());
   EXPECT_TRUE(verify_password("p", *second.get_future().get()));
+}
+
+TEST_F(AuthenticatorTest, LoginsWithTheSameUserAndPasswordShareOnePlaceInTheQueue) {
+  options_.passwords_max = 4;
+  std::promise<void> busy;
+  std::promise<void> go_on;
+  authenticator().hash_password("p", [&](const auto&) {
+    busy.set_value();
+    go_on.get_future().wait();
+  });
+  busy.get_future().wait();
+  const auto begin = [this](const char* user, const char* password, bool has_left = false) {
+    const auto answer = std::make_shared<std::promise<TokenAnswer>>();
+    authenticator().authenticate({.user = user,
+                                  .password = password,
+                                  .client = "test",
+                                  .is_abandoned = [has_left] { return has_left; }},
+                                 [answer](TokenAnswer got) { answer->set_value(std::move(got)); });
+    return answer->get_future();
+  };
+  auto gone = begin("alice", "wonder", true);
+  std::vector<std::future<TokenAnswer>> crowd;
+  for (int i = 0; i < 300; ++i) crowd.push_back(begin("alice", "wonder"));
+  std::array wrong{begin("alice", "wonde"), begin("alice", "wonde"), begin("root", "wonder"),
+                   begin("alic", "ewonder")};
+  auto refused = begin("root", "secret");
+  go_on.set_value();
+  EXPECT_EQ(std::get<RequestFailure>(refused.get().error()).error, ServerError::kTooManyRequests);
+  EXPECT_FALSE(gone.get());
+  std::set<std::string> tokens;
+  for (auto& one : crowd) tokens.insert(one.get().value());
+  for (auto& one : wrong) EXPECT_EQ(one.get().error(), AuthRefusal(KvError::kAuthFailed));
+  EXPECT_EQ(tokens.size(), crowd.size());
+  EXPECT_EQ(written_, 300);
+  EXPECT_TRUE(authenticate("root", "secret"));
 }
 
 TEST_F(AuthenticatorTest, DoesNotVerifyThePasswordsOfClientsThatHaveLeft) {

@@ -11,6 +11,8 @@ namespace {
 
 /// Enough to keep a disk busy. Their records are in memory twice for a moment.
 constexpr std::size_t kPreviousAtOnce = 32;
+/// Previous values count so many times towards kCollectBytesMax, as later writes wait while they are read.
+constexpr std::size_t kPreviousWeight = 8;
 
 }  // namespace
 
@@ -31,7 +33,7 @@ void Store::collect_change(const Record& record, const Revision& revision, const
   const auto earlier = wants_previous ? version_at(*before, revision.main - 1) : std::nullopt;
   if (earlier && earlier->deleted == 0) {
     unread_previous_.emplace_back(collected_.changes.size() - 1, earlier->revision());
-    collected_bytes_ += earlier->size;
+    collected_bytes_ += kPreviousWeight * earlier->size;
   }
   collected_bytes_ += change.bytes();
   if (collected_bytes_ <= kCollectBytesMax) return;

@@ -17,7 +17,7 @@ void describe_previous(const Change& change, Sink& sink) {
     sink.template message<3>([&change](auto& inner) { describe(*change.previous, inner); });
 }
 
-Event to_event(Change&& change) {
+Event to_event(Change change) {
   Event event{
       .revision = change.revision, .key = {}, .deleted = change.deleted, .is_create = change.is_create()};
   SizeSink size;

@@ -6,6 +6,19 @@
 #include "libraft/base/check.h"
 
 namespace kv {
+namespace {
+
+/// Lets responses refer to the encoded events, so that they need no copy of them.
+std::shared_ptr<const RevisionEvents> share(RevisionEvents part) {
+  auto shared = std::make_shared<const RevisionEvents>(std::move(part));
+  for (const Event& event : shared->events) {
+    const std::shared_ptr<const std::string> encoded(shared, &event.encoded);
+    event.copies = {event.plain_bytes == encoded->size() ? encoded : nullptr, encoded};
+  }
+  return shared;
+}
+
+}  // namespace
 
 void Hub::applied(AppliedChanges batch) {
   RAFT_CHECK(batch.revision >= current_);
@@ -195,7 +208,6 @@ void Hub::add_part(const ChangesOp& op, ChangesResult read) {
     large_->next_read.to = op.from;
   }
   RevisionEvents& kept = large_->parts.emplace_back(RevisionEvents{.revision = op.from, .events = {}});
-  large_->slice.revisions.push_back(&kept);
   for (RevisionEvents& part : to_events(std::move(read.changes))) {
     counts_.encoded += part.events.size();
     for (Event& event : part.events) {
@@ -212,7 +224,12 @@ void Hub::add_part(const ChangesOp& op, ChangesResult read) {
   }
   kept.events.shrink_to_fit();
   large_->next_read.from_sub = read.next_sub;
-  if (read.next_sub == 0) serve(std::exchange(large_, std::nullopt)->slice);
+  if (read.next_sub != 0) return;
+  LargeRevision whole = *std::exchange(large_, std::nullopt);
+  std::vector<std::shared_ptr<const RevisionEvents>> parts;
+  for (RevisionEvents& part : whole.parts)
+    whole.slice.revisions.push_back(parts.emplace_back(share(std::move(part))).get());
+  serve(whole.slice);
 }
 
 bool Hub::Slice::serves(const Watcher& watcher) const {

@@ -76,6 +76,19 @@ TEST_F(HubWithLargeRevision, ItsEventsAreSentTogetherAlsoToWatchersThatComeWhile
   EXPECT_EQ(hub().counts().behind, 0U);
 }
 
+TEST_F(HubWithLargeRevision, ResponsesKeepItsEventsWithoutACopy) {
+  const auto plain = watch(1, {.key = "a", .range_end = "c"});
+  const auto previous = watch(2, {.key = "b", .range_end = "d", .prev_kv = true});
+  settle();
+  EXPECT_EQ(previous->copies, 0);
+  EXPECT_EQ(plain->copies, 1) << "of b without its previous value";
+  ASSERT_EQ(previous->messages.size(), 2U);
+  const std::weak_ptr last = previous->messages.back();
+  EXPECT_TRUE(last.lock()->ends_with('v'));
+  previous->messages.pop_back();
+  EXPECT_TRUE(last.expired());
+}
+
 TEST_F(HubWithLargeRevision, NoPartIsSentIfTheRestIsCompacted) {
   const auto sink = watch(1, {.key = "a", .range_end = "d"});
   answer(hub().take_read().value());

@@ -1,8 +1,11 @@
 // A sink that records all calls. Its queue is emptied only when a test does so.
 #pragma once
 
+#include <gtest/gtest.h>
+
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -24,6 +27,9 @@ class Recorder final : public WatchSink {
       line += (event->deleted ? " -" : " +") + event->key + "@" + std::to_string(event->revision.main);
       received[events.watch_id] += ' ' + event->key + '@' + std::to_string(event->revision.main);
       queued += event->message(events.request->prev_kv).size();
+      messages.push_back(event->shared_message(events.request->prev_kv));
+      EXPECT_EQ(*messages.back(), event->message(events.request->prev_kv));
+      copies += messages.back().get() == &event->encoded ? 0 : 1;
       if (events.request->prev_kv && event->encoded.size() > event->plain_bytes) line += "(prev)";
     }
     calls.push_back(line);
@@ -42,7 +48,9 @@ class Recorder final : public WatchSink {
   std::vector<std::string> calls;
   std::vector<WatchRefusal> refusals;
   std::map<std::int64_t, std::string> received;  // for each watch: key@revision of all events
-  std::size_t queued = 0;                        // a test sets it to 0 to empty the queue
+  std::vector<std::shared_ptr<const std::string>> messages;
+  int copies = 0;          // messages that needed memory of their own
+  std::size_t queued = 0;  // a test sets it to 0 to empty the queue
 };
 
 }  // namespace kv

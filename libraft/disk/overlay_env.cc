@@ -126,6 +126,7 @@ std::string read_manifest(leveldb::Env& env, const std::string& directory) {
 /// Reads a log file to which a member may be writing. A record that was read before all of it was written is
 /// complete when the file is read again; damage stays where it is.
 Status read_log(leveldb::Env& env, const std::string& path, std::string& bytes) {
+  if (std::uint64_t size = 0; env.GetFileSize(path, &size).ok()) bytes.reserve(size);
   std::optional<std::uint64_t> damaged_before;
   for (;;) {
     const Status status = leveldb::ReadFileToString(&env, path, &bytes);

@@ -3,6 +3,7 @@
 #include <leveldb/env.h>
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <utility>
 
@@ -10,13 +11,27 @@
 #include "libraft/base/checksum.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
+#include "libraft/disk/log_tail.h"
 #include "libraft/disk/overlay_env.h"
+#include "libraft/log/segment.h"
 
 namespace raft {
 namespace {
 
 constexpr std::uint8_t kSegmentListFormat = 1;
 constexpr std::string_view kSegmentPrefix = "segment-";
+
+/// Whether anything follows the first record of a segment, which is its format version.
+bool has_entries(leveldb::Env& env, const std::string& log, std::uint64_t number) {
+  const auto path = segment_log_file(env, log, number);
+  if (!path) return false;
+  const auto file = open_log_file(env, *path);
+  std::array<char, 512> scratch{};
+  leveldb::Slice head;
+  if (!file || !(*file)->Read(0, scratch.size(), &head, scratch.data()).ok()) return false;
+  const LogTail tail = read_log_tail({head.data(), head.size()}, RecordEnd::kNeverZero);
+  return tail.records > 1 || (tail.records == 1 && tail.used_bytes > tail.valid_bytes);
+}
 
 std::string list_path(const std::string& log) {
   return log + "/" + std::string(kSegmentListName);
@@ -90,7 +105,8 @@ Result<void> pin_log(OverlayEnv& env, const std::string& log) {
   std::reverse(numbers.begin() + static_cast<std::ptrdiff_t>(closed), numbers.end());
   for (std::size_t i = 0; i < numbers.size(); ++i) {
     const std::string path = segment_path(log, numbers[i]);
-    const leveldb::Status status = env.pin(path, i < closed ? Writer::kGone : Writer::kMayRun);
+    const bool is_complete = i < closed || (i > closed && has_entries(env, log, numbers[closed]));
+    const leveldb::Status status = env.pin(path, is_complete ? Writer::kGone : Writer::kMayRun);
     if (!status.IsNotFound()) RETURN_IF_ERROR(to_result(status, path));
   }
   return {};

@@ -46,10 +46,26 @@ bool H2Server::receive(std::string_view bytes) {
 
 void H2Server::produce(std::string& out, std::size_t bytes_max) {
   session_.produce(out, bytes_max);
+  work();
+}
+
+void H2Server::work() {
+  hold_frames(session_.queued_frames());
   resume_input();
   admit_large_requests();
   run_deferred();
   start_slow_task();
+}
+
+/// grpc-go does not read while it has many frames to send, so each side would wait for the other.
+bool H2Server::reads_while_blocked() const {
+  return !disconnecting_ && !session_.finished() && !holds_too_much(false);
+}
+
+void H2Server::hold_frames(std::size_t count) {
+  const std::size_t added = (count - std::exchange(held_frames_, count)) * kQueuedFrameBytes;
+  request_bytes_ += added;
+  worker_.request_bytes += added;
 }
 
 bool H2Server::finished() const {
@@ -380,6 +396,7 @@ void H2Server::on_connection_lost() {
   final_goaway_timer_.disarm();
   if (slow_task_owner_) *slow_task_owner_ = nullptr;
   stall_timer_.disarm();
+  hold_frames(0);
   for (const auto& stream : streams_.snapshot()) close(*stream);
 }
 

@@ -40,6 +40,8 @@ class H2Server final : public Protocol, private H2Events {
 
   bool receive(std::string_view bytes) override;
   void produce(std::string& out, std::size_t bytes_max) override;
+  void work() override;
+  [[nodiscard]] bool reads_while_blocked() const override;
   [[nodiscard]] bool wants_input() const override { return next_queue() == nullptr; }
   [[nodiscard]] bool wants_write() const override { return session_.wants_write(); }
   [[nodiscard]] std::size_t queued_bytes() const override { return budget_.queued(); }
@@ -126,6 +128,7 @@ class H2Server final : public Protocol, private H2Events {
   [[nodiscard]] TaskQueue H2Server::* next_queue() const;
   void defer(TaskQueue& queue, ServerStream& stream, Work&& task);
   void run_deferred();
+  void hold_frames(std::size_t count);
   void start_slow_task();
   void watch_for_stalls();
   void end_stalled_calls();
@@ -163,6 +166,7 @@ class H2Server final : public Protocol, private H2Events {
   CallbackTimer stall_timer_;
   std::size_t request_bytes_ = 0;    // total of all streams
   std::size_t admitted_bytes_ = 0;   // the same
+  std::size_t held_frames_ = 0;      // counted in request_bytes_
   bool shutdown_announced_ = false;  // the client was notified of the shutdown
   bool final_goaway_sent_ = false;   // the final GOAWAY frame is queued
   bool disconnecting_ =

@@ -156,6 +156,10 @@ bool H2Session::wants_write() const {
   return !broken_ && nghttp2_session_want_write(session_) != 0;
 }
 
+std::size_t H2Session::queued_frames() const {
+  return nghttp2_session_get_outbound_queue_size(session_);
+}
+
 bool H2Session::finished() const {
   return broken_ || (nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0);
 }

@@ -95,6 +95,8 @@ class H2Session {
   /// Appends output until `out` contains `bytes_max` or slightly more.
   void produce(std::string& out, std::size_t bytes_max);
   [[nodiscard]] bool wants_write() const;
+  /// The number of frames that wait to be sent, other than DATA.
+  [[nodiscard]] std::size_t queued_frames() const;
   /// Whether there is nothing more to send or receive.
   [[nodiscard]] bool finished() const;
 

@@ -12,10 +12,6 @@ constexpr std::size_t kReadBytesMax = 64 * 1024;
 /// Maximum size of one write to a socket. After that, the thread serves its other connections.
 constexpr std::size_t kWriteBytesMax = 256 * 1024;
 
-/// Maximum size of the data that waits in the socket of an HTTP/2 connection. A small response has to wait
-/// behind it.
-constexpr int kUnsentBytesMax = 128 * 1024;
-
 /// Flow control windows: how much a peer may send before it receives a window update. That of a request is
 /// small, so that a client whose requests wait cannot pile up more: etcd's clients repeat their renewals
 /// twice a second, and the repetitions would delay the renewals of other leases.
@@ -59,6 +55,8 @@ constexpr std::size_t kThreadRequestBytesMax = 1024 * 1024 * 1024;
 constexpr std::size_t kConnectionRequestBytesMin = 16 * 1024 * 1024;
 /// What an open call counts for its thread besides: about the memory of a watch stream or of a waiting lock.
 constexpr std::size_t kCallBytes = 2048;
+/// What a frame without data counts until it is sent, such as the headers of a response.
+constexpr std::size_t kQueuedFrameBytes = 512;
 /// Requests up to this size, and those of streams, are accepted until an eighth more is used.
 constexpr std::size_t kSmallRequestBytes = 4096;
 

@@ -23,6 +23,10 @@ class Protocol {
   virtual bool receive(std::string_view bytes) = 0;
   /// Appends output to `out` until it contains `bytes_max` or slightly more.
   virtual void produce(std::string& out, std::size_t bytes_max) = 0;
+  /// Called instead of produce() while the socket accepts no output.
+  virtual void work() {}
+  /// Whether the connection is still read then.
+  [[nodiscard]] virtual bool reads_while_blocked() const { return false; }
   [[nodiscard]] virtual bool wants_write() const = 0;
   /// The size of the responses that wait to be sent.
   [[nodiscard]] virtual std::size_t queued_bytes() const = 0;

@@ -41,7 +41,7 @@ void ServerConnection::on_ready() {
 }
 
 void ServerConnection::use_http2() {
-  transport_->limit_unsent_bytes(kUnsentBytesMax);
+  write_size_.emplace();
   set_protocol(make_h2_server(worker_, *this, remote(), [this] { timer_.disarm(); }));
 }
 
@@ -98,25 +98,38 @@ bool ServerConnection::has_time() const {
 bool ServerConnection::write_output() {
   std::string& out = worker_.loop().output();
   out.clear();
-  protocol_->produce(out, kWriteBytesMax);
+  const std::size_t size = write_size_ ? write_size_->at(worker_.loop().now()) : kWriteBytesMax;
+  protocol_->produce(out, size);
   if (out.empty()) return false;
+  if (write_size_) {
+    write_size_->add(out.size());
+    if (std::exchange(unsent_bytes_max_, size) != size)
+      transport_->limit_unsent_bytes(static_cast<int>(size));
+  }
   sent_bytes_ += out.size();
   transport_->write(out);
   return true;
 }
 
+bool ServerConnection::wants_input() const {
+  return protocol_->wants_input() && (transport_->writable() || protocol_->reads_while_blocked());
+}
+
 void ServerConnection::flush() {
-  if (closed_ || lingering_ || !protocol_ || !transport_->writable()) return;
-  if (!input_.empty() && protocol_->wants_input() && has_time()) receive(std::exchange(input_, {}));
+  if (closed_ || lingering_ || !protocol_) return;
+  if (!input_.empty() && wants_input() && has_time()) receive(std::exchange(input_, {}));
   if (closed_) return;
-  const bool wrote = write_output();
-  if (!transport_->writable()) return transport_->pause();
-  if (protocol_->finished()) return linger();
-  const bool wants_input = protocol_->wants_input();
-  wants_input&& input_.empty() ? transport_->resume() : transport_->pause();
-  if ((wrote && protocol_->wants_write()) || (wants_input && !input_.empty())) {
-    worker_.loop().flush_next_turn(*this);
+  if (!transport_->writable()) protocol_->work();
+  const bool may_write_more = transport_->writable() && write_output() && transport_->writable();
+  if (transport_->writable() && protocol_->finished()) return linger();
+  const bool reads = wants_input();
+  if (reads && input_.empty()) {
+    transport_->resume();
+  } else {
+    transport_->pause();
   }
+  if ((may_write_more && protocol_->wants_write()) || (reads && !input_.empty()))
+    worker_.loop().flush_next_turn(*this);
 }
 
 void ServerConnection::on_writable() {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -9,15 +10,15 @@
 #include "libkv/rpc/protocol.h"
 #include "libkv/rpc/timer_wheel.h"
 #include "libkv/rpc/transport.h"
+#include "libkv/rpc/write_size.h"
 
 namespace kv::rpc {
 
 class ServerWorker;
 
 /// HTTP/2 and HTTP/1.1 are served on the same port (ETCD_API.md#connections). With TLS, ALPN selects the
-/// protocol; otherwise the first bytes show it. No input is read while the socket accepts no output, or while
-/// earlier requests wait for their turn: clients that send faster than they are served, or that do not read
-/// their responses, have to wait. Used on the worker's thread only.
+/// protocol; otherwise the first bytes show it. No input is read while earlier requests wait for their turn:
+/// clients that send faster than they are served have to wait. Used on the worker's thread only.
 class ServerConnection final : public Flushable, private TransportEvents {
  public:
   /// `counted` is destroyed with the connection.
@@ -51,6 +52,7 @@ class ServerConnection final : public Flushable, private TransportEvents {
   void set_protocol(std::unique_ptr<Protocol> protocol);
   void receive(std::string_view bytes);
   [[nodiscard]] bool has_time() const;
+  [[nodiscard]] bool wants_input() const;
   bool write_output();
   void linger();
 
@@ -62,6 +64,8 @@ class ServerConnection final : public Flushable, private TransportEvents {
   std::string first_bytes_;  // received so far, while the protocol is not known
   std::string input_;        // received, but not processed yet
   std::size_t sent_bytes_ = 0;
+  std::optional<WriteSize> write_size_;  // only for HTTP/2
+  std::size_t unsent_bytes_max_ = 0;     // as set in the socket
   struct {
     Loop::Clock::time_point last_call;
     Loop::Clock::time_point since;

@@ -211,6 +211,21 @@ TEST_F(HostileClientTest, NoResponsesAreProducedForClientsThatNeverRead) {
   EXPECT_EQ(server.made.count(), kHeavyQueuedMax);
 }
 
+/// The client writes more than the buffers of both sockets hold, and only then reads.
+TEST_F(HostileClientTest, RequestsAreReadWhileTheSocketAcceptsNoOutput) {
+  RawSocket socket(server.port);
+  const std::string window(h2_frame(kWindowUpdate, 0, 0, std::string("\x7f\xff\x00\x00", 4)));
+  const std::string settings = h2_frame(kSettings, 0, 0, std::string("\0\4\x7f\xff\xff\xff", 6));
+  socket.send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + settings + window + heavy_calls(1, 15));
+  ASSERT_TRUE(server.made.wait(15));
+  constexpr std::uint8_t kUnknownType = 0xf0;
+  const std::string ignored = h2_frame(kUnknownType, 0, 0, std::string(16384, 'x'));
+  for (int i = 0; i < 2000; ++i) ASSERT_TRUE(socket.send(ignored));
+  socket.send(h2_call(31, "/test.Echo/Hang") + h2_frame(kData, kEndStream, 31, std::string(5, '\0')));
+  EXPECT_TRUE(server.hanging.wait());
+  EXPECT_TRUE(socket.read_at_least(15U << 20U));
+}
+
 /// Others must be served while the requests of one client are, and it must get all responses when it reads.
 TEST_F(HostileClientTest, PipelinedRequestsWaitForAClientThatDoesNotRead) {
   constexpr int kRequests = 100;

@@ -13,6 +13,7 @@
 #include "libkv/rpc/send_queue.h"
 #include "libkv/rpc/timeout.h"
 #include "libkv/rpc/timer_wheel.h"
+#include "libkv/rpc/write_size.h"
 
 namespace kv::rpc {
 namespace {
@@ -257,6 +258,24 @@ TEST(ClientStatus, MapsHttpErrorsToStatusCodes) {
   EXPECT_EQ(parse_code("14"), Code::kUnavailable);
   EXPECT_EQ(parse_code("17"), Code::kUnknown);
   EXPECT_EQ(parse_code("x"), Code::kUnknown);
+}
+
+TEST(WriteSize, FollowsTheRateOfTheLink) {
+  WriteSize size;
+  auto now = WriteSize::Clock::time_point(hours(1000));
+  const auto after_a_second_at = [&](std::size_t bytes_per_second) {
+    for (int step = 0; step < 1000; ++step) {
+      static_cast<void>(size.at(now += milliseconds(1)));
+      size.add(bytes_per_second / 1000);
+    }
+    return size.at(now);
+  };
+  EXPECT_EQ(size.at(now), WriteSize::kBytesMin);
+  EXPECT_EQ(after_a_second_at(100'000'000), kWriteBytesMax);
+  EXPECT_EQ(after_a_second_at(12'500'000), 64U << 10U);
+  EXPECT_EQ(after_a_second_at(1'250'000), WriteSize::kBytesMin);
+  EXPECT_EQ(after_a_second_at(100'000'000), kWriteBytesMax);
+  EXPECT_EQ(size.at(now + hours(1)), WriteSize::kBytesMin);
 }
 
 TEST(Code, HasTheNamesOfGrpc) {

@@ -231,9 +231,10 @@ raft::Result<void> Participant::start_replica() {
 
 raft::Result<void> Participant::tick() {
   if (has_failed_ && failure_.where == raft::LostHistory::kPlace) {
-    const std::string text =
+    std::string text =
         failure_.what + "; read them with kvwal dump, and see OLD DATA DIRECTORY STARTED in kvd-recovery(7)";
-    static_cast<void>(directory_.write(own_file(kLostHistoryFile), failure_.where + " " + text));
+    if (const auto noted = directory_.write(own_file(kLostHistoryFile), failure_.where + " " + text); !noted)
+      text += ". Do not start this member before, as it may overwrite them: " + noted.error().text();
     return raft::fail(failure_.code, failure_.where, text);
   }
   if (has_failed_) return raft::fail(failure_);
@@ -266,10 +267,11 @@ bool Participant::must_restart() {
 void Participant::on_diverged() {
   const auto ordered = order_resync(config_, list_.self, server_->members(), server_->status().applied);
   if (!ordered) {
-    static_cast<void>(directory_.write(own_file(kDivergedFile), ""));
-    return log_event(
-        log_, raft::LogLevel::kError, "state-recovery-failed",
-        {{"error", ordered.error().text()}, {"action", "this member continues to reject requests"}});
+    std::string action = "this member continues to reject requests";
+    if (const auto noted = directory_.write(own_file(kDivergedFile), ""); !noted)
+      action += ", but only until it restarts: " + noted.error().text();
+    return log_event(log_, raft::LogLevel::kError, "state-recovery-failed",
+                     {{"error", ordered.error().text()}, {"action", action}});
   }
   log_event(log_, raft::LogLevel::kWarning, "state-recovery-started",
             {{"data_dir", config_.data_dir}, {"action", "setting the data aside, and joining again"}});

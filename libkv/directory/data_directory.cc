@@ -57,6 +57,8 @@ constexpr const char* kEtcdLog = "/member/wal";
 constexpr const char* kEtcdSegment = "/member/wal/0000000000000000-0000000000000000.wal";
 /// Where the placeholders are prepared.
 constexpr const char* kNewPlaceholders = "/member.placeholders";
+/// etcd takes this for the directory of a proxy, and does not start if it is a file.
+constexpr const char* kEtcdProxy = "/proxy";
 /// Is recognised by its content, which therefore must never change.
 constexpr std::string_view kPlaceholder =
     "This is a data directory of kvd. This file keeps etcd from starting here with an empty store.\n";
@@ -77,15 +79,20 @@ raft::Result<void> set_log_aside(const std::string& log, const std::string& suff
   return move_log_files(log, log + "/wal" + suffix);
 }
 
-/// Swaps two directories, so that etcd finds one of them at any moment. Some network file systems cannot do
-/// that at once; `other` then has the name `scratch` for a moment.
+/// Swaps two directories in `root`, so that etcd finds one of them at any moment. Some network file systems
+/// cannot do that at once. A placeholder at kEtcdProxy then keeps etcd from starting, until the caller
+/// removes it.
 raft::Result<void> swap_directories(const std::string& path, const std::string& other,
-                                    const std::string& scratch) {
+                                    const std::string& root) {
   if (::renameat2(AT_FDCWD, path.c_str(), AT_FDCWD, other.c_str(), RENAME_EXCHANGE) == 0) {
     RETURN_IF_ERROR(raft::sync_path(std::filesystem::path(path).parent_path()));
     return raft::sync_path(std::filesystem::path(other).parent_path());
   }
   if (errno != EINVAL && errno != ENOSYS) return fail(ErrorCode::kIo, path, std::strerror(errno));
+  const std::string scratch = root + kNewPlaceholders;
+  std::error_code ignored;
+  std::filesystem::remove_all(scratch, ignored);
+  RETURN_IF_ERROR(raft::write_durably(root + kEtcdProxy, kPlaceholder));
   RETURN_IF_ERROR(raft::rename_durably(other, scratch));
   RETURN_IF_ERROR(raft::rename_durably(path, other));
   return raft::rename_durably(scratch, path);
@@ -276,7 +283,8 @@ raft::Result<std::string> DataDirectory::lock_out_etcd() const {
   RETURN_IF_ERROR(create_placeholders(prepared, !contains_log));
   RETURN_IF_ERROR(raft::rename_durably(contains_log ? prepared + "/snap" : prepared, to));
   std::filesystem::remove(prepared, ignored);
-  RETURN_IF_ERROR(swap_directories(from, to, prepared));
+  RETURN_IF_ERROR(swap_directories(from, to, root_));
+  if (is_placeholder(root_ + kEtcdProxy)) RETURN_IF_ERROR(remove(root_ + kEtcdProxy));
   return to;
 }
 
@@ -284,14 +292,15 @@ raft::Result<void> DataDirectory::let_etcd_in(const std::string& kept) const {
   const std::string place = root_ + (exists(kept + "/db") ? kEtcdStates : kEtcdMember);
   if (!exists(place)) {
     RETURN_IF_ERROR(raft::create_directories_durably(std::filesystem::path(place).parent_path()));
-    return raft::rename_durably(kept, place);
+    RETURN_IF_ERROR(raft::rename_durably(kept, place));
+  } else if (!has_etcd_database()) {
+    if (!has_only_placeholders(place))
+      return fail(ErrorCode::kMismatch, place, "has files that kvd did not put there; move them away first");
+    RETURN_IF_ERROR(swap_directories(kept, place, root_));
+    std::error_code ignored;
+    std::filesystem::remove_all(kept, ignored);
   }
-  if (!has_only_placeholders(place))
-    return fail(ErrorCode::kMismatch, place, "has files that kvd did not put there; move them away first");
-  RETURN_IF_ERROR(swap_directories(kept, place, root_ + kNewPlaceholders));
-  std::error_code ignored;
-  std::filesystem::remove_all(kept, ignored);
-  return {};
+  return is_placeholder(root_ + kEtcdProxy) ? remove(root_ + kEtcdProxy) : raft::Result<void>();
 }
 
 bool DataDirectory::has_log() const {

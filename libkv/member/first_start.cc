@@ -350,8 +350,9 @@ void FirstStart::report() {
 std::string FirstStart::waits_for() const {
   if (cluster_) {
     const std::string urls = raft::comma_list(texts(config_.initial_advertise_peer_urls));
-    const std::string text =
-        "the data directory is empty, but cluster " + raft::describe(raft::NodeId(*cluster_)) + " exists";
+    const std::string text = (etcd_ ? "the data of etcd is converted" : "the data directory is empty") +
+                             std::string(", but cluster ") + raft::describe(raft::NodeId(*cluster_)) +
+                             " exists";
     if (!replaces_) {
       return text + " and has no member with the peer URLs " + urls + "; add it: kvctl member add " +
              raft::shell_word(config_.name) + " --peer-urls=" + raft::shell_word(urls);
@@ -359,7 +360,10 @@ std::string FirstStart::waits_for() const {
     const auto said =
         std::ranges::find_if(peers_, [](const Peer& peer) { return !peer.replacement.empty(); });
     return text + "; waiting to replace member " + raft::describe(*replaces_) + " there" +
-           (said == peers_.end() ? "" : ": " + said->replacement);
+           (said == peers_.end() ? "" : ": " + said->replacement) +
+           (etcd_ ? "; if that cluster is left from an earlier move, stop kvd on its members, and restart "
+                    "this one"
+                  : "");
   }
   if (config_.joins) return "the data directory is empty; waiting for the other members to respond";
   std::string list;

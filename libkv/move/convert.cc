@@ -118,11 +118,8 @@ raft::Result<void> apply_log(const EtcdMember& from, const bbolt::Database& data
   return {};
 }
 
-}  // namespace
-
-raft::Result<void> check_convertible(const EtcdMember& from) {
+raft::Result<void> check_requests_and_pages(const EtcdMember& from) {
   ASSIGN_OR_RETURN(const bbolt::Database database, open_busy_database(from.path));
-  RETURN_IF_ERROR(bbolt::check_pages(database));
   std::set<std::uint64_t> corrupt;  // members with this alarm
   RETURN_IF_ERROR(for_each(database, etcd::kAlarmBucket, [&](std::string_view alarm, std::string_view) {
     if (etcd::field_of(alarm, 2).value == static_cast<std::uint64_t>(AlarmType::kCorrupt))
@@ -136,14 +133,26 @@ raft::Result<void> check_convertible(const EtcdMember& from) {
     corrupt.insert(change->alarm.member.value());
     if (change->deactivate) corrupt.erase(change->alarm.member.value());
   }
-  if (corrupt.empty()) return {};
+  if (corrupt.empty()) return bbolt::check_pages(database);
   return raft::fail(raft::ErrorCode::kCorruption, from.path,
                     "has the alarm CORRUPT; repair etcd first, and run etcdctl alarm disarm");
 }
 
+}  // namespace
+
+raft::Result<void> check_convertible(const EtcdMember& from) {
+  RETURN_IF_ERROR(check_requests_and_pages(from));
+  ASSIGN_OR_RETURN(bbolt::Database database, open_busy_database(from.path));
+  ASSIGN_OR_RETURN(const auto source, open_etcd_database(std::move(database)));
+  for (;;) {
+    ASSIGN_OR_RETURN(const std::string bytes, source->read(kPieceBytes));
+    if (bytes.empty()) return {};
+  }
+}
+
 raft::Result<Converted> convert(const EtcdMember& from, const std::vector<MemberInfo>& members,
                                 leveldb::Env& env, const std::string& states) {
-  RETURN_IF_ERROR(check_convertible(from));
+  RETURN_IF_ERROR(check_requests_and_pages(from));
   env.CreateDir(states);  // if it fails, creating the state in it fails as well
   RETURN_IF_ERROR(
       copy_database(from.path, members,

@@ -167,8 +167,8 @@ raft::Result<std::string> move_back(const std::string& data_dir) {
     ASSIGN_OR_RETURN(none_runs, directory.lock_log());
   }
   std::string done = "etcd's files are in their place already.\n";
+  const std::string kept = kept_directory(directory);
   if (!directory.has_etcd_database()) {
-    const std::string kept = kept_directory(directory);
     const auto database = std::ranges::any_of(std::array{"/snap/db", "/db"}, [&](const char* file) {
       return !kept.empty() && open_database(kept + file).has_value();
     });
@@ -176,9 +176,9 @@ raft::Result<std::string> move_back(const std::string& data_dir) {
       return raft::fail(raft::ErrorCode::kNotFound, kept.empty() ? data_dir : kept,
                         "has no readable data of etcd from before a move; nothing was changed");
     }
-    RETURN_IF_ERROR(directory.let_etcd_in(kept));
     done = "etcd's files are back in their place.\n";
   }
+  RETURN_IF_ERROR(directory.let_etcd_in(kept));
   if (directory.is_moving()) {
     std::error_code ignored;
     std::filesystem::remove_all(data_dir + kConvertedDirectory, ignored);

@@ -170,6 +170,48 @@ class OneMember(unittest.TestCase):
             self.assertIn("--wal-dir", move_stopped(server, code=NO_INPUT))
             self.assertEqual([path.name for path in server.data_dir.iterdir()], ["member"])
 
+    def test_a_damaged_row_is_found_while_etcd_runs(self):
+        server = self.server
+        with self.cluster:
+            put(server, b"damaged", 1)
+            database = server.data_dir / "member/snap/db"
+            wait_until(lambda: b"damaged0" in database.read_bytes(), "the write in the database")
+            become("etcd", server)  # its log is no longer needed
+            wait_healthy(server)
+            with database.open("r+b") as file:
+                for found in re.finditer(b"\x08damaged0", file.read()):
+                    file.seek(found.start())
+                    file.write(b"\x7f")
+            self.assertIn("bucket key", move_stopped(server, code=DATA))
+            self.assertFalse((server.data_dir / "move-from-etcd").exists())
+
+    @unittest.skipUnless(shutil.which("strace"), "needs strace")
+    def test_etcd_does_not_start_empty_where_directories_cannot_be_swapped_at_once(self):
+        server = self.server
+        with self.cluster:
+            put(server, b"key", 3)
+            before = state(server)["keys"]
+            for options in ((), ("--back",)):
+                server.kill()
+                for number in range(1, 30):
+                    move_stopped(server, "--back")
+                    shutil.rmtree(server.data_dir / "member.placeholders", ignore_errors=True)  # it would save some renames
+                    if options:
+                        move_stopped(server)
+                    # As on NFS. The command is killed at one of its renames.
+                    subprocess.run(["strace", "-o/dev/null", "--inject=renameat2:error=EINVAL", f"--inject=/^rename(at)?$:signal=KILL:when={number}",
+                                    testenv.binary("kvd"), "move", *server.command()[1:], *options],
+                                   check=False, capture_output=True, env=testenv.environment())
+                    if not (server.data_dir / "member").exists():
+                        break
+                self.assertFalse((server.data_dir / "member").exists())
+                server.start()
+                wait_until(lambda: not server.is_running(), "etcd to refuse the directory")
+                move_stopped(server, "--back")
+                become("etcd", server)
+                wait_healthy(server)
+                self.assertEqual(state(server)["keys"], before)
+
 
 class ThreeMembers(unittest.TestCase):
     def test_static_pods_move_one_by_one_while_clients_write(self):
@@ -228,6 +270,32 @@ class ThreeMembers(unittest.TestCase):
             lose_disk(newest)
             serve(newest)
             self.assertEqual([state(down), state(newest)], [state(lagging)] * 2)
+
+    def test_a_second_move_waits_until_no_member_has_the_data_of_the_first_one(self):
+        with Cluster("etcd", 3) as cluster:
+            *others, forgotten = cluster.servers
+            for server in cluster.servers:
+                move_running(server)
+            become("kvd", *cluster.servers)
+            wait_healthy(*cluster.servers)
+            for server in others:
+                server.kill()
+                move_stopped(server, "--back")
+            become("etcd", *others)
+            wait_healthy(*others)
+            put(others[0], b"since", 3)
+            for server in others:
+                move_running(server)
+            become("kvd", others[0])
+            wait_for_log(others[0], "left from an earlier move")
+            forgotten.kill()
+            move_stopped(forgotten, "--back")
+            move_stopped(forgotten)
+            for server in others:
+                server.kill()
+            become("kvd", *cluster.servers)
+            wait_healthy(*cluster.servers)
+            self.assertEqual(len(state(forgotten)["keys"]), 3)
 
     def test_the_members_are_the_voters_after_all_changes(self):
         with Cluster("etcd", 3, (*ONLY_IN_THE_LOG, "--strict-reconfig-check=false")) as cluster:

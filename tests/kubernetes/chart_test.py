@@ -68,6 +68,9 @@ class Chart(unittest.TestCase):
     def install(self) -> None:
         (commands,) = self.guide.blocks("Install")
         self.type("helm lint --strict tools/packaging/chart --set image=any")
+        without_ids = ",".join(f"podSecurityContext.{name}=null" for name in ("runAsUser", "runAsGroup", "fsGroup"))
+        rendered = self.type(f"helm template store tools/packaging/chart --set image=any,backup.claim=any,{without_ids}")
+        self.assertEqual((rendered.count('"runAsNonRoot":true'), rendered.count("65534")), (2, 0), "as OpenShift needs it")
         self.type(commands)
         self.await_members(3)
         self.assertEqual([pod.exits for pod in self.containers.started], [[], [], []])

@@ -242,6 +242,17 @@ std::uint64_t time_of_first_entry(const StoredSegment& segment) {
   return entries ? entries->front().time : 0;
 }
 
+/// Only the first entries of a log can lack a time. Returns whether the run has one with a time.
+bool find_undated(const RunHead& head, std::string_view data, Mark& undated) {
+  for (const raft::Entry& entry : decode_run(head, data).value_or(std::vector<raft::Entry>())) {
+    if (entry.time == 0) undated.index = entry.index.value();
+    if (entry.time == 0) continue;
+    if (undated.index != 0) undated.time = entry.time;
+    return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 Mark mark_of(const raft::Entry& entry) {
@@ -313,6 +324,7 @@ raft::Result<ScannedSegment> scan_segment(const StoredSegment& segment) {
   std::vector<Piece>& pieces = scanned.pieces;
   RunHead last_head;
   std::string last_data;
+  bool is_dated = false;
   const auto end_piece = [&] {
     if (pieces.empty()) return;
     if (const auto entries = decode_run(last_head, last_data)) pieces.back().last = mark_of(entries->back());
@@ -328,6 +340,7 @@ raft::Result<ScannedSegment> scan_segment(const StoredSegment& segment) {
                         .written = scanned.state.written,
                         .path = segment.path});
     }
+    is_dated = is_dated || find_undated(*head, *data, pieces.back().undated);
     pieces.back().last.index = head->last().value();
     last_head = *head;
     last_data = std::move(*data);

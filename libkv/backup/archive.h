@@ -43,11 +43,11 @@ struct ArchiveFiles {
 };
 /// Lists the files of all clusters. `directory` can also be several, separated by commas. Errors: kNotFound,
 /// kIo.
-raft::Result<ArchiveFiles> list_archive(const std::string& directory);
+KV_EXPORT raft::Result<ArchiveFiles> list_archive(const std::string& directory);
 /// Returns the file in which a member records up to when the archive is complete.
 KV_EXPORT std::string confirmation_path(const std::string& directory, std::uint64_t cluster,
                                         std::uint64_t member);
-/// Records a fault in the archive, or extends the one that was seen at the same time.
+/// Records a fault in an archive or a data directory, or extends the one that was seen at the same time.
 KV_EXPORT raft::Result<void> note_clock_fault(const std::string& directory, const ClockFault& fault);
 /// Returns the clusters that have segments, ordered by the time of their first entries.
 KV_EXPORT std::vector<std::uint64_t> histories_in(const std::string& directory);

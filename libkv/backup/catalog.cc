@@ -82,9 +82,20 @@ std::vector<Period> periods_by_backup(const Catalog& catalog) {
                        .from = std::min(from, until),
                        .until = until,
                        .first = backup.index,
-                       .last = last});
+                       .last = last,
+                       .lacks_times = !backup.changed && from > until});
   }
   return periods;
+}
+
+/// Returns the beginning of a period if its states there have no times.
+std::optional<Period> undated_part(const Catalog& catalog, Period period) {
+  if (period.lacks_times) return period;
+  const Mark undated = last_undated(part_of(catalog, period.cluster, period.branch).pieces);
+  if (std::min(undated.index, period.last) <= period.first) return std::nullopt;
+  if (undated.time != 0) period.until = std::clamp(undated.time, period.from, period.until);
+  period.lacks_times = true;
+  return period;
 }
 
 using BackupFilter = std::function<bool(const Backup&, const Period&)>;
@@ -201,6 +212,26 @@ std::set<const Backup*> needed_backups(const Catalog& catalog, std::uint64_t cut
 
 }  // namespace
 
+std::optional<ClockFault> ClockWatch::compare(std::uint64_t time, std::uint64_t now) {
+  if (time <= now + kClockSlack || time <= seen_.until) return std::nullopt;
+  if (seen_.until < now) seen_.seen = now;
+  seen_.until = time;
+  return seen_;
+}
+
+std::optional<ClockFault> ClockWatch::add(std::uint64_t term, std::uint64_t time) {
+  const std::uint64_t previous = std::exchange(time_, time);
+  const bool is_new_term = std::exchange(term_, term) != term;
+  // A pause looks like a jump, and clocks differ a little. So a mistake must not affect a long period.
+  if (time > before_jump_ + 2 * jump_) jump_ = 0;
+  if (previous != 0 && time > previous + std::max(kClockSlack, jump_)) {
+    before_jump_ = previous;
+    jump_ = time - previous;
+  }
+  if (jump_ == 0 || !is_new_term || time != previous) return std::nullopt;
+  return ClockFault{.cluster = seen_.cluster, .seen = before_jump_, .until = time};
+}
+
 Catalog part_of(const Catalog& catalog, std::uint64_t cluster, std::optional<std::uint64_t> branch,
                 std::optional<std::uint64_t> key) {
   Catalog part{.now = catalog.now};
@@ -220,6 +251,17 @@ Catalog part_of(const Catalog& catalog, std::uint64_t cluster, std::optional<std
 Mark last_mark(const std::vector<Piece>& pieces) {
   const auto last = std::ranges::max_element(pieces, {}, [](const Piece& one) { return one.last.index; });
   return last == pieces.end() ? Mark() : last->last;
+}
+
+Mark last_undated(const std::vector<Piece>& pieces) {
+  Mark found;
+  for (const Piece& one : pieces) found.index = std::max(found.index, one.undated.index);
+  for (const Piece& one : pieces) {
+    const bool is_exact = one.undated.index == found.index && one.undated.time != 0;
+    const std::uint64_t time = is_exact ? one.undated.time : one.last.time;
+    if (one.last.index > found.index && (found.time == 0 || time < found.time)) found.time = time;
+  }
+  return found;
 }
 
 IndexSet::IndexSet(const std::vector<Piece>& pieces) {
@@ -340,6 +382,9 @@ std::vector<Period> misdated_periods(const Catalog& catalog) {
       periods.push_back(
           {.cluster = one.cluster, .branch = one.branch, .from = begun[i].from, .until = until});
   }
+  for (const Period& period : periods_of(catalog)) {
+    if (const auto part = undated_part(catalog, period)) periods.push_back(*part);
+  }
   return periods;
 }
 
@@ -378,7 +423,8 @@ std::string describe_periods(const Catalog& catalog) {
   for (const Period& period : periods_of(catalog)) {
     text += text.empty() ? "these can be restored: " : ", ";
     text += raft::format_timestamp(period.from) + " to " + raft::format_timestamp(period.until) +
-            " of cluster " + history_name(catalog, history_of(period));
+            " of cluster " + history_name(catalog, history_of(period)) +
+            (period.lacks_times ? " (with --rev)" : "");
   }
   return text.empty() ? "nothing can be restored" : text;
 }

@@ -59,6 +59,8 @@ struct Piece {
   std::uint64_t first = 0;
   std::uint64_t before = 0;  ///< the hash of the entry before the first one; 0: unknown
   Mark last;
+  /// The last entry of the log that has no time, with the time of the next one if that is known.
+  Mark undated;
   std::uint64_t time = 0;
   std::uint64_t written = 0;  ///< determines its age
   std::uint64_t key = 0;
@@ -92,6 +94,26 @@ struct Unfinished {
 /// Clocks that differ by more than this are not both right.
 inline constexpr std::uint64_t kClockSlack = 10'000;
 
+/// Finds the faults of clocks in one log, whose times no longer show them once they have passed. Both
+/// functions return a fault if it is new or has become longer.
+class KV_EXPORT ClockWatch {
+ public:
+  explicit ClockWatch(std::uint64_t cluster) : seen_{.cluster = cluster} {}
+
+  /// Compares the time of the newest entry with the clock.
+  std::optional<ClockFault> compare(std::uint64_t time, std::uint64_t now);
+  /// Takes the entries in order. A leader repeats the last time while its clock is behind it. If a term
+  /// begins like that soon after the times have jumped ahead, the jump was wrong.
+  std::optional<ClockFault> add(std::uint64_t term, std::uint64_t time);
+
+ private:
+  ClockFault seen_;
+  std::uint64_t term_ = 0;  // of the last entry, like the next one
+  std::uint64_t time_ = 0;
+  std::uint64_t before_jump_ = 0;
+  std::uint64_t jump_ = 0;  // its length; 0: there was no recent one
+};
+
 /// The content of a directory of backups, or of its remote copy.
 struct Catalog {
   std::vector<Backup> backups;
@@ -112,6 +134,9 @@ KV_EXPORT Catalog part_of(const Catalog& catalog, std::uint64_t cluster,
 
 /// Returns the last entry of the pieces; its index is 0 if there are none.
 KV_EXPORT Mark last_mark(const std::vector<Piece>& pieces);
+/// Returns the last entry without a time in the pieces of one history, with a time by which the next one was
+/// written. Both are 0 if they are not known.
+KV_EXPORT Mark last_undated(const std::vector<Piece>& pieces);
 
 /// A set of log indexes.
 class KV_EXPORT IndexSet {
@@ -149,13 +174,14 @@ struct Period {
   std::uint64_t until = 0;
   std::uint64_t first = 0;  ///< the last entry of the state at `from`
   std::uint64_t last = 0;
+  bool lacks_times = false;  ///< the files do not say when its states began
 };
 
 /// Returns the periods of which every state can be restored, in the order in which they end.
 KV_EXPORT std::vector<Period> periods_of(const Catalog& catalog);
 /// Returns the backup with which one of them begins.
 KV_EXPORT const Backup* first_backup(const Catalog& catalog, const Period& period);
-/// Returns those in which a state may only be found by its revision. They have no indexes.
+/// Returns those in which a state may only be found by its revision, because times are wrong or missing.
 KV_EXPORT std::vector<Period> misdated_periods(const Catalog& catalog);
 /// Returns the last one of a history.
 KV_EXPORT std::optional<Period> newest_period(const Catalog& catalog, const History& history);

@@ -65,6 +65,8 @@ void add_listed_piece(Catalog& catalog, std::string_view name, std::uint64_t byt
     piece.before = take_number(rest, '-', 16);
     piece.last.hash = take_number(rest, '-', 16);
     piece.last.time = take_number(rest, '-');
+    piece.undated.index = take_number(rest, '-');
+    piece.undated.time = take_number(rest, '-');
   }
   if (piece.first > 0 && piece.first <= piece.last.index && piece.branch > 0)
     add_if_complete(catalog, catalog.pieces, std::move(piece), bytes);
@@ -108,6 +110,8 @@ std::string remote_stem(const Piece& piece) {
     stem += "-" + std::to_string(piece.branch) + "-" + raft::format_hex(piece.key) + "-" +
             raft::format_hex(piece.before) + "-" + raft::format_hex(piece.last.hash) + "-" +
             std::to_string(piece.last.time);
+    if (piece.undated.index != 0)
+      stem += "-" + std::to_string(piece.undated.index) + "-" + std::to_string(piece.undated.time);
   }
   return stem + ".kvlog";
 }

@@ -152,6 +152,11 @@ std::uint64_t time_of_piece(const Catalog& local, const Catalog& stored, std::ui
   return std::max(time, last.time);
 }
 
+Mark undated_for(const Catalog& local, std::uint64_t first) {
+  const Mark undated = last_undated(local.pieces);
+  return undated.index != 0 && undated.index + 1 >= first ? undated : Mark();
+}
+
 std::vector<IndexSet::Range> ranges_to_merge(const Catalog& local, const Catalog& stored,
                                              std::uint64_t span) {
   std::vector<std::string> ignored;

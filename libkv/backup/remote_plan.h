@@ -44,6 +44,9 @@ KV_EXPORT Missing missing_files(const Catalog& local, const Catalog& stored, std
 KV_EXPORT std::uint64_t time_of_piece(const Catalog& local, const Catalog& stored, std::uint64_t begin,
                                       const Mark& last);
 
+/// Returns Piece::undated for a new piece that begins with the entry `first`.
+KV_EXPORT Mark undated_for(const Catalog& local, std::uint64_t first);
+
 /// Returns the ranges of entries that are in so many pieces that one should replace them. Each is from an
 /// interval of the length `span` that has ended.
 KV_EXPORT std::vector<IndexSet::Range> ranges_to_merge(const Catalog& local, const Catalog& stored,

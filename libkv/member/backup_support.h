@@ -1,4 +1,5 @@
-// What a member does for backups: it confirms that its data is current, and keeps log entries for archivers.
+// What a member does for backups: it confirms that its data is current, keeps log entries for archivers,
+// and notes wrong clocks.
 #pragma once
 
 #include <chrono>
@@ -8,6 +9,7 @@
 #include <string>
 
 #include "libkv/api/metrics.h"
+#include "libkv/backup/catalog.h"
 #include "libkv/directory/backup_notes.h"
 #include "libkv/server/server.h"
 #include "libraft/disk/disk_env.h"
@@ -30,10 +32,13 @@ class BackupSupport {
 
  private:
   void confirm_if_asked(KvServer& server);
+  void check_clock(const KvServer& server, std::chrono::steady_clock::time_point now);
 
   const std::string data_dir_;
   const std::uint64_t cluster_;
   std::chrono::steady_clock::time_point next_poll_;
+  std::chrono::steady_clock::time_point next_clock_check_;
+  backup::ClockWatch clock_;
   mutable std::mutex mutex_;  // guards the following fields
   std::optional<ArchiverReport> archiver_;
   std::uint64_t retained_bytes_max_;

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Backups are current or fail, an archiver misses nothing, and a restore gives the state that was asked for or refuses."""
 
+import glob
 import json
 import os
 import re
@@ -9,16 +10,23 @@ import signal
 import sys
 import time
 import unittest
+from datetime import datetime
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import testenv  # noqa: E402
 from api import Api  # noqa: E402
-from backups import DATA, LIMIT, NO, NO_INPUT, UNAVAILABLE, USAGE, BackupTest, end, moment, start  # noqa: E402
+from backups import DATA, LIMIT, NO, NO_INPUT, OK, UNAVAILABLE, USAGE, BackupTest, end, moment, start  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
 SHORT_LOG = ("--snapshot-count=50", "--snapshot-catchup-entries=5")
 DAY = 24 * 3600
+FAKETIME = next(iter(glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")), None)
+
+
+def seconds(when: str) -> float:
+    return datetime.fromisoformat(when).timestamp()
 
 
 def put(server, *keys: str, value: str = "v") -> int:
@@ -104,6 +112,69 @@ class Backups(BackupTest):
         check_edges(self.backups, "first", "second")
         self.run_tool("kvsnap", "upload", self.backups, "--remote", self.directory / "remote")
         check_edges(f"rclone:{self.directory}/remote", "first", "second")
+
+    def check_promises(self, location, times: dict) -> dict:
+        """Each time is restored with the given keys, unless it is named. Returns the reasons of those that are refused."""
+        status, refused = self.status(location), {}
+        for when, keys in times.items():
+            [reasons, periods] = ([one.get("reason") for one in status[kind] if seconds(one["from"]) <= seconds(when) <= seconds(one["until"])]
+                                  for kind in ("misdated", "periods"))
+            self.assertTrue(periods, f"{when} in {status}")
+            target = self.unused_path()
+            self.run_tool("kvsnap", "restore", location, "--data-dir", target, "--at", when, code=None if reasons else OK)
+            if target.exists():
+                self.assertEqual(set(self.keys_in(target)), keys, f"{when} in {status}")
+            else:
+                refused[when] = reasons[0]
+        return refused
+
+    def archive_and_upload(self, server) -> tuple:
+        self.follow(server)
+        self.wait_until_restorable(moment())
+        self.run_tool("kvsnap", "upload", self.backups, "--remote", self.directory / "remote")
+        return self.backups, f"rclone:{self.directory}/remote"
+
+    def test_a_period_whose_entries_have_no_times_is_named(self):
+        a, b, c = self.members("abc", "--bootstrap-expect=2")
+        start([a, b])  # entries have no times until all members have shown that they can read them
+        put(a, "first")
+        self.back_up(a)
+        put(a, "second")
+        undated = moment()
+        put(a, "third")
+        start([c])
+        wait_until(lambda: put(a, "fourth") and self.run_tool("kvctl", "get", "fourth", "--at", moment(), "--endpoints", a.endpoint, code=None))
+        dated = moment()
+        put(a, "fifth")
+        for location in self.archive_and_upload(a):
+            refused = self.check_promises(location, {undated: {"first", "second"}, dated: {"first", "second", "third", "fourth"}})
+            self.assertEqual(refused, {undated: "no-times"})
+            self.assertLess(seconds(self.status(location)["misdated"][0]["until"]), seconds(dated))
+
+    def test_a_clock_that_was_ahead_while_no_archiver_ran_is_named(self):
+        [server], offset = self.members("a"), self.directory / "offset"
+        if not FAKETIME or re.search(rb"__[at]san_init", Path(testenv.binary("kvd")).read_bytes()):
+            self.skipTest("needs libfaketime, which sanitizers do not work with")
+        offset.write_text("+0")
+        server.environment = {"LD_PRELOAD": FAKETIME, "FAKETIME_TIMESTAMP_FILE": str(offset), "FAKETIME_NO_CACHE": "1",
+                              "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+        start([server])
+        put(server, "first")
+        self.back_up(server)
+        for error, key in (("+1h", "second"), ("+0", "third")):
+            (self.directory / "next").write_text(error)
+            (self.directory / "next").replace(offset)
+            put(server, key)
+        wrong = moment()
+        wait_until(lambda: list(server.data_dir.glob("*.clock")), "the member's note")
+        server.terminate()
+        self.environment = {"LD_PRELOAD": FAKETIME, "FAKETIME": "+2h"}
+        self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log")
+        self.assertIn("a clock is or was wrong", self.said)
+        later = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds(wrong) + 2))
+        self.restored(self.backups, "--at", later, code=LIMIT)
+        [named] = self.status()["misdated"]
+        self.assertTrue(seconds(named["from"]) < seconds(wrong) and named["reason"] == "clock", named)
 
     def test_two_restores_of_one_backup_hand_out_different_revisions(self):
         server = self.one_member()
@@ -258,6 +329,11 @@ class Backups(BackupTest):
         newest = self.back_up(server, "--keep-days", "14")
         self.assertEqual(set(self.backups.iterdir()), {made[1], newest, manual}, "the state of 14 days ago is that of made[1]")
         self.assertEqual(self.status(None, "--data-dir", server.data_dir)["loss_seconds"], 0)
+        # Pruning does not read a backup that replaces no other, but status promises its state.
+        flip_last_byte(newest.rename(self.backups / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - DAY))))
+        put(server, "today")
+        self.back_up(server, "--keep-days", "14")
+        self.run_tool("kvsnap", "status", self.backups, code=DATA)
 
 
 if __name__ == "__main__":

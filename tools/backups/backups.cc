@@ -114,16 +114,18 @@ Outcome<Backups> Backups::open(const std::string& location) {
   return backups;
 }
 
-Outcome<void> Backups::leave_out_damaged(std::uint64_t cutoff) {
+Outcome<void> Backups::leave_out_damaged(std::optional<std::uint64_t> cutoff) {
   if (remote_) return {};
   for (Outcome<void> all;;) {
-    const std::vector<std::string> expired = expired_files(catalog_, cutoff);
+    const std::vector<std::string> expired = expired_files(catalog_, cutoff.value_or(0));
     Catalog kept = catalog_;
     std::erase_if(kept.backups,
                   [&](const Backup& one) { return std::ranges::count(expired, one.path) != 0; });
     std::set<std::string> needed;
-    for (const Period& period : periods_of(kept))
+    for (Period period : periods_of(kept)) {
+      if (cutoff) period.first = 0;
       needed.insert({first_backup(kept, period)->path, newest_backup(kept, history_of(period))->path});
+    }
     const auto next = std::ranges::find_if(
         catalog_.backups, [&](const Backup& one) { return !one.changed && needed.contains(one.path); });
     if (next == catalog_.backups.end()) return all;

@@ -36,10 +36,10 @@ class Backups {
   /// Only if it is not remote.
   [[nodiscard]] const kv::backup::BackupDirectory& directory() const { return *directory_; }
 
-  /// Inspects the backups on which the periods after `cutoff` depend: the first of each, and the newest of
-  /// each history. Leaves damaged ones out of the catalog, and returns the first failure. Backups on a remote
-  /// are not read.
-  Outcome<void> leave_out_damaged(std::uint64_t cutoff = 0);
+  /// Inspects the newest backup of each history, and the first one of each period. With a `cutoff`, the
+  /// latter is only the one that replaces the expired backups. Leaves damaged ones out of the catalog, and
+  /// returns the first failure. Backups on a remote are not read.
+  Outcome<void> leave_out_damaged(std::optional<std::uint64_t> cutoff = {});
   /// Returns the file of the best intact backup for `target`, and sets the archive and the evidence of the
   /// target. `history` is as --history takes it. Files of a remote are stored in `work`.
   Outcome<std::string> prepare(kv::backup::Target& target, const std::string& history, PrivateKey& key,

@@ -140,7 +140,7 @@ void print_status_json(const Catalog& catalog, const Risk& risk, bool is_good) {
   json.key("misdated").begin_array();
   for (const Period& period : misdated_periods(catalog)) {
     begin_period(period);
-    json.end_object();
+    json.key("reason").string(period.lacks_times ? "no-times" : "clock").end_object();
   }
   json.end_array().key("periods").begin_array();
   for (const Period& period : periods_of(catalog)) {
@@ -227,8 +227,9 @@ Outcome<void> report_status(const ParsedOptions& parsed, Format format, std::str
   }
   for (const Period& period : misdated_periods(catalog)) {
     std::cout << "cluster " << history_name(catalog, history_of(period))
-              << ": a clock was wrong, so use --rev for states from " << format_timestamp(period.from)
-              << " to " << format_timestamp(period.until) << '\n';
+              << (period.lacks_times ? ": times are not recorded" : ": a clock was wrong")
+              << ", so use --rev for states from " << format_timestamp(period.from) << " to "
+              << format_timestamp(period.until) << '\n';
   }
   std::cout << risk.text() << '\n';
   return result;

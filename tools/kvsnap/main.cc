@@ -66,7 +66,7 @@ constexpr auto kUpload = std::to_array<OptionSpec>({
     text_option("remote", "PATH", "where to, as a path of rclone: s3:bucket/kvd"),
     text_option("encrypt-to", "KEYS", "public keys of age, separated by commas, or a file with them"),
     {.name = "follow", .letter = 'f', .help = "go on with new backups and entries"},
-    duration_option("interval", "with --follow: how often new entries are uploaded", "5s"),
+    duration_option("interval", "with --follow: upload when the remote is so far behind", "5s"),
     kKeepDays,
 });
 

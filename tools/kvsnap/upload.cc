@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <iostream>
@@ -82,13 +83,13 @@ Outcome<void> upload(const ParsedOptions& parsed) {
     return {};
   }
   for (bool has_failed = false;;) {
-    const auto end = std::chrono::steady_clock::now() + settings.interval;
+    const auto earliest = std::chrono::steady_clock::now() + settings.interval / 2;
     Outcome<void> done = work.claim(true);
     if (done) done = announce_remote(directory);
-    if (done) done = uploader.run_until(end);
+    if (done) done = uploader.run_round();
     if (!done) warn_rarely("upload", done.error().text + "; it is tried again");
     if (std::exchange(has_failed, !done) && done) std::cerr << remote.place() << ": uploads work again\n";
-    std::this_thread::sleep_until(end);
+    std::this_thread::sleep_until(std::max(earliest, uploader.next_round()));
   }
 }
 

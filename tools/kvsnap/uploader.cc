@@ -40,6 +40,8 @@ constexpr int kRoundsBehindMax = 2;
 constexpr auto kDeleteAgainAfter = 1h;
 /// In the work directory: the cluster, its branch in the directory, and that on the remote.
 constexpr const char* kBranchNote = "/branch";
+/// The cluster, the branch, the key and the last entry of the newest piece that was sent.
+constexpr const char* kSentNote = "/sent";
 
 template <class T>
 bool is_ready(const std::future<T>& future) {
@@ -117,6 +119,7 @@ Outcome<Catalog> Sender::send(const IndexSet::Range& range, const std::string& n
   if (is_whole && piece.last.index != range.second) return Catalog();
   const std::uint64_t begin = archive.mark_at(id.first).value_or(Mark()).time;
   piece.written = piece.time = time_of_piece(local, stored, begin, piece.last);
+  piece.undated = undated_for(local, piece.first);
   piece.bytes = file_state(path).bytes;
   TRY_ASSIGN(piece.path, remote.upload(path, remote_stem(piece), recipients, path + ".age"));
   ::unlink(path.c_str());
@@ -127,6 +130,15 @@ Uploader::Uploader(const std::string& directory, Remote remote, UploadSettings s
     : directory_(directory), remote_(std::move(remote)), settings_(std::move(settings)) {
   if (const auto note = kv::read_note(settings_.work + kBranchNote, 3))
     branches_[{(*note)[0], (*note)[1]}] = (*note)[2];
+  // Until the first listing shows what is there, new entries must not wait for all since the last backup.
+  if (const auto note = kv::read_note(settings_.work + kSentNote, 4)) {
+    resumed_until_ = Clock::now() + kListingLifetime;
+    stored_.pieces = {{.cluster = (*note)[0],
+                       .branch = (*note)[1],
+                       .first = 1,
+                       .last = {.index = (*note)[3]},
+                       .key = (*note)[2]}};
+  }
 }
 
 Outcome<std::uint64_t> Uploader::run_once() {
@@ -149,16 +161,17 @@ Outcome<std::uint64_t> Uploader::run_once() {
   return refuse(kExitUnavailable, remote_.place() + ": does not list the files that were uploaded");
 }
 
-Outcome<void> Uploader::run_until(Clock::time_point end) {
+Outcome<void> Uploader::run_round() {
   keep_listing();
+  next_round_ = Clock::now() + settings_.interval;
   TRY(look());
   Outcome<void> sent = send_newest();
   note_progress();
   if (listed_ && needs_tidying_ && (!tidying_.valid() || is_ready(tidying_))) start_tidying();
-  while ((older_.valid() || start_older()) && older_.wait_until(end) == std::future_status::ready) {
+  while ((older_.valid() || start_older()) && older_.wait_until(next_round_) == std::future_status::ready) {
     TRY(finish_older());
     note_progress();
-    if (Clock::now() >= end) break;
+    if (Clock::now() >= next_round_) break;
   }
   return sent;
 }
@@ -291,10 +304,14 @@ Outcome<void> Uploader::send_newest() {
     if (!range) return {};
     TRY_ASSIGN(const Catalog sent, sender.send(*range, "piece"));
     add_sent(sent);
+    const Piece& piece = sent.pieces.front();
+    TRY(kv::write_note(settings_.work + kSentNote,
+                       {piece.cluster, piece.branch, piece.key, piece.last.index}));
   }
 }
 
 bool Uploader::start_older() {
+  if (!listed_ && listing_.valid() && Clock::now() < resumed_until_) return false;
   std::vector<std::uint64_t> clusters = {cluster_};
   for (const auto& [own, branch] : branches_) {
     if (own.cluster != cluster_ && listed_) clusters.push_back(own.cluster);
@@ -369,11 +386,15 @@ void Uploader::note_progress() {
     one.branch = sender.branch;
     sender.stored.confirmations.push_back(one);
   }
-  const auto period = newest_period(sender.stored, {cluster_, sender.branch});
-  if (const auto noted =
-          kv::write_note(directory_.archive() + kUploadedFile, {cluster_, period ? period->until : 0});
-      !noted)
+  const std::uint64_t until =
+      newest_period(sender.stored, {cluster_, sender.branch}).value_or(Period()).until;
+  if (const auto noted = kv::write_note(directory_.archive() + kUploadedFile, {cluster_, until}); !noted)
     warn_rarely("note", noted.error().text());
+  // The archive lags behind the cluster, and that time is at risk too.
+  const std::uint64_t now = raft::wall_clock_now();
+  const std::chrono::milliseconds age(now - std::min(now, until));
+  if (age < kRoundsPerListing * settings_.interval)  // otherwise the archiver is not running
+    next_round_ = std::min(next_round_, Clock::now() + settings_.interval - age);
 }
 
 }  // namespace tools::kvsnap

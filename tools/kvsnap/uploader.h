@@ -47,8 +47,11 @@ class Uploader {
 
   /// Makes the remote complete, and checks that in a new listing. Returns the number of new files.
   Outcome<std::uint64_t> run_once();
-  /// Uploads the newest entries, and keeps the other threads busy until `end`. Their failures are printed.
-  Outcome<void> run_until(std::chrono::steady_clock::time_point end);
+  /// Uploads the newest entries, and keeps the other threads busy until the next round. Their failures are
+  /// printed.
+  Outcome<void> run_round();
+  /// When the remote will be an interval behind.
+  [[nodiscard]] std::chrono::steady_clock::time_point next_round() const { return next_round_; }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -86,6 +89,8 @@ class Uploader {
   std::optional<Clock::time_point> listed_;  // when the last successful listing began
   std::optional<Clock::time_point> listing_began_;
   Clock::time_point next_listing_;
+  Clock::time_point next_round_;
+  Clock::time_point resumed_until_;  // an earlier process has sent files, so backups wait for a listing
   bool needs_tidying_ = false;
   std::optional<Clock::time_point> deletion_refused_;  // only used by the thread of tidying_
   // Last, because their threads use the other fields.

@@ -87,6 +87,7 @@ class Archiver {
     const Backup* const newest = newest_backup(backups, history_);
     known_ = std::max(end_.index, newest == nullptr ? 0 : newest->index);
     keep_confirmation_before(base.value());
+    member_faults_ = list_archive(places_.data_dir).value_or(ArchiveFiles()).clock_faults;
     log_.emplace(*env_, wal_, base);
     return {};
   }
@@ -154,6 +155,7 @@ class Archiver {
     flush();
     if (failed_) return refuse(*failed_);
     TRY(compare_with_archive());
+    TRY(note_clock_faults());
     if (!polled) return refuse(polled.error());
     return {};
   }
@@ -193,25 +195,35 @@ class Archiver {
     return confirmed.index < known_ ? begin_next_history() : Outcome<void>();
   }
 
-  /// The times of the entries do not show this any more when they have passed.
-  void note_if_misdated(std::uint64_t time) {
-    const std::uint64_t now = raft::wall_clock_now();
-    if (time <= now + kClockSlack || time <= clock_fault_.until) return;
-    if (clock_fault_.until < now) {
-      clock_fault_ = {.cluster = identity_.cluster, .seen = now};
-      std::fprintf(stderr,
-                   "kvwal: warning: entries are dated %s, so a clock is or was wrong; until then, states can "
-                   "only be restored by their revisions\n",
-                   format_timestamp(time).c_str());
+  Outcome<void> note_clock_faults() {
+    if (const auto fault = clock_.compare(newest_time_, raft::wall_clock_now()))
+      found_faults_.push_back(*fault);
+    for (const ClockFault& fault : std::exchange(found_faults_, {})) {
+      if (std::exchange(warned_fault_, fault.seen) != fault.seen) {
+        print_warning("a clock is or was wrong, so the states from " + format_timestamp(fault.seen) + " to " +
+                      format_timestamp(fault.until) + " can only be restored by their revisions");
+      }
+      TRY(note_clock_fault(places_.archive, fault));
     }
-    clock_fault_.until = time;
-    if (const auto noted = note_clock_fault(places_.archive, clock_fault_); !noted)
-      failed_ = failure_of(noted.error());
+    return {};
+  }
+
+  /// The member compares the times of its revisions, which stay ahead after a restore. So its notes only
+  /// count if an entry has that time.
+  void look_for_clock_faults(const raft::Entry& entry) {
+    newest_time_ = entry.time;
+    if (const auto fault = clock_.add(entry.term.value(), entry.time)) found_faults_.push_back(*fault);
+    const auto is_shown = [&](const ClockFault& one) {
+      return one.cluster == identity_.cluster && one.until == entry.time;
+    };
+    std::ranges::copy_if(member_faults_, std::back_inserter(found_faults_), is_shown);
+    std::erase_if(member_faults_, is_shown);
   }
 
   void add(const raft::Entry& entry) {
     const std::uint64_t index = entry.index.value();
     seen_ = index;
+    look_for_clock_faults(entry);
     if (index <= end_.index) uncompared_ = entry;
     if (failed_ || index <= last_) return;
     if (index != last_ + run_.size() + 1) skip_to(index - 1);
@@ -250,7 +262,7 @@ class Archiver {
     if (run_.empty() || failed_) return;
     Outcome<void> checked = check_identity();
     if (checked) checked = compare_with_archive();
-    if (checked) note_if_misdated(run_.back().time);
+    if (checked) checked = note_clock_faults();
     if (!checked) {
       failed_ = checked.error();
     } else if (const auto written = writer_.write(run_); !written) {
@@ -338,9 +350,13 @@ class Archiver {
   std::uint64_t answers_ = 0;
   std::optional<raft::Entry> uncompared_;  // the newest entry of the member that the archive may have
   std::optional<FileState> reported_;
-  ClockFault clock_fault_;
-  std::uint64_t seen_ = 0;  // the last entry of the member
-  std::uint64_t last_ = 0;  // the entries up to here are archived or lost; run_ follows
+  ClockWatch clock_{identity_.cluster};
+  std::uint64_t newest_time_ = 0;          // of the entry seen_
+  std::vector<ClockFault> member_faults_;  // that no entry has shown yet
+  std::vector<ClockFault> found_faults_;   // that are not in the archive yet
+  std::uint64_t warned_fault_ = 0;         // when it was seen
+  std::uint64_t seen_ = 0;                 // the last entry of the member
+  std::uint64_t last_ = 0;                 // the entries up to here are archived or lost; run_ follows
   std::vector<raft::Entry> run_;
   std::size_t bytes_ = 0;
   std::uint64_t count_ = 0;

@@ -146,12 +146,13 @@ def restore_promised(world, numbers, location, *options) -> None:
         raise Skipped("no period can be restored")
     first, last, history = numbers.choice(spans)
     at = numbers.choice((first, last, numbers.randint(first, last), numbers.randint(first, last)))
-    for begin, until in ((milliseconds(one["from"]), milliseconds(one["until"])) for one in status["misdated"]):
+    for named in status["misdated"]:
+        begin, until = milliseconds(named["from"]), milliseconds(named["until"])
         # A backup that has stalled for some seconds looks like one with a wrong clock.
-        if not world.wrong_clocks and until - begin > 1000 * world.patience:
+        if named["reason"] == "clock" and not world.wrong_clocks and until - begin > 1000 * world.patience:
             raise Wrong("not-restorable", f"{location}: all clocks were right, but: {status}")
         if begin <= at <= until:
-            raise Skipped("a clock was wrong at that time")
+            raise Skipped("the times are wrong or missing there")
     text = (EPOCH + timedelta(milliseconds=at)).isoformat(timespec="milliseconds").replace("+00:00", "Z")
     revision = restore(world, location, "--at", text, "--history", history, *options)
     moment = at / 1000 - ahead

@@ -117,6 +117,39 @@ TEST(Catalog, ATimeInTheFutureEndsNoPeriodAndIsNamed) {
   EXPECT_EQ(std::pair(misdated[0].from, misdated[0].until), std::pair(60'000UL, 500'000UL));
 }
 
+TEST(Catalog, StatesWithoutTimesAreNamed) {
+  const auto named = [](const Catalog& catalog) {
+    std::vector<std::pair<std::uint64_t, std::uint64_t>> spans;
+    for (const Period& one : misdated_periods(catalog))
+      spans.emplace_back(one.from, one.lacks_times ? one.until : 0);
+    return spans;
+  };
+  using Spans = decltype(named({}));
+  Catalog catalog = with_a_gap();
+  catalog.pieces[0].undated = {.index = 10, .time = 11'000};
+  EXPECT_EQ(named(catalog), Spans()) << "they are all in the first backup";
+  catalog.pieces[0].undated = {.index = 12, .time = 13'000};
+  EXPECT_EQ(named(catalog), Spans({{10'000, 13'000}}));
+  catalog.pieces[0].undated = {.index = 15};
+  EXPECT_EQ(named(catalog), Spans({{10'000, 30'000}})) << "the end of the next piece";
+  EXPECT_EQ(named(parse_listing("5 1970-01-01T000010Z-c1-10-10.snap.5")), Spans({{10'000, 10'000}}));
+  EXPECT_EQ(named(parse_listing("5 1970-01-01T000010Z-c1-10-10.snap.5\n5 log/c1-9-12-12000.kvlog.5")),
+            Spans());
+}
+
+TEST(ClockWatch, ARepeatedTimeOnlyCountsInANewTermSoonAfterAJump) {
+  const auto fault_of = [](const std::vector<std::pair<std::uint64_t, std::uint64_t>>& entries) {
+    ClockWatch watch(1);
+    ClockFault found;
+    for (const auto& [term, second] : entries) found = watch.add(term, second * 1000).value_or(found);
+    return std::pair(found.seen / 1000, found.until / 1000);
+  };
+  EXPECT_EQ(fault_of({{1, 5}, {2, 100}, {2, 120}, {3, 120}}), std::pair(5UL, 120UL));
+  EXPECT_EQ(fault_of({{1, 5}, {1, 100}, {1, 100}, {2, 101}}).second, 0U) << "a pause";
+  EXPECT_EQ(fault_of({{1, 0}, {1, 100}, {2, 100}}).second, 0U) << "the first time";
+  EXPECT_EQ(fault_of({{1, 5}, {2, 16}, {2, 22}, {2, 28}, {3, 28}}).second, 0U) << "the jump is long ago";
+}
+
 TEST(Catalog, TheNewestBackupOfEachHistoryNeverExpires) {
   Catalog catalog = with_a_gap();
   catalog.backups.push_back(backup_at(5, 2));

@@ -30,6 +30,9 @@ struct Machine {
   std::uint64_t cluster = 1;
   std::int64_t first_revision = 0;
   std::uint64_t tip = 0;
+  std::uint64_t term = 1;
+  bool has_times = true;
+  ClockWatch clock{cluster};
   Catalog directory;
   std::optional<std::uint64_t> branch;  // on the remote
 };
@@ -69,30 +72,65 @@ class Months {
   void found_cluster(std::int64_t revision) {
     machine_ = {.cluster = ++clusters_, .first_revision = revision};
     snapshot_.reset();
+    machine_.has_times = one_in(2);
     write();
+    if (machine_.has_times) return;
+    back_up();
+    for (auto count = random_() % 3; count > 0; --count) {
+      write();
+      if (one_in(2)) upload();
+    }
+    machine_.has_times = true;
   }
 
-  /// Appends a few entries, and archives them unless the archiver misses them.
-  void write(std::uint64_t ahead = 0, bool is_archived = true) {
+  /// All that is left of a cluster is a backup whose name does not say when it was last changed.
+  void leave_backup_of_older_version() {
+    const std::uint64_t time = now_ / 1000 * 1000;
+    now_ += 1 + random_() % 3000;
+    entries_.push_back({.mark = {1, now_, entries_.size()}, .written = now_});
+    store(remote_stem(Backup{.cluster = ++clusters_, .index = 1, .time = time}), entries_.size() - 1);
+  }
+
+  /// The entries are only archived when their times have passed.
+  void lead_with_wrong_clock_unseen() {
+    const std::uint64_t ahead = kHour * (1 + random_() % 30);
+    for (const std::uint64_t error : {ahead, std::uint64_t{0}}) {
+      ++machine_.term;
+      write(error, Archived::kLate);
+    }
+    now_ = entries_[machine_.tip].mark.time + 1000;
+    ++counts["unseen clocks"];
+  }
+
+  enum class Archived : std::uint8_t { kAtOnce, kLate, kNever };
+
+  /// Appends a few entries.
+  void write(std::uint64_t ahead = 0, Archived archived = Archived::kAtOnce) {
     const std::uint64_t first = entries_[machine_.tip].mark.index + 1;
+    Catalog& directory = machine_.directory;
+    const auto note = [&](const std::optional<ClockFault>& fault) {
+      if (fault) directory.clock_faults.push_back(*fault);
+    };
     for (auto count = 1 + random_() % 2; count > 0; --count) {
       const Mark last = entries_[machine_.tip].mark;
       now_ += 1000;
-      entries_.push_back({.parent = machine_.tip,
-                          .mark = {last.index + 1, std::max(last.time, now_ + ahead), entries_.size()},
-                          .written = now_});
+      const std::uint64_t time = machine_.has_times ? std::max(last.time, now_ + ahead) : 0;
+      entries_.push_back(
+          {.parent = machine_.tip, .mark = {last.index + 1, time, entries_.size()}, .written = now_});
       machine_.tip = entries_.size() - 1;
+      note(machine_.clock.add(machine_.term, time));
     }
     const Mark last = entries_[machine_.tip].mark;
-    Catalog& directory = machine_.directory;
-    if (!is_archived) return;
-    if (ahead != 0) directory.clock_faults.push_back({machine_.cluster, 1, now_, last.time});
+    if (archived == Archived::kNever) return;
     directory.pieces.push_back({.cluster = machine_.cluster,
                                 .first = first,
                                 .last = last,
+                                .undated = {.index = machine_.has_times ? 0 : last.index},
                                 .time = last.time,
                                 .written = now_,
                                 .path = "segment " + std::to_string(last.hash)});
+    if (archived == Archived::kLate) return;
+    note(machine_.clock.compare(last.time, now_));
     directory.confirmations = {{machine_.cluster, 1, last.index, now_}};
   }
 
@@ -105,7 +143,7 @@ class Months {
   void back_up() {
     now_ += 1000 + random_() % 1000;
     const std::uint64_t time = now_ / 1000 * 1000;
-    if (one_in(2)) write();
+    if (machine_.has_times && one_in(2)) write();
     const Mark last = entries_[machine_.tip].mark;
     machine_.directory.backups.push_back(
         {.cluster = machine_.cluster,
@@ -149,6 +187,7 @@ class Months {
                     .first = range.first,
                     .before = ancestor(machine_.tip, range.first - 1),
                     .last = last,
+                    .undated = undated_for(machine_.directory, range.first),
                     .time = time_of_piece(machine_.directory, stored(),
                                           entries_[ancestor(machine_.tip, range.first)].mark.time, last),
                     .key = key_}),
@@ -222,7 +261,7 @@ class Months {
     const Catalog own = part_of(remote_, machine_.cluster);
     switch (random_() % 40) {
       case 0:
-        return write(0, false);
+        return write(0, Archived::kNever);
       case 1:
         return write(kHour * (1 + random_() % 30));
       case 2:
@@ -244,6 +283,10 @@ class Months {
         // With times in the future, the new entries would have those of the old ones.
         if (snapshot_ && entries_[machine_.tip].mark.time <= now_) machine_ = *snapshot_;
         return;
+      case 11:
+        return leave_backup_of_older_version();
+      case 12:
+        return lead_with_wrong_clock_unseen();
       default:
         return;
     }
@@ -267,11 +310,12 @@ class Months {
 
   void check_promises() {
     const std::vector<Period> periods = periods_of(remote_);
-    const Period period = periods[random_() % periods.size()];
+    const Period period = one_in(4) ? periods.back() : periods[random_() % periods.size()];
     if (period.cluster == kStranger) return;
     ASSERT_LE(period.until, now_ + kClockSlack);
     check_promise(period, period.from + random_() % (period.until - period.from + 1));
     check_promise(period, period.from);
+    check_promise(period, std::min(period.from + random_() % 5000, period.until));
     check_promise(period, period.until);
     const std::uint64_t named = remote_.backups[random_() % remote_.backups.size()].time;
     if (period.from <= named && named <= period.until) check_promise(period, named);
@@ -289,9 +333,11 @@ class Months {
     const auto [state, next] = restore(backups->front(), time);
     const Catalog part = part_of(remote_, period.cluster, period.branch);
     const std::vector<ClockFault> faults = clock_faults_of(part);
-    if (entries_[state].mark.time > time + kClockSlack ||
+    const bool is_undated =
+        entries_[state].mark.time == 0 && entries_[state].mark.index > backups->front().index;
+    if (is_undated || entries_[state].mark.time > time ||
         (next != 0 && is_misdated(faults, entries_[next].mark.time))) {
-      ++counts["refusals"];
+      ++counts[is_undated ? "undated" : backups->front().key == 0 ? "older names" : "refusals"];
       EXPECT_TRUE(std::ranges::any_of(misdated_periods(remote_), [&](const Period& one) {
         return history_of(one) == history_of(period) && one.from <= time && time <= one.until;
       })) << "the time is refused, but its period is not named";
@@ -333,7 +379,8 @@ TEST(Months, WhatIsPromisedIsRestoredAndNeverPruned) {
     }
     for (const auto& [name, count] : months.counts) counts[name] += count;
   }
-  for (const char* name : {"branches", "merges", "expired", "refusals", "restores"})
+  for (const char* name :
+       {"branches", "merges", "expired", "refusals", "restores", "undated", "older names", "unseen clocks"})
     EXPECT_GT(counts[name], 0) << name;
 }
 

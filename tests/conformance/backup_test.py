@@ -117,8 +117,9 @@ class Backups(BackupTest):
         """Each time is restored with the given keys, unless it is named. Returns the reasons of those that are refused."""
         status, refused = self.status(location), {}
         for when, keys in times.items():
-            [reasons, periods] = ([one.get("reason") for one in status[kind] if seconds(one["from"]) <= seconds(when) <= seconds(one["until"])]
-                                  for kind in ("misdated", "periods"))
+            at = seconds(when)
+            reasons, periods = ([one.get("reason") for one in status[kind] if seconds(one["from"]) <= at <= seconds(one["until"])]
+                                for kind in ("misdated", "periods"))
             self.assertTrue(periods, f"{when} in {status}")
             target = self.unused_path()
             self.run_tool("kvsnap", "restore", location, "--data-dir", target, "--at", when, code=None if reasons else OK)
@@ -143,7 +144,8 @@ class Backups(BackupTest):
         undated = moment()
         put(a, "third")
         start([c])
-        wait_until(lambda: put(a, "fourth") and self.run_tool("kvctl", "get", "fourth", "--at", moment(), "--endpoints", a.endpoint, code=None))
+        wait_until(lambda: put(a, "fourth") and
+                   self.run_tool("kvctl", "get", "fourth", "--at", moment(), "--endpoints", a.endpoint, code=None), "a write with a time")
         dated = moment()
         put(a, "fifth")
         for location in self.archive_and_upload(a):

@@ -199,7 +199,8 @@ class OneMember(unittest.TestCase):
                     if options:
                         move_stopped(server)
                     # As on NFS. The command is killed at one of its renames.
-                    subprocess.run(["strace", "-o/dev/null", "--inject=renameat2:error=EINVAL", f"--inject=/^rename(at)?$:signal=KILL:when={number}",
+                    subprocess.run(["strace", "-o/dev/null", "--inject=renameat2:error=EINVAL",
+                                    f"--inject=/^rename(at)?$:signal=KILL:when={number}",
                                     testenv.binary("kvd"), "move", *server.command()[1:], *options],
                                    check=False, capture_output=True, env=testenv.environment())
                     if not (server.data_dir / "member").exists():

@@ -34,7 +34,7 @@ MODULES = {
     "libkv/directory": ("kv_directory", ["raft_disk"]),
     "libkv/backup": ("kv_backup", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_directory", "kv_machine", "kv_snapshot"]),
     "libkv/move": ("kv_move", ["kv_api", "kv_directory"]),
-    "libkv/member": ("kv_member", ["kv_client", "kv_directory", "kv_gateway", "kv_move", "raft_founding"]),
+    "libkv/member": ("kv_member", ["kv_backup", "kv_client", "kv_directory", "kv_gateway", "kv_move", "raft_founding"]),
     "tools/common": ("tools_common", ["raft_base", "kv_client", "kv_json"]),
     "tools/backups": ("tools_backups", ["kv_backup", "kv_etcd", "kv_member", "kv_salvage", "tools_common"]),
 }

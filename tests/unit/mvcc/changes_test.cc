@@ -108,6 +108,22 @@ TEST_F(StoreChanges, PreviousValuesAreReportedEvenIfTheBatchCompactsThem) {
   EXPECT_EQ(store_->take_changes().changes.at(0).previous, (KeyValue{"a", "1", 2, 2, 1, 0}));
 }
 
+TEST_F(StoreChanges, WritesDoNotWaitForManyPreviousValues) {
+  for (const char* key : {"a", "b", "c"}) put(key, std::string(3U << 20U, 'v'));
+  const auto delete_watched = [this](const char* key, const char* end) {
+    store_->collect(Collect::kWithPrevious);
+    store_->begin_request();
+    store_->delete_range(key, end);
+    store_->end_request();
+    commit();
+    return store_->take_changes().how;
+  };
+  EXPECT_EQ(delete_watched("a", "d"), Collect::kNothing);
+  EXPECT_TRUE(store_->view().changes({.from = 5, .to = 5, .previous = true})->changes.at(2).previous);
+  put("a", std::string(3U << 20U, 'v'));
+  EXPECT_EQ(delete_watched("a", "d"), Collect::kWithPrevious);
+}
+
 TEST_F(StoreChanges, BatchThatIsTooLargeIsNotCollected) {
   store_->collect(Collect::kChanges);
   const std::string value(1U << 20U, 'v');

@@ -179,6 +179,22 @@ raft::Result<void> check_last_write(const Archive& archive, const std::string& d
                         "alone, or choose another one");
 }
 
+/// A leader whose clock is behind the log repeats the last time. If the term that begins after `last` ends
+/// like that, the clock of its leader was ahead. Archivers of older versions have not noted that.
+std::optional<ClockFault> fault_in_next_term(const Archive& archive, const raft::EntryId& last,
+                                             std::uint64_t time) {
+  std::optional<ClockFault> fault;
+  std::optional<raft::Entry> previous;
+  static_cast<void>(archive.read(last.index, [&](const raft::Entry& entry) {
+    if (!previous && entry.term == last.term) return false;
+    const bool goes_on = !previous || entry.term == previous->term;
+    if (!goes_on && entry.time == previous->time) fault = {.seen = time, .until = entry.time};
+    previous = entry;
+    return goes_on;
+  }));
+  return fault;
+}
+
 void warn_of_later_history(const std::string& directory, std::uint64_t cluster, const Observer& observer) {
   const std::vector<std::uint64_t> histories = histories_in(directory);
   if (histories.empty() || histories.back() == cluster) return;
@@ -208,6 +224,10 @@ raft::Result<void> roll_forward(const WorkingState& state, const Target& target,
   RETURN_IF_ERROR(roll.finish());
   if (target.archive_end > content.last && !content.after_gap && !roll.is_reached())
     content.after_gap = target.archive_end.next();
+  if (evidence.next > target.time.value_or(0) + kClockSlack) {
+    if (const auto fault = fault_in_next_term(archive, state.machine.applied(), *target.time))
+      evidence.clock_faults.push_back(*fault);
+  }
   const bool has_moved = state.machine.applied() != state.last;
   const std::uint64_t last_time = has_moved ? roll.time() : snapshot_time;
   evidence.is_from_log = has_moved || (last_time != 0 && last_time <= target.time);

@@ -178,6 +178,27 @@ class Backups(BackupTest):
         [named] = self.status()["misdated"]
         self.assertTrue(seconds(named["from"]) < seconds(wrong) and named["reason"] == "clock", named)
 
+    def test_a_clock_that_was_ahead_is_found_in_an_archive_without_notes(self):
+        [server] = self.members("a")
+        if not FAKETIME or re.search(rb"__[at]san_init", Path(testenv.binary("kvd")).read_bytes()):
+            self.skipTest("needs libfaketime, which sanitizers do not work with")
+        start([server])
+        put(server, "first")
+        self.back_up(server)
+        for environment in ({"LD_PRELOAD": FAKETIME, "FAKETIME": "+1h", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}, {}):
+            server.terminate()
+            server.environment = environment
+            start([server])
+            put(server, "later")
+        later = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 2))
+        server.terminate()
+        self.environment = {"LD_PRELOAD": FAKETIME, "FAKETIME": "+2h"}
+        self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log")
+        for note in self.backups.glob("log/*.clock"):  # older versions wrote none
+            note.unlink()
+        self.restored(self.backups, "--at", later, code=LIMIT)
+        self.assertIn("clock", self.said)
+
     def test_two_restores_of_one_backup_hand_out_different_revisions(self):
         server = self.one_member()
         backup = self.back_up(server)

@@ -16,7 +16,6 @@
 #include "libkv/machine/state_machine.h"
 #include "libkv/member/founding_file.h"
 #include "libkv/member/member_list.h"
-#include "libkv/snapshot/snapshot_rewriter.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/escape.h"
@@ -124,25 +123,21 @@ raft::Result<kv::SnapshotHeader> write_new_state(const RecoveryOptions& options,
                                                  std::uint64_t cluster, const kv::MemberInfo& self,
                                                  const std::string& path) {
   ASSIGN_OR_RETURN(const auto source, machine.open_snapshot());
-  kv::StateSink sink({.env = &env, .path = path, .cluster_id = cluster});
-  kv::SnapshotRewriter rewriter(
-      {.cluster_id = cluster,
-       .first = base,
-       .configuration = {.index = base.index,
-                         .members = {.voters = {self.id}, .outgoing = {}, .learners = {}}},
-       .members = {kv::member_row(self)},
-       .bump = kRevisionBump});
+  const kv::SnapshotRewriter rewriter{
+      .first = base,
+      .configuration = {.index = base.index,
+                        .members = {.voters = {self.id}, .outgoing = {}, .learners = {}}},
+      .members = {kv::member_row(self)},
+      .bump = kRevisionBump};
+  kv::StateSink sink({.env = &env, .path = path, .cluster_id = cluster, .rewriter = rewriter});
   std::uint64_t done = 0;
   for (;;) {
     ASSIGN_OR_RETURN(const std::string bytes, source->read(kBatchBytes));
     if (bytes.empty()) break;
-    RETURN_IF_ERROR(rewriter.push(bytes));
-    RETURN_IF_ERROR(sink.write(rewriter.take()));
+    RETURN_IF_ERROR(sink.write(bytes));
     done += bytes.size();
     options.progress("writing the database of the new cluster: " + raft::format_bytes(done));
   }
-  if (auto whole = rewriter.finish(); !whole) return fail(std::move(whole.error()));
-  RETURN_IF_ERROR(sink.write(rewriter.take()));
   ASSIGN_OR_RETURN(kv::SnapshotHeader header, sink.finish());
   sink.take().reset();
   return header;

@@ -15,7 +15,6 @@
 #include "libkv/machine/state_machine.h"
 #include "libkv/move/requests.h"
 #include "libkv/mvcc/etcd_row.h"
-#include "libkv/snapshot/snapshot_rewriter.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/disk/crc32c.h"
 
@@ -62,24 +61,19 @@ raft::Result<std::uint32_t> hash_in_etcd(const bbolt::Database& database, std::i
 
 raft::Result<void> copy_database(const std::string& path, const std::vector<MemberInfo>& members,
                                  StateSinkOptions to) {
-  SnapshotRewriterOptions options{
-      .cluster_id = to.cluster_id, .first = kFirstEntry, .configuration = {.index = kFirstEntry.index}};
+  to.rewriter = SnapshotRewriter{.first = kFirstEntry, .configuration = {.index = kFirstEntry.index}};
   for (const MemberInfo& member : members) {
-    options.configuration.members.voters.push_back(member.id);
-    options.members.push_back(member_row(member));
+    to.rewriter->configuration.members.voters.push_back(member.id);
+    to.rewriter->members.push_back(member_row(member));
   }
   ASSIGN_OR_RETURN(bbolt::Database database, open_database(path));
   ASSIGN_OR_RETURN(const auto source, open_etcd_database(std::move(database)));
-  SnapshotRewriter rewriter(std::move(options));
   StateSink sink(std::move(to));
   for (;;) {
     ASSIGN_OR_RETURN(const std::string bytes, source->read(kPieceBytes));
     if (bytes.empty()) break;
-    RETURN_IF_ERROR(rewriter.push(bytes));
-    RETURN_IF_ERROR(sink.write(rewriter.take()));
+    RETURN_IF_ERROR(sink.write(bytes));
   }
-  RETURN_IF_ERROR(rewriter.finish());
-  RETURN_IF_ERROR(sink.write(rewriter.take()));
   RETURN_IF_ERROR(sink.finish());
   sink.take().reset();
   return {};

@@ -2,10 +2,12 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "libkv/export.h"
 #include "libkv/mvcc/store.h"
+#include "libkv/snapshot/snapshot_rewriter.h"
 #include "libkv/snapshot/stream_reader.h"
 #include "libraft/base/result.h"
 
@@ -20,6 +22,8 @@ struct StateSinkOptions {
       16U << 20U;  ///< data that LevelDB collects in memory before it writes a table file
   FileChecksum file_checksum =
       FileChecksum::kNone;  ///< kAllowed: the snapshot was received through the etcd API
+  /// If set, a snapshot of any cluster becomes the first state of the cluster `cluster_id`.
+  std::optional<SnapshotRewriter> rewriter = std::nullopt;
 };
 
 /// Writes the state row by row, and reads and verifies it at the end. If the state is not taken, the
@@ -34,6 +38,7 @@ class KV_EXPORT StateSink {
   /// Adds the next bytes of the snapshot. Nothing is written to disk before the header has been verified.
   [[nodiscard]] raft::Result<void> write(std::string_view bytes);
   /// Has to be called after the last byte. If it succeeds, the state is complete, verified and durable.
+  /// Returns the header that a snapshot of it would have.
   [[nodiscard]] raft::Result<SnapshotHeader> finish();
   /// Returns the finished state, which is then not removed. May be called once.
   [[nodiscard]] std::unique_ptr<Store> take();
@@ -45,13 +50,16 @@ class KV_EXPORT StateSink {
 
   [[nodiscard]] raft::Result<void> begin(const SnapshotHeader& header);
   [[nodiscard]] raft::Result<void> add_row(std::string_view key, std::string_view value);
+  [[nodiscard]] raft::Result<void> skip_log_if_there_is_room();
   [[nodiscard]] raft::Result<void> write_rows();
   [[nodiscard]] raft::Result<void> close_state();
 
   const StateSinkOptions options_;
   StreamReader reader_;
   std::unique_ptr<Database> database_;
-  std::unique_ptr<Rows> rows_;  // of the current batch
+  std::unique_ptr<Rows> rows_;              // of the current batch
+  std::uint64_t checked_write_buffer_ = 0;  // the one during which the free space was last checked
+  SnapshotHeader header_;                   // of the new state
   EndMark mark_;
   bool marked_ = false;
   bool began_ = false;

@@ -48,6 +48,25 @@ class FullDisk(unittest.TestCase):
             server.terminate()
             subprocess.run([testenv.tool("umount", "mount"), str(disk)], check=True)
 
+    def test_a_restore_does_not_use_the_space_that_a_member_needs(self):
+        with Cluster("kvd", 1) as cluster:
+            server, disk, backup = cluster.servers[0], cluster.directory / "disk", cluster.directory / "backup"
+            with Api(server.endpoint) as api:
+                for number in range(36):
+                    api.kv.Put(pb.PutRequest(key=b"%d" % number, value=16 * VALUE), timeout=60 * testenv.time_scale())
+            subprocess.run([testenv.binary("kvctl"), "--endpoints", server.endpoint, "snapshot", "save", backup],
+                           capture_output=True, env=testenv.environment(), check=True)
+            disk.mkdir()
+            self.mount(disk, 64)
+            done = subprocess.run([testenv.binary("kvsnap"), "restore", backup, "--data-dir", disk / "data"],
+                                  capture_output=True, text=True, env=testenv.environment(), check=False)
+            left = list(disk.iterdir())
+            subprocess.run([testenv.tool("umount", "mount"), str(disk)], check=True)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn("including the reserve", done.stderr)
+            self.assertNotIn(str(backup), done.stderr, "the backup is not to blame")
+            self.assertEqual(left, [])
+
     def test_a_full_disk_loses_no_acknowledged_write(self):
         with Cluster("kvd", 1) as cluster:
             server = cluster.servers[0]

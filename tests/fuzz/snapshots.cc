@@ -5,7 +5,6 @@
 
 #include "libkv/salvage/state_salvager.h"
 #include "libkv/snapshot/format.h"
-#include "libkv/snapshot/snapshot_rewriter.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
@@ -21,15 +20,15 @@ const kv::SnapshotHeader kSnapshotHeader{
 /// Reads a snapshot as a member does that receives it, and as `kvsnap restore` does.
 void read_snapshot(std::string_view input) {
   const std::unique_ptr<leveldb::Env> env(leveldb::NewMemEnv(leveldb::Env::Default()));
-  kv::StateSink sink({.env = env.get(),
-                      .path = "/state",
-                      .cluster_id = kv::kCluster,
-                      .value_cache_bytes = 1U << 20U,
-                      .file_checksum = kv::FileChecksum::kAllowed});
-  if (sink.write(input)) static_cast<void>(sink.finish());
-  kv::SnapshotRewriter rewriter({.cluster_id = 1, .bump = 5});
-  if (rewriter.push(input)) static_cast<void>(rewriter.finish());
-  static_cast<void>(rewriter.take());
+  for (const auto& rewriter : {std::optional<kv::SnapshotRewriter>(), {kv::SnapshotRewriter{.bump = 5}}}) {
+    kv::StateSink sink({.env = env.get(),
+                        .path = "/state",
+                        .cluster_id = kv::kCluster,
+                        .value_cache_bytes = 1U << 20U,
+                        .file_checksum = kv::FileChecksum::kAllowed,
+                        .rewriter = rewriter});
+    if (sink.write(input)) static_cast<void>(sink.finish());
+  }
 }
 
 /// Reads a damaged snapshot as `kvsnap salvage` does. What it writes must be a valid snapshot.

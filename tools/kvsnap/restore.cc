@@ -11,7 +11,6 @@
 #include "libkv/directory/link_tree.h"
 #include "libkv/machine/member_rows.h"
 #include "libkv/machine/state_directory.h"
-#include "libkv/snapshot/snapshot_rewriter.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/disk/disk_env.h"
@@ -34,37 +33,37 @@ namespace {
 /// The first entry of a new cluster, which its members agree on without a log (libkv/machine/FORMAT.md).
 constexpr raft::EntryId kBootstrapEntry{raft::Index(1), raft::Term(1)};
 
-kv::SnapshotRewriterOptions rewriter_options(const ParsedOptions& parsed, const NewCluster& cluster,
-                                             std::int64_t revision) {
-  kv::SnapshotRewriterOptions options{
-      .cluster_id = cluster.id,
+kv::SnapshotRewriter rewriter_for(const ParsedOptions& parsed, const NewCluster& cluster,
+                                  std::int64_t revision) {
+  kv::SnapshotRewriter rewriter{
       .first = kBootstrapEntry,
       .configuration = {.index = kBootstrapEntry.index, .members = cluster.membership},
       .members = {},
       .bump = revision_increase(parsed, cluster, revision, raft::wall_clock_now()),
       .mark_compacted = parsed.is_on("mark-compacted")};
-  for (const kv::MemberInfo& info : cluster.members) options.members.push_back(kv::member_row(info));
-  return options;
+  for (const kv::MemberInfo& info : cluster.members) rewriter.members.push_back(kv::member_row(info));
+  return rewriter;
 }
 
-/// Reads the old snapshot, changes it with `rewriter`, and writes it to `sink`.
-Outcome<kv::SnapshotHeader> convert(Input& input, std::uint64_t cluster, kv::SnapshotRewriter& rewriter,
-                                    kv::StateSink& sink) {
+/// Writes the state in `options.path` from the snapshot in `input`.
+Outcome<kv::SnapshotHeader> write_state(Input& input, const kv::StateSinkOptions& options) {
+  const auto failure = [&](const raft::Error& error) {
+    return refuse(error.where.starts_with(options.path) ? failure_of(error) : failure_in(input, error));
+  };
+  kv::StateSink sink(options);
   Progress progress(::isatty(STDERR_FILENO) == 1 ? &std::cerr : nullptr, "restoring", "bytes");
   std::uint64_t done = 0;
   for (;;) {
     TRY_ASSIGN(const std::string bytes, input.read(kReadBytes));
     if (bytes.empty()) break;
-    if (auto pushed = rewriter.push(bytes); !pushed) return refuse(failure_in(input, pushed.error()));
-    if (rewriter.header() && rewriter.header()->cluster_id == cluster)
-      return refuse_usage("--cluster-id is the ID of the old cluster; choose a new one");
-    TRY(sink.write(rewriter.take()));
+    if (auto written = sink.write(bytes); !written) return failure(written.error());
     done += bytes.size();
     progress.update(done, input.bytes_total());
   }
-  if (auto whole = rewriter.finish(); !whole) return refuse(failure_in(input, whole.error()));
-  TRY(sink.write(rewriter.take()));
-  return outcome_of(sink.finish());
+  const auto header = sink.finish();
+  if (!header) return failure(header.error());
+  sink.take().reset();
+  return *header;
 }
 
 Outcome<void> create_member(const NewCluster& cluster, const std::string& name,
@@ -77,14 +76,17 @@ Outcome<void> create_member(const NewCluster& cluster, const std::string& name,
 /// Writes the state and the log, which are the same for all members.
 Outcome<kv::SnapshotHeader> write_databases(PeekedInput& input, const ParsedOptions& parsed,
                                             const NewCluster& cluster, const kv::DataDirectory& directory) {
+  if (input.header().cluster_id == cluster.id)
+    return refuse_usage("--cluster-id is the ID of the old cluster; choose a new one");
   const auto env = raft::make_disk_env({});
   const std::string snap = directory.states();
   env->CreateDir(snap);  // if it fails, creating the state in it fails as well
-  kv::StateSink sink(
-      {.env = env.get(), .path = kv::state_path(snap, kBootstrapEntry.index), .cluster_id = cluster.id});
-  kv::SnapshotRewriter rewriter(rewriter_options(parsed, cluster, input.header().revision));
-  TRY_ASSIGN(kv::SnapshotHeader header, convert(input, cluster.id, rewriter, sink));
-  sink.take().reset();
+  const kv::StateSinkOptions state{.env = env.get(),
+                                   .path = kv::state_path(snap, kBootstrapEntry.index),
+                                   .cluster_id = cluster.id,
+                                   .file_checksum = kv::FileChecksum::kAllowed,
+                                   .rewriter = rewriter_for(parsed, cluster, input.header().revision)};
+  TRY_ASSIGN(kv::SnapshotHeader header, write_state(input, state));
   // The member begins segments itself, if the command version of the state allows it.
   const auto log = raft::open_log_store(
       {.env = env.get(), .path = directory.log(), .first_base = kBootstrapEntry, .may_use_segments = [] {

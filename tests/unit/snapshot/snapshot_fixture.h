@@ -71,9 +71,13 @@ class SnapshotTest : public ::testing::Test {
   }
   std::string snapshot() { return read_all(*source(), 1U << 20U); }
 
-  std::unique_ptr<StateSink> sink(std::uint64_t cluster = kCluster) {
-    return std::make_unique<StateSink>(StateSinkOptions{
-        .env = env_.get(), .path = "/new", .cluster_id = cluster, .value_cache_bytes = 1U << 20U});
+  std::unique_ptr<StateSink> sink(std::uint64_t cluster = kCluster,
+                                  std::optional<SnapshotRewriter> rewriter = {}) {
+    return std::make_unique<StateSink>(StateSinkOptions{.env = env_.get(),
+                                                        .path = "/new",
+                                                        .cluster_id = cluster,
+                                                        .value_cache_bytes = 1U << 20U,
+                                                        .rewriter = std::move(rewriter)});
   }
 
   /// Builds a state from a snapshot. Returns the error if the snapshot is rejected.

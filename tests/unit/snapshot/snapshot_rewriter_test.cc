@@ -3,6 +3,7 @@
 
 #include <limits>
 
+#include "libkv/snapshot/stream_writer.h"
 #include "tests/unit/snapshot/snapshot_fixture.h"
 
 namespace kv {
@@ -12,26 +13,20 @@ constexpr std::uint64_t kNewCluster = 0xbeef;
 
 class Restore : public SnapshotTest {
  protected:
-  static SnapshotRewriterOptions options() {
-    return {.cluster_id = kNewCluster,
-            .first = {raft::Index(1), raft::Term(1)},
+  static SnapshotRewriter options() {
+    return {.first = {raft::Index(1), raft::Term(1)},
             .configuration = {raft::Index(1), {.voters = {raft::NodeId(8)}}},
             .members = {{"m/eight...", "new"}},
             .bump = 1000};
   }
 
-  raft::Result<std::unique_ptr<Store>> restored(const SnapshotRewriterOptions& options,
-                                                std::size_t piece = 100) {
-    const std::string bytes = snapshot();
-    SnapshotRewriter rewriter(options);
-    auto building = sink(kNewCluster);
-    for (std::size_t at = 0; at < bytes.size(); at += piece) {
-      RETURN_IF_ERROR(rewriter.push(std::string_view(bytes).substr(at, piece)));
-      RETURN_IF_ERROR(building->write(rewriter.take()));
-    }
-    auto whole = rewriter.finish();
-    if (!whole) return raft::fail(whole.error());
-    RETURN_IF_ERROR(building->write(rewriter.take()));
+  raft::Result<std::unique_ptr<Store>> restored(const SnapshotRewriter& rewriter) {
+    return restored(rewriter, snapshot());
+  }
+  raft::Result<std::unique_ptr<Store>> restored(const SnapshotRewriter& rewriter, std::string_view bytes) {
+    auto building = sink(kNewCluster, rewriter);
+    for (std::size_t at = 0; at < bytes.size(); at += 100)
+      RETURN_IF_ERROR(building->write(bytes.substr(at, 100)));
     auto header = building->finish();
     if (!header) return raft::fail(header.error());
     return building->take();
@@ -118,7 +113,7 @@ TEST_F(Restore, RemovesTheSessionsOfTheOldCluster) {
 TEST_F(Restore, WithoutABumpKeepsTheRevision) {
   put("a", "1");
   put("a", "2");
-  SnapshotRewriterOptions same = options();
+  SnapshotRewriter same = options();
   same.bump = 0;
   const auto made = restored(same);
   ASSERT_TRUE(made);
@@ -129,7 +124,7 @@ TEST_F(Restore, WithoutABumpKeepsTheRevision) {
 TEST_F(Restore, WithoutABumpTheHistoryMayBeCompacted) {
   put("a", "1");
   put("a", "2");
-  SnapshotRewriterOptions same = options();
+  SnapshotRewriter same = options();
   same.bump = 0;
   same.mark_compacted = true;
   const auto made = restored(same);
@@ -139,19 +134,66 @@ TEST_F(Restore, WithoutABumpTheHistoryMayBeCompacted) {
 }
 
 TEST_F(Restore, ABumpThatIsTooLargeIsRejected) {
-  SnapshotRewriterOptions far = options();
+  SnapshotRewriter far = options();
   far.bump = std::numeric_limits<std::int64_t>::max();
   const auto made = restored(far);
   ASSERT_FALSE(made);
   EXPECT_EQ(made.error().code, raft::ErrorCode::kLimit);
 }
 
-TEST_F(Restore, RejectsATruncatedSnapshot) {
+TEST_F(Restore, ReturnsTheHeaderOfTheNewState) {
+  put("a", "1");
+  const auto building = sink(kNewCluster, options());
+  ASSERT_TRUE(building->write(snapshot()));
+  const auto header = building->finish();
+  ASSERT_TRUE(header);
+  const Database& database = *building->store()->core()->database;
+  const auto stored = read_snapshot_header(DatabaseSnapshot(database.rows(), "/new", nullptr), kNewCluster);
+  ASSERT_TRUE(stored);
+  EXPECT_EQ(encode_header(*header), encode_header(*stored));
+}
+
+TEST_F(Restore, RemovesTheAlarmsOfTheOldCluster) {
+  store_->put_row("a/12345678x", "alarm");
+  put("a", "1");
+  const auto made = restored(options());
+  ASSERT_TRUE(made) << made.error().text();
+  EXPECT_TRUE((*made)->rows("a/")->empty());
+}
+
+TEST_F(Restore, RejectsEveryTruncationAndEveryDamagedByte) {
   put("a", "1");
   const std::string bytes = snapshot();
-  SnapshotRewriter rewriter(options());
-  ASSERT_TRUE(rewriter.push(std::string_view(bytes).substr(0, bytes.size() - 1)));
-  EXPECT_FALSE(rewriter.finish());
+  for (std::size_t at = 0; at < bytes.size(); ++at) {
+    std::string damaged = bytes;
+    damaged[at] = static_cast<char>(damaged[at] ^ (1 << (at % 8)));
+    EXPECT_FALSE(restored(options(), damaged)) << "flipped at " << at;
+    EXPECT_FALSE(restored(options(), bytes.substr(0, at))) << "cut at " << at;
+    EXPECT_FALSE(has_files());
+  }
+}
+
+TEST_F(Restore, RejectsASnapshotWithCorrectChecksumsThatLacksARow) {
+  put("a", "1");
+  put("b", "2");
+  for (const std::string& missing : {record_key({.main = 2, .sub = 0}), mark_key(3, 1)}) {
+    std::optional<StreamWriter> writer;
+    StreamReader reader({.header =
+                             [&](const SnapshotHeader& header) {
+                               writer.emplace(header);
+                               return raft::Result<void>();
+                             },
+                         .row =
+                             [&](std::string_view key, std::string_view value) {
+                               if (key != missing) writer->add(key, value);
+                               return raft::Result<void>();
+                             }});
+    ASSERT_TRUE(reader.push(snapshot()));
+    writer->finish();
+    const auto made = restored(options(), writer->take(writer->ready()));
+    ASSERT_FALSE(made);
+    EXPECT_EQ(made.error().code, raft::ErrorCode::kCorruption);
+  }
 }
 
 }  // namespace

@@ -37,8 +37,8 @@ struct SnapshotOptions {
   /// If the acknowledgement of a chunk takes longer than this, fewer chunks are sent at a time, and at least
   /// one.
   std::uint32_t transit_ticks = 100;
-  /// Maximum rate of each transfer.
-  std::size_t bytes_per_tick = 1U << 20U;
+  /// Maximum rate of each transfer. The default is never reached, so only the window limits the rate.
+  std::size_t bytes_per_tick = 1U << 30U;
   /// Maximum number of simultaneous transfers of a leader. Each needs memory for its unacknowledged chunks.
   std::size_t transfers_max = 8;
   /// Time without an acknowledgement after which the sender asks the receiver which chunks have arrived. It

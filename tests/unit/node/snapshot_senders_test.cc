@@ -96,6 +96,20 @@ TEST_F(SnapshotSendersTest, TheWindowGrowsUpToItsMaximumWhileChunksArriveInTime)
   EXPECT_EQ(jobs<ReadChunk>(), 6 + 3) << "six acknowledged chunks, and a full window";
 }
 
+TEST_F(SnapshotSendersTest, ByDefaultAFastReceiverDoesNotWaitForTicks) {
+  const SnapshotOptions usual;
+  SnapshotSenders senders(usual, kFirst);
+  senders.begin(kPeer, snapshot_output_);
+  senders.handle(SourceOpened{kFirst, kLastIncludedEntry}, snapshot_output_);
+  const auto chunk = std::make_shared<const std::string>(usual.chunk_bytes, 'x');
+  for (std::uint64_t next = 1; next * chunk->size() <= 64U << 20U; ++next) {
+    ASSERT_EQ(jobs<ReadChunk>(), static_cast<long>(next));
+    senders.handle(ChunkRead{kFirst, chunk}, Term(3), snapshot_output_);
+    senders.acknowledged(kPeer, SnapshotAck{.term = Term(3), .transfer = kFirst, .next = next},
+                         snapshot_output_);
+  }
+}
+
 TEST_F(SnapshotSendersTest, TheWindowShrinksToOneChunkWhileChunksArriveLate) {
   open(kPeer, kFirst);
   chunk_read();

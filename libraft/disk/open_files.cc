@@ -11,7 +11,9 @@ namespace {
 
 /// LevelDB's minimum and default.
 constexpr std::size_t kDatabaseFilesMin = 74;
-constexpr std::size_t kDatabaseFilesMax = 1000;
+constexpr std::size_t kDatabaseFilesUsual = 1000;
+/// Enough for a state of 128 GiB. Each open table also has its index in memory.
+constexpr std::size_t kDatabaseFilesMax = 16384;
 /// The log, the state, and the state that is being received from another member.
 constexpr std::size_t kDatabases = 3;
 /// Directories, snapshots and other files that are open for a short time.
@@ -19,9 +21,12 @@ constexpr std::size_t kOtherFiles = 32;
 
 /// With the share, all databases together take less than a quarter of the limit, unless that is very low.
 constexpr std::size_t kDatabaseShare = 16;
+/// Beyond the usual number, they take less than a thirteenth.
+constexpr std::size_t kLargeDatabaseShare = 40;
 
 std::size_t database_files(std::size_t open_files_max) {
-  return std::clamp(open_files_max / kDatabaseShare, kDatabaseFilesMin, kDatabaseFilesMax);
+  return std::max(std::clamp(open_files_max / kDatabaseShare, kDatabaseFilesMin, kDatabaseFilesUsual),
+                  std::min(open_files_max / kLargeDatabaseShare, kDatabaseFilesMax));
 }
 
 }  // namespace

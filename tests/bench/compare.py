@@ -57,16 +57,16 @@ def print_table(table: Table, found: dict) -> None:
         print(f"\n{table.title}")
         table.show(found)
         return
-    print(f"\n{table.title}\n{'':46} {'etcd':>9} {'kvd':>9}      {'better':>8}")
+    print(f"\n{table.title}\n{'':48} {'etcd':>9} {'kvd':>9}      {'better':>8}")
     for (name, x), (etcd, kvd) in found.items():
         text = name if x is None else f"{x:>10,} {name}"
         factor, target = times_better(etcd, kvd), table.targets.get(name)
         better = "" if not kvd.unit else "no answer" if factor == inf else f"{number(factor)}x"  # counts have no unit
         verdict = "" if target is None else f"  target {target}x: {'reached' if factor >= target else 'MISSED'}"
-        print(f"{text:46} {number(etcd.value):>9} {number(kvd.value):>9} {etcd.unit:4} {better:>9}{verdict}")
+        print(f"{text:48} {number(etcd.value):>9} {number(kvd.value):>9} {etcd.unit:4} {better:>9}{verdict}")
         if etcd.spread:
             for word, of_etcd, of_kvd in zip(("lowest", "highest"), etcd.spread, kvd.spread):
-                print(f"{word:>46} {number(of_etcd):>9} {number(of_kvd):>9}")
+                print(f"{word:>48} {number(of_etcd):>9} {number(of_kvd):>9}")
     sys.stdout.flush()
 
 
@@ -74,7 +74,7 @@ def print_alone(table: Table, found: dict) -> None:
     print(f"\n{table.title}")
     for (name, x), (kvd,) in found.items():
         spread = f"  {number(kvd.spread[0])} to {number(kvd.spread[1])}" if kvd.spread else ""
-        print(f"{name if x is None else f'{x:>10,} {name}':46} {number(kvd.value):>9} {kvd.unit:4}{spread}", flush=True)
+        print(f"{name if x is None else f'{x:>10,} {name}':48} {number(kvd.value):>9} {kvd.unit:4}{spread}", flush=True)
 
 
 def plot(directory: Path, subject: str, table: Table, found: dict) -> None:
@@ -104,6 +104,7 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=Settings.seconds, help="of each load (default: %(default)s)")
     parser.add_argument("--keys", type=int, default=Settings.keys,
                         help="of the tables large and keys, up to 10000000 (default: %(default)s)")
+    parser.add_argument("--objects", type=int, default=Settings.objects, help="of the table objects (default: %(default)s)")
     parser.add_argument("--gigabytes", type=float, default=Settings.gigabytes, help="of size and size3 (default: %(default)s)")
     parser.add_argument("--minutes", type=float, default=Settings.minutes, help="of the table long (default: %(default)s)")
     parser.add_argument("--alone", action="store_true", help="measure only kvd")
@@ -114,7 +115,7 @@ def main() -> int:
     if options.bin:
         os.environ["KVD_BIN_DIR"] = str(Path(options.bin).resolve())
     settings = Settings(seconds=options.seconds, keys=options.keys, gigabytes=options.gigabytes, sizes=tuple(options.members),
-                        minutes=options.minutes, etcd=options.etcd)
+                        objects=options.objects, minutes=options.minutes, etcd=options.etcd)
     etcd = options.etcd or testenv.tool("etcd", "etcd-server")
     print(subprocess.check_output([etcd, "--version"], text=True).splitlines()[0])
     for subject in TABLES if "all" in options.tables else options.tables:

@@ -72,8 +72,19 @@ def join(cluster: Cluster, seconds_max: float) -> Figure:
     new.initial_cluster = ",".join(f"{server.name}={peer_url(server)}" for server in (*cluster.servers, new))
     kvctl(leader, "member", "add", new.name, "--learner", "--peer-urls", peer_url(new))
     revision = revision_of(leader)
+    granted = 0.0
+
+    def has_all_data() -> bool:
+        """In a cluster without writes, a member of etcd may never begin to serve after a snapshot."""
+        nonlocal granted
+        if time.monotonic() > granted + 0.2:
+            with Api(leader.endpoint) as api:
+                api.lease.LeaseGrant(rpc_pb2.LeaseGrantRequest(TTL=HOUR), timeout=HOUR)
+            granted = time.monotonic()
+        return revision_of(new) >= revision
+
     try:
-        return timed("a new member", lambda: new.start() and wait_until(lambda: revision_of(new) >= revision, seconds=seconds_max))
+        return timed("a new member", lambda: new.start() and wait_until(has_all_data, seconds=seconds_max))
     except AssertionError:
         return Figure("a new member", 0, "s")  # printed as "no answer"
     finally:

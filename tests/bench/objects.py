@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -10,12 +11,17 @@ from functools import cache
 from pathlib import Path
 
 import failover
+import real_pods
 import testenv
+from api import Api, rpc_pb2
 from cluster import Cluster
 from load import Figure, cpu_seconds
+from waiting import wait_until
 
 OBJECTS = 20000
 MODERATE_RATE = 1000  # updates per second
+IDLE_BYTES = 256 << 10  # a second, which all members write to files and sockets
+PATIENCE = 600  # seconds for a compaction or defragmentation
 
 
 @cache
@@ -89,6 +95,64 @@ def updates(cluster: Cluster, name: str, **load) -> Iterator[Figure]:
     yield Figure(f"{name}: peak memory of a member", peak_mib(cluster.servers), "MiB")
 
 
+def catch_up(cluster: Cluster, **load) -> None:
+    """Returns when the members have done all the work that the updates have caused. Some of LevelDB's only begins with reads."""
+    with Api(cluster.leader().endpoint) as api:
+        everything = rpc_pb2.CompactionRequest(revision=api.range(b"any").header.revision, physical=True)
+        api.kv.Compact(everything, timeout=PATIENCE)
+    run(cluster, "list", **load)
+
+    def written() -> int:
+        return sum(int(Path(f"/proc/{server.process.pid}/io").read_text().split("wchar:")[1].split()[0]) for server in cluster.servers)
+
+    def is_idle() -> bool:
+        before = written()
+        time.sleep(1)
+        return written() - before < IDLE_BYTES
+
+    wait_until(is_idle, "the members are idle", PATIENCE)
+
+
+def database_megabytes(server) -> float:
+    """Without the Raft log."""
+    directory = server.data_dir / ("member/snap" if server.kind == "etcd" else "snap")
+    listed = subprocess.run(["du", "-s", "-B1", directory], capture_output=True, check=False)  # files vanish meanwhile
+    return int(listed.stdout.split()[0]) / 1e6
+
+
+def steady_state(cluster: Cluster, name: str, **load) -> Iterator[Figure]:
+    """Both servers get the same number of updates and compactions, and begin and end with no work left."""
+    catch_up(cluster, **load)
+    written, used = device_bytes(cluster.directory), cpu_seconds(cluster.servers)
+    count = run(cluster, "update", passes=2, **load)["updates"]
+    catch_up(cluster, **load)
+    written, used = device_bytes(cluster.directory) - written, cpu_seconds(cluster.servers) - used
+    yield Figure(f"{name}, steady: processor time of an update", 1e6 * used / count, "us")
+    yield Figure(f"{name}, steady: a member's disk, for an update", written / count / len(cluster.servers) / 1000, "kB")
+    yield Figure(f"{name}, steady: list of all", run(cluster, "list", **load)["seconds"], "s")
+    yield Figure(f"{name}, steady: the same with RangeStream", run(cluster, "stream", **load)["seconds"], "s")
+    server = cluster.follower()
+    yield Figure(f"{name}, steady: size of a database", database_megabytes(server), "MB")
+    with Api(server.endpoint) as api:
+        api.maintenance.Defragment(rpc_pb2.DefragmentRequest(), timeout=PATIENCE)
+    yield Figure(f"{name}, steady: the same, defragmented", database_megabytes(server), "MB")
+
+
+def other_values(kind: str, settings) -> Iterator[Figure]:
+    """Values that no compression can shrink, and real ones."""
+    loads = {"random": {"size": 4 << 10, "incompressible": True}}
+    try:
+        loads["pods"] = {"samples": real_pods.samples()}
+    except testenv.MissingTool as missing:
+        print(f"\nreal pods are not measured: {missing}", file=sys.stderr)
+    for name, values in loads.items():
+        with cluster_of(kind, 3, settings) as cluster:
+            load = {"objects": settings.objects, **values}
+            run(cluster, "create", **load)
+            yield from updates(cluster, name, duration=f"{5 * settings.seconds}s", **load)
+            yield from steady_state(cluster, name, **load)
+
+
 def floor(cluster: Cluster, name: str, **load) -> Figure:
     """The processor time of TLS, one write and one sync for each member, without a server (clients/objects/floor.go)."""
     found = run(cluster, "floor", **load | {"directory": cluster.directory, "duration": "1s"})
@@ -98,7 +162,7 @@ def floor(cluster: Cluster, name: str, **load) -> Figure:
 def pods(kind: str, settings) -> Iterator[Figure]:
     for kib in (4, 16):
         with cluster_of(kind, 3, settings) as cluster:
-            name, load = f"{kib} KiB", {"objects": OBJECTS, "size": kib << 10}
+            name, load = f"{kib} KiB", {"objects": settings.objects, "size": kib << 10}
             run(cluster, "create", **load)
             yield from updates(cluster, name, duration=f"{5 * settings.seconds}s", **load)
             yield floor(cluster, f"{name}, an update", **load)
@@ -110,6 +174,8 @@ def pods(kind: str, settings) -> Iterator[Figure]:
                 yield floor(cluster, name, **load)
                 yield Figure(f"{name}: p99", 1000 * found["p99"], "ms")
             yield Figure(f"{name}: list of all", run(cluster, "update", list="0.5s", **load)["list"], "s")
+            yield from steady_state(cluster, f"{kib} KiB", objects=settings.objects, size=kib << 10)
+    yield from other_values(kind, settings)
     with cluster_of(kind, 1, settings) as cluster:
         run(cluster, "watch", watchers=300, objects=6, size=500_000)
         yield Figure("300 watchers of 6 x 500 kB: peak memory", peak_mib(cluster.servers), "MiB")

@@ -1,6 +1,6 @@
 // Uses a cluster as Kubernetes' API server does, with etcd's Go client, and prints the result as JSON.
 //
-// usage: objects [OPTION...] create|update|list|watch|floor|application|leases
+// usage: objects [OPTION...] create|update|list|stream|watch|floor|application|leases
 package main
 
 import (
@@ -28,6 +28,8 @@ const (
 	namespaces = 200
 	writers    = 128
 	page       = 500
+	// Leases are granted beside the updates, as the API server does for events.
+	grantsPerSecond, grantedSeconds = 5, 3660
 )
 
 var (
@@ -40,6 +42,7 @@ var (
 	duration     = flag.Duration("duration", 25*time.Second, "of the updates")
 	rate         = flag.Int("rate", 0, "updates per second; 0: as many as possible")
 	compactEvery = flag.Duration("compact", 7*time.Second, "time between compactions")
+	passes       = flag.Int("passes", 0, "replaces -duration and -compact: updates for each object, with four compactions in each pass")
 	listEvery    = flag.Duration("list", 0, "pause between lists during the updates; 0: no lists")
 	watchers     = flag.Int("watchers", 300, "for watch: each has a connection of its own")
 	directory    = flag.String("directory", "", "for floor: where its file is")
@@ -72,22 +75,6 @@ func processorSeconds() float64 {
 
 func keyOf(object int) string {
 	return fmt.Sprintf("%snamespace-%03d/pod-%08d", prefix, object%namespaces, object)
-}
-
-// Values are cut from this text at random. Half of it is random bytes, and half field names.
-var text = sync.OnceValue(func() string {
-	const names = `"f:metadata":{"f:labels":{".":{},"f:app":{}},"f:ownerReferences"`
-	var all []byte
-	random, noise := rand.New(rand.NewSource(1)), make([]byte, len(names))
-	for len(all) < 32<<20 {
-		random.Read(noise)
-		all = append(append(all, names...), noise...)
-	}
-	return string(all)
-})
-
-func newValue() string {
-	return text()[rand.Intn(len(text())-*size):][:*size]
 }
 
 func inParallel(count int, work func(int)) {
@@ -177,12 +164,33 @@ func receive(events clientv3.WatchChan, seen, last *atomic.Int64) {
 // compact removes the history that existed one interval earlier, as the API server does. It takes the revisions from the
 // watcher, which thus receives all events, even if it falls behind.
 func compact(ended context.Context, client *clientv3.Client, seen *atomic.Int64) {
-	for revision := seen.Load(); ; revision = seen.Load() {
+	pause, revisions := *compactEvery, int64(0)
+	if *passes != 0 {
+		pause, revisions = 10*time.Millisecond, int64(*objects/4)
+	}
+	first := seen.Load()
+	revision := first
+	repeat(ended, pause, func() {
+		if seen.Load() < revision+revisions {
+			return
+		}
+		if *passes == 0 || revision != first { // passes begin with a compacted history
+			must(client.Compact(background, revision))
+		}
+		revision = seen.Load()
+	})
+}
+
+// repeat calls work at intervals, until the context ends.
+func repeat(ended context.Context, interval time.Duration, work func()) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for {
 		select {
 		case <-ended.Done():
 			return
-		case <-time.After(*compactEvery):
-			must(client.Compact(background, revision))
+		case <-ticker.C:
+			work()
 		}
 	}
 }
@@ -196,14 +204,17 @@ func update(client *clientv3.Client) result {
 	}, clientv3.WithKeysOnly())
 	first := must(client.Get(background, prefix)).Header.Revision
 	events := client.Watch(background, prefix, clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithRev(first+1))
-	text()
+	newValue()
 
 	var seen, last, begun, updates atomic.Int64
 	seen.Store(first)
 	var lists []time.Duration
 	latencies, began, used := make([][]time.Duration, writers), time.Now(), processorSeconds()
-	ended, cancel := context.WithTimeout(background, *duration)
+	ended, cancel := context.WithCancel(background)
 	defer cancel()
+	if *passes == 0 {
+		time.AfterFunc(*duration, cancel)
+	}
 	writeUntilEnd := func(writer int) {
 		for ended.Err() == nil {
 			due := time.Now()
@@ -215,8 +226,8 @@ func update(client *clientv3.Client) result {
 			succeeded, revision := write(client, object, revisions[object].Load())
 			revisions[object].Store(revision)
 			latencies[writer] = append(latencies[writer], time.Since(due))
-			if succeeded {
-				updates.Add(1)
+			if succeeded && updates.Add(1) == int64(*passes**objects) {
+				cancel()
 			}
 		}
 	}
@@ -230,6 +241,9 @@ func update(client *clientv3.Client) result {
 		},
 		func() { receive(events, &seen, &last) },
 		func() { compact(ended, client, &seen) },
+		func() {
+			repeat(ended, time.Second/grantsPerSecond, func() { must(client.Grant(background, grantedSeconds)) })
+		},
 		func() {
 			for *listEvery != 0 && ended.Err() == nil {
 				lists = append(lists, timeList(client))
@@ -264,11 +278,11 @@ func watch(client *clientv3.Client) result {
 
 func main() {
 	flag.Parse()
-	commands := map[string]func(*clientv3.Client) result{"create": create, "update": update, "watch": watch,
+	commands := map[string]func(*clientv3.Client) result{"create": create, "update": update, "watch": watch, "stream": stream,
 		"list": listOnce, "application": application, "leases": leases, "floor": func(*clientv3.Client) result { return floor() }}
 	command, known := commands[flag.Arg(0)]
 	if !known {
-		log.Fatal("usage: objects [OPTION...] create|update|list|watch|floor|application|leases")
+		log.Fatal("usage: objects [OPTION...] create|update|list|stream|watch|floor|application|leases")
 	}
 	must(0, json.NewEncoder(os.Stdout).Encode(command(connect())))
 }

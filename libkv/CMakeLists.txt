@@ -1,4 +1,5 @@
-# From the inside out; a room links only rooms above it in this list.
+# From the inside out; a module links only modules above it in this list.
+add_subdirectory(version)
 add_subdirectory(bbolt)
 add_subdirectory(mvcc)
 add_subdirectory(watch)

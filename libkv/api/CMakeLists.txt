@@ -52,4 +52,4 @@ kvd_module(kv_api
     watch_response.cc
     watch_service.cc
   NO_UNITY_BUILD client_versions.cc
-  LINKS kv_auth kv_etcd kv_lease kv_proto kv_rpc kv_server kv_session kv_snapshot kv_watch prometheus-cpp::core)
+  LINKS kv_auth kv_etcd kv_lease kv_proto kv_rpc kv_server kv_session kv_snapshot kv_version kv_watch prometheus-cpp::core)

@@ -11,6 +11,7 @@
 #include "libkv/api/metrics_page.h"
 #include "libkv/api/process_stats.h"
 #include "libkv/auth/auth_table.h"
+#include "libkv/version/version.h"
 #include "libraft/core/describe.h"
 
 namespace kv::api {
@@ -272,7 +273,8 @@ MetricsPage::Labels labels_of_certificate(const CertificateMetrics& certificate)
 }
 
 void add_versions(MetricsPage& page, const ServerStatus& status, const ApiOptions& options) {
-  page.gauge("kvd_build_info", "Version of kvd that this member runs.", 1, {{"version", options.version}});
+  page.gauge("kvd_build_info", "Version of kvd that this member runs.", 1,
+             {{"version", options.version}, {"commit", build_commit()}});
   page.gauge("kvd_election_timeout_seconds",
              "Time without a heartbeat after which this member starts an election, in seconds.",
              std::chrono::duration<double>(options.election_timeout).count());

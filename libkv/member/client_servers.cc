@@ -6,6 +6,7 @@
 #include "libkv/api/http_access.h"
 #include "libkv/gateway/gateway.h"
 #include "libkv/member/node_options.h"
+#include "libkv/version/version.h"
 
 namespace kv::member {
 namespace {
@@ -51,7 +52,7 @@ kv::api::ApiOptions api_options(const Config& config) {
           .quota_bytes = config.quota_bytes,
           .learners_max = config.max_learners,
           .connections_max = connections_possible(config),
-          .version = KVD_VERSION,
+          .version = build_version(),
           .election_timeout = config.election_timeout,
           .watch_fragment_bytes = message_bytes_max(config),
           .certificate_names = config.certificate_names,

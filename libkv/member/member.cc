@@ -13,6 +13,7 @@
 #include "libkv/member/move.h"
 #include "libkv/member/participant.h"
 #include "libkv/member/recovery.h"
+#include "libkv/version/version.h"
 #include "libraft/base/detached.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/disk_env.h"
@@ -136,7 +137,9 @@ void RunningNode::serve_clients_if_due() {
              {"member", raft::describe(origin.member)},
              {"cluster", raft::describe(raft::NodeId(origin.cluster_id))},
              {"client_url", urls.empty() ? "none" : urls.front().text()},
-             {"data_dir", config_.data_dir}});
+             {"data_dir", config_.data_dir},
+             {"version", build_version()},
+             {"commit", build_commit()}});
 }
 
 /// Certificates that this member created itself are renewed before they expire. The listeners then load them.

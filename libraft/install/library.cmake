@@ -1,6 +1,6 @@
 # The installation part of kvd_library(NAME [ON LIBRARY] DESCRIPTION ... HEADERS ... [PKGCONFIG ...] [PACKAGES ...]). It creates
 # two components:
-#   lib${NAME}      the library lib/lib${NAME}.so.0.1
+#   lib${NAME}      the library lib/lib${NAME}.so.0.2
 #   lib${NAME}-dev  HEADERS and the headers that they include, in include/kvd; lib/kvd/lib${NAME}.so for the linker;
 #                   kvd-${NAME}.pc for pkg-config; and for find_package kvd-${NAME}, with the target kvd::${NAME}
 # Everything except the library itself has kvd in its path, because other packages also contain a libraft.so and a raft.h.
@@ -46,7 +46,8 @@ function(kvd_install_library)
 include(CMakeFindDependencyMacro)
 @dependencies@include(${CMAKE_CURRENT_LIST_DIR}/@package@-targets.cmake)
 ]])
-  write_basic_package_version_file(${package}-config-version.cmake COMPATIBILITY SameMinorVersion)
+  # Sources that were written for an older version still compile, also if the SONAME has changed.
+  write_basic_package_version_file(${package}-config-version.cmake COMPATIBILITY AnyNewerVersion)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${package}-config.cmake
                 ${CMAKE_CURRENT_BINARY_DIR}/${package}-config-version.cmake
     DESTINATION ${cmake_folder} ${dev})

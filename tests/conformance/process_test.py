@@ -380,6 +380,24 @@ class StartErrors(Process):
         done = self.run_as(os.geteuid(), "--version")
         self.assertEqual(done.stdout.splitlines()[0], "etcd Version: 3.7.1")
 
+    def test_all_programs_and_a_member_show_the_same_version_and_commit(self):
+        def printed(program, *words):
+            return subprocess.check_output([testenv.binary(program), *words], env=testenv.environment(), text=True)
+
+        version, commit = re.search(r"\nkvd Version: (.*)\nGit SHA: (.*)\n", printed("kvd", "--version")).groups()
+        self.assertIn(f"appVersion: {version}\n", (testenv.ROOT / "tools/packaging/chart/Chart.yaml").read_text())
+        self.assertTrue((testenv.ROOT / "tools/packaging/debian/changelog").read_text().startswith(f"kvd ({version}) "))
+        self.assertRegex(commit, "^[0-9a-f]{7}$|^unknown$")
+        self.assertEqual(printed("kvctl", "--version"), f"kvctl version: {version}\nAPI version: 3.7\nGit SHA: {commit}\n")
+        for program in ("kvsnap", "kvwal"):
+            self.assertEqual(printed(program, "--version"), f"{program} {version} ({commit})\n")
+        with Cluster("kvd", 1) as cluster:
+            server = cluster.servers[0]
+            wait_until(lambda: re.search(f"event=serving .* version={version} commit={commit}\n", server.log()), server.log_tail)
+            self.assertRegex(server.http("/metrics", timeout=60)[1], f'\nkvd_build_info{{version="{version}",commit="{commit}"}} 1\n')
+            status = printed("kvctl", "cluster", "status", "--endpoints", server.endpoint, "--timeout=60s")
+            self.assertIn(f" kvd {version} {commit} ", status)
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=1)

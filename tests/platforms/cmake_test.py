@@ -82,6 +82,26 @@ class Configure(Project):
         self.run_program("cmake", "--install", self.build, "--prefix", self.work / "prefix")
         self.assertFalse((self.work / "prefix").exists())
 
+    def test_the_commit_is_found_in_a_clone_and_in_an_archive_but_not_in_a_parent(self):
+        def commit_in(root):
+            self.run_program("cmake", f"-DROOT={root}", f"-DOUTPUT={output}", "-P", root / "version/generate.cmake")
+            return output.read_text().split('"')[-2]
+
+        clone, output = self.work / "clone", self.work / "version.cc"
+        shutil.copytree(ROOT / "libkv/version", clone / "version")
+        shutil.copytree(clone, clone / "copy")
+        if "$Format" not in (clone / "version/generate.cmake").read_text():
+            self.skipTest("these sources are an archive")
+        for words in ("init -b main", "add .", "-c user.name=test -c user.email=test@localhost commit -m sources",
+                      "archive --prefix=archive/ -o ../archive.tar HEAD"):
+            self.run_program("git", "-C", clone, *words.split())
+        shutil.unpack_archive(self.work / "archive.tar", self.work)
+        commit = self.run_program("git", "-C", clone, "rev-parse", "HEAD")[:7]
+        self.assertEqual([commit_in(root) for root in (clone / "copy", clone)], ["unknown", commit])
+        written = output.stat().st_mtime_ns
+        self.assertEqual(commit_in(self.work / "archive"), commit)
+        self.assertEqual(output.stat().st_mtime_ns, written, "it would be compiled again")
+
 
 class Build(Project):
     def test_installed_programs_run_below_any_prefix(self):

@@ -14,6 +14,7 @@ MODULES = {
     "libraft/log": ("raft_log", ["raft_base", "raft_core", "raft_disk"]),
     "libraft/net": ("raft_net", ["raft_base", "raft_core", "raft_socket"]),
     "libraft/node": ("raft_node", ["raft_base", "raft_core", "raft_log", "raft_net"]),
+    "libkv/version": ("kv_version", []),
     "libkv/bbolt": ("kv_bbolt", ["raft_base"]),
     "libkv/mvcc": ("kv_mvcc", ["raft_base", "raft_core", "raft_disk"]),
     "libkv/watch": ("kv_watch", ["raft_base", "kv_mvcc"]),
@@ -29,13 +30,13 @@ MODULES = {
     "libkv/api/proto": ("kv_proto", []),
     "libkv/json": ("kv_json", ["raft_base", "kv_proto"]),
     "libkv/client": ("kv_client", ["raft_base", "kv_proto", "kv_rpc"]),
-    "libkv/api": ("kv_api", ["raft_base", "kv_proto", "kv_rpc", "kv_server", "kv_machine", "kv_auth", "kv_etcd", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot", "kv_watch"]),
+    "libkv/api": ("kv_api", ["raft_base", "kv_proto", "kv_rpc", "kv_server", "kv_machine", "kv_auth", "kv_etcd", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot", "kv_version", "kv_watch"]),
     "libkv/gateway": ("kv_gateway", ["kv_api", "kv_json"]),
     "libkv/directory": ("kv_directory", ["raft_disk"]),
     "libkv/backup": ("kv_backup", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_directory", "kv_machine", "kv_snapshot"]),
     "libkv/move": ("kv_move", ["kv_api", "kv_directory"]),
     "libkv/member": ("kv_member", ["kv_backup", "kv_client", "kv_directory", "kv_gateway", "kv_move", "raft_founding"]),
-    "tools/common": ("tools_common", ["raft_base", "kv_client", "kv_json"]),
+    "tools/common": ("tools_common", ["raft_base", "kv_client", "kv_json", "kv_version"]),
     "tools/backups": ("tools_backups", ["kv_backup", "kv_etcd", "kv_member", "kv_salvage", "tools_common"]),
 }
 # These modules use the data types of core, but not the algorithm.

@@ -28,4 +28,4 @@ kvd_module(tools_common
     table.cc
     terminal.cc
     timestamp.cc
-  LINKS raft_base kv_client kv_json Boost::program_options OpenSSL::Crypto)
+  LINKS raft_base kv_client kv_json kv_version Boost::program_options OpenSSL::Crypto)

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "libkv/version/version.h"
 #include "tools/common/completion.h"
 #include "tools/common/escape.h"
 #include "tools/common/help.h"
@@ -79,7 +80,7 @@ class ProgramRunner {
     const auto parsed = OptionParser({}, program_.common).parse(words, {}, {});
     if (!parsed) return print_error(parsed.error());
     if (parsed->is_on("version")) {
-      std::printf("%s %s\n", name_.c_str(), std::string(program_.version).c_str());
+      std::printf("%s %s (%s)\n", name_.c_str(), kv::build_version(), kv::build_commit());
       return kExitOk;
     }
     const int shown = print_help();

@@ -4,5 +4,4 @@ list(FILTER sources EXCLUDE REGEX "/main.cc$")
 kvd_module(kvctl_lib
   SOURCES ${sources}
   LINKS tools_backups tools_common raft_socket kv_client kv_rpc kv_etcd kv_proto kv_snapshot Boost::json)
-target_compile_definitions(kvctl_lib PRIVATE KVCTL_VERSION="${PROJECT_VERSION}")
 kvd_tool(kvctl SOURCES main.cc LINKS kvctl_lib)

@@ -1,6 +1,7 @@
 #include <string_view>
 #include <vector>
 
+#include "libkv/version/version.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/dispatch.h"
 
@@ -105,7 +106,8 @@ constexpr std::array kListFormats = {kSimple, kJson, kJsonl, kFields, kTable};
 constexpr std::array kAnyFormat = {kSimple, kJson, kJsonl, kFields, kRaw, kTable};
 
 Outcome<ExitCode> run_version(Context& context) {
-  context.io.out << "kvctl version: " << KVCTL_VERSION << "\nAPI version: 3.7\n";
+  context.io.out << "kvctl version: " << kv::build_version()
+                 << "\nAPI version: 3.7\nGit SHA: " << kv::build_commit() << '\n';
   return kExitOk;
 }
 

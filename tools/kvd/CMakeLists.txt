@@ -5,5 +5,4 @@ kvd_module(kvd_lib
   LINKS tools_common kv_member spdlog::spdlog Boost::json PkgConfig::SYSTEMD PkgConfig::YAML)
 
 kvd_tool(kvd SOURCES etcd_settings.cc main.cc move.cc recover.cc LINKS kvd_lib)
-target_compile_definitions(kvd PRIVATE KVD_VERSION="${PROJECT_VERSION}")
 kvd_use_mimalloc(kvd)

@@ -13,6 +13,7 @@
 #include "libkv/api/context.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/member.h"
+#include "libkv/version/version.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/text.h"
@@ -98,7 +99,8 @@ std::vector<std::string> environment_list() {
 void print_version() {
   // The first line is that of etcd, as scripts look for it. It has the version of etcd's API that kvd
   // supports.
-  std::printf("etcd Version: %s\nkvd Version: %s\n", std::string(kv::api::kEtcdVersion).c_str(), KVD_VERSION);
+  std::printf("etcd Version: %s\nkvd Version: %s\nGit SHA: %s\n", std::string(kv::api::kEtcdVersion).c_str(),
+              kv::build_version(), kv::build_commit());
 }
 
 bool is_switched_on(const Settings& settings, std::string_view name) {

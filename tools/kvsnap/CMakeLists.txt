@@ -3,4 +3,3 @@ kvd_module(kvsnap_lib
   SOURCES backup_commands.cc convert.cc info.cc key_commands.cc new_cluster.cc restore.cc salvage.cc upload.cc uploader.cc verify.cc
   LINKS tools_backups)
 kvd_tool(kvsnap SOURCES main.cc LINKS kvsnap_lib)
-target_compile_definitions(kvsnap PRIVATE KVD_VERSION="${PROJECT_VERSION}")

@@ -215,8 +215,7 @@ constexpr std::string_view kUsage =
 
 }  // namespace
 
-constexpr Program kProgram{
-    .name = "kvsnap", .version = KVD_VERSION, .usage = kUsage, .common = kCommon, .commands = kCommands};
+constexpr Program kProgram{.name = "kvsnap", .usage = kUsage, .common = kCommon, .commands = kCommands};
 
 }  // namespace tools::kvsnap
 

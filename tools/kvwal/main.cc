@@ -98,8 +98,7 @@ constexpr std::string_view kUsage =
 
 }  // namespace
 
-constexpr Program kProgram{
-    .name = "kvwal", .version = KVD_VERSION, .usage = kUsage, .common = kCommon, .commands = kCommands};
+constexpr Program kProgram{.name = "kvwal", .usage = kUsage, .common = kCommon, .commands = kCommands};
 
 }  // namespace tools::kvwal
 

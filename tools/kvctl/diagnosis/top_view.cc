@@ -232,17 +232,18 @@ std::vector<std::string> overview_lines(const ClusterReport& before, const Clust
   std::vector<std::string> lines{top_lines(now, now).front(), ""};
   std::vector<Row> rows{{"MEMBER", "ID", "ROLE", "VERSION", "LAG", "SIZE"}};
   for (const MemberReport& member : now.members) {
-    Row& row = rows.emplace_back(Row{shortened(member.name(), 26), id_text(member.member.id())});
+    Row& row = rows.emplace_back(Row{shortened(member.name(), 23), id_text(member.member.id())});
     if (!member.status) {
       row.push_back(member.member.name().empty() ? "has not started" : "does not respond");
       continue;
     }
     const auto& builds = member.metrics.series("kvd_build_info");
     const std::string version =
-        builds.empty() ? "etcd " + member.status->version() : "kvd " + builds.front().label("version");
+        builds.empty() ? "etcd " + member.status->version()
+                       : "kvd " + builds.front().label("version") + " " + builds.front().label("commit");
     row.insert(
         row.end(),
-        {role_of(member), shortened(version, 15), std::to_string(missing_entries(before, member)),
+        {role_of(member), shortened(version, 18), std::to_string(missing_entries(before, member)),
          format_bytes(static_cast<std::uint64_t>(std::max<std::int64_t>(0, member.status->dbsize())))});
   }
   append_table(lines, rows, 4);

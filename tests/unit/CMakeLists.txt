@@ -1,4 +1,4 @@
-# One binary per room, named <room>_test; sources mirror the room's files.
+# A folder for each module of libraft and libkv that has unit tests, with the module's name, and one for all of tools.
 add_subdirectory(base)
 add_subdirectory(core)
 add_subdirectory(founding)
@@ -20,5 +20,9 @@ add_subdirectory(server)
 add_subdirectory(rpc)
 add_subdirectory(api)
 add_subdirectory(gateway)
+add_subdirectory(client)
+add_subdirectory(salvage)
+add_subdirectory(directory)
+add_subdirectory(backup)
+add_subdirectory(member)
 add_subdirectory(tools)
-add_subdirectory(archive)

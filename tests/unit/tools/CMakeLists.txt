@@ -1,18 +1,13 @@
 kvd_test(kvd_config_test
-  SOURCES durable_file_test.cc join_token_test.cc kvd_certificates_test.cc kvd_config_test.cc kvd_etcd_settings_test.cc
-    kvd_founding_test.cc kvd_join_test.cc kvd_last_start_test.cc kvd_log_test.cc kvd_notify_test.cc kvd_open_files_test.cc kvd_preflight_test.cc
-    kvd_log_queue_test.cc kvd_recovery_test.cc kvd_reload_test.cc member_test.cc
+  SOURCES durable_file_test.cc join_token_test.cc kvd_config_test.cc kvd_etcd_settings_test.cc kvd_join_test.cc kvd_log_test.cc
+    kvd_notify_test.cc kvd_preflight_test.cc kvd_log_queue_test.cc kvd_reload_test.cc
   LINKS kvd_lib certificate_support test_support
   LABELS unit)
 kvd_test(kvctl_test
   SOURCES
-    client_calls_test.cc client_test.cc escape_test.cc fake_etcd.cc histogram_test.cc importer_test.cc key_restorer_test.cc kvctl_member_test.cc kvctl_test.cc
+    escape_test.cc fake_etcd.cc histogram_test.cc importer_test.cc key_restorer_test.cc kvctl_member_test.cc kvctl_test.cc
     member_lookup_test.cc mirror_writer_test.cc options_test.cc output_test.cc requests_test.cc atomic_file_test.cc text_test.cc txn_parser_test.cc
-    error_class_test.cc fake_watch_server.cc find_most_nodes_test.cc findings_test.cc input_parsers_test.cc kubernetes_test.cc top_view_test.cc watcher_test.cc
+    find_most_nodes_test.cc findings_test.cc input_parsers_test.cc kubernetes_test.cc top_view_test.cc
   LINKS kvctl_lib
   LABELS unit threads)
 target_compile_definitions(kvctl_test PRIVATE KVD_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-kvd_test(kvsnap_test
-  SOURCES kvsnap_salvage_test.cc
-  LINKS kvsnap_lib test_support
-  LABELS unit)

@@ -1,14 +1,10 @@
 #include <gtest/gtest.h>
-#include <stdlib.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <map>
 
-#include "libkv/directory/data_directory.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/config_file.h"
 #include "tools/kvd/options.h"
@@ -601,113 +597,5 @@ TEST(Url, RejectsInvalidUrls) {
   }
 }
 
-std::vector<std::string> synced_paths;
-
-class IdentityTest : public ::testing::Test {
- protected:
-  IdentityTest() {
-    std::string pattern = ::testing::TempDir() + "identity-XXXXXX";
-    directory_ = ::mkdtemp(pattern.data());
-  }
-  ~IdentityTest() override { std::filesystem::remove_all(directory_); }
-  std::string directory_;
-};
-
-TEST_F(IdentityTest, ADirectoryBelongsToItsFirstMember) {
-  const std::string fresh = directory_ + "/new/data";
-  ASSERT_TRUE(kv::DataDirectory(fresh).claim({1, 2}));
-  EXPECT_TRUE(kv::DataDirectory(fresh).claim({1, 2}));
-  const auto other = kv::DataDirectory(fresh).claim({1, 3});
-  ASSERT_FALSE(other);
-  EXPECT_EQ(other.error().code, ErrorCode::kMismatch);
-  EXPECT_NE(other.error().text().find("belongs to member 2 of cluster 1"), std::string::npos);
-  EXPECT_EQ(std::filesystem::status(fresh).permissions(), std::filesystem::perms::owner_all);
-}
-
-TEST_F(IdentityTest, ANewDirectoryIsDurable) {
-  synced_paths.clear();
-  ASSERT_TRUE(kv::DataDirectory(directory_ + "/new/data").claim({1, 2}));
-  for (const std::string& changed : {directory_, directory_ + "/new", directory_ + "/new/data"})
-    EXPECT_EQ(std::ranges::count(synced_paths, std::filesystem::canonical(changed).string()), 1) << changed;
-}
-
-TEST_F(IdentityTest, AnUnknownFormatIsRejectedAndNotChanged) {
-  const std::string path = directory_ + "/identity";
-  std::ofstream(path) << "kvd data directory, format 2\n";
-  const auto refused = kv::DataDirectory(directory_).claim({1, 2});
-  ASSERT_FALSE(refused);
-  EXPECT_EQ(refused.error().code, ErrorCode::kMismatch);
-  std::ifstream in(path);
-  std::string line;
-  std::getline(in, line);
-  EXPECT_EQ(line, "kvd data directory, format 2");
-}
-
-TEST_F(IdentityTest, AFlippedBitIsReportedWithThePath) {
-  const std::string path = directory_ + "/identity";
-  ASSERT_TRUE(kv::DataDirectory(directory_).claim({0x1f, 0x2e}));
-  std::string whole(std::filesystem::file_size(path), ' ');
-  std::ifstream(path).read(whole.data(), static_cast<std::streamsize>(whole.size()));
-  for (std::size_t bit = 0; bit < whole.size() * 8; ++bit) {
-    std::string flipped = whole;
-    flipped[bit / 8] = static_cast<char>(flipped[bit / 8] ^ (1 << (bit % 8)));
-    std::ofstream(path, std::ios::binary) << flipped;
-    const auto refused = kv::DataDirectory(directory_).claim({0x1f, 0x2e});
-    ASSERT_FALSE(refused) << "bit " << bit;
-    EXPECT_NE(refused.error().text().find(path), std::string::npos) << "bit " << bit;
-  }
-}
-
-TEST_F(IdentityTest, DataWithoutAnIdentityFileIsRejected) {
-  std::filesystem::create_directory(directory_ + "/wal");
-  EXPECT_FALSE(kv::DataDirectory(directory_).claim({1, 2}));
-}
-
-TEST_F(IdentityTest, ThePlaceholdersForEtcdAreNotTakenForItsData) {
-  const kv::DataDirectory directory(directory_);
-  ASSERT_TRUE(directory.claim({1, 2}));
-  for (int start = 0; start < 2; ++start) EXPECT_EQ(directory.lock_out_etcd(), "");
-  EXPECT_GT(std::filesystem::file_size(directory_ + "/member/snap/db"), 0) << "etcd would fill an empty file";
-  EXPECT_FALSE(std::filesystem::is_empty(directory_ + "/member/wal"));
-  EXPECT_FALSE(directory.has_etcd_database());
-  std::filesystem::remove(directory.identity_file());
-  EXPECT_EQ(directory.state(), kv::DataDirectory::State::kEmpty);
-}
-
-TEST_F(IdentityTest, DataOfEtcdIsKept) {
-  const kv::DataDirectory directory(directory_);
-  const auto run_etcd = [this](const std::string& data) {
-    std::filesystem::create_directories(directory_ + "/member/snap");
-    std::ofstream(directory_ + "/member/snap/db") << data;
-  };
-  run_etcd("1");
-  EXPECT_FALSE(directory.claim({1, 2}));
-  ASSERT_TRUE(directory.replace_identity({1, 2}));
-  for (const std::string number : {"1", "2"}) {
-    run_etcd(number);
-    EXPECT_EQ(directory.lock_out_etcd(), directory_ + "/member.of-etcd-" + number);
-    EXPECT_EQ(directory.read(directory_ + "/member.of-etcd-" + number + "/snap/db"), number);
-  }
-
-  const kv::DataDirectory with_log_inside(directory_, directory_ + "/member/wal");
-  std::ofstream(with_log_inside.log() + "/CURRENT") << "of kvd";
-  run_etcd("3");
-  EXPECT_EQ(with_log_inside.lock_out_etcd(), directory_ + "/member.of-etcd-3");
-  EXPECT_EQ(directory.read(with_log_inside.log() + "/CURRENT"), "of kvd");
-}
-
-TEST_F(IdentityTest, AReplacedMemberIsNotInitialised) {
-  const kv::DataDirectory directory(directory_);
-  ASSERT_TRUE(directory.claim({1, 2}) && directory.lock_out_etcd());
-  ASSERT_TRUE(directory.order_set_aside() && directory.set_aside_if_ordered());
-  EXPECT_TRUE(std::filesystem::is_empty(directory_ + "/member"));
-}
-
 }  // namespace
 }  // namespace tools::kvd
-
-/// Takes the place of libc's function, and records the paths.
-extern "C" int fsync(int fd) {
-  tools::kvd::synced_paths.push_back(std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(fd)));
-  return static_cast<int>(::syscall(SYS_fsync, fd));
-}

@@ -6,8 +6,8 @@
 #include "libkv/client/stream_connection.h"
 #include "libkv/client/watcher.h"
 #include "tests/support/wait_limit.h"
+#include "tests/unit/client/fake_watch_server.h"
 #include "tests/unit/tools/fake_etcd.h"
-#include "tests/unit/tools/fake_watch_server.h"
 
 namespace kv::client {
 namespace {

@@ -1,4 +1,4 @@
-#include "tests/unit/tools/fake_watch_server.h"
+#include "tests/unit/client/fake_watch_server.h"
 
 #include <algorithm>
 #include <utility>

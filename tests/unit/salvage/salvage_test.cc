@@ -1,5 +1,7 @@
 // Damages snapshots and data directories in many places: verify names each damage, and salvage saves the
 // rest.
+#include "tools/kvsnap/salvage.h"
+
 #include <random>
 #include <sstream>
 
@@ -7,10 +9,9 @@
 #include "libkv/snapshot/block_decompressor.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/bytes.h"
-#include "tests/unit/tools/kvsnap_fixture.h"
+#include "tests/unit/salvage/kvsnap_fixture.h"
 #include "tools/backups/open_input.h"
 #include "tools/backups/verify.h"
-#include "tools/kvsnap/salvage.h"
 
 namespace tools::kvsnap {
 namespace {

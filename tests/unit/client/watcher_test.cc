@@ -8,7 +8,7 @@
 
 #include "libkv/client/stream_connection.h"
 #include "tests/support/wait_limit.h"
-#include "tests/unit/tools/fake_watch_server.h"
+#include "tests/unit/client/fake_watch_server.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {

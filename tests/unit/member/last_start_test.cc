@@ -1,12 +1,12 @@
 // How a later start handles a change of --initial-advertise-peer-urls.
+#include "libkv/member/last_start.h"
+
 #include <gtest/gtest.h>
 #include <stdlib.h>
 
 #include <filesystem>
 #include <fstream>
 #include <iterator>
-
-#include "libkv/member/last_start.h"
 
 namespace kv::member {
 namespace {

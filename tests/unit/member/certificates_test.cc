@@ -1,8 +1,9 @@
+#include "libkv/member/certificates.h"
+
 #include <gtest/gtest.h>
 
 #include <filesystem>
 
-#include "libkv/member/certificates.h"
 #include "tests/support/certificates.h"
 #include "tests/support/temporary_directory.h"
 #include "tools/common/exit_codes.h"

@@ -1,4 +1,6 @@
 // A data directory becomes a cluster of one member, also if the recovery is interrupted at any step.
+#include "libkv/member/recovery.h"
+
 #include <gtest/gtest.h>
 
 #include <filesystem>
@@ -6,7 +8,6 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libkv/machine/state_machine.h"
-#include "libkv/member/recovery.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "tests/support/temporary_directory.h"

@@ -1,9 +1,10 @@
+#include "libraft/disk/open_files.h"
+
 #include <gtest/gtest.h>
 
 #include <limits>
 
 #include "libkv/member/node_options.h"
-#include "libraft/disk/open_files.h"
 
 namespace kv::member {
 namespace {

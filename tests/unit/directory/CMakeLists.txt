@@ -1,0 +1,4 @@
+kvd_test(directory_test
+  SOURCES identity_test.cc
+  LINKS kv_directory
+  LABELS unit)

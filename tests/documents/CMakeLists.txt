@@ -1,3 +1,5 @@
+kvd_python_test(man_pages SCRIPT man_test.py LABELS documents)
+
 # The documents describe the release build.
 if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
   set(DEBIAN ${CMAKE_CURRENT_SOURCE_DIR}/debian.sh)

@@ -102,8 +102,8 @@ targets() {
 # selection PART: prints the arguments with which ctest selects the tests of the part by their labels.
 selection() {
   case $1-$EVERY in
-    asan-no) echo -L 'unit|conformance|clients' -LE 'threads' ;;
-    asan-yes) echo -L 'unit|conformance|clients|tools|differential' ;;
+    asan-no) echo -L 'unit|conformance|server|backups|clients' -LE 'threads' ;;
+    asan-yes) echo -L 'unit|conformance|server|backups|clients|tools|differential' ;;
     tsan-*) echo -L 'threads|chaos' ;;
     release-no) echo -L 'sim|crash|documents|packages|tidy|tools|differential|soak|release' ;;
     release-yes) echo -LE kubernetes ;;

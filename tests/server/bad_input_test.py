@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Invalid and hostile input to the ports of a running server. It is refused; the server keeps running and loses nothing."""
 
-import gzip
 import os
 import random
 import re
@@ -192,16 +191,18 @@ class InvalidGrpc(BadInputTestCase):
         self.assertTrue(self.response_headers(h2.request_head(grpc_encoding="gzip"), b"\x01\x00\x00\x00\x03abc"))
 
     def test_gzip_bomb(self):
-        bomb = gzip.compress(bytes(64 << 20))
-        body = b"\x01" + struct.pack(">I", len(bomb)) + bomb
-        head = h2.request_head("/etcdserverpb.KV/Put", grpc_encoding="gzip")
-        with self.connect() as connection:
-            connection.send(h2.frame(h2.HEADERS, h2.END_HEADERS, 1, head))
-            for at in range(0, len(body), 16000):
-                last = at + 16000 >= len(body)
-                if not connection.send(h2.frame(h2.DATA, h2.END_STREAM if last else 0, 1, body[at : at + 16000])):
-                    break
-            connection.frames_within(1.0)
+        process, size = Path(f"/proc/{self.server.process.pid}"), 128 << 20
+
+        def peak_memory() -> int:
+            return int((process / "status").read_text().split("VmHWM:")[1].split()[0]) << 10
+
+        (process / "clear_refs").write_text("5")  # forgets the earlier peaks
+        before = peak_memory()
+        with Api(self.server.endpoint) as api, self.assertRaises(grpc.RpcError) as refused:
+            api.channel.unary_unary("/etcdserverpb.KV/Put")(bytes(size), timeout=60 * testenv.time_scale(), compression=grpc.Compression.Gzip)
+        self.assertEqual(refused.exception.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
+        self.assertIn("larger than max", refused.exception.details())
+        self.assertLess(peak_memory() - before, size // 2)
 
     def test_other_content_type(self):
         self.assertTrue(self.response_headers(h2.request_head(content_type="text/plain"), b"hello"))

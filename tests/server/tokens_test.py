@@ -265,10 +265,11 @@ class TokensOnAllMembers(Tokens):
     def test_tokens_survive_the_loss_of_the_leader(self):
         token = self.log_in("readwriter")
         leader = self.cluster.leader(connect=as_root)
-        if leader.endpoint == self.root.endpoint:
-            self.skipTest("the one that is asked leads now")
         leader.kill()
-        wait_until(lambda: self.write(token)[0] == "OK", "a write with a token of before")
+        put_request = pb.PutRequest(key=b"r/w", value=b"x")
+        for survivor in self.cluster.running():
+            with AuthApi(survivor.endpoint) as api:
+                wait_until(lambda: outcome(api.as_user, token, "/etcdserverpb.KV/Put", put_request)[0] == "OK", "a write with a token of before")
         leader.start().wait_healthy(30)
 
     def test_a_follower_that_was_down_learns_of_new_users(self):

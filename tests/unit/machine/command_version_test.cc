@@ -21,6 +21,14 @@ class CommandVersion : public MachineTest {
   const std::vector<raft::NodeId> both_{kSelf, raft::NodeId(2)};
 };
 
+/// The decoder takes the first command of a kind.
+TEST(CommandTable, KindsAndNamesAreUnique) {
+  for (const CommandInfo& command : kCommands) {
+    EXPECT_EQ(std::ranges::count(kCommands, command.kind, &CommandInfo::kind), 1) << command.name;
+    EXPECT_EQ(std::ranges::count(kCommands, command.name, &CommandInfo::name), 1) << command.name;
+  }
+}
+
 TEST_F(CommandVersion, ANewStateHasTheBaseVersion) {
   EXPECT_EQ(machine_->command_version(), kBaseVersion);
 }

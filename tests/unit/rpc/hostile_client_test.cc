@@ -159,12 +159,20 @@ TEST_F(HostileClientTest, MalformedMessagesAreRefusedWithAStatus) {
   expect_trailers_only(server, std::string("\x01\0\0\0\x01x", 6));  // compressed, but without grpc-encoding
 }
 
-TEST_F(HostileClientTest, ConnectionsCanBreakOffWithinAFrame) {
-  for (int i = 0; i < 50; ++i) {
+TEST_F(HostileClientTest, ConnectionsThatBreakOffWithinAFrameAreClosedAndCallNothing) {
+  const std::string head = h2_preface() + h2_call(1, "/test.Echo/Hang");
+  const std::string data = h2_frame(kData, kEndStream, 1, std::string("\0\0\0\0\x07", 5) + "request");
+  for (std::size_t length = 1; length < data.size(); ++length) {
+    RawSocket(server.port).send(head + data.substr(0, length));
     RawSocket socket(server.port);
-    socket.send(h2_preface() + h2_call(1, "/test.Echo/Unary") + std::string("\0\0\xff\0\0\0\0\0\x01", 9) +
-                "partial");
+    socket.send(head + data.substr(0, length));
+    socket.end();
+    EXPECT_TRUE(socket.read_to_end()) << length;
   }
+  EXPECT_EQ(server.hanging.count(), 0);
+  RawSocket whole(server.port);
+  whole.send(head + data);
+  EXPECT_TRUE(server.hanging.wait());
 }
 
 TEST_F(HostileClientTest, ClientsThatNeverReadDoNotBlockOthers) {

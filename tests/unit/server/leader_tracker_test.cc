@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <future>
+
 namespace kv {
 namespace {
 
@@ -95,7 +97,19 @@ TEST_F(LeaderTrackerTest, CountsLeaderChanges) {
 TEST_F(LeaderTrackerTest, WaitsForAnotherLeaderUpToTheLimit) {
   set_leader(NodeId(2));
   tracker_.wait_for_another(NodeId(1), 1h);
-  tracker_.wait_for_another(NodeId(2), 1ms);
+  const auto began = LeaderTracker::Clock::now();
+  tracker_.wait_for_another(NodeId(2), 20ms);
+  EXPECT_GE(LeaderTracker::Clock::now() - began, 20ms);
+}
+
+TEST_F(LeaderTrackerTest, WaitingEndsWhenAnotherMemberLeads) {
+  set_leader(NodeId(1));
+  const auto waiting = std::async(std::launch::async, [this] { tracker_.wait_for_another(NodeId(1), 1h); });
+  EXPECT_EQ(waiting.wait_for(20ms), std::future_status::timeout);
+  set_leader(std::nullopt);
+  EXPECT_EQ(waiting.wait_for(20ms), std::future_status::timeout) << "nobody leads";
+  set_leader(NodeId(2));
+  waiting.wait();
 }
 
 }  // namespace

@@ -85,6 +85,15 @@ int main() {
         self.build("kvd-kv", source, self.work / "all")
         run(self.work / "all", LD_LIBRARY_PATH=str(self.lib))
 
+    def test_only_the_listed_headers_are_installed(self):
+        listed = re.findall(r"^(\S+\.h)( documented)?$", (ROOT / "tests/install/headers.txt").read_text(), re.MULTILINE)
+        include = self.prefix / "include" / "kvd"
+        self.assertEqual({str(path.relative_to(include)) for path in include.rglob("*.h")}, {name for name, _ in listed},
+                         "an installed header stays for ever: avoid the #include, or add it to tests/install/headers.txt")
+        introductions = "".join((ROOT / name / "README.md").read_text().split("\n## Modules\n")[0] for name in ("libraft", "libkv"))
+        tables = "".join(re.findall(r"^\|.*", introductions, re.MULTILINE))
+        self.assertEqual(set(re.findall(r"`(\S+\.h)`", tables)), {name for name, documented in listed if documented})
+
     def test_a_program_for_a_released_build_works(self):
         self.build("kvd-kv", ROOT / "tests/compatibility/program_of_588fb1c.cc", self.work / "old")
         printed = run(self.work / "old", self.work, free_port(), LD_LIBRARY_PATH=str(self.lib))

@@ -1,6 +1,6 @@
 include(GoogleTest)
 
-# What each build compiles for the tests that it runs (README.md). No build compiles the tests of another one.
+# What each build compiles for the tests that it runs (README.md). In `tools/dev test full`, none compiles the tests of another.
 add_custom_target(unit_tests)      # unit tests without threads, for AddressSanitizer
 add_custom_target(threaded_tests)  # unit tests with the label `threads`, for ThreadSanitizer
 add_custom_target(release_tests)     # simulator and crash tests, for the release build
@@ -16,11 +16,20 @@ if(KVD_SANITIZE)
   set(KVD_TEST_TIMEOUT 3000)
 endif()
 
-# kvd_test(NAME SOURCES ... LINKS ... [LABELS ...] [OPTIMISED]): a program with tests that use GoogleTest. The modules under
-# test are compiled with the options of the build. The sources of the tests are not optimised, because this would take longer
-# than it saves. OPTIMISED is for tests that compute for a long time.
+# kvd_spare_time_test(NAME QUEUE COST COMMAND...): a test that only computes, for minutes. It gets the processor time that the
+# others leave while they wait, so it does not disturb their timing. One test of each QUEUE runs at a time, the highest COST first.
+# There are two queues, and each ends with a test that uses all processors, so that none is idle at the end.
+function(kvd_spare_time_test name queue cost)
+  add_test(NAME ${name} COMMAND nice -n 19 ${ARGN})
+  set_tests_properties(${name} PROPERTIES TIMEOUT 3000 RESOURCE_LOCK spare_time_${queue} COST ${cost}
+    ENVIRONMENT "ASAN_OPTIONS=handle_sigill=1;MIMALLOC_LARGE_OS_PAGES=1")
+endfunction()
+
+# kvd_test(NAME SOURCES ... LINKS ... [LABELS ...] [OPTIMISED] [SPARE_TIME QUEUE COST]): a program with tests that use
+# GoogleTest. The modules under test are compiled with the options of the build. The sources of the tests are not optimised,
+# because this would take longer than it saves. OPTIMISED is for tests that compute for a long time.
 function(kvd_test name)
-  cmake_parse_arguments(TEST "OPTIMISED" "" "SOURCES;LINKS;LABELS;NO_UNITY_BUILD" ${ARGN})
+  cmake_parse_arguments(TEST "OPTIMISED" "" "SOURCES;LINKS;LABELS;NO_UNITY_BUILD;SPARE_TIME" ${ARGN})
   kvd_exclude_from_unity_build(${TEST_NO_UNITY_BUILD})
   add_executable(${name} ${TEST_SOURCES})
   target_link_libraries(${name} PRIVATE kvd_flags kvd_warnings ${TEST_LINKS} GTest::gtest_main)
@@ -31,10 +40,14 @@ function(kvd_test name)
     target_compile_options(${name} PRIVATE ${KVD_UNOPTIMISED})
     target_precompile_headers(${name} REUSE_FROM kvd_test_headers)
   endif()
-  add_test(NAME ${name} COMMAND ${name} --gtest_brief=1)
-  set_tests_properties(${name} PROPERTIES
-    TIMEOUT ${KVD_TEST_TIMEOUT} LABELS "${TEST_LABELS}"
-    ENVIRONMENT "ASAN_OPTIONS=handle_sigill=1;TSAN_OPTIONS=suppressions=${CMAKE_CURRENT_FUNCTION_LIST_DIR}/support/tsan.supp")
+  if(TEST_SPARE_TIME)
+    kvd_spare_time_test(${name} ${TEST_SPARE_TIME} ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${name}> --gtest_brief=1)
+  else()
+    add_test(NAME ${name} COMMAND ${name} --gtest_brief=1)
+    set_tests_properties(${name} PROPERTIES TIMEOUT ${KVD_TEST_TIMEOUT}
+      ENVIRONMENT "ASAN_OPTIONS=handle_sigill=1;TSAN_OPTIONS=suppressions=${CMAKE_CURRENT_FUNCTION_LIST_DIR}/support/tsan.supp")
+  endif()
+  set_tests_properties(${name} PROPERTIES LABELS "${TEST_LABELS}")
   if("threads" IN_LIST TEST_LABELS)
     add_dependencies(threaded_tests ${name})
   elseif("unit" IN_LIST TEST_LABELS)

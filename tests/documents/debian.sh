@@ -8,11 +8,11 @@
 # discarded at the end.
 # --bare: only one machine, a, with the packages that every server has. Packages that kvd may depend on can be installed there
 # with apt.
-# Without COMMAND: only installs that Debian, in build/debian, unless an earlier run has done so.
+# Without COMMAND: only installs that Debian, in build/debian or in $KVD_CACHE/debian, unless an earlier run has done so.
 set -euo pipefail
 
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-readonly ROOT DEBIANS=$ROOT/build/debian
+readonly ROOT DEBIANS=${KVD_CACHE:-$ROOT/build}/debian
 # shellcheck source=tools/devkit/install.sh
 source "$ROOT/tools/devkit/install.sh"
 KIND=${KIND:-full}
@@ -148,7 +148,9 @@ case ${1:-} in
 esac
 [[ $(id -u) -eq 0 ]] || exec sudo KIND="$KIND" "$0" "$@"
 mapfile -t wanted < <(packages | sort -u)
-debian=$DEBIANS/$KIND-$({ echo "${wanted[@]}" && grep ^build "$ROOT/tools/devkit/packages" && declare -f make_debian make_mirror; } | sha256sum | cut -c1-16)
+# A cache outlives upgrades of this machine, after which its programs may need newer libraries.
+versions=${KVD_CACHE:+$(dpkg-query --show "${wanted[@]}" libc6 2>/dev/null || true)}
+debian=$DEBIANS/$KIND-$({ echo "${wanted[*]}$versions" && grep ^build "$ROOT/tools/devkit/packages" && declare -f make_debian make_mirror; } | sha256sum | cut -c1-16)
 mkdir -p "$MACHINES"
 [[ -d $debian ]] || make_debian "$debian" "${wanted[@]}"
 [[ $# -gt 0 ]] || exit 0

@@ -36,7 +36,7 @@ PROMISES = {
 # Guides that continue on the machines of the README, where the packages are built and one server runs.
 GUIDES = [f"man/guides/{name}.md" for name in ("backups", "working-with-keys", "three-servers")]
 # Commands that are not run, and the reason.
-NOT_RUN = {"tools/dev test": "runs this test"}
+NOT_RUN = {"tools/dev test": "takes minutes", "tools/dev test full": "runs this test"}
 
 
 @dataclass

@@ -28,7 +28,7 @@ platform_debian12() {
 }
 
 platform_debian13() {
-  step "Debian 13" "$PLATFORMS/new_system.sh" trixie 'tests/platforms/unchanged.sh "tools/dev run; tools/dev test"'
+  step "Debian 13" "$PLATFORMS/new_system.sh" trixie 'tests/platforms/unchanged.sh "tools/dev run; tools/dev test; tools/dev test full"'
 }
 
 # The versions between and above those of the other parts.

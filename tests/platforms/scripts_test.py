@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """The scripts for developers on machines that lack something, and the linters on files with faults."""
 
+import os
+import re
 import shutil
 import subprocess
 import sys
@@ -24,7 +26,7 @@ class Scripts(unittest.TestCase):
     def run_script(self, script, *words, **environment):
         """Runs it with only those programs that the test has provided."""
         done = subprocess.run([ROOT / script, *words], env={"PATH": str(self.work), **environment}, text=True, check=False,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         return done.returncode, done.stdout
 
     def test_without_apt_only_what_is_missing_is_named(self):
@@ -62,6 +64,46 @@ class Scripts(unittest.TestCase):
             code, said = self.run_script(copy, "kubernetes", "ls", **environment)
             self.assertEqual(code, expected)
             self.assertRegex(said, "needs kube-apiserver: install micromamba.*KVD_KUBERNETES")
+
+    def run_in_a_copy(self, script, *words):
+        """Runs a script of a tree in which all packages are there, builds do nothing, and each build has three tests.
+
+        The file FAILS lists the calls of ninja and ctest that fail. Also returns what was built and tested."""
+        tree = Path(self.enterContext(tempfile.TemporaryDirectory(dir=self.work)))
+        for name in (".ci", "tools/devkit", "tests/platforms", "tests/conformance/npm"):
+            shutil.copytree(ROOT / name, tree / name)
+        shutil.copy(ROOT / "tools/dev", tree / "tools")
+        ruff = re.search(r"RUFF=(\S+)", (ROOT / "tools/devkit/install.sh").read_text())[1]
+        for name in ("unpacked/etcd-client", "unpacked/etcd-server", "unpacked/patroni", f"ruff/ruff-{ruff}.dist-info"):
+            (tree / "build/deps" / name).mkdir(parents=True)
+        fails = f'! grep -qsx "${{0##*/}} ${{2##*/}}" {self.work}/FAILS'
+        note = f'echo "${{0##*/}} ${{2##*/}}" >>{tree}/calls'
+        for name in ("apt-get", "apt-cache", "cmake", "node"):
+            self.imitate(name, "")
+        self.imitate("dpkg-query", 'echo "ii "')
+        self.imitate("npm", f"echo npm >>{tree}/calls; mkdir node_modules")
+        self.imitate("ninja", f"{note}; {fails}")
+        self.imitate("ctest", f"""{note}; mkdir -p $2/Testing/Temporary; touch $2/Testing/Temporary/LastTest.log
+            printf '%s\\n' ' 1/3 Test  #1: a ...   Passed  1 sec' ' 2/3 Test  #2: b ...***Skipped  1 sec'
+            {fails} || {{ echo ' 3/3 Test  #3: c ...***Failed  1 sec'; echo 'the reason'; exit 8; }}
+            echo ' 3/3 Test  #3: c ...   Passed  1 sec'""")
+        code, said = self.run_script(tree / script, *words, PATH=f"{self.work}:{os.defpath}", KVD_KUBERNETES="/", TMPDIR=str(tree))
+        return code, said, sorted((tree / "calls").read_text().splitlines())
+
+    def test_the_quick_tests_need_one_build_and_no_downloads(self):
+        code, said, calls = self.run_in_a_copy("tools/dev", "test")
+        self.assertEqual((code, said.splitlines()[-1]), (0, "2 passed, 0 failed, 1 skipped"), said)
+        self.assertEqual(calls, ["ctest release", "ninja release"])
+
+    def test_continuous_integration_runs_all_builds_and_reports_every_failure(self):
+        code, said, calls = self.run_in_a_copy(".ci/run")
+        self.assertEqual((code, said.splitlines()[-1]), (0, "6 passed, 0 failed, 3 skipped"), said)
+        self.assertEqual(calls, [f"{program} {build}" for program in ("ctest", "ninja") for build in ("asan", "release", "tsan")] + ["npm"])
+        for failure, totals in (("ctest asan", "5 passed, 1 failed, 3 skipped"), ("ninja tsan", "4 passed, 1 failed, 2 skipped")):
+            (self.work / "FAILS").write_text(f"{failure}\n")
+            code, said, calls = self.run_in_a_copy(".ci/run")
+            self.assertEqual((code, said.splitlines()[-1]), (1, totals), said)
+            self.assertIn("ctest release", calls)
 
     def test_each_linter_finds_a_fault(self):
         faults = {"a.cc": "int* p = 0;\n", "e.cc": "int* r = nullptr;\n",

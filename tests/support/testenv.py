@@ -63,7 +63,7 @@ def npm_packages(package: str) -> Path:
     """Returns the directory of the npm packages of tests/conformance/npm. `package` must be installed there."""
     directory = ROOT / "build" / "npm" / "node_modules"
     if not (directory / package).is_dir():
-        raise MissingTool(f"{directory / package} is not there: tools/dev test installs it")
+        raise MissingTool(f"{directory / package} is not there: tools/dev test full installs it")
     return directory
 
 

@@ -1,4 +1,5 @@
 # Checks the coding rules.
 kvd_python_test(tidy SCRIPT tidy.py LABELS tidy)
-kvd_python_test(lint SCRIPT ../../tools/devkit/lint.py ARGUMENTS ${CMAKE_BINARY_DIR} LABELS tidy)
-set_tests_properties(lint PROPERTIES TIMEOUT 3000 PROCESSORS 2 COST 900)
+set(devkit ${KVD_ROOT}/tools/devkit)
+kvd_spare_time_test(lint a 2001 ${devkit}/fast_malloc.sh ${KVD_TEST_PYTHON} -B ${devkit}/lint.py ${CMAKE_BINARY_DIR})
+set_tests_properties(lint PROPERTIES LABELS tidy)

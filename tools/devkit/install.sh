@@ -23,7 +23,7 @@ needs_of() {
   local boost=$OLDEST_BOOST tidy=19
   ! has_apt || boost=$(boost_version)
   [[ -z $(command -v clang-tidy-22 || apt-cache pkgnames clang-tidy-22 2>/dev/null) ]] || tidy=22
-  awk -v groups=" $* " -v boost="$boost" -v tidy="$tidy" \
+  awk -v groups=" ${*/#test/test quick} " -v boost="$boost" -v tidy="$tidy" \
     'index(groups, " " $1 " ") { sub(/BOOST/, boost); gsub(/TIDY/, tidy); print $2, $3, $4 }' \
     "$ROOT/tools/devkit/packages" | sort -u
 }
@@ -139,6 +139,6 @@ install_npm() {
   # If no registry responds, npm may wait forever.
   (cd "$to" && timeout 300 npm ci --silent --cache .cache) ||
     fail "npm could not install what $from/package-lock.json lists. It needs the npm registry once;" \
-      "without it, copy $to from a machine where \`tools/dev test\` has run"
+      "without it, copy $to from a machine where \`tools/dev test full\` has run"
   cp "$from/package-lock.json" "$to/node_modules/.installed"
 }

@@ -1,6 +1,6 @@
 # Sourced by tools/dev. Builds and tests in steps, each of which has its own log file.
 
-readonly LOGS="$ROOT/build/logs"
+readonly LOGS="$ROOT/build/logs" FAST_MALLOC=$ROOT/tools/devkit/fast_malloc.sh
 SUMMARY=()
 
 # failed_tests LOG: prints the end of what each failed test printed. In ctest's log, other tests may have ended after it.
@@ -16,23 +16,46 @@ failed_tests() {
     END { print_end() }' "$1"
 }
 
-# step NAME COMMAND...: runs a command and prints how long it took. If it fails, prints the end of its log and exits.
-step() {
-  local name=$1 began=$SECONDS log
+# show_progress NAME LOG: until its input ends, prints how far ninja or ctest has come: on a terminal every second and in one line,
+# otherwise every minute.
+show_progress() {
+  local seconds=0 count
+  while read -r -t 1 || (($? > 128)); do
+    ((++seconds % 60 == 0)) || [[ -t 1 ]] || continue
+    count=$(sed -nE 's#^[[ ]*([0-9]+)/([0-9]+)(\]| Test) .*#\1 of \2#p' "$2" | tail -n 1)
+    printf '%-34s      %4d s  %s' "$1" $seconds "$count"
+    if [[ -t 1 ]]; then printf '\e[K\r'; else echo; fi
+  done 2>/dev/null
+}
+
+# try_step NAME COMMAND...: runs a command and prints how long it took. If it fails, prints the end of its log. The progress is
+# that in its log, or in the file FOLLOW.
+try_step() {
+  local name=$1 began=$SECONDS log progress status=0
   shift
   log="$LOGS/${name// /-}.log"
   mkdir -p "$LOGS"
+  exec {progress}> >(show_progress "$name" "${FOLLOW:-$log}")
+  "$@" >"$log" 2>&1 {progress}>&- || status=$?
+  exec {progress}>&-
+  [[ ! -t 1 ]] || printf '\r\e[K'
   printf '%-34s ' "$name"
-  if "$@" >"$log" 2>&1; then
+  if [[ $status -eq 0 ]]; then
     printf 'ok   %4d s\n' $((SECONDS - began))
     SUMMARY+=("$(printf '%-34s %4d s' "$name" $((SECONDS - began)))")
     return
   fi
   [[ $(head -n 1 "$log") != SKIPPED:* ]] || { cat "$log" && return; }
   printf 'FAILED after %d s\n' $((SECONDS - began))
+  SUMMARY+=("$(printf '%-34s %4d s  FAILED: %s' "$name" $((SECONDS - began)) "$log")")
   tail -n "${KVD_LOG_LINES:-40}" "$log"
   failed_tests "$log"
-  fail "$name failed; the whole log is $log"
+  return 1
+}
+
+# step NAME COMMAND...: the same, but exits if the command fails.
+step() {
+  try_step "$@" || fail "$1 failed; the whole log is $LOGS/${1// /-}.log"
 }
 
 # configure PRESET [CMAKE ARGUMENT...]: warnings are errors only on the systems whose compilers are known to print none.
@@ -46,7 +69,7 @@ configure() {
 compile() {
   local preset=$1
   shift
-  cmake --build "$ROOT/build/$preset" --target "$@"
+  "$FAST_MALLOC" cmake --build "$ROOT/build/$preset" --target "$@"
 }
 
 # check PRESET CTEST-ARGUMENT...
@@ -70,10 +93,7 @@ check_changes() {
   for folder in $(sed -nE 's#^(libraft|libkv|tests/unit)/([^/]+)/.*#\2#p; s#^tools/.*#tools#p' <<<"$paths" | sort -u); do
     [[ ! -d $ROOT/tests/unit/$folder ]] || folders+=("tests/unit/$folder")
   done
-  if [[ ${#folders[@]} -eq 0 ]]; then
-    say "there are no unit tests for this; tools/dev test runs all other tests"
-    return
-  fi
+  [[ ${#folders[@]} -gt 0 ]] || fail "nothing was tested: there are no unit tests for ${1:-the changes}; tools/dev test runs others"
   step "configure" configure dev
   step "build" compile dev "${folders[@]/%//all}"
   for folder in "${folders[@]}"; do
@@ -81,9 +101,9 @@ check_changes() {
   done
 }
 
-# Each test runs once, in the build that finds most mistakes with it: with AddressSanitizer if it parses requests, with
-# ThreadSanitizer if it has threads. The simulator, the crash tests and all measurements need an optimised build. With --all,
-# every build runs all tests that it can.
+# In `test full`, each test runs once, in the build that finds most mistakes with it: with AddressSanitizer if it parses
+# requests, with ThreadSanitizer if it has threads. The simulator, the crash tests and all measurements need an optimised build.
+# With --all, every build runs all tests that it can.
 EVERY=no
 TOOLS='kvd kvctl kvsnap kvwal'
 
@@ -92,6 +112,7 @@ targets() {
   case $1-$EVERY in
     asan-no) echo "$TOOLS" alter_state peer_frame unit_tests ;;
     asan-yes) echo "$TOOLS" alter_state peer_frame unit_tests threaded_tests ;;
+    quick-*) echo "$TOOLS" unit_tests threaded_tests release_tests ;;
     tsan-*) echo kvd kvctl threaded_tests ;;
     release-no) echo "$TOOLS" release_tests ;;
     release-yes) echo all ;;
@@ -104,6 +125,7 @@ selection() {
   case $1-$EVERY in
     asan-no) echo -L 'unit|conformance|server|backups|clients' -LE 'threads' ;;
     asan-yes) echo -L 'unit|conformance|server|backups|clients|tools|differential' ;;
+    quick-*) echo -L 'unit|crash|tools|quick' ;;
     tsan-*) echo -L 'threads|chaos' ;;
     release-no) echo -L 'sim|crash|documents|packages|tidy|tools|differential|soak|release' ;;
     release-yes) echo -LE kubernetes ;;
@@ -113,25 +135,31 @@ selection() {
 
 # preset PART: prints the build in which the tests of the part run.
 preset() {
-  if [[ $1 == upgrade || $1 == kubernetes ]]; then echo release; else echo "$1"; fi
+  if [[ $1 == ?san ]]; then echo "$1"; else echo release; fi
 }
 
-# start_builds PART...: configures and compiles the parts in the background, one after the other. They get the time that tests leave
-# while they wait.
+# start_builds PART...: configures and compiles the builds of the parts in the background, one after the other. They get the time
+# that tests leave while they wait.
 declare -A BUILDS=()
 start_builds() {
-  local part previous=
+  local part build builds=() previous=
+  local -A wanted=()
   for part; do
+    build=$(preset "$part")
+    [[ -n ${wanted[$build]:-} ]] || builds+=("$build")
+    wanted[$build]+=" $(targets "$part")"
+  done
+  for build in "${builds[@]}"; do
     (
       [[ -z $previous ]] || tail --pid="$previous" --sleep-interval=0.2 -f /dev/null
-      # shellcheck disable=SC2046  # a list of words
-      configure "$(preset "$part")" && exec nice -n 19 ninja -C "$ROOT/build/$(preset "$part")" $(targets "$part")
-    ) >"$LOGS/$part-compiler.log" 2>&1 &
-    BUILDS[$part]=$! previous=$!
+      # shellcheck disable=SC2086  # a list of words
+      configure "$build" && exec nice -n 19 "$FAST_MALLOC" ninja -C "$ROOT/build/$build" ${wanted[$build]}
+    ) >"$LOGS/$build-compiler.log" 2>&1 &
+    BUILDS[$build]=$! previous=$!
   done
   trap 'kill "${BUILDS[@]}" 2>/dev/null || true' EXIT
 }
-# end_build PART: waits until this has ended. If it has failed, prints its messages.
+# end_build PRESET: waits until this has ended. If it has failed, prints its messages.
 end_build() {
   local build=${BUILDS[$1]}
   unset "BUILDS[$1]"
@@ -167,39 +195,68 @@ skipped_tests() {
     "$ROOT/build/$1/Testing/Temporary/LastTest.log"
 }
 
-# test_all [--all] [asan|tsan|release|upgrade|kubernetes ...]: runs the given parts, or the first three. With --all, release includes the
-# tests of upgrade.
-test_all() {
-  local began=$SECONDS part skipped=
-  if [[ ${1:-} == --all ]]; then
-    EVERY=yes
-    shift
-  fi
-  [[ $# -gt 0 ]] || set -- asan tsan release
-  for part in "$@"; do
-    [[ $part =~ ^(asan|tsan|release|upgrade|kubernetes)$ ]] ||
-      usage_error "test: unknown part '$part'; it may be asan, tsan, release, upgrade or kubernetes"
-  done
-  install_packages build test
-  keep_sudo
-  use_memory
-  mkdir -p "$LOGS"
-  start_builds "$@"
+# provide_programs PART...: installs what the tests of the parts need, and their builds do not.
+provide_programs() {
   install_packages package image clients lint
   install_npm
   install_ruff
   [[ ! $* =~ release|kubernetes ]] || fetch_kubernetes
   [[ $* != *kubernetes* ]] || fetch_chart_tools
   [[ $* != *kubernetes* ]] || build_etcd >/dev/null
-  while [[ $# -gt 0 ]]; do
-    step "$1 build" end_build "$1"
+}
+
+# count_tests FAILURES LOG...: prints the totals of ctest's logs. FAILURES is the number of failures that they do not show.
+count_tests() {
+  awk -v failed="$1" '
+    /^ *[0-9]+\/[0-9]+ Test +#[0-9]+: / { if (/\*\*\*Skipped/) ++skipped; else if (/ Passed /) ++passed; else ++failed }
+    END { printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped }' /dev/null "${@:2}"
+}
+
+# test_parts PART...: builds and tests. Goes on after a failure, so that one run shows all of them.
+test_parts() {
+  local part build logs=() broken=() skipped= status=0
+  for part; do
+    build=$(preset "$part")
+    if [[ -n ${BUILDS[$build]:-} ]]; then
+      FOLLOW=$LOGS/$build-compiler.log try_step "$build build" end_build "$build" || broken+=("$build") status=1
+    fi
+    [[ " ${broken[*]} " != *" $build "* ]] || continue
     # shellcheck disable=SC2046  # a list of words
-    step "$1 tests" check "$(preset "$1")" -j "$(tests_at_once "$1")" $(selection "$1")
-    skipped+=$(skipped_tests "$(preset "$1")")
-    shift
+    try_step "$part tests" check "$build" -j "$(tests_at_once "$part")" $(selection "$part") || status=1
+    logs+=("$LOGS/$part-tests.log")
+    skipped+=$(skipped_tests "$build") || true
   done
   echo
   printf '%s\n' "${SUMMARY[@]}"
   [[ -z $skipped ]] || echo "skipped:$skipped"
-  printf '%-34s %4d s\n' "everything ${skipped:+else }passed" $((SECONDS - began))
+  printf '%-34s %4d s\n' "in all" $SECONDS
+  count_tests ${#broken[@]} "${logs[@]}"
+  return $status
+}
+
+# test_all [--all] [PART...]: without parts, runs quick, or with --all, full. With --all, release includes the tests of upgrade.
+test_all() {
+  local part parts=() default=quick
+  if [[ ${1:-} == --all ]]; then
+    EVERY=yes default=full
+    shift
+  fi
+  for part in "${@:-$default}"; do
+    case $part in
+      full) parts+=(asan tsan release) ;;
+      quick | asan | tsan | release | upgrade | kubernetes) parts+=("$part") ;;
+      *) usage_error "test: unknown part '$part'; it may be quick, full, asan, tsan, release, upgrade, kubernetes or platforms" ;;
+    esac
+  done
+  if [[ ${parts[*]} == quick ]]; then
+    install_packages build quick
+  else
+    install_packages build test
+    keep_sudo
+  fi
+  use_memory
+  mkdir -p "$LOGS"
+  start_builds "${parts[@]}"
+  [[ ${parts[*]} == quick ]] || provide_programs "${parts[@]}"
+  test_parts "${parts[@]}"
 }

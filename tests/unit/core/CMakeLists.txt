@@ -7,5 +7,5 @@ kvd_test(core_test
 kvd_test(core_random_test
   SOURCES random_cluster_test.cc
   LINKS core_support
-  LABELS release
+  LABELS release quick
   OPTIMISED)

@@ -5,7 +5,7 @@ if(NOT TARGET kvd_flags)
   include(cmake/settings.cmake)
 endif()
 
-# From the inside out; a room links only rooms above it in this list.
+# From the inside out; a module links only modules above it in this list.
 add_subdirectory(base)
 add_subdirectory(core)
 add_subdirectory(founding)

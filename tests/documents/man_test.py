@@ -106,8 +106,8 @@ class Pages(unittest.TestCase):
 
     def test_the_metrics_and_events_of_the_page_exist(self):
         text = page_of("kvd").read_text()
-        rooms = [testenv.ROOT / room for room in ("libkv", "libraft", "tools/kvd")]
-        code = "".join(path.read_text() for room in rooms for path in room.rglob("*.cc"))
+        folders = [testenv.ROOT / folder for folder in ("libkv", "libraft", "tools/kvd")]
+        code = "".join(path.read_text() for folder in folders for path in folder.rglob("*.cc"))
         metrics = set(re.findall(r'"(kvd_\w+)"', (testenv.ROOT / "libkv/api/metrics.cc").read_text()))
         self.assertGreater(len(metrics), 5, "this test has shown nothing")
         self.assertEqual(set(re.findall(r"^\.It Li (kvd_\w+)$", text, re.MULTILINE)), metrics)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Rows of the fault matrix in tests/README.md that need several members, time or many clients.
+"""Rows of the table of bad input in tests/README.md that need several members, time or many clients.
 
 The tests check the errors, and that no data is lost, applied twice or different between the members.
 """

@@ -70,6 +70,13 @@ target_include_directories(kvd_flags INTERFACE ${KVD_ROOT})
 target_link_libraries(kvd_flags INTERFACE Threads::Threads)
 # Libraries and programs are compiled with the same options, so that they can share precompiled headers.
 target_compile_options(kvd_flags INTERFACE -fPIC $<$<CONFIG:Release>:-fno-semantic-interposition>)
+# g++ spends about a tenth of its time on collecting garbage, unless it may use 2 GB.
+cmake_host_system_information(RESULT machine QUERY TOTAL_PHYSICAL_MEMORY NUMBER_OF_LOGICAL_CORES)
+list(JOIN machine " / " megabytes_per_core)
+math(EXPR megabytes_per_core "${megabytes_per_core}")
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND megabytes_per_core GREATER 6000)
+  target_compile_options(kvd_flags INTERFACE --param=ggc-min-heapsize=1000000)
+endif()
 # Each processor has its own protection of jumps and returns.
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   target_compile_options(kvd_flags INTERFACE $<$<CONFIG:Release>:-fcf-protection>)

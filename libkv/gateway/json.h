@@ -2,8 +2,8 @@
 //
 // protobuf's own conversion (google/protobuf/util/json_util.h, version 3.21) cannot replace this:
 // - Its errors have other texts. Clients get those of Go's encoding/json.
-// - It accepts what etcd refuses: unpadded base64, strings as booleans, unquoted names. If it ignores unknown
-//   fields, as it must, it also ignores unknown names of enums.
+// - It accepts what etcd refuses: strings as booleans, unquoted names. If it ignores unknown fields, as it
+//   must, it also ignores unknown names of enums.
 // - It refuses what etcd accepts: null as a request, bytes as an array of numbers, several values in a body.
 // - It cannot write the response to a transaction with more than 32 nested levels. kvd allows 256.
 #pragma once

@@ -13,9 +13,9 @@
 namespace raft {
 
 enum class Base64 : std::uint8_t {
-  kStandard,  ///< the standard alphabet, padded with '=' (Raft section 4)
+  kStandard,  ///< the standard alphabet, padded with '=' (RFC 4648, section 4)
   kUnpadded,  ///< the standard alphabet without padding, as gRPC recommends for binary metadata
-  kUrl,       ///< the URL-safe alphabet without padding (Raft section 5)
+  kUrl,       ///< the URL-safe alphabet without padding (RFC 4648, section 5)
 };
 
 RAFT_EXPORT std::string base64_encode(std::string_view bytes, Base64 form = Base64::kStandard);

@@ -22,7 +22,7 @@ using Index = Strong<std::uint64_t, struct IndexTag>;
 using NodeId = Strong<std::uint64_t, struct NodeIdTag>;
 
 /// Terms and indexes are counted from 0, so a correct member never reaches this number. Messages and
-/// snapshots with higher ones are refused, so that a member can always count on.
+/// snapshots with higher ones are refused, so that adding to a term or an index never overflows.
 inline constexpr std::uint64_t kCountMax = std::uint64_t{1} << 62U;
 
 /// The maximum payload of an entry in bytes. It is far above all limits for clients, and bounds how much

@@ -41,8 +41,8 @@ class Quiet final : public Flushable {
   std::promise<void>& done_;
 };
 
-// Each request for a turn used to add one. The queue grew as long as a client sent too much, and others
-// waited for all of it.
+// If each request for a turn added one, the queue would grow as long as a client sends too much, and others
+// would wait for all of it.
 TEST(Loop, ABusyObjectHasOneTurnBeforeTheNextObject) {
   constexpr int kTurns = 20;
   std::string turns;

@@ -78,6 +78,7 @@ class ControlPlane {
   Outcome<void> grant_event_lease();
   Outcome<void> await_responses(std::size_t unanswered_max);
   void schedule_start(std::uint64_t nodes);
+  bool advance_compaction();
   std::vector<DueCall> take_due(PlaneClock::time_point now);
   void send(const DueCall& due);
   std::string request_for(const DueCall& due);
@@ -109,6 +110,7 @@ class ControlPlane {
   std::unordered_map<std::uint64_t, std::int64_t> nodes_;
   std::int64_t newest_revision_ = 0;
   std::int64_t next_compaction_ = 0;  // the newest revision at the time of the previous one
+  std::int64_t compacted_ = 0;
   std::uint64_t oldest_pod_ = 0;
   std::uint64_t next_pod_ = 0;
   std::uint64_t next_event_ = 0;
@@ -220,12 +222,25 @@ void ControlPlane::schedule_start(std::uint64_t nodes) {
   measure_from_ = now + plan_.warm_up;
 }
 
+/// Returns false if there is nothing to compact yet, because nothing was written or a list is being read.
+bool ControlPlane::advance_compaction() {
+  const std::int64_t revision =
+      std::exchange(next_compaction_, list_revision_ != 0 ? list_revision_ : newest_revision_);
+  if (revision <= compacted_) return false;
+  compacted_ = revision;
+  return true;
+}
+
 std::vector<DueCall> ControlPlane::take_due(PlaneClock::time_point now) {
   std::vector<DueCall> taken;
   const std::lock_guard lock(mutex_);
   while (!due_.empty() && due_.top().due <= now) {
     const DueCall next = due_.top();
     due_.pop();
+    if (next.call == kCompact && !advance_compaction()) {
+      due_.push({now + kStep, kCompact, 0});
+      continue;
+    }
     taken.push_back(next);
     if (next.call != kCreatePod) continue;
     // The number of pods stays the same.
@@ -307,8 +322,7 @@ std::string ControlPlane::request_for(const DueCall& due) {
   if (due.call == kListPods) return list_request();
   if (due.call == kCompact) {
     etcdserverpb::CompactionRequest request;
-    request.set_revision(
-        std::exchange(next_compaction_, list_revision_ != 0 ? list_revision_ : newest_revision_));
+    request.set_revision(compacted_);
     return request.SerializeAsString();
   }
   if (due.call == kRecordEvent) {

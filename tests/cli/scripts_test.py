@@ -271,7 +271,7 @@ class ThreeMembers(unittest.TestCase):
             health = kvctl("endpoint", "health", "--user=root:r", "--timeout", limit, "--dial-timeout=2s")
             self.assertEqual((health.returncode, health.stdout.count("is healthy")), (NO, 2), health.stderr)
             status = kvctl("cluster", "status", "--user=root:r")
-            roles = re.findall(r"(?m)^n\d +[0-9a-f]+ +(leader|follower|does not respond)(?: +kvd \S+ +\d+ .*B)?$", status.stdout)
+            roles = re.findall(r"(?m)^n\d +[0-9a-f]+ +(leader|follower|does not respond)(?: +kvd \S+(?: \S+)? +\d+ .*B)?$", status.stdout)
             self.assertEqual((status.returncode, sorted(roles)), (NO, ["does not respond", "follower", "leader"]), status.stdout)
             with ThreadPoolExecutor() as pool:
                 patient = pool.submit(kvctl, "endpoint", "status", "--cluster", "--user=root:r", f"--timeout={60 * testenv.time_scale()}s")

@@ -7,10 +7,10 @@
 #include <utility>
 
 #include "libkv/machine/state_directory.h"
+#include "libkv/mvcc/storage/database.h"
 #include "libkv/snapshot/state_source.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/overlay_env.h"
-#include "libraft/disk/read_only.h"
 #include "libraft/log/recover.h"
 #include "libraft/log/segment_list.h"
 
@@ -146,10 +146,9 @@ raft::Result<std::vector<StoredState>> stored_states(leveldb::Env& env, const st
   std::vector<StoredState> found;
   for (const raft::Index number : directories) {
     const std::string path = state_path(states, number);
-    const auto database = raft::ReadOnlyDatabase::open(env, path, raft::LogRecoveryMode::kPointInTime);
+    const auto database = Database::open(&env, path, Database::Access::kRead);
     if (!database) continue;
-    const DatabaseSnapshot rows((*database)->database(), path, nullptr);
-    if (const auto header = read_snapshot_header(rows, 0))
+    if (const auto header = read_snapshot_header(*(*database)->snapshot(), 0))
       found.push_back({.path = path, .installed_at = number, .applied = header->last});
   }
   return found;
@@ -170,14 +169,11 @@ raft::Result<void> compare_with_log(const std::vector<StoredState>& states, cons
 
 raft::Result<void> pin_member(raft::OverlayEnv& env, const MemberPaths& paths) {
   ASSIGN_OR_RETURN(const auto directories, state_directories(env, paths.states));
-  std::vector<std::string> pinned;
-  for (const raft::Index number : directories) pinned.push_back(state_path(paths.states, number));
-  pinned.push_back(paths.states);
-  for (const std::string& path : pinned) {
-    const leveldb::Status status = env.pin(path);
-    // A member can remove a state at any time. Then another one has replaced it.
-    if (!status.IsNotFound()) RETURN_IF_ERROR(raft::to_result(status, path));
-  }
+  // A member can remove a state at any time. Then another one has replaced it.
+  for (const raft::Index number : directories)
+    RETURN_IF_ERROR(pin_database(env, state_path(paths.states, number)));
+  if (const leveldb::Status status = env.pin(paths.states); !status.IsNotFound())
+    RETURN_IF_ERROR(raft::to_result(status, paths.states));
   return raft::pin_log(env, paths.log);
 }
 

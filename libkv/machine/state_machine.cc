@@ -14,6 +14,9 @@
 namespace kv {
 namespace {
 
+/// Releasing this last part of the files would take the most work.
+constexpr double kReclaimedDeadShare = 0.05;
+
 /// Reports the time until it is destroyed.
 class OperationTimer {
  public:
@@ -89,6 +92,7 @@ raft::Result<std::vector<AppliedCommand>> KvStateMachine::apply_all(std::span<co
   const auto earlier = unread.empty() ? std::nullopt : std::optional(view());
   RETURN_IF_ERROR(store.commit({.index = entries.back().index, .term = entries.back().term}));
   state_->publish_tables();
+  if (command_version() >= kGenerationsVersion) RETURN_IF_ERROR(store.core()->database->use_generations());
   for (auto& [position, ranges] : unread) {
     outcomes[position].outcome.unread = std::make_shared<const UnreadResults>(
         UnreadResults{.ranges = std::move(ranges), .view = view(), .earlier = earlier});
@@ -112,13 +116,12 @@ CollectedChanges KvStateMachine::take_changes() {
   return state_->store->take_changes();
 }
 
-raft::Result<bool> KvStateMachine::compact_some(bool may_postpone) {
+raft::Result<bool> KvStateMachine::compact_some(bool /*may_postpone*/) {
   if (fault_) return raft::fail(*fault_);
   Store& store = *state_->store;
   // The index comes first: until it is saved, the compaction waits for its view.
   auto more = options_.use_saved_index ? store.save_index_some(*options_.env) : false;
-  if (more && !*more)
-    more = store.compact_some(may_postpone ? options_.postpone_deletion_from_bytes : UINT64_MAX);
+  if (more && !*more) more = store.compact_some();
   if (auto swept = delete_retired_states(); !swept) more = raft::fail(std::move(swept.error()));
   if (!more) fault_ = more.error();
   return more;
@@ -153,17 +156,12 @@ raft::Result<void> KvStateMachine::sync() {
 }
 
 raft::Result<std::optional<raft::Index>> KvStateMachine::try_sync() {
-  if (!fault_ && state_->store->core()->database->log().skips()) return state_->store->poll_sync();
   RETURN_IF_ERROR(sync());
   return applied().index;
 }
 
-raft::Result<void> KvStateMachine::skip_log(bool skips) {
+raft::Result<void> KvStateMachine::skip_log(bool /*skips*/) {
   if (fault_) return raft::fail(*fault_);
-  Database& database = *state_->store->core()->database;
-  if (skips == database.log().skips()) return {};
-  if (!skips) return sync();
-  database.log().skip();
   return {};
 }
 
@@ -173,8 +171,11 @@ raft::Result<void> KvStateMachine::save_index() const {
 
 std::unique_ptr<DatabaseSnapshot> KvStateMachine::open_rows() const {
   const std::shared_ptr<StoreCore> core = state_->view->load()->core();
-  const Database& database = *core->database;
-  return std::make_unique<DatabaseSnapshot>(database.rows(), database.path(), core);
+  return core->database->snapshot(core);
+}
+
+std::vector<std::string> KvStateMachine::directories() const {
+  return state_->view->load()->core()->database->directories();
 }
 
 raft::Result<std::unique_ptr<raft::SnapshotSource>> KvStateMachine::open_snapshot() const {
@@ -299,13 +300,12 @@ std::uint64_t KvStateMachine::measure_bytes_on_disk() const {
 raft::Result<void> KvStateMachine::reclaim(const std::function<bool()>& should_continue) {
   const OperationTimer timer(options_.observer, options_.observer.reclaimed);
   const std::shared_ptr<StoreCore> core = state_->view->load()->core();
-  const std::int64_t compacted = view().compacted_revision();
-  if (bytes_on_disk() >= options_.postpone_deletion_from_bytes) {
-    RETURN_IF_ERROR(core->database->reclaim(should_continue, compacted, Database::Files::kUnmerged));
-    if (measure_bytes_on_disk() <= bytes_in_use() + bytes_in_use() / 10) return {};
-    return core->database->reclaim(should_continue, compacted);
-  }
-  return core->database->reclaim(should_continue);
+  return core->database->reclaim(should_continue, kReclaimedDeadShare);
+}
+
+raft::Result<bool> KvStateMachine::collect_garbage(const std::function<bool()>& should_continue) {
+  const std::shared_ptr<StoreCore> core = state_->view->load()->core();
+  return core->database->collect_garbage(should_continue);
 }
 
 raft::Result<void> KvStateMachine::defragment(const std::function<bool()>& should_continue) {

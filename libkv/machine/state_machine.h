@@ -78,8 +78,7 @@ struct KvStateMachineOptions {
   /// Must be the same on every member, and must never change.
   SessionLimits sessions;
   StateMachineObserver observer;
-  /// A state of this size may keep compacted records until they are a third of it; see compact_some().
-  std::uint64_t postpone_deletion_from_bytes = UINT64_MAX;
+  std::uint64_t postpone_deletion_from_bytes = UINT64_MAX;  ///< deprecated: has no effect
 };
 
 /// The outcome of an applied command, for the member that proposed it.
@@ -134,8 +133,8 @@ class KV_EXPORT KvStateMachine {
   [[nodiscard]] CollectedChanges take_changes();
 
   /// Deletes a limited number of compacted records. Returns false if there are none, and also while readers
-  /// of an older view need them; compacting() tells the difference. With `may_postpone`, a large state leaves
-  /// few records to a later compaction.
+  /// of an older view need them; compacting() tells the difference. `may_postpone` is deprecated, and has no
+  /// effect.
   [[nodiscard]] raft::Result<bool> compact_some(bool may_postpone = false);
 
   /// Whether compact_some() has yet to delete a state that install() has replaced. Only for its thread.
@@ -144,10 +143,9 @@ class KV_EXPORT KvStateMachine {
   /// Makes everything that was applied durable. Must be called before the corresponding log entries are
   /// deleted.
   [[nodiscard]] raft::Result<void> sync();
-  /// See raft::StateMachine::try_sync().
+  /// Deprecated: calls sync(), and returns the last applied entry.
   [[nodiscard]] raft::Result<std::optional<raft::Index>> try_sync();
-  /// Sets whether the state skips LevelDB's log files (libkv/mvcc/FORMAT.md#skipping-the-log-files). The end
-  /// of this waits for the disk. sync(), save_index() and install() also end it.
+  /// Deprecated: has no effect.
   [[nodiscard]] raft::Result<void> skip_log(bool skips);
 
   /// Saves the key index, so that the next start with use_saved_index is much faster. To be called before the
@@ -156,6 +154,8 @@ class KV_EXPORT KvStateMachine {
 
   /// The rows of the current state, as they are now. open_snapshot() reads them too.
   [[nodiscard]] std::unique_ptr<DatabaseSnapshot> open_rows() const;
+  /// The directories of the databases that the current state consists of. The first one contains the others.
+  [[nodiscard]] std::vector<std::string> directories() const;
   /// Opens a consistent snapshot of the current state, which can be read while writes continue. It covers at
   /// least the entries up to applied() at the time of the call. Files that are replaced later keep their
   /// disk space until the snapshot is closed, so close it soon.
@@ -215,7 +215,10 @@ class KV_EXPORT KvStateMachine {
   /// take long: `should_continue` is called from time to time, and the rewrite stops when it returns false.
   /// Requires an Env with a background thread. Only one call at a time.
   [[nodiscard]] raft::Result<void> reclaim(const std::function<bool()>& should_continue);
-  /// Like reclaim(), but rewrites all files, whatever that gains: afterwards none that is in use contains a
+  /// Does one step of the regular work that keeps the deleted data below a third of the files. Returns true
+  /// if there may be more. To be called about every second. Requirements as for reclaim().
+  [[nodiscard]] raft::Result<bool> collect_garbage(const std::function<bool()>& should_continue);
+  /// Like reclaim(), but rewrites files however little that gains: afterwards none that is in use contains a
   /// deleted row.
   [[nodiscard]] raft::Result<void> defragment(const std::function<bool()>& should_continue);
   /// The size of the tables that are not part of the state: they were replaced, or are being written.

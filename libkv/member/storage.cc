@@ -17,9 +17,6 @@
 namespace kv::member {
 namespace {
 
-/// A smaller state is rewritten in a moment.
-constexpr std::uint64_t kLargeStateBytes = 64U << 20U;
-
 /// An error is only logged, so that a full disk does not prevent the start.
 void lock_out_etcd(const DataDirectory& directory, const raft::LogSink& log) {
   const auto renamed = directory.lock_out_etcd();
@@ -46,11 +43,11 @@ constexpr int kFileCheckAttempts = 4;
 constexpr int kEqualErrorsOfDamage = 3;
 
 raft::Result<void> verify_files_once(leveldb::Env& env, const DataDirectory& directory,
-                                     const std::string& state, raft::Index applied) {
+                                     const std::vector<std::string>& state, raft::Index applied) {
   ASSIGN_OR_RETURN(const Identity identity, directory.identity());
   RETURN_IF_ERROR(directory.check_log(identity));
   RETURN_IF_ERROR(read_last_start(directory));
-  RETURN_IF_ERROR(raft::check_database_files(env, state));
+  for (const std::string& database : state) RETURN_IF_ERROR(raft::check_database_files(env, database));
   ASSIGN_OR_RETURN(const raft::RecoveredLog log, raft::verify_log(env, directory.log()));
   if (log.state.last < applied && !log.is_new) {
     return raft::fail(
@@ -102,8 +99,7 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
                               .use_saved_index = true,
                               .cluster_id = list.cluster,
                               .log_base = self.log_->initial_state().base.index,
-                              .first = first,
-                              .postpone_deletion_from_bytes = kLargeStateBytes};
+                              .first = first};
   state.observer.receiving = [&self](std::uint64_t bytes) {
     self.received_bytes_.store(bytes, std::memory_order_relaxed);
   };
@@ -112,7 +108,7 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   return storage;
 }
 
-raft::Result<void> verify_files(const DataDirectory& directory, const std::string& state,
+raft::Result<void> verify_files(const DataDirectory& directory, const std::vector<std::string>& state,
                                 raft::Index applied) {
   // Not the Env of the member, in which every error is final.
   const auto env = raft::make_posix_env({});

@@ -40,7 +40,7 @@ class Storage {
 
 /// Reads the whole Raft log, which must reach the entry `applied`, and the files that say whose `directory`
 /// is. Checks that the database in `state` has all its files. The member may write meanwhile.
-raft::Result<void> verify_files(const DataDirectory& directory, const std::string& state,
+raft::Result<void> verify_files(const DataDirectory& directory, const std::vector<std::string>& state,
                                 raft::Index applied);
 
 }  // namespace kv::member

@@ -25,38 +25,20 @@ struct StoreMetadata {
 };
 
 /// Physical compaction. It removes compacted versions from the index and then deletes their records, both in
-/// small steps. It starts when no epoch can read below `target` any more, and after a sync: if a crash
-/// discards writes that were not synced, no record may be missing that the recovered compacted revision still
-/// requires.
-///
-/// Once records are deleted, LevelDB soon rewrites all tables that contain any of them. So a large store
-/// first counts them, and if they are few, leaves them to a later compaction.
+/// small steps. It starts when no epoch can read below `target` any more.
 struct Compaction {
   std::int64_t target = kNeverCompacted;
   std::int64_t completed = kNeverCompacted;  ///< the last target whose records were deleted
-  bool counting = false;                     ///< the keys are examined only to count the compacted records
-  std::uint64_t counted_records = 0;
-  std::uint64_t counted_bytes = 0;
-  std::uint64_t postponed_bytes = 0;  ///< of the compacted records that are known to be stored
-  bool scanning = false;              ///< not all keys have been examined yet
-  bool synced = false;                ///< `target` is durable
-  std::string cursor;                 ///< next key to examine
+  bool scanning = false;                     ///< not all keys have been examined yet
+  std::string cursor;                        ///< next key to examine
   std::deque<OldVersion>
       to_delete;  ///< removed from the index, but not yet from the disk; in ascending order for each key
 
   void start(std::int64_t revision) {
-    counting = !has_work() || counting;  // a deletion that has begun goes on
-    counted_records = counted_bytes = 0;
     target = revision;
     scanning = true;
-    synced = false;
     cursor.clear();
   }
-  void begin_deleting() {
-    start(target);
-    counting = false;
-  }
-  [[nodiscard]] bool is_postponed() const { return !has_work() && completed < target; }
   [[nodiscard]] bool has_work() const { return scanning || !to_delete.empty(); }
 };
 

@@ -11,6 +11,10 @@ namespace kv {
 DatabaseSnapshot::DatabaseSnapshot(leveldb::DB& database, std::string path, std::shared_ptr<const void> owner)
     : owner_(std::move(owner)), path_(std::move(path)), rows_(database.NewIterator(raft::scan_options())) {}
 
+DatabaseSnapshot::DatabaseSnapshot(std::unique_ptr<leveldb::Iterator> rows, std::string path,
+                                   std::shared_ptr<const void> owner)
+    : owner_(std::move(owner)), path_(std::move(path)), rows_(std::move(rows)) {}
+
 DatabaseSnapshot::~DatabaseSnapshot() = default;
 
 leveldb::Iterator& DatabaseSnapshot::iterator() const {

@@ -17,13 +17,15 @@ class Iterator;
 
 namespace kv {
 
-/// Creating one is cheap, and writes can continue. It is one iterator of LevelDB, and not one of its
+/// Creating one is cheap, and writes can continue. It uses iterators of LevelDB, and not its
 /// snapshots, with which deleted rows can come back (libraft/disk/README.md#f5). So it keeps the files that
 /// the database had at that moment, even if they are rewritten meanwhile. Thread: one at a time.
 class KV_EXPORT DatabaseSnapshot {
  public:
   /// Captures the current rows. `path` names the database in error messages. `owner` keeps the database open.
   DatabaseSnapshot(leveldb::DB& database, std::string path, std::shared_ptr<const void> owner);
+  DatabaseSnapshot(std::unique_ptr<leveldb::Iterator> rows, std::string path,
+                   std::shared_ptr<const void> owner);
   ~DatabaseSnapshot();
   DatabaseSnapshot(const DatabaseSnapshot&) = delete;
   DatabaseSnapshot& operator=(const DatabaseSnapshot&) = delete;

@@ -16,7 +16,6 @@ constexpr std::uint8_t kMarkVersion = 1;
 constexpr std::uint8_t kDeleted = 1U << 0U;
 constexpr std::uint64_t kMarkSub = ~0ULL;
 constexpr std::size_t kRecordKeyBytes = 2 + 8 + 8;
-constexpr std::size_t kMarkKeyBytes = kRecordKeyBytes + 8;
 constexpr std::size_t kChecksumBytes = 8;
 
 void put_big_endian(char* out, std::uint64_t value) {

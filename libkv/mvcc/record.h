@@ -13,9 +13,13 @@
 
 namespace kv {
 
-/// The format version of the state, which is stored under kFormatKey. A state with another version is
-/// rejected.
+/// The format versions of a state, which are stored under kFormatKey: in one database or a snapshot, and with
+/// generations. A state with another version is rejected.
 inline constexpr std::uint8_t kStateFormat = 1;
+inline constexpr std::uint8_t kGenerationsFormat = 2;
+constexpr bool is_known_format(std::string_view value) {
+  return value.size() == 1 && (value[0] == kStateFormat || value[0] == kGenerationsFormat);
+}
 inline constexpr std::string_view kFormatKey = "f/format";
 /// Keys of the tables that are written in the same batches. They belong to libkv/machine (alarms, members,
 /// configuration, command version), libkv/lease, libkv/session and libkv/auth (users, roles).
@@ -30,6 +34,10 @@ inline constexpr std::string_view kSessionPrefix = "s/";
 inline constexpr std::string_view kUserPrefix = "u/";
 /// Records and end marks, in order of revision.
 inline constexpr std::string_view kRecordPrefix = "r/";
+/// The catalog of the generations. Only the storage itself sees these rows.
+inline constexpr std::string_view kCatalogPrefix = "g/";
+inline constexpr std::size_t kMarkKeyBytes = 26;
+inline constexpr std::size_t kMarkBytes = 65;
 
 /// A change of a key. The strings belong to the caller or to the bytes from which the record was decoded.
 struct Record {

@@ -13,7 +13,7 @@ constexpr int kRowsPerStep = 128;
 }  // namespace
 
 raft::Result<bool> RecordCheck::step(const Database& database, std::int64_t compacted, IndexView index,
-                                     std::vector<Revision>& returned) {
+                                     Returned& returned) {
   if (std::exchange(compacted_, compacted) != compacted) chain_known_ = false;
   int rows = 0;
   bool more = false;
@@ -36,14 +36,14 @@ raft::Result<bool> RecordCheck::step(const Database& database, std::int64_t comp
 }
 
 raft::Result<void> RecordCheck::verify(const ParsedKey& key, std::string_view bytes, IndexView index,
-                                       std::vector<Revision>& returned) {
+                                       Returned& returned) {
   if (!key.is_mark) {
     ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(key.revision, bytes));
     chain_ = extend_chain(chain_, decoded.checksum);
     if (key.revision.main >= compacted_) return {};
     const Entry* const entry = index.find(decoded.record.key);
     const auto known = entry == nullptr ? std::nullopt : version_at(*entry, key.revision.main);
-    if (!known || known->main != key.revision.main) returned.push_back(key.revision);
+    if (!known || known->main != key.revision.main) returned.emplace_back(key.revision, bytes.size());
     return {};
   }
   ASSIGN_OR_RETURN(const EndMark mark, decode_mark(bytes));

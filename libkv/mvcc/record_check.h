@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "libkv/mvcc/database.h"
 #include "libkv/mvcc/index_view.h"
 #include "libkv/mvcc/record.h"
+#include "libkv/mvcc/storage/database.h"
 #include "libraft/base/result.h"
 
 namespace kv {
@@ -16,6 +16,8 @@ namespace kv {
 /// marks shows them (FORMAT.md#what-a-reader-verifies). Thread: the writer's.
 class RecordCheck {
  public:
+  using Returned = std::vector<std::pair<Revision, std::size_t>>;  ///< records, with their sizes
+
   /// Records of later revisions are not verified.
   explicit RecordCheck(std::int64_t last_revision) : last_revision_(last_revision) {}
 
@@ -24,11 +26,11 @@ class RecordCheck {
   /// Compacted records that `index` does not have were deleted, and have come back
   /// (libraft/disk/README.md#f5). They are added to `returned`.
   [[nodiscard]] raft::Result<bool> step(const Database& database, std::int64_t compacted, IndexView index,
-                                        std::vector<Revision>& returned);
+                                        Returned& returned);
 
  private:
   [[nodiscard]] raft::Result<void> verify(const ParsedKey& key, std::string_view bytes, IndexView index,
-                                          std::vector<Revision>& returned);
+                                          Returned& returned);
 
   const std::int64_t last_revision_;
   std::string next_{kRecordPrefix};

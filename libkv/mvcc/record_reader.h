@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "libkv/mvcc/change.h"
-#include "libkv/mvcc/database.h"
 #include "libkv/mvcc/key_value.h"
 #include "libkv/mvcc/revision.h"
+#include "libkv/mvcc/storage/database.h"
 #include "libkv/mvcc/value_cache.h"
 #include "libraft/base/result.h"
 

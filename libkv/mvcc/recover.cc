@@ -152,11 +152,12 @@ raft::Result<void> Recovery::add_end_mark(const ParsedKey& key, std::string_view
 raft::Result<bool> is_new_state(const Database& database) {
   ASSIGN_OR_RETURN(const auto format, database.get(kFormatKey));
   if (format) {
-    if (format->size() == 1 && static_cast<std::uint8_t>((*format)[0]) == kStateFormat) return false;
+    if (is_known_format(*format)) return false;
     const std::string found =
         format->empty() ? "none" : std::to_string(static_cast<std::uint8_t>((*format)[0]));
-    return raft::fail(ErrorCode::kMismatch, database.path(),
-                      "state format " + found + ", this version reads " + std::to_string(kStateFormat));
+    return raft::fail(
+        ErrorCode::kMismatch, database.path(),
+        "state format " + found + ", this version reads up to " + std::to_string(kGenerationsFormat));
   }
   bool empty = true;
   RETURN_IF_ERROR(database.scan("", [&](std::string_view, std::string_view) -> raft::Result<Database::Step> {
@@ -170,8 +171,7 @@ raft::Result<bool> is_new_state(const Database& database) {
 namespace {
 
 raft::Result<EndMark> last_mark(const Database& database) {
-  ASSIGN_OR_RETURN(const auto last_row,
-                   DatabaseSnapshot(database.rows(), database.path(), nullptr).last(kRecordPrefix));
+  ASSIGN_OR_RETURN(const auto last_row, database.snapshot()->last(kRecordPrefix));
   if (!last_row) return corrupt(database.path(), "contains no end mark");
   ASSIGN_OR_RETURN(const ParsedKey last_key, parse_key(last_row->first));
   if (!last_key.is_mark)
@@ -201,6 +201,13 @@ raft::Result<StoreMetadata> recover(const Database& database, KeyIndex& index) {
 raft::Result<StoreMetadata> recover_from(const Database& database, StoreMetadata saved, KeyIndex& index) {
   ASSIGN_OR_RETURN(const EndMark last, last_mark(database));
   const std::string from = mark_key(saved.mark.revision, 0);
+  // The oldest end marks may have been deleted since, and must not be deleted twice. One that cannot be read
+  // is left alone too.
+  const auto is_gone = [&](const EndMarkPosition& mark) {
+    return !database.get(mark_key(mark.revision, mark.batch)).value_or(std::nullopt);
+  };
+  saved.marks.erase(saved.marks.begin(),
+                    std::partition_point(saved.marks.begin(), saved.marks.end() - 1, is_gone));
   Recovery recovery(last, std::move(saved), index);
   return add_rows(database, from, recovery);
 }

@@ -6,9 +6,9 @@
 
 #include "libkv/export.h"
 #include "libkv/mvcc/compaction.h"
-#include "libkv/mvcc/database.h"
 #include "libkv/mvcc/key_index.h"
 #include "libkv/mvcc/record.h"
+#include "libkv/mvcc/storage/database.h"
 #include "libraft/base/result.h"
 
 namespace kv {

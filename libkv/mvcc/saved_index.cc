@@ -4,10 +4,10 @@
 
 #include <memory>
 
-#include "libkv/mvcc/database.h"
 #include "libkv/mvcc/history.h"
 #include "libkv/mvcc/index_builder.h"
 #include "libkv/mvcc/slice.h"
+#include "libkv/mvcc/storage/database.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
 #include "libraft/disk/database.h"

@@ -1,10 +1,8 @@
 #include "libkv/mvcc/store.h"
 
-#include <leveldb/write_batch.h>
-
 #include <algorithm>
 
-#include "libkv/mvcc/store_batch.h"
+#include "libkv/mvcc/storage/row_batch.h"
 #include "libraft/base/check.h"
 
 namespace kv {
@@ -23,7 +21,7 @@ Store::Store(std::shared_ptr<StoreCore> core, StoreMetadata metadata, RowHashes 
     : core_(std::move(core)),
       metadata_(std::move(metadata)),
       row_hashes_(std::move(row_hashes)),
-      batch_(std::make_unique<Batch>()),
+      batch_(std::make_unique<RowBatch>()),
       unverified_(std::move(unverified)) {
   if (metadata_.mark.compacted > kNeverCompacted) compaction_.start(metadata_.mark.compacted);
   if (!unverified_) bytes_unsaved_ = metadata_.bytes_in_use;
@@ -200,17 +198,7 @@ raft::Result<void> Store::commit(raft::EntryId applied) {
 }
 
 raft::Result<void> Store::sync() {
-  awaited_sync_.reset();
   return core_->database->sync();
-}
-
-std::optional<raft::Index> Store::poll_sync() {
-  const Database& database = *core_->database;
-  RAFT_CHECK(database.log().skips());
-  if (!awaited_sync_)
-    awaited_sync_ = {.applied = applied().index, .write_buffer = database.log().write_buffer()};
-  if (database.log().is_only_in_memory(awaited_sync_->write_buffer)) return std::nullopt;
-  return std::exchange(awaited_sync_, std::nullopt)->applied;
 }
 
 raft::Result<void> Store::write_batch() {
@@ -221,13 +209,12 @@ raft::Result<void> Store::write_batch() {
   batch_->put(mark_key(next.revision, next.batch), encode_mark(mark));
   // Keep only one end mark for each revision, so that batches without changes do not accumulate.
   if (last.revision == next.revision) {
-    batch_->remove(mark_key(last.revision, last.batch));
+    batch_->remove(mark_key(last.revision, last.batch), kMarkBytes);
     metadata_.marks.pop_back();
   }
   metadata_.marks.push_back(next);
   const std::uint64_t bytes = batch_->bytes();
-  RETURN_IF_ERROR(core_->database->write(batch_->rows()));
-  batch_->clear();
+  RETURN_IF_ERROR(core_->database->write(*batch_));
   pending_.clear();
   measure(bytes);
   return {};
@@ -244,8 +231,7 @@ void Store::publish() {
       .deleted = compaction_.completed,
       .bytes_written = bytes_written_,
       .bytes_on_disk = std::max<std::uint64_t>(1, bytes_on_disk_ + bytes_unmeasured_),
-      .bytes_in_use =
-          std::min(metadata_.bytes_in_use - compaction_.postponed_bytes, bytes_on_disk_ + bytes_unmeasured_),
+      .bytes_in_use = std::min(metadata_.bytes_in_use, bytes_on_disk_ + bytes_unmeasured_),
       .writes = counts_,
       .state = {.index = metadata_.mark.applied.index, .hash = state_hash()}};
   published_->store(std::make_shared<const ReadView::Impl>(core_, index, std::move(pin), stats));

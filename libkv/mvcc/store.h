@@ -118,14 +118,10 @@ class Store {
   /// is final: nothing was published, and the store must not be used any more.
   [[nodiscard]] raft::Result<void> commit(raft::EntryId applied);
   [[nodiscard]] raft::Result<void> sync();
-  /// Replaces sync() while the database skips its log. Returns nothing until the entries that were applied at
-  /// the first call are in tables, and then the last of them.
-  [[nodiscard]] std::optional<raft::Index> poll_sync();
   /// Performs one small step of the physical compaction, or verifies some of the records that were not read
   /// when the store was opened. Returns true if another step can follow at once, and false if everything is
-  /// done, or while readers of an older view need the records. A store with `postpone_from_bytes` or more
-  /// keeps compacted records as long as they are few (compaction.h).
-  [[nodiscard]] raft::Result<bool> compact_some(std::uint64_t postpone_from_bytes = UINT64_MAX);
+  /// done, or while readers of an older view need the records.
+  [[nodiscard]] raft::Result<bool> compact_some();
   /// Saves the index for the next start. Does nothing while compacted records are being deleted.
   [[nodiscard]] raft::Result<void> save_index(leveldb::Env& env);
   /// Performs one small step of the same, if it is due: after `interval_bytes` were written, or much more
@@ -157,15 +153,9 @@ class Store {
   [[nodiscard]] std::size_t live_epochs() const { return core_->epochs.live(); }
 
  private:
-  class Batch;
   struct Write {
     std::int64_t lease = 0;
     bool deleted = false;
-  };
-
-  struct AwaitedSync {
-    raft::Index applied;
-    std::uint64_t write_buffer = 0;
   };
 
   /// Adds the next change of the current request to the batch, the index and the cache.
@@ -180,9 +170,6 @@ class Store {
   [[nodiscard]] raft::Result<void> write_batch();
   void publish();
   void measure(std::uint64_t bytes_written);
-  /// Counts the compacted records of a limited number of keys, and at the end decides whether they are
-  /// deleted.
-  void count_compacted();
   /// Removes compacted versions from the index, for a limited number of keys.
   void compact_index();
   [[nodiscard]] raft::Result<void> delete_records();
@@ -192,7 +179,7 @@ class Store {
   StoreMetadata metadata_;
   Compaction compaction_;
   RowHashes row_hashes_;
-  std::unique_ptr<Batch> batch_;
+  std::unique_ptr<RowBatch> batch_;
   PendingRecords pending_;
   std::vector<LeaseChange> lease_changes_;
   CollectedChanges collected_;
@@ -208,13 +195,11 @@ class Store {
   WriteCounts counts_;
   std::uint64_t bytes_on_disk_ = 1;
   std::uint64_t bytes_unmeasured_ = 0;
-  std::uint64_t bytes_written_ = 0;       // since the store was opened
-  std::uint64_t bytes_unsaved_ = 0;       // that a start would read, besides the saved index
-  std::int64_t saved_revision_ = 0;       // of that index
-  bool has_deleted_since_saving_ = true;  // not known after a start
+  std::uint64_t bytes_written_ = 0;    // since the store was opened
+  std::uint64_t bytes_unsaved_ = 0;    // that a start would read, besides the saved index
+  std::int64_t saved_revision_ = 0;    // of that index
+  bool is_saved_index_stale_ = false;  // a later tombstone was deleted, so a start cannot bring it up to date
   std::optional<IndexWriter> index_writer_;
-  std::uint64_t index_write_buffer_ = 0;  // has the end mark of that index
-  std::optional<AwaitedSync> awaited_sync_;
   PublishedView published_ = std::make_shared<Published<ReadView::Impl>>();
 };
 

@@ -1,9 +1,8 @@
 // Creates a new state, or recovers an existing one.
 #include "libkv/mvcc/recover.h"
 #include "libkv/mvcc/saved_index.h"
+#include "libkv/mvcc/storage/row_batch.h"
 #include "libkv/mvcc/store.h"
-#include "libkv/mvcc/store_batch.h"
-#include "libraft/disk/database.h"
 
 namespace kv {
 namespace {
@@ -19,11 +18,11 @@ raft::Result<StoreMetadata> create(const StoreOptions& options, Database& databa
   StoreMetadata metadata;
   metadata.mark.applied = options.first;
   metadata.marks.push_back({.revision = metadata.mark.revision, .batch = 1});
-  leveldb::WriteBatch rows;
+  RowBatch rows;
   const char format = static_cast<char>(kStateFormat);
-  rows.Put(std::string(kFormatKey), {&format, 1});
-  for (const auto& [key, value] : options.initial_rows) rows.Put(key, value);
-  rows.Put(mark_key(metadata.mark.revision, 1), encode_mark(metadata.mark));
+  rows.put(std::string(kFormatKey), {&format, 1});
+  for (const auto& [key, value] : options.initial_rows) rows.put(key, value);
+  rows.put(mark_key(metadata.mark.revision, 1), encode_mark(metadata.mark));
   RETURN_IF_ERROR(database.write(rows));
   return metadata;
 }
@@ -44,11 +43,10 @@ std::optional<StoreMetadata> recover_saved(const StoreOptions& options, StoreCor
 /// Hashes the rows of all tables except the records, which have a hash chain.
 raft::Result<RowHashes> hash_rows(const Database& database) {
   RowHashes hashes;
-  std::string behind_records(kRecordPrefix);
-  ++behind_records.back();
   RETURN_IF_ERROR(
       database.scan("", [&](std::string_view key, std::string_view value) -> raft::Result<Database::Step> {
-        if (key.starts_with(kRecordPrefix)) return Database::Step{.stop = false, .seek = behind_records};
+        if (key.starts_with(kRecordPrefix))
+          return Database::Step{.stop = false, .seek = std::string(kAfterHistory)};
         if (key != kFormatKey) hashes.put(key, value);
         return Database::Step{};
       }));
@@ -76,12 +74,9 @@ raft::Result<std::unique_ptr<Store>> Store::open_in(std::unique_ptr<Database> da
   }
   auto metadata = fresh ? create(options, *core->database) : recover(*core->database, core->index);
   if (!metadata) {
-    raft::Error& error = metadata.error();
     // LevelDB skips blocks that it cannot read, so rows may be missing because a table file is damaged. In
     // that case, report the file.
-    if (error.code == raft::ErrorCode::kCorruption) {
-      RETURN_IF_ERROR(raft::check_tables(*options.env, options.path, &core->database->rows()));
-    }
+    const raft::Error error = core->database->explain(metadata.error());
     const bool has_path = error.where.starts_with(options.path);
     return raft::fail(error.code, has_path ? error.where : options.path + ": " + error.where, error.what);
   }
@@ -90,7 +85,7 @@ raft::Result<std::unique_ptr<Store>> Store::open_in(std::unique_ptr<Database> da
 }
 
 raft::Result<void> Store::save_index(leveldb::Env& env) {
-  RETURN_IF_ERROR(core_->database->resume_log());
+  RETURN_IF_ERROR(sync());
   if (!compaction_.has_work()) index_writer_.emplace(env, metadata_, published_->load());
   while (index_writer_) RETURN_IF_ERROR(save_index_some(env));
   return {};
@@ -100,22 +95,15 @@ raft::Result<bool> Store::save_index_some(leveldb::Env& env, std::uint64_t inter
   if (!index_writer_) {
     const EndMark& mark = metadata_.mark;
     const std::uint64_t index_bytes = mark.live_keys * kSavedKeyBytes + mark.records * kSavedVersionBytes;
-    // Without the tombstones that this compaction deletes, a start cannot bring the old index up to date.
-    const bool is_overtaken = mark.compacted > saved_revision_ && metadata_.bytes_in_use >= interval_bytes;
-    // Nor can it if only some of the compacted records were deleted since.
-    const bool is_useless = has_deleted_since_saving_ && compaction_.is_postponed();
-    const bool is_due = is_useless || (bytes_unsaved_ >= kWrittenPerSavedByte * index_bytes &&
-                                       (bytes_unsaved_ >= interval_bytes || is_overtaken));
+    const std::uint64_t bytes_to_read = is_saved_index_stale_ ? metadata_.bytes_in_use : bytes_unsaved_;
+    const bool is_due = std::max(bytes_to_read, bytes_unsaved_) >=
+                        std::max(interval_bytes, kWrittenPerSavedByte * index_bytes);
     if (!is_due || compaction_.has_work()) return false;
     index_writer_.emplace(env, metadata_, published_->load());
-    index_write_buffer_ = core_->database->log().write_buffer();
     bytes_unsaved_ = 0;
     saved_revision_ = mark.revision;
-    has_deleted_since_saving_ = false;
+    is_saved_index_stale_ = false;
   }
-  // An index that is ahead of the database would be useless after a crash, and would have replaced a good
-  // one.
-  if (core_->database->log().is_only_in_memory(index_write_buffer_)) return false;
   const auto more = index_writer_->step();
   if (!more.value_or(false)) index_writer_.reset();
   return more;

@@ -4,12 +4,12 @@
 #include <cstdint>
 #include <memory>
 
-#include "libkv/mvcc/database.h"
 #include "libkv/mvcc/epoch.h"
 #include "libkv/mvcc/key_index.h"
 #include "libkv/mvcc/range_reader.h"
 #include "libkv/mvcc/read_view.h"
 #include "libkv/mvcc/state_hash.h"
+#include "libkv/mvcc/storage/database.h"
 #include "libkv/mvcc/value_cache.h"
 
 namespace kv {

@@ -1,13 +1,10 @@
 #include "libkv/salvage/member_salvager.h"
 
-#include <leveldb/db.h>
-
 #include <ranges>
 
 #include "libkv/machine/state_directory.h"
 #include "libkv/mvcc/table_row.h"
 #include "libkv/snapshot/state_sink.h"
-#include "libraft/disk/read_only.h"
 #include "libraft/log/inspect.h"
 
 namespace kv {
@@ -16,8 +13,9 @@ namespace {
 /// How much of the log is applied at once.
 constexpr std::size_t kAppliedBytes = 4U << 20U;
 
-raft::Result<void> read_rows(leveldb::DB& database, const DamagedStateVisitor& visit) {
-  DatabaseSnapshot rows(database, "", nullptr);
+raft::Result<void> read_rows(const Database& database, const DamagedStateVisitor& visit) {
+  const auto snapshot = database.snapshot();
+  DatabaseSnapshot& rows = *snapshot;
   for (rows.seek(""); rows.valid(); rows.next()) {
     if (rows.key() == kFormatKey) continue;
     if (is_intact_row(rows.key(), rows.value())) {
@@ -35,7 +33,7 @@ struct HistoryEnd {
   std::int64_t revision = 0;  // of the last record
 };
 
-raft::Result<HistoryEnd> find_end(leveldb::DB& database) {
+raft::Result<HistoryEnd> find_end(const Database& database) {
   HistoryEnd end;
   const auto row = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
     if (!key.starts_with(kRecordPrefix)) return {};
@@ -67,9 +65,8 @@ raft::Result<void> read_entries(leveldb::Env& files, const std::string& log, raf
 raft::Result<RebuiltState> rebuild_from(leveldb::Env& files, const std::string& path, const std::string& log,
                                         std::uint64_t cluster_id, leveldb::Env& disk,
                                         const std::string& work) {
-  ASSIGN_OR_RETURN(const auto opened,
-                   raft::ReadOnlyDatabase::open_damaged(files, path, raft::LogRecoveryMode::kPointInTime));
-  leveldb::DB& database = opened->database();
+  ASSIGN_OR_RETURN(const auto opened, Database::open(&files, path, Database::Access::kSalvage));
+  const Database& database = *opened;
   ASSIGN_OR_RETURN(const HistoryEnd end, find_end(database));
   SnapshotHeader header{.cluster_id = cluster_id,
                         .revision = kRevisionOfEmptyStore,

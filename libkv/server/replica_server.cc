@@ -222,7 +222,6 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
     return machine().membership_target();
   }
   raft::Result<void> sync() override { return machine().sync(); }
-  raft::Result<std::optional<raft::Index>> try_sync() override { return machine().try_sync(); }
   raft::Result<std::unique_ptr<raft::SnapshotSource>> open_snapshot() override {
     if (has_diverged()) return raft::fail(raft::ErrorCode::kUnavailable, "state", "has diverged");
     return machine().open_snapshot();
@@ -240,7 +239,6 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   }
   void on_status_changed(const raft::CoreStatus& status);
   void on_diverged(const Divergence& found);
-  raft::Result<bool> skip_state_log_under_load();
 
   const ReplicaServerOptions options_;
   const ReplicaServerParts parts_;
@@ -294,7 +292,6 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
       {requests_},  // answers the clients, and moves the outcomes out of the batch
   };
 
-  WriteLoad write_load_{options_.high_load};      // only for the apply thread
   raft::Driver::ProgressCounters last_progress_;  // only for alive()
   std::unique_ptr<raft::Driver> driver_;          // last, because its threads use all other members
 };
@@ -370,19 +367,8 @@ void Member::on_diverged(const Divergence& found) {
   if (events_.diverged) events_.diverged(found);
 }
 
-/// Returns whether the log is skipped. Not while a deletion is awaited, which a postponed save of the index
-/// would delay, nor while the Raft log does not tell which entries to apply after a crash.
-raft::Result<bool> Member::skip_state_log_under_load() {
-  const bool skips = write_load_.is_high(MemberComponent::Clock::now(), machine().bytes_written()) &&
-                     space_.disk_has_room() && !space_.wants_deletion() &&
-                     machine().command_version() >= kCommitIndexVersion;
-  RETURN_IF_ERROR(machine().skip_log(skips));
-  return skips;
-}
-
 raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
   health_.on_apply_thread();
-  RETURN_IF_ERROR(skip_state_log_under_load());
   machine().collect(watches_.demand());
   IsAwaited is_awaited;  // a runner compares the whole outcomes of all members
   if (parts_.runner == nullptr) is_awaited = std::bind_front(&Requests::is_awaited, &requests_);
@@ -396,14 +382,11 @@ raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
 
 raft::Result<raft::BackgroundWork> Member::background_work() {
   health_.on_apply_thread();
-  ASSIGN_OR_RETURN(const bool awaits_end_of_load, skip_state_log_under_load());
-  ASSIGN_OR_RETURN(const bool more, machine().compact_some(!space_.wants_deletion()));
-  if (!space_.is_deleting()) space_.all_deleted();  // records may still have to be verified
+  ASSIGN_OR_RETURN(const bool more, machine().compact_some());
+  if (!machine().compacting()) space_.all_deleted();  // records may still have to be verified
   if (more) return raft::BackgroundWork::kMore;
-  // A deletion that was postponed may be wanted at any time.
-  const bool is_done = !machine().has_retired_states() && !machine().compacting() &&
-                       machine().deleted_revision() >= machine().view().compacted_revision();
-  return is_done && !awaits_end_of_load ? raft::BackgroundWork::kNone : raft::BackgroundWork::kBlocked;
+  const bool is_done = !machine().has_retired_states() && !machine().compacting();
+  return is_done ? raft::BackgroundWork::kNone : raft::BackgroundWork::kBlocked;
 }
 
 raft::Result<void> Member::install(std::unique_ptr<raft::SnapshotSink> received) {
@@ -470,7 +453,6 @@ void Member::stop() {
   components_.fail_requests();
   components_.stop_threads();
   driver_->stop();
-  static_cast<void>(machine().skip_log(false));  // if it fails, the Raft log has the entries
 }
 
 }  // namespace

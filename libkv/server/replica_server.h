@@ -71,10 +71,11 @@ struct ReplicaServerOptions {
   std::function<raft::TransportCounters()> peer_counters = nullptr;
   /// See raft::DriverParts::retained.
   std::function<std::optional<raft::RetainedEntries>()> retained = nullptr;
-  HighLoad high_load = {};
-  /// Verifies what a start needs besides the rows of the state, whose directory and last entry are passed.
+  HighLoad high_load = {};  ///< deprecated: has no effect
+  /// Verifies what a start needs besides the rows of the state, whose directories and last entry are passed.
   /// Called from time to time, on a thread of its own. May be null.
-  std::function<raft::Result<void>(const std::string& state, raft::Index applied)> verify_files = nullptr;
+  std::function<raft::Result<void>(const std::vector<std::string>& state, raft::Index applied)> verify_files =
+      nullptr;
 };
 
 /// Not owned. They must exist longer than the server.

@@ -46,20 +46,19 @@ class KV_EXPORT StateSink {
   [[nodiscard]] const Store* store() const { return store_.get(); }
 
  private:
-  class Rows;
-
   [[nodiscard]] raft::Result<void> begin(const SnapshotHeader& header);
   [[nodiscard]] raft::Result<void> add_row(std::string_view key, std::string_view value);
-  [[nodiscard]] raft::Result<void> skip_log_if_there_is_room();
   [[nodiscard]] raft::Result<void> write_rows();
   [[nodiscard]] raft::Result<void> close_state();
 
   const StateSinkOptions options_;
   StreamReader reader_;
+  const std::unique_ptr<leveldb::Env> env_;  // without log files, as an incomplete state is useless
   std::unique_ptr<Database> database_;
-  std::unique_ptr<Rows> rows_;              // of the current batch
-  std::uint64_t checked_write_buffer_ = 0;  // the one during which the free space was last checked
-  SnapshotHeader header_;                   // of the new state
+  std::unique_ptr<RowBatch> rows_;
+  std::uint64_t written_bytes_ = 0;
+  bool wants_generations_ = false;
+  SnapshotHeader header_;  // of the new state
   EndMark mark_;
   bool marked_ = false;
   bool began_ = false;

@@ -85,7 +85,7 @@ class StateSource final : public raft::SnapshotSource {
 raft::Result<EndMark> last_mark(const DatabaseSnapshot& rows) {
   ASSIGN_OR_RETURN(const auto format, rows.get(kFormatKey));
   if (!format) return raft::fail(ErrorCode::kCorruption, rows.path(), "contains no state");
-  if (*format != std::string(1, static_cast<char>(kStateFormat))) {
+  if (!is_known_format(*format)) {
     return raft::fail(ErrorCode::kMismatch, rows.path(),
                       "has a state format that this version does not support");
   }

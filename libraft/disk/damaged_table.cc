@@ -1,6 +1,11 @@
 #include "libraft/disk/damaged_table.h"
 
+#include <leveldb/env.h>
+#include <leveldb/options.h>
+#include <leveldb/table.h>
+
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -11,7 +16,7 @@ namespace raft {
 namespace {
 
 // A table consists of data blocks, the metaindex block, the index block and the footer. The index has an
-// entry for each data block. Each block is followed by its type, which is always 0 (not compressed), and by
+// entry for each data block. Each block is followed by its type, which says how it is compressed, and by
 // its CRC.
 constexpr std::size_t kTableFooterBytes = 48;
 constexpr std::size_t kTrailerBytes = 1 + sizeof(std::uint32_t);
@@ -38,7 +43,7 @@ std::optional<std::string_view> block_at(std::string_view file, const BlockHandl
   }
   const std::string_view covered = file.substr(handle.offset, handle.bytes + 1);
   if (mask_crc(crc32c(covered)) != stored_crc(file, handle.offset + handle.bytes)) return std::nullopt;
-  return covered.substr(0, handle.bytes);
+  return file.substr(handle.offset, handle.bytes + kTrailerBytes);
 }
 
 /// Returns the first intact block that begins at `offset`, whatever its size is.
@@ -46,7 +51,9 @@ std::optional<std::string_view> find_block(std::string_view file, std::size_t of
   std::uint32_t crc = 0;
   for (std::size_t end = offset; end + kTrailerBytes <= file.size(); ++end) {
     crc = crc32c_extend(crc, file.substr(end, 1));
-    if (file[end] == 0 && mask_crc(crc) == stored_crc(file, end)) return file.substr(offset, end - offset);
+    const bool is_type = file[end] == leveldb::kNoCompression || file[end] == leveldb::kSnappyCompression;
+    if (is_type && mask_crc(crc) == stored_crc(file, end))
+      return file.substr(offset, end - offset + kTrailerBytes);
   }
   return std::nullopt;
 }
@@ -64,10 +71,41 @@ std::vector<std::string_view> blocks_without_index(std::string_view file) {
     const auto block = find_block(file, at);
     if (!block || is_empty(*block)) break;
     blocks.push_back(*block);
-    at += block->size() + kTrailerBytes;
+    at += block->size();
   }
   return blocks;
 }
+
+/// A table with a single block, so that LevelDB decompresses and parses it.
+class TableOfBlock final : public leveldb::RandomAccessFile {
+ public:
+  explicit TableOfBlock(std::string_view block) : bytes_(block) {
+    constexpr std::uint64_t kFooterConstant = 0xdb4775248b80fb57;
+    std::string handle(1, '\0');
+    ByteWriter(handle).varint(block.size() - kTrailerBytes);
+    ByteWriter writer(bytes_);
+    bytes_.append(2, '\0');  // the index has one entry, with an empty key
+    writer.bytes(handle);
+    writer.u32(0);  // its position
+    writer.u32(1);
+    const std::size_t index_end = bytes_.size();
+    bytes_.append(kTrailerBytes + 2, '\0');  // the CRC and the metaindex are not read
+    writer.varint(block.size());
+    writer.varint(index_end - block.size());
+    bytes_.resize(index_end + kTrailerBytes + kTableFooterBytes - sizeof kFooterConstant);
+    writer.u64(kFooterConstant);
+  }
+
+  [[nodiscard]] std::size_t size() const { return bytes_.size(); }
+  leveldb::Status Read(std::uint64_t offset, std::size_t n, leveldb::Slice* result,
+                       char* scratch) const override {
+    *result = {scratch, bytes_.copy(scratch, n, offset)};
+    return leveldb::Status::OK();
+  }
+
+ private:
+  std::string bytes_;
+};
 
 }  // namespace
 
@@ -99,24 +137,13 @@ std::vector<std::string_view> intact_blocks(std::string_view file) {
 
 void for_each_entry(std::string_view block,
                     const std::function<void(std::string_view key, std::string_view value)>& visit) {
-  // The entries are followed by the positions of some of them, and by the number of these positions.
-  if (block.size() < sizeof(std::uint32_t)) return;
-  const std::uint64_t positions = ByteReader(block.substr(block.size() - sizeof(std::uint32_t))).u32();
-  const std::uint64_t end_bytes = (positions + 1) * sizeof(std::uint32_t);
-  if (end_bytes > block.size()) return;
-  ByteReader entries(block.substr(0, block.size() - end_bytes));
-  std::string key;
-  while (entries.ok() && !entries.rest().empty()) {
-    const std::uint64_t shared = entries.varint();
-    const std::uint64_t own = entries.varint();
-    const std::uint64_t value_bytes = entries.varint();
-    const std::string_view rest = entries.rest();
-    if (!entries.ok() || shared > key.size() || own > rest.size() || value_bytes > rest.size() - own) return;
-    key.resize(shared);
-    key += rest.substr(0, own);
-    visit(key, rest.substr(own, value_bytes));
-    entries = ByteReader(rest.substr(own + value_bytes));
-  }
+  TableOfBlock file(block);
+  leveldb::Table* opened = nullptr;
+  if (!leveldb::Table::Open({}, &file, file.size(), &opened).ok()) return;
+  const std::unique_ptr<leveldb::Table> table(opened);
+  const std::unique_ptr<leveldb::Iterator> rows(table->NewIterator({}));
+  for (rows->SeekToFirst(); rows->Valid(); rows->Next())
+    visit({rows->key().data(), rows->key().size()}, {rows->value().data(), rows->value().size()});
 }
 
 }  // namespace raft

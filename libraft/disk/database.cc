@@ -6,10 +6,12 @@
 #include <leveldb/table.h>
 
 #include <optional>
+#include <set>
 #include <string_view>
 
 #include "libraft/base/bytes.h"
 #include "libraft/disk/crc32c.h"
+#include "libraft/disk/file_names.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/disk/tables.h"
 
@@ -64,6 +66,16 @@ leveldb::Status read_table(leveldb::Env& env, const std::string& path, bool with
   const std::unique_ptr<leveldb::Iterator> rows(table->NewIterator(read_options()));
   for (rows->SeekToFirst(); rows->Valid();) rows->Next();
   return rows->status();
+}
+
+Result<std::set<std::uint64_t>> log_file_numbers(leveldb::Env& env, const std::string& path) {
+  std::vector<std::string> names;
+  RETURN_IF_ERROR(to_result(env.GetChildren(path, &names), path));
+  std::set<std::uint64_t> numbers;
+  for (const std::string& name : names) {
+    if (const auto number = file_number(name, "", ".log")) numbers.insert(*number);
+  }
+  return numbers;
 }
 
 }  // namespace
@@ -134,6 +146,23 @@ Result<std::unique_ptr<leveldb::DB>> open_database(const leveldb::Options& optio
   if (status.IsNotFound()) return fail(ErrorCode::kCorruption, path, status.ToString());
   RETURN_IF_ERROR(to_result(status, path));
   return database;
+}
+
+/// CompactRange() reports no error, and writes no table if LevelDB groups its request with another thread's
+/// write. The proof is that the log files are gone.
+Result<void> flush_database(leveldb::Env& env, const std::string& path, leveldb::DB& database) {
+  constexpr int kAttemptsMax = 100;
+  std::optional<std::uint64_t> needed;  // the newest log file that has earlier writes
+  for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
+    ASSIGN_OR_RETURN(const auto numbers, log_file_numbers(env, path));
+    if (!numbers.empty() && !needed) needed = *numbers.rbegin();
+    if (!numbers.empty() && *numbers.begin() > *needed) return {};
+    leveldb::WriteBatch nothing;  // if LevelDB has stopped, a write tells why
+    if (attempt > 0) RETURN_IF_ERROR(to_result(database.Write({}, &nothing), path));
+    const leveldb::Slice nowhere;
+    database.CompactRange(&nowhere, &nowhere);
+  }
+  return fail(ErrorCode::kIo, path, "LevelDB does not write its buffer to a table");
 }
 
 Result<void> check_table(leveldb::Env& env, const std::string& path) {

@@ -44,6 +44,10 @@ RAFT_EXPORT Result<std::unique_ptr<leveldb::DB>> open_database(
     const leveldb::Options& options, const std::string& path, LogRecoveryMode mode,
     std::vector<TruncatedFile>* truncated_files = nullptr);
 
+/// Makes all earlier writes durable in tables, so that they need no log file. Other threads may write
+/// meanwhile. Requires an Env with a background thread.
+RAFT_EXPORT Result<void> flush_database(leveldb::Env& env, const std::string& path, leveldb::DB& database);
+
 /// Reads a table file. Returns kCorruption if it is damaged.
 Result<void> check_table(leveldb::Env& env, const std::string& path);
 /// The same for only its index and its footer.

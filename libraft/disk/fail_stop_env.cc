@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "libraft/disk/database.h"
+#include "libraft/disk/file_names.h"
 #include "libraft/disk/no_logger.h"
 
 namespace raft {
@@ -121,7 +122,8 @@ Status FailStopEnv::NewWritableFile(const std::string& path, leveldb::WritableFi
   if (first_error_->failed()) return first_error_->status();
   leveldb::WritableFile* opened = nullptr;
   Status status = target()->NewWritableFile(path, &opened);
-  return wrap<FailStopWritableFile>(status, first_error_, opened, file, path.ends_with(".log"));
+  return wrap<FailStopWritableFile>(status, first_error_, opened, file,
+                                    path.ends_with(".log") && !is_cached_log(path));
 }
 
 Status FailStopEnv::NewAppendableFile(const std::string& path, leveldb::WritableFile** file) {

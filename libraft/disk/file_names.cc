@@ -24,4 +24,10 @@ std::string numbered_name(std::string_view prefix, std::uint64_t number, std::st
   return name.append(kDigits - std::min(kDigits, digits.size()), '0').append(digits).append(suffix);
 }
 
+bool is_cached_log(std::string_view path) {
+  const std::string_view directory = path.substr(0, path.rfind('/'));
+  return path.ends_with(".log") &&
+         file_number(directory.substr(directory.rfind('/') + 1), kGenerationPrefix, "");
+}
+
 }  // namespace raft

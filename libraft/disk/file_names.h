@@ -6,15 +6,22 @@
 #include <string>
 #include <string_view>
 
+#include "libraft/export.h"
+
 namespace raft {
 
 /// Returns the number between `prefix` and `suffix` in `name`, or nullopt if `name` does not have this form.
-std::optional<std::uint64_t> file_number(std::string_view name, std::string_view prefix,
-                                         std::string_view suffix);
+RAFT_EXPORT std::optional<std::uint64_t> file_number(std::string_view name, std::string_view prefix,
+                                                     std::string_view suffix);
 /// The reverse. The number has at least six digits.
-std::string numbered_name(std::string_view prefix, std::uint64_t number, std::string_view suffix);
+RAFT_EXPORT std::string numbered_name(std::string_view prefix, std::uint64_t number, std::string_view suffix);
 
 /// The file beside the root database of a Raft log that lists its segments (libraft/log/FORMAT.md).
 inline constexpr std::string_view kSegmentListName = "SEGMENTS";
+
+/// With a number, the name of a database whose writes are only made durable by flush_database().
+inline constexpr std::string_view kGenerationPrefix = "generation-";
+/// Whether this is a log file of such a database. It is left in the page cache (README.md#cached-log-files).
+bool is_cached_log(std::string_view path);
 
 }  // namespace raft

@@ -13,6 +13,7 @@
 #include <system_error>
 #include <utility>
 
+#include "libraft/disk/file_names.h"
 #include "libraft/disk/log_fragment.h"
 #include "libraft/disk/read_ahead.h"
 
@@ -103,7 +104,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
     if (status.ok()) status = write_at(written_, data);
     if (!status.ok()) return status;
     written_ += data.size();
-    return written_ - writeback_from_ >= kWritebackBytes ? start_writeback() : status;
+    return written_ - writeback_from_ >= kWritebackBytes && !is_cached_ ? start_writeback() : status;
   }
 
   Status write_at(std::uint64_t offset, Slice data) {
@@ -170,6 +171,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
   }
 
   const std::string path_;
+  const bool is_cached_ = is_cached_log(path_);
   int fd_;
   const FileUse use_;
   const DiskOptions options_;

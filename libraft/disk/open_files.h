@@ -17,7 +17,7 @@ RAFT_EXPORT void raise_open_files_limit();
 
 /// Maximum number of files that a database keeps open, which is LevelDB's option max_open_files. It depends
 /// on the limit of the process.
-int database_files_max();
+RAFT_EXPORT int database_files_max();
 
 /// The number of files that a member must always be able to open for its log, its state and a snapshot, if
 /// the limit of the process is `open_files_max`.

@@ -161,6 +161,14 @@ Status OverlayEnv::pin(const std::string& directory, Writer writer) {
     if (!status.ok()) return status;
     if (read_manifest(*target(), directory) != before) continue;
     std::lock_guard lock(mutex_);
+    if (pinned_.contains(directory)) {
+      const auto is_inside = [prefix = directory + "/"](const auto& file) {
+        return file.first.starts_with(prefix);
+      };
+      std::erase_if(contents_, is_inside);
+      std::erase_if(open_files_, is_inside);
+      std::erase_if(pinned_, [&](const std::string& inner) { return inner.starts_with(directory + "/"); });
+    }
     contents_.merge(files.contents);
     open_files_.merge(files.open);
     pinned_.insert(directory);
@@ -210,8 +218,10 @@ Status OverlayEnv::open_file(const std::string& path, OpenFile& open) {
 }
 
 bool OverlayEnv::is_pinned(const std::string& path) const {
-  return std::ranges::any_of(pinned_,
-                             [&](const std::string& directory) { return path.starts_with(directory + "/"); });
+  for (std::size_t end = path.find('/'); end != std::string::npos; end = path.find('/', end + 1)) {
+    if (pinned_.contains(path.substr(0, end))) return true;
+  }
+  return false;
 }
 
 /// Whether the file does not exist for users of this Env, although the target may have it.
@@ -303,12 +313,12 @@ Status OverlayEnv::GetChildren(const std::string& directory, std::vector<std::st
     if (!status.ok() && !status.IsNotFound()) return status;
     found.insert(names->begin(), names->end());
   }
-  const auto add = [&](const std::string& path) {
-    if (path.starts_with(prefix))
-      found.insert(path.substr(prefix.size(), path.find('/', prefix.size()) - prefix.size()));
+  const auto add = [&](const auto& files) {
+    for (auto at = files.lower_bound(prefix); at != files.end() && at->first.starts_with(prefix); ++at)
+      found.insert(at->first.substr(prefix.size(), at->first.find('/', prefix.size()) - prefix.size()));
   };
-  for (const auto& [path, bytes] : contents_) add(path);
-  for (const auto& [path, open] : open_files_) add(path);
+  add(contents_);
+  add(open_files_);
   std::erase_if(found, [&](const std::string& name) { return removed_.contains(prefix + name); });
   names->assign(found.begin(), found.end());
   return found.empty() ? status : Status::OK();  // the directory may exist only here

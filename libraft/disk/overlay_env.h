@@ -33,7 +33,8 @@ class RAFT_EXPORT OverlayEnv final : public leveldb::EnvWrapper {
 
   /// From now on, everything in `directory` is read as it is at this moment, whatever a running member does
   /// with the files: those that never change stay open, and those that can still grow are copied to memory.
-  /// Subdirectories are only visible if they are pinned too. NotFound if there is no such directory.
+  /// Subdirectories are only visible if they are pinned too. A second call replaces what was pinned in
+  /// `directory` and below. NotFound if there is no such directory.
   leveldb::Status pin(const std::string& directory, Writer writer = Writer::kMayRun);
 
   /// Makes all later attempts to open files fail. Then runs LevelDB's background work, which was held back

@@ -118,15 +118,17 @@ Result<std::vector<LogFile>> read_logs(leveldb::Env& env, const std::vector<Numb
 }
 
 /// Treats a log file as damaged from its beginning if the changes before it are missing. LevelDB would apply
-/// it nevertheless. This happens if an older copy of the database was put back over its newer files.
+/// it nevertheless. This happens if an older copy of the database was put back over its newer files, and if a
+/// power failure took the end of a cached log file. The MANIFEST may count changes of its first log file, so
+/// if that is cached and empty, nothing shows whether the next one continues it.
 void mark_gap(std::vector<LogFile>& logs, const Manifest& manifest) {
   std::uint64_t next = manifest.last_sequence + 1;
   for (LogFile& log : logs) {
     if (log.first_sequence > next) {
-      log.tail = {.used_bytes = log.tail.used_bytes, .damaged_at = 0};
+      log.tail = {.used_bytes = log.tail.used_bytes, .damaged_at = 0, .unwritten = is_cached_log(log.path)};
       return;
     }
-    if (log.tail.records > 0) next = log.next_sequence;
+    if (log.tail.records > 0 || is_cached_log(log.path)) next = log.next_sequence;
   }
 }
 

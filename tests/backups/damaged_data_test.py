@@ -53,7 +53,7 @@ class Defrag(OneMember):
                 return text in path.read_bytes()
             except FileNotFoundError:
                 return False
-        return [path.name for path in self.state().iterdir() if has_it(path)]
+        return [path.name for path in (Path(folder, name) for folder, _, names in os.walk(self.state()) for name in names) if has_it(path)]
 
     def test_removes_deleted_values_also_from_results_of_sessions_and_old_password_hashes(self):
         self.kvctl("put", "shown", "SECRET")
@@ -134,7 +134,7 @@ class Damage(OneMember):
         self.kvctl("put", "k", "old value")
         self.kvctl("put", "k", "new value")
         self.kvctl("defrag")
-        table = next(path for path in self.state().glob("*.ldb") if b"old value" in path.read_bytes())
+        table = next(path for path in self.state().glob("generation-*/*.ldb") if b"old value" in path.read_bytes())
         with table.open("r+b") as file:
             file.seek(table.read_bytes().index(b"old value"))
             file.write(b"bad")
@@ -156,7 +156,7 @@ class Damage(OneMember):
         self.kvctl("put", "k", "v")
         self.kvctl("defrag")
         self.kvctl("put", "k", "the last entry")
-        table, segment = min(self.state().glob("*.ldb")), max((self.server.data_dir / "wal").glob("segment-*/*.log"))
+        table, segment = min(self.state().glob("generation-*/*.ldb")), max((self.server.data_dir / "wal").glob("segment-*/*.log"))
         last_entry = segment.read_bytes().rindex(b"the last entry")
         places = ((table, table.stat().st_size - 8, 8), (segment, last_entry, 4096), (self.server.data_dir / "last-start", 0, 8))
         for path, offset, count in places:

@@ -62,7 +62,7 @@ kv::KvStateMachineOptions state_options(leveldb::Env& env, raft::Index log_base)
           .path = "/snap",
           .members = {{.id = raft::NodeId(1), .peer_urls = {"http://one:1"}}},
           .value_cache_bytes = 1U << 16U,
-          .write_buffer_bytes = 64U << 10U,
+          .write_buffer_bytes = 16U << 10U,  // for the generations; LevelDB's minimum is 64 KiB
           .cluster_id = 7,
           .log_base = log_base,
           .first = kFirst};
@@ -98,8 +98,8 @@ std::string dump_content(const kv::KvStateMachine& machine) {
 }
 
 StateMachineUnderTest::StateMachineUnderTest(std::uint64_t seed, int steps, std::size_t value_bytes_max,
-                                             StateLog log)
-    : script_(make_state_script(seed, steps, value_bytes_max, log)) {
+                                             StateLayout layout)
+    : script_(make_state_script(seed, steps, value_bytes_max, layout)) {
   FaultEnv disk;
   raft::FailStopEnv env(&disk);
   auto machine = kv::KvStateMachine::open(state_options(env, kFirst.index));
@@ -113,6 +113,8 @@ StateMachineUnderTest::StateMachineUnderTest(std::uint64_t seed, int steps, std:
       model_difference_ = applied.error().text();
     record_expected_state(**machine);
   }
+  if (((*machine)->directories().size() > 1) != (layout == StateLayout::kGenerations))
+    model_difference_ = "the state has the wrong layout";
 }
 
 void StateMachineUnderTest::record_expected_state(const kv::KvStateMachine& machine) {
@@ -156,15 +158,13 @@ raft::Result<void> StateMachineUnderTest::take(kv::KvStateMachine& machine, cons
     auto applied = machine.apply(*entries);
     return applied ? raft::Result<void>() : raft::fail(std::move(applied.error()));
   }
-  if (const auto* log = std::get_if<SkipLog>(&step)) return machine.skip_log(log->skips);
-  if (std::holds_alternative<TrySync>(step)) {
-    ASSIGN_OR_RETURN(const auto durable, machine.try_sync());
-    if (!durable) return {};
-    progress.durable = durable->value();
-  } else {
-    RETURN_IF_ERROR(machine.sync());
-    progress.durable = machine.applied().index.value();
+  if (std::holds_alternative<Defragment>(step)) return machine.defragment([] { return true; });
+  if (std::holds_alternative<CollectGarbage>(step)) {
+    RETURN_IF_ERROR(machine.collect_garbage([] { return true; }));
+    return {};
   }
+  RETURN_IF_ERROR(machine.sync());
+  progress.durable = machine.applied().index.value();
   // Entries that are durable in the state machine may be removed from the raft log.
   progress.log_base = progress.durable;
   progress_log.record(progress);
@@ -204,6 +204,9 @@ std::string StateMachineUnderTest::continue_workload(kv::KvStateMachine& machine
     if (!applied) return "continuing the workload: " + applied.error().text();
   }
   if (const auto synced = machine.sync(); !synced) return "continuing the workload: " + synced.error().text();
+  auto verified = machine.collect_garbage([] { return true; });
+  if (const auto read = machine.verify([] { return true; }); !read) verified = raft::fail(read.error());
+  if (!verified) return "after continuing the workload: " + verified.error().text();
   const std::string differs = compare(machine, end);
   return differs.empty() ? "" : "after continuing the workload: " + differs;
 }

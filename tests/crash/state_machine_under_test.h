@@ -23,7 +23,7 @@ class StateMachineUnderTest final : public DatabaseUnderTest {
   /// Runs the script once on a disk without faults, to learn the expected states, and compares the keys with
   /// those of the script.
   StateMachineUnderTest(std::uint64_t seed, int steps, std::size_t value_bytes_max,
-                        StateLog log = StateLog::kWritten);
+                        StateLayout layout = StateLayout::kOneDatabase);
 
   /// The difference found by the constructor; empty if there was none.
   [[nodiscard]] const std::string& model_difference() const { return model_difference_; }

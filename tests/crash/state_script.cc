@@ -23,12 +23,15 @@ class StateScriptWriter {
     script_.keys[last_] = {};
   }
 
-  StateScript write(int steps, StateLog log) {
+  StateScript write(int steps, StateLayout layout) {
     for (int i = 0; i < steps; ++i) {
-      StateStep step = i == steps / 3 || i == 2 * steps / 3 ? install() : next();
-      if (log == StateLog::kSkipped && std::holds_alternative<Sync>(step)) step = TrySync{};
-      script_.steps.push_back(std::move(step));
-      if (log == StateLog::kSkipped && i % 4 == 0) script_.steps.emplace_back(SkipLog{random_.below(8) != 0});
+      script_.steps.push_back(i == steps / 3 || i == 2 * steps / 3 ? install() : next());
+      if (layout == StateLayout::kOneDatabase || i < steps / 6) continue;
+      if (i == steps / 6)
+        script_.steps.emplace_back(
+            Apply{entry(kv::RaiseVersionOp{.version = kv::kSupportedVersion, .members = {kProposer}})});
+      if (i % 5 == 0) script_.steps.insert(script_.steps.end(), {CompactSome{}, CollectGarbage{}});
+      if (i == steps * 5 / 6) script_.steps.emplace_back(Defragment{});
     }
     return std::move(script_);
   }
@@ -160,8 +163,9 @@ class StateScriptWriter {
 
 }  // namespace
 
-StateScript make_state_script(std::uint64_t seed, int steps, std::size_t value_bytes_max, StateLog log) {
-  return StateScriptWriter(seed, value_bytes_max).write(steps, log);
+StateScript make_state_script(std::uint64_t seed, int steps, std::size_t value_bytes_max,
+                              StateLayout layout) {
+  return StateScriptWriter(seed, value_bytes_max).write(steps, layout);
 }
 
 }  // namespace crash

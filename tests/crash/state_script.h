@@ -14,16 +14,13 @@ namespace crash {
 using Apply = std::vector<raft::Entry>;
 struct Sync {};
 struct CompactSome {};
-/// See KvStateMachine::skip_log() and try_sync().
-struct SkipLog {
-  bool skips = false;
-};
-struct TrySync {};
+struct CollectGarbage {};
+struct Defragment {};
 /// Installs a snapshot from another member, whose last entry is `last`.
 struct Install {
   raft::Index last;
 };
-using StateStep = std::variant<Apply, Sync, CompactSome, Install, SkipLog, TrySync>;
+using StateStep = std::variant<Apply, Sync, CompactSome, Install, CollectGarbage, Defragment>;
 
 /// The expected keys and values.
 using Keys = std::map<std::string, std::string>;
@@ -35,11 +32,11 @@ struct StateScript {
   std::map<raft::Index, Keys> keys;  ///< the expected content after each entry
 };
 
-/// Whether the state skips the log files of LevelDB for most of a script.
-enum class StateLog : std::uint8_t { kWritten, kSkipped };
+/// With kGenerations, the command version is raised after a sixth of the script.
+enum class StateLayout : std::uint8_t { kOneDatabase, kGenerations };
 
 /// Returns random puts, deletes, transactions, compactions, leases, users and members, with syncs and two
 /// installed snapshots in between.
-StateScript make_state_script(std::uint64_t seed, int steps, std::size_t value_bytes_max, StateLog log);
+StateScript make_state_script(std::uint64_t seed, int steps, std::size_t value_bytes_max, StateLayout layout);
 
 }  // namespace crash

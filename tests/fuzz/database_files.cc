@@ -11,8 +11,7 @@ namespace {
 /// Returns the state as a database of etcd.
 std::string etcd_database(const SampleState& state) {
   const kv::Database& database = *state.store_->core()->database;
-  const auto stream = kv::EtcdSnapshotStream::open(
-      std::make_unique<kv::DatabaseSnapshot>(database.rows(), database.path(), state.store_->core()));
+  const auto stream = kv::EtcdSnapshotStream::open(database.snapshot(state.store_->core()));
   std::string all;
   while ((*stream)->bytes_left() != 0) all += *(*stream)->read(1U << 20U);
   return all;

@@ -4,6 +4,8 @@
 #include "libkv/machine/member_rows.h"
 #include "libkv/mvcc/configuration_row.h"
 #include "libkv/mvcc/record.h"
+#include "libkv/mvcc/storage/catalog.h"
+#include "libkv/mvcc/storage/row_batch.h"
 #include "libkv/session/session_row.h"
 #include "libraft/base/bytes.h"
 #include "tests/fuzz/target.h"
@@ -15,6 +17,15 @@ std::string joined_row(const kv::TableRow& row) {
   std::string out;
   raft::ByteWriter(out).bytes(row.first);
   return out + row.second;
+}
+
+/// Reads a value as each row about generations, with the checksum that it needs.
+void read_generation_rows(std::string_view value) {
+  const std::string body(value.substr(0, value.size() - sizeof(std::uint64_t)));
+  const std::string key = kv::numbered_key(kv::kCatalogPrefix, 1);
+  static_cast<void>(kv::decode_catalog(kv::close_row(std::string(kv::kCatalogPrefix), body).second));
+  static_cast<void>(kv::decode_journal(key, kv::close_row(key, body).second));
+  static_cast<void>(kv::GenerationUsage().add_row(key, kv::close_row(key, body, 1).second));
 }
 
 }  // namespace
@@ -37,6 +48,7 @@ const Target kDatabaseRows{
           static_cast<void>(kv::decode_session_horizon(value));
           static_cast<void>(kv::decode_command_version(value));
           static_cast<void>(kv::decode_configuration(key, value));
+          read_generation_rows(value);
           static_cast<void>(kv::decode_mark(value));
           if (const auto parsed = kv::parse_key(key))
             static_cast<void>(kv::decode_record(parsed->revision, value));
@@ -46,7 +58,15 @@ const Target kDatabaseRows{
           const kv::Revision revision{.main = 5, .sub = 1};
           std::string record;
           kv::encode_record(revision, {.key = "key", .value = "value"}, record);
+          kv::RowBatch batch;
+          batch.put("l/1", "lease");
+          batch.remove(kv::record_key(revision), 10);
+          const kv::Generation generation{.number = 1, .first = "r/"};
+          generation.usage->mark_dead(kv::record_key(revision), 10);
           return std::vector<std::string>{
+              joined_row(kv::catalog_row(kv::mark_key(5, 1), {generation})),
+              joined_row(*generation.usage->take_changed_row(1)),
+              joined_row(kv::journal_row(kv::mark_key(5, 1), batch.changes)),
               joined_row({kv::record_key(revision), record}),
               joined_row({kv::mark_key(5, 1), kv::encode_mark({})}),
               joined_row(

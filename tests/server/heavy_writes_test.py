@@ -1,30 +1,22 @@
 #!/usr/bin/env python3
-"""Under heavy writes, the state skips LevelDB's log files (libkv/mvcc/FORMAT.md). Nothing is lost, however the load ends."""
+"""Under heavy writes, a member begins, copies and removes generations (libkv/mvcc/FORMAT.md). Nothing is lost, and the tools can read it."""
 
 import os
 import subprocess
 import sys
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
-from api import Api, grpc
+from api import Api, grpc, rpc_pb2
 from cluster import Cluster
 from waiting import wait_until
 
 VALUE = os.urandom(256 << 10)
-KEYS_MAX = 3000
-
-
-def sizes(server, suffix: str) -> list[int]:
-    """Returns the sizes of these files of the state, oldest first."""
-    while True:
-        try:
-            return [file.stat().st_size for file in sorted(server.data_dir.glob(f"snap/*/*{suffix}"))]
-        except FileNotFoundError:
-            continue
+KEYS = 400
 
 
 def count_keys(server) -> int | None:
@@ -37,37 +29,51 @@ def count_keys(server) -> int | None:
 
 class HeavyWrites(unittest.TestCase):
     def setUp(self):
-        """Writes until the last ten values have left the log file empty."""
         self.server = self.enterContext(Cluster("kvd", 1)).servers[0]
-        self.keys = skipped = 0
-        with Api(self.server.endpoint) as api:
-            while skipped < 10:
-                self.assertLess(self.keys, KEYS_MAX, "the log files are always written; are 3 GB free on the disk?")
-                api.put(b"key/%d" % self.keys, VALUE)
-                self.keys += 1
-                skipped = skipped + 1 if sizes(self.server, ".log")[-1] == 0 else 0
+        self.api = self.enterContext(Api(self.server.endpoint))
+        self.write(range(KEYS))
+        wait_until(lambda: len(list(self.server.data_dir.glob("snap/*/generation-*"))) > 1, "there are several generations")
 
-    def tables_have_all(self) -> bool:
-        return sum(sizes(self.server, ".ldb")) >= self.keys * len(VALUE)
+    def write(self, numbers):
+        for number in numbers:
+            self.api.put(b"key/%d" % number, VALUE)
+
+    def stored_keys(self) -> int:
+        listed = subprocess.check_output([testenv.binary("kvsnap"), "ls", self.server.data_dir], env=testenv.environment())
+        return listed.count(b"key/")
+
+    def table_bytes(self) -> int:
+        while True:
+            try:
+                return sum(file.stat().st_size for file in self.server.data_dir.glob("snap/**/*.ldb"))
+            except FileNotFoundError:
+                continue
 
     def test_a_kill_loses_nothing(self):
         self.server.kill()
-        listed = subprocess.check_output([testenv.binary("kvsnap"), "ls", self.server.data_dir], env=testenv.environment())
-        self.assertEqual(listed.count(b"key/"), self.keys)
+        self.assertEqual(self.stored_keys(), KEYS)
         self.server.start()
         while (first := count_keys(self.server)) is None:
             self.assertTrue(self.server.is_running())
-        self.assertEqual(first, self.keys, "in the very first response")
+        self.assertEqual(first, KEYS, "in the very first response")
 
     def test_a_stop_completes_the_state(self):
         self.server.terminate()
-        self.assertTrue(self.tables_have_all())
+        self.assertGreaterEqual(self.table_bytes(), KEYS * len(VALUE))
 
-    def test_so_does_the_end_of_the_load(self):
-        wait_until(self.tables_have_all, "all values are in tables")
-        with Api(self.server.endpoint) as api:
-            api.put(b"small", b"value")
-        self.assertGreater(sizes(self.server, ".log")[-1], 0)
+    def test_compacted_values_go_by_themselves_while_the_tools_read(self):
+        def replace_most_keys():
+            for _ in range(3):
+                self.write(number for number in range(KEYS) if number % 4)
+                self.api.kv.Compact(rpc_pb2.CompactionRequest(revision=self.api.range(b"any").header.revision), timeout=60)
+            wait_until(lambda: self.table_bytes() < 1.6 * KEYS * len(VALUE), "less than a third of the tables is dead", 120)
+
+        with ThreadPoolExecutor(1) as pool:
+            writer = pool.submit(replace_most_keys)
+            while not writer.done():
+                self.assertEqual(self.stored_keys(), KEYS)
+            writer.result()
+        self.assertNotIn("disk-space-not-released", self.server.log())
 
 
 if __name__ == "__main__":

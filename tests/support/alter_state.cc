@@ -2,6 +2,7 @@
 // stopped member. All checksums and the chain match the new value, so the member itself cannot detect the
 // change.
 // alter_state STATE OLD: brings back the records of the older copy OLD that STATE has deleted.
+// As generations never change, both write the whole state to its root, as an older release had it.
 #include <leveldb/env.h>
 #include <leveldb/write_batch.h>
 
@@ -11,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "libkv/mvcc/database.h"
 #include "libkv/mvcc/record.h"
+#include "libkv/mvcc/storage/database.h"
 
 namespace {
 
@@ -58,9 +59,33 @@ raft::Result<void> write_chain(Rows& rows) {
   return {};
 }
 
-raft::Result<void> alter(const std::string& path, std::string_view key, std::string_view text) {
+raft::Result<Rows> history_of(const std::string& path) {
   ASSIGN_OR_RETURN(const auto database, kv::Database::open(leveldb::Env::Default(), path));
-  ASSIGN_OR_RETURN(Rows rows, all_rows(*database));
+  return all_rows(*database);
+}
+
+/// Keeps the saved index.
+raft::Result<void> rewrite_with(const std::string& path, const Rows& changed) {
+  leveldb::Env* const env = leveldb::Env::Default();
+  leveldb::WriteBatch batch;
+  ASSIGN_OR_RETURN(auto database, kv::Database::open(env, path));
+  RETURN_IF_ERROR(database->scan("", [&batch](std::string_view key, std::string_view value) {
+    batch.Put(std::string(key), std::string(value));
+    return kv::Database::Step{};
+  }));
+  for (const auto& [key, value] : changed) batch.Put(key, value);
+  database.reset();
+  std::string index;
+  leveldb::ReadFileToString(env, path + "/index", &index);
+  RETURN_IF_ERROR(kv::remove_database(*env, path));
+  ASSIGN_OR_RETURN(database, kv::Database::open(env, path));
+  if (!index.empty()) leveldb::WriteStringToFile(env, index, path + "/index");
+  RETURN_IF_ERROR(database->write_to_root(batch));
+  return database->sync();
+}
+
+raft::Result<void> alter(const std::string& path, std::string_view key, std::string_view text) {
+  ASSIGN_OR_RETURN(Rows rows, history_of(path));
   ASSIGN_OR_RETURN(const auto at, newest_of(rows, key));
   if (!at) return raft::fail(raft::ErrorCode::kNotFound, path, "has no such key");
   auto& [row_key, row] = rows[*at];
@@ -71,20 +96,12 @@ raft::Result<void> alter(const std::string& path, std::string_view key, std::str
   row.clear();
   kv::encode_record(parsed.revision, decoded.record, row);
   RETURN_IF_ERROR(write_chain(rows));
-  leveldb::WriteBatch batch;
-  for (const auto& [changed, value] : rows) batch.Put(changed, value);
-  RETURN_IF_ERROR(database->write(batch));
-  return database->sync();
+  return rewrite_with(path, rows);
 }
 
 raft::Result<void> bring_back(const std::string& path, const std::string& old_path) {
-  ASSIGN_OR_RETURN(const auto old, kv::Database::open(leveldb::Env::Default(), old_path));
-  ASSIGN_OR_RETURN(const Rows rows, all_rows(*old));
-  leveldb::WriteBatch batch;
-  for (const auto& [key, value] : rows) batch.Put(key, value);
-  ASSIGN_OR_RETURN(const auto database, kv::Database::open(leveldb::Env::Default(), path));
-  RETURN_IF_ERROR(database->write(batch));
-  return database->sync();
+  ASSIGN_OR_RETURN(const Rows rows, history_of(old_path));
+  return rewrite_with(path, rows);
 }
 
 }  // namespace

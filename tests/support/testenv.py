@@ -23,7 +23,7 @@ class MissingTool(Exception):
 
 def bin_dir() -> Path:
     """Returns the directory of kvd, kvctl, kvsnap and kvwal: KVD_BIN_DIR, or that of the release build."""
-    return Path(os.environ.get("KVD_BIN_DIR") or ROOT / "build" / "release" / "bin")
+    return Path(os.environ.get("KVD_BIN_DIR") or ROOT / "build" / "release" / "bin").absolute()
 
 
 def binary(name: str) -> str:

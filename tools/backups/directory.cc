@@ -9,6 +9,7 @@
 #include "libkv/machine/complete_state.h"
 #include "libkv/machine/state_directory.h"
 #include "libkv/member/founding_file.h"
+#include "libkv/mvcc/storage/database.h"
 #include "libkv/salvage/member_salvager.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
@@ -118,9 +119,13 @@ class DirectoryInput final : public Input {
 
  private:
   raft::Result<void> verify_files(const std::string& path) {
-    ASSIGN_OR_RETURN(const auto database,
-                     raft::ReadOnlyDatabase::open(state_->files, path, raft::LogRecoveryMode::kPointInTime));
-    return database->verify();
+    ASSIGN_OR_RETURN(const auto state, kv::Database::open(&state_->files, path, kv::Database::Access::kRead));
+    for (const std::string& part : state->directories()) {
+      ASSIGN_OR_RETURN(const auto database, raft::ReadOnlyDatabase::open(
+                                                state_->files, part, raft::LogRecoveryMode::kPointInTime));
+      RETURN_IF_ERROR(database->verify());
+    }
+    return {};
   }
 
   const std::unique_ptr<OpenState> state_;

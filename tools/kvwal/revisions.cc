@@ -73,23 +73,18 @@ std::unique_ptr<RevisionFinder> RevisionFinder::open(const std::string& states, 
         return state.installed_at <= log_base && state.applied.index >= log_base;
       });
   if (usable == stored->rend()) return nullptr;
-  auto database = raft::ReadOnlyDatabase::open(*env, usable->path, raft::LogRecoveryMode::kPointInTime);
+  auto database = kv::Database::open(env.get(), usable->path, kv::Database::Access::kRead);
   if (!database) return nullptr;
-  const kv::DatabaseSnapshot rows((*database)->database(), usable->path, nullptr);
-  const auto last = rows.last(kv::kRecordPrefix);
+  const auto last = (*database)->snapshot()->last(kv::kRecordPrefix);
   if (!last || !*last) return nullptr;
   const auto mark = kv::decode_mark((*last)->second);
   if (!mark) return nullptr;
-  return std::make_unique<RevisionFinder>(std::move(env), std::move(*database), usable->path, *mark);
+  return std::make_unique<RevisionFinder>(std::move(env), std::move(*database), *mark);
 }
 
-RevisionFinder::RevisionFinder(std::unique_ptr<leveldb::Env> env,
-                               std::unique_ptr<raft::ReadOnlyDatabase> database, const std::string& path,
+RevisionFinder::RevisionFinder(std::unique_ptr<leveldb::Env> env, std::unique_ptr<kv::Database> database,
                                const kv::EndMark& mark)
-    : env_(std::move(env)),
-      database_(std::move(database)),
-      mark_(mark),
-      rows_(database_->database(), path, nullptr) {}
+    : env_(std::move(env)), database_(std::move(database)), mark_(mark), rows_(database_->snapshot()) {}
 
 /// Moves to the first revision that was not created before `time`.
 void RevisionFinder::seek(std::uint64_t time) {
@@ -103,13 +98,13 @@ void RevisionFinder::seek(std::uint64_t time) {
       end = middle;
     }
   }
-  rows_.seek(kv::record_key({.main = first, .sub = 0}));
+  rows_->seek(kv::record_key({.main = first, .sub = 0}));
   read_next();
 }
 
 std::uint64_t RevisionFinder::time_of(std::int64_t revision) {
   const kv::Revision first{.main = revision, .sub = 0};
-  const auto bytes = rows_.get(kv::record_key(first));
+  const auto bytes = rows_->get(kv::record_key(first));
   if (!bytes || !*bytes) return 0;
   const auto decoded = kv::decode_record(first, **bytes);
   return decoded ? decoded->record.time : 0;
@@ -117,12 +112,12 @@ std::uint64_t RevisionFinder::time_of(std::int64_t revision) {
 
 void RevisionFinder::read_next() {
   next_.reset();
-  for (; rows_.valid() && rows_.key().starts_with(kv::kRecordPrefix); rows_.next()) {
-    const auto parsed = kv::parse_key(rows_.key());
+  for (; rows_->valid() && rows_->key().starts_with(kv::kRecordPrefix); rows_->next()) {
+    const auto parsed = kv::parse_key(rows_->key());
     if (!parsed) return next_.reset();
     if (parsed->is_mark) continue;
     if (next_ && next_->revision != parsed->revision.main) return;
-    const auto decoded = kv::decode_record(parsed->revision, rows_.value());
+    const auto decoded = kv::decode_record(parsed->revision, rows_->value());
     if (!decoded) return next_.reset();
     const kv::Record& record = decoded->record;
     if (!next_) next_ = Group{.revision = parsed->revision.main, .time = record.time, .changes = {}};

@@ -11,7 +11,7 @@
 
 #include "libkv/mvcc/database_snapshot.h"
 #include "libkv/mvcc/record.h"
-#include "libraft/disk/read_only.h"
+#include "libkv/mvcc/storage/database.h"
 #include "tools/kvwal/selection.h"
 
 namespace tools::kvwal {
@@ -32,8 +32,8 @@ class RevisionFinder {
   /// Opens the newest database in `states`, which belongs to a log that begins after `log_base`. Returns null
   /// if there is none, or if it cannot be read.
   static std::unique_ptr<RevisionFinder> open(const std::string& states, raft::Index log_base);
-  RevisionFinder(std::unique_ptr<leveldb::Env> env, std::unique_ptr<raft::ReadOnlyDatabase> database,
-                 const std::string& path, const kv::EndMark& mark);
+  RevisionFinder(std::unique_ptr<leveldb::Env> env, std::unique_ptr<kv::Database> database,
+                 const kv::EndMark& mark);
 
   /// Has to be called for every entry of the log, in order.
   Effect find(const LogEntry& entry);
@@ -57,9 +57,9 @@ class RevisionFinder {
   void read_next();
 
   const std::unique_ptr<leveldb::Env> env_;
-  const std::unique_ptr<raft::ReadOnlyDatabase> database_;
+  const std::unique_ptr<kv::Database> database_;
   const kv::EndMark mark_;
-  kv::DatabaseSnapshot rows_;
+  const std::unique_ptr<kv::DatabaseSnapshot> rows_;
   std::optional<Group> next_;  // the oldest revision that belongs to no entry yet; empty at the end
   bool began_ = false;
 };

@@ -52,10 +52,15 @@ raft::Result<void> DamageMonitor::check(const std::stop_token& stop) {
   }
   auto verified = machine_.verify([&] { return !stop.stop_requested() && !options_.is_rewriting(); });
   if (verified && options_.verify_files) {
-    const std::string state = machine_.open_rows()->path();
+    const std::vector<std::string> state = machine_.directories();
     verified = options_.verify_files(state, machine_.state_hash().index);
-    if (machine_.open_rows()->path() != state)
-      verified = raft::fail(raft::ErrorCode::kCancelled, state, "was replaced by a snapshot");
+    const std::vector<std::string> now = machine_.directories();
+    const auto explains_error = [&](const std::string& path) {
+      return std::ranges::find(now, path) == now.end() &&
+             (path == state.front() || (!verified && verified.error().where.starts_with(path)));
+    };
+    if (std::ranges::any_of(state, explains_error))
+      verified = raft::fail(raft::ErrorCode::kCancelled, state.front(), "was replaced while it was verified");
   }
   if (verified || verified.error().code != raft::ErrorCode::kCancelled) report(verified);
   return verified;

@@ -21,7 +21,7 @@ namespace kv {
 
 struct DamageMonitorOptions {
   /// See ReplicaServerOptions. May be null.
-  std::function<raft::Result<void>(const std::string& state, raft::Index applied)> verify_files;
+  std::function<raft::Result<void>(const std::vector<std::string>& state, raft::Index applied)> verify_files;
   /// Whether the files of the state are being rewritten. A check is given up then, as it would keep the old
   /// ones.
   std::function<bool()> is_rewriting;

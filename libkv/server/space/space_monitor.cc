@@ -26,8 +26,8 @@ constexpr std::uint64_t kRewriteBytes = 128U << 20U;
 /// longer. Members repeat it twice a second.
 constexpr std::chrono::milliseconds kFullDiskReportLifetime{3000};
 
-/// More than a member writes between two checks of its disk.
-constexpr std::uint64_t kRoomBytes = 1U << 30U;
+/// After this time, the collection of garbage pauses for the next check of the disk.
+constexpr std::chrono::seconds kCollectionTime{1};
 
 /// The minimum time between two warnings that there is little space left.
 constexpr std::chrono::hours kWarningInterval{1};
@@ -87,16 +87,8 @@ void SpaceMonitor::measure() {
 /// Adds the request before it checks whether a compaction is running. Otherwise it could miss the end of the
 /// compaction.
 void SpaceMonitor::await_compaction(CompactionDone done) {
-  want_deletion();
   compaction_waiters_.add(std::move(done));
-  if (!is_deleting()) compaction_waiters_.release();
-}
-
-std::int64_t SpaceMonitor::want_deletion() {
-  const std::int64_t compacted = machine_.view().compacted_revision();
-  for (std::int64_t before = deletion_wanted_.load(); before < compacted;)
-    deletion_wanted_.compare_exchange_weak(before, compacted);
-  return compacted;
+  if (!machine_.compacting()) compaction_waiters_.release();
 }
 
 void SpaceMonitor::on_message(raft::NodeId from, const ComponentMessage& message) {
@@ -160,7 +152,6 @@ SpacePolicy::Advice SpaceMonitor::check_disk_space(Clock::time_point now) {
   const auto disk = disk_space_ ? disk_space_() : std::nullopt;
   check_disks(disk && disk->is_nearly_full(), now);
   warn_if_low(disk, now);
-  disk_has_room_.store(!disk || disk->free >= disk->low + kRoomBytes, std::memory_order_relaxed);
   const ReadView view = machine_.view();
   const auto ignored = [](const auto&) {};
   compactor_.check(now, raft::wall_clock_now());
@@ -195,6 +186,19 @@ void SpaceMonitor::maintain(const ShouldContinue& should_continue) {
   const SpacePolicy::Advice advice = check_disk_space(Clock::now());
   if (advice.remove_replaced) static_cast<void>(machine_.remove_replaced_files());  // it is tried again
   if (advice.reclaim) static_cast<void>(delete_and_rewrite(&KvStateMachine::reclaim, should_continue));
+  if (advice.collect) collect_garbage(should_continue);
+}
+
+void SpaceMonitor::collect_garbage(const ShouldContinue& should_continue) {
+  const auto until = Clock::now() + kCollectionTime;
+  raft::Result<bool> more = true;
+  while (more.value_or(false) && Clock::now() < until) more = machine_.collect_garbage(should_continue);
+  if (!more && should_continue()) report_failed_rewrite(more.error());
+}
+
+void SpaceMonitor::report_failed_rewrite(const raft::Error& error) {
+  policy_.reclaim_failed(Clock::now());
+  context_.report(raft::LogLevel::kError, "disk-space-not-released", {{"error", error.text()}});
 }
 
 raft::Result<void> SpaceMonitor::delete_and_rewrite(
@@ -202,7 +206,7 @@ raft::Result<void> SpaceMonitor::delete_and_rewrite(
     const ShouldContinue& should_continue) {
   is_rewriting_ = true;
   const auto until = Clock::now() + kCompactionWaitMax;
-  const std::int64_t compacted = want_deletion();
+  const std::int64_t compacted = machine_.view().compacted_revision();
   const auto is_deleted = [&] { return machine_.deleted_revision() >= compacted; };
   while (!is_deleted() && should_continue() && Clock::now() < until) {
     std::this_thread::sleep_for(kCompactionPollInterval);
@@ -228,8 +232,7 @@ raft::Result<void> SpaceMonitor::delete_and_rewrite(
   if (result) {
     policy_.reclaimed(compacted);
   } else if (should_continue()) {
-    policy_.reclaim_failed(Clock::now());
-    context_.report(raft::LogLevel::kError, "disk-space-not-released", {{"error", result.error().text()}});
+    report_failed_rewrite(result.error());
   }
   return result;
 }

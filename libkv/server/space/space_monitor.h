@@ -40,9 +40,6 @@ class SpaceMonitor final : public MemberComponent {
   /// Whether the disks of so many voters are nearly full that the others are not a majority. Clients must
   /// then add no data. Otherwise the members would end one after the other, and nobody could delete anything.
   [[nodiscard]] bool disks_are_full() const { return disks_are_full_.load(std::memory_order_relaxed); }
-  /// Whether this member's disk is far from full. Only then may the state skip its log files, as these are
-  /// what stops growing in time (libraft/disk/README.md#rules).
-  [[nodiscard]] bool disk_has_room() const { return disk_has_room_.load(std::memory_order_relaxed); }
   /// This member's NOSPACE alarm, if it is active.
   [[nodiscard]] std::optional<Alarm> alarm() const {
     return context_.find_alarm(context_.self(), AlarmType::kNoSpace);
@@ -62,9 +59,6 @@ class SpaceMonitor final : public MemberComponent {
   [[nodiscard]] bool is_rewriting() const { return is_rewriting_.load(std::memory_order_relaxed); }
   /// All compacted records have been deleted.
   void all_deleted() { compaction_waiters_.release(); }
-  /// Whether a client or the lack of space requires that compacted records are deleted, however few they are.
-  [[nodiscard]] bool wants_deletion() const { return deletion_wanted_.load() > machine_.deleted_revision(); }
-  [[nodiscard]] bool is_deleting() const { return wants_deletion() || machine_.compacting(); }
 
   // MemberComponent
   void on_message(raft::NodeId from, const ComponentMessage& message) override;
@@ -85,11 +79,12 @@ class SpaceMonitor final : public MemberComponent {
   void check_disks(bool is_own_full, Clock::time_point now);
   void warn_if_low(const std::optional<raft::DiskSpace>& disk, Clock::time_point now);
   raft::Result<std::string> defragment_now(const ShouldContinue& should_continue);
-  /// Has the compacted records deleted, and then calls `rewrite`: KvStateMachine::reclaim() or defragment().
+  /// Waits until the compacted records are deleted, and then calls `rewrite`: KvStateMachine::reclaim() or
+  /// defragment().
   raft::Result<void> delete_and_rewrite(raft::Result<void> (KvStateMachine::*rewrite)(const ShouldContinue&),
                                         const ShouldContinue& should_continue);
-  /// Wants the records of the last compaction deleted, and returns its revision.
-  std::int64_t want_deletion();
+  void collect_garbage(const ShouldContinue& should_continue);
+  void report_failed_rewrite(const raft::Error& error);
 
   const std::optional<std::uint64_t> quota_;
   const std::function<std::optional<raft::DiskSpace>()> disk_space_;
@@ -101,7 +96,6 @@ class SpaceMonitor final : public MemberComponent {
   std::atomic<std::int64_t> bytes_before_ = 0;
   std::atomic<bool> disks_are_full_ = false;
   std::atomic<bool> is_rewriting_ = false;
-  std::atomic<bool> disk_has_room_ = !disk_space_;
   std::mutex full_disks_mutex_;  // guards the next member
   /// When the members reported that their disks were nearly full.
   std::map<raft::NodeId, Clock::time_point> full_disks_;
@@ -109,7 +103,6 @@ class SpaceMonitor final : public MemberComponent {
   SpacePolicy policy_;              // only for the background thread
   Clock::time_point next_warning_;  // no warning is logged before this time; only for the background thread
   CompactionWaiters compaction_waiters_;
-  std::atomic<std::int64_t> deletion_wanted_ = kNeverCompacted;
   MaintenanceThread maintenance_thread_;  // last, because its thread uses all other members
 };
 

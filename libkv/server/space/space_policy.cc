@@ -41,6 +41,7 @@ SpacePolicy::Advice SpacePolicy::evaluate(const Observation& observation) {
   Advice advice;
   advice.reclaim = !observation.compacting && reclaimable(observation.compacted) &&
                    observation.now >= next_reclaim_ && has_much_unused_space(observation);
+  advice.collect = observation.now >= next_reclaim_;
   // As long as LevelDB writes tables, it removes the replaced ones by itself.
   const bool is_idle = std::exchange(unused_bytes_, observation.unused_bytes) == observation.unused_bytes;
   advice.remove_replaced = is_idle && unused_bytes_ > 0 && observation.now >= next_removal_;

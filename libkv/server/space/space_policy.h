@@ -52,6 +52,7 @@ class SpacePolicy {
     bool reclaim = false;
     bool clear_for_absent = false;
     bool remove_replaced = false;  ///< the reader that has kept replaced tables may have ended
+    bool collect = false;          ///< do the regular work on the generations
   };
 
   explicit SpacePolicy(std::optional<std::uint64_t> quota) : quota_(quota) {}

@@ -1,5 +1,4 @@
-// Tells whether a member writes so much that its state should skip LevelDB's log files
-// (libkv/mvcc/FORMAT.md#skipping-the-log-files).
+// Tells whether a member writes much. Deprecated: kvd stores its state in the same way under any load.
 #pragma once
 
 #include <chrono>

@@ -167,6 +167,9 @@ void Node::end_apply() {
 void Node::work_in_background() {
   due_.background = false;
   if (due_.apply) return;
+  // The work of the maintenance thread. After an error of the disk, the next write ends the process.
+  const auto collected = machine_->collect_garbage([] { return true; });
+  RAFT_CHECK(collected || collected.error().code != raft::ErrorCode::kCorruption);
   const raft::BackgroundWork remaining = driver_->apply();
   if (!survives() || remaining == raft::BackgroundWork::kNone) return;
   due_.background = true;

@@ -91,8 +91,8 @@ kv::member::Adjustments Server::adjustments() {
   return {.log = [&all](raft::LogOptions& options) { options.file_bytes = all.wal_file_bytes; },
           .state =
               [this, &all](kv::KvStateMachineOptions& options) {
-                if (address_.value() % 2 == 0) options.postpone_deletion_from_bytes = 1;
-                if (skips_state_log()) options.write_buffer_bytes = 1;  // LevelDB's minimum is used
+                // Generations of a few KiB. LevelDB itself uses its minimum.
+                if (address_.value() % 3 == 0) options.write_buffer_bytes = 1024;
                 options.value_cache_bytes = kValueCacheBytes;
                 options.sessions = all.sessions;
               },
@@ -113,8 +113,6 @@ void Server::adjust(kv::ReplicaServerOptions& options, kv::ReplicaServerParts& p
     options.replica.core.lease_reads = configured.core.lease_reads;
   }
   options.leases.checkpoint_interval = std::chrono::seconds(all.load.lease_checkpoints / kSecond);
-  // The rates are near the usual one, so that the skipping begins and ends many times.
-  if (skips_state_log()) options.high_load = {.bytes = 1, .bytes_per_second = 2'000U << (process_ % 4)};
   // No two processes of a simulation use the same numbers.
   options.first_sequence = random_.next() >> 1U;
   options.supported_version = is_upgraded_ ? kv::kSupportedVersion : all.command_version;

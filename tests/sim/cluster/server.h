@@ -94,7 +94,6 @@ class Server {
 
   [[nodiscard]] kv::member::Adjustments adjustments();
   void adjust(kv::ReplicaServerOptions& options, kv::ReplicaServerParts& parts);
-  [[nodiscard]] bool skips_state_log() const { return address_.value() % 3 == 0; }
   void on_log_event(std::string_view event, const raft::LogFields& fields);
   void resume_after(Micros delay);
   void resume();

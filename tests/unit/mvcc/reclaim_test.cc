@@ -7,10 +7,10 @@
 #include <memory>
 #include <string>
 
-#include "libkv/mvcc/database.h"
 #include "libkv/mvcc/database_snapshot.h"
 #include "libkv/mvcc/record.h"
 #include "libkv/mvcc/slice.h"
+#include "libkv/mvcc/storage/database.h"
 #include "libraft/base/random.h"
 #include "libraft/disk/read_only.h"
 #include "tests/support/fault_env.h"
@@ -27,7 +27,7 @@ class Reclaim : public ::testing::Test {
     for (std::int64_t revision = 1; revision <= count; ++revision) {
       leveldb::WriteBatch batch;
       batch.Put(slice(record_key({revision, 0})), std::string(value_bytes, 'v'));
-      ASSERT_TRUE(database_->write(batch));
+      ASSERT_TRUE(database_->write_to_root(batch));
     }
   }
   void remove(std::int64_t from, std::int64_t to) {
@@ -35,7 +35,7 @@ class Reclaim : public ::testing::Test {
     for (std::int64_t revision = from; revision <= to; ++revision) {
       batch.Delete(slice(record_key({revision, 0})));
     }
-    ASSERT_TRUE(database_->write(batch));
+    ASSERT_TRUE(database_->write_to_root(batch));
   }
   void reclaim() {
     const auto done = database_->reclaim([] { return true; });
@@ -46,7 +46,6 @@ class Reclaim : public ::testing::Test {
     return std::ranges::any_of(env_.image(), [&](const auto& file) { return file.second.contains(text); });
   }
 
-  // More than one iterator reads.
   static constexpr std::int64_t kRows = 100;
   static constexpr std::size_t kValueBytes = 100'000;
 
@@ -66,7 +65,7 @@ TEST_F(Reclaim, ReleasesTheSpaceIfThereAreRowsOfOtherTablesBehindTheRecords) {
   leveldb::WriteBatch others;
   others.Put(slice(kSessionPrefix), "session");
   others.Put("u/alice", "user");
-  ASSERT_TRUE(database_->write(others));
+  ASSERT_TRUE(database_->write_to_root(others));
   fill(200, 10'000);
   remove(1, 190);
   reclaim();
@@ -76,7 +75,7 @@ TEST_F(Reclaim, ReleasesTheSpaceIfThereAreRowsOfOtherTablesBehindTheRecords) {
 TEST_F(Reclaim, ASnapshotKeepsItsRowsInTablesThatDoNotCountAndAreRemovedAfterIt) {
   fill(kRows, kValueBytes);
   reclaim();
-  auto snapshot = std::make_unique<DatabaseSnapshot>(database_->rows(), database_->path(), nullptr);
+  auto snapshot = std::make_unique<DatabaseSnapshot>(database_->root(), database_->path(), nullptr);
   DatabaseSnapshot& rows = *snapshot;
   rows.seek("");
   remove(kRows - 5, kRows);
@@ -99,7 +98,7 @@ TEST_F(Reclaim, ASnapshotKeepsItsRowsInTablesThatDoNotCountAndAreRemovedAfterIt)
 TEST_F(Reclaim, ASalvageLeavesOutTheTablesThatOnlyAReaderHasKept) {
   fill(10, 10);
   reclaim();
-  const DatabaseSnapshot reader(database_->rows(), database_->path(), nullptr);
+  const DatabaseSnapshot reader(database_->root(), database_->path(), nullptr);
   remove(1, 5);
   reclaim();
   const auto salvaged =
@@ -121,13 +120,13 @@ TEST_F(Reclaim, LeavesNoDeletedRowOfAnyTableWhereverItsTablesAre) {
       batch.Put(prefix + "a", "kept");
       batch.Put(prefix + "b", "SECRET");
       batch.Put(prefix + "c", "kept");
-      ASSERT_TRUE(database_->write(batch));
+      ASSERT_TRUE(database_->write_to_root(batch));
       ASSERT_TRUE(is_in_a_file("SECRET"));
-      if (random.below(2) == 0) database_->rows().CompactRange(&nowhere, &nowhere);
+      if (random.below(2) == 0) database_->root().CompactRange(&nowhere, &nowhere);
       batch.Clear();
       batch.Delete(prefix + "b");
-      ASSERT_TRUE(database_->write(batch));
-      if (random.below(2) == 0) database_->rows().CompactRange(&nowhere, &nowhere);
+      ASSERT_TRUE(database_->write_to_root(batch));
+      if (random.below(2) == 0) database_->root().CompactRange(&nowhere, &nowhere);
     }
     reclaim();
     ASSERT_FALSE(is_in_a_file("SECRET"));
@@ -141,45 +140,6 @@ TEST_F(Reclaim, LeavesNoDeletedRowOfAnyTableWhereverItsTablesAre) {
 TEST_F(Reclaim, ThatIsEndedEarlySaysSo) {
   fill(10, 10);
   EXPECT_EQ(database_->reclaim([] { return false; }).error().code, raft::ErrorCode::kCancelled);
-}
-
-TEST_F(Reclaim, ALongScanReleasesRewrittenTables) {
-  fill(kRows, kValueBytes);
-  reclaim();
-  std::int64_t revision = 0;
-  ASSERT_TRUE(
-      database_->scan("", [&](std::string_view key, std::string_view) -> raft::Result<Database::Step> {
-        EXPECT_EQ(key, record_key({++revision, 0}));
-        if (revision == 1) {
-          reclaim();
-          EXPECT_GT(bytes_that_readers_keep(), kRows * kValueBytes);
-        } else if (revision == kRows) {
-          EXPECT_EQ(bytes_that_readers_keep(), 0U);
-        }
-        return Database::Step{};
-      }));
-  EXPECT_EQ(revision, kRows);
-}
-
-TEST_F(Reclaim, OfUnmergedFilesWritesNoneIfAllAreMerged) {
-  const auto merge = [this] {
-    ASSERT_TRUE(database_->reclaim([] { return true; }, 200, Database::Files::kUnmerged));
-  };
-  const auto tables = [this] {
-    std::string list;
-    database_->rows().GetProperty("leveldb.sstables", &list);
-    return list;
-  };
-  fill(200, 10'000);
-  merge();
-  remove(1, 190);
-  merge();
-  EXPECT_LT(database_->bytes_on_disk(), 200'000U);
-  const std::string before = tables();
-  merge();
-  EXPECT_EQ(tables(), before);
-  reclaim();
-  EXPECT_NE(tables(), before);
 }
 
 TEST_F(Reclaim, OfASmallStoreTakesFewSyncs) {

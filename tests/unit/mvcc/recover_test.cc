@@ -123,7 +123,7 @@ TEST_F(Recover, FirstRowsAreWrittenOnce) {
 TEST_F(Recover, AnUnknownFormatIsRejectedAndNothingChanges) {
   fill();
   const auto before = rows();
-  write_raw(std::string(kFormatKey), "\x02");
+  write_raw(std::string(kFormatKey), "\x03");
   EXPECT_EQ(damage().code, raft::ErrorCode::kMismatch);
   write_raw(std::string(kFormatKey), "\x01");
   open();

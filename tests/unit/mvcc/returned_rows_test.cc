@@ -75,12 +75,12 @@ TEST_F(ReturningRow, StaysDeletedAfterADatabaseSnapshot) {
 
 TEST_F(ReturningRow, StaysDeletedInTablesThatWereWrittenBesideASnapshot) {
   change_beside_a_snapshot_of_leveldb();
-  EXPECT_EQ(row_after_a_compaction(reopen_as_state()->rows()), "deleted");
+  EXPECT_EQ(row_after_a_compaction(reopen_as_state()->root()), "deleted");
 }
 
 TEST_F(ReturningRow, StaysReplacedInTablesThatWereWrittenBesideASnapshot) {
   change_beside_a_snapshot_of_leveldb("new");
-  EXPECT_EQ(row_after_a_compaction(reopen_as_state()->rows()), "new");
+  EXPECT_EQ(row_after_a_compaction(reopen_as_state()->root()), "new");
 }
 
 using ReturnedRecords = StoreTest;

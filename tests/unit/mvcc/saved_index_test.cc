@@ -142,6 +142,53 @@ TEST_F(SavedIndex, IsSavedWhileTheStoreIsWrittenButOnlyAfterEnoughBytes) {
   EXPECT_TRUE(env.FileExists(index_path()));
 }
 
+TEST_F(SavedIndex, IsSavedAgainWhenALaterTombstoneWasDeleted) {
+  leveldb::Env& env = *leveldb::Env::Default();
+  ASSERT_TRUE(store_->core()->database->use_generations());
+  put("large", std::string(50000, 'v'));
+  put("deleted", "v");
+  for (const bool deletes : {false, true}) {
+    while (*store_->save_index_some(env, 10000)) {
+    }
+    if (deletes) remove("deleted");
+    put("replaced", "v");
+    compact(store_->revision());
+    compact_all();
+    EXPECT_EQ(*store_->save_index_some(env, 10000), deletes);
+  }
+  while (*store_->save_index_some(env, 10000)) {
+  }
+  expect_same();
+  EXPECT_TRUE(env.FileExists(index_path()));
+}
+
+TEST_F(SavedIndex, LeavesNoRecordInGenerationsWhereverTheirDeletionIsInterrupted) {
+  ASSERT_TRUE(store_->core()->database->use_generations());
+  for (std::uint32_t seed = 1; seed <= 10; ++seed) {
+    SCOPED_TRACE(seed);
+    std::mt19937 random(seed);
+    for (int step = 0; step < 60; ++step) {
+      const std::string key = "k" + std::to_string(random() % 12);
+      const auto choice = random() % 30;
+      if (choice < 15) put(key, std::string(random() % 1000, 'v'));
+      if (choice == 15) remove(key);
+      if (choice >= 16 && choice < 20 && store_->revision() > store_->compacted_revision())
+        compact(store_->revision());
+      ASSERT_TRUE(choice < 20 || choice >= 28 || store_->compact_some());
+      ASSERT_TRUE(choice != 28 || store_->save_index(*leveldb::Env::Default()));
+      if (choice != 29) continue;
+      expect_same();
+      store_ = *Store::open(options(directory_.path(), true));
+    }
+    put("last", "v");
+    compact(store_->revision());
+    compact_all();
+    ASSERT_TRUE(store_->core()->database->reclaim([] { return true; }))
+        << "checks the sizes of the dead rows";
+    ASSERT_EQ(stored_records(), store_->view().keys());
+  }
+}
+
 TEST_F(SavedIndex, IsIgnoredIfItIsDamaged) {
   write_keys(500);
   save();
@@ -187,7 +234,7 @@ TEST_F(SavedIndex, DamagedRecordsAreFoundAfterTheStart) {
   {
     leveldb::WriteBatch damage;
     damage.Put(record_key({500, 0}), "damaged");
-    ASSERT_TRUE(store_->core()->database->write(damage));
+    ASSERT_TRUE(store_->core()->database->write_to_root(damage));
   }
   store_.reset();
   auto store = Store::open(options(directory_.path(), true));

@@ -20,10 +20,9 @@ class DamageMonitorTest : public ::testing::Test {
     auto state = std::make_unique<ReplicatedState>(std::move(store), SessionLimits(), kSupportedVersion);
     EXPECT_TRUE(state->load_tables(*state->store));
     machine_ = std::make_unique<KvStateMachine>(KvStateMachineOptions{.env = &env_}, std::move(state));
-    monitor_.emplace(
-        DamageMonitorOptions{.verify_files = [this](const std::string&, raft::Index) { return files_; },
-                             .is_rewriting = [this] { return is_rewriting_; }},
-        context_, *machine_);
+    monitor_.emplace(DamageMonitorOptions{.verify_files = [this](const auto&, raft::Index) { return files_; },
+                                          .is_rewriting = [this] { return is_rewriting_; }},
+                     context_, *machine_);
     apply(PutOp{.key = "k", .value = "1"});
     compacted_record_ = **database_->get(record_key({2, 0}));
     apply(PutOp{.key = "k", .value = "2"});
@@ -44,7 +43,7 @@ class DamageMonitorTest : public ::testing::Test {
   void write_row(const TableRow& row) {
     leveldb::WriteBatch batch;
     row.second.empty() ? batch.Delete(row.first) : batch.Put(row.first, row.second);
-    ASSERT_TRUE(database_->write(batch));
+    ASSERT_TRUE(database_->write_to_root(batch));
   }
   std::string damage() {
     static_cast<void>(monitor_->check());

@@ -46,13 +46,12 @@ TEST(SpaceMonitor, LogsWhyDiskSpaceWasNotReleased) {
   EXPECT_TRUE(context.lines[0].starts_with("event=disk-space-not-released error=")) << context.lines[0];
 }
 
-TEST(SpaceMonitor, HasPostponedRecordsDeletedForAPhysicalCompactionAndForDefragmentation) {
+TEST(SpaceMonitor, APhysicalCompactionAndADefragmentationWaitUntilTheRecordsAreDeleted) {
   raft::testing::FaultEnv env(raft::testing::FaultEnv::Background::kThread);
-  const auto machine =
-      *KvStateMachine::open({.env = &env, .path = "/snap", .postpone_deletion_from_bytes = 1});
+  const auto machine = *KvStateMachine::open({.env = &env, .path = "/snap"});
   testing::FakeMemberContext context(raft::NodeId(1));
   SpaceMonitor monitor({}, context, *machine);
-  const auto step = [&] { return *machine->compact_some(!monitor.wants_deletion()); };
+  const auto step = [&] { return *machine->compact_some(); };
   const auto has_compacted_records = [&] {
     return machine->deleted_revision() < machine->view().compacted_revision();
   };
@@ -63,9 +62,8 @@ TEST(SpaceMonitor, HasPostponedRecordsDeletedForAPhysicalCompactionAndForDefragm
   };
   const auto leave_a_compacted_record = [&] {
     for (const char* value : {"1", "2"}) apply(PutOp{.key = "small", .value = value});
-    apply(CompactOp{machine->view().revision()});
+    apply_next(*machine, CompactOp{machine->view().revision()});
     EXPECT_TRUE(has_compacted_records());
-    EXPECT_FALSE(monitor.is_deleting());
   };
   apply(PutOp{.key = "large", .value = std::string(10000, 'v')});
 
@@ -73,7 +71,7 @@ TEST(SpaceMonitor, HasPostponedRecordsDeletedForAPhysicalCompactionAndForDefragm
   bool is_answered = false;
   monitor.await_compaction([&is_answered](const auto&) { is_answered = true; });
   EXPECT_FALSE(is_answered);
-  while (monitor.is_deleting()) step();
+  while (machine->compacting()) step();
   EXPECT_FALSE(has_compacted_records());
 
   leave_a_compacted_record();
@@ -85,10 +83,9 @@ TEST(SpaceMonitor, HasPostponedRecordsDeletedForAPhysicalCompactionAndForDefragm
   monitor.stop_threads();
 }
 
-TEST(SpaceMonitor, ALargeStateReleasesDeletedRecordsBesideASnapshot) {
+TEST(SpaceMonitor, AStateReleasesDeletedRecordsBesideASnapshot) {
   raft::testing::FaultEnv env(raft::testing::FaultEnv::Background::kThread);
-  const auto machine =
-      *KvStateMachine::open({.env = &env, .path = "/snap", .postpone_deletion_from_bytes = 1});
+  const auto machine = *KvStateMachine::open({.env = &env, .path = "/snap"});
   constexpr std::size_t kValueBytes = 50'000;
   for (int i = 0; i < 10; ++i)
     apply_next(*machine, PutOp{.key = "k", .value = std::string(kValueBytes, 'v')});

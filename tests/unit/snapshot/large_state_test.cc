@@ -58,7 +58,7 @@ class LargeState : public SnapshotTest {
         {.env = &env, .path = "/new", .cluster_id = kCluster, .write_buffer_bytes = 1U << 19U});
     RETURN_IF_ERROR(building.write(snapshot()));
     RETURN_IF_ERROR(building.finish());
-    EXPECT_FALSE(building.take()->core()->database->log().skips());
+    EXPECT_EQ(building.take()->chain(), store_->chain());
     return {};
   }
 };

@@ -53,8 +53,7 @@ class SnapshotTest : public ::testing::Test {
 
   std::unique_ptr<raft::SnapshotSource> source() {
     const Database& database = *store_->core()->database;
-    auto opened = open_state_source(
-        std::make_unique<DatabaseSnapshot>(database.rows(), database.path(), store_->core()), kCluster);
+    auto opened = open_state_source(database.snapshot(store_->core()), kCluster);
     EXPECT_TRUE(opened) << opened.error().text();
     return std::move(*opened);
   }

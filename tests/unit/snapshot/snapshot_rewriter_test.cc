@@ -148,7 +148,7 @@ TEST_F(Restore, ReturnsTheHeaderOfTheNewState) {
   const auto header = building->finish();
   ASSERT_TRUE(header);
   const Database& database = *building->store()->core()->database;
-  const auto stored = read_snapshot_header(DatabaseSnapshot(database.rows(), "/new", nullptr), kNewCluster);
+  const auto stored = read_snapshot_header(*database.snapshot(), kNewCluster);
   ASSERT_TRUE(stored);
   EXPECT_EQ(encode_header(*header), encode_header(*stored));
 }

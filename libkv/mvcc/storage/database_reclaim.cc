@@ -1,18 +1,24 @@
 // Removes deleted rows from the files of the database, and with them their disk space.
 #include <leveldb/db.h>
+#include <leveldb/env.h>
 #include <leveldb/write_batch.h>
 
 #include <algorithm>
 #include <optional>
 #include <vector>
 
-#include "libkv/mvcc/database.h"
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/storage/database.h"
+#include "libkv/mvcc/storage/generations.h"
+#include "libraft/disk/database.h"
 #include "libraft/disk/tables.h"
 
 namespace kv {
 namespace {
 
+/// At most two bytes are copied for each one that is released.
+constexpr double kUsualDeadShareMax = 1.0 / 3;
+/// While readers keep as much as so many full generations, further copies would only fill the disk.
+constexpr std::uint64_t kKeptGenerationsMax = 4;
 /// Approximate amount of data that is rewritten in one step. Each step needs some syncs, however small it is.
 constexpr std::uint64_t kReclaimSliceBytes = 32U << 20U;
 /// A table escapes a pass only if LevelDB moves it to a new level at that very moment.
@@ -24,11 +30,11 @@ std::string unused_key_in(const raft::TableFile& table) {
   return table.first_key + std::string(1025, '\0');
 }
 
-/// Compacts all rows up to `limit`, in steps. LevelDB leaves the tables of its lowest level as they are
-/// unless newer data is merged into them. So with kAll, a row that does not exist is deleted in each of
+/// Compacts all rows of the root, in steps. LevelDB leaves the tables of its lowest level as they are
+/// unless newer data is merged into them. So a row that does not exist is deleted in each of
 /// `tables`.
 raft::Result<void> compact_in_steps(Database& database, std::vector<raft::TableFile> tables,
-                                    const std::string& limit, Database::Files files,
+
                                     const std::function<bool()>& go_on) {
   std::ranges::sort(tables, {}, &raft::TableFile::first_key);
   std::string begin;
@@ -42,11 +48,11 @@ raft::Result<void> compact_in_steps(Database& database, std::vector<raft::TableF
       end = std::max(end, unused_key_in(*table));
       deletions.Delete(unused_key_in(*table));
     }
-    if (table == tables.end()) end = std::max(end, limit);
-    if (files == Database::Files::kAll) RETURN_IF_ERROR(database.write(deletions));
+    if (table == tables.end()) end = "\xff";
+    RETURN_IF_ERROR(database.write_to_root(deletions));
     const leveldb::Slice from = begin;
     const leveldb::Slice to = end;
-    database.rows().CompactRange(&from, &to);
+    database.root().CompactRange(&from, &to);
     begin = end;
   }
   return {};
@@ -54,15 +60,25 @@ raft::Result<void> compact_in_steps(Database& database, std::vector<raft::TableF
 
 }  // namespace
 
-/// LevelDB writes the write buffer to a table, and removes the files that nobody needs.
-void Database::flush() {
-  const leveldb::Slice nowhere;
-  db_->CompactRange(&nowhere, &nowhere);
+raft::Result<bool> Database::collect_garbage(const std::function<bool()>& go_on) {
+  RETURN_IF_ERROR(generations_->roll_over(1));
+  RETURN_IF_ERROR(generations_->remove_replaced());
+  if (generations_->replaced_bytes() >= kKeptGenerationsMax * generations_->bytes_max()) return false;
+  return generations_->copy_some(go_on, kUsualDeadShareMax);
 }
 
-raft::Result<void> Database::reclaim(const std::function<bool()>& go_on, std::int64_t last, Files files) {
-  flush();
-  const std::string limit = last == INT64_MAX ? "\xff" : record_key({std::max<std::int64_t>(last + 1, 0), 0});
+raft::Result<void> Database::reclaim(const std::function<bool()>& go_on, double dead_share_max) {
+  RETURN_IF_ERROR(generations_->roll_over(0));
+  RETURN_IF_ERROR(generations_->remove_replaced());
+  const std::uint64_t first_new = generations_->next_number();
+  for (bool more = true; more;) {
+    ASSIGN_OR_RETURN(more, generations_->copy_some(go_on, dead_share_max, first_new));
+  }
+  return rewrite_root(go_on);
+}
+
+raft::Result<void> Database::rewrite_root(const std::function<bool()>& go_on) {
+  RETURN_IF_ERROR(raft::flush_database(*env_, path_, *root_));
   std::optional<std::uint64_t> newest;  // of the tables that have to be replaced
   for (int pass = 0;; ++pass) {
     ASSIGN_OR_RETURN(const raft::Manifest manifest, raft::load_manifest(*env_, path_));
@@ -72,26 +88,25 @@ raft::Result<void> Database::reclaim(const std::function<bool()>& go_on, std::in
     for (const auto& [number, table] : manifest.tables) {
       // A table with a single key has no older version of it, as every batch has two keys.
       const bool is_clean = pass > 0 && (number > *newest || unused_key_in(table) > table.last_key);
-      if (!is_clean && table.first_key < limit) tables.push_back(table);
+      if (!is_clean) tables.push_back(table);
     }
     if (tables.empty()) break;
     if (pass == kReclaimPassesMax)
       return raft::fail(raft::ErrorCode::kIo, path_, "LevelDB did not rewrite all tables");
-    RETURN_IF_ERROR(compact_in_steps(*this, std::move(tables), limit, files, go_on));
-    if (files == Files::kUnmerged) break;
+    RETURN_IF_ERROR(compact_in_steps(*this, std::move(tables), go_on));
   }
-  // CompactRange() returns no status. If LevelDB has stopped, a write tells why.
-  leveldb::WriteBatch nothing;
-  return write(nothing);
+  return {};
 }
 
 raft::Result<std::uint64_t> Database::remove_replaced_tables() {
-  if (size().unused == 0) return 0;
+  RETURN_IF_ERROR(generations_->remove_replaced());
+  std::uint64_t total = generations_->replaced_bytes();
+  if (size().unused == total) return total;
   ASSIGN_OR_RETURN(const raft::Manifest manifest, raft::load_manifest(*env_, path_));
-  flush();
+  // LevelDB removes the files that nobody needs only when it writes a table.
+  RETURN_IF_ERROR(raft::flush_database(*env_, path_, *root_));
   std::vector<std::string> files;
   RETURN_IF_ERROR(check_status(env_->GetChildren(path_, &files)));
-  std::uint64_t total = 0;
   for (const std::string& file : files) {
     const auto table = raft::table_number(file);
     std::uint64_t bytes = 0;

@@ -1,0 +1,119 @@
+// Stores the rows of a state: the history in a sequence of databases, and all others in the root database
+// (libkv/mvcc/FORMAT.md#generations).
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "libkv/mvcc/storage/catalog.h"
+#include "libkv/mvcc/storage/database.h"
+#include "libkv/mvcc/storage/row_batch.h"
+
+namespace kv {
+
+/// Until begin(), the root is the only generation, and rows are deleted in it. Threads: any for reads, one
+/// for writes, and one for roll_over() and the copies.
+class Generations {
+ public:
+  using GoOn = std::function<bool()>;
+
+  Generations(leveldb::Env* env, std::string path, std::shared_ptr<leveldb::DB> root,
+              std::size_t write_buffer_bytes);
+
+  // generations_open.cc
+
+  /// Opens the generations of the catalog, if there is one, and replays the journal.
+  [[nodiscard]] raft::Result<void> open(Database::Access access);
+
+  // generations.cc
+
+  [[nodiscard]] raft::Result<void> begin();
+  [[nodiscard]] bool have_begun() const { return list()->back().number != Generation::kRoot; }
+  [[nodiscard]] raft::Result<void> write(RowBatch& batch);
+  [[nodiscard]] raft::Result<void> sync();
+  /// Begins the next generation if the newest one has `fullness` times its usual size, or makes a checkpoint
+  /// if as many changes wait for one. write() does so at 2, but then has to wait for the disk.
+  [[nodiscard]] raft::Result<void> roll_over(std::uint64_t fullness);
+
+  /// Their files are kept as long as the result.
+  [[nodiscard]] std::shared_ptr<const GenerationList> list() const;
+  /// All rows, as they are now.
+  [[nodiscard]] std::unique_ptr<leveldb::Iterator> read_all() const;
+  /// Cheaper, but it may end with the history, and rows that are deleted meanwhile may be missing.
+  [[nodiscard]] std::unique_ptr<leveldb::Iterator> read_history() const;
+
+  // generations_copy.cc
+
+  /// Replaces the generations that plan_copy() chooses, or first a part of the history in the root. Ignores
+  /// the dead rows of those from the number `ignored_from` on. Returns false if there is nothing to do.
+  [[nodiscard]] raft::Result<bool> copy_some(const GoOn& go_on, double dead_share_max,
+                                             std::uint64_t ignored_from = UINT64_MAX);
+  [[nodiscard]] std::uint64_t next_number() const { return next_number_; }
+  /// Removes the replaced generations that nobody reads.
+  [[nodiscard]] raft::Result<void> remove_replaced();
+  [[nodiscard]] std::uint64_t replaced_bytes() const;
+  /// A copy has about this size at most. The usual size of the newest generation is half of it.
+  [[nodiscard]] std::uint64_t bytes_max() const { return 8 * write_buffer_bytes_; }
+
+ private:
+  struct Replaced {
+    Generation generation;
+    std::uint64_t bytes = 0;
+  };
+
+  [[nodiscard]] raft::Result<void> open_listed(GenerationCatalog& catalog, Database::Access access);
+  [[nodiscard]] GenerationCatalog salvage(std::optional<GenerationCatalog> stored,
+                                          const std::vector<std::uint64_t>& numbers) const;
+  [[nodiscard]] raft::Result<void> replay(Database::Access access);
+  [[nodiscard]] raft::Result<void> open_rows(Generation& generation, Database::Access access) const;
+  [[nodiscard]] raft::Result<Generation> create(leveldb::Env& env);
+  [[nodiscard]] std::string directory(const Generation& generation) const;
+
+  /// Requires write_mutex_ and mutex_.
+  void apply(std::string_view changes);
+  // These two require checkpoint_mutex_.
+  [[nodiscard]] raft::Result<void> begin_next();
+  /// Changes the list between two writes. Then makes the rows up to there durable, and stores the list and
+  /// the waiting changes in the root. Writes continue meanwhile. An error is final.
+  [[nodiscard]] raft::Result<void> checkpoint(const std::function<void(GenerationList&)>& change);
+
+  [[nodiscard]] raft::Result<void> replace(const CopyPlan& plan, const GoOn& go_on);
+  /// Copies rows until they have `bytes_max`. Returns nothing if there are none.
+  [[nodiscard]] raft::Result<std::optional<Generation>> copy(leveldb::Iterator& rows, std::uint64_t bytes_max,
+                                                             const GoOn& go_on);
+  [[nodiscard]] raft::Result<void> delete_copied_from_root();
+
+  const std::unique_ptr<leveldb::Env> env_;
+  const std::string path_;
+  const std::shared_ptr<leveldb::DB> root_;  // shared with the list
+  const std::uint64_t write_buffer_bytes_;
+  std::atomic<std::uint64_t> next_number_ = 1;
+  std::atomic<std::uint64_t> flushes_ = 0;  // of the newest generation; each one writes a table
+  bool root_has_copied_rows_ = true;        // not known after a start; only for the thread of the copies
+
+  // Locked in this order. Readers only need the last one, which nobody holds while writing to the disk.
+  std::mutex checkpoint_mutex_;  // held while the root lags behind the list
+  std::mutex write_mutex_;
+  mutable std::mutex mutex_;
+  // Changing these requires both of the last two mutexes, and reading them either.
+  std::shared_ptr<const GenerationList> list_;
+  std::string last_key_;                            // of the history
+  std::string waiting_changes_;                     // of the root's rows, since the last checkpoint
+  std::optional<std::string> deleted_during_copy_;  // set while one is made
+  std::optional<raft::Error> fault_;                // may also be read with checkpoint_mutex_
+  std::vector<Replaced> replaced_;                  // only needs mutex_
+};
+
+/// Opens a single database. With kRead and kSalvage, no file is changed.
+raft::Result<std::shared_ptr<leveldb::DB>> open_leveldb(
+    leveldb::Env& env, const std::string& path, Database::Access access, std::size_t write_buffer_bytes,
+    leveldb::CompressionType compression = leveldb::kSnappyCompression);
+/// Returns kRecordPrefix if a database has no history.
+raft::Result<std::string> last_history_key(leveldb::DB& database, const std::string& path);
+
+}  // namespace kv

@@ -1,0 +1,173 @@
+// Releases the space of dead rows: replaces generations by a copy of their live rows.
+#include <leveldb/env.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "libkv/mvcc/storage/generations.h"
+#include "libkv/mvcc/storage/state_iterator.h"
+#include "libraft/disk/database.h"
+#include "libraft/disk/env_wrappers.h"
+
+namespace kv {
+namespace {
+
+constexpr std::uint64_t kCopyBatchBytes = 256U << 10U;
+
+bool is_root(const Generation& generation) {
+  return generation.number == Generation::kRoot;
+}
+
+}  // namespace
+
+raft::Result<bool> Generations::copy_some(const GoOn& go_on, double dead_share_max,
+                                          std::uint64_t ignored_from) {
+  std::optional<CopyPlan> plan;
+  {
+    const auto all = list();
+    const auto closed = std::span(*all).first(all->size() - 1);
+    const auto root = static_cast<std::size_t>(std::ranges::find_if(closed, is_root) - closed.begin());
+    std::vector<GenerationSize> sizes;
+    for (const Generation& one : closed) {
+      sizes.push_back(one.usage->size());
+      if (one.number >= ignored_from) sizes.back().dead = 0;
+    }
+    plan = root < closed.size() ? CopyPlan{root, root + 1} : plan_copy(sizes, dead_share_max, bytes_max());
+  }
+  if (!plan) return false;
+  const auto replaced = replace(*plan, go_on);
+  {
+    const std::lock_guard writing(write_mutex_);
+    const std::lock_guard reading(mutex_);
+    deleted_during_copy_.reset();
+  }
+  RETURN_IF_ERROR(replaced);
+  RETURN_IF_ERROR(remove_replaced());
+  return true;
+}
+
+/// The writer only appends generations, so the positions of the plan stay valid.
+raft::Result<void> Generations::replace(const CopyPlan& plan, const GoOn& go_on) {
+  GenerationList sources;
+  std::string end;
+  {
+    const std::lock_guard writing(write_mutex_);
+    const std::lock_guard reading(mutex_);
+    sources = frozen({&(*list_)[plan.begin], &(*list_)[plan.end]});
+    end = (*list_)[plan.end].first;
+    deleted_during_copy_.emplace();
+  }
+  const Generation first = sources.front();
+  std::uint64_t live = 0;
+  for (const Generation& one : sources) live += one.usage->size().live();
+  if (is_root(first)) {
+    const leveldb::Range rest(first.first, end);
+    root_->GetApproximateSizes(&rest, 1, &live);
+    live = std::clamp<std::uint64_t>(live, 1, bytes_max());
+  }
+  if (live > 0) RETURN_IF_ERROR(raft::check_room(path_, live));
+
+  const auto rows = new_state_iterator({std::make_shared<const GenerationList>(std::move(sources)), end});
+  rows->SeekToFirst();  // also if nothing should be live: the sizes alone are no proof
+  ASSIGN_OR_RETURN(std::optional<Generation> copied, copy(*rows, is_root(first) ? bytes_max() : live, go_on));
+  const std::uint64_t bytes = copied ? copied->usage->size().bytes : 0;
+  if (!rows->status().ok() || (!is_root(first) && (bytes != live || rows->Valid()))) {
+    if (copied) RETURN_IF_ERROR(remove_database(*env_, directory(*copied)));
+    RETURN_IF_ERROR(raft::to_result(rows->status(), directory(first)));
+    return raft::fail(raft::ErrorCode::kCorruption, directory(first), "has other rows than were written");
+  }
+  if (rows->Valid()) end = view(rows->key());
+
+  std::vector<Replaced> old;
+  const std::lock_guard lock(checkpoint_mutex_);
+  RETURN_IF_ERROR(checkpoint([&](GenerationList& generations) {
+    auto at = generations.begin() + static_cast<std::ptrdiff_t>(plan.begin);
+    for (; old.size() < plan.end - plan.begin; at = generations.erase(at))
+      old.push_back({*at, is_root(*at) ? std::max<std::uint64_t>(bytes, 1) : at->usage->size().bytes});
+    if (rows->Valid())  // the rest of the root
+      at = generations.insert(at, {.first = end, .usage = old[0].generation.usage->copy(), .rows = root_});
+    if (!copied) return;
+    copied->first = first.first;
+    for_each_change(*deleted_during_copy_, [&](const RowChange& one) {
+      if (one.key >= copied->first && one.key < end) copied->usage->mark_dead(one.key, one.deleted_bytes);
+    });
+    generations.insert(at, *copied);
+  }));
+  root_has_copied_rows_ |= is_root(first);
+  const std::lock_guard reading(mutex_);
+  replaced_.insert(replaced_.end(), old.begin(), old.end());
+  return {};
+}
+
+raft::Result<std::optional<Generation>> Generations::copy(leveldb::Iterator& rows, std::uint64_t bytes_max,
+                                                          const GoOn& go_on) {
+  if (!rows.Valid()) return std::nullopt;
+  const auto logless = raft::make_logless_env(env_.get());
+  ASSIGN_OR_RETURN(Generation copied, create(*logless));
+  const auto fill = [&]() -> raft::Result<void> {
+    RowBatch batch;
+    for (std::uint64_t left = bytes_max; rows.Valid() && left > 0; batch.clear()) {
+      if (!go_on()) return raft::fail(raft::ErrorCode::kCancelled, path_, "was not completely rewritten");
+      for (; rows.Valid() && batch.bytes() < std::min(left, kCopyBatchBytes); rows.Next())
+        batch.put(view(rows.key()), view(rows.value()));
+      RETURN_IF_ERROR(raft::to_result(copied.rows->Write({}, &batch.history), directory(copied)));
+      copied.usage->add({.bytes = batch.bytes()});
+      left -= std::min(left, batch.bytes());
+    }
+    RETURN_IF_ERROR(raft::flush_database(*env_, directory(copied), *copied.rows));
+    return open_rows(copied, Database::Access::kRead);
+  };
+  const auto filled = fill();
+  if (filled) return copied;
+  copied.rows.reset();
+  static_cast<void>(remove_database(*env_, directory(copied)));  // otherwise the next start does
+  return raft::fail(filled.error());
+}
+
+raft::Result<void> Generations::remove_replaced() {
+  std::vector<Replaced> unread;
+  bool is_root_read = false;
+  {
+    const std::lock_guard lock(mutex_);
+    if (fault_) return raft::fail(*fault_);
+    for (Replaced& one : std::exchange(replaced_, {})) {
+      const bool is_read = one.generation.usage.use_count() > 1;
+      is_root_read |= is_read && is_root(one.generation);
+      (is_read || (is_root_read && is_root(one.generation)) ? replaced_ : unread).push_back(std::move(one));
+    }
+  }
+  for (auto& [generation, bytes] : unread) {
+    generation.rows.reset();
+    if (!is_root(generation)) RETURN_IF_ERROR(remove_database(*env_, directory(generation)));
+  }
+  return root_has_copied_rows_ && !is_root_read ? delete_copied_from_root() : raft::Result<void>();
+}
+
+raft::Result<void> Generations::delete_copied_from_root() {
+  const auto all = list();
+  const auto rest = std::ranges::find_if(*all, is_root);
+  const leveldb::Slice begin = slice(kRecordPrefix);
+  const leveldb::Slice end = rest == all->end() ? slice(kAfterHistory) : rest->first;
+  std::unique_ptr<leveldb::Iterator> rows(root_->NewIterator(raft::scan_options()));
+  const auto is_copied = [&] { return rows->Valid() && rows->key().compare(end) < 0; };
+  rows->Seek(begin);
+  const bool has_any = is_copied();
+  for (leveldb::WriteBatch batch; is_copied(); batch.Clear()) {
+    for (; is_copied() && batch.ApproximateSize() < kCopyBatchBytes; rows->Next()) batch.Delete(rows->key());
+    RETURN_IF_ERROR(raft::to_result(root_->Write({}, &batch), path_));
+  }
+  RETURN_IF_ERROR(raft::to_result(rows->status(), path_));
+  rows.reset();
+  if (has_any) root_->CompactRange(&begin, &end);
+  root_has_copied_rows_ = false;
+  return {};
+}
+
+std::uint64_t Generations::replaced_bytes() const {
+  const std::lock_guard lock(mutex_);
+  std::uint64_t bytes = 0;
+  for (const Replaced& one : replaced_) bytes += one.bytes;
+  return bytes;
+}
+
+}  // namespace kv

@@ -1,0 +1,147 @@
+#include "libkv/mvcc/storage/state_iterator.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "libkv/mvcc/storage/row_batch.h"
+#include "libraft/disk/database.h"
+
+namespace kv {
+namespace {
+
+/// The live rows of the generations. Their rows never change, so it opens one after the other.
+class HistoryCursor {
+ public:
+  explicit HistoryCursor(const StateParts& parts)
+      : generations_(*parts.generations), last_key_(parts.last_key) {}
+
+  void seek(std::string_view key) {
+    enter(generation_of(generations_, key), key);
+    skip_dead();
+  }
+  void next() {
+    rows_->Next();
+    skip_dead();
+  }
+  /// Null after the last row.
+  [[nodiscard]] const leveldb::Iterator* row() const { return has_row() ? rows_.get() : nullptr; }
+  [[nodiscard]] leveldb::Status status() const { return status_.ok() && rows_ ? rows_->status() : status_; }
+
+ private:
+  [[nodiscard]] bool has_row() const { return rows_->Valid() && view(rows_->key()) <= last_key_; }
+
+  void enter(std::size_t position, std::string_view key) {
+    if (std::exchange(position_, position) != position || !rows_) {
+      status_ = status();
+      rows_.reset(generations_[position].rows->NewIterator(raft::scan_options()));
+    }
+    rows_->Seek(slice(std::max<std::string_view>(key, generations_[position].first)));
+  }
+
+  void skip_dead() {
+    for (;;) {
+      for (; has_row(); rows_->Next()) {
+        const std::string_view key = view(rows_->key());
+        if (!is_journal(key) && !generations_[position_].usage->is_dead(key)) return;
+      }
+      if (position_ + 1 == generations_.size()) return;
+      enter(position_ + 1, "");
+    }
+  }
+
+  const GenerationList& generations_;
+  const std::string& last_key_;
+  std::size_t position_ = 0;
+  std::unique_ptr<leveldb::Iterator> rows_;
+  leveldb::Status status_;  // of earlier generations
+};
+
+class StateIterator final : public leveldb::Iterator {
+ public:
+  explicit StateIterator(StateParts parts) : parts_(std::move(parts)), history_(parts_) {
+    if (!parts_.root) parts_.root.reset(leveldb::NewEmptyIterator());
+    for_each_change(parts_.changes, [this](const RowChange& one) { changes_[one.key] = one.value; });
+    change_ = changes_.end();
+  }
+
+  bool Valid() const override { return row_ != nullptr || change_ != changes_.end(); }
+  leveldb::Slice key() const override { return row_ != nullptr ? row_->key() : slice(change_->first); }
+  leveldb::Slice value() const override { return row_ != nullptr ? row_->value() : slice(*change_->second); }
+  leveldb::Status status() const override {
+    return parts_.root->status().ok() ? history_.status() : parts_.root->status();
+  }
+
+  void SeekToFirst() override { Seek(""); }
+  void Seek(const leveldb::Slice& target) override {
+    history_from_ = view(target) < kAfterHistory ? std::optional(target.ToString()) : std::nullopt;
+    parts_.root->Seek(target);
+    change_ = changes_.lower_bound(view(target));
+    choose_row();
+  }
+  void Next() override {
+    if (row_ == nullptr) {
+      ++change_;
+    } else if (row_ == parts_.root.get()) {
+      parts_.root->Next();
+    } else {
+      history_.next();
+      row_ = history_.row();
+      if (row_ != nullptr) return;
+    }
+    choose_row();
+  }
+  void SeekToLast() override { seek_before(kAfterAll); }
+  void Prev() override { seek_before(key().ToString()); }
+
+ private:
+  static constexpr const char* kAfterAll = "\xff";
+
+  void seek_before(const std::string& limit) {
+    std::string found = kAfterAll;
+    for (Seek(limit > parts_.last_key ? parts_.last_key : ""); Valid() && view(key()) < limit; Next())
+      found = view(key());
+    Seek(found);
+  }
+
+  /// The history lies between the rows of other tables.
+  void choose_row() {
+    choose_other_row();
+    if (!history_from_ || (Valid() && view(key()) < kRecordPrefix)) return;
+    history_.seek(*std::exchange(history_from_, std::nullopt));
+    if (history_.row() != nullptr) row_ = history_.row();
+  }
+
+  void choose_other_row() {
+    for (leveldb::Iterator& root = *parts_.root;;) {
+      const std::string_view stored = root.Valid() ? view(root.key()) : kAfterAll;
+      const bool is_changed = change_ != changes_.end() && (!root.Valid() || change_->first <= stored);
+      if (is_history(stored) || stored.starts_with(kCatalogPrefix)) {
+        root.Seek(std::string{stored[0], '/' + 1});
+      } else if (is_changed && root.Valid() && change_->first == stored) {
+        root.Next();
+      } else if (is_changed && !change_->second) {
+        ++change_;
+      } else {
+        row_ = is_changed || !root.Valid() ? nullptr : &root;
+        return;
+      }
+    }
+  }
+
+  StateParts parts_;
+  HistoryCursor history_;
+  std::optional<std::string> history_from_;  // set until the history is reached
+  std::map<std::string_view, std::optional<std::string_view>> changes_;
+  decltype(changes_)::const_iterator change_;
+  const leveldb::Iterator* row_ = nullptr;  // has the current row, unless that is `change_`
+};
+
+}  // namespace
+
+std::unique_ptr<leveldb::Iterator> new_state_iterator(StateParts parts) {
+  return std::make_unique<StateIterator>(std::move(parts));
+}
+
+}  // namespace kv

@@ -3,6 +3,9 @@
 #pragma once
 
 #include <xxhash.h>
+#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
+#include <xxh_x86dispatch.h>  // lets the functions use AVX2 where the processor has it
+#endif
 
 #include <cstdint>
 #include <string_view>

@@ -247,7 +247,7 @@ class Backups(BackupTest):
         self.run_tool("kvsnap", "status", self.backups, "--data-dir", server.data_dir, "--max-loss", "1ms", code=NO)
         archiver = self.follow(server)
         self.wait_until_restorable(moment())
-        self.assertIn("deleted by the server", archiver.log.read_text())
+        wait_until(lambda: "deleted by the server" in archiver.log.read_text(), archiver.log.read_text)
         self.assertEqual(self.status()["periods"][:-1], [before])
         self.assertEqual(set(self.restored(self.backups)), {*keys, "lost"})
         self.assertIn(": nothing", self.run_tool("kvsnap", "test", self.backups, "--data-dir", server.data_dir))

@@ -314,6 +314,7 @@ exec {testenv.tool("rclone", "rclone")} "$@"
         b.flags = (f"--data-dir={b.directory}/elsewhere",)
         start([b])
         wait_until(lambda: self.run_tool("kvctl", "member", "list", "--endpoints", a.endpoint).count("\n") == 3, "the replacement")
+        b.wait_for_log("event=member-replaced")
         b.kill()
         b.flags = flags
         b.start()

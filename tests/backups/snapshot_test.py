@@ -427,7 +427,7 @@ class Restore(Snapshots):
             server.wait_healthy(30)
             self.assertEqual(self.keys_of(server.endpoint)[b"k"][0], b"good")
         self.assertFalse(old.is_healthy())
-        self.assertIn("restored or recovered, delete the data directories", old.log())
+        old.wait_for_log("restored or recovered, delete the data directories")
 
     def test_every_restore_creates_another_cluster(self):
         self.save()
@@ -560,7 +560,7 @@ class LaggingMember(Snapshots):
         self.wait_equal()
         self.write(20)
         self.wait_equal()
-        self.assertIn("event=snapshot-installed", self.late.log())
+        self.late.wait_for_log("event=snapshot-installed")
         self.late.terminate()
         self.assertEqual(len(self.states()), 1)
         self.assertGreater(self.states()[0], 100)

@@ -36,10 +36,6 @@ def revision(chaos_run: ChaosRun, server) -> int:
     return chaos_run.apis[server.name].status(timeout=5 * chaos_run.scale).header.revision
 
 
-def installed_snapshots(server) -> int:
-    return server.log().count("event=snapshot-installed")
-
-
 def replace(chaos_run: ChaosRun, server, program: str, what: str) -> None:
     """Restarts a member with another build on the same data directory, as the upgrade of its package does."""
     status = server.terminate(30)
@@ -51,10 +47,8 @@ def replace(chaos_run: ChaosRun, server, program: str, what: str) -> None:
     missed = revision(chaos_run, other) + MISSED_WRITES
     wait_until(lambda: revision(chaos_run, other) > missed, "the writers go on")
     server.program = program
-    snapshots = installed_snapshots(server)
     server.start().wait_healthy(30)
-    if installed_snapshots(server) == snapshots:
-        chaos_run.faults.append(f"{what}: {server.name} was sent no snapshot")
+    server.wait_for_log("event=snapshot-installed")
 
 
 def replace_all(chaos_run: ChaosRun, program: str, version: int, what: str) -> None:

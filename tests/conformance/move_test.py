@@ -17,7 +17,7 @@ import testenv
 from api import Api, rpc_pb2
 from cluster import Cluster
 from etcd_snapshot_test import EVERYTHING, USERS, Client, random_requests, run, state_of
-from first_start_test import CONFIG, lose_disk, serve, wait_for_log
+from first_start_test import CONFIG, lose_disk, serve
 from ports import free_port
 from server import flags_for_users
 from waiting import wait_until
@@ -101,6 +101,7 @@ class OneMember(unittest.TestCase):
                 move_running(server)
                 become("kvd", server)
                 wait_healthy(server)
+                server.wait_for_log("converted revision=")
                 found = re.findall(r"converted revision=(\d+) hash=\d+ hash_revision=(\d+)", server.log())[-1]
                 self.assertEqual(int(found[0]), keys.header.revision)
                 self.assertLess(int(found[1]), keys.header.revision, "the database was behind")
@@ -254,7 +255,7 @@ class ThreeMembers(unittest.TestCase):
             down.kill()
             newest.kill()
             become("kvd", lagging)
-            wait_for_log(lagging, "waiting until a majority has moved")
+            lagging.wait_for_log("waiting until a majority has moved")
             for name in ("converted-from-etcd", "founding", "member.of-etcd-1", "first-start",
                          "identity", "wal", "snap", "moved-from-etcd"):
                 become("kvd", newest)
@@ -289,7 +290,7 @@ class ThreeMembers(unittest.TestCase):
             for server in others:
                 move_running(server)
             become("kvd", others[0])
-            wait_for_log(others[0], "left from an earlier move")
+            others[0].wait_for_log("left from an earlier move")
             forgotten.kill()
             move_stopped(forgotten, "--back")
             move_stopped(forgotten)
@@ -314,7 +315,7 @@ class ThreeMembers(unittest.TestCase):
             member("add", learner.name, "--learner", f"--peer-urls=http://127.0.0.1:{learner.peer_port}")
             learner.initial_cluster = ",".join(f"{s.name}=http://127.0.0.1:{s.peer_port}" for s in (leader, learner))
             learner.flags = ("--initial-cluster-state=existing",)
-            wait_for_log(learner.start(), "ready to serve client requests")
+            learner.start().wait_for_log("ready to serve client requests")
             put(leader, b"key", 3)
             self.assertIn("learner", move_stopped(learner, code=CONFIG))
             learner.kill()

@@ -216,7 +216,7 @@ class OnlyKvd(TlsTest):
             self.assertFalse(self.is_member(server.peer_port, "client"))
         reason = r'address=127\.0\.0\.1:\d+ reason="TLS handshake failed: .*CN=client,O=tests: certificate has expired"'
         for event in ("client-refused", "peer-connection-closed"):
-            self.assertEqual(len(re.findall(rf"event={event} {reason}", server.log())), 1, server.log_tail())
+            self.assertEqual(len(server.wait_for_log(re.compile(f"event={event} {reason}"))), 1, server.log_tail())
 
     def test_files_that_expire_soon_are_reported(self):
         server = self.started()
@@ -296,8 +296,9 @@ class MembersOnly(TlsTest):
         start_cluster(servers)
         self.assertTrue(self.is_member(servers[0].peer_port, "member"))
         self.assertFalse(self.is_member(servers[0].peer_port, "client"))
-        self.assertRegex(servers[0].log(), r'event=peer-connection-closed address=127\.0\.0\.1:\d+ '
-                         r'reason="the certificate of CN=client,O=tests is not valid for the host of any member\'s peer URL"')
+        servers[0].wait_for_log(re.compile(
+            r'event=peer-connection-closed address=127\.0\.0\.1:\d+ '
+            r'reason="the certificate of CN=client,O=tests is not valid for the host of any member\'s peer URL"'))
 
     def test_a_member_that_was_down_accepts_a_leader_that_it_does_not_know(self):
         servers = [self.member(f"n{i}", f"127.0.0.{i}") for i in (1, 2, 3)]

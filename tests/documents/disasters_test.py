@@ -24,6 +24,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 import testenv  # noqa: E402
 from certificates import Authority  # noqa: E402
 from service_test import MACHINES, SECONDS, Machine  # noqa: E402
+from waiting import wait_until  # noqa: E402
 
 PAGE = testenv.ROOT / "man/kvd-recovery.7"
 MEMBERS = ",".join(f"{name}=https://10.0.0.{number}:2380" for number, name in enumerate("abc", 1))
@@ -243,6 +244,7 @@ class Disasters(unittest.TestCase):
         self.on("b", "systemctl stop kvd")
         self.fill_log()
         self.follow("MEMBER FAR BEHIND")
+        wait_until(lambda: snapshots() > before, "the snapshot is logged")
         self.assertEqual(snapshots(), before + 1)
         self.assert_lost()
 

@@ -89,7 +89,7 @@ class Addresses(unittest.TestCase):
         for port in (a.client_port, a.peer_port, metrics):
             for host in ("127.0.0.1", "::1"):
                 self.assertTrue(accepts(host, port), f"nobody listens at {host}, port {port}\n{a.log_tail()}")
-        self.assertIn("address=192.0.2.1", a.log(), "what was left out is not in the log")
+        a.wait_for_log("address=192.0.2.1")
         for host in ("127.0.0.1", "[::1]", "localhost", "http://localhost"):
             self.assertEqual(self.kvctl(f"{host}:{a.client_port}", "put", "k", host), "OK\n")
         self.assertEqual(self.kvctl(f" http://[::1]:{b.client_port} , http://localhost:{a.client_port}", "get", "k"),

@@ -4,6 +4,7 @@
 import os
 import random
 import re
+import signal
 import socket
 import struct
 import subprocess
@@ -218,6 +219,8 @@ class InvalidGrpc(BadInputTestCase):
             self.assertIn("unmarshal", text)
 
     def test_strings_that_are_not_utf8(self):
+        self.server.process.send_signal(signal.SIGHUP)
+        self.server.wait_for_log("event=settings-reloaded")  # follows the lines that earlier tests have caused
         before = self.server.log()
         for method, field in (("Auth/UserAdd", 1), ("Auth/RoleDelete", 1), ("Cluster/MemberAdd", 1)):
             for _ in range(20):

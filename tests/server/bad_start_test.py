@@ -139,7 +139,7 @@ class WrongDirectories(unittest.TestCase):
         self.assert_exits_with(thief, CONFIG, DATA, names=[str(self.server.data_dir)])
         (self.server.data_dir / "last-start.new").mkdir()  # so that the file cannot be written
         self.server.start().wait_healthy()
-        self.assertIn("event=last-start-write-failed", self.server.log())
+        self.server.wait_for_log("event=last-start-write-failed")
         self.assert_keys_exist()
 
     def test_directory_that_is_in_use(self):

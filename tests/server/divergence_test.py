@@ -170,7 +170,7 @@ class Divergence(unittest.TestCase):
                 with self.assertRaises(Ended) as ended:
                     stream.next(WAIT_SECONDS * testenv.time_scale())
                 self.assertEqual(ended.exception.code, grpc.StatusCode.UNAVAILABLE)
-            self.assertIn("event=state-diverged", victim.log())
+            victim.wait_for_log("event=state-diverged")
             done = kvctl(others[0].endpoint, "put", "k/new", "right")
             self.assertEqual(done.returncode, 0, done.stderr)
             with Api(others[0].endpoint) as api, WatchStream(api.channel) as stream:
@@ -205,8 +205,8 @@ class Divergence(unittest.TestCase):
             alter_value(victim, "k/007", "wrong")
             victim.start()
             wait_for(lambda: "alarm:CORRUPT" in alarms(cluster.endpoints), "the alarm is on", cluster.servers)
+            wait_for(lambda: "event=state-diverged-without-majority" in leader.log() + victim.log(), "it is logged", cluster.servers)
             words = leader.log() + victim.log()
-            self.assertIn("event=state-diverged-without-majority", words)
             self.assertIn("no majority has the same state", words)
             self.assertNotIn("event=state-recovery-started", words)
 

@@ -60,28 +60,24 @@ def identity(server) -> dict:
     return dict(line.split() for line in path.read_text().splitlines()[1:]) if path.exists() else {}
 
 
-def wait_for_log(server, text: str) -> None:
-    wait_until(lambda: text in server.log().rsplit("---- start", 1)[1], lambda: f"{text}\n{server.log_tail()}")
-
-
 class FirstStart(unittest.TestCase):
     def test_the_initial_members_wait_for_each_other(self):
         with prepared_cluster(3) as (cluster, kvctl):
             first, second, third = cluster.servers
             start(first)
-            wait_for_log(first, f"waiting for n2 at http://127.0.0.1:{second.peer_port} (")
-            wait_for_log(first, f"n3 at http://127.0.0.1:{third.peer_port} (")
+            first.wait_for_log(f"waiting for n2 at http://127.0.0.1:{second.peer_port} (")
+            first.wait_for_log(f"n3 at http://127.0.0.1:{third.peer_port} (")
             began = time.monotonic()
             self.assertEqual(first.terminate(), -signal.SIGTERM)
             self.assertLess(time.monotonic() - began, 1 * testenv.time_scale())
             start(first, second)
-            wait_for_log(second, f'msg="waiting for n3 at http://127.0.0.1:{third.peer_port} (')
+            second.wait_for_log(f'msg="waiting for n3 at http://127.0.0.1:{third.peer_port} (')
             self.assertEqual((identity(first), identity(second)), ({}, {}))
             self.assertFalse(first.is_healthy())
             serve(third)
             for server in cluster.servers:
                 server.wait_healthy()
-                wait_for_log(server, "event=cluster-founded")
+                server.wait_for_log("event=cluster-founded")
             self.assertEqual(len({identity(server)["cluster"] for server in cluster.servers}), 1)
             kvctl("put", "k", "v")
 
@@ -104,7 +100,7 @@ class FirstStart(unittest.TestCase):
             serve(first)
             kill(*cluster.servers)
             start(first)
-            wait_for_log(first, "event=serving")  # after some seconds, also without a majority
+            first.wait_for_log("event=serving")  # after some seconds, also without a majority
             self.assertFalse(first.is_healthy())
             serve(others[0])
             first.wait_healthy()
@@ -121,8 +117,8 @@ class FirstStart(unittest.TestCase):
             lose_disk(lost)
             before = kvctl.members()
             serve(lost)
-            wait_for_log(lost, "event=member-replaced")
-            self.assertTrue(any("event=member-lost" in server.log() for server in cluster.servers))
+            lost.wait_for_log("event=member-replaced")
+            wait_until(lambda: any("event=member-lost" in server.log() for server in cluster.servers), "the leader logs the loss")
             kvctl("wait", "member", before[lost.name]["id"], "gone")
             after = kvctl.members()
             self.assertEqual(sorted(after), sorted(before))
@@ -138,7 +134,7 @@ class FirstStart(unittest.TestCase):
             self.assertIn("was removed from the cluster", lost.log())
             lost.flags = ()
             start(lost)
-            wait_for_log(lost, "event=old-data-set-aside")
+            lost.wait_for_log("event=old-data-set-aside")
             kvctl("wait", "member", after[lost.name]["id"], "gone")
             lost.wait_healthy(HEAL_SECONDS)
             self.assertEqual(kvctl("get", "k", "--print-value-only", endpoints=lost.endpoint), "v\n")
@@ -153,10 +149,10 @@ class FirstStart(unittest.TestCase):
             kill(up_to_date)
             lose_disk(lost)
             start(lost)
-            wait_for_log(lost, "waiting for n2 at ")
+            lost.wait_for_log("waiting for n2 at ")
             start(outdated)
-            wait_for_log(lost, "the cluster has no leader")
-            wait_for_log(outdated, "event=serving")  # after some seconds without a leader
+            lost.wait_for_log("the cluster has no leader")
+            outdated.wait_for_log("event=serving")  # after some seconds without a leader
             self.assertFalse(outdated.is_healthy())
             self.assertEqual(identity(lost), {})
             serve(up_to_date)
@@ -171,7 +167,7 @@ class FirstStart(unittest.TestCase):
             ident = kvctl.members()[lost.name]["id"]
             lose_disk(lost)
             start(lost)
-            wait_for_log(lost, f"run kvctl member replace {ident} NAME")
+            lost.wait_for_log(f"run kvctl member replace {ident} NAME")
 
     def test_a_restored_cluster_does_not_mix_with_an_old_member(self):
         with prepared_cluster(3) as (cluster, kvctl):
@@ -191,7 +187,7 @@ class FirstStart(unittest.TestCase):
             start(old)
             serve(*restored)
             self.assertEqual(kvctl("get", "k", "--print-value-only", endpoints=restored[0].endpoint), "good\n")
-            wait_for_log(old, "event=peer-rejected")
+            old.wait_for_log("event=peer-rejected")
             self.assertFalse(old.is_healthy())
             lose_disk(old)
             serve(old)
@@ -213,13 +209,13 @@ class FirstStart(unittest.TestCase):
             good = second.token, second.initial_cluster
             second.token = "other"
             start(first, second)
-            wait_for_log(first, "its --initial-cluster-token is other, but here it is kvd-test")
-            wait_for_log(second, "its --initial-cluster-token is kvd-test, but here it is other")
+            first.wait_for_log("its --initial-cluster-token is other, but here it is kvd-test")
+            second.wait_for_log("its --initial-cluster-token is kvd-test, but here it is other")
             kill(second)
             second.token = good[0]
             second.initial_cluster += ",n3=http://127.0.0.1:9"
             start(second)
-            wait_for_log(first, "its --initial-cluster has n3=http://127.0.0.1:9, but here it has nothing else")
+            first.wait_for_log("its --initial-cluster has n3=http://127.0.0.1:9, but here it has nothing else")
             kill(second)
             second.initial_cluster = good[1]
             serve(second)
@@ -231,7 +227,7 @@ class FirstStart(unittest.TestCase):
             first, second = cluster.servers
             first.initial_cluster = first.initial_cluster.replace(str(second.peer_port), str(other.servers[0].peer_port))
             start(first)
-            wait_for_log(first, f"has no member with the peer URLs http://127.0.0.1:{first.peer_port}")
+            first.wait_for_log(f"has no member with the peer URLs http://127.0.0.1:{first.peer_port}")
             self.assertEqual(identity(first), {})
 
     def test_a_majority_is_enough_if_that_was_requested(self):

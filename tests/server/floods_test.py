@@ -66,7 +66,7 @@ class Floods(unittest.TestCase):
             api.maintenance.Defragment(rpc_pb2.DefragmentRequest(), timeout=60)
             self.client.latencies(SECONDS)
             self.assertTrue(self.server.is_running(), self.server.log_tail())
-        self.assertIn("event=connections-refused", self.server.log())
+        self.server.wait_for_log("event=connections-refused")
         wait_until(lambda: self.server.metric("kvd_client_connections") < 20, "the connections are closed", 60)
         self.assertGreater(self.server.metric("kvd_client_connections_refused_by_address_total"), 0)
 

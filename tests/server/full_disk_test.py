@@ -11,7 +11,6 @@ import os
 import shutil
 import subprocess
 import sys
-import time
 import unittest
 from pathlib import Path
 
@@ -88,7 +87,7 @@ class FullDisk(unittest.TestCase):
                 self.start_on_full_disk(server)
                 self.assert_keys_exist(server, acknowledged)
             self.assertGreater(len(acknowledged), 100)
-            self.assertIn("event=space-low", server.log())
+            wait_until(lambda: "event=space-low" in server.log(), server.log_tail)
             self.assertRegex(self.diagnosis(server), "(?m)^error: n1: its disk is nearly full: ")
             self.assert_starts_when_another_program_frees_space(server, disk)
             with Api(server.endpoint) as api:
@@ -188,10 +187,7 @@ class FullDisk(unittest.TestCase):
 
     def assert_cause_is_logged(self, server) -> None:
         """The log names the cause. If the server has ended, its exit code is that of a disk error."""
-        deadline = time.monotonic() + 10 * testenv.time_scale()
-        while "No space left" not in server.log() and time.monotonic() < deadline:
-            time.sleep(0.05)
-        self.assertIn("No space left", server.log())
+        wait_until(lambda: "No space left" in server.log(), server.log_tail)
         if not server.is_running():
             self.assertEqual(server.exit_status(), 74, server.log_tail())
 

@@ -11,7 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from first_start_test import identity, lose_disk, serve, wait_for_log  # noqa: E402
+from first_start_test import identity, lose_disk, serve  # noqa: E402
 from member_test import WAIT_SECONDS, started_cluster  # noqa: E402
 from ports import free_port  # noqa: E402
 from server import Server  # noqa: E402
@@ -70,7 +70,7 @@ class Join(unittest.TestCase):
             server.kill()
             shutil.rmtree(server.data_dir)
             server.start()  # one of two members is too few to replace it
-            wait_for_log(server, f"waiting to replace member {ident}")
+            server.wait_for_log(f"waiting to replace member {ident}")
             self.assertEqual(identity(server), {})
 
     def test_a_lost_disk_heals_with_the_same_command(self):
@@ -143,7 +143,7 @@ class Join(unittest.TestCase):
             server.initial_cluster = ",".join(f"{one.name}=http://127.0.0.1:{one.peer_port}" for one in cluster.servers)
             server.start()
             kvctl("wait", "member", "n2", "voter", endpoints=cluster.servers[0].endpoint)
-            self.assertIn("event=old-data-set-aside", server.log())
+            server.wait_for_log("event=old-data-set-aside")
             server.kill()
             cluster.servers.remove(server)
 

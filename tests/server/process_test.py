@@ -186,6 +186,7 @@ class Systemd(Process):
         """
         server = self.server(environment={"JOURNAL_STREAM": "8:1"}, flags=("--max-wals=3",))
         server.start().wait_healthy()
+        server.wait_for_log("event=serving")
         lines = server.log().splitlines()[1:]
         self.assertTrue(lines and all(re.match(r"\d{4}-\d\d-\d\dT\S+Z (info|warning) ", line) for line in lines), lines)
 

@@ -209,12 +209,12 @@ class Recovery(unittest.TestCase):
             cluster.servers = [survivor]
             survivor.flags += ("--force-new-cluster",)
             survivor.start().wait_healthy()
-            self.assertIn("event=cluster-recovered", survivor.log())
+            survivor.wait_for_log("event=cluster-recovered")
             self.assertEqual(values(survivor), {"w/key": "value"})
             self.join_again(cluster, kvctl, lost[0])
             survivor.terminate()
             survivor.start().wait_healthy(WAIT_SECONDS)
-            self.assertIn("--force-new-cluster has no effect", survivor.log())
+            survivor.wait_for_log("--force-new-cluster has no effect")
             self.assertEqual(len(kvctl.members()), 2)
 
 

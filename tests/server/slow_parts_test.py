@@ -22,10 +22,6 @@ def member_id(server) -> str:
         return f"{api.status().header.member_id:x}"
 
 
-def await_log(server, text: str) -> None:
-    wait_until(lambda: text in server.log(), f"{server.name} logs {text}")
-
-
 def can_write(api) -> bool:
     try:
         api.put(b"k", b"v")
@@ -51,14 +47,14 @@ class SlowParts(unittest.TestCase):
                 wait_until(lambda: api.range(b"large", serializable=True, keys_only=True).kvs, "the write is applied")
                 self.assertEqual(api.status().raftTerm, term)
             self.assertEqual([server.log().count("peer-disconnected") for server in cluster.servers], disconnects)
-            self.assertIn(f"event=condition-began condition=link-slow direction=to peer={member_id(follower)}", leader.log())
+            leader.wait_for_log(f"event=condition-began condition=link-slow direction=to peer={member_id(follower)}")
 
     def test_connections_that_fall_silent_are_replaced(self):
         cluster = Cluster("kvd", 3)
         with PeerNetwork(cluster) as network, cluster, Api(cluster.servers[0].endpoint) as api:
             for server in cluster.servers:
                 network.silence(server)
-            await_log(cluster.servers[0], "the connection is open, but the peer does not respond on it")
+            cluster.servers[0].wait_for_log("the connection is open, but the peer does not respond on it")
             wait_until(lambda: can_write(api), "a write succeeds")
 
     def test_a_member_that_cannot_send_is_named_in_the_log_the_metrics_and_by_doctor(self):
@@ -67,7 +63,7 @@ class SlowParts(unittest.TestCase):
             leader, mute = cluster.leader(), cluster.follower()
             peer = member_id(mute)
             network.outgoing[mute] = Direction(is_cut=True)
-            await_log(leader, f"event=condition-began condition=link-down direction=from peer={peer}")
+            leader.wait_for_log(f"event=condition-began condition=link-down direction=from peer={peer}")
             self.assertIn(f'kvd_condition_seconds{{condition="link-down",direction="from",peer="{peer}"}}',
                           leader.http("/metrics", timeout=30)[1])
             doctor = subprocess.run([testenv.binary("kvctl"), "doctor", "--endpoints", leader.endpoint], capture_output=True,
@@ -76,7 +72,7 @@ class SlowParts(unittest.TestCase):
             self.assertEqual(doctor.returncode, 1)
             self.assertEqual(mute.http("/livez", timeout=30)[0], 200)
             network.heal(mute)
-            await_log(leader, f"event=condition-ended condition=link-down direction=from peer={peer}")
+            leader.wait_for_log(f"event=condition-ended condition=link-down direction=from peer={peer}")
 
     def test_a_member_whose_log_is_not_read_serves_clients_and_stops(self):
         cluster = Cluster("kvd", 1, ("--audit-log=keys",))

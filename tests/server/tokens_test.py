@@ -200,8 +200,7 @@ class AuditLog(Tokens):
     flags = ("--bcrypt-cost=4", "--audit-log=keys")
 
     def lines(self, *words: str) -> list:
-        log = self.server.log_path.read_text()
-        return [line for line in log.splitlines() if "event=audit " in line and all(word in line for word in words)]
+        return self.server.wait_for_log("event=audit ", *words)
 
     def test_changes_are_recorded_with_their_outcome(self):
         self.add_user("audited", "reading")
@@ -214,7 +213,7 @@ class AuditLog(Tokens):
                       ('user="reader"', "put key='r/audit'", 'outcome="etcdserver: permission denied"'),
                       ('user="reader"', "Cluster/MemberRemove", 'outcome="etcdserver: permission denied"')):
             self.assertEqual(len(self.lines(*words)), 1, f"{words} in {self.lines()}")
-        self.assertFalse(self.lines("auditedpw"), "a password")
+        self.assertNotIn("auditedpw", self.server.log(), "a password")
 
     def test_downloads_of_snapshots_are_recorded(self):
         for user, result in (("root", "OK"), ("reader", "etcdserver: permission denied")):
@@ -293,6 +292,7 @@ class Secrets(Tokens):
         outcome(self.root.authenticate, "secretive", "wrong but mine")
         words.append(b"wrong but mine")
         self.write(self.tokens["root"])
+        self.server.wait_for_log("event=authentication-failed", "secretive")
         files = [self.server.log_path, *(path for path in self.server.data_dir.rglob("*") if path.is_file())]
         self.assertGreater(len(files), 3)
         for path in files:

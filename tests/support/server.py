@@ -11,6 +11,7 @@ from pathlib import Path
 
 import testenv
 from certificates import Certificates
+from waiting import wait_until
 
 SANITIZER_REPORT = re.compile(
     r"ERROR: (Address|Leak)Sanitizer|WARNING: ThreadSanitizer|check failed", re.IGNORECASE
@@ -170,10 +171,20 @@ class Server:
         os.kill(self.process.pid, signal.SIGCONT)
 
     def log(self) -> str:
+        """Returns what was logged so far. A line may follow the response that it is about, so see wait_for_log()."""
         try:
             return self.log_path.read_text(encoding="utf-8", errors="replace")
         except FileNotFoundError:
             return ""
+
+    def wait_for_log(self, *wanted: str | re.Pattern) -> list:
+        """Waits until a line since the last start contains all these texts and patterns. Returns all such lines."""
+        def lines() -> list:
+            return [line for line in self.log().rpartition("---- start")[2].splitlines()
+                    if all(one in line if isinstance(one, str) else one.search(line) for one in wanted)]
+
+        wait_until(lines, lambda: f"{self.name} logs {wanted}\n{self.log_tail()}")
+        return lines()
 
     def log_tail(self, lines: int = 40) -> str:
         tail = self.log().splitlines()[-lines:]

@@ -7,6 +7,7 @@
 #include "libkv/api/convert.h"
 #include "libkv/api/election_gate.h"
 #include "libkv/api/election_observer.h"
+#include "libkv/api/reads.h"
 #include "libkv/api/recipe.h"
 #include "libkv/api/services.h"
 #include "libkv/api/unary.h"
@@ -75,6 +76,21 @@ void write_if_leader(const Context& context, const CallPtr& call, const Caller& 
   write_for(context, *call, std::move(txn), answer, {.principal = caller});
 }
 
+/// With `only_if_small`, a large response waits for those that the client has not read.
+void answer_leader(const Context& context, const CallPtr& call, const Caller& caller, const std::string& name,
+                   bool only_if_small) {
+  if (context.server.has_diverged()) return refuse(call, recipe_error(status_of(ServerError::kCorrupt)));
+  const ReadView view = context.server.local_view();
+  if (auto status = queue_access_error(context, caller, name)) return refuse(call, std::move(*status));
+  const auto oldest = view.range(range_of_oldest(name));
+  if (!oldest) return refuse(call, recipe_error(status_of(oldest.error())));
+  if (oldest->kvs.empty()) return refuse(call, no_leader());
+  const KeyValue& kv = oldest->kvs.front();
+  if (only_if_small && kv.key.size() + kv.value.size() > kSmallRead.bytes)
+    return call->post([&context, call, caller, name] { answer_leader(context, call, caller, name, false); });
+  reply(call, leader_response({context.server.origin(), view.revision()}, to_message(kv)));
+}
+
 class ObserveCall final : public rpc::StreamHandler {
  public:
   ObserveCall(const Context& context, const CallPtr& call)
@@ -139,14 +155,8 @@ void serve(const Context& context, const CallPtr& call, v3electionpb::LeaderRequ
   with_caller(context, call, [&context, call, name = request.name()](const Caller& caller) {
     context.server.read([&context, call, caller, name](const auto& view) {
       if (!view) return refuse(call, recipe_error(status_of(view.error().error)));
-      call->post_urgent([&context, call, caller, name, view = *view] {
-        if (auto status = queue_access_error(context, caller, name)) return refuse(call, std::move(*status));
-        const auto oldest = view.range(range_of_oldest(name));
-        if (!oldest) return refuse(call, recipe_error(status_of(oldest.error())));
-        if (oldest->kvs.empty()) return refuse(call, no_leader());
-        reply(call,
-              leader_response({context.server.origin(), view.revision()}, to_message(oldest->kvs.front())));
-      });
+      call->post_urgent(
+          [&context, call, caller, name] { answer_leader(context, call, caller, name, call->congested()); });
     });
   });
 }

@@ -28,13 +28,15 @@ constexpr std::size_t kAllKeepAlivesMax = kLeaseRequestsMax / 2;
 /// thread only, except where noted.
 class KeepAlives : public std::enable_shared_from_this<KeepAlives> {
  public:
-  KeepAlives(const Context& context, rpc::CallPtr call, std::atomic<std::size_t>& all_waiting)
-      : context_(context), call_(std::move(call)), all_waiting_(all_waiting) {}
+  KeepAlives(const Context& context, rpc::CallPtr call, std::shared_ptr<std::atomic<std::size_t>> all_waiting)
+      : context_(context), call_(std::move(call)), all_waiting_(std::move(all_waiting)) {}
+  /// Called on any thread. The renewals of a call that has ended count until the last one is answered.
+  ~KeepAlives() { *all_waiting_ -= waiting_.size(); }
 
   void add(std::int64_t lease) {
     // The header has the revision from before the renewal.
     waiting_.push_back({.lease = lease, .revision = context_.server.local_view().revision()});
-    ++all_waiting_;
+    ++*all_waiting_;
     call_->pause_requests(is_full());
     const std::uint64_t number = first_ + waiting_.size() - 1;
     with_caller(context_, call_, [self = shared_from_this(), lease, number](const Caller& caller) {
@@ -47,10 +49,7 @@ class KeepAlives : public std::enable_shared_from_this<KeepAlives> {
     flush();
   }
 
-  void end() {
-    all_waiting_ -= waiting_.size();
-    waiting_.clear();
-  }
+  void end() { has_ended_ = true; }
 
  private:
   using Answer = std::expected<LeaseTtl, rpc::Status>;
@@ -61,7 +60,7 @@ class KeepAlives : public std::enable_shared_from_this<KeepAlives> {
   };
 
   [[nodiscard]] bool is_full() const {
-    return waiting_.size() >= (all_waiting_ < kAllKeepAlivesMax ? kKeepAlivesMax : 1);
+    return waiting_.size() >= (*all_waiting_ < kAllKeepAlivesMax ? kKeepAlivesMax : 1);
   }
 
   void keep_alive(std::int64_t lease, std::uint64_t number, const Caller& caller) {
@@ -87,13 +86,13 @@ class KeepAlives : public std::enable_shared_from_this<KeepAlives> {
     std::unique_lock lock(mutex_);
     auto arrived = std::exchange(arrived_, {});
     lock.unlock();
-    if (waiting_.empty()) return;  // the call has ended
+    if (has_ended_) return;
     for (auto& [number, answer] : arrived) waiting_[number - first_].answer = std::move(answer);
     flush();
   }
 
   void flush() {
-    for (; !waiting_.empty() && waiting_.front().answer; ++first_, --all_waiting_) {
+    for (; !waiting_.empty() && waiting_.front().answer; ++first_, --*all_waiting_) {
       const Waiting& next = waiting_.front();
       if (!*next.answer) return refuse(call_, next.answer->error());
       // The response has the same fields as that of a grant.
@@ -107,10 +106,11 @@ class KeepAlives : public std::enable_shared_from_this<KeepAlives> {
 
   const Context& context_;
   const rpc::CallPtr call_;
-  std::atomic<std::size_t>& all_waiting_;
+  const std::shared_ptr<std::atomic<std::size_t>> all_waiting_;
   std::deque<Waiting> waiting_;
   std::uint64_t first_ = 0;  // sequence number of the first element of waiting_
   bool is_half_closed_ = false;
+  bool has_ended_ = false;
   std::mutex mutex_;  // guards arrived_
   std::vector<std::pair<std::uint64_t, Answer>> arrived_;
 };

@@ -9,6 +9,7 @@
 #include "libkv/api/encode.h"
 #include "libkv/api/errors.h"
 #include "libkv/api/lease_id.h"
+#include "libkv/api/reads.h"
 #include "libkv/api/services.h"
 #include "libkv/api/sessions.h"
 #include "libkv/api/unary.h"
@@ -38,7 +39,7 @@ void reply_with_keys(const Context& context, const CallPtr& call, const Caller& 
                      std::shared_ptr<etcdserverpb::LeaseTimeToLiveResponse> response) {
   context.server.read([&context, call, caller, response = std::move(response)](const auto& view) {
     if (!view) return refuse(call, status_of(view.error()));
-    call->post([&context, call, caller, response] {
+    const auto answer = [&context, call, caller, response] {
       if (auto status = lease_access_error(context, caller, response->id(), may_list_lease)) {
         return refuse(call, std::move(*status));
       }
@@ -46,7 +47,13 @@ void reply_with_keys(const Context& context, const CallPtr& call, const Caller& 
           [&](const LeaseTable& table) { return table.keys_of(response->id()); });
       for (const std::string& key : keys) response->add_keys(key);
       reply(call, *response);
+    };
+    std::size_t bytes = 0;
+    const bool is_small = context.server.leases().read([&](const LeaseTable& table) {
+      return table.all_keys(
+          response->id(), [&](const std::string& key) { return (bytes += key.size()) <= kSmallRead.bytes; });
     });
+    is_small ? call->post_urgent(answer) : call->post(answer);
   });
 }
 
@@ -85,7 +92,7 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseTimeT
 
 void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseLeasesRequest&) {
   if (context.server.has_diverged()) return refuse(call, status_of(ServerError::kCorrupt));
-  with_caller(context, call, [&context, call](const Caller& caller) {
+  const auto answer = [&context, call](const Caller& caller) {
     if (auto status = access_error(context, caller, Access::kUser)) return refuse(call, std::move(*status));
     etcdserverpb::LeaseLeasesResponse response;
     fill_current_header(context, *response.mutable_header());
@@ -96,7 +103,10 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseLease
       response.add_leases()->set_id(id);
     }
     reply(call, response);
-  });
+  };
+  if (context.server.leases().read([](const LeaseTable& table) { return table.size(); }) <= kSmallRead.keys)
+    return with_caller(context, call, answer);
+  call->post([&context, call, answer] { with_caller(context, call, answer); });
 }
 
 }  // namespace kv::api

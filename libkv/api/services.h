@@ -22,7 +22,8 @@ namespace kv::api {
 struct SharedState {
   LongReads long_reads;
   SnapshotStreams snapshots;
-  std::atomic<std::size_t> waiting_renewals = 0;
+  /// Shared with renewals that wait for the leader, which may outlive the server.
+  std::shared_ptr<std::atomic<std::size_t>> waiting_renewals = std::make_shared<std::atomic<std::size_t>>(0);
 };
 
 /// Serves a request of a unary method: answers the call, now or later. May move from the request, which is

@@ -277,6 +277,9 @@ void GrpcCall::end_of_requests() {
 
 void GrpcCall::deliver(InboxItem&& item) {
   if (auto* reply = std::get_if<ReplyMessage>(&item)) {
+    // A response that found room must not use up that of small ones, however large it is.
+    if (reply->bytes.size() > kSmallReplyBytesMax / 2 && !is_over() && !congested())
+      server_->set_share(*this, {.kind = OutputShare::Kind::kPaced, .queued = share.queued});
     queue(reply->bytes.size(), std::move(reply->bytes));
     finish_on_loop({});
   } else if (auto* urgent = std::get_if<UrgentWork>(&item)) {

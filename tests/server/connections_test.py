@@ -12,14 +12,19 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import testenv
 import wire
-from api import Api
+from api import Api, grpc
 from cluster import Cluster
 from raw_grpc import Client, ConnectionGroup
-from raw_http2 import DATA, END_HEADERS, GOAWAY, HEADERS, CONTINUATION, Connection, field, frame, request_head, take_frames
+from raw_http2 import (
+    CONTINUATION, DATA, END_HEADERS, GOAWAY, HEADERS, WINDOW_UPDATE, Connection, field, frame, request_head, take_frames,
+)
 from waiting import wait_until
 
 VALUES = [bytes([number]) * 500_000 for number in range(14)]
+LEASE = "/etcdserverpb.Lease/Lease"
+PATIENCE = 60 * testenv.time_scale()
 
 
 def text(data):
@@ -133,6 +138,87 @@ class ManyLeases(unittest.TestCase):
             group.read_until(lambda: len(ttls) == len(leases), 120, "renewed")
         self.assertEqual(set(ttls), {3600})
         self.assertLess(server.metric("etcd_server_proposals_committed_total") - before, len(leases) / 2)
+
+
+class UnreadResponses(unittest.TestCase):
+    def setUp(self):
+        self.server = self.enterContext(Cluster("kvd", 1, ("--max-request-bytes=8000000",))).servers[0]
+        self.group = self.enterContext(ConnectionGroup())
+        self.api = self.enterContext(Api(self.server.endpoint))
+        self.grant([1])
+
+    def grant(self, leases):
+        client = self.group.add(Client(self.server.client_port, lambda *_: None))
+        client.call_many(LEASE + "Grant", [wire.int_field(1, 3600) + wire.int_field(2, one) for one in leases])
+        self.group.read_until(lambda: len(client.ended_streams) == len(leases), PATIENCE, "granted")
+
+    def assert_answered_beside(self, path, bodies, *small):
+        """The responses to `bodies` have no window, until the small calls and a renewal have been answered."""
+        answered = set()
+        client = self.group.add(Client(self.server.client_port, lambda stream, _: answered.add(stream), window=0))
+        client.send(frame(WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4)))
+
+        def read(*streams):
+            client.send(b"".join(frame(WINDOW_UPDATE, 0, one, (1 << 24).to_bytes(4)) for one in streams))
+            self.group.read_until(lambda: answered.issuperset(streams), PATIENCE, "answered")
+
+        large = [client.call(path, body) for body in bodies]
+        for call in 2 * [(LEASE + "KeepAlive", wire.int_field(1, 1)), *small]:
+            read(client.call(*call))
+        read(*large)
+
+    def test_renewals_pass_values_that_are_larger_than_the_room_for_small_responses(self):
+        self.api.put(b"large", bytes(4_000_000), timeout=PATIENCE)
+        self.assert_answered_beside("/etcdserverpb.KV/Range", 6 * [wire.bytes_field(1, b"large")])
+
+    def test_renewals_pass_lists_of_leases(self):
+        self.grant(range(1 << 62, (1 << 62) + 3000))
+        self.assert_answered_beside(LEASE + "Leases", 600 * [b""])
+
+    def test_renewals_pass_the_keys_of_a_lease(self):
+        self.api.put(bytes(1 << 20), b"", lease=1, timeout=PATIENCE)
+        self.assert_answered_beside(LEASE + "TimeToLive", 24 * [wire.int_field(1, 1) + wire.int_field(2, 1)])
+
+    def test_renewals_pass_the_value_of_an_election(self):
+        self.api.put(b"e/1", bytes(1 << 20), timeout=PATIENCE)
+        self.assert_answered_beside("/v3electionpb.Election/Leader", 24 * [wire.bytes_field(1, b"e")])
+
+    def test_small_responses_of_these_methods_pass_large_values(self):
+        self.api.put(b"e/1", b"", lease=1, timeout=PATIENCE)
+        self.api.put(b"large", bytes(200_000), timeout=PATIENCE)
+        self.assert_answered_beside("/etcdserverpb.KV/Range", 120 * [wire.bytes_field(1, b"large")], (LEASE + "Leases", b""),
+                                    (LEASE + "TimeToLive", wire.int_field(1, 1) + wire.int_field(2, 1)),
+                                    ("/v3electionpb.Election/Leader", wire.bytes_field(1, b"e")))
+
+
+class WithoutQuorum(unittest.TestCase):
+    """More than 65,536 requests of other clients wait for the leader."""
+
+    def setUp(self):
+        self.server, other = self.enterContext(Cluster("kvd", 2)).servers
+        other.kill()
+
+    def send_and_leave(self, send):
+        with ConnectionGroup() as group:
+            client = group.add(Client(self.server.client_port, lambda *_: None))
+            client.socket.settimeout(PATIENCE)
+            send(client)
+            last = client.call("/etcdserverpb.Maintenance/Status", b"")
+            group.read_until(lambda: last in client.ended_streams, PATIENCE, "read by the server")
+
+    def assert_a_renewal_waits(self):
+        with Api(self.server.endpoint) as api, self.assertRaises(grpc.RpcError) as ended:
+            next(api.channel.stream_stream(LEASE + "KeepAlive")(iter([wire.int_field(1, 1)]), timeout=1))
+        self.assertNotEqual(ended.exception.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
+
+    def test_queries_of_the_ttl_leave_room_for_renewals(self):
+        self.send_and_leave(lambda client: client.call_many(LEASE + "TimeToLive", 66_000 * [b""]))
+        self.assert_a_renewal_waits()
+
+    def test_streams_that_have_ended_leave_room_for_renewals(self):
+        for _ in range(40):
+            self.send_and_leave(lambda client: client.call(LEASE + "KeepAlive", *4096 * [b""]))
+        self.assert_a_renewal_waits()
 
 
 if __name__ == "__main__":

@@ -122,7 +122,7 @@ class Client:
         # data.
         out = [frame(WINDOW_UPDATE, 0, stream, struct.pack(">I", size)) for stream, size in read.items()
                if size and stream not in self.ended_streams]
-        if self._read >= self._window // 2:
+        if self._read >= max(self._window // 2, 1):
             out.append(frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", self._read)))
             self._read = 0
         if out:

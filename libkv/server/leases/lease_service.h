@@ -21,7 +21,8 @@
 
 namespace kv {
 
-/// The maximum number of requests of this member's clients that wait for the leader.
+/// The maximum number of requests of this member's clients that wait for the leader. Renewals have room for
+/// as many more, so that no other request keeps them out.
 inline constexpr std::size_t kLeaseRequestsMax = 65536;
 
 /// Thread-safe. Callbacks run without the lock.
@@ -33,7 +34,8 @@ class LeaseService final : public MemberComponent {
 
   /// If the lease does not exist, keep_alive returns a TTL of 0, and time_to_live a TTL of -1.
   void keep_alive(std::int64_t lease, LeaseDone done) {
-    requests_.submit({.kind = LeaseRequestKind::kKeepAlive, .lease = lease}, std::move(done));
+    requests_.submit({.kind = LeaseRequestKind::kKeepAlive, .lease = lease}, std::move(done),
+                     kLeaseRequestsMax);
   }
   void time_to_live(std::int64_t lease, LeaseDone done) {
     requests_.submit({.kind = LeaseRequestKind::kTimeToLive, .lease = lease}, std::move(done));

@@ -54,10 +54,10 @@ class ForwardedRequests {
         callbacks_(std::move(callbacks)),
         next_ticket_(options.first_ticket) {}
 
-  /// The ticket of `request` is set here.
-  void submit(Message request, Done done) {
+  /// The ticket of `request` is set here. It is accepted until `reserve` more than requests_max wait.
+  void submit(Message request, Done done, std::size_t reserve = 0) {
     std::unique_lock lock(mutex_);
-    if (closed_ || waiting_.size() >= options_.requests_max) {
+    if (closed_ || waiting_.size() >= options_.requests_max + reserve) {
       const ServerError error = closed_ ? ServerError::kStopped : ServerError::kTooManyRequests;
       lock.unlock();
       return done(std::unexpected(error));

@@ -97,6 +97,20 @@ BranchChoice choose_branch(const Catalog& local, const MarkAt& mark_at, const Ca
   return {.branch = highest + 1};
 }
 
+bool is_of_later_branch(const Catalog& remote, const Piece& piece, const MarkAt& mark_at) {
+  const auto is_later = [&](const Piece& one) {
+    return one.cluster == piece.cluster && one.branch > piece.branch;
+  };
+  return std::ranges::any_of(remote.pieces, is_later) &&
+         std::ranges::any_of(remote.pieces, [&](const Piece& one) {
+           if (history_of(one) != history_of(piece) || one.last.index < piece.first ||
+               one.last.time >= piece.last.time)
+             return false;
+           const auto entry = mark_at(std::min(one.last.index, piece.last.index));
+           return entry && contradicts(*entry, one.last);
+         });
+}
+
 Missing missing_files(const Catalog& local, const Catalog& stored, std::uint64_t cutoff) {
   // Other members upload too, so their backups can make those in the directory unnecessary.
   Catalog both{.backups = stored.backups, .pieces = local.pieces, .now = local.now};

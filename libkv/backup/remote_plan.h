@@ -30,6 +30,9 @@ struct BranchChoice {
 /// to the branch `current`.
 KV_EXPORT BranchChoice choose_branch(const Catalog& local, const MarkAt& mark_at, const Catalog& remote,
                                      std::optional<std::uint64_t> current);
+/// An uploader continues the old branch until a listing shows that its cluster has gone back. Returns whether
+/// `piece`, whose entries `mark_at` reads, was sent in that time: it then contradicts an earlier one.
+KV_EXPORT bool is_of_later_branch(const Catalog& remote, const Piece& piece, const MarkAt& mark_at);
 
 struct Missing {
   std::vector<Backup> backups;            ///< the newest one first

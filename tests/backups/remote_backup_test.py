@@ -224,6 +224,50 @@ class RemoteBackups(BackupTest):
         wait_until(lambda: "have disappeared" in uploader.log.read_text() or
                    any(path.unlink(missing_ok=True) for path in self.storage.glob("*.snap.*[0-9]")), "a warning")
 
+    def test_entries_that_are_uploaded_before_a_rollback_is_noticed_do_not_hide_the_abandoned_ones(self):
+        remote = f"rclone:{self.storage}"
+        server = self.members("a")[0].start().wait_healthy(30)
+        self.run_tool("kvsnap", "backup", server.data_dir, "--to", self.backups)
+
+        def archive(*keys: str) -> None:
+            for key in keys:
+                self.run_tool("kvctl", "put", key, "v", "--endpoints", server.endpoint)
+            wait_until(lambda: self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log") and
+                       self.run_tool("kvwal", "grep", keys[-1], self.backups / "log", code=None), "the write")
+
+        upload = ("upload", self.backups, "--remote", self.storage)
+        server.terminate()
+        copies = {path: shutil.copytree(path, self.unused_path()) for path in (server.data_dir, self.backups)}
+        start([server])
+        archive("a")
+        self.run_tool("kvsnap", *upload)
+        between = moment()
+        archive(*"bcdefgh")
+        self.run_tool("kvsnap", *upload)
+        server.kill()
+        for path, copy in copies.items():
+            shutil.rmtree(path)
+            copy.rename(path)
+        start([server])
+        archive(*"xyz")
+
+        rclone = self.directory / "rclone"
+        rclone.write_text(f"""#!/bin/sh
+case "$*" in *" lsf "*) exit 1 ;; esac
+exec {testenv.tool("rclone", "rclone")} "$@"
+""")
+        rclone.chmod(0o700)
+        self.environment["PATH"] = f"{self.directory}:{os.environ['PATH']}"
+        uploader = self.launch(testenv.binary("kvsnap"), *upload, "--follow", "--interval", "500ms")
+        wait_until(lambda: list(self.backups.glob(".upload-*/sent")), "an upload without a listing")
+        rclone.unlink()
+        wait_until(lambda: "put back to an older copy" in uploader.log.read_text(), "a listing")
+        wait_until(lambda: len(self.status(remote)["periods"]) == 2, "the new history")
+        cluster = self.status(remote)["cluster"]
+        self.assertEqual(set(self.restored(remote, "--history", f"{cluster}.1", "--at", between)), {"a"})
+        self.assertEqual(set(self.restored(remote, "--history", f"{cluster}.1")), set("abcdefgh"))
+        self.assertEqual(set(self.restored(remote, "--history", f"{cluster}.2")), set("xyz"))
+
     def test_a_key_may_be_unable_to_delete_files_and_to_create_buckets(self):
         server = self.members("a")[0].start().wait_healthy(30)
         rclone = self.directory / "rclone"

@@ -36,7 +36,8 @@ Outcome<WantedState> wanted_state(const Target& target, std::string_view history
 
 /// Turns a downloaded piece into a segment in `work`/log, if it has what its name says and continues the
 /// entry `end`. Returns its last entry.
-Outcome<Mark> add_piece(const Piece& piece, const Mark& end, PrivateKey& key, const std::string& work) {
+Outcome<Mark> add_piece(const Catalog& catalog, const Piece& piece, const Mark& end, PrivateKey& key,
+                        const std::string& work) {
   const SegmentId id{.cluster = piece.cluster, .first = raft::Index(piece.first), .member = piece.last.index};
   const StoredSegment segment{.id = id, .path = work + "/unchecked"};
   ::unlink(segment.path.c_str());
@@ -46,8 +47,11 @@ Outcome<Mark> add_piece(const Piece& piece, const Mark& end, PrivateKey& key, co
   if (scanned.pieces.size() != 1 || scanned.pieces[0].first != piece.first ||
       last.index != piece.last.index || contradicts(last, piece.last))
     return refuse(kExitData, piece.path + ": is damaged");
+  const auto mark_at = [&](std::uint64_t index) { return mark_in(segment, raft::Index(index)); };
+  if (is_of_later_branch(catalog, piece, mark_at))
+    return refuse(kExitData, piece.path + ": belongs to a later history");
   const std::uint64_t hash =
-      piece.first > end.index ? piece.before : mark_in(segment, raft::Index(end.index)).value_or(Mark()).hash;
+      piece.first > end.index ? piece.before : mark_at(end.index).value_or(Mark()).hash;
   if (hash != 0 && end.hash != 0 && hash != end.hash)
     return refuse(kExitData,
                   piece.path + ": belongs to another history than entry " + std::to_string(end.index));
@@ -211,7 +215,7 @@ Outcome<void> Backups::fetch_log(const Backup& backup, Target& target, PrivateKe
         pieces = part_of(listing, backup.cluster, backup.branch).pieces;
         break;
       }
-      const Outcome<Mark> added = add_piece(piece, end, key, work);
+      const Outcome<Mark> added = add_piece(catalog_, piece, end, key, work);
       if (added) {
         end = *added;
         target.archive = work + "/log";

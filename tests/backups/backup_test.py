@@ -199,6 +199,17 @@ class Backups(BackupTest):
         self.restored(self.backups, "--at", later, code=LIMIT)
         self.assertIn("clock", self.said)
 
+    def test_a_backup_that_was_made_with_a_clock_that_was_behind_is_named(self):
+        server = self.one_member()
+        for key, age in (("first", 0), ("second", 30 * DAY), ("third", 0)):
+            put(server, key)
+            made = self.back_up(server)
+            if age:
+                made.rename(self.backups / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - age)))
+        self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log")
+        status = self.status()
+        self.assertIn(status["periods"][0]["from"], [period["from"] for period in status["misdated"]])
+
     def test_two_restores_of_one_backup_hand_out_different_revisions(self):
         server = self.one_member()
         backup = self.back_up(server)

@@ -67,14 +67,19 @@ Outcome<std::uint64_t> verify_backup_file(const std::string& path) {
   return verifier.newest_time();
 }
 
+/// Returns the time of the last entry of a backup, if the archive has it.
+std::optional<std::uint64_t> archived_time(const BackupDirectory& directory, const Backup& backup) {
+  const auto archive = Archive::open(directory.archive_of(history_of(backup)), backup.cluster);
+  const auto entry = archive ? archive->mark_at(raft::Index(backup.index)) : std::nullopt;
+  return entry ? std::optional(entry->time) : std::nullopt;
+}
+
 }  // namespace
 
 Outcome<void> inspect_backup(const BackupDirectory& directory, Backup& backup) {
   TRY_ASSIGN(backup.changed, verify_backup_file(backup.path));
   // The times of revisions stay ahead if they were wrong before a restore, but those of the new log do not.
-  const auto archive = Archive::open(directory.archive_of(history_of(backup)), backup.cluster);
-  const auto entry = archive ? archive->mark_at(raft::Index(backup.index)) : std::nullopt;
-  if (entry && entry->time < backup.changed) backup.changed = entry->time;
+  if (const auto time = archived_time(directory, backup)) backup.changed = std::min(backup.changed, time);
   return {};
 }
 
@@ -130,8 +135,11 @@ Outcome<void> Backups::leave_out_damaged(std::optional<std::uint64_t> cutoff) {
       if (cutoff) period.first = 0;
       needed.insert({first_backup(kept, period)->path, newest_backup(kept, history_of(period))->path});
     }
-    const auto next = std::ranges::find_if(
-        catalog_.backups, [&](const Backup& one) { return !one.changed && needed.contains(one.path); });
+    const auto next = std::ranges::find_if(catalog_.backups, [&](const Backup& one) {
+      // If its name is earlier than its last entry, its content shows whether a clock was wrong.
+      return !one.changed && (needed.contains(one.path) ||
+                              (!cutoff && archived_time(*directory_, one) > one.time + kClockSlack));
+    });
     if (next == catalog_.backups.end()) return all;
     if (const Outcome<void> intact = inspect_backup(*directory_, *next); !intact) {
       if (all) all = intact;

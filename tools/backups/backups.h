@@ -38,7 +38,8 @@ class Backups {
 
   /// Inspects the newest backup of each history, and the first one of each period. With a `cutoff`, the
   /// latter is only the one that replaces the expired backups. Leaves damaged ones out of the catalog, and
-  /// returns the first failure. Backups on a remote are not read.
+  /// returns the first failure. Without a `cutoff`, also inspects those that are named earlier than their
+  /// last entry. Backups on a remote are not read.
   Outcome<void> leave_out_damaged(std::optional<std::uint64_t> cutoff = {});
   /// Returns the file of the best intact backup for `target`, and sets the archive and the evidence of the
   /// target. `history` is as --history takes it. Files of a remote are stored in `work`.

@@ -22,6 +22,7 @@ constexpr std::uint64_t kBackupTimeStep = 1000;
 constexpr std::uint64_t kDayMilliseconds = 86'400'000;
 /// After so long without any file, the clock is not trusted until it has run for kClockProbation.
 constexpr std::uint64_t kSuspiciousPause = 60 * kDayMilliseconds;
+constexpr std::uint64_t kSuspiciousPauseOfArchive = 2 * kDayMilliseconds;
 constexpr std::uint64_t kClockProbation = kDayMilliseconds / 2;
 
 bool is_newer(const Backup& one, const Backup& other) {
@@ -488,7 +489,8 @@ std::uint64_t expiry_cutoff(const Catalog& catalog, std::uint64_t days) {
   };
   for (const Backup& one : catalog.backups) add(one.time);
   for (const Piece& one : catalog.pieces) add(std::min(one.time, one.written));
-  const std::uint64_t now = trusted != 0 && catalog.now - trusted > kSuspiciousPause ? trusted : catalog.now;
+  const std::uint64_t pause = catalog.pieces.empty() ? kSuspiciousPause : kSuspiciousPauseOfArchive;
+  const std::uint64_t now = trusted != 0 && catalog.now - trusted > pause ? trusted : catalog.now;
   return now - std::min(now, kept);
 }
 

@@ -54,7 +54,7 @@ class Months {
     if (one_in(5) || !is_restorable_here()) back_up();
     upload();
     check_remote_is_complete();
-    prune(one_in(30) ? kHour * 24 * 400 : 0);
+    prune(one_in(30) ? kHour * 24 * (3 + now_ % 100) : 0);
     have_accident();
     check_promises();
   }
@@ -172,6 +172,7 @@ class Months {
   }
 
   Catalog stored() const { return part_of(remote_, machine_.cluster, machine_.branch, key_); }
+  std::uint64_t remote_cutoff() const { return expiry_cutoff(part_of(remote_, machine_.cluster), kKeptDays); }
 
   void send(IndexSet::Range range) {
     const std::vector<ClockFault> faults = clock_faults_of(machine_.directory);
@@ -204,7 +205,7 @@ class Months {
     machine_.branch = branch;
     for (int files = 0;; ++files) {
       ASSERT_LT(files, 100) << "the uploads do not end";
-      const Missing missing = missing_files(local, stored(), expiry_cutoff(stored(), kKeptDays));
+      const Missing missing = missing_files(local, stored(), remote_cutoff());
       if (missing.newest) {
         send(*missing.newest);
       } else if (!missing.backups.empty()) {
@@ -253,7 +254,7 @@ class Months {
       EXPECT_EQ(promise(*place), before);
     }
     EXPECT_EQ(part_of(remote_, kStranger).backups.size(), 2U);
-    const Missing missing = missing_files(machine_.directory, stored(), expiry_cutoff(stored(), kKeptDays));
+    const Missing missing = missing_files(machine_.directory, stored(), remote_cutoff());
     EXPECT_TRUE(missing.backups.empty() && !missing.newest && !missing.older) << "deleted, and sent again";
   }
 

@@ -119,6 +119,7 @@ raft::Result<void> order_move(const Config& config) {
     RETURN_IF_ERROR(files.directory.lock_out_etcd());
     return {};
   }
+  RETURN_IF_ERROR(remove_converted(files));  // an interrupted conversion must not count as used space
   RETURN_IF_ERROR(check_etcd_files(files));
   const auto converted = convert_member(config, files);
   if (converted) return {};

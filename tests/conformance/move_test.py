@@ -169,6 +169,7 @@ class OneMember(unittest.TestCase):
                 file.write(b"K")
             self.assertIn("is damaged", move_stopped(server, code=DATA))
             log.unlink()
+            (server.data_dir / "converted-from-etcd").mkdir()  # is deleted before the files and the free space are checked
             self.assertIn("--wal-dir", move_stopped(server, code=NO_INPUT))
             self.assertEqual([path.name for path in server.data_dir.iterdir()], ["member"])
 

@@ -30,7 +30,6 @@ kvd_module(kv_api
     lease_service.cc
     load_service.cc
     lock_service.cc
-    long_reads.cc
     maintenance_service.cc
     methods.cc
     metrics.cc

@@ -2,14 +2,8 @@
 // delay other calls on the same connection.
 #pragma once
 
-#include <condition_variable>
-#include <deque>
-#include <functional>
-#include <mutex>
-#include <thread>
-#include <utility>
-
 #include "libkv/rpc/server.h"
+#include "libraft/base/worker.h"
 
 namespace kv::api {
 
@@ -20,16 +14,12 @@ class LongReads {
   using Read = std::function<void(const std::stop_token& stop)>;
 
   /// The read may be dropped if `call`, which may be null, is cancelled before its turn.
-  void add(Read read, rpc::CallPtr call = nullptr);
+  void add(Read read, rpc::CallPtr call = nullptr) {
+    worker_.add({std::move(read), [call = std::move(call)] { return call && call->cancelled(); }});
+  }
 
  private:
-  void run(const std::stop_token& stop);
-
-  std::mutex mutex_;  // guards the members below
-  std::condition_variable_any added_;
-  std::deque<std::pair<Read, rpc::CallPtr>> waiting_;
-  std::size_t next_sweep_ = 0;  // at this number of reads, those of cancelled calls are dropped
-  std::jthread thread_;         // started by the first read; last, so that it is stopped first
+  raft::Worker worker_{{.name = "long-reads", .has_low_priority = true}};
 };
 
 }  // namespace kv::api

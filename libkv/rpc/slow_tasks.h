@@ -1,17 +1,9 @@
 // Threads for tasks that take so long that they would delay the other connections of an I/O thread.
 #pragma once
 
-#include <condition_variable>
-#include <cstddef>
-#include <cstdint>
-#include <deque>
-#include <functional>
-#include <mutex>
-#include <thread>
-#include <utility>
-#include <vector>
-
 #include "libkv/rpc/inbox.h"
+#include "libkv/rpc/limits.h"
+#include "libraft/base/worker.h"
 
 namespace kv::rpc {
 
@@ -23,28 +15,22 @@ class SlowTasks {
  public:
   /// Tasks are only started while `has_memory` returns true. It is called again every kMemoryCheckInterval.
   SlowTasks(std::size_t threads, std::function<bool()> has_memory)
-      : threads_max_(threads), has_memory_(std::move(has_memory)) {}
-  ~SlowTasks() { stop(); }
-  SlowTasks(const SlowTasks&) = delete;
-  SlowTasks& operator=(const SlowTasks&) = delete;
+      : worker_({.name = "kv-slow",
+                 .threads_max = threads,
+                 .has_low_priority = true,
+                 .is_gate_open = std::move(has_memory),
+                 .poll_interval = kMemoryCheckInterval}) {}
 
   /// kContinues: the task makes the next piece of a response, whose memory is counted already.
   enum class Kind : std::uint8_t { kBegins, kContinues };
-  void add(Work task, Kind kind = Kind::kBegins);
+  void add(Work task, Kind kind = Kind::kBegins) {
+    worker_.add({.run = [task = std::move(task)](auto&) { task(); }, .is_gated = kind == Kind::kBegins});
+  }
   /// Drops the waiting tasks and waits for the running ones. Tasks that are added later are dropped as well.
-  void stop();
+  void stop() { worker_.stop(); }
 
  private:
-  void run(std::size_t number);
-
-  const std::size_t threads_max_;
-  const std::function<bool()> has_memory_;
-  std::mutex mutex_;  // guards the members below
-  std::condition_variable added_;
-  std::deque<std::pair<Work, Kind>> waiting_;
-  std::size_t idle_ = 0;
-  bool stopping_ = false;
-  std::vector<std::jthread> threads_;  // started when they are needed
+  raft::Worker worker_;
 };
 
 }  // namespace kv::rpc

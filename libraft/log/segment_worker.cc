@@ -4,14 +4,12 @@
 
 #include <utility>
 
-#include "libraft/base/thread_name.h"
-
 namespace raft {
 
 SegmentWorker::SegmentWorker(leveldb::Env& env, std::string log, std::vector<std::uint64_t> numbers,
                              bool has_thread)
     : env_(env), log_(std::move(log)), numbers_(std::move(numbers)) {
-  if (has_thread) thread_ = std::jthread([this](const std::stop_token& stop) { run_thread(stop); });
+  if (has_thread) thread_.emplace(Worker::Options{.name = "log-segments"});
 }
 
 SegmentWorker::~SegmentWorker() {
@@ -64,17 +62,8 @@ void SegmentWorker::schedule(Job job) {
   const std::lock_guard lock(mutex_);
   jobs_.push_back(std::move(job));
   if (std::exchange(running_, true)) return;
-  if (thread_.joinable()) return running_changed_.notify_all();
+  if (thread_) return thread_->add({[this](auto&) { run_jobs(); }});
   env_.Schedule([](void* worker) { static_cast<SegmentWorker*>(worker)->run_jobs(); }, this);
-}
-
-void SegmentWorker::run_thread(const std::stop_token& stop) {
-  set_thread_name("log-segments");
-  for (std::unique_lock lock(mutex_); running_changed_.wait(lock, stop, [this] { return running_; });
-       lock.lock()) {
-    lock.unlock();
-    run_jobs();
-  }
 }
 
 /// A job must not write to a database with tables: it could wait for a compaction, which needs this thread.

@@ -10,10 +10,10 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "libraft/base/result.h"
+#include "libraft/base/worker.h"
 #include "libraft/log/segment.h"
 #include "libraft/log/segment_list.h"
 
@@ -47,7 +47,6 @@ class SegmentWorker {
 
   void schedule(Job job);
   void run_jobs();
-  void run_thread(const std::stop_token& stop);
 
   leveldb::Env& env_;
   const std::string log_;
@@ -55,13 +54,13 @@ class SegmentWorker {
   bool requested_ = false;              // only used by the caller
 
   std::mutex mutex_;  // guards the following members
-  std::condition_variable_any running_changed_;
+  std::condition_variable running_changed_;
   std::deque<Job> jobs_;  // at most three for each segment
   bool running_ = false;
   std::unique_ptr<Segment> next_;
   std::optional<Error> failed_;
 
-  std::jthread thread_;  // last, because it uses all other members
+  std::optional<Worker> thread_;  // last, because it uses all other members
 };
 
 }  // namespace raft

@@ -1,7 +1,6 @@
 #include "libkv/server/space/maintenance_thread.h"
 
 #include <chrono>
-#include <utility>
 
 #include "libraft/base/thread_name.h"
 
@@ -17,35 +16,20 @@ std::unexpected<raft::Error> stopped() {
 }  // namespace
 
 void MaintenanceThread::start() {
-  thread_ = std::thread([this] { run(); });
+  thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
 }
 
 void MaintenanceThread::defragment(const DefragmentDone& done) {
-  {
-    std::lock_guard lock(mutex_);
-    if (!stopping_) {
-      waiting_.push_back(done);
-      changed_.notify_all();
-      return;
-    }
-  }
-  done(stopped());
+  if (!waiting_.push(DefragmentDone(done))) done(stopped());
 }
 
-void MaintenanceThread::run() {
+void MaintenanceThread::run(const std::stop_token& stop) {
   raft::set_thread_name("maintenance");
-  const auto should_continue = [this] {
-    std::lock_guard lock(mutex_);
-    return !stopping_;
-  };
+  const auto should_continue = [&stop] { return !stop.stop_requested(); };
   while (should_continue()) {
     work_.maintain(should_continue);
     std::vector<DefragmentDone> served;
-    {
-      std::unique_lock lock(mutex_);
-      changed_.wait_for(lock, kMaintenanceInterval, [this] { return stopping_ || !waiting_.empty(); });
-      served.swap(waiting_);
-    }
+    waiting_.pop_all_until(served, std::chrono::steady_clock::now() + kMaintenanceInterval);
     if (served.empty()) continue;
     const auto result = work_.defragment(should_continue);
     for (const auto& done : served) done(result || should_continue() ? result : stopped());
@@ -53,13 +37,12 @@ void MaintenanceThread::run() {
 }
 
 void MaintenanceThread::stop() {
-  {
-    std::lock_guard lock(mutex_);
-    stopping_ = true;
-    changed_.notify_all();
-  }
+  thread_.request_stop();
+  waiting_.close();
   if (thread_.joinable()) thread_.join();
-  for (const auto& done : std::exchange(waiting_, {})) done(stopped());
+  std::vector<DefragmentDone> unserved;
+  waiting_.pop_all(unserved);
+  for (const auto& done : unserved) done(stopped());
 }
 
 }  // namespace kv

@@ -1,13 +1,11 @@
 // The background thread that checks disk usage, compacts the history and releases disk space.
 #pragma once
 
-#include <condition_variable>
 #include <functional>
-#include <mutex>
 #include <thread>
-#include <vector>
 
 #include "libkv/server/server.h"
+#include "libraft/base/queue.h"
 
 namespace kv {
 
@@ -36,14 +34,11 @@ class MaintenanceThread {
   void stop();
 
  private:
-  void run();
+  void run(const std::stop_token& stop);
 
   const Work work_;
-  std::mutex mutex_;  // guards the following members
-  std::condition_variable changed_;
-  std::vector<DefragmentDone> waiting_;
-  bool stopping_ = false;
-  std::thread thread_;  // only for start() and stop()
+  raft::BatchQueue<DefragmentDone> waiting_{SIZE_MAX};  // limited by the number of open calls
+  std::jthread thread_;                                 // only for start() and stop()
 };
 
 }  // namespace kv

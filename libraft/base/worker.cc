@@ -1,0 +1,57 @@
+#include "libraft/base/worker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "libraft/base/thread_name.h"
+#include "libraft/base/thread_priority.h"
+
+namespace raft {
+
+void Worker::add(Task task) {
+  const std::lock_guard lock(mutex_);
+  if (stop_.stop_requested()) return;
+  if (waiting_.size() >= next_sweep_) {
+    std::erase_if(waiting_, [](const Task& one) { return one.is_abandoned && one.is_abandoned(); });
+    next_sweep_ = 2 * waiting_.size() + 1;
+  }
+  waiting_.push_back(std::move(task));
+  if (threads_.size() < std::min(running_ + waiting_.size(), options_.threads_max))
+    threads_.emplace_back([this, number = threads_.size()] { run(number); });
+  changed_.notify_one();
+}
+
+void Worker::run(std::size_t number) {
+  set_thread_name(options_.name + (options_.threads_max > 1 ? "-" + std::to_string(number) : ""));
+  if (options_.has_low_priority) lower_thread_priority();
+  for (std::unique_lock lock(mutex_);;) {
+    changed_.wait(lock, [this] { return stop_.stop_requested() || !waiting_.empty(); });
+    if (stop_.stop_requested()) return;
+    auto next = waiting_.begin();
+    if (next->is_gated && !options_.is_gate_open())
+      next = std::ranges::find(waiting_, false, &Task::is_gated);
+    if (next == waiting_.end()) {
+      changed_.wait_for(lock, options_.poll_interval);
+      continue;
+    }
+    Task task = std::move(*next);
+    waiting_.erase(next);
+    ++running_;
+    lock.unlock();
+    task.run(stop_.get_token());
+    task = {};  // frees what it holds without the lock
+    lock.lock();
+    --running_;
+  }
+}
+
+void Worker::stop() {
+  stop_.request_stop();
+  std::unique_lock lock(mutex_);
+  const auto dropped = std::exchange(waiting_, {});
+  const auto joined = std::exchange(threads_, {});
+  changed_.notify_all();
+  lock.unlock();  // before the threads are joined and the tasks are destroyed
+}
+
+}  // namespace raft

@@ -1,0 +1,55 @@
+#include "libraft/base/worker.h"
+
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <future>
+#include <latch>
+
+namespace raft {
+namespace {
+
+TEST(Worker, RunsTasksInOrderAndGatedOnesWhenTheGateOpens) {
+  std::atomic<bool> open = false;
+  std::string order;
+  std::promise<void> done;
+  Worker worker({.is_gate_open = [&] { return open.load(); }, .poll_interval = std::chrono::milliseconds(1)});
+  worker.add({.run = [&](auto&) { order += 'c'; }, .is_gated = true});
+  worker.add({.run = [&](auto&) { done.set_value(); }, .is_gated = true});
+  worker.add({[&](auto&) { order += 'a'; }});
+  worker.add({[&](auto&) { order += 'b'; }});
+  worker.add({[&](auto&) { open = true; }});
+  done.get_future().wait();
+  EXPECT_EQ(order, "abc");
+}
+
+TEST(Worker, StartsFurtherThreadsUpToItsLimit) {
+  std::latch running(3);
+  std::atomic<int> ended = 0;
+  Worker worker({.threads_max = 3});
+  const auto run_until_stopped = [&](const std::stop_token& stop) {
+    std::promise<void> stopped;
+    const std::stop_callback on_stop(stop, [&] { stopped.set_value(); });
+    running.count_down();
+    stopped.get_future().wait();
+    ++ended;
+  };
+  for (int i = 0; i < 3; ++i) worker.add({run_until_stopped});
+  worker.add({[](auto&) { ADD_FAILURE() << "all threads are busy"; }});
+  running.wait();
+  worker.stop();
+  EXPECT_EQ(ended, 3);
+}
+
+TEST(Worker, FreesTasksThatAreAbandonedOrStopped) {
+  const auto held = std::make_shared<int>();
+  Worker worker({.is_gate_open = [] { return false; }, .poll_interval = std::chrono::hours(1)});
+  for (int i = 0; i < 100; ++i) worker.add({[held](auto&) {}, [] { return true; }, true});
+  EXPECT_LT(held.use_count(), 5);
+  worker.stop();
+  worker.add({[held](auto&) {}});
+  EXPECT_EQ(held.use_count(), 1);
+}
+
+}  // namespace
+}  // namespace raft

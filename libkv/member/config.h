@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "libkv/api/audit_log.h"
+#include "libkv/api/context.h"
 #include "libkv/directory/data_directory.h"
 #include "libkv/server/authentication/jwt.h"
 #include "libkv/server/space/auto_compaction.h"
@@ -96,11 +97,11 @@ struct Config {
   bool lease_reads = false;
   bool enable_grpc_gateway = true;
   bool member_list_without_login = false;
-  std::uint32_t max_learners = 1;
+  std::uint32_t max_learners = api::ApiOptions().learners_max;
   std::uint64_t snapshot_catchup_entries = 5000;
   std::size_t max_request_bytes = 1572864;
-  std::size_t max_txn_ops = 128;
-  std::size_t max_client_connections = 65536;
+  std::size_t max_txn_ops = api::ApiOptions().txn_ops_max;
+  std::size_t max_client_connections = api::ApiOptions().connections_max;
   std::size_t max_connections_per_address = 0;
   std::uint32_t max_concurrent_streams = 4294967295;
   int io_threads = 0;

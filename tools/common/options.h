@@ -54,6 +54,9 @@ struct OptionSpec {
   std::string_view alias_of;  ///< name of the option that this one is another spelling of; its kind applies
   std::string_view group;     ///< heading in --help of kvd
   Range range;                ///< kCount: the valid values in kvd
+  bool empty_is_default = false;  ///< in kvd, as in etcd, an empty value means the default
+  bool zero_is_default = false;   ///< the same for 0
+  bool no_max_in_etcd = false;    ///< so kvd lowers a larger value to range.max, with a warning
   Support support = Support::kSupported;
   bool only_on_command_line = false;  ///< cannot be set in the environment or the configuration file
 };

@@ -180,9 +180,8 @@ void read_cluster(SettingsReader& reader, Config& config, const LookUp& look_up)
 }
 
 /// Fewer than a majority could found several clusters.
-void read_bootstrap_expect(SettingsReader& reader, Config& config) {
+void check_bootstrap_expect(SettingsReader& reader, const Config& config) {
   constexpr std::string_view kExpect = "bootstrap-expect";
-  config.bootstrap_expect = static_cast<std::size_t>(reader.options.number(kExpect));
   const std::size_t members = config.initial_cluster.size();
   const std::size_t majority = members / 2 + 1;
   if (config.bootstrap_expect == 0 || config.joins) return;
@@ -193,8 +192,6 @@ void read_bootstrap_expect(SettingsReader& reader, Config& config) {
 }
 
 void read_member(SettingsReader& reader, Config& config) {
-  config.name = reader.text("name");
-  config.data_dir = reader.text("data-dir");
   if (config.data_dir.empty()) config.data_dir = config.name + ".etcd";
   config.wal_dir = kv::DataDirectory(config.data_dir, reader.text("wal-dir")).log();
   config.listen_client_urls = reader.addresses("listen-client-urls", UrlUse::kClients);
@@ -205,35 +202,7 @@ void read_member(SettingsReader& reader, Config& config) {
   }
   config.listen_peer_urls = reader.addresses("listen-peer-urls", UrlUse::kPeers);
   config.listen_metrics_urls = reader.addresses("listen-metrics-urls", UrlUse::kClients);
-  config.keepalive_interval = reader.options.milliseconds("grpc-keepalive-interval");
-  config.watch_progress_interval =
-      std::max(kWatchProgressMin, reader.options.milliseconds("watch-progress-notify-interval"));
-  config.snapshot_count = static_cast<std::uint64_t>(reader.options.number("snapshot-count"));
-}
-
-/// Reads the options that need no further checks.
-void read_plain(const ParsedOptions& options, Config& config) {
-  config.initial_cluster_token = options.text("initial-cluster-token");
-  config.force_new_cluster = options.is_on("force-new-cluster");
-  config.replace_lost_members = options.is_on("replace-lost-members");
-  config.strict_reconfig_check = options.is_on("strict-reconfig-check");
-  config.pre_vote = options.is_on("pre-vote");
-  config.lease_reads = options.is_on("lease-reads");
-  config.enable_grpc_gateway = options.is_on("enable-grpc-gateway");
-  config.member_list_without_login = options.is_on("member-list-without-login");
-  config.max_learners = static_cast<std::uint32_t>(options.number("max-learners"));
-  config.snapshot_catchup_entries = static_cast<std::uint64_t>(options.number("snapshot-catchup-entries"));
-  config.max_request_bytes = static_cast<std::size_t>(options.number("max-request-bytes"));
-  config.max_txn_ops = static_cast<std::size_t>(options.number("max-txn-ops"));
-  config.max_client_connections = static_cast<std::size_t>(options.number("max-client-connections"));
-  config.max_connections_per_address =
-      static_cast<std::size_t>(options.number("max-connections-per-address"));
-  config.max_concurrent_streams = static_cast<std::uint32_t>(options.number("max-concurrent-streams"));
-  config.io_threads = static_cast<int>(options.number("io-threads"));
-  config.self_signed_cert_validity = static_cast<int>(options.number("self-signed-cert-validity"));
-  config.grpc_keepalive_min_time = options.milliseconds("grpc-keepalive-min-time");
-  config.grpc_keepalive_timeout = options.milliseconds("grpc-keepalive-timeout");
-  config.warning_unary_request_duration = options.duration("warning-unary-request-duration");
+  config.watch_progress_interval = std::max(kWatchProgressMin, config.watch_progress_interval);
 }
 
 /// Reads the quota as etcd does: 0 means the default (ETCD_API.md#limits).
@@ -278,10 +247,7 @@ void read_auto_compaction(SettingsReader& reader, Config& config) {
   if (period && period->count() > 0) options = {.mode = Mode::kPeriodic, .period = *period};
 }
 
-void read_timing(SettingsReader& reader, Config& config) {
-  config.heartbeat_interval = milliseconds(reader.options.number("heartbeat-interval"));
-  config.election_timeout = milliseconds(reader.options.number("election-timeout"));
-  config.election_priority = static_cast<std::uint8_t>(reader.options.number("election-priority"));
+void check_timing(SettingsReader& reader, const Config& config) {
   if (config.election_timeout < 5 * config.heartbeat_interval) {
     reader.add_error("election-timeout", "must be at least 5 times --heartbeat-interval (" +
                                              std::to_string(config.heartbeat_interval.count()) + ")");
@@ -411,14 +377,6 @@ void read_token_type(SettingsReader& reader, Config& config) {
   }
 }
 
-void read_auth(SettingsReader& reader, Config& config) {
-  constexpr std::int64_t kTtlDefault = 300;
-  read_token_type(reader, config);
-  const std::int64_t ttl = reader.options.number("auth-token-ttl");
-  config.auth_token_ttl = std::chrono::seconds(ttl == 0 ? kTtlDefault : ttl);
-  config.bcrypt_cost = static_cast<int>(reader.options.number("bcrypt-cost"));
-}
-
 /// Warns of http URLs beside https URLs that require a certificate.
 void check_plain_urls(SettingsReader& reader, const std::string& option, const std::vector<Url>& urls) {
   for (const Url& url : urls) {
@@ -431,7 +389,6 @@ void check_plain_urls(SettingsReader& reader, const std::string& option, const s
 void read_client_security(SettingsReader& reader, Config& config) {
   raft::TlsOptions& tls = config.client_tls;
   tls = read_tls(reader, "");
-  config.certificate_names = reader.options.is_on("client-cert-auth");
   const bool clients = std::ranges::any_of(config.listen_client_urls, &Url::has_tls);
   const bool http = std::ranges::any_of(config.listen_client_http_urls, &Url::has_tls);
   const bool metrics = std::ranges::any_of(config.listen_metrics_urls, &Url::has_tls);
@@ -542,7 +499,7 @@ void read_clustering(SettingsReader& reader, Config& config, const LookUp& look_
   if (const std::string error = reader.choice_error(kState); !error.empty())
     reader.add_first_start_error(kState, error);
   read_cluster(reader, config, look_up);
-  read_bootstrap_expect(reader, config);
+  check_bootstrap_expect(reader, config);
 }
 
 void read_logging(SettingsReader& reader, Config& config) {
@@ -577,14 +534,14 @@ CheckedConfig check_settings(const Settings& given, const LookUp& look_up) {
   checked.config.sets_peer_urls = peer_urls != given.end() && !peer_urls->second.value.empty();
   checked.config.join_peers = texts(reader.urls("peer"));
   for (const auto& [name, setting] : settings) reader.check(*option_tables().find(name), setting);
+  set_fields(reader.options, checked.config);
   read_member(reader, checked.config);
-  read_plain(reader.options, checked.config);
   read_quota(reader, checked.config);
   read_auto_compaction(reader, checked.config);
-  read_timing(reader, checked.config);
+  check_timing(reader, checked.config);
   read_clustering(reader, checked.config, look_up);
   read_client_security(reader, checked.config);
-  read_auth(reader, checked.config);
+  read_token_type(reader, checked.config);
   read_http_access(reader, checked.config);
   read_peer_security(reader, checked.config);
   checked.config.client_tls.policy = checked.config.peer_tls.policy = read_tls_policy(reader);

@@ -15,17 +15,6 @@
 namespace tools::kvd {
 namespace {
 
-/// Options whose default is also meant by the empty string, and by 0.
-constexpr std::string_view kDefaultIfEmpty =
-    "listen-client-urls,listen-peer-urls,initial-advertise-peer-urls,auto-compaction-mode,log-level,log-"
-    "format";
-constexpr std::string_view kDefaultIfZero =
-    "snapshot-count,snapshot-catchup-entries,max-concurrent-streams,self-signed-cert-validity";
-/// Options that have no upper limit in etcd.
-constexpr std::string_view kUnlimitedInEtcd =
-    "snapshot-count,snapshot-catchup-entries,max-request-bytes,max-txn-ops,max-learners,auth-token-ttl,"
-    "self-signed-cert-validity";
-
 struct PlainValue {
   std::string text;
   bool differs = false;  ///< from what the value means in etcd, or from what it seems to mean
@@ -56,11 +45,11 @@ PlainValue plain_number(const OptionSpec& option, const std::string& text) {
   const auto number = parse_go_integer(text);
   if (!number) return {.text = text};
   const std::string usual(option.default_value);
-  if (*number == 0 && is_listed(option.name, kDefaultIfZero)) return {.text = usual};
+  if (*number == 0 && option.zero_is_default) return {.text = usual};
   if (option.name == "bcrypt-cost" && *number >= 0 &&
       (*number < option.range.min || *number > option.range.max))
     return {.text = usual, .differs = true};
-  if (*number > option.range.max && is_listed(option.name, kUnlimitedInEtcd))
+  if (*number > option.range.max && option.no_max_in_etcd)
     return {.text = std::to_string(option.range.max), .differs = true};
   return {.text = std::to_string(*number)};
 }
@@ -114,8 +103,7 @@ PlainValue plain_value(const OptionSpec& option, const std::string& text) {
     return {.text = is_listed(text, "0,f,F,FALSE,False") ? "false" : text};
   }
   if (option.support != Support::kSupported) return {.text = text};
-  if (text.empty() && is_listed(option.name, kDefaultIfEmpty))
-    return {.text = std::string(option.default_value)};
+  if (text.empty() && option.empty_is_default) return {.text = std::string(option.default_value)};
   if (text.empty() && option.name == "auto-compaction-retention") return {.text = "0"};
   if (text.empty() && option.name == "auth-token") return {.text = "simple", .differs = true};
   if (option.kind == ValueKind::kCount || option.kind == ValueKind::kNumber)

@@ -1,8 +1,7 @@
 #include "tools/kvd/options.h"
 
-#include <array>
-
 #include "libkv/server/authentication/passwords.h"
+#include "libraft/base/units.h"
 #include "libraft/core/membership.h"
 
 namespace tools::kvd {
@@ -10,40 +9,54 @@ namespace {
 
 using enum ValueKind;
 
-// Headings of --help.
-constexpr std::string_view kMember = "Member";
-constexpr std::string_view kCluster = "Cluster";
-constexpr std::string_view kRaft = "Raft";
-constexpr std::string_view kStorage = "Storage";
-constexpr std::string_view kRequests = "Client requests";
-constexpr std::string_view kTls = "TLS";
-constexpr std::string_view kAuth = "Authentication";
-constexpr std::string_view kMonitoring = "Monitoring and logging";
-constexpr std::string_view kOther = "Other";
-
 constexpr std::int64_t kUint32Max = std::numeric_limits<std::uint32_t>::max();
 
-/// `help` is one line. If `default_value` is empty, it contains the default in brackets.
-constexpr OptionSpec supported(std::string_view name, ValueKind kind, std::string_view default_value,
-                               std::string_view group, std::string_view help, std::string_view choices = "") {
-  return {.name = name,
-          .kind = kind,
-          .placeholder = name.ends_with("-file")  ? "FILE"
-                         : name.ends_with("-dir") ? "DIR"
-                                                  : "",
-          .help = help,
-          .default_value = default_value,
-          .choices = choices,
-          .group = group};
-}
-constexpr OptionSpec supported(std::string_view name, ValueKind kind, std::string_view default_value,
-                               std::string_view group, std::string_view help, Range range) {
-  OptionSpec option = supported(name, kind, default_value, group, help);
-  option.range = range;
+/// A row of the table.
+struct Option : OptionSpec {
+  Option(const OptionSpec& spec) : OptionSpec(spec) {}
+  std::string default_text;
+  std::function<void(const ParsedOptions&, Config&)> set_field;  ///< null: config.cc reads the option
+};
+
+/// `help` is one line. If the default is empty, `help` contains it in brackets. `rest` has the valid values.
+Option supported(std::string_view name, ValueKind kind, const char* default_text, std::string_view help,
+                 OptionSpec rest = {}) {
+  Option option(rest);
+  option.name = name;
+  option.kind = kind;
+  option.placeholder = name.ends_with("-file") ? "FILE" : name.ends_with("-dir") ? "DIR" : "";
+  option.help = help;
+  option.default_text = default_text;
   return option;
 }
-constexpr OptionSpec only_on_command_line(std::string_view name, ValueKind kind, std::string_view help) {
-  return {.name = name, .kind = kind, .help = help, .group = kOther, .only_on_command_line = true};
+/// An option that sets a field, and has its default. A kCount for a duration is in the unit of the field.
+template <class T, class Owner>
+Option supported(std::string_view name, ValueKind kind, T Owner::* field, std::string_view help,
+                 OptionSpec rest = {}) {
+  Option option = supported(name, kind, "", help, rest);
+  const T usual = Owner().*field;
+  if constexpr (std::is_same_v<T, std::string>) {
+    option.default_text = usual;
+    option.set_field = [=](auto& given, Config& config) { config.*field = given.text(name); };
+  } else if constexpr (std::is_same_v<T, bool>) {
+    option.default_text = usual ? "true" : "false";
+    option.set_field = [=](auto& given, Config& config) { config.*field = given.is_on(name); };
+  } else if constexpr (std::is_integral_v<T>) {
+    option.default_text = std::to_string(usual);
+    option.set_field = [=](auto& given, Config& config) { config.*field = T(given.number(name)); };
+  } else {
+    std::string text = kind == kCount ? std::to_string(usual.count()) : raft::format_duration(usual);
+    while (text.ends_with("m0s") || text.ends_with("h0m")) text.resize(text.size() - 2);
+    option.default_text = text;
+    option.set_field = [=](auto& given, Config& config) {
+      config.*field = kind == kCount ? T(given.number(name)) : std::chrono::floor<T>(given.duration(name));
+    };
+  }
+  return option;
+}
+/// The heading in --help of the options that follow.
+constexpr OptionSpec heading(std::string_view text) {
+  return {.group = text};
 }
 constexpr OptionSpec ignored(std::string_view name, ValueKind kind) {
   return {.name = name, .kind = kind, .support = Support::kIgnored};
@@ -58,125 +71,132 @@ constexpr OptionSpec alias(std::string_view name, std::string_view alias_of) {
 
 // Options of etcd have the same names as in etcd, and, with a few exceptions, the same defaults (MIGRATION
 // FROM ETCD in kvd(8)).
-constexpr auto kOptions = std::to_array<OptionSpec>({
-    supported("name", kText, "default", kMember, "name of this member"),
-    supported("data-dir", kText, "", kMember, "data directory [<name>.etcd]"),
-    supported("wal-dir", kText, "", kMember, "directory of the Raft log [<data-dir>/wal]"),
-    supported("listen-client-urls", kText, "http://localhost:2379", kMember, "URLs to listen on for clients"),
-    supported("listen-client-http-urls", kText, "", kMember,
-              "URLs for HTTP; the above are then for gRPC only"),
-    supported("advertise-client-urls", kText, "http://localhost:2379", kMember, "client URLs to announce"),
-    supported("listen-peer-urls", kText, "http://localhost:2380", kMember,
-              "URLs to listen on for other members"),
-    supported("initial-advertise-peer-urls", kText, "http://localhost:2380", kMember,
-              "peer URLs to announce"),
-
-    supported("initial-cluster", kText, "", kCluster, "initial members: name=url,... [this member]"),
-    supported("initial-cluster-state", kText, "new", kCluster, "new, or existing to join a running cluster",
-              "new|existing"),
-    supported("initial-cluster-token", kText, "etcd-cluster", kCluster, "name of the cluster"),
-    supported("bootstrap-expect", kCount, "0", kCluster, "initial members that are enough to start; 0: all",
-              Range{0, raft::kMembersMax}),
-    supported("replace-lost-members", kSwitch, "true", kCluster, "replace members whose data was lost"),
-    supported("peer", kText, "", kCluster, "with join: peer URLs of running members"),
-    supported("token", kText, "", kCluster, "with join: token from kvctl member add"),
-    supported("strict-reconfig-check", kSwitch, "true", kCluster,
+const auto kOptions = std::to_array<Option>({
+    heading("Member"),
+    supported("name", kText, &Config::name, "name of this member"),
+    supported("data-dir", kText, &Config::data_dir, "data directory [<name>.etcd]"),
+    supported("wal-dir", kText, "", "directory of the Raft log [<data-dir>/wal]"),
+    supported("listen-client-urls", kText, "http://localhost:2379", "URLs to listen on for clients",
+              {.empty_is_default = true}),
+    supported("listen-client-http-urls", kText, "", "URLs for HTTP; the above are then for gRPC only"),
+    supported("advertise-client-urls", kText, "http://localhost:2379", "client URLs to announce"),
+    supported("listen-peer-urls", kText, "http://localhost:2380", "URLs to listen on for other members",
+              {.empty_is_default = true}),
+    supported("initial-advertise-peer-urls", kText, "http://localhost:2380", "peer URLs to announce",
+              {.empty_is_default = true}),
+    heading("Cluster"),
+    supported("initial-cluster", kText, "", "initial members: name=url,... [this member]"),
+    supported("initial-cluster-state", kText, "new", "new, or existing to join a running cluster",
+              {.choices = "new|existing"}),
+    supported("initial-cluster-token", kText, &Config::initial_cluster_token, "name of the cluster"),
+    supported("bootstrap-expect", kCount, &Config::bootstrap_expect,
+              "initial members that are enough to start; 0: all", {.range = {0, raft::kMembersMax}}),
+    supported("replace-lost-members", kSwitch, &Config::replace_lost_members,
+              "replace members whose data was lost"),
+    supported("peer", kText, "", "with join: peer URLs of running members"),
+    supported("token", kText, "", "with join: token from kvctl member add"),
+    supported("strict-reconfig-check", kSwitch, &Config::strict_reconfig_check,
               "reject member changes that risk the quorum"),
-    supported("force-new-cluster", kSwitch, "false", kCluster, "run kvd recover before the start, once"),
-    supported("max-learners", kCount, "1", kCluster, "maximum number of permanent learners",
-              Range{0, raft::kMembersMax}),
-
-    supported("heartbeat-interval", kCount, "100", kRaft, "time between heartbeats of the leader, in ms",
-              Range{1, 10000}),
-    supported("election-timeout", kCount, "1000", kRaft, "time until followers start an election, in ms",
-              Range{1, 50000}),
-    supported("election-priority", kCount, "0", kRaft, "0 to 255; the highest is preferred as leader",
-              Range{0, 255}),
-    supported("pre-vote", kSwitch, "true", kRaft, "run a pre-vote before an election"),
-    supported("lease-reads", kSwitch, "false", kRaft, "linearizable reads without a quorum round trip"),
-    supported("snapshot-count", kCount, "100000", kRaft, "applied entries between log compactions",
-              Range{1, kUint32Max}),
-    supported("snapshot-catchup-entries", kCount, "5000", kRaft, "log entries to keep for slow followers",
-              Range{0, kUint32Max}),
-
-    supported("quota-backend-bytes", kNumber, "0", kStorage, "database size limit, in bytes; 0: 2 GiB"),
-    supported("auto-compaction-mode", kChoice, "periodic", kStorage, "periodic (time) or revision (number)",
-              "periodic|revision"),
-    supported("auto-compaction-retention", kText, "1h", kStorage, "history to keep; 0: all"),
-
-    supported("max-request-bytes", kCount, "1572864", kRequests, "maximum request size, in bytes",
-              Range{1, 1U << 30U}),
-    supported("max-txn-ops", kCount, "128", kRequests, "maximum operations in a transaction",
-              Range{0, 1U << 20U}),
-    supported("max-client-connections", kCount, "65536", kRequests, "maximum number of client connections",
-              Range{1, 1U << 24U}),
-    supported("max-connections-per-address", kCount, "0", kRequests,
-              "the same for one address; 0: 7/8 of all", Range{0, 1U << 24U}),
-    supported("max-concurrent-streams", kCount, "4294967295", kRequests, "maximum streams per connection",
-              Range{1, kUint32Max}),
-    supported("grpc-keepalive-min-time", kDuration, "5s", kRequests,
+    supported("force-new-cluster", kSwitch, &Config::force_new_cluster,
+              "run kvd recover before the start, once"),
+    supported("max-learners", kCount, &Config::max_learners, "maximum number of permanent learners",
+              {.range = {0, raft::kMembersMax}, .no_max_in_etcd = true}),
+    heading("Raft"),
+    supported("heartbeat-interval", kCount, &Config::heartbeat_interval,
+              "time between heartbeats of the leader, in ms", {.range = {1, 10000}}),
+    supported("election-timeout", kCount, &Config::election_timeout,
+              "time until followers start an election, in ms", {.range = {1, 50000}}),
+    supported("election-priority", kCount, &Config::election_priority,
+              "0 to 255; the highest is preferred as leader", {.range = {0, 255}}),
+    supported("pre-vote", kSwitch, &Config::pre_vote, "run a pre-vote before an election"),
+    supported("lease-reads", kSwitch, &Config::lease_reads, "linearizable reads without a quorum round trip"),
+    supported("snapshot-count", kCount, &Config::snapshot_count, "applied entries between log compactions",
+              {.range = {1, kUint32Max}, .zero_is_default = true, .no_max_in_etcd = true}),
+    supported("snapshot-catchup-entries", kCount, &Config::snapshot_catchup_entries,
+              "log entries to keep for slow followers",
+              {.range = {0, kUint32Max}, .zero_is_default = true, .no_max_in_etcd = true}),
+    heading("Storage"),
+    supported("quota-backend-bytes", kNumber, "0", "database size limit, in bytes; 0: 2 GiB"),
+    supported("auto-compaction-mode", kChoice, "periodic", "periodic (time) or revision (number)",
+              {.choices = "periodic|revision", .empty_is_default = true}),
+    supported("auto-compaction-retention", kText, "1h", "history to keep; 0: all"),
+    heading("Client requests"),
+    supported("max-request-bytes", kCount, &Config::max_request_bytes, "maximum request size, in bytes",
+              {.range = {1, 1U << 30U}, .no_max_in_etcd = true}),
+    supported("max-txn-ops", kCount, &Config::max_txn_ops, "maximum operations in a transaction",
+              {.range = {0, 1U << 20U}, .no_max_in_etcd = true}),
+    supported("max-client-connections", kCount, &Config::max_client_connections,
+              "maximum number of client connections", {.range = {1, 1U << 24U}}),
+    supported("max-connections-per-address", kCount, &Config::max_connections_per_address,
+              "the same for one address; 0: 7/8 of all", {.range = {0, 1U << 24U}}),
+    supported("max-concurrent-streams", kCount, &Config::max_concurrent_streams,
+              "maximum streams per connection", {.range = {1, kUint32Max}, .zero_is_default = true}),
+    supported("grpc-keepalive-min-time", kDuration, &Config::grpc_keepalive_min_time,
               "minimum time between pings of a client"),
-    supported("grpc-keepalive-interval", kDuration, "2h", kRequests,
+    supported("grpc-keepalive-interval", kDuration, &Config::keepalive_interval,
               "idle time before the server sends a ping"),
-    supported("grpc-keepalive-timeout", kDuration, "20s", kRequests,
+    supported("grpc-keepalive-timeout", kDuration, &Config::grpc_keepalive_timeout,
               "time to wait for the response to a ping"),
-    supported("watch-progress-notify-interval", kDuration, "10m", kRequests,
+    supported("watch-progress-notify-interval", kDuration, &Config::watch_progress_interval,
               "time between progress notifications"),
-    supported("enable-grpc-gateway", kSwitch, "true", kRequests, "serve the JSON API under /v3"),
-    supported("cors", kText, "", kRequests, "origins whose web pages may use the JSON API, or *"),
-    supported("host-whitelist", kText, "*", kRequests, "host names for HTTP requests without TLS"),
-    supported("io-threads", kCount, "0", kRequests, "client threads; 0: one per core, up to 4",
-              Range{0, 256}),
-
-    supported("cert-file", kText, "", kTls, "certificate to present to clients"),
-    supported("key-file", kText, "", kTls, "private key of that certificate"),
-    supported("trusted-ca-file", kText, "", kTls, "require client certificates signed by this CA"),
-    supported("client-cert-auth", kSwitch, "false", kTls, "require client certificates; common name = user"),
-    supported("client-cert-allowed-hostname", kText, "", kTls,
-              "host names that client certificates may have"),
-    supported("client-crl-file", kText, "", kTls, "revoked client certificates"),
-    supported("client-cert-file", kText, "", kTls,
-              "certificate for requests to members [that of --cert-file]"),
-    supported("client-key-file", kText, "", kTls, "private key of that certificate"),
-    supported("auto-tls", kSwitch, "false", kTls, "present a self-signed certificate to clients"),
-    supported("peer-cert-file", kText, "", kTls, "certificate to present to other members"),
-    supported("peer-key-file", kText, "", kTls, "private key of that certificate"),
-    supported("peer-trusted-ca-file", kText, "", kTls, "require member certificates signed by this CA"),
-    supported("peer-client-cert-auth", kSwitch, "false", kTls, "require member certificates"),
-    supported("peer-cert-allowed-cn", kText, "", kTls, "common names that members may have"),
-    supported("peer-cert-allowed-hostname", kText, "", kTls, "host names that members may have"),
-    supported("peer-skip-client-san-verification", kSwitch, "false", kTls,
+    supported("enable-grpc-gateway", kSwitch, &Config::enable_grpc_gateway, "serve the JSON API under /v3"),
+    supported("cors", kText, "", "origins whose web pages may use the JSON API, or *"),
+    supported("host-whitelist", kText, "*", "host names for HTTP requests without TLS"),
+    supported("io-threads", kCount, &Config::io_threads, "client threads; 0: one per core, up to 4",
+              {.range = {0, 256}}),
+    heading("TLS"),
+    supported("cert-file", kText, "", "certificate to present to clients"),
+    supported("key-file", kText, "", "private key of that certificate"),
+    supported("trusted-ca-file", kText, "", "require client certificates signed by this CA"),
+    supported("client-cert-auth", kSwitch, &Config::certificate_names,
+              "require client certificates; common name = user"),
+    supported("client-cert-allowed-hostname", kText, "", "host names that client certificates may have"),
+    supported("client-crl-file", kText, "", "revoked client certificates"),
+    supported("client-cert-file", kText, "", "certificate for requests to members [that of --cert-file]"),
+    supported("client-key-file", kText, "", "private key of that certificate"),
+    supported("auto-tls", kSwitch, "false", "present a self-signed certificate to clients"),
+    supported("peer-cert-file", kText, "", "certificate to present to other members"),
+    supported("peer-key-file", kText, "", "private key of that certificate"),
+    supported("peer-trusted-ca-file", kText, "", "require member certificates signed by this CA"),
+    supported("peer-client-cert-auth", kSwitch, "false", "require member certificates"),
+    supported("peer-cert-allowed-cn", kText, "", "common names that members may have"),
+    supported("peer-cert-allowed-hostname", kText, "", "host names that members may have"),
+    supported("peer-skip-client-san-verification", kSwitch, "false",
               "accept every certificate signed by the CA"),
-    supported("peer-crl-file", kText, "", kTls, "revoked member certificates"),
-    supported("peer-client-cert-file", kText, "", kTls,
+    supported("peer-crl-file", kText, "", "revoked member certificates"),
+    supported("peer-client-cert-file", kText, "",
               "certificate for outgoing connections [that of --peer-cert-file]"),
-    supported("peer-client-key-file", kText, "", kTls, "private key of that certificate"),
-    supported("peer-auto-tls", kSwitch, "false", kTls, "encrypt with self-signed certificates"),
-    supported("self-signed-cert-validity", kCount, "1", kTls, "validity of these certificates, in years",
-              Range{1, 100}),
-    supported("cipher-suites", kText, "", kTls, "cipher suites for TLS 1.2 [OpenSSL's]"),
-    supported("tls-min-version", kText, "TLS1.2", kTls, "minimum version: TLS1.2 or TLS1.3", "TLS1.2|TLS1.3"),
-    supported("tls-max-version", kText, "", kTls, "maximum version [TLS1.3]", "TLS1.2|TLS1.3"),
-
-    supported("auth-token", kText, "simple", kAuth, "simple, or jwt,sign-method=METHOD,priv-key=FILE"),
-    supported("auth-token-ttl", kCount, "300", kAuth, "lifetime of an unused token, in seconds",
-              Range{0, 31536000}),
-    supported("bcrypt-cost", kCount, "10", kAuth, "cost of password hashing, 4 to 31",
-              Range{kv::kBcryptCostMin, kv::kBcryptCostMax}),
-    supported("member-list-without-login", kSwitch, "false", kAuth, "list members without login (Patroni)"),
-
-    supported("listen-metrics-urls", kText, "", kMonitoring, "more URLs for /metrics and the health pages"),
-    supported("log-level", kChoice, "info", kMonitoring, "debug, info, warn or error",
-              "debug|info|warn|error|panic|fatal"),
-    supported("log-format", kChoice, "console", kMonitoring, "console (key=value) or json", "console|json"),
-    supported("audit-log", kChoice, "off", kMonitoring, "log changes of users and members, or also of keys",
-              "off|admin|keys"),
-    supported("warning-unary-request-duration", kDuration, "300ms", kMonitoring,
+    supported("peer-client-key-file", kText, "", "private key of that certificate"),
+    supported("peer-auto-tls", kSwitch, "false", "encrypt with self-signed certificates"),
+    supported("self-signed-cert-validity", kCount, &Config::self_signed_cert_validity,
+              "validity of these certificates, in years",
+              {.range = {1, 100}, .zero_is_default = true, .no_max_in_etcd = true}),
+    supported("cipher-suites", kText, "", "cipher suites for TLS 1.2 [OpenSSL's]"),
+    supported("tls-min-version", kText, "TLS1.2", "minimum version: TLS1.2 or TLS1.3",
+              {.choices = "TLS1.2|TLS1.3"}),
+    supported("tls-max-version", kText, "", "maximum version [TLS1.3]", {.choices = "TLS1.2|TLS1.3"}),
+    heading("Authentication"),
+    supported("auth-token", kText, "simple", "simple, or jwt,sign-method=METHOD,priv-key=FILE"),
+    supported("auth-token-ttl", kCount, &Config::auth_token_ttl, "lifetime of an unused token, in seconds",
+              {.range = {0, 31536000}, .zero_is_default = true, .no_max_in_etcd = true}),
+    supported("bcrypt-cost", kCount, &Config::bcrypt_cost, "cost of password hashing, 4 to 31",
+              {.range = {kv::kBcryptCostMin, kv::kBcryptCostMax}}),
+    supported("member-list-without-login", kSwitch, &Config::member_list_without_login,
+              "list members without login (Patroni)"),
+    heading("Monitoring and logging"),
+    supported("listen-metrics-urls", kText, "", "more URLs for /metrics and the health pages"),
+    supported("log-level", kChoice, "info", "debug, info, warn or error",
+              {.choices = "debug|info|warn|error|panic|fatal", .empty_is_default = true}),
+    supported("log-format", kChoice, "console", "console (key=value) or json",
+              {.choices = "console|json", .empty_is_default = true}),
+    supported("audit-log", kChoice, "off", "log changes of users and members, or also of keys",
+              {.choices = "off|admin|keys"}),
+    supported("warning-unary-request-duration", kDuration, &Config::warning_unary_request_duration,
               "log requests for keys that take this long"),
-
-    supported("config-file", kText, "", kOther, "configuration file"),
-    only_on_command_line("help", kSwitch, "print this help and exit"),
-    only_on_command_line("version", kSwitch, "print the version and exit"),
+    heading("Other"),
+    supported("config-file", kText, "", "configuration file"),
+    supported("help", kSwitch, "", "print this help and exit", {.only_on_command_line = true}),
+    supported("version", kSwitch, "", "print the version and exit", {.only_on_command_line = true}),
 
     rejected("discovery", kText),
     rejected("discovery-endpoints", kText),
@@ -270,11 +290,31 @@ constexpr auto kObsoleteOptions = std::to_array<OptionSpec>({
     ignored("grpc-additional-server-options", kText),
 });
 
+std::vector<OptionSpec> make_specs() {
+  std::vector<OptionSpec> specs;
+  std::string_view group;
+  for (const Option& option : kOptions) {
+    if (!option.group.empty()) group = option.group;
+    if (option.name.empty()) continue;
+    OptionSpec& spec = specs.emplace_back(option);
+    spec.default_value = option.default_text;
+    if (!spec.help.empty()) spec.group = group;
+  }
+  return specs;
+}
+
 }  // namespace
 
 const OptionTables& option_tables() {
-  static const OptionTables tables(kObsoleteOptions, kOptions);
+  static const std::vector<OptionSpec> specs = make_specs();
+  static const OptionTables tables(kObsoleteOptions, specs);
   return tables;
+}
+
+void set_fields(const ParsedOptions& options, Config& config) {
+  for (const Option& option : kOptions) {
+    if (option.set_field) option.set_field(options, config);
+  }
 }
 
 }  // namespace tools::kvd

@@ -3,11 +3,15 @@
 #pragma once
 
 #include "tools/common/option_tables.h"
+#include "tools/kvd/config.h"
 
 namespace tools::kvd {
 
 /// Returns the table. common() has all options, ordered by group; those without a group are only for
 /// compatibility with etcd, and --help does not list them. own() has options of very old versions of etcd.
 const OptionTables& option_tables();
+
+/// Sets the fields that the table names.
+void set_fields(const ParsedOptions& options, Config& config);
 
 }  // namespace tools::kvd

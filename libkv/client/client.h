@@ -68,8 +68,13 @@ class KV_EXPORT Client {
 
   /// A linearizable read. Returns nothing if the key does not exist.
   Result<std::optional<mvccpb::KeyValue>> get(std::string key, const Until& until = {});
+  /// Reads all keys of a range, such as prefix_range("a/"), in order and at one revision. See also pages.h.
+  Result<std::vector<mvccpb::KeyValue>> list(KeyRange range, const Until& until = {});
   /// Returns the revision of the write.
   Result<std::int64_t> put(std::string key, std::string value, const Until& until = {});
+  /// The same for a key that is deleted when the lease ends; see Lease::id().
+  Result<std::int64_t> put_with_lease(std::string key, std::string value, std::int64_t lease,
+                                      const Until& until = {});
   /// Returns the number of deleted keys.
   Result<std::int64_t> remove(KeyRange range, const Until& until = {});
   /// Writes the key if it still has `mod_revision`, which is 0 if it does not exist. Returns whether it did.

@@ -33,7 +33,7 @@ class KV_EXPORT Lease {
   /// Stops renewing the lease, which counts as lost from now on.
   void abandon(std::string reason);
 
-  /// For PutRequest::set_lease(), after grant().
+  /// For Client::put_with_lease() and put_op(), after grant().
   [[nodiscard]] std::int64_t id() const { return id_; }
   /// How long before its possible expiry the lease counts as lost: a quarter of the TTL, and at most 5
   /// seconds.

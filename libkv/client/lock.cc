@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libkv/client/txn.h"
 #include "libkv/client/watcher.h"
 #include "libraft/base/thread_name.h"
 #include "libraft/base/units.h"
@@ -11,31 +12,13 @@ namespace {
 
 using etcdserverpb::RangeRequest;
 using etcdserverpb::RangeResponse;
-using etcdserverpb::TxnRequest;
 using etcdserverpb::WatchCreateRequest;
 
 RangeRequest oldest_key_request(const std::string& prefix) {
-  RangeRequest request;
-  request.set_key(prefix);
-  request.set_range_end(prefix_range(prefix).range_end);
+  RangeRequest request = get_op(prefix_range(prefix)).request_range();
   request.set_limit(1);
   request.set_sort_target(RangeRequest::CREATE);
   request.set_sort_order(RangeRequest::ASCEND);
-  return request;
-}
-
-/// Returns a transaction that writes a key if it was created at `revision` (0: if it does not exist).
-TxnRequest put_if_created_at(std::int64_t revision, const std::string& key, std::string value,
-                             std::int64_t lease) {
-  TxnRequest request;
-  auto& created = *request.add_compare();
-  created.set_key(key);
-  created.set_target(etcdserverpb::Compare::CREATE);
-  created.set_create_revision(revision);
-  auto& put = *request.add_success()->mutable_request_put();
-  put.set_key(key);
-  put.set_value(std::move(value));
-  put.set_lease(lease);
   return request;
 }
 
@@ -94,10 +77,11 @@ Result<RangeResponse> Lock::acquire(const Until& until) {
 Result<void> Lock::join_queue(const Until& until) {
   key_ = options_.name + "/" + raft::format_hex(static_cast<std::uint64_t>(lease_.id())) +
          slots_suffix(options_.slots);
-  TxnRequest request = put_if_created_at(0, key_, options_.value, lease_.id());
-  request.add_failure()->mutable_request_range()->set_key(key_);
+  Txn txn;
+  txn.when(create_revision_of(key_) == 0).then(put_op(key_, options_.value, lease_.id()));
+  txn.otherwise(get_op({key_}));
   // The key is written only if it does not exist, so the transaction can be retried.
-  ASSIGN_OR_RETURN(const auto response, client_.call(request, until, Idempotency::kIdempotent));
+  ASSIGN_OR_RETURN(const auto response, client_.call(txn.request, until, Idempotency::kIdempotent));
   if (response.succeeded()) {
     revision_ = response.header().revision();
     return {};
@@ -137,8 +121,7 @@ Result<RangeResponse> Lock::wait_for_turn(const Until& until) {
 }
 
 Result<RangeResponse> Lock::read_entry(const Until& until) {
-  RangeRequest request;
-  request.set_key(key_);
+  RangeRequest request = get_op({key_}).request_range();
   request.set_min_create_revision(revision_);
   request.set_max_create_revision(revision_);
   auto found = client_.call(request, until);
@@ -163,9 +146,10 @@ void Lock::watch_entry(std::int64_t revision) {
 
 Result<void> Lock::proclaim(std::string value, const Until& until) {
   if (watch_thread_.joinable() && !lease_.lost().stop_requested()) {
-    const TxnRequest request = put_if_created_at(revision_, key_, std::move(value), lease_.id());
-    ASSIGN_OR_RETURN(const auto response, client_.call(request, until));
-    if (response.succeeded()) return {};
+    Txn txn;
+    txn.when(create_revision_of(key_) == revision_).then(put_op(key_, std::move(value), lease_.id()));
+    ASSIGN_OR_RETURN(const TxnOutcome result, txn.commit(client_, until));
+    if (result.succeeded) return {};
   }
   return fail(ErrorCode::kLost, "the lock is not held");
 }

@@ -30,6 +30,7 @@ class ClientServers {
   raft::Result<void> listen(kv::KvServer& server, std::function<std::vector<kv::api::PeerMetrics>()> peers);
   /// Starts to serve clients. Connections that were made earlier have been waiting in the listening sockets.
   void serve_clients();
+  raft::Result<int> open_socket() { return clients_->open_socket(); }
   /// Completes the requests in progress.
   void drain(std::chrono::milliseconds limit);
 

@@ -10,11 +10,13 @@
 #include "libkv/member/backup_support.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/client_servers.h"
+#include "libkv/member/embed.h"
 #include "libkv/member/move.h"
 #include "libkv/member/participant.h"
 #include "libkv/member/recovery.h"
 #include "libkv/version/version.h"
 #include "libraft/base/detached.h"
+#include "libraft/base/thread_name.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/disk_env.h"
 
@@ -27,6 +29,7 @@ using std::chrono::milliseconds;
 constexpr milliseconds kSampleInterval{4000};
 
 constexpr milliseconds kTickInterval{20};
+constexpr milliseconds kEmbeddedStopTimeout{5000};
 
 /// The time in which a removed member sends its last responses, such as the one to its own removal.
 constexpr milliseconds kLastResponses{500};
@@ -59,6 +62,7 @@ class RunningNode final : public Member {
   [[nodiscard]] bool must_restart() override { return participant_->must_restart(); }
   raft::Result<void> tick() override;
   void stop(milliseconds limit) override;
+  raft::Result<int> open_socket() { return client_servers_->open_socket(); }
 
  private:
   Adjustments monitors();
@@ -226,6 +230,36 @@ void RunningNode::stop(milliseconds limit) {
   participant_.reset();
 }
 
+/// Runs a member that is ready, until it fails or this object is destroyed. Thread-safe.
+class BackgroundMember {
+ public:
+  BackgroundMember(std::unique_ptr<Member> member, const raft::LogSink& log)
+      : member_(std::move(member)), thread_([this, log](const std::stop_token& stop) { run(log, stop); }) {}
+
+  raft::Result<int> open_socket() {
+    const std::lock_guard lock(mutex_);
+    if (failure_) return raft::fail(raft::ErrorCode::kUnavailable, "embedded", failure_->text());
+    return static_cast<RunningNode&>(*member_).open_socket();
+  }
+
+ private:
+  void run(const raft::LogSink& log, const std::stop_token& stop) {
+    raft::set_thread_name("kv-member");
+    const auto ran = member_->run_until([&] { return stop.stop_requested(); });
+    if (!ran) {
+      const std::lock_guard lock(mutex_);
+      failure_ = ran.error();
+    }
+    if (!ran && log) log_event(log, raft::LogLevel::kError, "member-failed", {{"error", ran.error().text()}});
+    member_->stop(ran ? kEmbeddedStopTimeout : milliseconds(0));
+  }
+
+  const std::unique_ptr<Member> member_;
+  std::mutex mutex_;  // guards failure_; once that is set, only the thread uses the member
+  std::optional<raft::Error> failure_;
+  std::jthread thread_;  // last, because it uses all other members
+};
+
 }  // namespace
 
 raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink log, StartProgress progress,
@@ -238,6 +272,17 @@ raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink
   auto node = std::make_unique<RunningNode>(std::move(config), std::move(log));
   RETURN_IF_ERROR(node->start(std::move(progress), stop));
   return node;
+}
+
+raft::Result<std::unique_ptr<client::Client>> embed(Config config, const raft::LogSink& log,
+                                                    client::Settings settings, const std::stop_token& stop) {
+  ASSIGN_OR_RETURN(auto member, Member::start(std::move(config), log, {}, stop));
+  RETURN_IF_ERROR(member->run_until([&] { return member->ready() || stop.stop_requested(); }));
+  if (stop.stop_requested()) return raft::fail(raft::ErrorCode::kCancelled, "the start", "was cancelled");
+  const auto running = std::make_shared<BackgroundMember>(std::move(member), log);  // shared by its clients
+  settings.endpoints = {{.text = "embedded", .host = "embedded", .tls = false}};
+  settings.open_socket = [running] { return running->open_socket(); };
+  return std::make_unique<client::Client>(std::move(settings));
 }
 
 }  // namespace kv::member

@@ -19,7 +19,7 @@ struct StartProgress {
   std::function<void(const std::string&)> waiting;  ///< the start waits for other members, maybe for long
 };
 
-/// Used by one thread at a time, except for server(). libkv/example/member.cc shows how to embed one.
+/// Used by one thread at a time, except for server(). embed() in embed.h runs one in the background.
 class KV_EXPORT Member {
  public:
   /// Starts a member. It serves clients once the cluster knows its name and addresses, or after a few

@@ -77,11 +77,8 @@ raft::Result<void> wait_until_ready(ClientConnection& connection, std::future<bo
 
 raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, const ChannelOptions& options,
                                                   const std::optional<raft::TlsContext>& tls,
-                                                  const ServerAddress& address,
-                                                  SteadyClock::time_point limit) {
+                                                  raft::StreamSocket socket, SteadyClock::time_point limit) {
   const std::string where = name_of(options);
-  ASSIGN_OR_RETURN(raft::StreamSocket socket,
-                   connect_socket(client_loop.loop().context(), address, where, limit));
   auto stream = std::make_unique<raft::Stream>(std::move(socket));
   if (tls) stream->use_tls(*tls, host_of(options));
   auto transport = std::make_shared<Transport>(client_loop.loop(), std::move(stream));
@@ -105,13 +102,20 @@ raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, c
 
 raft::Result<std::shared_ptr<Channel>> Channel::connect(ClientLoop& loop, ChannelOptions options) {
   const auto connect_limit = SteadyClock::now() + options.connect_timeout;
+  auto& client_loop = static_cast<ClientLoopImpl&>(loop);
+  auto& context = client_loop.loop().context();
+  if (options.open_socket) {
+    ASSIGN_OR_RETURN(const int descriptor, options.open_socket());
+    ASSIGN_OR_RETURN(auto socket, adopt_socket(context, descriptor));
+    return connect_to(client_loop, options, std::nullopt, std::move(socket), connect_limit);
+  }
   ASSIGN_OR_RETURN(const auto tls, load_tls(options, kClientProtocols));
   std::shared_ptr<Channel> channel;
   RETURN_IF_ERROR(try_addresses(
       options, connect_limit,
       [&](const ServerAddress& address, SteadyClock::time_point limit) -> raft::Result<void> {
-        ASSIGN_OR_RETURN(channel,
-                         connect_to(static_cast<ClientLoopImpl&>(loop), options, tls, address, limit));
+        ASSIGN_OR_RETURN(auto socket, connect_socket(context, address, name_of(options), limit));
+        ASSIGN_OR_RETURN(channel, connect_to(client_loop, options, tls, std::move(socket), limit));
         return {};
       }));
   return channel;

@@ -37,6 +37,9 @@ struct ChannelOptions {
   /// disconnect clients that ping more often than every 5 seconds.
   std::chrono::milliseconds keepalive_interval{10000};
   std::chrono::milliseconds keepalive_timeout{6000};
+  /// If set, it is called instead of connecting to an address, and TLS is not used. See
+  /// Server::open_socket().
+  std::function<raft::Result<int>()> open_socket = nullptr;
 };
 
 struct CallOptions {

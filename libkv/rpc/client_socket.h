@@ -25,6 +25,9 @@ raft::Result<raft::StreamSocket> connect_socket(boost::asio::io_context& context
                                                 const ServerAddress& address, const std::string& where,
                                                 SteadyClock::time_point limit);
 
+/// Takes over a connected Unix socket. It is closed if this fails.
+raft::Result<raft::StreamSocket> adopt_socket(boost::asio::io_context& context, int descriptor);
+
 /// Resolves the host name, and calls `attempt` with each of its addresses until it succeeds. `limit` is the
 /// end of connect_timeout; each attempt gets its share of the time.
 raft::Result<void> try_addresses(

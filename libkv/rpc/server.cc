@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "libkv/rpc/client_socket.h"
 #include "libkv/rpc/h2_session.h"
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/server_worker.h"
@@ -82,6 +83,7 @@ class ServerImpl final : public Server {
   raft::Result<void> listen_unix(const std::string& path, std::optional<TlsOptions> tls) override;
   void start() override;
   void drain(std::chrono::milliseconds limit) override;
+  raft::Result<int> open_socket() override;
 
  private:
   void add(Method method) {
@@ -211,6 +213,24 @@ void ServerImpl::start() {
         });
   }
   for (const auto& worker : workers_) worker->loop().start();
+}
+
+raft::Result<int> ServerImpl::open_socket() {
+  int ends[2];
+  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+    return raft::fail(raft::ErrorCode::kUnavailable, "socketpair", std::system_category().message(errno));
+  ServerWorker& worker = *workers_.back();
+  auto socket = adopt_socket(worker.loop().context(), ends[0]);
+  if (!socket) {
+    close(ends[1]);
+    return raft::fail(socket.error());
+  }
+  auto transport =
+      std::make_shared<Transport>(worker.loop(), std::make_unique<raft::Stream>(std::move(*socket)));
+  static_cast<void>(worker.loop().inbox()->push(nullptr, Work([this, &worker, own = std::move(transport)] {
+                                                  admit(worker, own, "unix:embedded", {});
+                                                })));
+  return ends[1];
 }
 
 /// Passes the connection to the worker that was chosen for it.

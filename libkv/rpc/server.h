@@ -288,6 +288,11 @@ class Server {
   /// answered, for at most `limit`, ends the remaining calls with Unavailable "etcdserver: server stopped",
   /// and stops the threads.
   virtual void drain(std::chrono::milliseconds limit) = 0;
+  /// Returns a Unix socket that is connected to this server, and which the caller must close. It needs no
+  /// listener, and the limits of connections do not refuse it. Thread-safe after start().
+  virtual raft::Result<int> open_socket() {
+    return raft::fail(raft::ErrorCode::kUnavailable, "this server", "accepts no clients in its own process");
+  }
 };
 
 }  // namespace kv::rpc

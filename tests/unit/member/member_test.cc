@@ -6,6 +6,10 @@
 #include <filesystem>
 #include <future>
 
+#include "libkv/client/lock.h"
+#include "libkv/client/txn.h"
+#include "libkv/client/watcher.h"
+#include "libkv/member/embed.h"
 #include "tests/support/fault_env.h"
 #include "tools/kvd/config.h"
 
@@ -130,6 +134,96 @@ TEST_F(MemberTest, AnInvalidConfigurationIsRefusedWithTheNameOfTheField) {
   EXPECT_EQ(refusal([](Config& c) { c.heartbeat_interval = {}; }), "heartbeat_interval");
   EXPECT_EQ(refusal([](Config& c) { c.initial_cluster["b"] = {"http://127.0.0.1:2"}; }), "initial_cluster");
   EXPECT_EQ(refusal([](Config& c) { c.bootstrap_expect = 2; }), "bootstrap_expect");
+}
+
+class EmbeddedMember : public MemberTest {
+ protected:
+  static constexpr std::chrono::minutes kLong{5};
+
+  std::unique_ptr<client::Client> open(const raft::LogSink& log = {}) {
+    return embed(config_, log, {.dial_timeout = kLong, .timeout = kLong}).value();
+  }
+};
+
+TEST_F(EmbeddedMember, StopsWithItsLastClientAndKeepsItsData) {
+  {
+    client::Client last(open()->settings());
+    EXPECT_EQ(last.put("a", "1").value(), 2);
+  }
+  EXPECT_EQ(open()->get("a").value().value().value(), "1");
+}
+
+TEST_F(EmbeddedMember, ServesLeasesLocksAndWatches) {
+  const auto store = open();
+  client::Lock lock(*store, {.name = "lock", .ttl = kLong});
+  ASSERT_TRUE(lock.acquire());
+  const std::int64_t revision = store->put_with_lease("a", "1", lock.lease().id()).value();
+  EXPECT_TRUE(
+      client::Txn().when(client::lease_of("a") == lock.lease().id()).commit(*store).value().succeeded);
+  ASSERT_TRUE(lock.release());
+  client::Watcher watcher(*store, {.range = {"a"}, .revision = revision + 1});
+  EXPECT_EQ(watcher.next().value().value().events(0).type(), mvccpb::Event::DELETE);
+}
+
+TEST_F(EmbeddedMember, ListsRangesOfSeveralPages) {
+  const auto store = open();
+  client::Txn txn;
+  for (int key = 100; key <= 200; ++key) txn.then(client::put_op(std::to_string(key), "v"));
+  ASSERT_TRUE(txn.commit(*store));
+  const auto found = store->list(client::prefix_range("1")).value();
+  ASSERT_EQ(found.size(), 100U);
+  EXPECT_EQ(found.back().key(), "199");
+  EXPECT_EQ(store->list({"110", "113"}).value().size(), 3U);
+  EXPECT_TRUE(store->list(client::prefix_range("3")).value().empty());
+}
+
+TEST_F(EmbeddedMember, ComparesEachPropertyOfAKey) {
+  const auto store = open();
+  for (const char* key : {"other", "a", "a"}) ASSERT_TRUE(store->put(key, "m"));
+  const auto relations = [&](const auto& property, const auto& value) {
+    std::string holds;
+    for (const auto& one : {(property < value), (property == value), (property > value), (property != value)})
+      holds += client::Txn().when(one).commit(*store).value().succeeded ? 'y' : '-';
+    return holds;
+  };
+  EXPECT_EQ(relations(client::version_of("a"), 2), "-y--");
+  EXPECT_EQ(relations(client::create_revision_of("a"), 3), "-y--");
+  EXPECT_EQ(relations(client::mod_revision_of("a"), 4), "-y--");
+  EXPECT_EQ(relations(client::value_of("a"), "z"), "y--y");
+  EXPECT_EQ(relations(client::value_of("a"), "b"), "--yy");
+  EXPECT_EQ(relations(client::value_of("missing"), ""), "----");
+}
+
+TEST_F(EmbeddedMember, RunsOneBranchOfATransaction) {
+  const auto store = open();
+  client::Txn toggle;
+  toggle.when(client::version_of("a") == 0).when(client::version_of("b") == 0).then(client::put_op("a", "1"));
+  toggle.otherwise(client::get_op({"a"}))
+      .otherwise(client::remove_op({"a"}))
+      .otherwise(client::get_op({"a"}));
+  EXPECT_TRUE(toggle.commit(*store).value().succeeded);
+  const auto second = toggle.commit(*store).value();
+  EXPECT_FALSE(second.succeeded);
+  EXPECT_EQ(second.revision, 3);
+  EXPECT_EQ(second.removed, 1);
+  ASSERT_EQ(second.reads.size(), 2U);
+  EXPECT_EQ(second.reads[0].at(0).value(), "1");
+  EXPECT_TRUE(second.reads[1].empty());
+}
+
+TEST_F(EmbeddedMember, TellsItsClientsWhyItHasFailed) {
+  std::stop_source failed;
+  const auto store = open([&](raft::LogLevel, std::string_view line) {
+    if (line.contains("member-failed")) failed.request_stop();
+  });
+  disk_.fail_step(0, "broken", raft::testing::FaultEnv::StepKind::kSync);
+  while (!failed.stop_requested()) static_cast<void>(store->put("a", "1", {.stop = failed.get_token()}));
+  client::Settings impatient = store->settings();
+  impatient.dial_timeout = std::chrono::milliseconds(1);
+  const auto found = client::Client(impatient).get("a");
+  ASSERT_FALSE(found);
+  EXPECT_EQ(found.error().code, client::ErrorCode::kUnreachable);
+  EXPECT_TRUE(found.error().text.contains("broken")) << found.error().text;
 }
 
 TEST(MemberConfig, HasTheDefaultsOfKvd) {

@@ -13,13 +13,12 @@
 #include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "libkv/client/client.h"
+#include "libkv/client/txn.h"
 #include "libkv/rpc/client.h"
 #include "tools/common/json_writer.h"
 #include "tools/common/table.h"
 #include "tools/kvctl/bench/bench_driver.h"
 #include "tools/kvctl/bench/bench_token.h"
-#include "tools/kvctl/keys/conditions.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {
@@ -309,9 +308,7 @@ std::string make_object(std::size_t size) {
 }
 
 std::string ControlPlane::list_request() {
-  etcdserverpb::RangeRequest request;
-  request.set_key(list_from_);
-  request.set_range_end(prefix_range(prefix_of("pods")).range_end);
+  auto request = get_op({list_from_, prefix_range(prefix_of("pods")).range_end}).request_range();
   request.set_limit(kListPage);
   request.set_revision(list_revision_);
   return request.SerializeAsString();
@@ -326,28 +323,16 @@ std::string ControlPlane::request_for(const DueCall& due) {
     return request.SerializeAsString();
   }
   if (due.call == kRecordEvent) {
-    etcdserverpb::PutRequest request;
-    request.set_key(key_of(due));
-    request.set_value(make_object(kEventBytes));
-    request.set_lease(event_lease_);
-    return request.SerializeAsString();
+    return put_op(key_of(due), make_object(kEventBytes), event_lease_).request_put().SerializeAsString();
   }
-  etcdserverpb::TxnRequest request;
   const std::string key = key_of(due);
   const auto& revisions = revisions_of(due);
   const auto known = revisions.find(due.object);
-  *request.add_compare() = mod_revision_is(key, known == revisions.end() ? 0 : known->second);
-  if (due.call == kDeletePod) {
-    request.add_success()->mutable_request_delete_range()->set_key(key);
-  } else {
-    auto& put = *request.add_success()->mutable_request_put();
-    put.set_key(key);
-    put.set_value(make_object(due.call == kRenewLease   ? kLeaseBytes
-                              : due.call == kUpdateNode ? kNodeBytes
-                                                        : kPodBytes));
-  }
-  request.add_failure()->mutable_request_range()->set_key(key);
-  return request.SerializeAsString();
+  const auto bytes = due.call == kRenewLease ? kLeaseBytes : due.call == kUpdateNode ? kNodeBytes : kPodBytes;
+  Txn txn;
+  txn.when(mod_revision_of(key) == (known == revisions.end() ? 0 : known->second));
+  txn.then(due.call == kDeletePod ? remove_op({key}) : put_op(key, make_object(bytes)));
+  return txn.otherwise(get_op({key})).request.SerializeAsString();
 }
 
 void ControlPlane::on_response(const DueCall& due, const kv::rpc::UnaryResult& result) {
@@ -494,10 +479,8 @@ void print_json(std::ostream& out, const ControlPlaneResult& result) {
 Outcome<void> remove_objects(const BenchPlan& plan, Client& client) {
   etcdserverpb::CompactionRequest compaction;
   for (const std::string_view resource : kResources) {
-    etcdserverpb::DeleteRangeRequest request;
-    request.set_key(plan.prefix + std::string(resource) + "/");
-    request.set_range_end(prefix_range(request.key()).range_end);
-    TRY_ASSIGN(const auto response, client.call(request));
+    const auto removal = remove_op(prefix_range(plan.prefix + std::string(resource) + "/"));
+    TRY_ASSIGN(const auto response, client.call(removal.request_delete_range()));
     compaction.set_revision(response.header().revision());
   }
   if (plan.compact_every.count() > 0) TRY(client.call(compaction));

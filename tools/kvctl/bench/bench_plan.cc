@@ -4,9 +4,8 @@
 #include <array>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "libkv/client/client.h"
+#include "libkv/client/txn.h"
 #include "libraft/base/random.h"
-#include "tools/kvctl/keys/conditions.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {
@@ -90,13 +89,9 @@ std::string make_value(std::size_t size) {
 /// Returns the transaction with which the API server of Kubernetes creates or updates an object: it writes
 /// the key if it has a certain modification revision, 0 for a new one, and reads it otherwise.
 std::string conditional_put(const BenchPlan& plan, const std::string& key) {
-  etcdserverpb::TxnRequest request;
-  *request.add_compare() = mod_revision_is(key, 0);
-  auto& put = *request.add_success()->mutable_request_put();
-  put.set_key(key);
-  put.set_value(make_value(plan.value_bytes));
-  request.add_failure()->mutable_request_range()->set_key(key);
-  return request.SerializeAsString();
+  Txn txn;
+  txn.when(mod_revision_of(key) == 0).then(put_op(key, make_value(plan.value_bytes)));
+  return txn.otherwise(get_op({key})).request.SerializeAsString();
 }
 
 std::string serialize(const BenchPlan& plan, const std::string& key) {
@@ -106,19 +101,13 @@ std::string serialize(const BenchPlan& plan, const std::string& key) {
     return request.SerializeAsString();
   }
   if (plan.operation == BenchOperation::kPuts || plan.operation == BenchOperation::kWatches) {
-    etcdserverpb::PutRequest request;
-    request.set_key(key);
-    request.set_value(make_value(plan.value_bytes));
-    return request.SerializeAsString();
+    return put_op(key, make_value(plan.value_bytes)).request_put().SerializeAsString();
   }
   if (plan.operation == BenchOperation::kTxns) {
-    etcdserverpb::TxnRequest request;
+    Txn txn;
     // Always true: only the cost of the comparison is measured.
-    *request.add_compare() = version_is(key, etcdserverpb::Compare::GREATER, -1);
-    auto& put = *request.add_success()->mutable_request_put();
-    put.set_key(key);
-    put.set_value(make_value(plan.value_bytes));
-    return request.SerializeAsString();
+    txn.when(version_of(key) > -1).then(put_op(key, make_value(plan.value_bytes)));
+    return txn.request.SerializeAsString();
   }
   if (plan.operation == BenchOperation::kCreates || plan.operation == BenchOperation::kUpdates) {
     return conditional_put(plan, key);

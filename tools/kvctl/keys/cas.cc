@@ -35,7 +35,7 @@ Outcome<ExitCode> run_cas(Context& context) {
   TRY_ASSIGN(*write.mutable_request_put(), put_request(context.options, std::move(new_value)));
   const std::string key = write.request_put().key();
   TRY_ASSIGN(TxnResponse response,
-             write_if(context.client, key, {value_is(key, std::move(old_value))}, std::move(write)));
+             write_if(context.client, key, {value_of(key) == old_value}, std::move(write)));
   return print_put(context, put_response_of(std::move(response)));
 }
 

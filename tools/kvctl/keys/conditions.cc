@@ -10,14 +10,6 @@ namespace {
 using etcdserverpb::Compare;
 using etcdserverpb::TxnResponse;
 
-Compare compare(const std::string& key, Compare::CompareTarget target, Compare::CompareResult result) {
-  Compare condition;
-  condition.set_key(key);
-  condition.set_target(target);
-  condition.set_result(result);
-  return condition;
-}
-
 Failure conflict(const std::string& key, const TxnResponse& response) {
   std::string text = "conflict: " + quote(key);
   const bool has_range = response.responses_size() == 1 && response.responses(0).has_response_range();
@@ -33,37 +25,15 @@ Failure conflict(const std::string& key, const TxnResponse& response) {
 
 }  // namespace
 
-Compare value_is(const std::string& key, std::string value) {
-  Compare condition = compare(key, Compare::VALUE, Compare::EQUAL);
-  condition.set_value(std::move(value));
-  return condition;
-}
-
-Compare version_is(const std::string& key, Compare::CompareResult result, std::int64_t version) {
-  Compare condition = compare(key, Compare::VERSION, result);
-  condition.set_version(version);
-  return condition;
-}
-
-Compare mod_revision_is(const std::string& key, std::int64_t revision) {
-  Compare condition = compare(key, Compare::MOD, Compare::EQUAL);
-  condition.set_mod_revision(revision);
-  return condition;
-}
-
 std::vector<Compare> conditions(const ParsedOptions& options, const std::string& key) {
   std::vector<Compare> all;
-  if (options.is_on("if-absent")) all.push_back(version_is(key, Compare::EQUAL, 0));
-  if (options.is_on("if-present")) all.push_back(version_is(key, Compare::GREATER, 0));
-  if (options.is_set("if-version")) {
-    all.push_back(version_is(key, Compare::EQUAL, options.number("if-version")));
-  }
-  if (options.is_set("if-mod-rev")) all.push_back(mod_revision_is(key, options.number("if-mod-rev")));
-  if (options.is_set("if-create-rev")) {
-    all.push_back(compare(key, Compare::CREATE, Compare::EQUAL));
-    all.back().set_create_revision(options.number("if-create-rev"));
-  }
-  if (options.is_set("if-value")) all.push_back(value_is(key, options.text("if-value")));
+  if (options.is_on("if-absent")) all.push_back(version_of(key) == 0);
+  if (options.is_on("if-present")) all.push_back(version_of(key) > 0);
+  if (options.is_set("if-version")) all.push_back(version_of(key) == options.number("if-version"));
+  if (options.is_set("if-mod-rev")) all.push_back(mod_revision_of(key) == options.number("if-mod-rev"));
+  if (options.is_set("if-create-rev"))
+    all.push_back(create_revision_of(key) == options.number("if-create-rev"));
+  if (options.is_set("if-value")) all.push_back(value_of(key) == options.text("if-value"));
   return all;
 }
 

@@ -4,8 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "libkv/api/proto/rpc.pb.h"
-#include "libkv/client/client.h"
+#include "libkv/client/txn.h"
 #include "tools/common/options.h"
 #include "tools/kvctl/settings.h"
 
@@ -13,11 +12,6 @@ namespace tools::kvctl {
 
 /// Returns one comparison for each --if option that was given. All of them must be true.
 std::vector<etcdserverpb::Compare> conditions(const ParsedOptions& options, const std::string& key);
-
-etcdserverpb::Compare value_is(const std::string& key, std::string value);
-etcdserverpb::Compare version_is(const std::string& key, etcdserverpb::Compare::CompareResult result,
-                                 std::int64_t version);
-etcdserverpb::Compare mod_revision_is(const std::string& key, std::int64_t revision);
 
 /// Runs `write` in a transaction if all `compares` are true. Otherwise fails with kExitConflict; the text
 /// contains the version and the revisions of the key.

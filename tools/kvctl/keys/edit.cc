@@ -73,12 +73,9 @@ std::string edited_value(std::string text, const std::string& before) {
 
 Outcome<ExitCode> write_back(Context& context, const std::string& key, std::int64_t mod_revision,
                              std::string value) {
-  etcdserverpb::RequestOp write;
-  auto& put = *write.mutable_request_put();
-  put.set_key(key);
-  put.set_value(std::move(value));
-  put.set_ignore_lease(mod_revision != 0);
-  TRY(write_if(context.client, key, {mod_revision_is(key, mod_revision)}, std::move(write)));
+  auto write = put_op(key, std::move(value));
+  write.mutable_request_put()->set_ignore_lease(mod_revision != 0);
+  TRY(write_if(context.client, key, {mod_revision_of(key) == mod_revision}, std::move(write)));
   context.io.out << "OK\n";
   return kExitOk;
 }

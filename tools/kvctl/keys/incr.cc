@@ -2,9 +2,9 @@
 #include <limits>
 #include <optional>
 
+#include "libkv/client/txn.h"
 #include "tools/common/units.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/keys/conditions.h"
 #include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 
@@ -42,14 +42,11 @@ Outcome<std::optional<std::int64_t>> add_once(Client& client, const std::string&
   if (__builtin_add_overflow(before.value, increment, &after)) {
     return refuse(kExitData, "the new value of \"" + key + "\" would not fit in 64 bits");
   }
-  etcdserverpb::TxnRequest request;
-  *request.add_compare() = mod_revision_is(key, before.mod_revision);
-  auto& put = *request.add_success()->mutable_request_put();
-  put.set_key(key);
-  put.set_value(std::to_string(after));
-  put.set_ignore_lease(before.mod_revision != 0);
-  TRY_ASSIGN(const auto response, client.call(request));
-  return response.succeeded() ? std::optional(after) : std::nullopt;
+  auto write = put_op(key, std::to_string(after));
+  write.mutable_request_put()->set_ignore_lease(before.mod_revision != 0);
+  TRY_ASSIGN(const auto result,
+             Txn().when(mod_revision_of(key) == before.mod_revision).then(write).commit(client));
+  return result.succeeded ? std::optional(after) : std::nullopt;
 }
 
 Outcome<ExitCode> run_incr(Context& context) {

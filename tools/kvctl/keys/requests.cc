@@ -1,5 +1,6 @@
 #include "tools/kvctl/keys/requests.h"
 
+#include "libkv/client/txn.h"
 #include "libraft/base/base64.h"
 #include "tools/common/escape.h"
 #include "tools/common/units.h"
@@ -94,9 +95,7 @@ Outcome<KeyRange> key_range(const ParsedOptions& options, const std::vector<std:
 
 Outcome<RangeRequest> range_request(const ParsedOptions& options) {
   TRY_ASSIGN(KeyRange range, key_range(options));
-  RangeRequest request;
-  request.set_key(std::move(range.key));
-  request.set_range_end(std::move(range.range_end));
+  RangeRequest request = get_op(std::move(range)).request_range();
   request.set_limit(options.number("limit"));
   request.set_revision(options.number("rev"));
   request.set_sort_order(sort_order(options));
@@ -120,9 +119,7 @@ Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& op
   TRY_ASSIGN(KeyRange range, key_range(options));
   if (covers_all_keys(range) && !options.is_on("all"))
     return refuse_usage("this would delete all keys in the store; add --all to confirm");
-  etcdserverpb::DeleteRangeRequest request;
-  request.set_key(std::move(range.key));
-  request.set_range_end(std::move(range.range_end));
+  auto request = remove_op(std::move(range)).request_delete_range();
   request.set_prev_kv(options.is_on("prev-kv"));
   return request;
 }

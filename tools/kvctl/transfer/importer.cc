@@ -2,33 +2,24 @@
 
 #include <utility>
 
-#include "libkv/client/client.h"
-#include "tools/kvctl/keys/conditions.h"
+#include "libkv/client/txn.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 namespace {
 
-using etcdserverpb::Compare;
 using etcdserverpb::TxnRequest;
 using etcdserverpb::TxnResponse;
-
-void add_put(TxnRequest& request, const ImportLine& line) {
-  auto& put = *request.add_success()->mutable_request_put();
-  put.set_key(line.key);
-  put.set_value(line.value);
-  put.set_lease(line.lease);
-}
 
 /// Returns a transaction that writes all `lines` if none of their keys exist, and otherwise reads all of
 /// these keys.
 TxnRequest create_request(const std::vector<const ImportLine*>& lines) {
-  TxnRequest request;
+  Txn txn;
   for (const ImportLine* line : lines) {
-    *request.add_compare() = version_is(line->key, Compare::EQUAL, 0);
-    add_put(request, *line);
-    request.add_failure()->mutable_request_range()->set_key(line->key);
+    txn.when(version_of(line->key) == 0).then(put_op(line->key, line->value, line->lease));
+    txn.otherwise(get_op({line->key}));
   }
-  return request;
+  return std::move(txn.request);
 }
 
 void add_counts(ImportCounts& sum, const ImportCounts& more) {
@@ -58,19 +49,7 @@ void remove_existing(const TxnResponse& response, std::vector<const ImportLine*>
 }  // namespace
 
 Importer::Importer(ImportMode mode, Send send, Grant grant)
-    : mode_(mode), send_(std::move(send)), grant_(std::move(grant)) {
-  for (std::size_t i = 0; i < kBatchesInFlightMax; ++i) workers_.emplace_back([this] { run_worker(); });
-}
-
-Importer::~Importer() {
-  {
-    const std::lock_guard lock(mutex_);
-    stopping_ = true;
-    queue_.clear();
-  }
-  changed_.notify_all();
-  for (std::thread& worker : workers_) worker.join();
-}
+    : mode_(mode), send_(std::move(send)), grant_(std::move(grant)) {}
 
 Outcome<void> Importer::add(ImportLine line, std::size_t line_number) {
   if (unwritten_keys_.contains(line.key)) {
@@ -104,9 +83,7 @@ Outcome<void> Importer::enqueue_batch() {
     for (const ImportLine& line : current_batch_.lines) unwritten_keys_.insert(line.key);
   }
   ++batches_in_flight_;
-  queue_.push_back(std::exchange(current_batch_, {}));
-  lock.unlock();
-  changed_.notify_all();
+  worker_.add({[this, batch = std::exchange(current_batch_, {})](auto&) { write(batch); }});
   return {};
 }
 
@@ -130,25 +107,16 @@ ImportCounts Importer::counts() const {
   return counts_;
 }
 
-void Importer::run_worker() {
-  std::unique_lock lock(mutex_);
-  for (;;) {
-    changed_.wait(lock, [this] { return stopping_ || !queue_.empty(); });
-    if (queue_.empty()) return;
-    const Batch batch = std::move(queue_.front());
-    queue_.pop_front();
-    const bool wanted = !failure_;
-    lock.unlock();
-    if (wanted) write(batch);
-    lock.lock();
-    --batches_in_flight_;
-    changed_.notify_all();
-  }
-}
-
 void Importer::write(const Batch& batch) {
-  auto outcome = splitter_.write<ImportLine>(batch.lines, [this](auto part) { return send(part); });
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
+  Outcome<void> outcome;
+  if (!failure_) {
+    lock.unlock();
+    outcome = splitter_.write<ImportLine>(batch.lines, [this](auto part) { return send(part); });
+    lock.lock();
+  }
+  --batches_in_flight_;
+  changed_.notify_all();
   if (!outcome && !failure_) {
     failure_ = std::move(outcome.error());
     failure_->text = "lines " + std::to_string(batch.first_line) + " to " + std::to_string(batch.last_line) +
@@ -176,9 +144,9 @@ Outcome<void> Importer::send(std::span<const ImportLine> part) {
 }
 
 Outcome<ImportCounts> Importer::overwrite(std::span<const ImportLine> part) const {
-  TxnRequest request;
-  for (const ImportLine& line : part) add_put(request, line);
-  TRY(send_(request));
+  Txn txn;
+  for (const ImportLine& line : part) txn.then(put_op(line.key, line.value, line.lease));
+  TRY(send_(txn.request));
   return ImportCounts{.written = part.size()};
 }
 

@@ -3,16 +3,15 @@
 
 #include <condition_variable>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <unordered_set>
 #include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libraft/base/worker.h"
 #include "tools/common/outcome.h"
 #include "tools/kvctl/transfer/batch_splitter.h"
 #include "tools/kvctl/transfer/import_line.h"
@@ -33,6 +32,7 @@ struct ImportCounts {
 
 /// Writes keys in transactions. If a key is added more than once, its last value is written last. add() and
 /// finish() are called from one thread; `send` is called from several threads at the same time.
+/// The destructor waits for the batches in progress, and discards the others.
 class Importer {
  public:
   using Send = std::function<Outcome<etcdserverpb::TxnResponse>(const etcdserverpb::TxnRequest&)>;
@@ -44,9 +44,6 @@ class Importer {
 
   /// `grant` creates the lease of a line unless it exists. Lines must have no lease without it.
   Importer(ImportMode mode, Send send, Grant grant = {});
-  ~Importer();  ///< waits for the batches in progress; discards the others
-  Importer(const Importer&) = delete;
-  Importer& operator=(const Importer&) = delete;
 
   /// Blocks while too many batches are in progress. After a batch has failed, returns its failure, and
   /// nothing more is sent.
@@ -66,7 +63,6 @@ class Importer {
 
   Outcome<void> enqueue_batch();
   Outcome<void> wait_until_idle();
-  void run_worker();
   Outcome<void> send(std::span<const ImportLine> part);
   Outcome<ImportCounts> overwrite(std::span<const ImportLine> part) const;
   Outcome<ImportCounts> create(std::span<const ImportLine> part) const;
@@ -82,13 +78,11 @@ class Importer {
 
   mutable std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
-  std::deque<Batch> queue_;
-  std::size_t batches_in_flight_ = 0;  // includes the batches in queue_
-  bool stopping_ = false;
+  std::size_t batches_in_flight_ = 0;  // includes those that wait for a thread
   std::optional<Failure> failure_;
   ImportCounts counts_;
 
-  std::vector<std::thread> workers_;
+  raft::Worker worker_{{.name = "import", .threads_max = kBatchesInFlightMax}};  // last: uses all the others
 };
 
 }  // namespace tools::kvctl

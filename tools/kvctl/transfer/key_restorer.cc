@@ -1,6 +1,6 @@
 #include "tools/kvctl/transfer/key_restorer.h"
 
-#include "tools/kvctl/keys/conditions.h"
+#include "libkv/client/txn.h"
 
 namespace tools::kvctl {
 
@@ -55,22 +55,16 @@ bool KeyRestorer::has_lost_lease(const KeyState& past) const {
 }
 
 etcdserverpb::TxnRequest KeyRestorer::transaction(std::span<const Change> changes) const {
-  etcdserverpb::TxnRequest request;
+  Txn txn;
   for (const Change& change : changes) {
     const bool is_lost = has_lost_lease(change.past);
     if (is_lost && lost_.are_left_out()) continue;
-    *request.add_compare() = mod_revision_is(change.past.key, change.current_revision);
-    etcdserverpb::RequestOp& operation = *request.add_success();
-    if (!change.existed) {
-      operation.mutable_request_delete_range()->set_key(change.past.key);
-      continue;
-    }
-    auto& put = *operation.mutable_request_put();
-    put.set_key(change.past.key);
-    put.set_value(change.past.value);
-    put.set_lease(is_lost ? new_lease_ : change.past.lease);
+    const KeyState& past = change.past;
+    const std::int64_t lease = is_lost ? new_lease_ : past.lease;
+    txn.when(mod_revision_of(past.key) == change.current_revision);
+    txn.then(change.existed ? put_op(past.key, past.value, lease) : remove_op({past.key}));
   }
-  return request;
+  return std::move(txn.request);
 }
 
 Outcome<void> KeyRestorer::write(std::span<const Change> changes) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "libkv/client/txn.h"
+
 namespace tools::kvctl {
 namespace {
 
@@ -11,18 +13,14 @@ constexpr std::size_t kTransactionBytesMax = 1 << 20;
 }  // namespace
 
 Outcome<void> MirrorWriter::put(const mvccpb::KeyValue& kv) {
-  Operation operation{.key = options_.mapping.translate(kv.key()), .request = {}};
-  auto& put = *operation.request.mutable_request_put();
-  put.set_key(operation.key);
-  put.set_value(kv.value());
-  return add(std::move(operation));
+  const std::string key = options_.mapping.translate(kv.key());
+  return add({.key = key, .request = put_op(key, kv.value())});
 }
 
 Outcome<void> MirrorWriter::apply(const mvccpb::Event& event) {
   if (event.type() == mvccpb::Event::PUT) return put(event.kv());
-  Operation operation{.key = options_.mapping.translate(event.kv().key()), .request = {}};
-  operation.request.mutable_request_delete_range()->set_key(operation.key);
-  return add(std::move(operation));
+  const std::string key = options_.mapping.translate(event.kv().key());
+  return add({.key = key, .request = remove_op({key})});
 }
 
 Outcome<void> MirrorWriter::add(Operation operation) {
@@ -43,16 +41,10 @@ Outcome<void> MirrorWriter::flush() {
 }
 
 etcdserverpb::TxnRequest MirrorWriter::transaction(std::span<const Operation> part) const {
-  etcdserverpb::TxnRequest request;
-  for (const Operation& operation : part) {
-    auto& not_newer = *request.add_compare();
-    not_newer.set_key(operation.key);
-    not_newer.set_target(etcdserverpb::Compare::MOD);
-    not_newer.set_result(etcdserverpb::Compare::LESS);
-    not_newer.set_mod_revision(known_revision_ + 1);
-    *request.add_success() = operation.request;
-  }
-  return request;
+  Txn txn;
+  for (const Operation& operation : part)
+    txn.when(mod_revision_of(operation.key) < known_revision_ + 1).then(operation.request);
+  return std::move(txn.request);
 }
 
 Outcome<void> MirrorWriter::write(std::span<const Operation> part) {

@@ -129,6 +129,10 @@ Status status_of(KvError error) {
       return {Code::kInvalidArgument, "etcdserver: revision of auth store is old"};
     case KvError::kAuthFailed:
       return {Code::kInvalidArgument, "etcdserver: authentication failed, invalid user ID or password"};
+    case KvError::kTxnTooLarge:
+      return {Code::kInvalidArgument,
+              "kvd: the puts with ignore_value in one transaction may keep at most 192 MiB of values; use "
+              "several transactions"};
     case KvError::kAuthLimit:
       return {Code::kResourceExhausted,
               "kvd: too many or too large users, roles or permissions: see the limits in kvd(8)"};

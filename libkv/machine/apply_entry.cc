@@ -37,7 +37,7 @@ struct OperationApplier {
   }
   Applied operator()(DeleteRangeOp& op) const { return apply_delete_range(*state.store, op, results); }
   Applied operator()(TxnOp& op) const {
-    return apply_txn(*state.store, state.leases.table(), std::move(op), results);
+    return apply_txn(*state.store, state.leases.table(), std::move(op), results, *state.command_version);
   }
   Applied operator()(CompactOp& op) const {
     if (auto compacted = state.store->compact(op.revision); !compacted) return refuse(compacted.error());

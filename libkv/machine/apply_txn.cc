@@ -1,6 +1,7 @@
 #include "libkv/machine/apply_txn.h"
 
 #include "libkv/machine/apply_kv.h"
+#include "libkv/machine/command_version.h"
 #include "libkv/machine/txn_plan.h"
 
 namespace kv {
@@ -56,8 +57,9 @@ class Execution {
 }  // namespace
 
 std::expected<TxnResult, ReadFault> apply_txn(Store& store, const LeaseTable& leases, TxnOp&& txn,
-                                              ResultReader& results) {
-  const auto path = plan_txn(store.context(), &leases, txn);
+                                              ResultReader& results, std::uint32_t command_version) {
+  const auto path = plan_txn(store.context(), &leases, txn,
+                             command_version >= kKeptValuesVersion ? kKeptValueBytesMax : UINT64_MAX);
   if (!path) return std::unexpected(path.error());
   store.begin_request();
   auto result = Execution(store, *path, results).txn(txn);

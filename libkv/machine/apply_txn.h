@@ -14,6 +14,6 @@ namespace kv {
 /// Evaluates all comparisons and checks all operations against the state before the Txn, and then executes
 /// the operations. If the result is an error, nothing was changed.
 std::expected<TxnResult, ReadFault> apply_txn(Store& store, const LeaseTable& leases, TxnOp&& txn,
-                                              ResultReader& results);
+                                              ResultReader& results, std::uint32_t command_version);
 
 }  // namespace kv

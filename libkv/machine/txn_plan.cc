@@ -84,8 +84,9 @@ Checked choose_branches(const ReadContext& state, const TxnOp& txn, TxnPath& pat
 /// none, the first error of a range, as etcd does.
 class StepCheck {
  public:
-  StepCheck(const ReadContext& state, const LeaseTable* leases, const TxnPath& path)
-      : state_(state), leases_(leases), path_(path) {}
+  StepCheck(const ReadContext& state, const LeaseTable* leases, const TxnPath& path,
+            std::uint64_t kept_bytes_max)
+      : state_(state), leases_(leases), path_(path), kept_bytes_left_(kept_bytes_max) {}
 
   Checked all(const TxnOp& op) {
     auto checked = txn(op);
@@ -114,12 +115,12 @@ class StepCheck {
 
   Checked check(const PutOp& op) {
     if (op.ignore_value || op.ignore_lease) {
-      RangeOp one;
-      one.key = op.key;
-      one.count_only = true;
-      const auto found = read_range(state_, one);
-      if (!found) return std::unexpected(found.error());
-      if (found->count == 0 || deleted_before(op.key)) return refuse(KvError::kKeyNotFound);
+      const Entry* const entry = state_.index.find(op.key);
+      if (entry == nullptr || entry->deleted != 0 || deleted_before(op.key))
+        return refuse(KvError::kKeyNotFound);
+      const std::uint64_t kept = op.ignore_value ? entry->size : 0;
+      if (kept > kept_bytes_left_) return refuse(KvError::kTxnTooLarge);
+      kept_bytes_left_ -= kept;
     }
     if (!leases_->can_attach(op.lease)) return refuse(KvError::kLeaseNotFound);
     return {};
@@ -140,6 +141,7 @@ class StepCheck {
   const ReadContext& state_;
   const LeaseTable* leases_;
   const TxnPath& path_;
+  std::uint64_t kept_bytes_left_;
   std::size_t next_ = 0;
   Checked range_error_;  // the first error of a range
   std::vector<KeyRange> deleted_;
@@ -156,10 +158,10 @@ std::vector<Op>& branch_of(TxnOp& txn, bool succeeded) {
 }
 
 std::expected<TxnPath, ReadFault> plan_txn(const ReadContext& state, const LeaseTable* leases,
-                                           const TxnOp& txn) {
+                                           const TxnOp& txn, std::uint64_t kept_bytes_max) {
   TxnPath path;
   if (auto chosen = choose_branches(state, txn, path); !chosen) return std::unexpected(chosen.error());
-  if (auto checked = StepCheck(state, leases, path).all(txn); !checked)
+  if (auto checked = StepCheck(state, leases, path, kept_bytes_max).all(txn); !checked)
     return std::unexpected(checked.error());
   return path;
 }

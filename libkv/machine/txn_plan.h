@@ -20,9 +20,13 @@ using TxnPath = std::vector<bool>;
 const std::vector<Op>& branch_of(const TxnOp& txn, bool succeeded);
 std::vector<Op>& branch_of(TxnOp& txn, bool succeeded);
 
+/// Every member reads and writes the values of puts with ignore_value, however small the request is. This
+/// permits 128 of 1.5 MiB, as many as a Txn without nesting can have by default.
+inline constexpr std::uint64_t kKeptValueBytesMax = (192U << 20U) + (64U << 10U);
+
 /// `state` is that before the Txn: of a view for a read-only Txn, and of the store for a Txn in the log.
 /// `leases` may be null if the Txn has no puts.
 std::expected<TxnPath, ReadFault> plan_txn(const ReadContext& state, const LeaseTable* leases,
-                                           const TxnOp& txn);
+                                           const TxnOp& txn, std::uint64_t kept_bytes_max = UINT64_MAX);
 
 }  // namespace kv

@@ -60,6 +60,7 @@ enum class KvError : std::uint8_t {
   kBeingReplaced = 14,     ///< another member is already replacing this one
   kLeaseExists = 15,
   kOtherTerm = 16,        ///< the command was proposed for another term; its origin proposes it again
+  kTxnTooLarge = 17,      ///< the puts with ignore_value in a Txn would write too many bytes again
   kSessionExpired = 40,   ///< the session has been removed, and it is not known whether the write was applied
   kResultDiscarded = 41,  ///< the session exists, but it is not known whether this write was applied
   kResultTooLarge = 42,   ///< the write was applied before, but its result was too large to keep

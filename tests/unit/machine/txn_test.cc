@@ -218,6 +218,18 @@ TEST_F(Txn, AMissingKeyOrLeaseAbortsEverything) {
   EXPECT_EQ(machine_->view().revision(), 4);
 }
 
+TEST_F(Txn, ASmallRequestCannotMakeAllMembersCopyAnyAmountOfValues) {
+  ASSERT_TRUE(apply(RaiseVersionOp{.version = kKeptValuesVersion, .members = {}}).result);
+  put("large", std::string(1U << 20U, 'v'));
+  TxnOp inner;
+  inner.success = {Op{PutOp{.key = "large", .value = "", .ignore_value = true}}};
+  TxnOp outer;
+  outer.success.assign(193, txn_op(inner));
+  EXPECT_EQ(refusal_of(outer), KvError::kTxnTooLarge);
+  outer.success.resize(2);
+  EXPECT_EQ(revision_of(outer), 6);
+}
+
 TEST_F(Txn, ErrorsOfPutsAreReportedFirst) {
   TxnOp op;
   op.success = {range_op("a", "", 99), range_op("a", "", -2),

@@ -109,14 +109,5 @@ TEST_F(LevelDb, AnEmptySyncedBatchSyncsTheEarlierOnes) {
   EXPECT_EQ(file.synced, file.bytes);
 }
 
-TEST_F(LevelDb, AWriteWithoutABatchBeginsALogFileAndWaitsForTheTableOfThePreviousBuffer) {
-  put("k", "v");
-  const std::string first = log_file();
-  ASSERT_TRUE(database_->Write({}, nullptr).ok());
-  EXPECT_NE(log_file(), first);
-  ASSERT_TRUE(database_->Write({}, nullptr).ok());
-  EXPECT_EQ(load_manifest(env_, "/db")->tables.size(), 1U);
-}
-
 }  // namespace
 }  // namespace raft

@@ -1,6 +1,6 @@
 # From the inside out; a module links only modules above it in this list.
 add_subdirectory(version)
-add_subdirectory(bbolt)
+add_subdirectory(etcd/bbolt)
 add_subdirectory(mvcc)
 add_subdirectory(watch)
 add_subdirectory(snapshot)
@@ -19,7 +19,7 @@ add_subdirectory(api)
 add_subdirectory(gateway)
 add_subdirectory(directory)
 add_subdirectory(backup)
-add_subdirectory(move)
+add_subdirectory(etcd/move)
 add_subdirectory(member)
 
 kvd_library(kv

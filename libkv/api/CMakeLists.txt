@@ -1,54 +1,18 @@
 kvd_module(kv_api
   SOURCES
-    alarm_service.cc
-    audit_log.cc
-    auth_roles.cc
-    auth_service.cc
-    auth_users.cc
-    call_counters.cc
-    caller.cc
-    client_versions.cc
-    cluster_service.cc
-    convert.cc
-    downgrade_service.cc
-    election_gate.cc
-    election_service.cc
-    encode.cc
-    errors.cc
-    hash_service.cc
-    health_service.cc
-    history_service.cc
-    http_access.cc
-    http_pages.cc
-    intercept.cc
-    keep_alive_stream.cc
-    key_spans.cc
-    kv_service.cc
-    large_response.cc
-    latency_histogram.cc
-    lease_id.cc
-    lease_service.cc
-    load_service.cc
-    lock_service.cc
-    maintenance_service.cc
-    methods.cc
-    metrics.cc
-    metrics_page.cc
-    metrics_renderer.cc
-    election_observer.cc
-    peer_urls.cc
-    process_stats.cc
-    range_stream.cc
-    recipe.cc
-    request_log.cc
-    session_service.cc
-    sessions.cc
-    snapshot_service.cc
-    snapshot_streams.cc
-    queue_waiter.cc
-    waiting_call.cc
-    validate.cc
-    watch_response.cc
-    watch_service.cc
-  NO_UNITY_BUILD client_versions.cc
+    audit_log.cc http_pages.cc metrics.cc
+    auth/auth_roles.cc auth/auth_service.cc auth/auth_users.cc auth/http_access.cc
+    call/caller.cc call/client_versions.cc call/election_gate.cc call/errors.cc call/intercept.cc call/methods.cc
+    call/request_log.cc call/waiting_call.cc
+    kv/convert.cc kv/encode.cc kv/history_service.cc kv/key_spans.cc kv/kv_service.cc kv/large_response.cc
+    kv/range_stream.cc kv/session_service.cc kv/sessions.cc kv/validate.cc
+    leases/keep_alive_stream.cc leases/lease_id.cc leases/lease_service.cc
+    locks/election_observer.cc locks/election_service.cc locks/lock_service.cc locks/queue_waiter.cc locks/recipe.cc
+    maintenance/alarm_service.cc maintenance/cluster_service.cc maintenance/downgrade_service.cc
+    maintenance/hash_service.cc maintenance/maintenance_service.cc maintenance/peer_urls.cc
+    maintenance/snapshot_service.cc maintenance/snapshot_streams.cc
+    monitoring/call_counters.cc monitoring/health_service.cc monitoring/latency_histogram.cc monitoring/load_service.cc
+    monitoring/metrics_page.cc monitoring/metrics_renderer.cc monitoring/process_stats.cc
+    watch/watch_response.cc watch/watch_service.cc
+  NO_UNITY_BUILD call/client_versions.cc
   LINKS kv_auth kv_etcd kv_lease kv_proto kv_rpc kv_server kv_session kv_snapshot kv_version kv_watch prometheus-cpp::core)

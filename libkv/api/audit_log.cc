@@ -4,7 +4,7 @@
 #include <string_view>
 #include <utility>
 
-#include "libkv/api/errors.h"
+#include "libkv/api/call/errors.h"
 #include "libraft/base/escape.h"
 
 namespace kv::api {

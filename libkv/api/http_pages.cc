@@ -7,9 +7,9 @@
 #include <set>
 #include <utility>
 
-#include "libkv/api/errors.h"
-#include "libkv/api/metrics_renderer.h"
-#include "libkv/rpc/http_text.h"
+#include "libkv/api/call/errors.h"
+#include "libkv/api/monitoring/metrics_renderer.h"
+#include "libkv/rpc/http/http_text.h"
 #include "libraft/base/url.h"
 
 namespace kv::api {

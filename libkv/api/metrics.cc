@@ -4,12 +4,12 @@
 #include <mutex>
 #include <optional>
 
-#include "libkv/api/call_counters.h"
-#include "libkv/api/client_versions.h"
+#include "libkv/api/call/client_versions.h"
 #include "libkv/api/context.h"
-#include "libkv/api/latency_histogram.h"
-#include "libkv/api/metrics_page.h"
-#include "libkv/api/process_stats.h"
+#include "libkv/api/monitoring/call_counters.h"
+#include "libkv/api/monitoring/latency_histogram.h"
+#include "libkv/api/monitoring/metrics_page.h"
+#include "libkv/api/monitoring/process_stats.h"
 #include "libkv/auth/auth_table.h"
 #include "libkv/version/version.h"
 #include "libraft/core/describe.h"

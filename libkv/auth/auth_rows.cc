@@ -1,6 +1,6 @@
 #include "libkv/auth/auth_rows.h"
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libraft/base/checksum.h"
 
 namespace kv {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "libkv/mvcc/key_range.h"
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 
 namespace kv {
 namespace {

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "libkv/backup/archive.h"
-#include "libkv/machine/past_state.h"
-#include "libkv/machine/state_directory.h"
 #include "libkv/machine/state_machine.h"
+#include "libkv/machine/states/past_state.h"
+#include "libkv/machine/states/state_directory.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/timestamp.h"
 #include "libraft/base/units.h"

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "libkv/bbolt/database.h"
+#include "libkv/etcd/bbolt/database.h"
 #include "libkv/export.h"
 #include "libkv/mvcc/revision.h"
 #include "libraft/base/result.h"

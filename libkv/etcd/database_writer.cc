@@ -6,8 +6,8 @@
 #include "libkv/api/proto/lease.pb.h"
 #include "libkv/etcd/buckets.h"
 #include "libkv/lease/lease_row.h"
-#include "libkv/mvcc/etcd_row.h"
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/etcd_row.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libraft/base/bytes.h"
 
 namespace kv {

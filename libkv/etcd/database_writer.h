@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "libkv/auth/auth_rows.h"
-#include "libkv/bbolt/writer.h"
+#include "libkv/etcd/bbolt/writer.h"
 #include "libkv/export.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/result.h"

@@ -5,7 +5,7 @@
 #include <filesystem>
 #include <optional>
 
-#include "libkv/bbolt/file.h"
+#include "libkv/etcd/bbolt/file.h"
 #include "libkv/etcd/fields.h"
 #include "libraft/disk/crc32c.h"
 

@@ -10,7 +10,7 @@
 #include "libkv/etcd/database_writer.h"
 #include "libkv/export.h"
 #include "libkv/mvcc/database_snapshot.h"
-#include "libkv/mvcc/recover.h"
+#include "libkv/mvcc/rows/recover.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/result.h"
 

@@ -3,10 +3,10 @@
 #include <unordered_set>
 
 #include "libkv/api/proto/kv.pb.h"
-#include "libkv/bbolt/check.h"
-#include "libkv/bbolt/database.h"
+#include "libkv/etcd/bbolt/check.h"
+#include "libkv/etcd/bbolt/database.h"
 #include "libkv/etcd/buckets.h"
-#include "libkv/mvcc/etcd_row.h"
+#include "libkv/mvcc/rows/etcd_row.h"
 #include "libraft/disk/crc32c.h"
 
 namespace kv {

@@ -3,7 +3,7 @@
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 
-#include "libkv/rpc/http_text.h"
+#include "libkv/rpc/http/http_text.h"
 
 namespace kv::gateway {
 

@@ -6,7 +6,7 @@
 #include "libkv/gateway/errors.h"
 #include "libkv/gateway/gateway_call.h"
 #include "libkv/gateway/routes.h"
-#include "libkv/rpc/http_text.h"
+#include "libkv/rpc/http/http_text.h"
 
 namespace kv::gateway {
 namespace {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "libkv/gateway/json.h"
-#include "libkv/rpc/grpc_frame.h"
+#include "libkv/rpc/grpc/grpc_frame.h"
 
 namespace kv::gateway {
 namespace {

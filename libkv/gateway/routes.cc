@@ -3,7 +3,7 @@
 #include <array>
 #include <map>
 
-#include "libkv/api/methods.h"
+#include "libkv/api/call/methods.h"
 
 namespace kv::gateway {
 namespace {

@@ -1,6 +1,6 @@
 #include "libkv/lease/lease_row.h"
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 
 namespace kv {
 namespace {

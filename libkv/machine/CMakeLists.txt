@@ -1,30 +1,12 @@
 kvd_module(kv_machine
   SOURCES
-    alarm_table.cc
-    apply_auth.cc
-    apply_entry.cc
-    apply_kv.cc
-    apply_lease.cc
-    apply_session.cc
-    apply_txn.cc
-    authorize.cc
-    command_codec.cc
-    command_describe.cc
-    command_version.cc
-    complete_state.cc
-    ids.cc
-    state_machine.cc
-    state_machine_open.cc
-    member_rows.cc
-    member_table.cc
-    outcome_codec.cc
-    partial_snapshot.cc
-    past_state.cc
-    read_txn.cc
-    received_state.cc
-    result_reader.cc
-    state_directory.cc
-    txn_plan.cc
-    unread_results.cc
-  NO_UNITY_BUILD alarm_table.cc member_rows.cc member_table.cc
+    command_version.cc state_machine.cc
+    apply/apply_auth.cc apply/apply_entry.cc apply/apply_kv.cc apply/apply_lease.cc apply/apply_session.cc
+    apply/apply_txn.cc apply/authorize.cc apply/read_txn.cc apply/result_reader.cc apply/txn_plan.cc
+    apply/unread_results.cc
+    encoding/command_codec.cc encoding/command_describe.cc encoding/outcome_codec.cc
+    states/complete_state.cc states/partial_snapshot.cc states/past_state.cc states/received_state.cc
+    states/state_directory.cc states/state_machine_open.cc
+    tables/alarm_table.cc tables/ids.cc tables/member_rows.cc tables/member_table.cc
+  NO_UNITY_BUILD tables/alarm_table.cc tables/member_rows.cc tables/member_table.cc
   LINKS raft_base raft_core raft_log kv_auth kv_lease kv_mvcc kv_session kv_snapshot leveldb::leveldb OpenSSL::Crypto)

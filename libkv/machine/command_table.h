@@ -16,7 +16,7 @@ namespace kv {
 enum class CommandAccess : std::uint8_t {
   kEveryone,       ///< the member that proposes it has verified the password
   kUser,           ///< every user
-  kKeys,           ///< users with permissions for its keys (libkv/machine/authorize.h)
+  kKeys,           ///< users with permissions for its keys (libkv/machine/apply/authorize.h)
   kAdmin,          ///< users with the role root
   kAdminOrMember,  ///< these, and the members themselves, which propose it without a user
 };

@@ -1,6 +1,6 @@
 #include "libkv/machine/command_version.h"
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/store.h"
 
 namespace kv {

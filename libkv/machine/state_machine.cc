@@ -3,11 +3,11 @@
 #include <ranges>
 #include <utility>
 
-#include "libkv/machine/apply_entry.h"
-#include "libkv/machine/received_state.h"
-#include "libkv/machine/replicated_state.h"
-#include "libkv/machine/state_directory.h"
-#include "libkv/mvcc/recover.h"
+#include "libkv/machine/apply/apply_entry.h"
+#include "libkv/machine/states/received_state.h"
+#include "libkv/machine/states/state_directory.h"
+#include "libkv/machine/tables/replicated_state.h"
+#include "libkv/mvcc/rows/recover.h"
 #include "libkv/snapshot/state_source.h"
 #include "libraft/base/check.h"
 

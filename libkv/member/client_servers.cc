@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "libkv/api/http_access.h"
+#include "libkv/api/auth/http_access.h"
 #include "libkv/gateway/gateway.h"
 #include "libkv/member/node_options.h"
 #include "libkv/version/version.h"

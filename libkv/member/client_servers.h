@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "libkv/api/audit_log.h"
+#include "libkv/api/call/request_log.h"
 #include "libkv/api/context.h"
 #include "libkv/api/http_pages.h"
 #include "libkv/api/metrics.h"
-#include "libkv/api/request_log.h"
 #include "libkv/member/config.h"
 
 namespace kv::member {

@@ -80,7 +80,7 @@ struct Config {
   std::int64_t quota_bytes = 2147483648;
   AutoCompactionOptions auto_compaction{AutoCompactionOptions::Mode::kPeriodic, std::chrono::hours(1)};
   std::chrono::milliseconds watch_progress_interval{600000};
-  /// The values of --cors and --host-whitelist (libkv/api/http_access.h).
+  /// The values of --cors and --host-whitelist (libkv/api/auth/http_access.h).
   std::vector<std::string> cors_origins;
   std::vector<std::string> host_whitelist{"*"};
   /// --client-cert-auth: the common name in a client's certificate is the name of a user.

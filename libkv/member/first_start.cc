@@ -4,7 +4,7 @@
 #include <tuple>
 #include <utility>
 
-#include "libkv/machine/ids.h"
+#include "libkv/machine/tables/ids.h"
 #include "libkv/member/node_options.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/checksum.h"

@@ -4,8 +4,8 @@
 #include <chrono>
 #include <map>
 
-#include "libkv/machine/ids.h"
-#include "libkv/machine/member_rows.h"
+#include "libkv/machine/tables/ids.h"
+#include "libkv/machine/tables/member_rows.h"
 #include "libkv/member/founding_file.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/node_options.h"

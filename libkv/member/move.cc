@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "libkv/machine/ids.h"
+#include "libkv/etcd/move/move_files.h"
+#include "libkv/machine/tables/ids.h"
 #include "libkv/member/first_start.h"
 #include "libkv/member/last_start.h"
-#include "libkv/move/move_files.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/disk_env.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "libkv/machine/command_version.h"
-#include "libkv/machine/state_directory.h"
+#include "libkv/machine/states/state_directory.h"
 #include "libkv/member/last_start.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"

@@ -5,8 +5,8 @@
 #include <deque>
 #include <string>
 
-#include "libkv/mvcc/index_node.h"
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/index/index_node.h"
+#include "libkv/mvcc/rows/record.h"
 
 namespace kv {
 

@@ -3,7 +3,7 @@
 #include <leveldb/db.h>
 #include <leveldb/iterator.h>
 
-#include "libkv/mvcc/slice.h"
+#include "libkv/mvcc/storage/slice.h"
 #include "libraft/disk/database.h"
 
 namespace kv {

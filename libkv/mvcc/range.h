@@ -39,9 +39,9 @@ struct RangeResult {
   bool operator==(const RangeResult&) const = default;
 };
 
-/// Why the store or the state machine has rejected a request. libkv/api/errors.cc maps each value to etcd's
-/// error code and message. The numbers are stored in the results of sessions (FORMAT.md), so they must not
-/// change.
+/// Why the store or the state machine has rejected a request. libkv/api/call/errors.cc maps each value to
+/// etcd's error code and message. The numbers are stored in the results of sessions (FORMAT.md), so they must
+/// not change.
 enum class KvError : std::uint8_t {
   kKeyNotFound = 0,  ///< ignore_value or ignore_lease was set for a key that does not exist
   kLeaseNotFound = 1,

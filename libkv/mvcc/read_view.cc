@@ -1,6 +1,6 @@
 #include "libkv/mvcc/read_view.h"
 
-#include "libkv/mvcc/view_impl.h"
+#include "libkv/mvcc/read/view_impl.h"
 
 namespace kv {
 

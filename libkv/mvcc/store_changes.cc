@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <span>
 
-#include "libkv/mvcc/history.h"
+#include "libkv/mvcc/index/history.h"
 #include "libkv/mvcc/store.h"
 #include "libraft/base/check.h"
 

@@ -1,6 +1,6 @@
 // Creates a new state, or recovers an existing one.
-#include "libkv/mvcc/recover.h"
-#include "libkv/mvcc/saved_index.h"
+#include "libkv/mvcc/index/saved_index.h"
+#include "libkv/mvcc/rows/recover.h"
 #include "libkv/mvcc/storage/row_batch.h"
 #include "libkv/mvcc/store.h"
 

@@ -4,7 +4,7 @@
 #include <array>
 #include <optional>
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libraft/base/checksum.h"
 
 namespace kv {

@@ -2,10 +2,13 @@ find_package(ZLIB REQUIRED GLOBAL)
 
 kvd_module(kv_rpc
   SOURCES
-    block_cache.cc client_call.cc client_connection.cc client_loop.cc client_socket.cc client_status.cc channel.cc
-    rate_limiter.cc
-    grpc_call.cc grpc_frame.cc gzip.cc h2_callbacks.cc h2_http_stream.cc h2_memory.cc h2_server.cc h2_session.cc
-    http_exchange.cc http_get.cc http1_server.cc http_text.cc inbox.cc keepalive.cc loop.cc metadata.cc percent.cc registry.cc
-    request_head.cc send_queue.cc server.cc server_connection.cc server_worker.cc status.cc
-    timeout.cc timer_wheel.cc transport.cc
+    metadata.cc rate_limiter.cc server.cc status.cc
+    client/channel.cc client/client_call.cc client/client_connection.cc client/client_loop.cc client/client_socket.cc
+    client/client_status.cc
+    grpc/grpc_call.cc grpc/grpc_frame.cc grpc/gzip.cc grpc/timeout.cc
+    http/http1_server.cc http/http_exchange.cc http/http_get.cc http/http_text.cc http/percent.cc http/request_head.cc
+    http2/block_cache.cc http2/h2_callbacks.cc http2/h2_http_stream.cc http2/h2_memory.cc http2/h2_server.cc
+    http2/h2_session.cc http2/keepalive.cc http2/send_queue.cc
+    loop/inbox.cc loop/loop.cc loop/timer_wheel.cc loop/transport.cc
+    server/registry.cc server/server_connection.cc server/server_worker.cc
   LINKS raft_base raft_socket Boost::headers PkgConfig::NGHTTP2 ZLIB::ZLIB)

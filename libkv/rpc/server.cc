@@ -10,11 +10,11 @@
 #include <thread>
 #include <utility>
 
-#include "libkv/rpc/client_socket.h"
-#include "libkv/rpc/h2_session.h"
+#include "libkv/rpc/client/client_socket.h"
+#include "libkv/rpc/http2/h2_session.h"
 #include "libkv/rpc/limits.h"
-#include "libkv/rpc/server_worker.h"
-#include "libkv/rpc/transport.h"
+#include "libkv/rpc/loop/transport.h"
+#include "libkv/rpc/server/server_worker.h"
 #include "libraft/base/check.h"
 #include "libraft/base/source_address.h"
 #include "libraft/socket/listener.h"

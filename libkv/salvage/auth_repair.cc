@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "libkv/auth/auth_rows.h"
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 
 namespace kv {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "libkv/mvcc/history.h"
-#include "libkv/mvcc/recover.h"
+#include "libkv/mvcc/index/history.h"
+#include "libkv/mvcc/rows/recover.h"
 
 namespace kv {
 

@@ -5,8 +5,8 @@
 #include <limits>
 #include <vector>
 
-#include "libkv/mvcc/key_index.h"
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/index/key_index.h"
+#include "libkv/mvcc/rows/record.h"
 
 namespace kv {
 

@@ -2,7 +2,7 @@
 
 #include <ranges>
 
-#include "libkv/machine/state_directory.h"
+#include "libkv/machine/states/state_directory.h"
 #include "libkv/mvcc/table_row.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/log/inspect.h"

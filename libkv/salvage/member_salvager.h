@@ -5,7 +5,7 @@
 #include <string>
 
 #include "libkv/export.h"
-#include "libkv/machine/complete_state.h"
+#include "libkv/machine/states/complete_state.h"
 #include "libkv/salvage/state_salvager.h"
 
 namespace kv {

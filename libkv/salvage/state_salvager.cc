@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "libkv/lease/lease_row.h"
-#include "libkv/mvcc/configuration_row.h"
+#include "libkv/mvcc/rows/configuration_row.h"
 #include "libkv/salvage/auth_repair.h"
 #include "libkv/snapshot/stream_writer.h"
 

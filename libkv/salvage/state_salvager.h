@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "libkv/export.h"
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/salvage/history_survey.h"
 #include "libkv/snapshot/damaged_reader.h"
 #include "libkv/snapshot/format.h"

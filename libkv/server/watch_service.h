@@ -1,5 +1,5 @@
 // Serves all watches of a member with two threads: one sends events, and the other reads history from disk.
-// The gRPC service is in libkv/api/watch_service.cc.
+// The gRPC service is in libkv/api/watch/watch_service.cc.
 #pragma once
 
 #include <atomic>

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/table_row.h"
 #include "libkv/session/session.h"
 #include "libraft/base/result.h"

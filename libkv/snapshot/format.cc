@@ -2,7 +2,7 @@
 
 #include <zstd.h>
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
 

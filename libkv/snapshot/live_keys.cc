@@ -1,6 +1,6 @@
 #include "libkv/snapshot/live_keys.h"
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/snapshot/digest.h"
 
 namespace kv {

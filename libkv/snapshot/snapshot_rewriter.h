@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/result.h"
 

@@ -2,8 +2,8 @@
 
 #include <leveldb/env.h>
 
-#include "libkv/mvcc/configuration_row.h"
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/configuration_row.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/row_batch.h"
 #include "libraft/base/check.h"
 #include "libraft/base/units.h"

@@ -3,9 +3,9 @@
 #include <string>
 #include <utility>
 
-#include "libkv/mvcc/configuration_row.h"
-#include "libkv/mvcc/record.h"
-#include "libkv/mvcc/recover.h"
+#include "libkv/mvcc/rows/configuration_row.h"
+#include "libkv/mvcc/rows/record.h"
+#include "libkv/mvcc/rows/recover.h"
 #include "libkv/snapshot/stream_writer.h"
 #include "libraft/base/check.h"
 

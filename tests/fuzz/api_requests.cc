@@ -1,8 +1,8 @@
 #include <google/protobuf/io/coded_stream.h>
 
-#include "libkv/api/convert.h"
-#include "libkv/api/unary.h"
-#include "libkv/api/validate.h"
+#include "libkv/api/call/unary.h"
+#include "libkv/api/kv/convert.h"
+#include "libkv/api/kv/validate.h"
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"
 

@@ -1,5 +1,5 @@
 #include "libkv/machine/command.h"
-#include "libkv/machine/outcome_codec.h"
+#include "libkv/machine/encoding/outcome_codec.h"
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"
 

@@ -7,7 +7,7 @@
 #include <boost/asio/io_context.hpp>
 #include <memory>
 
-#include "libkv/rpc/server_worker.h"
+#include "libkv/rpc/server/server_worker.h"
 #include "libraft/base/check.h"
 #include "libraft/socket/stream.h"
 

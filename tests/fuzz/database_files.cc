@@ -1,9 +1,9 @@
-#include "libkv/bbolt/check.h"
+#include "libkv/etcd/bbolt/check.h"
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/snapshot_stream.h"
 #include "tests/fuzz/sample_state.h"
 #include "tests/fuzz/target.h"
-#include "tests/unit/bbolt/database_fixture.h"
+#include "tests/unit/etcd/bbolt/database_fixture.h"
 
 namespace fuzz {
 namespace {

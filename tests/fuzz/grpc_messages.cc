@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "libkv/rpc/grpc_frame.h"
-#include "libkv/rpc/gzip.h"
-#include "libkv/rpc/percent.h"
-#include "libkv/rpc/request_head.h"
-#include "libkv/rpc/timeout.h"
+#include "libkv/rpc/grpc/grpc_frame.h"
+#include "libkv/rpc/grpc/gzip.h"
+#include "libkv/rpc/grpc/timeout.h"
+#include "libkv/rpc/http/percent.h"
+#include "libkv/rpc/http/request_head.h"
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"
 

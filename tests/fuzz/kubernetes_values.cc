@@ -2,7 +2,7 @@
 #include "libraft/base/escape.h"
 #include "tests/fuzz/target.h"
 #include "tests/support/kubernetes_objects.h"
-#include "tools/common/kubernetes.h"
+#include "tools/common/keys/kubernetes.h"
 
 namespace fuzz {
 

@@ -2,9 +2,9 @@
 
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"
-#include "tools/common/escape.h"
-#include "tools/common/line_reader.h"
-#include "tools/common/timestamp.h"
+#include "tools/common/files/line_reader.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/timestamp.h"
 
 namespace fuzz {
 

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/database.h"
 
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "libkv/directory/backup_notes.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "libkv/directory/data_directory.h"
-#include "libkv/machine/complete_state.h"
-#include "libkv/machine/state_directory.h"
+#include "libkv/machine/states/complete_state.h"
+#include "libkv/machine/states/state_directory.h"
 #include "libkv/member/founding_file.h"
 #include "libkv/mvcc/storage/database.h"
 #include "libkv/salvage/member_salvager.h"
@@ -16,7 +16,7 @@
 #include "libraft/disk/read_only.h"
 #include "libraft/log/inspect.h"
 #include "tools/backups/new_directory.h"
-#include "tools/common/error_exit.h"
+#include "tools/common/cli/error_exit.h"
 
 namespace tools {
 namespace {

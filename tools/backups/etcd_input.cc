@@ -2,13 +2,13 @@
 
 #include <filesystem>
 
-#include "libkv/bbolt/check.h"
-#include "libkv/bbolt/database.h"
 #include "libkv/directory/data_directory.h"
+#include "libkv/etcd/bbolt/check.h"
+#include "libkv/etcd/bbolt/database.h"
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/log_tail.h"
 #include "libkv/snapshot/format.h"
-#include "tools/common/error_exit.h"
+#include "tools/common/cli/error_exit.h"
 
 namespace tools {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "libkv/snapshot/stream_reader.h"
 #include "tools/backups/input.h"
-#include "tools/common/atomic_file.h"
+#include "tools/common/files/atomic_file.h"
 
 namespace tools {
 

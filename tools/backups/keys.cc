@@ -1,8 +1,8 @@
 #include "tools/backups/keys.h"
 
 #include "tools/backups/summary.h"
-#include "tools/common/json_writer.h"
-#include "tools/common/kubernetes.h"
+#include "tools/common/keys/kubernetes.h"
+#include "tools/common/output/json_writer.h"
 
 namespace tools {
 

@@ -7,8 +7,8 @@
 
 #include "libkv/snapshot/live_keys.h"
 #include "tools/backups/input.h"
-#include "tools/common/options.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/options.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "libkv/client/snapshot.h"
-#include "tools/common/connection.h"
+#include "tools/common/cluster/connection.h"
 
 namespace tools {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 

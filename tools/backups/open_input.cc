@@ -9,7 +9,7 @@
 #include <filesystem>
 #include <utility>
 
-#include "libkv/bbolt/format.h"
+#include "libkv/etcd/bbolt/format.h"
 #include "tools/backups/directory.h"
 #include "tools/backups/etcd_input.h"
 #include "tools/backups/member_input.h"

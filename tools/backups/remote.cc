@@ -16,8 +16,8 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/subprocess.h"
-#include "tools/common/error_exit.h"
-#include "tools/common/line_reader.h"
+#include "tools/common/cli/error_exit.h"
+#include "tools/common/files/line_reader.h"
 
 namespace tools {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "libkv/backup/catalog.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 

@@ -4,9 +4,9 @@
 
 #include <iostream>
 
-#include "libkv/machine/member_rows.h"
+#include "libkv/machine/tables/member_rows.h"
 #include "libkv/snapshot/stream_reader.h"
-#include "tools/common/progress.h"
+#include "tools/common/output/progress.h"
 
 namespace tools {
 namespace {

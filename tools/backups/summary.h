@@ -8,11 +8,11 @@
 
 #include "libkv/auth/auth_rows.h"
 #include "libkv/machine/member_info.h"
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/result.h"
 #include "tools/backups/input.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 

@@ -6,8 +6,8 @@
 #include <iostream>
 #include <utility>
 
-#include "tools/common/progress.h"
-#include "tools/common/timestamp.h"
+#include "tools/common/output/progress.h"
+#include "tools/common/output/timestamp.h"
 
 namespace tools {
 

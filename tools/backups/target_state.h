@@ -7,8 +7,8 @@
 
 #include "libkv/backup/restore.h"
 #include "tools/backups/input_adapters.h"
-#include "tools/common/options.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/options.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 

@@ -5,10 +5,10 @@
 #include <optional>
 #include <string_view>
 
-#include "libkv/mvcc/recover.h"
+#include "libkv/mvcc/rows/recover.h"
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 

@@ -1,31 +1,12 @@
 # Code that the programs have in common.
 kvd_module(tools_common
   SOURCES
-    atomic_file.cc
-    completion.cc
-    completion_script.cc
-    connection.cc
-    error_exit.cc
-    escape.cc
-    format.cc
-    help.cc
-    histogram.cc
-    initial_cluster.cc
-    join_token.cc
-    key_diff.cc
-    key_usage.cc
-    kubernetes.cc
-    line_reader.cc
-    option_tables.cc
-    options.cc
-    process/child.cc
-    process/signals.cc
-    process/supervisor.cc
-    program.cc
-    progress.cc
-    password.cc
-    suggestion.cc
-    table.cc
-    terminal.cc
-    timestamp.cc
+    cli/completion.cc cli/completion_script.cc cli/error_exit.cc cli/help.cc cli/option_tables.cc cli/options.cc
+    cli/password.cc cli/program.cc cli/suggestion.cc
+    cluster/connection.cc cluster/initial_cluster.cc cluster/join_token.cc
+    files/atomic_file.cc files/line_reader.cc
+    keys/key_diff.cc keys/key_usage.cc keys/kubernetes.cc
+    output/escape.cc output/format.cc output/histogram.cc output/progress.cc output/table.cc output/terminal.cc
+    output/timestamp.cc
+    process/child.cc process/signals.cc process/supervisor.cc
   LINKS raft_base kv_client kv_json kv_version Boost::program_options OpenSSL::Crypto)

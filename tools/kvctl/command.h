@@ -5,8 +5,8 @@
 #include <span>
 
 #include "libkv/client/client.h"
-#include "tools/common/options.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/options.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/kvctl/io.h"
 #include "tools/kvctl/settings.h"
 

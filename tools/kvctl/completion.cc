@@ -1,7 +1,7 @@
 #include "tools/kvctl/completion.h"
 
 #include "libkv/client/pages.h"
-#include "tools/common/option_tables.h"
+#include "tools/common/cli/option_tables.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/saved_settings.h"
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/common/completion.h"
+#include "tools/common/cli/completion.h"
 
 namespace tools::kvctl {
 

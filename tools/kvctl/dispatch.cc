@@ -6,10 +6,10 @@
 #include <new>
 #include <span>
 
-#include "tools/common/escape.h"
-#include "tools/common/help.h"
-#include "tools/common/suggestion.h"
-#include "tools/common/terminal.h"
+#include "tools/common/cli/help.h"
+#include "tools/common/cli/suggestion.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/terminal.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/completion.h"
 #include "tools/kvctl/saved_settings.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/common/options.h"
+#include "tools/common/cli/options.h"
 #include "tools/kvctl/io.h"
 
 namespace tools::kvctl {

@@ -5,7 +5,7 @@
 #include <ostream>
 #include <string>
 
-#include "tools/common/password.h"
+#include "tools/common/cli/password.h"
 
 namespace tools::kvctl {
 

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "tools/common/password.h"
+#include "tools/common/cli/password.h"
 #include "tools/common/process/signals.h"
 #include "tools/common/process/supervisor.h"
 #include "tools/kvctl/dispatch.h"

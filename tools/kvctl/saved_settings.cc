@@ -6,10 +6,10 @@
 #include <fstream>
 
 #include "libraft/base/text.h"
-#include "tools/common/connection.h"
-#include "tools/common/escape.h"
-#include "tools/common/line_reader.h"
-#include "tools/common/option_tables.h"
+#include "tools/common/cli/option_tables.h"
+#include "tools/common/cluster/connection.h"
+#include "tools/common/files/line_reader.h"
+#include "tools/common/output/escape.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/common/options.h"
+#include "tools/common/cli/options.h"
 
 namespace tools::kvctl {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "tools/common/kubernetes.h"
+#include "tools/common/keys/kubernetes.h"
 
 namespace tools::kvctl {
 namespace {

@@ -4,9 +4,9 @@
 #include <span>
 #include <vector>
 
-#include "tools/common/connection.h"
-#include "tools/common/format.h"
-#include "tools/common/options.h"
+#include "tools/common/cli/options.h"
+#include "tools/common/cluster/connection.h"
+#include "tools/common/output/format.h"
 #include "tools/kvctl/io.h"
 
 namespace tools::kvctl {

@@ -8,8 +8,8 @@
 
 #include "libkv/server/space/space_policy.h"
 #include "libraft/base/text.h"
-#include "tools/common/initial_cluster.h"
-#include "tools/common/units.h"
+#include "tools/common/cluster/initial_cluster.h"
+#include "tools/common/output/units.h"
 #include "tools/kvd/etcd_values.h"
 #include "tools/kvd/join.h"
 #include "tools/kvd/options.h"

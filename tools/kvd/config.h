@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "libkv/member/config.h"
-#include "tools/common/url.h"
+#include "tools/common/cluster/url.h"
 #include "tools/kvd/settings.h"
 
 namespace tools::kvd {
@@ -38,7 +38,7 @@ CheckedConfig check_settings(const Settings& settings, const LookUp& look_up = n
 std::string help_text();
 std::string move_help_text();
 
-/// Returns the output for the completion scripts of the shells (tools/common/completion.h), or nothing if
+/// Returns the output for the completion scripts of the shells (tools/common/cli/completion.h), or nothing if
 /// `words` does not ask for it.
 std::optional<std::string> completion_text(const std::vector<std::string>& words);
 

@@ -7,9 +7,9 @@
 #include <cmath>
 #include <sstream>
 
-#include "tools/common/escape.h"
-#include "tools/common/line_reader.h"
-#include "tools/common/url.h"
+#include "tools/common/cluster/url.h"
+#include "tools/common/files/line_reader.h"
+#include "tools/common/output/escape.h"
 #include "tools/kvd/options.h"
 
 namespace tools::kvd {

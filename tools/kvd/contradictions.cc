@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/common/initial_cluster.h"
+#include "tools/common/cluster/initial_cluster.h"
 #include "tools/kvd/etcd_values.h"
 
 namespace tools::kvd {

@@ -11,7 +11,7 @@
 #include <map>
 
 #include "libraft/base/url.h"
-#include "tools/common/line_reader.h"
+#include "tools/common/files/line_reader.h"
 
 namespace tools::kvd {
 namespace {

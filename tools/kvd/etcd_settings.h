@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvd {
 

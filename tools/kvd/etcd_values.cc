@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "libraft/base/text.h"
-#include "tools/common/units.h"
-#include "tools/common/url.h"
+#include "tools/common/cluster/url.h"
+#include "tools/common/output/units.h"
 #include "tools/kvd/options.h"
 
 namespace tools::kvd {

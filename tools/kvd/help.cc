@@ -3,7 +3,7 @@
 #include <array>
 #include <string>
 
-#include "tools/common/completion.h"
+#include "tools/common/cli/completion.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/options.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "tools/common/url.h"
+#include "tools/common/cluster/url.h"
 #include "tools/kvd/options.h"
 
 namespace tools::kvd {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/common/join_token.h"
+#include "tools/common/cluster/join_token.h"
 #include "tools/kvd/settings.h"
 
 namespace tools::kvd {

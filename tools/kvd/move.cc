@@ -10,8 +10,8 @@
 #include <filesystem>
 #include <thread>
 
+#include "libkv/etcd/move/move_files.h"
 #include "libkv/member/move.h"
-#include "libkv/move/move_files.h"
 #include "libraft/base/durable_file.h"
 
 namespace tools::kvd {

@@ -14,7 +14,7 @@
 #include "libkv/member/node_options.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/tls_context.h"
-#include "tools/common/exit_codes.h"
+#include "tools/common/cli/exit_codes.h"
 
 namespace tools::kvd {
 namespace {

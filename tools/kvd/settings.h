@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "libraft/base/result.h"
-#include "tools/common/options.h"
+#include "tools/common/cli/options.h"
 
 namespace tools::kvd {
 

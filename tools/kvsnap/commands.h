@@ -1,8 +1,8 @@
 // The commands of kvsnap.
 #pragma once
 
-#include "tools/common/options.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/options.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvsnap {
 

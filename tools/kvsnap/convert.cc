@@ -8,7 +8,7 @@
 #include "tools/backups/input_adapters.h"
 #include "tools/backups/open_input.h"
 #include "tools/backups/summary.h"
-#include "tools/common/atomic_file.h"
+#include "tools/common/files/atomic_file.h"
 #include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {

@@ -6,11 +6,11 @@
 #include "tools/backups/open_input.h"
 #include "tools/backups/summary.h"
 #include "tools/backups/target_state.h"
-#include "tools/common/escape.h"
-#include "tools/common/format.h"
-#include "tools/common/json_writer.h"
-#include "tools/common/units.h"
-#include "tools/common/url.h"
+#include "tools/common/cluster/url.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/format.h"
+#include "tools/common/output/json_writer.h"
+#include "tools/common/output/units.h"
 #include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {

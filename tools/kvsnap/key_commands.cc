@@ -4,11 +4,11 @@
 
 #include "tools/backups/keys.h"
 #include "tools/backups/open_input.h"
-#include "tools/common/key_diff.h"
-#include "tools/common/key_usage.h"
-#include "tools/common/kubernetes.h"
-#include "tools/common/table.h"
-#include "tools/common/terminal.h"
+#include "tools/common/keys/key_diff.h"
+#include "tools/common/keys/key_usage.h"
+#include "tools/common/keys/kubernetes.h"
+#include "tools/common/output/table.h"
+#include "tools/common/output/terminal.h"
 #include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {

@@ -4,9 +4,9 @@
 #include <array>
 #include <string_view>
 
-#include "tools/common/kubernetes.h"
-#include "tools/common/program.h"
-#include "tools/common/tree_options.h"
+#include "tools/common/cli/program.h"
+#include "tools/common/keys/kubernetes.h"
+#include "tools/common/keys/tree_options.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/restore_options.h"
 

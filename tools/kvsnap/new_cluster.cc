@@ -5,10 +5,10 @@
 #include <sstream>
 
 #include "libkv/directory/data_directory.h"
-#include "libkv/machine/ids.h"
-#include "tools/common/escape.h"
-#include "tools/common/units.h"
-#include "tools/common/url.h"
+#include "libkv/machine/tables/ids.h"
+#include "tools/common/cluster/url.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/units.h"
 
 namespace tools::kvsnap {
 namespace {

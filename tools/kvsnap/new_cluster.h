@@ -9,9 +9,9 @@
 #include "libkv/machine/member_info.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/core/membership.h"
-#include "tools/common/initial_cluster.h"
-#include "tools/common/options.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/options.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/common/cluster/initial_cluster.h"
 
 namespace tools::kvsnap {
 

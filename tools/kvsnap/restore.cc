@@ -9,8 +9,8 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libkv/directory/link_tree.h"
-#include "libkv/machine/member_rows.h"
-#include "libkv/machine/state_directory.h"
+#include "libkv/machine/states/state_directory.h"
+#include "libkv/machine/tables/member_rows.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/disk/disk_env.h"
@@ -21,9 +21,9 @@
 #include "tools/backups/new_directory.h"
 #include "tools/backups/open_input.h"
 #include "tools/backups/target_state.h"
-#include "tools/common/error_exit.h"
-#include "tools/common/escape.h"
-#include "tools/common/progress.h"
+#include "tools/common/cli/error_exit.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/progress.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/new_cluster.h"
 

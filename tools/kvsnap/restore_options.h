@@ -4,7 +4,7 @@
 #include <array>
 
 #include "tools/backups/backups.h"
-#include "tools/common/options.h"
+#include "tools/common/cli/options.h"
 
 namespace tools::kvsnap {
 

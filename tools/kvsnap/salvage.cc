@@ -14,10 +14,10 @@
 #include "tools/backups/etcd_input.h"
 #include "tools/backups/open_input.h"
 #include "tools/backups/verify.h"
-#include "tools/common/atomic_file.h"
-#include "tools/common/escape.h"
-#include "tools/common/progress.h"
-#include "tools/common/units.h"
+#include "tools/common/files/atomic_file.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/progress.h"
+#include "tools/common/output/units.h"
 #include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {

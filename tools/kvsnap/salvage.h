@@ -4,7 +4,7 @@
 #include <ostream>
 #include <string>
 
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvsnap {
 

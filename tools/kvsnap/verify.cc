@@ -5,13 +5,13 @@
 #include <cstdio>
 #include <iostream>
 
-#include "libkv/mvcc/history_hasher.h"
+#include "libkv/mvcc/read/history_hasher.h"
 #include "tools/backups/keys.h"
 #include "tools/backups/open_input.h"
 #include "tools/backups/target_state.h"
-#include "tools/common/format.h"
-#include "tools/common/json_writer.h"
-#include "tools/common/table.h"
+#include "tools/common/output/format.h"
+#include "tools/common/output/json_writer.h"
+#include "tools/common/output/table.h"
 #include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {

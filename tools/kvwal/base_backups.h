@@ -8,7 +8,7 @@
 #include <set>
 #include <string>
 
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvwal {
 

@@ -7,10 +7,10 @@
 
 #include "libraft/core/describe.h"
 #include "libraft/core/membership.h"
-#include "tools/common/escape.h"
-#include "tools/common/json_writer.h"
-#include "tools/common/timestamp.h"
-#include "tools/common/units.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/json_writer.h"
+#include "tools/common/output/timestamp.h"
+#include "tools/common/output/units.h"
 #include "tools/kvwal/operations.h"
 #include "tools/kvwal/source.h"
 

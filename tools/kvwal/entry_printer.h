@@ -3,8 +3,8 @@
 
 #include <array>
 
-#include "tools/common/kubernetes.h"
-#include "tools/common/options.h"
+#include "tools/common/cli/options.h"
+#include "tools/common/keys/kubernetes.h"
 #include "tools/kvwal/revisions.h"
 #include "tools/kvwal/selection.h"
 

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "libkv/backup/archive.h"
-#include "tools/common/escape.h"
-#include "tools/common/json_writer.h"
-#include "tools/common/timestamp.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/json_writer.h"
+#include "tools/common/output/timestamp.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/source.h"
 

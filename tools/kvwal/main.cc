@@ -2,7 +2,7 @@
 #include <array>
 #include <string_view>
 
-#include "tools/common/program.h"
+#include "tools/common/cli/program.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/entry_printer.h"
 #include "tools/kvwal/selection.h"

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "libkv/machine/complete_state.h"
+#include "libkv/machine/states/complete_state.h"
 #include "libkv/snapshot/state_source.h"
 #include "libraft/disk/disk_env.h"
 

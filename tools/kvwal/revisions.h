@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "libkv/mvcc/database_snapshot.h"
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/database.h"
 #include "tools/kvwal/selection.h"
 

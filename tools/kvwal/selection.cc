@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "tools/common/timestamp.h"
+#include "tools/common/output/timestamp.h"
 #include "tools/kvwal/operations.h"
 #include "tools/kvwal/source.h"
 

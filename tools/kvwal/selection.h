@@ -12,8 +12,8 @@
 #include "libkv/machine/command.h"
 #include "libkv/mvcc/key_range.h"
 #include "libraft/core/types.h"
-#include "tools/common/options.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/options.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvwal {
 

@@ -7,7 +7,7 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libraft/log/inspect.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvwal {
 

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
-#include "tools/common/escape.h"
-#include "tools/common/json_writer.h"
-#include "tools/common/timestamp.h"
-#include "tools/common/units.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/json_writer.h"
+#include "tools/common/output/timestamp.h"
+#include "tools/common/output/units.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/selection.h"
 #include "tools/kvwal/source.h"

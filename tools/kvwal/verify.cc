@@ -6,13 +6,13 @@
 #include <filesystem>
 
 #include "libkv/backup/archive.h"
-#include "libkv/machine/complete_state.h"
+#include "libkv/machine/states/complete_state.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/read_only.h"
-#include "tools/common/error_exit.h"
-#include "tools/common/escape.h"
-#include "tools/common/timestamp.h"
+#include "tools/common/cli/error_exit.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/timestamp.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/source.h"
 

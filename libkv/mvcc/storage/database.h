@@ -74,7 +74,8 @@ class KV_EXPORT Database {
   /// Writes the batch, atomically if it has an end mark, and clears it. It is durable after the next sync().
   [[nodiscard]] raft::Result<void> write(RowBatch& batch);
   [[nodiscard]] raft::Result<void> sync();
-  /// From now on, the history is written to generations (FORMAT.md#generations). There is no way back.
+  /// From now on, the history is written to generations (libkv/mvcc/FORMAT.md#generations). There is no way
+  /// back.
   [[nodiscard]] raft::Result<void> use_generations();
   /// The value for kFormatKey.
   [[nodiscard]] std::uint8_t format() const;

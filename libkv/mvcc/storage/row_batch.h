@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
-#include "libkv/mvcc/record.h"
-#include "libkv/mvcc/slice.h"
+#include "libkv/mvcc/rows/record.h"
+#include "libkv/mvcc/storage/slice.h"
 #include "libraft/base/bytes.h"
 
 namespace kv {

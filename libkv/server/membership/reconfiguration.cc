@@ -5,7 +5,7 @@
 #include <variant>
 
 #include "libkv/machine/command_version.h"
-#include "libkv/machine/ids.h"
+#include "libkv/machine/tables/ids.h"
 #include "libraft/base/url.h"
 
 namespace kv {

@@ -67,8 +67,8 @@ KV_EXPORT const MemberInfo* find_lost_member(const std::vector<MemberInfo>& memb
                                              std::vector<std::string> peer_urls);
 
 /// The next command with which the leader replaces the member `lost` by a new one at the same peer URLs,
-/// which has the ID successor_id() (libkv/machine/ids.h). Returns nullopt if `lost` is not a member, or the
-/// new one is. The command is also right if `lost` has become a voter before it is applied.
+/// which has the ID successor_id() (libkv/machine/tables/ids.h). Returns nullopt if `lost` is not a member,
+/// or the new one is. The command is also right if `lost` has become a voter before it is applied.
 ///
 /// Before kInheritedUrlsVersion, a learner that was itself to replace a voter is only removed, because the
 /// voter has the same peer URLs. The voter can then be replaced.

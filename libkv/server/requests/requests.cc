@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "libkv/machine/alarm_table.h"
-#include "libkv/machine/unread_results.h"
+#include "libkv/machine/apply/unread_results.h"
+#include "libkv/machine/tables/alarm_table.h"
 
 namespace kv {
 namespace {

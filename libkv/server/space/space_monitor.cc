@@ -5,7 +5,7 @@
 #include <thread>
 #include <utility>
 
-#include "libkv/machine/alarm_table.h"
+#include "libkv/machine/tables/alarm_table.h"
 #include "libraft/base/units.h"
 #include "libraft/base/wall_clock.h"
 

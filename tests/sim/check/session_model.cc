@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "libkv/machine/outcome_codec.h"
+#include "libkv/machine/encoding/outcome_codec.h"
 
 namespace sim {
 namespace {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "libkv/auth/auth_table.h"
-#include "libkv/machine/state_directory.h"
+#include "libkv/machine/states/state_directory.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/check.h"
 #include "libraft/core/describe.h"

@@ -2,7 +2,7 @@
 
 #include <set>
 
-#include "libkv/api/methods.h"
+#include "libkv/api/call/methods.h"
 #include "libkv/api/proto/election.pb.h"
 #include "libkv/api/proto/health.pb.h"
 #include "libkv/api/proto/lock.pb.h"

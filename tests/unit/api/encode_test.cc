@@ -1,11 +1,11 @@
-#include "libkv/api/encode.h"
+#include "libkv/api/kv/encode.h"
 
 #include <gtest/gtest.h>
 
 #include <limits>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "libkv/mvcc/wire_sink.h"
+#include "libkv/mvcc/read/wire_sink.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
 namespace kv::api {

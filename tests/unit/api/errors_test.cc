@@ -1,4 +1,4 @@
-#include "libkv/api/errors.h"
+#include "libkv/api/call/errors.h"
 
 #include <gtest/gtest.h>
 

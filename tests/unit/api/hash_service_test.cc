@@ -2,7 +2,7 @@
 #include <atomic>
 #include <latch>
 
-#include "libkv/api/long_reads.h"
+#include "libkv/api/kv/long_reads.h"
 #include "tests/unit/api/services_fixture.h"
 
 namespace kv::api {

@@ -1,4 +1,4 @@
-#include "libkv/api/http_access.h"
+#include "libkv/api/auth/http_access.h"
 
 #include <gtest/gtest.h>
 

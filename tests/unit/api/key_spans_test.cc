@@ -1,4 +1,4 @@
-#include "libkv/api/key_spans.h"
+#include "libkv/api/kv/key_spans.h"
 
 #include <gtest/gtest.h>
 

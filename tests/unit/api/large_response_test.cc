@@ -1,8 +1,8 @@
-#include "libkv/api/large_response.h"
+#include "libkv/api/kv/large_response.h"
 
 #include <gtest/gtest.h>
 
-#include "libkv/api/convert.h"
+#include "libkv/api/kv/convert.h"
 #include "tests/unit/api/services_fixture.h"
 
 namespace kv::api {

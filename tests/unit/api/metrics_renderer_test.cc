@@ -1,4 +1,4 @@
-#include "libkv/api/metrics_renderer.h"
+#include "libkv/api/monitoring/metrics_renderer.h"
 
 #include <gtest/gtest.h>
 

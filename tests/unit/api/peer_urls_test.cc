@@ -1,4 +1,4 @@
-#include "libkv/api/peer_urls.h"
+#include "libkv/api/maintenance/peer_urls.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "libkv/api/request_log.h"
+#include "libkv/api/call/request_log.h"
 
 #include <gtest/gtest.h>
 

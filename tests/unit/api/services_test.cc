@@ -1,5 +1,5 @@
+#include "libkv/api/kv/reads.h"
 #include "libkv/api/proto/health.pb.h"
-#include "libkv/api/reads.h"
 #include "tests/unit/api/services_fixture.h"
 
 namespace kv::api {

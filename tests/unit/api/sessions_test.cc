@@ -1,4 +1,4 @@
-#include "libkv/api/sessions.h"
+#include "libkv/api/kv/sessions.h"
 
 #include "libkv/api/proto/sessions.pb.h"
 #include "tests/unit/api/services_fixture.h"

@@ -2,8 +2,8 @@
 #include <condition_variable>
 #include <mutex>
 
-#include "libkv/api/snapshot_streams.h"
-#include "libkv/bbolt/format.h"
+#include "libkv/api/maintenance/snapshot_streams.h"
+#include "libkv/etcd/bbolt/format.h"
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/stream_reader.h"
 #include "tests/support/wait_limit.h"

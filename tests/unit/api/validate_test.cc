@@ -1,4 +1,4 @@
-#include "libkv/api/validate.h"
+#include "libkv/api/kv/validate.h"
 
 #include <gtest/gtest.h>
 

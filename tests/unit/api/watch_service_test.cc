@@ -3,7 +3,7 @@
 #include <deque>
 #include <mutex>
 
-#include "libkv/api/errors.h"
+#include "libkv/api/call/errors.h"
 #include "tests/support/wait_limit.h"
 #include "tests/unit/api/services_fixture.h"
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 
 namespace kv {
 namespace {

@@ -2,8 +2,8 @@
 #include "libkv/etcd/buckets.h"
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/snapshot_stream.h"
-#include "libkv/mvcc/etcd_row.h"
-#include "tests/unit/bbolt/database_fixture.h"
+#include "libkv/mvcc/rows/etcd_row.h"
+#include "tests/unit/etcd/bbolt/database_fixture.h"
 #include "tests/unit/snapshot/snapshot_fixture.h"
 
 namespace kv {

@@ -8,7 +8,7 @@
 #include "libraft/base/bytes.h"
 #include "libraft/disk/crc32c.h"
 #include "tests/support/temporary_directory.h"
-#include "tests/unit/bbolt/database_fixture.h"
+#include "tests/unit/etcd/bbolt/database_fixture.h"
 
 namespace kv {
 namespace {

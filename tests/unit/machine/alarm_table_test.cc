@@ -1,8 +1,8 @@
-#include "libkv/machine/alarm_table.h"
+#include "libkv/machine/tables/alarm_table.h"
 
 #include <gtest/gtest.h>
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "tests/unit/machine/machine_fixture.h"
 
 namespace kv {

@@ -6,7 +6,7 @@
 
 #include "libkv/auth/auth_table.h"
 #include "libkv/machine/command_version.h"
-#include "libkv/machine/state_directory.h"
+#include "libkv/machine/states/state_directory.h"
 #include "libkv/mvcc/store.h"
 #include "libkv/session/session_table.h"
 #include "tests/unit/machine/install_fixture.h"

@@ -1,6 +1,6 @@
 // Tests for every operation that each of its permissions is required (ETCD_API.md#permissions,
 // KNOWN_BUGS.md#b100), and that a rejected operation changes nothing.
-#include "libkv/machine/authorize.h"
+#include "libkv/machine/apply/authorize.h"
 
 #include <gtest/gtest.h>
 

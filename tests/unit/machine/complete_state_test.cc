@@ -1,5 +1,5 @@
 // Which databases of a member fit its log, and that tools read whatever a member starts from.
-#include "libkv/machine/complete_state.h"
+#include "libkv/machine/states/complete_state.h"
 
 #include <gtest/gtest.h>
 

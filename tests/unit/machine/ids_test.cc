@@ -1,4 +1,4 @@
-#include "libkv/machine/ids.h"
+#include "libkv/machine/tables/ids.h"
 
 #include <gtest/gtest.h>
 

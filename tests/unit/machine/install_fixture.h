@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "libkv/machine/state_directory.h"
+#include "libkv/machine/states/state_directory.h"
 #include "tests/unit/machine/machine_fixture.h"
 
 namespace kv::installing {

@@ -1,4 +1,4 @@
-#include "libkv/machine/member_table.h"
+#include "libkv/machine/tables/member_table.h"
 
 #include <gtest/gtest.h>
 

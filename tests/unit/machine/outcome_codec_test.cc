@@ -1,4 +1,4 @@
-#include "libkv/machine/outcome_codec.h"
+#include "libkv/machine/encoding/outcome_codec.h"
 
 #include <gtest/gtest.h>
 

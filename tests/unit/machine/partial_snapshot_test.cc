@@ -1,4 +1,4 @@
-#include "libkv/machine/partial_snapshot.h"
+#include "libkv/machine/states/partial_snapshot.h"
 
 #include <leveldb/env.h>
 

@@ -1,5 +1,5 @@
 // The state at an earlier revision, from the history of the newest one.
-#include "libkv/machine/past_state.h"
+#include "libkv/machine/states/past_state.h"
 
 #include "libkv/snapshot/state_sink.h"
 #include "tests/unit/machine/machine_fixture.h"

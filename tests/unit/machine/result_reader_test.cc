@@ -2,8 +2,8 @@
 
 #include <random>
 
-#include "libkv/machine/outcome_codec.h"
-#include "libkv/machine/unread_results.h"
+#include "libkv/machine/apply/unread_results.h"
+#include "libkv/machine/encoding/outcome_codec.h"
 #include "tests/unit/machine/machine_fixture.h"
 
 namespace kv {

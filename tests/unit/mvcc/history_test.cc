@@ -1,4 +1,4 @@
-#include "libkv/mvcc/history.h"
+#include "libkv/mvcc/index/history.h"
 
 #include <gtest/gtest.h>
 

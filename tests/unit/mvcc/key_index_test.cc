@@ -1,4 +1,4 @@
-#include "libkv/mvcc/key_index.h"
+#include "libkv/mvcc/index/key_index.h"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "libkv/mvcc/epoch.h"
+#include "libkv/mvcc/index/epoch.h"
 #include "libraft/base/random.h"
 
 namespace kv {

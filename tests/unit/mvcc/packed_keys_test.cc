@@ -1,4 +1,4 @@
-#include "libkv/mvcc/packed_keys.h"
+#include "libkv/mvcc/index/packed_keys.h"
 
 #include <gtest/gtest.h>
 

@@ -8,9 +8,9 @@
 #include <string>
 
 #include "libkv/mvcc/database_snapshot.h"
-#include "libkv/mvcc/record.h"
-#include "libkv/mvcc/slice.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/database.h"
+#include "libkv/mvcc/storage/slice.h"
 #include "libraft/base/random.h"
 #include "libraft/disk/read_only.h"
 #include "tests/support/fault_env.h"

@@ -1,4 +1,4 @@
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 
 #include <gtest/gtest.h>
 

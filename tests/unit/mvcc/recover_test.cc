@@ -1,4 +1,4 @@
-#include "libkv/mvcc/recover.h"
+#include "libkv/mvcc/rows/recover.h"
 
 #include <filesystem>
 #include <fstream>

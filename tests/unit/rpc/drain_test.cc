@@ -5,7 +5,7 @@
 #include <future>
 #include <optional>
 
-#include "libkv/rpc/h2_session.h"
+#include "libkv/rpc/http2/h2_session.h"
 #include "tests/support/descriptor_limit.h"
 #include "tests/support/temporary_directory.h"
 #include "tests/support/wait_limit.h"

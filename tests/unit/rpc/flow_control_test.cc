@@ -1,7 +1,7 @@
 // Tests that a call whose response is large, or is not read, delays no other call of its connection.
 #include <gtest/gtest.h>
 
-#include "libkv/rpc/grpc_frame.h"
+#include "libkv/rpc/grpc/grpc_frame.h"
 #include "libkv/rpc/limits.h"
 #include "tests/unit/rpc/raw_socket.h"
 #include "tests/unit/rpc/support.h"

@@ -3,8 +3,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "libkv/rpc/http_get.h"
-#include "libkv/rpc/http_text.h"
+#include "libkv/rpc/http/http_get.h"
+#include "libkv/rpc/http/http_text.h"
 #include "tests/unit/rpc/raw_socket.h"
 #include "tests/unit/rpc/support.h"
 

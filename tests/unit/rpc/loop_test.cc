@@ -1,4 +1,4 @@
-#include "libkv/rpc/loop.h"
+#include "libkv/rpc/loop/loop.h"
 
 #include <gtest/gtest.h>
 

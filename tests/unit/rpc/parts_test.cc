@@ -3,17 +3,17 @@
 
 #include <vector>
 
-#include "libkv/rpc/client_status.h"
-#include "libkv/rpc/grpc_frame.h"
-#include "libkv/rpc/gzip.h"
-#include "libkv/rpc/keepalive.h"
-#include "libkv/rpc/percent.h"
+#include "libkv/rpc/client/client_status.h"
+#include "libkv/rpc/grpc/grpc_frame.h"
+#include "libkv/rpc/grpc/gzip.h"
+#include "libkv/rpc/grpc/timeout.h"
+#include "libkv/rpc/http/percent.h"
+#include "libkv/rpc/http2/keepalive.h"
+#include "libkv/rpc/http2/send_queue.h"
+#include "libkv/rpc/loop/timer_wheel.h"
+#include "libkv/rpc/loop/write_size.h"
 #include "libkv/rpc/rate_limiter.h"
-#include "libkv/rpc/registry.h"
-#include "libkv/rpc/send_queue.h"
-#include "libkv/rpc/timeout.h"
-#include "libkv/rpc/timer_wheel.h"
-#include "libkv/rpc/write_size.h"
+#include "libkv/rpc/server/registry.h"
 
 namespace kv::rpc {
 namespace {

@@ -5,7 +5,7 @@
 #include <random>
 #include <sstream>
 
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/snapshot/block_decompressor.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/bytes.h"

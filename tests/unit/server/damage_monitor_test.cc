@@ -4,7 +4,7 @@
 #include <leveldb/write_batch.h>
 
 #include "libkv/lease/lease_row.h"
-#include "libkv/machine/replicated_state.h"
+#include "libkv/machine/tables/replicated_state.h"
 #include "tests/support/fault_env.h"
 #include "tests/unit/server/fake_member_context.h"
 

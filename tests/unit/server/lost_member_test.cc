@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "libkv/machine/command_version.h"
-#include "libkv/machine/ids.h"
+#include "libkv/machine/tables/ids.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "tests/unit/server/members_fixture.h"
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "libkv/mvcc/configuration_row.h"
+#include "libkv/mvcc/rows/configuration_row.h"
 #include "libkv/mvcc/store.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libkv/snapshot/state_source.h"

@@ -1,5 +1,5 @@
 // Reads a state as a snapshot while writes continue, and builds a state from it.
-#include "libkv/mvcc/record.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libraft/base/bytes.h"
 #include "tests/unit/snapshot/snapshot_fixture.h"
 

@@ -1,4 +1,4 @@
-#include "tools/common/atomic_file.h"
+#include "tools/common/files/atomic_file.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "tools/common/escape.h"
+#include "tools/common/output/escape.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "tools/common/histogram.h"
+#include "tools/common/output/histogram.h"
 
 #include <gtest/gtest.h>
 

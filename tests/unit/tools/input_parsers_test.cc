@@ -8,7 +8,7 @@
 #include <sstream>
 
 #include "libraft/base/base64.h"
-#include "tools/common/timestamp.h"
+#include "tools/common/output/timestamp.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/saved_settings.h"
 #include "tools/kvctl/transfer/import_line.h"

@@ -1,4 +1,4 @@
-#include "tools/common/join_token.h"
+#include "tools/common/cluster/join_token.h"
 
 #include <gtest/gtest.h>
 

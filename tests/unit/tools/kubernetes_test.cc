@@ -1,4 +1,4 @@
-#include "tools/common/kubernetes.h"
+#include "tools/common/keys/kubernetes.h"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // The commands for members: those of etcdctl, and those that only kvctl has.
 #include "tests/unit/tools/kvctl_fixture.h"
-#include "tools/common/exit_codes.h"
-#include "tools/common/join_token.h"
+#include "tools/common/cli/exit_codes.h"
+#include "tools/common/cluster/join_token.h"
 
 namespace tools::kvctl {
 namespace {

@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "tools/common/exit_codes.h"
+#include "tools/common/cli/exit_codes.h"
 #include "tools/kvd/preflight.h"
 
 namespace tools::kvd {

@@ -1,8 +1,8 @@
-#include "tools/common/options.h"
+#include "tools/common/cli/options.h"
 
 #include <gtest/gtest.h>
 
-#include "tools/common/help.h"
+#include "tools/common/cli/help.h"
 
 namespace tools {
 namespace {

@@ -6,13 +6,13 @@
 #include <ctime>
 #include <sstream>
 
-#include "tools/common/json_writer.h"
-#include "tools/common/line_reader.h"
-#include "tools/common/progress.h"
-#include "tools/common/suggestion.h"
-#include "tools/common/table.h"
-#include "tools/common/timestamp.h"
-#include "tools/common/units.h"
+#include "tools/common/cli/suggestion.h"
+#include "tools/common/files/line_reader.h"
+#include "tools/common/output/json_writer.h"
+#include "tools/common/output/progress.h"
+#include "tools/common/output/table.h"
+#include "tools/common/output/timestamp.h"
+#include "tools/common/output/units.h"
 
 namespace tools {
 namespace {

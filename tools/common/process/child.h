@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/common/process/signals.h"
 #include "tools/common/process/supervisor.h"
 

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "tools/common/exit_codes.h"
+#include "tools/common/cli/exit_codes.h"
 
 namespace tools {
 

@@ -21,7 +21,7 @@
 #include <string_view>
 #include <vector>
 
-#include "tools/common/exit_codes.h"
+#include "tools/common/cli/exit_codes.h"
 
 namespace tools {
 namespace {

@@ -2,8 +2,8 @@
 #include <array>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "tools/common/line_reader.h"
-#include "tools/common/password.h"
+#include "tools/common/cli/password.h"
+#include "tools/common/files/line_reader.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/auth_output.h"
 #include "tools/kvctl/output/output.h"

@@ -1,4 +1,4 @@
-#include "tools/common/progress.h"
+#include "tools/common/output/progress.h"
 #include "tools/kvctl/bench/bench_kubernetes.h"
 #include "tools/kvctl/bench/bench_load.h"
 #include "tools/kvctl/bench/bench_plan.h"

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "libkv/client/client.h"
-#include "tools/common/histogram.h"
+#include "tools/common/output/histogram.h"
 #include "tools/kvctl/bench/bench_plan.h"
 #include "tools/kvctl/settings.h"
 

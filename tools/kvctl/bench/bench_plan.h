@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "tools/common/options.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/options.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvctl {
 

@@ -2,8 +2,8 @@
 
 #include <array>
 
-#include "tools/common/json_writer.h"
-#include "tools/common/units.h"
+#include "tools/common/output/json_writer.h"
+#include "tools/common/output/units.h"
 
 namespace tools::kvctl {
 namespace {

@@ -1,6 +1,6 @@
 // downgrade cancel: confirms an upgrade of the cluster.
 #include "libkv/api/proto/rpc.pb.h"
-#include "tools/common/escape.h"
+#include "tools/common/output/escape.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/auth_output.h"
 

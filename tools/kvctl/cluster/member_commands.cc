@@ -2,7 +2,7 @@
 #include <array>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "tools/common/escape.h"
+#include "tools/common/output/escape.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/member_output.h"

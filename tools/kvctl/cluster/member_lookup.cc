@@ -3,8 +3,8 @@
 #include <vector>
 
 #include "libraft/base/text.h"
-#include "tools/common/escape.h"
-#include "tools/common/units.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/units.h"
 
 namespace tools::kvctl {
 namespace {

@@ -1,6 +1,6 @@
 // move-leader: finds the leader first, because only the leader can transfer its leadership.
 #include "libkv/api/proto/rpc.pb.h"
-#include "tools/common/escape.h"
+#include "tools/common/output/escape.h"
 #include "tools/kvctl/cluster/endpoint_query.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"

@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "tools/common/escape.h"
+#include "tools/common/output/escape.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/cluster/wait_loop.h"
 #include "tools/kvctl/command.h"

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <thread>
 
-#include "tools/common/units.h"
+#include "tools/common/output/units.h"
 
 namespace tools::kvctl {
 namespace {

@@ -4,8 +4,8 @@
 #include <map>
 #include <utility>
 
-#include "libkv/rpc/http_get.h"
-#include "tools/common/escape.h"
+#include "libkv/rpc/http/http_get.h"
+#include "tools/common/output/escape.h"
 #include "tools/kvctl/cluster/endpoint_query.h"
 #include "tools/kvctl/keys/history.h"
 

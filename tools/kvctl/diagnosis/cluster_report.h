@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/metric_values.h"
 

@@ -3,8 +3,8 @@
 #include <chrono>
 #include <thread>
 
-#include "tools/common/escape.h"
-#include "tools/common/table.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/table.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/findings.h"
 #include "tools/kvctl/output/output.h"

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "libraft/disk/disk_env.h"
-#include "tools/common/escape.h"
-#include "tools/common/units.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/units.h"
 
 namespace tools::kvctl {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <limits>
 
-#include "tools/common/units.h"
+#include "tools/common/output/units.h"
 
 namespace tools::kvctl {
 namespace {

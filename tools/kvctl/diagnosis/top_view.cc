@@ -6,8 +6,8 @@
 #include <map>
 #include <utility>
 
-#include "tools/common/escape.h"
-#include "tools/common/units.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/units.h"
 #include "tools/kvctl/diagnosis/findings.h"
 
 namespace tools::kvctl {

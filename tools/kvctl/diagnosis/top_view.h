@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "libkv/api/proto/load.pb.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/kvctl/diagnosis/cluster_report.h"
 
 namespace tools::kvctl {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "tools/common/escape.h"
+#include "tools/common/output/escape.h"
 
 namespace tools::kvctl {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "libkv/client/txn.h"
-#include "tools/common/options.h"
+#include "tools/common/cli/options.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {

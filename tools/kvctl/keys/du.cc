@@ -1,6 +1,6 @@
 // du: prints the size and number of the keys below a prefix, by directory.
 #include "libkv/client/pages.h"
-#include "tools/common/key_usage.h"
+#include "tools/common/keys/key_usage.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/keys/tree_options.h"

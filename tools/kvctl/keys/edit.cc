@@ -7,9 +7,9 @@
 #include <fstream>
 #include <sstream>
 
-#include "tools/common/escape.h"
+#include "tools/common/files/scratch_directory.h"
+#include "tools/common/output/escape.h"
 #include "tools/common/process/child.h"
-#include "tools/common/scratch_directory.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/conditions.h"
 #include "tools/kvctl/keys/request_options.h"

@@ -5,7 +5,7 @@
 
 #include "libkv/api/proto/history.pb.h"
 #include "libraft/base/units.h"
-#include "tools/common/connection.h"
+#include "tools/common/cluster/connection.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {

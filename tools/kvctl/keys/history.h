@@ -6,7 +6,7 @@
 #include <string>
 
 #include "libkv/client/watcher.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvctl {
 

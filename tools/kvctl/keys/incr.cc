@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "libkv/client/txn.h"
-#include "tools/common/units.h"
+#include "tools/common/output/units.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"

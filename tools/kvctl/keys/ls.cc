@@ -1,7 +1,7 @@
 // ls: lists the names directly below a prefix, like the files in a directory.
 #include "libkv/client/pages.h"
-#include "tools/common/json_writer.h"
-#include "tools/common/terminal.h"
+#include "tools/common/output/json_writer.h"
+#include "tools/common/output/terminal.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/tree_options.h"
 

@@ -1,7 +1,7 @@
 #include "tools/kvctl/keys/past_state.h"
 
 #include "libkv/api/proto/history.pb.h"
-#include "tools/common/timestamp.h"
+#include "tools/common/output/timestamp.h"
 
 namespace tools::kvctl {
 namespace {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "libkv/client/client.h"
-#include "tools/common/options.h"
+#include "tools/common/cli/options.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {

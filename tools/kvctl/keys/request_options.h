@@ -3,7 +3,7 @@
 
 #include <array>
 
-#include "tools/common/options.h"
+#include "tools/common/cli/options.h"
 
 namespace tools::kvctl {
 

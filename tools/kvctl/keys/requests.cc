@@ -2,8 +2,8 @@
 
 #include "libkv/client/txn.h"
 #include "libraft/base/base64.h"
-#include "tools/common/escape.h"
-#include "tools/common/units.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/units.h"
 
 namespace tools::kvctl {
 namespace {

@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "libkv/client/pages.h"
-#include "tools/common/terminal.h"
+#include "tools/common/output/terminal.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/tree_options.h"
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "tools/common/tree_options.h"
+#include "tools/common/keys/tree_options.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/past_state.h"
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <optional>
 
-#include "tools/common/escape.h"
-#include "tools/common/line_reader.h"
-#include "tools/common/units.h"
+#include "tools/common/files/line_reader.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/units.h"
 #include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvctl {
 

@@ -4,7 +4,7 @@
 #include <cstring>
 #include <fstream>
 
-#include "tools/common/line_reader.h"
+#include "tools/common/files/line_reader.h"
 
 namespace tools::kvctl {
 namespace {

@@ -4,7 +4,7 @@
 #include <istream>
 #include <string>
 
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvctl {
 

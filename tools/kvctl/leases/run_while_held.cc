@@ -3,7 +3,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "tools/common/escape.h"
+#include "tools/common/output/escape.h"
 
 namespace tools::kvctl {
 namespace {

@@ -1,6 +1,6 @@
 #include "tools/kvctl/output/auth_output.h"
 
-#include "tools/common/escape.h"
+#include "tools/common/output/escape.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {

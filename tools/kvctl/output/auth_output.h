@@ -4,7 +4,7 @@
 #include <string>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "tools/common/terminal.h"
+#include "tools/common/output/terminal.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/output.h"
 

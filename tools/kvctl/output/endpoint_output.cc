@@ -1,10 +1,10 @@
 #include "tools/kvctl/output/endpoint_output.h"
 
 #include "libraft/base/text.h"
-#include "tools/common/escape.h"
-#include "tools/common/table.h"
-#include "tools/common/terminal.h"
-#include "tools/common/units.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/table.h"
+#include "tools/common/output/terminal.h"
+#include "tools/common/output/units.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {

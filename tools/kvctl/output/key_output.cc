@@ -1,7 +1,7 @@
 // Prints the responses that contain keys. There is a namespace for each format.
-#include "tools/common/escape.h"
-#include "tools/common/kubernetes.h"
-#include "tools/common/terminal.h"
+#include "tools/common/keys/kubernetes.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/terminal.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {

@@ -3,10 +3,10 @@
 #include <sstream>
 
 #include "libraft/base/text.h"
-#include "tools/common/escape.h"
-#include "tools/common/join_token.h"
-#include "tools/common/table.h"
-#include "tools/common/terminal.h"
+#include "tools/common/cluster/join_token.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/table.h"
+#include "tools/common/output/terminal.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {

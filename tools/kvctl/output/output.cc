@@ -1,7 +1,7 @@
 #include "tools/kvctl/output/output.h"
 
-#include "tools/common/kubernetes.h"
-#include "tools/common/terminal.h"
+#include "tools/common/keys/kubernetes.h"
+#include "tools/common/output/terminal.h"
 
 namespace tools::kvctl {
 namespace {

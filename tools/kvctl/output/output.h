@@ -7,7 +7,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/json/message.h"
-#include "tools/common/json_writer.h"
+#include "tools/common/output/json_writer.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/settings.h"
 
@@ -17,7 +17,7 @@ namespace tools::kvctl {
 struct Style {
   Format format = Format::kSimple;
   bool hex = false;
-  bool decode = false;  ///< see tools/common/kubernetes.h
+  bool decode = false;  ///< see tools/common/keys/kubernetes.h
   bool keys_only = false;
   bool values_only = false;
   bool nul_terminated = false;  ///< --print0: end keys and values with a NUL byte instead of a newline

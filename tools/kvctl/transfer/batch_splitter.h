@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <span>
 
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvctl {
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "libkv/client/pages.h"
-#include "tools/common/key_diff.h"
+#include "tools/common/keys/key_diff.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {

@@ -2,8 +2,8 @@
 #include <map>
 
 #include "libkv/client/pages.h"
-#include "tools/common/progress.h"
-#include "tools/common/units.h"
+#include "tools/common/output/progress.h"
+#include "tools/common/output/units.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/past_state.h"
 #include "tools/kvctl/output/output.h"

@@ -2,9 +2,9 @@
 #include <fstream>
 #include <random>
 
-#include "tools/common/escape.h"
-#include "tools/common/progress.h"
-#include "tools/common/units.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/progress.h"
+#include "tools/common/output/units.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"

@@ -6,8 +6,8 @@
 
 #include "libraft/base/base64.h"
 #include "libraft/base/units.h"
-#include "tools/common/escape.h"
-#include "tools/common/line_reader.h"
+#include "tools/common/files/line_reader.h"
+#include "tools/common/output/escape.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {

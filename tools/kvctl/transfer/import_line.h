@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvctl {
 

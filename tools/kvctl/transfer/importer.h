@@ -12,7 +12,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libraft/base/worker.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/kvctl/transfer/batch_splitter.h"
 #include "tools/kvctl/transfer/import_line.h"
 

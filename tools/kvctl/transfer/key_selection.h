@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "libkv/client/client.h"
-#include "tools/common/key_diff.h"
+#include "tools/common/keys/key_diff.h"
 
 namespace tools::kvctl {
 

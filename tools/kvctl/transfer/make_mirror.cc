@@ -4,8 +4,8 @@
 
 #include "libkv/client/pages.h"
 #include "libkv/client/watcher.h"
+#include "tools/common/output/progress.h"
 #include "tools/common/process/signals.h"
-#include "tools/common/progress.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/leases/run_while_held.h"
 #include "tools/kvctl/transfer/mirror_writer.h"

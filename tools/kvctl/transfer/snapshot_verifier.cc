@@ -1,7 +1,7 @@
 #include "tools/kvctl/transfer/snapshot_verifier.h"
 
-#include "libkv/bbolt/format.h"
-#include "tools/common/error_exit.h"
+#include "libkv/etcd/bbolt/format.h"
+#include "tools/common/cli/error_exit.h"
 
 namespace tools::kvctl {
 

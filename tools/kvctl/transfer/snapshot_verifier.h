@@ -6,10 +6,10 @@
 #include <string>
 #include <string_view>
 
-#include "libkv/mvcc/recover.h"
+#include "libkv/mvcc/rows/recover.h"
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/stream_reader.h"
-#include "tools/common/outcome.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools::kvctl {
 

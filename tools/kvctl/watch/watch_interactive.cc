@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "tools/common/line_reader.h"
+#include "tools/common/files/line_reader.h"
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/keys/txn_parser.h"
 #include "tools/kvctl/watch/watch_events.h"

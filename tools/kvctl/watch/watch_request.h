@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "libkv/client/watcher.h"
-#include "tools/common/options.h"
+#include "tools/common/cli/options.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/request_options.h"
 

@@ -1,0 +1,103 @@
+#include "libkv/api/auth/http_access.h"
+
+#include <algorithm>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include "libkv/rpc/http/http_text.h"
+
+namespace kv::api {
+namespace {
+
+using rpc::HttpRequest;
+using rpc::HttpResponse;
+
+/// Returns the host of "host:port", "[address]:port", or either without a port.
+std::string_view host_of(std::string_view authority) {
+  if (authority.starts_with('[')) return authority.substr(1, authority.find(']') - 1);
+  return authority.substr(0, authority.rfind(':'));
+}
+
+bool is_permitted(const std::vector<std::string>& list, std::string_view value) {
+  return std::ranges::any_of(
+      list, [value](const std::string& one) { return one == "*" || (!value.empty() && one == value); });
+}
+
+bool may_use_host(const HttpAccess& access, const HttpRequest& request) {
+  if (request.has_tls || access.hosts.empty()) return true;
+  const std::string_view authority = rpc::find(request.headers, "host").value_or("");
+  return is_permitted(access.hosts, rpc::lower_case(host_of(authority)));
+}
+
+rpc::Metadata cors_headers(const HttpAccess& access, const HttpRequest& request) {
+  const std::string_view origin = rpc::find(request.headers, "origin").value_or("");
+  if (!is_permitted(access.origins, origin)) return {};
+  const bool everyone = std::ranges::count(access.origins, "*") != 0;
+  rpc::Metadata headers{{"Access-Control-Allow-Headers", "accept, content-type, authorization"},
+                        {"Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE"},
+                        {"Access-Control-Allow-Origin", everyone ? "*" : std::string(origin)}};
+  if (!everyone) headers.emplace_back("Vary", "Origin");
+  return headers;
+}
+
+void add(HttpResponse& response, const rpc::Metadata& headers) {
+  response.headers.insert(response.headers.end(), headers.begin(), headers.end());
+}
+
+/// Adds headers to a response that is sent in pieces.
+class ExchangeWithHeaders final : public rpc::HttpExchange {
+ public:
+  ExchangeWithHeaders(std::shared_ptr<rpc::HttpExchange> next, rpc::Metadata headers)
+      : next_(std::move(next)), headers_(std::move(headers)) {}
+
+  void begin(HttpResponse head) override {
+    add(head, headers_);
+    next_->begin(std::move(head));
+  }
+  void write(std::string piece) override { next_->write(std::move(piece)); }
+  void end() override { next_->end(); }
+  [[nodiscard]] std::size_t queued_bytes() const override { return next_->queued_bytes(); }
+  void post(std::function<void()> work) override { next_->post(std::move(work)); }
+  void post_slow(std::function<void()> work) override { next_->post_slow(std::move(work)); }
+  void on_closed(std::function<void()> closed) override { next_->on_closed(std::move(closed)); }
+  void post_urgent(std::function<void()> work) override { next_->post_urgent(std::move(work)); }
+  [[nodiscard]] bool congested() const override { return next_->congested(); }
+  void report_limit(std::string_view limit) override { next_->report_limit(limit); }
+  void post_next_piece(std::function<void()> work) override { next_->post_next_piece(std::move(work)); }
+  void read_body(const BodyReader& reader) override { next_->read_body(reader); }
+  void pause_body(bool paused) override { next_->pause_body(paused); }
+
+ private:
+  const std::shared_ptr<rpc::HttpExchange> next_;  // shared with the connection
+  const rpc::Metadata headers_;
+};
+
+}  // namespace
+
+rpc::HttpHandler with_http_access(HttpAccess access, rpc::HttpHandler next) {
+  for (std::string& host : access.hosts) {
+    host = rpc::lower_case(host.starts_with('[') ? host_of(host) : std::string_view(host));
+  }
+  return [access = std::move(access), next = std::move(next)](HttpRequest request,
+                                                              std::function<void(HttpResponse)> answer) {
+    if (!may_use_host(access, request)) {
+      HttpResponse refusal = rpc::plain_response(421);
+      refusal.body =
+          "The host name of this request is not permitted. Use TLS, or add the name to --host-whitelist.\n";
+      return answer(std::move(refusal));
+    }
+    rpc::Metadata headers = cors_headers(access, request);
+    if (request.method == "OPTIONS") {
+      return answer({.content_type = {}, .body = {}, .headers = std::move(headers)});
+    }
+    if (headers.empty()) return next(std::move(request), std::move(answer));
+    request.exchange = std::make_shared<ExchangeWithHeaders>(std::move(request.exchange), headers);
+    next(std::move(request), [answer = std::move(answer), headers](HttpResponse response) {
+      add(response, headers);
+      answer(std::move(response));
+    });
+  };
+}
+
+}  // namespace kv::api

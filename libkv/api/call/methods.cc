@@ -1,0 +1,265 @@
+#include "libkv/api/call/methods.h"
+
+#include <array>
+#include <string>
+#include <type_traits>
+#include <unordered_map>
+#include <utility>
+
+#include "libkv/api/call/election_gate.h"
+#include "libkv/api/call/services.h"
+#include "libkv/api/call/unary.h"
+#include "libkv/api/proto/methods.pb.h"
+#include "libraft/base/check.h"
+
+namespace kv::api {
+namespace {
+
+using rpc::CallPtr;
+using StatePtr = std::shared_ptr<SharedState>;
+
+/// What precedes serve(). The order decides which of several errors a client sees.
+enum class Steps : std::uint8_t {
+  kDecodeAndCheck,
+  kCheckAndDecode,
+  kCheck,   ///< the request is ignored
+  kDecode,  ///< without the checks of etcd's services
+};
+
+/// Decodes a request, makes the checks that are common to all methods, and calls `next(request)`.
+template <Steps kSteps, class Request, class Next>
+void prepare(const Context& context, const CallPtr& call, std::string_view bytes, LearnerPolicy learners,
+             const Next& next, bool is_stream = false) {
+  MessageArena arena;
+  auto& request = arena.make<Request>();
+  constexpr bool kDecodesFirst = kSteps == Steps::kDecodeAndCheck || kSteps == Steps::kDecode;
+  if (kDecodesFirst && !parse(call, bytes, request)) return;
+  if constexpr (kSteps != Steps::kDecode) {
+    if constexpr (std::is_same_v<Request, etcdserverpb::RangeRequest>) {
+      if (learners == LearnerPolicy::kServeSerializable && !request.serializable())
+        learners = LearnerPolicy::kRefuse;
+    }
+    if (auto refusal = intercept(context, *call, learners, is_stream))
+      return refuse(call, std::move(*refusal));
+  }
+  if (kSteps == Steps::kCheckAndDecode && !parse(call, bytes, request)) return;
+  if constexpr (std::is_same_v<Request, etcdserverpb::TxnRequest>) {
+    track_request(context, *call, bytes.size(), request);
+  } else if constexpr (std::is_same_v<Request, etcdserverpb::PutRequest>) {
+    track_request(context, *call, bytes.size(), request.key(), {});
+  } else if constexpr (std::is_same_v<Request, etcdserverpb::RangeRequest> ||
+                       std::is_same_v<Request, etcdserverpb::DeleteRangeRequest>) {
+    track_request(context, *call, bytes.size(), request.key(), request.range_end());
+  }
+  next(request);
+}
+
+template <Steps kSteps, class Request>
+void add_unary(const Method& method, rpc::Server& server, const Context& context, const StatePtr&) {
+  server.add_unary(std::string(method.path),
+                   after_election(context, [&context, learners = method.learners](const CallPtr& call,
+                                                                                  std::string_view bytes) {
+                     prepare<kSteps, Request>(context, call, bytes, learners,
+                                              [&](Request& request) { serve(context, call, request); });
+                   }));
+}
+
+template <class Request>
+void add_unary_with_state(const Method& method, rpc::Server& server, const Context& context,
+                          const StatePtr& state) {
+  server.add_unary(
+      std::string(method.path), after_election(context, [&context, learners = method.learners, state](
+                                                            const CallPtr& call, std::string_view bytes) {
+        prepare<Steps::kCheckAndDecode, Request>(
+            context, call, bytes, learners, [&](Request& request) { serve(context, call, request, *state); });
+      }));
+}
+
+/// A call with one request and several responses. Further requests are ignored.
+template <class Request>
+class ServerStream final : public rpc::StreamHandler {
+ public:
+  ServerStream(const Context& context, LearnerPolicy learners, SharedState& state, CallPtr call)
+      : context_(context), learners_(learners), state_(state), call_(std::move(call)) {}
+
+  void on_message(std::string_view bytes) override {
+    if (std::exchange(asked_, true)) return;
+    prepare<Steps::kCheckAndDecode, Request>(
+        context_, call_, bytes, learners_,
+        [this](Request& request) { serve_stream(context_, call_, request, state_); }, true);
+  }
+  void on_half_close() override {
+    if (!asked_) refuse(call_, status_of(ApiError::kBadMessage));
+  }
+  void on_done() override {}
+
+ private:
+  const Context& context_;
+  const LearnerPolicy learners_;
+  SharedState& state_;
+  const CallPtr call_;
+  bool asked_ = false;
+};
+
+template <class Request>
+void add_server_stream(const Method& method, rpc::Server& server, const Context& context,
+                       const StatePtr& state) {
+  server.add_stream(
+      std::string(method.path),
+      streams_after_election(context, [&context, learners = method.learners, state](const CallPtr& call) {
+        return std::make_unique<ServerStream<Request>>(context, learners, *state, call);
+      }));
+}
+
+template <OpenCall* kOpen>
+void add_stream(const Method& method, rpc::Server& server, const Context& context, const StatePtr& state) {
+  server.add_stream(std::string(method.path),
+                    streams_after_election(context, [&context, state](const CallPtr& call) {
+                      return kOpen(context, call, *state);
+                    }));
+}
+
+// The kinds of lines in the table. The types of the messages come from the .proto files.
+
+/// One request and one response: serve().
+template <Steps kSteps = Steps::kDecodeAndCheck, class Request, class Response>
+constexpr Method unary(RpcMethod<Request, Response> name, Access access, std::string_view route = {},
+                       LearnerPolicy learners = LearnerPolicy::kRefuse) {
+  return {name, access, route, learners, add_unary<kSteps, Request>};
+}
+
+/// The same, if serve() uses the shared state.
+template <class Request, class Response>
+constexpr Method unary_with_state(RpcMethod<Request, Response> name, Access access, std::string_view route,
+                                  LearnerPolicy learners) {
+  return {name, access, route, learners, add_unary_with_state<Request>};
+}
+
+/// One request and several responses: serve_stream().
+template <class Request, class Response>
+constexpr Method server_stream(RpcMethod<Request, Response> name, Access access, std::string_view route = {},
+                               LearnerPolicy learners = LearnerPolicy::kRefuse) {
+  return {name, access, route, learners, add_server_stream<Request>};
+}
+
+/// Calls are handled by the object that `kOpen` creates.
+template <OpenCall* kOpen>
+constexpr Method stream(std::string_view name, Access access, std::string_view route = {},
+                        LearnerPolicy learners = LearnerPolicy::kRefuse) {
+  return {name, access, route, learners, add_stream<kOpen>};
+}
+
+/// To add a method, define it in a .proto file, add a line here, and declare its function in services.h.
+constexpr auto make_table() {
+  using enum Access;
+  using enum LearnerPolicy;
+  using enum Steps;
+  return std::to_array<Method>({
+      unary(etcdserverpb::KV::Range, kPerRequest, "/kv/range", kServeSerializable),
+      unary(etcdserverpb::KV::Put, kPerRequest, "/kv/put"),
+      unary(etcdserverpb::KV::DeleteRange, kPerRequest, "/kv/deleterange"),
+      unary(etcdserverpb::KV::Txn, kPerRequest, "/kv/txn"),
+      unary(etcdserverpb::KV::Compact, kAdmin, "/kv/compaction"),
+      server_stream(etcdserverpb::KV::RangeStream, kPerRequest),
+
+      unary(etcdserverpb::Lease::LeaseGrant, kPerRequest, "/lease/grant"),
+      unary(etcdserverpb::Lease::LeaseRevoke, kPerRequest, "/lease/revoke"),
+      unary(etcdserverpb::Lease::LeaseTimeToLive, kPerRequest, "/lease/timetolive"),
+      unary(etcdserverpb::Lease::LeaseLeases, kPerRequest, "/lease/leases"),
+      stream<open_keep_alive>(etcdserverpb::Lease::LeaseKeepAlive, kPerRequest, "/lease/keepalive"),
+
+      unary(kvd::Sessions::Open, kUser),
+      unary(kvd::History::RevisionAt, kUser),
+      unary(kvd::Load::Recent, kAdmin, {}, kServe),
+      stream<open_watch>(etcdserverpb::Watch::Watch, kPerRequest, "/watch"),
+
+      // Only administrators may change users and roles. The state machine checks that when it applies the
+      // command, because only then the caller's current roles are certain. Users may read their own entry and
+      // the roles that they have.
+      unary(etcdserverpb::Auth::AuthEnable, kPerRequest, "/auth/enable"),
+      unary(etcdserverpb::Auth::AuthDisable, kPerRequest, "/auth/disable"),
+      unary(etcdserverpb::Auth::AuthStatus, kEveryone, "/auth/status"),
+      unary(etcdserverpb::Auth::Authenticate, kEveryone, "/auth/authenticate"),
+      unary(etcdserverpb::Auth::UserAdd, kPerRequest, "/auth/user/add"),
+      unary(etcdserverpb::Auth::UserGet, kPerRequest, "/auth/user/get"),
+      unary(etcdserverpb::Auth::UserList, kPerRequest, "/auth/user/list"),
+      unary(etcdserverpb::Auth::UserDelete, kPerRequest, "/auth/user/delete"),
+      unary(etcdserverpb::Auth::UserChangePassword, kPerRequest, "/auth/user/changepw"),
+      unary(etcdserverpb::Auth::UserGrantRole, kPerRequest, "/auth/user/grant"),
+      unary(etcdserverpb::Auth::UserRevokeRole, kPerRequest, "/auth/user/revoke"),
+      unary(etcdserverpb::Auth::RoleAdd, kPerRequest, "/auth/role/add"),
+      unary(etcdserverpb::Auth::RoleGet, kPerRequest, "/auth/role/get"),
+      unary(etcdserverpb::Auth::RoleList, kPerRequest, "/auth/role/list"),
+      unary(etcdserverpb::Auth::RoleDelete, kPerRequest, "/auth/role/delete"),
+      unary(etcdserverpb::Auth::RoleGrantPermission, kPerRequest, "/auth/role/grant"),
+      unary(etcdserverpb::Auth::RoleRevokePermission, kPerRequest, "/auth/role/revoke"),
+
+      stream<open_lock>(v3lockpb::Lock::Lock, kPerRequest, "/lock/lock"),
+      unary(v3lockpb::Lock::Unlock, kPerRequest, "/lock/unlock"),
+      stream<open_campaign>(v3electionpb::Election::Campaign, kPerRequest, "/election/campaign"),
+      unary(v3electionpb::Election::Proclaim, kPerRequest, "/election/proclaim"),
+      unary(v3electionpb::Election::Resign, kPerRequest, "/election/resign"),
+      unary(v3electionpb::Election::Leader, kPerRequest, "/election/leader"),
+      stream<open_observe>(v3electionpb::Election::Observe, kPerRequest, "/election/observe"),
+
+      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberAdd, kAdmin, "/cluster/member/add"),
+      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberRemove, kAdmin, "/cluster/member/remove"),
+      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberUpdate, kAdmin, "/cluster/member/update"),
+      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberList, kUser, "/cluster/member/list"),
+      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberPromote, kAdmin, "/cluster/member/promote"),
+
+      unary<kCheck>(etcdserverpb::Maintenance::Status, kUser, "/maintenance/status", kServe),
+      unary<kCheckAndDecode>(etcdserverpb::Maintenance::MoveLeader, kAdmin,
+                             "/maintenance/transfer-leadership"),
+      // Every user may list alarms; only administrators may change them.
+      unary<kCheckAndDecode>(etcdserverpb::Maintenance::Alarm, kPerRequest, "/maintenance/alarm"),
+      unary<kCheck>(etcdserverpb::Maintenance::Defragment, kAdmin, "/maintenance/defragment", kServe),
+      unary<kCheckAndDecode>(etcdserverpb::Maintenance::Downgrade, kAdmin, "/maintenance/downgrade"),
+      unary_with_state(etcdserverpb::Maintenance::Hash, kAdmin, "/maintenance/hash", kServe),
+      unary_with_state(etcdserverpb::Maintenance::HashKV, kAdmin, "/maintenance/hashkv", kServe),
+      server_stream(etcdserverpb::Maintenance::Snapshot, kAdmin, "/maintenance/snapshot", kServe),
+
+      unary<kDecode>(grpc::health::v1::Health::Check, kEveryone, {}, kServe),
+      unary<kDecode>(grpc::health::v1::Health::List, kEveryone, {}, kServe),
+      stream<open_health_watch>(grpc::health::v1::Health::Watch, kEveryone, {}, kServe),
+  });
+}
+
+constexpr auto kMethods = make_table();
+static_assert(kMethods.size() == kRpcMethodCount, "the table must have every method of the .proto files");
+
+}  // namespace
+
+std::span<const Method> methods() {
+  return kMethods;
+}
+
+const Method* find_method(std::string_view path) {
+  static const auto by_path = [] {
+    std::unordered_map<std::string_view, const Method*> all;
+    for (const Method& method : kMethods) all.emplace(method.path, &method);
+    return all;
+  }();
+  const auto found = by_path.find(path);
+  return found == by_path.end() ? nullptr : found->second;
+}
+
+Access required_access(std::string_view path) {
+  const Method* const method = find_method(path);
+  return method == nullptr ? Access::kAdmin : method->access;
+}
+
+const google::protobuf::MethodDescriptor& definition_of(std::string_view path) {
+  std::string name(path.substr(1));
+  name[name.rfind('/')] = '.';
+  const auto* const found = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(name);
+  RAFT_CHECK(found != nullptr);
+  return *found;
+}
+
+void register_services(rpc::Server& server, const Context& context) {
+  const auto state = std::make_shared<SharedState>();  // shared by the handlers of the methods
+  for (const Method& method : kMethods) method.add(method, server, context, state);
+}
+
+}  // namespace kv::api

@@ -1,0 +1,109 @@
+// The functions that serve the methods. The table in methods.cc refers to them.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <memory>
+
+#include "libkv/api/context.h"
+#include "libkv/api/kv/long_reads.h"
+#include "libkv/api/maintenance/snapshot_streams.h"
+#include "libkv/api/proto/election.pb.h"
+#include "libkv/api/proto/health.pb.h"
+#include "libkv/api/proto/history.pb.h"
+#include "libkv/api/proto/load.pb.h"
+#include "libkv/api/proto/lock.pb.h"
+#include "libkv/api/proto/rpc.pb.h"
+#include "libkv/api/proto/sessions.pb.h"
+
+namespace kv::api {
+
+/// What the calls of a server share. Exists until the server is destroyed.
+struct SharedState {
+  LongReads long_reads;
+  SnapshotStreams snapshots;
+  /// Shared with renewals that wait for the leader, which may outlive the server.
+  std::shared_ptr<std::atomic<std::size_t>> waiting_renewals = std::make_shared<std::atomic<std::size_t>>(0);
+};
+
+/// Serves a request of a unary method: answers the call, now or later. May move from the request, which is
+/// valid until the function returns. Each of the lines below declares a function serve() for one type of
+/// request.
+template <class Request>
+using Serve = void(const Context& context, const rpc::CallPtr& call, Request& request);
+
+Serve<etcdserverpb::RangeRequest> serve;
+Serve<etcdserverpb::PutRequest> serve;
+Serve<etcdserverpb::DeleteRangeRequest> serve;
+Serve<etcdserverpb::TxnRequest> serve;
+Serve<etcdserverpb::CompactionRequest> serve;
+Serve<etcdserverpb::LeaseGrantRequest> serve;
+Serve<etcdserverpb::LeaseRevokeRequest> serve;
+Serve<etcdserverpb::LeaseTimeToLiveRequest> serve;
+Serve<etcdserverpb::LeaseLeasesRequest> serve;
+Serve<kvd::OpenSessionRequest> serve;
+Serve<kvd::RevisionAtRequest> serve;
+Serve<kvd::RecentLoadRequest> serve;
+Serve<etcdserverpb::AuthEnableRequest> serve;
+Serve<etcdserverpb::AuthDisableRequest> serve;
+Serve<etcdserverpb::AuthStatusRequest> serve;
+Serve<etcdserverpb::AuthenticateRequest> serve;
+Serve<etcdserverpb::AuthUserAddRequest> serve;
+Serve<etcdserverpb::AuthUserGetRequest> serve;
+Serve<etcdserverpb::AuthUserListRequest> serve;
+Serve<etcdserverpb::AuthUserDeleteRequest> serve;
+Serve<etcdserverpb::AuthUserChangePasswordRequest> serve;
+Serve<etcdserverpb::AuthUserGrantRoleRequest> serve;
+Serve<etcdserverpb::AuthUserRevokeRoleRequest> serve;
+Serve<etcdserverpb::AuthRoleAddRequest> serve;
+Serve<etcdserverpb::AuthRoleGetRequest> serve;
+Serve<etcdserverpb::AuthRoleListRequest> serve;
+Serve<etcdserverpb::AuthRoleDeleteRequest> serve;
+Serve<etcdserverpb::AuthRoleGrantPermissionRequest> serve;
+Serve<etcdserverpb::AuthRoleRevokePermissionRequest> serve;
+Serve<v3lockpb::UnlockRequest> serve;
+Serve<v3electionpb::ProclaimRequest> serve;
+Serve<v3electionpb::ResignRequest> serve;
+Serve<v3electionpb::LeaderRequest> serve;
+Serve<etcdserverpb::MemberAddRequest> serve;
+Serve<etcdserverpb::MemberRemoveRequest> serve;
+Serve<etcdserverpb::MemberUpdateRequest> serve;
+Serve<etcdserverpb::MemberListRequest> serve;
+Serve<etcdserverpb::MemberPromoteRequest> serve;
+Serve<etcdserverpb::StatusRequest> serve;
+Serve<etcdserverpb::MoveLeaderRequest> serve;
+Serve<etcdserverpb::AlarmRequest> serve;
+Serve<etcdserverpb::DefragmentRequest> serve;
+Serve<etcdserverpb::DowngradeRequest> serve;
+Serve<grpc::health::v1::HealthCheckRequest> serve;
+Serve<grpc::health::v1::HealthListRequest> serve;
+
+/// The same for methods that use the shared state, and for those with several responses.
+template <class Request>
+using ServeWithState = void(const Context& context, const rpc::CallPtr& call, Request& request,
+                            SharedState& state);
+
+ServeWithState<etcdserverpb::HashRequest> serve;
+ServeWithState<etcdserverpb::HashKVRequest> serve;
+ServeWithState<etcdserverpb::SnapshotRequest> serve_stream;
+ServeWithState<etcdserverpb::RangeRequest> serve_stream;
+
+/// Creates the handler of a call that receives several requests, or must be told when the client goes away.
+using OpenCall = std::unique_ptr<rpc::StreamHandler>(const Context& context, const rpc::CallPtr& call,
+                                                     SharedState& state);
+
+OpenCall open_watch;
+OpenCall open_keep_alive;
+OpenCall open_lock;
+OpenCall open_campaign;
+OpenCall open_observe;
+OpenCall open_health_watch;
+
+/// Reports a request of `bytes` to context.requests when its call ends. A transaction counts for the keys of
+/// its first operation.
+void track_request(const Context& context, rpc::ServerCall& call, std::size_t bytes, std::string_view key,
+                   std::string_view range_end);
+void track_request(const Context& context, rpc::ServerCall& call, std::size_t bytes,
+                   const etcdserverpb::TxnRequest& request);
+
+}  // namespace kv::api

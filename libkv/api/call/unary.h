@@ -1,0 +1,76 @@
+// Helpers for all methods: check and parse a request, send a response or an error.
+#pragma once
+
+#include <google/protobuf/arena.h>
+#include <google/protobuf/io/coded_stream.h>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "libkv/api/call/errors.h"
+#include "libkv/api/call/methods.h"
+#include "libkv/api/context.h"
+#include "libkv/api/proto/rpc.pb.h"
+#include "libkv/machine/command.h"
+
+namespace kv::api {
+
+inline void refuse(const rpc::CallPtr& call, rpc::Status status) {
+  if (status.message == kTooManyRequestsText)
+    return call->finish_at_limit("too_many_requests", std::move(status));
+  call->finish(std::move(status));
+}
+
+/// The checks that etcd makes before every method, in etcd's order. Returns the error if one fails. Also
+/// counts the request by the client's API version.
+std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCall& call,
+                                     LearnerPolicy learners, bool is_stream = false);
+/// The same with the policy that the table of methods has for this call.
+std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCall& call);
+
+/// An arena whose first block is on the stack, so that small messages need no heap allocation.
+class MessageArena {
+ public:
+  MessageArena() : arena_(block_, sizeof(block_)) {}
+  template <class Message>
+  Message& make() {
+    return *google::protobuf::Arena::CreateMessage<Message>(&arena_);
+  }
+
+ private:
+  alignas(8) char block_[2048];
+  google::protobuf::Arena arena_;
+};
+
+/// Maximum nesting of protobuf messages. Each nested transaction takes two levels, and the log accepts no
+/// deeper ones.
+inline constexpr int kMessageDepthMax = static_cast<int>(2 * kTxnDepthMax);
+
+/// Why a request could not be parsed, given the part of it that was.
+ApiError parse_error(const etcdserverpb::TxnRequest& partial);
+inline ApiError parse_error(const google::protobuf::Message& /*partial*/) {
+  return ApiError::kBadMessage;
+}
+
+/// Parses `bytes` into `request`. If they are not a valid message, answers the call with an error and returns
+/// false.
+template <class Message>
+bool parse(const rpc::CallPtr& call, std::string_view bytes, Message& request) {
+  google::protobuf::io::CodedInputStream input(reinterpret_cast<const std::uint8_t*>(bytes.data()),
+                                               static_cast<int>(bytes.size()));
+  input.SetRecursionLimit(kMessageDepthMax);
+  if (request.ParseFromCodedStream(&input) && input.ConsumedEntireMessage()) return true;
+  refuse(call, status_of(parse_error(request)));
+  return false;
+}
+
+template <class Message>
+void reply(const rpc::CallPtr& call, const Message& response) {
+  std::string bytes;
+  response.SerializeToString(&bytes);
+  call->reply(std::move(bytes));
+}
+
+}  // namespace kv::api

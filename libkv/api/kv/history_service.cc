@@ -1,0 +1,46 @@
+// The service kvd.History, an extension of the etcd API.
+#include <algorithm>
+
+#include "libkv/api/call/services.h"
+#include "libkv/api/kv/reads.h"
+
+namespace kv::api {
+namespace {
+
+struct RevisionAtOp {
+  std::uint64_t time = 0;
+};
+
+/// Every user may know when something was written, but not what.
+std::optional<KvError> may_read(const Context&, const AuthTable&, const Principal&, const RevisionAtOp&) {
+  return std::nullopt;
+}
+
+/// The search reads from disk.
+bool fits(const ReadView& /*view*/, const RevisionAtOp& /*op*/, ReadBudget& /*budget*/) {
+  return true;
+}
+
+bool is_fast(const ReadView&, const RevisionAtOp&) {
+  return false;
+}
+
+}  // namespace
+
+void serve(const Context& context, const rpc::CallPtr& call, kvd::RevisionAtRequest& request) {
+  const RevisionAtOp wanted{.time = static_cast<std::uint64_t>(std::max<std::int64_t>(0, request.time()))};
+  read(context, call, request.serializable(), wanted,
+       [call](const ReadView& view, const RevisionAtOp& op, ReadSpeed) {
+         const auto found = view.revisions_around(op.time);
+         if (!found) return refuse(call, status_of(found.error()));
+         kvd::RevisionAtResponse response;
+         if (found->before) {
+           response.set_revision(found->before->revision);
+           response.set_time(static_cast<std::int64_t>(found->before->time));
+         }
+         if (found->after) response.set_next_time(static_cast<std::int64_t>(found->after->time));
+         reply(call, response);
+       });
+}
+
+}  // namespace kv::api

@@ -1,0 +1,134 @@
+// The service etcdserverpb.KV (ETCD_API.md#kv).
+#include <memory>
+#include <type_traits>
+#include <utility>
+
+#include "libkv/api/call/errors.h"
+#include "libkv/api/call/services.h"
+#include "libkv/api/call/unary.h"
+#include "libkv/api/kv/convert.h"
+#include "libkv/api/kv/encode.h"
+#include "libkv/api/kv/large_response.h"
+#include "libkv/api/kv/reads.h"
+#include "libkv/api/kv/sessions.h"
+#include "libkv/api/kv/validate.h"
+
+namespace kv::api {
+namespace {
+
+using rpc::CallPtr;
+
+/// Sends an encoded response. It is empty if it would exceed gRPC's message size.
+void send(const CallPtr& call, std::string bytes) {
+  if (bytes.empty()) return refuse(call, status_of(ApiError::kResponseTooLarge));
+  call->reply(std::move(bytes));
+}
+
+/// Requires outcome.unread, which only puts, deletions and transactions have.
+void reply_with_outcome(const Context& context, const CallPtr& call, Outcome&& outcome) {
+  OpResult result;
+  std::visit(
+      [&result]<class Result>(Result& one) {
+        if constexpr (std::is_assignable_v<decltype(result.value), Result>) result.value = std::move(one);
+      },
+      *outcome.result);
+  reply_with_unread(call, {context.server.origin(), outcome.revision}, result, std::move(outcome.unread));
+}
+
+/// Runs on the apply thread. Results with keys and values are therefore encoded later, on the call's thread.
+void answer_write(const Context& context, const CallPtr& call,
+                  std::expected<Outcome, RequestFailure>&& outcome) {
+  if (!outcome) return refuse(call, status_of(outcome.error()));
+  if (!outcome->result) return refuse(call, status_of(outcome->result.error()));
+  if (!outcome->unread && is_small(*outcome->result)) {
+    return send(call, encode({context.server.origin(), outcome->revision}, *outcome->result));
+  }
+  auto shared =
+      std::make_shared<Outcome>(std::move(*outcome));  // shared because a posted closure must be copyable
+  if (!shared->unread) {
+    return call->post_urgent([&context, call, shared] {
+      send(call, encode({context.server.origin(), shared->revision}, *shared->result));
+    });
+  }
+  call->post([&context, call, shared] {
+    const auto answer = [&context, call, shared] { reply_with_outcome(context, call, std::move(*shared)); };
+    shared->unread->fits(kFastRead) ? answer() : call->post_slow(answer);
+  });
+}
+
+/// Writes, and answers the call with the outcome.
+void write_and_answer(const Context& context, const CallPtr& call, Operation operation) {
+  write(context, call, std::move(operation),
+        [&context, call](std::expected<Outcome, RequestFailure> outcome) {
+          answer_write(context, call, std::move(outcome));
+        });
+}
+
+/// A transaction is serializable if all its ranges are (ETCD_API.md#txn).
+bool is_serializable(const etcdserverpb::TxnRequest& request) {
+  for (const auto* branch : {&request.success(), &request.failure()}) {
+    for (const auto& op : *branch) {
+      if (!op.request_range().serializable()) return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace
+
+void serve(const Context& context, const CallPtr& call, etcdserverpb::RangeRequest& request) {
+  if (const auto error = validate(request)) return refuse(call, status_of(*error));
+  read(context, call, request.serializable(), to_op(request),
+       [&context, call](const ReadView& view, const RangeOp& op, ReadSpeed speed) {
+         const Header header{context.server.origin(), view.revision()};
+         if (speed == ReadSpeed::kSlow) {
+           const UnreadResults unread{.ranges = {{.step = 0, .op = op, .before = {}}}, .view = view};
+           return reply_with_unread(call, header, {}, std::make_shared<const UnreadResults>(unread));
+         }
+         auto response = encode_range(header, view, op);
+         if (!response) return refuse(call, status_of(response.error()));
+         send(call, std::move(*response));
+       });
+}
+
+void serve(const Context& context, const CallPtr& call, etcdserverpb::PutRequest& request) {
+  if (const auto error = validate(request)) return refuse(call, status_of(*error));
+  write_and_answer(context, call, to_op(request));
+}
+
+void serve(const Context& context, const CallPtr& call, etcdserverpb::DeleteRangeRequest& request) {
+  if (const auto error = validate(request)) return refuse(call, status_of(*error));
+  write_and_answer(context, call, to_op(request));
+}
+
+void serve(const Context& context, const CallPtr& call, etcdserverpb::TxnRequest& request) {
+  if (const auto error = validate(request, context.options.txn_ops_max))
+    return refuse(call, status_of(*error));
+  TxnOp op = to_op(request);
+  if (!is_read_only(op)) return write_and_answer(context, call, std::move(op));
+  read(context, call, is_serializable(request), std::move(op),
+       [&context, call](const ReadView& view, const TxnOp& txn, ReadSpeed speed) {
+         if (speed == ReadSpeed::kSlow) {
+           auto outcome = plan_read_txn(view, txn);
+           if (!outcome) return refuse(call, status_of(outcome.error()));
+           return reply_with_outcome(context, call, std::move(*outcome));
+         }
+         const auto result = read_txn(view, txn);
+         if (!result) return refuse(call, status_of(result.error()));
+         send(call, encode({context.server.origin(), view.revision()}, *result));
+       });
+}
+
+void serve(const Context& context, const CallPtr& call, etcdserverpb::CompactionRequest& request) {
+  const CompactOp op{request.revision()};
+  if (!request.physical()) return write_and_answer(context, call, op);
+  write(context, call, op, [&context, call](std::expected<Outcome, RequestFailure> outcome) {
+    if (!outcome || !outcome->result) return answer_write(context, call, std::move(outcome));
+    context.server.await_compaction([&context, call, outcome](const std::expected<void, ServerError>& done) {
+      if (!done) return refuse(call, status_of(done.error()));
+      answer_write(context, call, std::expected<Outcome, RequestFailure>(outcome));
+    });
+  });
+}
+
+}  // namespace kv::api

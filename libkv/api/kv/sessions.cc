@@ -1,0 +1,99 @@
+#include "libkv/api/kv/sessions.h"
+
+#include <string_view>
+#include <utility>
+
+#include "libkv/api/audit_log.h"
+#include "libkv/api/call/caller.h"
+#include "libkv/api/call/errors.h"
+#include "libkv/api/call/unary.h"
+#include "libraft/base/units.h"
+
+namespace kv::api {
+namespace {
+
+constexpr std::string_view kMetadataPrefix = "kvd-";
+constexpr std::size_t kNumberDigits = 16;
+
+std::unexpected<rpc::Status> malformed(std::string text) {
+  return std::unexpected(rpc::Status{rpc::Code::kInvalidArgument, std::move(text)});
+}
+
+struct ParsedSession {
+  std::uint64_t cluster = 0;
+  SessionId session;
+};
+
+std::optional<ParsedSession> parse_session(std::string_view text) {
+  if (text.size() != 3 * kNumberDigits) return std::nullopt;
+  const auto cluster = raft::parse_number<std::uint64_t>(text.substr(0, kNumberDigits), 16);
+  const auto opened_index = raft::parse_number<std::uint64_t>(text.substr(kNumberDigits, kNumberDigits), 16);
+  const auto nonce = raft::parse_number<std::uint64_t>(text.substr(2 * kNumberDigits), 16);
+  if (!cluster || !opened_index || !nonce) return std::nullopt;
+  return ParsedSession{.cluster = *cluster, .session = {.opened_index = *opened_index, .nonce = *nonce}};
+}
+
+/// Finds the three values in one pass over the metadata. Most calls have none of them.
+struct SessionMetadata {
+  std::optional<std::string_view> session;
+  std::optional<std::string_view> sequence;
+  std::optional<std::string_view> acknowledged;
+
+  explicit SessionMetadata(const rpc::Metadata& metadata) {
+    for (const auto& [name, value] : metadata) {
+      if (!name.starts_with(kMetadataPrefix)) continue;
+      const std::string_view rest = std::string_view(name).substr(kMetadataPrefix.size());
+      if (rest == "session") session = value;
+      if (rest == "sequence") sequence = value;
+      if (rest == "acknowledged") acknowledged = value;
+    }
+  }
+};
+
+}  // namespace
+
+std::string session_text(std::uint64_t cluster, const SessionId& session) {
+  return raft::format_hex(cluster, kNumberDigits) + raft::format_hex(session.opened_index, kNumberDigits) +
+         raft::format_hex(session.nonce, kNumberDigits);
+}
+
+std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Metadata& metadata,
+                                                                 std::uint64_t cluster) {
+  const SessionMetadata values(metadata);
+  if (!values.session) {
+    if (!values.sequence && !values.acknowledged) return std::nullopt;
+    return malformed("kvd: kvd-sequence and kvd-acknowledged require kvd-session");
+  }
+  const auto parsed = parse_session(*values.session);
+  if (!parsed) return malformed("kvd: kvd-session is not a session returned by kvd.Sessions/Open");
+  const auto sequence = raft::parse_number<std::uint64_t>(values.sequence.value_or(""), 10);
+  if (!sequence || *sequence == 0) {
+    return malformed("kvd: kvd-session requires kvd-sequence, a number of at least 1");
+  }
+  const auto acknowledged = raft::parse_number<std::uint64_t>(values.acknowledged.value_or("0"), 10);
+  if (!acknowledged || *acknowledged >= *sequence) {
+    return malformed("kvd: kvd-acknowledged must be a number below kvd-sequence");
+  }
+  if (parsed->cluster != cluster) return std::unexpected(status_of(KvError::kSessionExpired));
+  return SessionTag{.session = parsed->session, .sequence = *sequence, .acknowledged = *acknowledged};
+}
+
+void write(const Context& context, const rpc::CallPtr& call, Operation operation, WriteDone done) {
+  WriteOptions options{.is_abandoned = [call] { return call->cancelled(); }, .accepts_unread = true};
+  if (!call->metadata().empty()) {
+    auto session = session_of(call->metadata(), context.server.origin().cluster_id);
+    if (!session) return refuse(call, std::move(session.error()));
+    options.session = *session;
+  }
+  with_caller(context, call,
+              [&context, call, operation = std::move(operation), done = std::move(done),
+               options = std::move(options)](Caller caller) mutable {
+                // Members also propose compactions themselves.
+                options.principal = std::holds_alternative<CompactOp>(operation)
+                                        ? client_write_options(context, std::move(caller)).principal
+                                        : std::move(caller);
+                write_for(context, *call, std::move(operation), std::move(done), options);
+              });
+}
+
+}  // namespace kv::api

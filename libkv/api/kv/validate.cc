@@ -1,0 +1,130 @@
+#include "libkv/api/kv/validate.h"
+
+#include <algorithm>
+#include <set>
+#include <string_view>
+
+#include "libkv/api/kv/key_spans.h"
+
+namespace kv::api {
+namespace {
+
+using Ops = google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>;
+using etcdserverpb::RequestOp;
+
+std::optional<ApiError> validate_ops(const etcdserverpb::TxnRequest& txn, std::size_t ops_max);
+
+std::optional<ApiError> validate_op(const RequestOp& op, std::size_t nested_ops_max) {
+  switch (op.request_case()) {
+    case RequestOp::kRequestRange:
+      return validate(op.request_range());
+    case RequestOp::kRequestPut:
+      return validate(op.request_put());
+    case RequestOp::kRequestDeleteRange:
+      return validate(op.request_delete_range());
+    case RequestOp::kRequestTxn:
+      return validate_ops(op.request_txn(), nested_ops_max);
+    case RequestOp::REQUEST_NOT_SET:
+      break;
+  }
+  return ApiError::kKeyNotFound;
+}
+
+std::optional<ApiError> validate_ops(const etcdserverpb::TxnRequest& txn, std::size_t ops_max) {
+  const auto most =
+      static_cast<std::size_t>(std::max({txn.compare_size(), txn.success_size(), txn.failure_size()}));
+  if (most > ops_max) return ApiError::kTooManyOps;
+  for (const auto& compare : txn.compare()) {
+    if (compare.key().empty()) return ApiError::kEmptyKey;
+  }
+  for (const Ops* branch : {&txn.success(), &txn.failure()}) {
+    for (const RequestOp& op : *branch) {
+      if (const auto error = validate_op(op, ops_max - most)) return error;
+    }
+  }
+  return std::nullopt;
+}
+
+/// The keys that a list of operations writes. The keys are not copied from the request. A deletion of all
+/// keys from a certain key on is not taken into account, as in etcd: such a request may also put keys that it
+/// deletes.
+struct WrittenKeys {
+  std::set<std::string_view> puts;
+  KeySpans deletes;
+};
+
+/// Returns whether no put of `inner` conflicts with a write of its siblings or of the enclosing operations.
+bool has_no_conflict(const WrittenKeys& inner, const WrittenKeys& outer) {
+  return std::none_of(inner.puts.begin(), inner.puts.end(), [&](std::string_view key) {
+    return outer.puts.contains(key) || outer.deletes.contains(key);
+  });
+}
+
+void add(WrittenKeys& all, const WrittenKeys& more) {
+  all.puts.insert(more.puts.begin(), more.puts.end());
+  all.deletes.add(more.deletes);
+}
+
+/// Collects the writes of one level: first its deletions, then its nested transactions, then its puts. Both
+/// branches of a nested transaction may write the same keys, since only one of them is executed. Returns
+/// nothing if a key is written twice.
+std::optional<WrittenKeys> collect_writes(const Ops& ops) {
+  WrittenKeys writes;
+  for (const RequestOp& op : ops) {
+    if (op.request_case() == RequestOp::kRequestDeleteRange)
+      writes.deletes.add(op.request_delete_range().key(), op.request_delete_range().range_end());
+  }
+  for (const RequestOp& op : ops) {
+    if (op.request_case() != RequestOp::kRequestTxn) continue;
+    const auto success = collect_writes(op.request_txn().success());
+    const auto failure = collect_writes(op.request_txn().failure());
+    if (!success || !failure || !has_no_conflict(*success, writes) || !has_no_conflict(*failure, writes))
+      return std::nullopt;
+    add(writes, *success);
+    add(writes, *failure);
+  }
+  for (const RequestOp& op : ops) {
+    if (op.request_case() != RequestOp::kRequestPut) continue;
+    const std::string_view key = op.request_put().key();
+    if (writes.deletes.contains(key) || !writes.puts.insert(key).second) return std::nullopt;
+  }
+  return writes;
+}
+
+/// A single operation, which is the common case, cannot write a key twice.
+bool writes_a_key_twice(const Ops& ops) {
+  if (ops.empty() || (ops.size() == 1 && !ops[0].has_request_txn())) return false;
+  return !collect_writes(ops);
+}
+
+}  // namespace
+
+std::optional<ApiError> validate(const etcdserverpb::RangeRequest& request) {
+  if (request.key().empty()) return ApiError::kEmptyKey;
+  if (!etcdserverpb::RangeRequest::SortOrder_IsValid(request.sort_order()) ||
+      !etcdserverpb::RangeRequest::SortTarget_IsValid(request.sort_target())) {
+    return ApiError::kInvalidSortOption;
+  }
+  return std::nullopt;
+}
+
+std::optional<ApiError> validate(const etcdserverpb::PutRequest& request) {
+  if (request.key().empty()) return ApiError::kEmptyKey;
+  if (request.ignore_value() && !request.value().empty()) return ApiError::kValueProvided;
+  if (request.ignore_lease() && request.lease() != 0) return ApiError::kLeaseProvided;
+  return std::nullopt;
+}
+
+std::optional<ApiError> validate(const etcdserverpb::DeleteRangeRequest& request) {
+  if (request.key().empty()) return ApiError::kEmptyKey;
+  return std::nullopt;
+}
+
+std::optional<ApiError> validate(const etcdserverpb::TxnRequest& request, std::size_t ops_max) {
+  if (const auto error = validate_ops(request, ops_max)) return error;
+  if (writes_a_key_twice(request.success()) || writes_a_key_twice(request.failure()))
+    return ApiError::kDuplicateKey;
+  return std::nullopt;
+}
+
+}  // namespace kv::api

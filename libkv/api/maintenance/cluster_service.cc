@@ -1,0 +1,126 @@
+// The service etcdserverpb.Cluster (ETCD_API.md#cluster).
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "libkv/api/audit_log.h"
+#include "libkv/api/call/caller.h"
+#include "libkv/api/call/errors.h"
+#include "libkv/api/call/services.h"
+#include "libkv/api/call/unary.h"
+#include "libkv/api/context.h"
+#include "libkv/api/kv/convert.h"
+#include "libkv/api/maintenance/peer_urls.h"
+#include "libkv/machine/tables/ids.h"
+
+namespace kv::api {
+namespace {
+
+using rpc::CallPtr;
+
+void describe(const MemberInfo& info, etcdserverpb::Member& member) {
+  member.set_id(info.id.value());
+  member.set_name(info.name);
+  for (const std::string& url : info.peer_urls) member.add_peerurls(url);
+  for (const std::string& url : info.client_urls) member.add_clienturls(url);
+  member.set_islearner(info.learner);
+  member.set_promotewhencaughtup(info.promote_when_caught_up);
+  if (info.replaces) member.set_replaces(info.replaces->value());
+}
+
+/// The header has no revision (ETCD_API.md#response-headers).
+template <class Response>
+void list(const Context& context, const std::vector<MemberInfo>& members, Response& response) {
+  fill_header(context.server.origin(), 0, *response.mutable_header());
+  for (const MemberInfo& info : members) describe(info, *response.add_members());
+}
+
+/// Answers with the list of all members. The response to MemberAdd also contains the new member.
+template <class Response>
+void answer_change(const Context& context, const CallPtr& call,
+                   const std::expected<Outcome, RequestFailure>& outcome) {
+  if (!outcome) return refuse(call, status_of(outcome.error()));
+  if (!outcome->result) return refuse(call, status_of(outcome->result.error()));
+  const auto& result = std::get<MembersResult>(*outcome->result);
+  MessageArena arena;
+  auto& response = arena.make<Response>();
+  list(context, result.members, response);
+  if constexpr (std::is_same_v<Response, etcdserverpb::MemberAddResponse>) {
+    describe(result.member, *response.mutable_member());
+  }
+  reply(call, response);
+}
+
+template <class Response>
+void change(const Context& context, const CallPtr& call, Operation operation) {
+  with_caller(context, call, [&context, call, operation = std::move(operation)](Caller caller) mutable {
+    const auto answer = [&context, call](const std::expected<Outcome, RequestFailure>& outcome) {
+      answer_change<Response>(context, call, outcome);
+    };
+    change_members_for(context, *call, std::move(operation), answer,
+                       client_write_options(context, std::move(caller)));
+  });
+}
+
+std::optional<std::vector<std::string>> peer_urls_of(
+    const google::protobuf::RepeatedPtrField<std::string>& urls) {
+  return read_peer_urls({urls.begin(), urls.end()});
+}
+
+std::int64_t unix_seconds() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return std::chrono::duration_cast<std::chrono::seconds>(now).count();
+}
+
+void answer_members(const Context& context, const CallPtr& call, const std::vector<MemberInfo>& members) {
+  MessageArena arena;
+  auto& response = arena.make<etcdserverpb::MemberListResponse>();
+  list(context, members, response);
+  reply(call, response);
+}
+
+}  // namespace
+
+void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberAddRequest& request) {
+  auto urls = peer_urls_of(request.peerurls());
+  if (!urls) return refuse(call, status_of(ApiError::kBadUrls));
+  std::sort(urls->begin(), urls->end());
+  AddMemberOp op{.member = {}, .learners_max = context.options.learners_max};
+  op.member.id = raft::NodeId(member_id(*urls, unix_seconds()));
+  op.member.peer_urls = std::move(*urls);
+  op.member.promote_when_caught_up = request.promotewhencaughtup();
+  op.member.learner = request.islearner() || request.promotewhencaughtup();
+  if (request.replaces() != 0) op.member.replaces = raft::NodeId(request.replaces());
+  change<etcdserverpb::MemberAddResponse>(context, call, std::move(op));
+}
+
+void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberRemoveRequest& request) {
+  change<etcdserverpb::MemberRemoveResponse>(context, call, RemoveMemberOp{raft::NodeId(request.id())});
+}
+
+void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberUpdateRequest& request) {
+  auto urls = peer_urls_of(request.peerurls());
+  if (!urls) return refuse(call, status_of(ApiError::kBadUrls));
+  change<etcdserverpb::MemberUpdateResponse>(context, call,
+                                             UpdateMemberOp{raft::NodeId(request.id()), std::move(*urls)});
+}
+
+void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberPromoteRequest& request) {
+  change<etcdserverpb::MemberPromoteResponse>(context, call, PromoteMemberOp{raft::NodeId(request.id())});
+}
+
+void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberListRequest& request) {
+  const auto answer = [&context, call, linearizable = request.linearizable()](const Caller&) {
+    if (!linearizable) return answer_members(context, call, context.server.members());
+    context.server.read_members([&context, call](const std::expected<ReadView, RequestFailure>& view) {
+      if (!view) return refuse(call, status_of(view.error()));
+      call->post_urgent(
+          [&context, call, members = context.server.members()] { answer_members(context, call, members); });
+    });
+  };
+  if (context.options.open_member_list) return answer(Caller());
+  with_caller(context, call, answer);
+}
+
+}  // namespace kv::api

@@ -1,0 +1,64 @@
+// gRPC's health checking service. The server reports SERVING once it has a state, and only knows the empty
+// service name (ETCD_API.md#health-service).
+#include "libkv/api/call/services.h"
+#include "libkv/api/call/unary.h"
+
+namespace kv::api {
+namespace {
+
+using grpc::health::v1::HealthCheckRequest;
+using grpc::health::v1::HealthCheckResponse;
+
+std::string answer(HealthCheckResponse::ServingStatus status) {
+  HealthCheckResponse response;
+  response.set_status(status);
+  return response.SerializeAsString();
+}
+
+HealthCheckResponse::ServingStatus serving_status(const Context& context) {
+  return context.server.has_state() ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING;
+}
+
+/// Answers once and keeps the stream open: a server that serves does so until it ends. Otherwise the stream
+/// ends, and the client asks again.
+class HealthWatch final : public rpc::StreamHandler {
+ public:
+  HealthWatch(const Context& context, rpc::CallPtr call) : context_(context), call_(std::move(call)) {}
+
+  void on_message(std::string_view bytes) override {
+    HealthCheckRequest request;
+    if (!parse(call_, bytes, request)) return;
+    const auto status =
+        request.service().empty() ? serving_status(context_) : HealthCheckResponse::SERVICE_UNKNOWN;
+    call_->send(answer(status));
+    if (status == HealthCheckResponse::NOT_SERVING)
+      call_->finish({rpc::Code::kUnavailable, std::string(kWaitsForState)});
+  }
+  void on_half_close() override {}
+  void on_done() override {}
+
+ private:
+  const Context& context_;
+  const rpc::CallPtr call_;
+};
+
+}  // namespace
+
+std::unique_ptr<rpc::StreamHandler> open_health_watch(const Context& context, const rpc::CallPtr& call,
+                                                      SharedState& /*state*/) {
+  return std::make_unique<HealthWatch>(context, call);
+}
+
+void serve(const Context& context, const rpc::CallPtr& call, HealthCheckRequest& request) {
+  if (!request.service().empty()) return refuse(call, {rpc::Code::kNotFound, "unknown service"});
+  call->reply(answer(serving_status(context)));
+}
+
+void serve(const Context& context, const rpc::CallPtr& call,
+           grpc::health::v1::HealthListRequest& /*request*/) {
+  grpc::health::v1::HealthListResponse response;
+  response.add_statuses()->mutable_value()->set_status(serving_status(context));
+  call->reply(response.SerializeAsString());
+}
+
+}  // namespace kv::api

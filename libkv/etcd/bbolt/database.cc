@@ -1,0 +1,159 @@
+#include "libkv/etcd/bbolt/database.h"
+
+#include <bit>
+
+#include "libraft/base/bytes.h"
+
+namespace kv::bbolt {
+namespace {
+
+using raft::ErrorCode;
+
+/// Every branch page has at least two children, so no tree that fits on a disk is deeper.
+constexpr std::size_t kDepthMax = 64;
+
+std::unexpected<raft::Error> corrupt(std::string where, std::string what) {
+  return raft::fail(ErrorCode::kCorruption, std::move(where), std::move(what));
+}
+
+/// Reads the meta page at `offset`.
+raft::Result<Meta> read_meta(const RandomAccessBytes& file, std::uint64_t offset) {
+  constexpr std::size_t kBytes = kPageHeaderBytes + kMetaBytes;
+  if (file.size() < offset + kBytes) return corrupt(file.name(), "is too short for a bbolt database");
+  ASSIGN_OR_RETURN(const std::string bytes, file.read(offset, kBytes));
+  return decode_meta_page(bytes);
+}
+
+/// There are two meta pages, which transactions write alternately. If a crash has damaged one, the other one
+/// describes the database before the last transaction. The second one is at the end of the first page, whose
+/// size is only known from a meta page.
+raft::Result<Meta> newest_meta(const RandomAccessBytes& file) {
+  auto newest = read_meta(file, 0);
+  if (!newest && newest.error().code != ErrorCode::kCorruption) return newest;
+  for (std::size_t offset = kPageBytesMin; offset <= kPageBytesMax; offset *= 2) {
+    if (newest && newest->page_bytes != offset) continue;
+    const auto second = read_meta(file, offset);
+    if (!second || second->page_bytes != offset) continue;
+    if (!newest || second->transaction > newest->transaction) newest = *second;
+  }
+  if (!newest) return corrupt(file.name(), "is not a bbolt database, or both of its meta pages are damaged");
+  return newest;
+}
+
+}  // namespace
+
+raft::Result<Database> Database::open(std::unique_ptr<RandomAccessBytes> file) {
+  auto meta = newest_meta(*file);
+  if (!meta) return raft::fail(meta.error().code, file->name(), meta.error().what);
+  const std::uint64_t page_bytes = meta->page_bytes;
+  if (page_bytes < kPageBytesMin || page_bytes > kPageBytesMax || !std::has_single_bit(page_bytes)) {
+    return corrupt(file->name(), "has pages of " + std::to_string(page_bytes) + " bytes");
+  }
+  if (meta->pages > file->size() / page_bytes) {
+    return corrupt(file->name(), "is truncated: it should have " + std::to_string(meta->pages) +
+                                     " pages of " + std::to_string(page_bytes) + " bytes, but has only " +
+                                     std::to_string(file->size()) + " bytes");
+  }
+  return Database(std::move(file), *meta);
+}
+
+raft::Result<std::optional<Bucket>> Database::find(std::string_view name) const {
+  Cursor cursor(*this, root());
+  for (;;) {
+    ASSIGN_OR_RETURN(const bool found, cursor.next());
+    if (!found) return std::optional<Bucket>();
+    if (cursor.entry().key != name || !cursor.entry().is_bucket) continue;
+    ASSIGN_OR_RETURN(Bucket bucket, decode_bucket(cursor.entry().value, file_->name()));
+    return std::optional(std::move(bucket));
+  }
+}
+
+raft::Result<std::optional<std::string>> Database::last_key(const Bucket& bucket) const {
+  auto page = load_root(bucket);
+  for (std::size_t depth = 0; page && depth < kDepthMax; ++depth) {
+    if (page->count() == 0) return std::optional<std::string>();
+    const Element last = page->at(page->count() - 1);
+    if (page->is_leaf()) return std::optional(std::string(last.key));
+    page = load(last.child);
+  }
+  if (!page) return raft::fail(std::move(page.error()));
+  return corrupt(location_of(bucket.root), "its pages refer to each other in a circle");
+}
+
+raft::Result<Page> Database::load(PageId id) const {
+  ASSIGN_OR_RETURN(std::string bytes, load_bytes(id));
+  return Page::decode(std::move(bytes), location_of(id));
+}
+
+raft::Result<Page> Database::load_root(const Bucket& bucket) const {
+  if (bucket.root != 0) return load(bucket.root);
+  return Page::decode(bucket.inline_page, file_->name() + ": a bucket within a page");
+}
+
+raft::Result<std::string> Database::load_bytes(PageId id) const {
+  // Pages 0 and 1 are the meta pages.
+  if (id < 2 || id >= meta_.pages) return corrupt(location_of(id), "is referred to, but does not exist");
+  ASSIGN_OR_RETURN(std::string bytes, file_->read(id * meta_.page_bytes, meta_.page_bytes));
+  const PageHeader header = read_page_header(bytes);
+  if (header.id != id) {
+    return corrupt(location_of(id), "contains the number of page " + std::to_string(header.id));
+  }
+  if (header.overflow == 0) return bytes;
+  if (header.overflow >= meta_.pages - id) {
+    return corrupt(location_of(id), "continues after the end of the database");
+  }
+  const std::uint64_t more = std::uint64_t{header.overflow} * meta_.page_bytes;
+  if (more > kLoadedPageBytesMax) {
+    return raft::fail(ErrorCode::kLimit, location_of(id),
+                      "has " + std::to_string(more) + " bytes; this program reads pages of up to " +
+                          std::to_string(kLoadedPageBytesMax));
+  }
+  ASSIGN_OR_RETURN(const std::string rest, file_->read((id + 1) * meta_.page_bytes, more));
+  return bytes += rest;
+}
+
+std::string Database::location_of(PageId id) const {
+  return file_->name() + ": page " + std::to_string(id);
+}
+
+raft::Result<Bucket> decode_bucket(std::string_view value, const std::string& where) {
+  if (value.size() < kBucketBytes) return corrupt(where, "a bucket has a value that is too short");
+  const PageId root = raft::ByteReader(value).u64();
+  return Bucket{.root = root, .inline_page = root == 0 ? std::string(value.substr(kBucketBytes)) : ""};
+}
+
+raft::Result<bool> Cursor::next() {
+  if (!std::exchange(started_, true)) {
+    ASSIGN_OR_RETURN(Page root, database_.load_root(bucket_));
+    path_.push_back({.page = std::move(root)});
+  }
+  while (!path_.empty()) {
+    Level& level = path_.back();
+    if (level.next == level.page.count()) {
+      path_.pop_back();
+      continue;
+    }
+    entry_ = level.page.at(level.next++);
+    if (!level.page.is_leaf()) {
+      RETURN_IF_ERROR(enter(entry_.child));
+      continue;
+    }
+    if (entry_.key <= last_key_) {
+      return corrupt(database_.file().name(), "the keys of a bucket are not in ascending order");
+    }
+    last_key_ = entry_.key;
+    return true;
+  }
+  return false;
+}
+
+raft::Result<void> Cursor::enter(PageId id) {
+  if (path_.size() == kDepthMax || ++pages_ > database_.meta().pages) {
+    return corrupt(database_.location_of(id), "its pages refer to each other in a circle");
+  }
+  ASSIGN_OR_RETURN(Page page, database_.load(id));
+  path_.push_back({.page = std::move(page)});
+  return {};
+}
+
+}  // namespace kv::bbolt

@@ -1,0 +1,193 @@
+#include "libkv/etcd/move/move_files.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+
+#include "libkv/etcd/buckets.h"
+#include "libkv/etcd/database_reader.h"
+#include "libkv/etcd/move/requests.h"
+#include "libraft/base/durable_file.h"
+#include "libraft/base/escape.h"
+#include "libraft/base/units.h"
+#include "libraft/core/describe.h"
+#include "libraft/disk/disk_env.h"
+#include "libraft/log/log_store.h"
+
+namespace kv::move {
+namespace {
+
+constexpr const char* kConvertedDirectory = "/converted-from-etcd";
+constexpr const char* kMoveRecord = "/moved-from-etcd";
+constexpr std::string_view kWayBackBegins = "To go back to etcd";
+constexpr std::string_view kKeptName = "member.of-etcd-";
+/// For the first files of the log and of the state, and what a start writes.
+constexpr std::uint64_t kStartBytes = 32U << 20U;
+
+/// `how` is an operation of flock().
+raft::Result<std::shared_ptr<void>> lock_order(const DataDirectory& directory, int how) {
+  const int fd = ::open(directory.move_file().c_str(), O_RDWR | O_CLOEXEC);
+  std::shared_ptr<void> lock(nullptr, [fd](void*) { ::close(fd); });
+  if (fd < 0 || ::flock(fd, how) == 0 || errno != EWOULDBLOCK) return lock;
+  return raft::fail(raft::ErrorCode::kUnavailable, directory.root(),
+                    "is in use by a running kvd; stop it first");
+}
+
+raft::Result<void> check_space(const std::string& path, std::uint64_t data) {
+  const auto space = raft::disk_space(path, {});
+  if (!space || space->free >= data + space->required + kStartBytes) return {};
+  return raft::fail(raft::ErrorCode::kLimit, path,
+                    "needs " + raft::format_bytes(data) + " for a copy of etcd's data and " +
+                        raft::format_bytes(space->required + kStartBytes) + " to accept writes, but only " +
+                        raft::format_bytes(space->free) + " are free");
+}
+
+std::string describe_way_back(const std::string& data_dir) {
+  std::error_code ignored;
+  return std::string(kWayBackBegins) +
+         ", without what clients have written to kvd, stop kvd on all machines and run:\n"
+         "  kvd move --back --data-dir " +
+         raft::shell_word(std::filesystem::absolute(data_dir, ignored).string()) +
+         "\nTo keep those writes, see MIGRATION FROM ETCD in kvd(8).\n";
+}
+
+/// Returns the description of the last conversion.
+std::optional<std::string> read_move_record(const DataDirectory& directory) {
+  const auto text = directory.read(directory.move_file());
+  return text && !text->empty() ? text : directory.read(directory.root() + kMoveRecord);
+}
+
+/// Returns the directory with etcd's files that the description names; empty if there is none.
+std::string kept_directory(const DataDirectory& directory) {
+  const std::string text = read_move_record(directory).value_or("");
+  const std::size_t at = text.rfind(kKeptName);
+  if (at == std::string::npos) return "";
+  return directory.root() + "/" +
+         text.substr(at, text.find_first_not_of("0123456789", at + kKeptName.size()) - at);
+}
+
+}  // namespace
+
+MoveFiles::MoveFiles(const DataDirectory& data)
+    : directory(data),
+      converted(data.root() + kConvertedDirectory),
+      record(data.root() + kMoveRecord),
+      etcd_states(data.root() + "/member/snap"),
+      etcd_log(has_etcd_log(data.log()) ? data.log() : data.root() + "/member/wal") {}
+
+raft::Result<std::shared_ptr<void>> lock_move(const std::string& root) {
+  const int fd = ::open(root.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0)
+    return raft::fail(errno == ENOENT ? raft::ErrorCode::kNotFound : raft::ErrorCode::kIo, root,
+                      std::strerror(errno));
+  ::flock(fd, LOCK_EX);  // some network file systems cannot lock directories
+  return std::shared_ptr<void>(nullptr, [fd](void*) { ::close(fd); });
+}
+
+raft::Result<void> remove_converted(const MoveFiles& files) {
+  std::error_code error;
+  std::filesystem::remove_all(files.converted, error);
+  if (error) return raft::fail(raft::ErrorCode::kIo, files.converted, error.message());
+  return {};
+}
+
+raft::Result<std::shared_ptr<void>> lock_waiting(const DataDirectory& directory) {
+  return lock_order(directory, LOCK_SH);
+}
+
+raft::Result<void> check_etcd_files(const MoveFiles& files) {
+  if (!has_etcd_log(files.etcd_log))
+    return raft::fail(raft::ErrorCode::kNotFound, files.etcd_log, "contains no log of etcd; check --wal-dir");
+  std::error_code error;
+  const std::uint64_t bytes = std::filesystem::file_size(files.etcd_states + "/db", error);
+  RETURN_IF_ERROR(check_space(files.directory.root(), error ? 0 : bytes));
+  return check_space(files.directory.log(), 0);
+}
+
+std::string describe_conversion(const MoveFiles& files, const EtcdMember& etcd, const Converted& converted) {
+  const std::size_t voters = etcd.voters.size();
+  return "Converted member " + raft::describe(raft::NodeId(etcd.id)) + " of etcd, up to revision " +
+         std::to_string(converted.revision) + ".\n" + "At revision " +
+         std::to_string(converted.stored_revision) + ", etcd's database and its copy both have the hash " +
+         std::to_string(converted.hash) + ".\n" + "etcd's files are kept in " +
+         files.directory.etcd_data_renaming().second + ".\n" +
+         (voters > 1 ? "kvd serves clients once it runs in place of " + std::to_string(voters / 2 + 1) +
+                           " of the " + std::to_string(voters) + " members.\n"
+                     : "") +
+         describe_way_back(files.directory.root());
+}
+
+std::optional<std::string> describe_conversion(const DataDirectory& directory) {
+  if (directory.has_etcd_database()) return std::nullopt;
+  const auto text = read_move_record(directory);
+  // Older versions have recorded a command that deletes files.
+  return text && !text->empty()
+             ? text->substr(0, text->find(kWayBackBegins)) + describe_way_back(directory.root())
+             : std::optional<std::string>();
+}
+
+/// An etcd that was started by mistake, and has no keys, does not count.
+raft::Result<void> check_etcd_has_not_served(const DataDirectory& directory) {
+  if (!directory.has_etcd_database() || !directory.read(directory.identity_file())) return {};
+  const auto has_served = [&] {
+    return raft::fail(raft::ErrorCode::kMismatch, directory.root(),
+                      "etcd has run here after kvd, so the data of kvd may be outdated; to take over that of "
+                      "etcd, run kvd move with the same options; to start with that of kvd, move " +
+                          directory.etcd_data_renaming().first + " away");
+  };
+  const auto database = open_database(directory.root() + "/member/snap/db");
+  if (!database || read_move_record(directory)) return has_served();
+  return for_each(*database, etcd::kKeyBucket,
+                  [&](std::string_view, std::string_view) -> raft::Result<void> { return has_served(); });
+}
+
+raft::Result<void> adopt_state(const MoveFiles& files, raft::Index applied) {
+  if (files.directory.is_in_use()) return {};
+  const auto env = raft::make_disk_env({});
+  // The member begins segments itself, if the command version of the state allows it.
+  RETURN_IF_ERROR(raft::open_log_store({.env = env.get(),
+                                        .path = files.directory.log(),
+                                        .first_base = {applied, kConvertedTerm},
+                                        .may_use_segments = [] { return false; }}));
+  return raft::rename_durably(files.converted, files.directory.states());
+}
+
+raft::Result<std::string> move_back(const std::string& data_dir) {
+  ASSIGN_OR_RETURN(const auto lock, lock_move(data_dir));
+  const DataDirectory directory = DataDirectory::find(data_dir);
+  ASSIGN_OR_RETURN(const auto none_waits, lock_order(directory, LOCK_EX | LOCK_NB));
+  std::shared_ptr<void> none_runs;
+  if (directory.has_log()) {
+    ASSIGN_OR_RETURN(none_runs, directory.lock_log());
+  }
+  std::string done = "etcd's files are in their place already.\n";
+  const std::string kept = kept_directory(directory);
+  if (!directory.has_etcd_database()) {
+    const auto database = std::ranges::any_of(std::array{"/snap/db", "/db"}, [&](const char* file) {
+      return !kept.empty() && open_database(kept + file).has_value();
+    });
+    if (!database) {
+      return raft::fail(raft::ErrorCode::kNotFound, kept.empty() ? data_dir : kept,
+                        "has no readable data of etcd from before a move; nothing was changed");
+    }
+    done = "etcd's files are back in their place.\n";
+  }
+  RETURN_IF_ERROR(directory.let_etcd_in(kept));
+  if (directory.is_moving()) {
+    std::error_code ignored;
+    std::filesystem::remove_all(data_dir + kConvertedDirectory, ignored);
+    RETURN_IF_ERROR(raft::rename_durably(directory.move_file(), data_dir + kMoveRecord));
+  }
+  if (directory.is_in_use())
+    done += "etcd lacks what clients have written to kvd. That stays in " + data_dir +
+            ", where kvsnap can read it.\n";
+  return done + "Next, start etcd. kvd does not start here before another kvd move.\n";
+}
+
+}  // namespace kv::move

@@ -1,0 +1,180 @@
+#include "libkv/machine/states/complete_state.h"
+
+#include <leveldb/db.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "libkv/machine/states/state_directory.h"
+#include "libkv/mvcc/storage/database.h"
+#include "libkv/snapshot/state_source.h"
+#include "libraft/disk/database.h"
+#include "libraft/disk/overlay_env.h"
+#include "libraft/log/recover.h"
+#include "libraft/log/segment_list.h"
+
+namespace kv {
+namespace {
+
+/// How much of the log is applied at once.
+constexpr std::size_t kBatchBytes = 4U << 20U;
+
+/// The state is read once, so there is little to gain from a large cache.
+constexpr std::size_t kCacheBytes = 1U << 20U;
+
+KvStateMachineOptions machine_options(const CompleteStateOptions& options, raft::Index log_base) {
+  return {.env = options.env,
+          .path = options.paths.states,
+          .members = {},
+          .value_cache_bytes = kCacheBytes,
+          .cluster_id = options.cluster_id,
+          .log_base = log_base,
+          .first = {}};
+}
+
+/// Without this check, a state machine would create a new state.
+raft::Result<raft::Index> newest_directory(const CompleteStateOptions& options) {
+  ASSIGN_OR_RETURN(const auto directories, state_directories(*options.env, options.paths.states));
+  if (directories.empty())
+    return raft::fail(raft::ErrorCode::kNotFound, options.paths.states, "contains no state");
+  return directories.back();
+}
+
+/// With a single voter, an entry is committed as soon as it is in its log (Raft 5.3).
+bool is_only_voter(raft::NodeId self, const raft::Configuration& applied, const raft::LogState& log) {
+  const bool newer = !log.configurations.empty() && log.configurations.back().index > applied.index;
+  const raft::Membership& members = newer ? log.configurations.back().members : applied.members;
+  return members.voters == std::vector{self} && members.outgoing.empty();
+}
+
+/// Applies the entries of a log to a state machine while the log is read.
+class LogApplier {
+ public:
+  LogApplier(const CompleteStateOptions& options, CompleteState& state)
+      : options_(options),
+        state_(state),
+        next_(state.machine->applied().index.next()),
+        last_(options.uncommitted ? state.log.last : state.committed) {}
+
+  void add(const raft::Entry& entry) {
+    if (entry.index > state_.committed && entry.type == raft::EntryType::kCommand) ++state_.uncertain;
+    if (entry.index != next_ || entry.index > last_) return;
+    next_ = next_.next();
+    bytes_ += entry.bytes().size();
+    batch_.push_back(entry);
+    if (bytes_ >= kBatchBytes || entry.index == last_) apply();
+  }
+
+  raft::Result<void> finish() {
+    if (fault_) return raft::fail(std::move(*fault_));
+    return {};
+  }
+
+ private:
+  void apply() {
+    if (!fault_) {
+      if (auto applied = state_.machine->apply(batch_); !applied) fault_ = std::move(applied.error());
+    }
+    if (!fault_ && options_.progress) options_.progress(batch_.back().index, last_);
+    batch_.clear();
+    bytes_ = 0;
+  }
+
+  const CompleteStateOptions& options_;
+  CompleteState& state_;
+  raft::Index next_;
+  const raft::Index last_;
+  std::vector<raft::Entry> batch_;
+  std::size_t bytes_ = 0;
+  std::optional<raft::Error> fault_;
+};
+
+raft::Error missing_entries(const StoredState& state, const raft::LogState& log) {
+  const bool at_end = state.applied.index > log.last;
+  const raft::Index missing = (at_end ? log.last : state.applied.index).next();
+  const std::string text =
+      at_end ? "is missing at the end of the log; the database has applied entry "
+             : "is missing at the beginning of the log; the last one that the database has applied is entry ";
+  return {raft::ErrorCode::kCorruption, "entry " + std::to_string(missing.value()),
+          text + std::to_string(state.applied.index.value()) + " (" + state.path + ")"};
+}
+
+}  // namespace
+
+raft::Result<std::unique_ptr<KvStateMachine>> open_state_for_log(const CompleteStateOptions& options,
+                                                                 raft::Index log_base) {
+  KvStateMachineOptions machine = machine_options(options, log_base);
+  if (log_base == kBootstrapEntry.index && !options.initial_members.empty()) {
+    machine.members = options.initial_members;
+    machine.first = kBootstrapEntry;
+  } else {
+    RETURN_IF_ERROR(newest_directory(options));
+  }
+  return KvStateMachine::open(machine);
+}
+
+raft::Result<CompleteState> open_complete_state(const CompleteStateOptions& options) {
+  if (options.initial_members.empty()) RETURN_IF_ERROR(newest_directory(options));
+  ASSIGN_OR_RETURN(raft::RecoveredLog found, raft::verify_log(*options.env, options.paths.log));
+  CompleteState state;
+  state.log = std::move(found.state);
+  ASSIGN_OR_RETURN(state.machine, open_state_for_log(options, state.log.base.index));
+  const raft::EntryId applied = state.machine->applied();
+  if (applied.index > state.log.last) {
+    return raft::fail(
+        missing_entries({.path = options.paths.states, .installed_at = {}, .applied = applied}, state.log));
+  }
+  state.committed = is_only_voter(options.self, state.machine->configuration(), state.log)
+                        ? state.log.last
+                        : std::max(applied.index, state.log.commit);
+  LogApplier applier(options, state);
+  const auto read = raft::verify_log(*options.env, options.paths.log,
+                                     [&](const raft::Entry& entry) { applier.add(entry); });
+  if (!read) return raft::fail(read.error());
+  RETURN_IF_ERROR(applier.finish());
+  return state;
+}
+
+raft::Result<std::unique_ptr<KvStateMachine>> open_state_without_log(const CompleteStateOptions& options) {
+  ASSIGN_OR_RETURN(const raft::Index newest, newest_directory(options));
+  return KvStateMachine::open(machine_options(options, newest));
+}
+
+raft::Result<std::vector<StoredState>> stored_states(leveldb::Env& env, const std::string& states) {
+  ASSIGN_OR_RETURN(const auto directories, state_directories(env, states));
+  std::vector<StoredState> found;
+  for (const raft::Index number : directories) {
+    const std::string path = state_path(states, number);
+    const auto database = Database::open(&env, path, Database::Access::kRead);
+    if (!database) continue;
+    if (const auto header = read_snapshot_header(*(*database)->snapshot(), 0))
+      found.push_back({.path = path, .installed_at = number, .applied = header->last});
+  }
+  return found;
+}
+
+raft::Result<void> compare_with_log(const std::vector<StoredState>& states, const raft::LogState& log) {
+  const StoredState* newest = nullptr;
+  for (const StoredState& state : states) {
+    // Others were received from another member, but the log has not accepted them.
+    if (state.installed_at > log.base.index) continue;
+    if (newest == nullptr || state.applied.index >= log.base.index) newest = &state;
+  }
+  const bool fits =
+      newest == nullptr || (newest->applied.index >= log.base.index && newest->applied.index <= log.last);
+  if (fits) return {};
+  return raft::fail(missing_entries(*newest, log));
+}
+
+raft::Result<void> pin_member(raft::OverlayEnv& env, const MemberPaths& paths) {
+  ASSIGN_OR_RETURN(const auto directories, state_directories(env, paths.states));
+  // A member can remove a state at any time. Then another one has replaced it.
+  for (const raft::Index number : directories)
+    RETURN_IF_ERROR(pin_database(env, state_path(paths.states, number)));
+  if (const leveldb::Status status = env.pin(paths.states); !status.IsNotFound())
+    RETURN_IF_ERROR(raft::to_result(status, paths.states));
+  return raft::pin_log(env, paths.log);
+}
+
+}  // namespace kv

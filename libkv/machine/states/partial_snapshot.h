@@ -1,0 +1,50 @@
+// The chunks of a snapshot that this member is receiving, in a file, so that the transfer can continue after
+// a restart (libkv/machine/FORMAT.md#an-incomplete-snapshot-data-dirsnappartial).
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "libraft/base/result.h"
+#include "libraft/node/snapshot.h"
+
+namespace leveldb {
+class Env;
+class WritableFile;
+}  // namespace leveldb
+
+namespace kv {
+
+/// The file is not synced, so a power failure may destroy its end. Such a chunk and those after it are
+/// ignored, and the snapshot itself is verified as a whole. Thread: one at a time.
+class PartialSnapshot {
+ public:
+  /// `directory` is that of the states.
+  PartialSnapshot(leveldb::Env& env, const std::string& directory);
+  ~PartialSnapshot();
+
+  /// Begins with the chunks that the file already contains, if they belong to `snapshot`. Passes each of them
+  /// to `visit`, whose error is returned. Must be called first.
+  [[nodiscard]] raft::Result<void> open(const raft::IncomingSnapshot& snapshot,
+                                        const std::function<raft::Result<void>(std::string_view)>& visit);
+  /// When this returns, the chunk survives the end of the process.
+  [[nodiscard]] raft::Result<void> append(std::string_view chunk);
+  [[nodiscard]] std::uint64_t chunks() const { return chunks_; }
+
+  /// Removes the file. An error is remembered by the Env, and the file is removed at the next start.
+  void remove();
+  /// Removes the file unless its snapshot is newer than the state, whose last entry is `applied`.
+  [[nodiscard]] raft::Result<void> remove_if_outdated(raft::Index applied);
+
+ private:
+  leveldb::Env& env_;
+  const std::string path_;
+  const std::string old_path_;  // of the file from before a restart, while it is being copied
+  std::unique_ptr<leveldb::WritableFile> file_;
+  std::uint64_t chunks_ = 0;
+};
+
+}  // namespace kv

@@ -1,0 +1,193 @@
+#include "libkv/mvcc/index/index_view.h"
+
+#include "libkv/mvcc/index/history.h"
+#include "libraft/base/check.h"
+
+namespace kv {
+namespace {
+
+/// Counts the keys of a range that existed at an older revision.
+class CountAt {
+ public:
+  CountAt(const KeyRange& range, std::int64_t revision, std::size_t& keys_left)
+      : range_(range), revision_(revision), keys_left_(keys_left) {}
+
+  /// Adds the keys of a subtree. `from_begin` and `to_end` tell whether it may have keys before the range and
+  /// after it.
+  void add(const Node& node, bool from_begin, bool to_end) {
+    if (node.leaf) return add_leaf(as_leaf(node), from_begin, to_end);
+    const Inner& inner = as_inner(node);
+    const std::size_t first = from_begin ? inner.separators.upper_bound(range_.begin) : 0;
+    const std::size_t last = to_end ? inner.separators.upper_bound(range_.end) : inner.size - 1;
+    for (std::size_t i = first; i <= last && !exceeded_; ++i) {
+      const bool has_begin = from_begin && i == first;
+      const bool has_end = to_end && i == last;
+      const auto known = has_begin || has_end ? std::nullopt : inner.totals[i].live_at(revision_);
+      if (known) {
+        count_ += *known;
+      } else {
+        add(*inner.children[i], has_begin, has_end);
+      }
+    }
+  }
+
+  [[nodiscard]] std::optional<std::uint64_t> result() const {
+    return exceeded_ ? std::nullopt : std::optional(count_);
+  }
+
+ private:
+  void add_leaf(const Leaf& leaf, bool from_begin, bool to_end) {
+    const std::size_t first = from_begin ? leaf.keys.lower_bound(range_.begin) : 0;
+    const std::size_t last = to_end ? leaf.keys.lower_bound(range_.end) : leaf.size();
+    if (last - first > keys_left_) {
+      exceeded_ = true;
+      return;
+    }
+    keys_left_ -= last - first;
+    for (std::size_t i = first; i < last; ++i) {
+      const auto version = version_at(leaf.entries[i], revision_);
+      if (version && version->deleted == 0) ++count_;
+    }
+  }
+
+  const KeyRange& range_;
+  const std::int64_t revision_;
+  std::size_t& keys_left_;
+  std::uint64_t count_ = 0;
+  bool exceeded_ = false;
+};
+
+}  // namespace
+
+void IndexCursor::push(const Node* node, std::size_t at) {
+  RAFT_CHECK(depth_ < kDepthMax);
+  path_[depth_++] = {node, at};
+}
+
+void IndexCursor::advance_to_entry(std::optional<std::int64_t> revision) {
+  while (depth_ != 0) {
+    Step& step = path_[depth_ - 1];
+    if (step.node->leaf) {
+      if (step.at < as_leaf(*step.node).size()) return;
+    } else if (step.at < as_inner(*step.node).size) {
+      const Inner& inner = as_inner(*step.node);
+      if (revision && inner.totals[step.at].live_at(*revision) == 0) {
+        ++step.at;
+      } else {
+        push(inner.children[step.at], 0);
+      }
+      continue;
+    }
+    --depth_;
+    if (depth_ != 0) ++path_[depth_ - 1].at;
+  }
+}
+
+void IndexCursor::next() {
+  RAFT_CHECK(valid());
+  ++path_[depth_ - 1].at;
+  advance_to_entry();
+}
+
+void IndexCursor::next_at(std::int64_t revision) {
+  RAFT_CHECK(valid());
+  ++path_[depth_ - 1].at;
+  advance_to_entry(revision);
+}
+
+const Entry* IndexView::find(std::string_view key) const {
+  const Node* node = root_;
+  if (node == nullptr) return nullptr;
+  while (!node->leaf) {
+    const Inner& inner = as_inner(*node);
+    node = inner.children[inner.separators.upper_bound(key)];
+  }
+  const Leaf& leaf = as_leaf(*node);
+  const std::size_t at = leaf.keys.lower_bound(key);
+  return at < leaf.size() && leaf.keys[at] == key ? &leaf.entries[at] : nullptr;
+}
+
+IndexCursor IndexView::seek(std::string_view key) const {
+  IndexCursor cursor;
+  const Node* node = root_;
+  if (node == nullptr) return cursor;
+  while (!node->leaf) {
+    const Inner& inner = as_inner(*node);
+    const std::size_t at = inner.separators.upper_bound(key);
+    cursor.push(node, at);
+    node = inner.children[at];
+  }
+  cursor.push(node, as_leaf(*node).keys.lower_bound(key));
+  cursor.advance_to_entry();
+  return cursor;
+}
+
+IndexCursor IndexView::seek_compactable(std::string_view key) const {
+  IndexCursor cursor = seek(key);
+  while (cursor.valid() && !cursor.entry().is_compactable()) {
+    IndexCursor::Step& leaf_step = cursor.path_[cursor.depth_ - 1];
+    const Leaf& leaf = as_leaf(*leaf_step.node);
+    while (leaf_step.at < leaf.size() && !leaf.entries[leaf_step.at].is_compactable()) ++leaf_step.at;
+    if (leaf_step.at < leaf.size()) break;
+    // This leaf has no more compactable entries. Go up, skip all children without such entries, and descend
+    // into the first one that has some.
+    --cursor.depth_;
+    while (cursor.depth_ != 0) {
+      IndexCursor::Step& step = cursor.path_[cursor.depth_ - 1];
+      const Inner& inner = as_inner(*step.node);
+      do ++step.at;
+      while (step.at < inner.size && inner.totals[step.at].compactable == 0);
+      if (step.at < inner.size) break;
+      --cursor.depth_;
+    }
+    cursor.advance_to_entry();
+  }
+  return cursor;
+}
+
+std::uint64_t IndexView::rank(std::string_view key) const {
+  std::uint64_t live = 0;
+  const Node* node = root_;
+  while (!node->leaf) {
+    const Inner& inner = as_inner(*node);
+    const std::size_t at = inner.separators.upper_bound(key);
+    for (std::size_t i = 0; i < at; ++i) live += inner.totals[i].live;
+    node = inner.children[at];
+  }
+  const Leaf& leaf = as_leaf(*node);
+  const std::size_t at = leaf.keys.lower_bound(key);
+  for (std::size_t i = 0; i < at; ++i) live += leaf.entries[i].deleted == 0 ? 1U : 0U;
+  return live;
+}
+
+std::uint64_t IndexView::count_live(const KeyRange& range) const {
+  if (root_ == nullptr) return 0;
+  switch (range.kind) {
+    case KeyRange::Kind::kOne: {
+      const Entry* const entry = find(range.begin);
+      return entry != nullptr && entry->deleted == 0 ? 1 : 0;
+    }
+    case KeyRange::Kind::kFrom:
+      return totals().live - rank(range.begin);
+    case KeyRange::Kind::kBetween:
+      return range.begin < range.end ? rank(range.end) - rank(range.begin) : 0;
+  }
+  return 0;
+}
+
+std::optional<std::uint64_t> IndexView::count_live_at(const KeyRange& range, std::int64_t revision,
+                                                      std::size_t& keys_left) const {
+  if (root_ == nullptr) return 0;
+  if (range.kind == KeyRange::Kind::kOne) {
+    const Entry* const entry = find(range.begin);
+    const auto version = entry == nullptr ? std::nullopt : version_at(*entry, revision);
+    return version && version->deleted == 0 ? 1 : 0;
+  }
+  const bool has_end = range.kind == KeyRange::Kind::kBetween;
+  if (has_end && range.begin >= range.end) return 0;
+  CountAt count(range, revision, keys_left);
+  count.add(*root_, true, has_end);
+  return count.result();
+}
+
+}  // namespace kv

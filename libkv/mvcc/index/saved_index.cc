@@ -1,0 +1,208 @@
+#include "libkv/mvcc/index/saved_index.h"
+
+#include <leveldb/env.h>
+
+#include <memory>
+
+#include "libkv/mvcc/index/history.h"
+#include "libkv/mvcc/index/index_builder.h"
+#include "libkv/mvcc/storage/database.h"
+#include "libkv/mvcc/storage/slice.h"
+#include "libraft/base/bytes.h"
+#include "libraft/base/checksum.h"
+#include "libraft/disk/database.h"
+
+namespace kv {
+namespace {
+
+constexpr std::uint8_t kSavedIndexVersion = 1;
+constexpr std::size_t kBlockBytes = 128U << 10U;  // a block is ended when it is this large
+constexpr std::size_t kBlockHeaderBytes = 4 + 8;
+
+std::string path_of(const std::string& directory) {
+  return directory + "/" + std::string(kSavedIndexName);
+}
+
+class BlockReader {
+ public:
+  BlockReader(leveldb::SequentialFile& file, std::uint64_t bytes) : file_(file), bytes_left_(bytes) {}
+
+  /// Returns the next block, which is empty at the end, or nothing if it is damaged.
+  std::optional<std::string_view> next() {
+    const auto header = read(kBlockHeaderBytes);
+    if (!header) return std::nullopt;
+    raft::ByteReader reader(*header);
+    const std::uint32_t size = reader.u32();
+    const std::uint64_t expected = reader.u64();
+    const auto content = read(size);
+    if (!content) return std::nullopt;
+    chain_ = raft::checksum(*content, chain_);
+    return chain_ == expected ? content : std::nullopt;
+  }
+
+ private:
+  std::optional<std::string_view> read(std::size_t size) {
+    if (size > bytes_left_) return std::nullopt;
+    bytes_left_ -= size;
+    if (buffer_.size() < size) buffer_.resize(size);
+    leveldb::Slice found;
+    if (!file_.Read(size, &found, buffer_.data()).ok() || found.size() != size) return std::nullopt;
+    return view(found);
+  }
+
+  leveldb::SequentialFile& file_;
+  std::uint64_t bytes_left_;
+  std::string buffer_;
+  std::uint64_t chain_ = 0;
+};
+
+void encode_metadata(const StoreMetadata& metadata, std::string& out) {
+  raft::ByteWriter writer(out);
+  writer.u8(kSavedIndexVersion);
+  writer.bytes(encode_mark(metadata.mark));
+  writer.varint(metadata.bytes_in_use);
+  writer.varint(metadata.newest_time);
+  writer.varint(metadata.marks.size());
+  for (const EndMarkPosition& mark : metadata.marks) {
+    writer.varint(static_cast<std::uint64_t>(mark.revision));
+    writer.varint(mark.batch);
+  }
+}
+
+std::optional<StoreMetadata> decode_metadata(std::string_view bytes) {
+  raft::ByteReader reader(bytes);
+  if (reader.u8() != kSavedIndexVersion) return std::nullopt;
+  const auto mark = decode_mark(reader.bytes());
+  if (!mark) return std::nullopt;
+  StoreMetadata metadata{.mark = *mark, .bytes_in_use = reader.varint(), .newest_time = reader.varint()};
+  for (std::uint64_t left = reader.varint(); left != 0 && reader.ok(); --left) {
+    const auto revision = static_cast<std::int64_t>(reader.varint());
+    metadata.marks.push_back({.revision = revision, .batch = reader.varint()});
+  }
+  if (!reader.done() || metadata.marks.empty()) return std::nullopt;
+  return metadata;
+}
+
+/// A key with its versions, oldest first.
+void encode_key(std::string_view key, const Entry& entry, std::string& out) {
+  raft::ByteWriter writer(out);
+  writer.bytes(key);
+  const auto write_version = [&writer](const OldVersion& version) {
+    writer.varint(static_cast<std::uint64_t>(version.main));
+    writer.varint(version.sub);
+    writer.varint(std::uint64_t{version.size} << 1U | version.deleted);
+  };
+  if (entry.history == nullptr) {
+    writer.varint(1);
+    write_version({.main = entry.main, .sub = entry.sub, .size = entry.size, .deleted = entry.deleted});
+  } else {
+    const std::vector<OldVersion> versions = all_versions(entry);
+    writer.varint(versions.size());
+    for (const OldVersion& version : versions) write_version(version);
+  }
+  if (entry.deleted != 0) return;
+  writer.varint(static_cast<std::uint64_t>(entry.create));
+  writer.varint(static_cast<std::uint64_t>(entry.version));
+  writer.varint(static_cast<std::uint64_t>(entry.lease));
+}
+
+void decode_key(raft::ByteReader& reader, Epoch epoch, IndexBuilder& builder) {
+  const std::string_view key = reader.bytes();
+  Entry entry{};
+  std::int64_t first_revision = 0;
+  for (std::uint64_t left = reader.varint(); left != 0 && reader.ok(); --left) {
+    if (first_revision != 0) push_history(entry, epoch);
+    entry.main = static_cast<std::int64_t>(reader.varint());
+    entry.sub = static_cast<std::uint32_t>(reader.varint());
+    const std::uint64_t size_and_flag = reader.varint();
+    entry.size = static_cast<std::uint32_t>(size_and_flag >> 1U) & 0x7fffffffU;
+    entry.deleted = size_and_flag & 1U;
+    if (first_revision == 0) first_revision = entry.main;
+  }
+  if (entry.deleted == 0) {
+    entry.create = static_cast<std::int64_t>(reader.varint());
+    entry.version = static_cast<std::int64_t>(reader.varint());
+    entry.lease = static_cast<std::int64_t>(reader.varint());
+  }
+  builder.add(key, entry, first_revision);  // even if the reader has failed, so that the history is freed
+}
+
+std::optional<StoreMetadata> read_blocks(BlockReader& blocks, NodePool& pool, KeyIndex& index) {
+  const auto first = blocks.next();
+  if (!first) return std::nullopt;
+  auto metadata = decode_metadata(*first);
+  IndexBuilder builder(pool, index.epoch());
+  while (metadata) {
+    const auto block = blocks.next();
+    if (!block) return std::nullopt;
+    if (block->empty()) {
+      index.reset(builder.finish());
+      break;
+    }
+    raft::ByteReader reader(*block);
+    while (reader.ok() && !reader.rest().empty()) decode_key(reader, index.epoch(), builder);
+    if (!reader.ok()) return std::nullopt;
+  }
+  return metadata;
+}
+
+}  // namespace
+
+IndexWriter::IndexWriter(leveldb::Env& env, const StoreMetadata& metadata,
+                         std::shared_ptr<const ReadView::Impl> view)
+    : env_(env),
+      view_(std::move(view)),
+      path_(path_of(view_->core()->database->path())),
+      temporary_(path_ + ".new"),
+      next_(view_->context().index.seek({})) {
+  encode_metadata(metadata, content_);
+}
+
+IndexWriter::~IndexWriter() = default;
+
+raft::Result<void> IndexWriter::end_block() {
+  std::string header;
+  raft::ByteWriter writer(header);
+  chain_ = raft::checksum(content_, chain_);
+  writer.u32(static_cast<std::uint32_t>(content_.size()));
+  writer.u64(chain_);
+  leveldb::Status status = file_->Append(header);
+  if (status.ok()) status = file_->Append(content_);
+  content_.clear();
+  return raft::to_result(status, temporary_);
+}
+
+raft::Result<bool> IndexWriter::step() {
+  if (file_ == nullptr) {
+    leveldb::WritableFile* opened = nullptr;
+    RETURN_IF_ERROR(raft::to_result(env_.NewWritableFile(temporary_, &opened), temporary_));
+    file_.reset(opened);
+    RETURN_IF_ERROR(end_block());
+  }
+  for (; next_.valid() && content_.size() < kBlockBytes; next_.next())
+    encode_key(next_.key(), next_.entry(), content_);
+  const bool is_last = content_.empty();
+  RETURN_IF_ERROR(end_block());
+  if (!is_last) return true;
+  RETURN_IF_ERROR(raft::to_result(file_->Close(), temporary_));
+  RETURN_IF_ERROR(raft::to_result(env_.RenameFile(temporary_, path_), path_));
+  return false;
+}
+
+std::optional<StoreMetadata> load_index(leveldb::Env& env, const std::string& directory, NodePool& pool,
+                                        KeyIndex& index) {
+  const std::string path = path_of(directory);
+  std::uint64_t bytes = 0;
+  leveldb::SequentialFile* opened = nullptr;
+  if (!env.FileExists(path) || !env.GetFileSize(path, &bytes).ok()) return std::nullopt;
+  if (!env.NewSequentialFile(path, &opened).ok()) return std::nullopt;
+  const std::unique_ptr<leveldb::SequentialFile> file(opened);
+  BlockReader blocks(*file, bytes);
+  return read_blocks(blocks, pool, index);
+}
+
+void remove_saved_index(leveldb::Env& env, const std::string& directory) {
+  if (env.FileExists(path_of(directory))) env.RemoveFile(path_of(directory));
+}
+
+}  // namespace kv

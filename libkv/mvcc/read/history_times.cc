@@ -1,0 +1,57 @@
+// Finds past revisions by time. The times of revisions never decrease, so this is a binary search.
+#include <algorithm>
+
+#include "libkv/mvcc/read/read_fault.h"
+#include "libkv/mvcc/read/view_impl.h"
+#include "libkv/mvcc/read_view.h"
+#include "libkv/mvcc/rows/record.h"
+
+namespace kv {
+namespace {
+
+/// Returns the time of a revision that can be read; 0 if it is not known.
+raft::Result<std::uint64_t> time_of(const Database& database, std::int64_t revision) {
+  std::uint64_t time = 0;
+  const auto visit = [&](std::string_view key, std::string_view bytes) -> raft::Result<Database::Step> {
+    const Database::Step stop{.stop = true, .seek = {}};
+    ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
+    if (parsed.is_mark || parsed.revision.main != revision) return stop;
+    ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(parsed.revision, bytes));
+    time = decoded.record.time;
+    return stop;
+  };
+  // At the compacted revision, the first change may be missing, but not all of them.
+  RETURN_IF_ERROR(database.scan(RecordKey({revision, 0}), visit));
+  return time;
+}
+
+raft::Result<RevisionsAround> search_history(const Database& database, std::int64_t first, std::int64_t last,
+                                             std::uint64_t time) {
+  RevisionsAround found;
+  // The revisions before `first` are not later than `time`, and those after `last` are.
+  while (first <= last) {
+    const std::int64_t middle = first + (last - first) / 2;
+    ASSIGN_OR_RETURN(const std::uint64_t created, time_of(database, middle));
+    const TimedRevision revision{.revision = middle, .time = created};
+    if (created > time) {
+      found.after = revision;
+      last = middle - 1;
+    } else {
+      found.before = created == 0 ? std::nullopt : std::optional(revision);
+      first = middle + 1;
+    }
+  }
+  return found;
+}
+
+}  // namespace
+
+std::expected<RevisionsAround, ReadFault> ReadView::revisions_around(std::uint64_t time) const {
+  const auto& stats = impl_->stats();
+  const std::int64_t oldest = std::max(stats.compacted, kRevisionOfEmptyStore + 1);
+  auto found = search_history(*impl_->core()->database, oldest, stats.revision, time);
+  if (!found) return storage_error(std::move(found.error()));
+  return *found;
+}
+
+}  // namespace kv

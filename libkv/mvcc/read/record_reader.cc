@@ -1,0 +1,190 @@
+#include "libkv/mvcc/read/record_reader.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "libkv/mvcc/rows/record.h"
+#include "libraft/disk/read_ahead.h"
+
+namespace kv {
+namespace {
+
+using raft::ErrorCode;
+
+/// If at least this many records are wanted, the cache is neither searched nor filled: that would take longer
+/// than to read the records again, and would evict others.
+constexpr std::size_t kOrderedScanMin = 32;
+/// One ordered scan is faster than a lookup for each record if it needs at least one of so many revisions.
+constexpr std::int64_t kRevisionsPerRecordMax = 2;
+/// Number of rows that a scan steps over before it seeks.
+constexpr int kStepsMax = 16;
+
+std::unexpected<raft::Error> missing(const Revision& revision) {
+  return raft::fail(ErrorCode::kCorruption, location_of(revision), "the record is missing");
+}
+
+/// Sets all fields except the key and the value.
+template <class AnyRecord>
+void copy_numbers(const AnyRecord& record, const WantedRecord& wanted) {
+  wanted.out->create_revision = record.create;
+  wanted.out->mod_revision = wanted.revision.main;
+  wanted.out->version = record.version;
+  wanted.out->lease = record.lease;
+}
+
+/// Decodes a record, and checks that it is the wanted one.
+raft::Result<Record> decode(const WantedRecord& wanted, std::string_view bytes) {
+  ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(wanted.revision, bytes));
+  if (decoded.record.key != wanted.key || decoded.record.deleted) {
+    return raft::fail(ErrorCode::kCorruption, location_of(wanted.revision),
+                      "contains the record of another change");
+  }
+  return decoded.record;
+}
+
+}  // namespace
+
+std::string_view RecordMemory::keep(ValueCache::Handle handle) {
+  return cached_.emplace_back(std::move(handle)).record().value;
+}
+
+std::string_view RecordMemory::keep(std::string row) {
+  return rows_.emplace_front(std::move(row));
+}
+
+std::string_view RecordMemory::copy(std::string_view value) {
+  if (value.empty()) return {};
+  auto* const bytes = static_cast<char*>(copies_.allocate(value.size(), 1));
+  std::memcpy(bytes, value.data(), value.size());
+  return {bytes, value.size()};
+}
+
+raft::Result<void> RecordReader::read(std::span<const WantedRecord> wanted, RecordMemory& memory) const {
+  std::vector<WantedRecord> misses;
+  const bool use_cache = wanted.size() < kOrderedScanMin;
+  for (const WantedRecord& item : wanted) {
+    if (find_pending(item)) continue;
+    if (!use_cache || !find_cached(item, memory)) misses.push_back(item);
+  }
+  if (misses.size() >= kOrderedScanMin) return read_in_order(misses, memory);
+  for (const WantedRecord& item : misses) RETURN_IF_ERROR(read_one(item, memory));
+  return {};
+}
+
+raft::Result<void> RecordReader::read_once(std::span<const WantedRecord> wanted, RecordMemory& memory) const {
+  std::vector<WantedRecord> misses;
+  for (const WantedRecord& item : wanted) {
+    if (!find_pending(item) && !find_cached(item, memory)) misses.push_back(item);
+  }
+  return misses.size() >= kOrderedScanMin ? read_in_order(misses, memory) : read_scattered(misses, memory);
+}
+
+raft::Result<void> RecordReader::read_previous(std::span<const std::pair<std::size_t, Revision>> previous,
+                                               std::span<Change> changes) const {
+  std::vector<KeyValueView> found(previous.size());
+  std::vector<WantedRecord> wanted;
+  for (std::size_t i = 0; i < previous.size(); ++i) {
+    found[i].key = changes[previous[i].first].kv.key;
+    wanted.push_back({.revision = previous[i].second, .key = found[i].key, .out = &found[i]});
+  }
+  RecordMemory memory;
+  RETURN_IF_ERROR(read_once(wanted, memory));
+  for (std::size_t i = 0; i < previous.size(); ++i) changes[previous[i].first].previous = found[i].copy();
+  return {};
+}
+
+bool RecordReader::find_pending(const WantedRecord& wanted) const {
+  if (pending_ != nullptr && !pending_->empty() && wanted.revision >= pending_->front().revision) {
+    const auto at =
+        std::lower_bound(pending_->begin(), pending_->end(), wanted.revision,
+                         [](const PendingRecord& item, const Revision& r) { return item.revision < r; });
+    if (at != pending_->end() && at->revision == wanted.revision) {
+      copy_numbers(at->record, wanted);
+      wanted.out->value = at->record.value;
+      return true;
+    }
+  }
+  return false;
+}
+
+bool RecordReader::find_cached(const WantedRecord& wanted, RecordMemory& memory) const {
+  auto cached = cache_.find(wanted.revision);
+  if (!cached) return false;
+  copy_numbers(cached->record(), wanted);
+  wanted.out->value = memory.keep(std::move(*cached));
+  return true;
+}
+
+raft::Result<void> RecordReader::read_one(const WantedRecord& wanted, RecordMemory& memory) const {
+  ASSIGN_OR_RETURN(const auto bytes, database_.get(RecordKey(wanted.revision)));
+  if (!bytes) return missing(wanted.revision);
+  ASSIGN_OR_RETURN(const Record record, decode(wanted, *bytes));
+  copy_numbers(record, wanted);
+  wanted.out->value = memory.keep(cache_.insert(wanted.revision, {.create = record.create,
+                                                                  .version = record.version,
+                                                                  .lease = record.lease,
+                                                                  .value = std::string(record.value)}));
+  return {};
+}
+
+/// If it fails, read_one() tells why.
+bool RecordReader::find_stored(const WantedRecord& wanted, RecordMemory& memory) const {
+  auto row = database_.get_unverified(RecordKey(wanted.revision));
+  if (!row) return false;
+  const auto record = decode(wanted, memory.keep(std::move(*row)));
+  if (!record) return false;
+  copy_numbers(*record, wanted);
+  wanted.out->value = record->value;
+  return true;
+}
+
+/// First reads the records that are in memory, so that the disk fetches all others at the same time.
+raft::Result<void> RecordReader::read_scattered(std::vector<WantedRecord>& wanted,
+                                                RecordMemory& memory) const {
+  {
+    const raft::ReadAhead without_waiting;
+    std::erase_if(wanted, [&](const WantedRecord& item) { return find_stored(item, memory); });
+  }
+  for (const WantedRecord& item : wanted) {
+    if (!find_stored(item, memory)) RETURN_IF_ERROR(read_one(item, memory));
+  }
+  return {};
+}
+
+raft::Result<void> RecordReader::read_in_order(std::vector<WantedRecord>& wanted,
+                                               RecordMemory& memory) const {
+  std::sort(wanted.begin(), wanted.end(),
+            [](const WantedRecord& a, const WantedRecord& b) { return a.revision < b.revision; });
+  if (wanted.back().revision.main - wanted.front().revision.main >
+      kRevisionsPerRecordMax * std::ssize(wanted)) {
+    return read_scattered(wanted, memory);
+  }
+  std::size_t next = 0;
+  RecordKey next_key(wanted[0].revision);
+  int steps = 0;
+  const auto scanned = database_.scan(
+      next_key, [&](std::string_view key, std::string_view value) -> raft::Result<Database::Step> {
+        const int order = key.compare(next_key.view());
+        if (order > 0) return missing(wanted[next].revision);
+        if (order < 0)
+          return Database::Step{.stop = false,
+                                .seek = ++steps > kStepsMax ? std::string(next_key.view()) : ""};
+        ASSIGN_OR_RETURN(const Record record, decode(wanted[next], value));
+        const std::string_view copied = memory.copy(record.value);
+        const Revision revision = wanted[next].revision;
+        // The same record may be wanted more than once.
+        for (; next < wanted.size() && wanted[next].revision == revision; ++next) {
+          copy_numbers(record, wanted[next]);
+          wanted[next].out->value = copied;
+        }
+        steps = 0;
+        if (next == wanted.size()) return Database::Step{.stop = true, .seek = {}};
+        next_key = RecordKey(wanted[next].revision);
+        return Database::Step{};
+      });
+  if (!scanned) return raft::fail(scanned.error());
+  if (next < wanted.size()) return missing(wanted[next].revision);
+  return {};
+}
+
+}  // namespace kv

@@ -1,0 +1,124 @@
+// Establishes connections to a server, and implements Channel.
+#include <future>
+#include <utility>
+
+#include "libkv/rpc/client/client_call.h"
+#include "libkv/rpc/client/client_connection.h"
+#include "libkv/rpc/client/client_loop.h"
+#include "libkv/rpc/client/client_socket.h"
+#include "libkv/rpc/http2/block_cache.h"
+#include "libkv/rpc/loop/transport.h"
+#include "libraft/socket/stream.h"
+
+namespace kv::rpc {
+namespace {
+
+constexpr const char* kClientProtocols = "\x02h2";  // in ALPN's format
+
+/// Thread-safe.
+class ChannelImpl final : public Channel {
+ public:
+  explicit ChannelImpl(std::shared_ptr<ClientConnection> connection) : connection_(std::move(connection)) {}
+  ~ChannelImpl() override {
+    static_cast<void>(
+        connection_->inbox()->push(nullptr, Work([connection = connection_] { connection->release(); })));
+  }
+
+  void unary(std::string_view path, std::string request, CallOptions options,
+             std::function<void(UnaryResult)> done) override {
+    start({std::string(path), std::move(options), std::move(request), std::move(done), std::nullopt});
+  }
+  UnaryResult call(std::string_view path, std::string request, CallOptions options) override {
+    return cancellable_call(path, std::move(request), std::move(options), {});
+  }
+  UnaryResult cancellable_call(std::string_view path, std::string request, CallOptions options,
+                               const std::stop_token& stop) override;
+  std::shared_ptr<ClientStream> stream(std::string_view path, CallOptions options,
+                                       StreamEvents events) override {
+    return start({std::string(path), std::move(options), {}, nullptr, std::move(events)});
+  }
+  [[nodiscard]] bool connected() const override { return connection_->connected(); }
+
+ private:
+  std::shared_ptr<ClientCall> start(ClientRequest request) {
+    auto call =
+        make_cached<ClientCall>(connection_, std::move(request), connection_->receive_message_bytes_max());
+    call->start();
+    return call;
+  }
+
+  std::shared_ptr<ClientConnection> connection_;  // shared with the event loop and with calls
+};
+
+UnaryResult ChannelImpl::cancellable_call(std::string_view path, std::string request, CallOptions options,
+                                          const std::stop_token& stop) {
+  std::promise<UnaryResult> promise;
+  auto result = promise.get_future();
+  const auto done = [&promise](UnaryResult outcome) { promise.set_value(std::move(outcome)); };
+  const auto started = start({std::string(path), std::move(options), std::move(request), done, std::nullopt});
+  const std::stop_callback cancel(stop, [&started] { started->cancel(); });
+  return result.get();
+}
+
+/// Waits for the server's SETTINGS frame. The error says why it did not arrive.
+raft::Result<void> wait_until_ready(ClientConnection& connection, std::future<bool> ready,
+                                    const std::string& where, SteadyClock::time_point limit) {
+  const bool in_time = ready.wait_until(limit) == std::future_status::ready;
+  if (in_time && ready.get()) return {};
+  std::promise<std::string> reason;
+  auto text = reason.get_future();
+  const auto give_up = [&connection, &reason] {
+    connection.disconnect({Code::kUnavailable, "the server did not respond in time"});
+    reason.set_value(connection.lost_status().message);
+  };
+  if (!connection.inbox()->push(nullptr, Work(give_up))) reason.set_value("the client loop has ended");
+  return raft::fail(raft::ErrorCode::kUnavailable, where, text.get());
+}
+
+raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, const ChannelOptions& options,
+                                                  const std::optional<raft::TlsContext>& tls,
+                                                  raft::StreamSocket socket, SteadyClock::time_point limit) {
+  const std::string where = name_of(options);
+  auto stream = std::make_unique<raft::Stream>(std::move(socket));
+  if (tls) stream->use_tls(*tls, host_of(options));
+  auto transport = std::make_shared<Transport>(client_loop.loop(), std::move(stream));
+  auto ready_promise = std::make_shared<std::promise<bool>>();  // shared with a callback that may run later
+  auto future = ready_promise->get_future();
+  auto connection =
+      std::make_shared<ClientConnection>(client_loop, options, std::move(transport),
+                                         [ready_promise](bool ready) { ready_promise->set_value(ready); });
+  const auto start = [&client_loop, connection] {
+    client_loop.add(connection);
+    connection->start();
+  };
+  if (!client_loop.loop().inbox()->push(nullptr, Work(start))) {
+    return raft::fail(raft::ErrorCode::kCancelled, where, "the client loop has ended");
+  }
+  RETURN_IF_ERROR(wait_until_ready(*connection, std::move(future), where, limit));
+  return std::make_shared<ChannelImpl>(std::move(connection));
+}
+
+}  // namespace
+
+raft::Result<std::shared_ptr<Channel>> Channel::connect(ClientLoop& loop, ChannelOptions options) {
+  const auto connect_limit = SteadyClock::now() + options.connect_timeout;
+  auto& client_loop = static_cast<ClientLoopImpl&>(loop);
+  auto& context = client_loop.loop().context();
+  if (options.open_socket) {
+    ASSIGN_OR_RETURN(const int descriptor, options.open_socket());
+    ASSIGN_OR_RETURN(auto socket, adopt_socket(context, descriptor));
+    return connect_to(client_loop, options, std::nullopt, std::move(socket), connect_limit);
+  }
+  ASSIGN_OR_RETURN(const auto tls, load_tls(options, kClientProtocols));
+  std::shared_ptr<Channel> channel;
+  RETURN_IF_ERROR(try_addresses(
+      options, connect_limit,
+      [&](const ServerAddress& address, SteadyClock::time_point limit) -> raft::Result<void> {
+        ASSIGN_OR_RETURN(auto socket, connect_socket(context, address, name_of(options), limit));
+        ASSIGN_OR_RETURN(channel, connect_to(client_loop, options, tls, std::move(socket), limit));
+        return {};
+      }));
+  return channel;
+}
+
+}  // namespace kv::rpc

@@ -1,0 +1,111 @@
+// The client's side of an HTTP/2 connection.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "libkv/rpc/client.h"
+#include "libkv/rpc/client/client_call.h"
+#include "libkv/rpc/http2/h2_session.h"
+#include "libkv/rpc/http2/keepalive.h"
+#include "libkv/rpc/http2/stream_table.h"
+#include "libkv/rpc/loop/loop.h"
+#include "libkv/rpc/loop/transport.h"
+
+namespace kv::rpc {
+
+class ClientLoopImpl;
+
+/// The server's host name, for requests and for the verification of certificates; "localhost" for unix
+/// sockets.
+std::string host_of(const ChannelOptions& options);
+/// The server's address in error messages.
+std::string name_of(const ChannelOptions& options);
+
+/// The event loop owns a connection until it is lost. Used on the event loop's thread, except for inbox(),
+/// connected() and receive_message_bytes_max(), which are thread-safe.
+class ClientConnection final : public Flushable, private TransportEvents, private H2Events {
+ public:
+  /// `ready` is called once: with true when the server's SETTINGS frame arrives, or with false if the
+  /// connection fails before that.
+  ClientConnection(ClientLoopImpl& client_loop, ChannelOptions options, std::shared_ptr<Transport> transport,
+                   std::function<void(bool)> ready);
+  ~ClientConnection() override;
+
+  /// False if the connection was lost, or if the server announced that it will close it.
+  [[nodiscard]] bool connected() const { return connected_.load(std::memory_order_acquire); }
+
+  void start();
+  /// No further calls will be started. The connection is closed when all open calls have finished.
+  void release();
+  /// Finishes all calls with `status` and closes the connection.
+  void disconnect(Status status);
+  void flush() override;
+
+  // Used by calls.
+  [[nodiscard]] const std::shared_ptr<Inbox>& inbox() const { return inbox_; }
+  [[nodiscard]] Loop& loop() { return loop_; }
+  [[nodiscard]] std::size_t receive_message_bytes_max() const { return options_.receive_message_bytes_max; }
+  /// Returns the headers that all requests have; the caller may append others. `path` must outlive the
+  /// stream. The result is valid until the next call of this function.
+  std::vector<Header>& common_headers(std::string_view path);
+  /// Returns false if the connection accepts no more requests.
+  bool submit(const std::shared_ptr<ClientCall>& call, std::span<const Header> headers);
+  void resume(ClientCall& call);
+  void reset(std::int32_t id);
+  [[nodiscard]] Status lost_status() const;
+
+ private:
+  // TransportEvents
+  void on_ready() override;
+  void on_bytes(std::string_view bytes) override;
+  void on_writable() override;
+  void on_closed(std::string_view reason) override;
+  // H2Events
+  void on_headers_begin(std::int32_t id, H2Stream* stream) override;
+  void on_header(std::string_view name, std::string_view value) override;
+  void on_headers_end(std::int32_t id, H2Stream* stream, bool trailers) override;
+  void on_data(H2Stream& stream, std::string_view bytes) override;
+  void on_empty_data() override {}
+  void on_peer_end(H2Stream& stream) override;
+  void on_stream_closed(H2Stream& stream, std::uint32_t error) override;
+  void on_request_sent(H2Stream& stream) override;
+  void on_stream_error(H2Stream*, std::uint32_t) override {}
+  void on_ping(bool) override {}
+  void on_settings() override;
+  void on_goaway(std::uint32_t error, std::string_view text) override;
+  void on_response_sent() override {}
+  void on_violation(std::string_view what) override;
+
+  void notify_ready(bool is_ready);
+  void check_keepalive();
+
+  ClientLoopImpl& client_loop_;
+  Loop& loop_;
+  const std::shared_ptr<Inbox> inbox_;  // outlives the event loop
+  const ChannelOptions options_;
+  const std::string name_;  // the server's address in error messages
+  const std::string authority_;
+  std::atomic<bool> connected_ = true;
+
+  std::shared_ptr<Transport>
+      transport_;  // shared with pending I/O operations; null after the connection was lost
+  std::function<void(bool)> ready_;
+  H2Session session_;
+  std::vector<Header> headers_;  // of the current request; a member to reuse its memory
+  StreamTable<ClientCall> calls_;
+  ClientCall* headers_call_ = nullptr;  // the call whose headers are being received
+  Keepalive keepalive_;
+  CallbackTimer keepalive_timer_;
+  bool ping_overdue_ = false;  // the response to a ping has not arrived in time
+  std::string violation_;      // the last protocol error, for the status of open calls
+  Status lost_status_{};
+  bool lost_ = false;
+  bool released_ = false;
+};
+
+}  // namespace kv::rpc

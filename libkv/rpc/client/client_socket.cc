@@ -1,0 +1,92 @@
+#include "libkv/rpc/client/client_socket.h"
+
+#include <sys/un.h>
+
+#include <boost/asio/local/stream_protocol.hpp>
+
+#include "libkv/rpc/client/client_connection.h"
+#include "libraft/socket/listen.h"
+
+namespace kv::rpc {
+namespace {
+
+using boost::system::error_code;
+
+constexpr std::chrono::milliseconds kUnacknowledgedMax{20000};
+
+error_code connect_until(boost::asio::io_context& context, raft::StreamSocket& socket,
+                         const ServerAddress& address, SteadyClock::time_point limit) {
+  error_code outcome = boost::asio::error::timed_out;
+  socket.async_connect(address, [&outcome](const error_code& error) { outcome = error; });
+  context.run_until(limit);
+  if (context.stopped()) return outcome;
+  error_code ignored;
+  socket.close(ignored);
+  context.restart();
+  context.run();  // runs the cancelled handler
+  return boost::asio::error::timed_out;
+}
+
+raft::Result<ServerAddress> unix_address(const ChannelOptions& options) {
+  if (options.unix_path.size() < sizeof(sockaddr_un::sun_path))
+    return boost::asio::local::stream_protocol::endpoint(options.unix_path);
+  return raft::fail(raft::ErrorCode::kInvalidArgument, name_of(options),
+                    "is too long for a Unix domain socket");
+}
+
+}  // namespace
+
+raft::Result<std::optional<raft::TlsContext>> load_tls(const ChannelOptions& options, const char* protocols) {
+  if (!options.tls) return std::nullopt;
+  ASSIGN_OR_RETURN(raft::TlsContext context,
+                   raft::TlsContext::for_client({.cert_file = options.tls->cert_file,
+                                                 .key_file = options.tls->key_file,
+                                                 .trusted_ca_file = options.tls->trusted_ca_file,
+                                                 .skip_verification = options.tls->skip_verify},
+                                                protocols));
+  return context;
+}
+
+raft::Result<raft::StreamSocket> connect_socket(boost::asio::io_context& context,
+                                                const ServerAddress& address, const std::string& where,
+                                                SteadyClock::time_point limit) {
+  boost::asio::io_context connecting;
+  raft::StreamSocket socket(connecting);
+  error_code error = connect_until(connecting, socket, address, limit);
+  if (error) return raft::fail(raft::ErrorCode::kUnavailable, where, error.message());
+  raft::set_tcp_options(socket, {.unacknowledged = kUnacknowledgedMax});
+  const auto handle = socket.release(error);
+  raft::StreamSocket moved(context);
+  if (!error) moved.assign(address.protocol(), handle, error);
+  if (error) return raft::fail(raft::ErrorCode::kUnavailable, where, error.message());
+  return moved;
+}
+
+raft::Result<raft::StreamSocket> adopt_socket(boost::asio::io_context& context, int descriptor) {
+  raft::StreamSocket socket(context);
+  error_code error;
+  socket.assign(boost::asio::local::stream_protocol(), descriptor, error);
+  if (!error) return socket;
+  close(descriptor);
+  return raft::fail(raft::ErrorCode::kUnavailable, "socket", error.message());
+}
+
+raft::Result<void> try_addresses(
+    const ChannelOptions& options, SteadyClock::time_point limit,
+    const std::function<raft::Result<void>(const ServerAddress&, SteadyClock::time_point)>& attempt) {
+  if (!options.unix_path.empty()) {
+    ASSIGN_OR_RETURN(const ServerAddress address, unix_address(options));
+    return attempt(address, limit);
+  }
+  ASSIGN_OR_RETURN(const raft::Addresses addresses,
+                   raft::Lookups::of_process().resolve({options.host, options.port}, limit));
+  std::string reasons;
+  for (std::size_t i = 0; i < addresses.size(); ++i) {
+    auto outcome = attempt(addresses[i], raft::next_attempt_deadline(limit, addresses.size() - i));
+    if (outcome || addresses.size() == 1) return outcome;
+    reasons += (i == 0 ? "" : "; ") + raft::describe(addresses[i]) + ": " + outcome.error().what;
+  }
+  return raft::fail(raft::ErrorCode::kUnavailable, name_of(options), reasons);
+}
+
+}  // namespace kv::rpc

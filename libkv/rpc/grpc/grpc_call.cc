@@ -1,0 +1,464 @@
+#include "libkv/rpc/grpc/grpc_call.h"
+
+#include <array>
+#include <utility>
+
+#include "libkv/rpc/grpc/gzip.h"
+#include "libkv/rpc/http/percent.h"
+#include "libkv/rpc/http2/h2_server.h"
+#include "libkv/rpc/limits.h"
+#include "libraft/base/check.h"
+
+namespace kv::rpc {
+namespace {
+
+constexpr Header kStatus200{":status", "200", true};
+constexpr Header kContentType{"content-type", "application/grpc", true};
+constexpr Header kAcceptEncoding{"grpc-accept-encoding", "gzip,identity", true};
+constexpr Header kStatusOk{"grpc-status", "0", true};
+
+std::string code_text(Code code) {
+  return std::to_string(static_cast<int>(code));
+}
+
+}  // namespace
+
+Status server_stopped() {
+  return {Code::kUnavailable, "etcdserver: server stopped"};
+}
+
+void send_trailers_only(H2Session& session, std::int32_t id, const Status& status) {
+  const std::string code = code_text(status.code);
+  const std::string text = percent_encode(status.message);
+  const std::array headers{kStatus200, kContentType, kAcceptEncoding, Header{"grpc-status", code},
+                           Header{"grpc-message", text}};
+  session.respond_without_body(id, headers);
+}
+
+void send_method_not_allowed(H2Session& session, std::int32_t id) {
+  const std::array headers{Header{":status", "405", true}, Header{"allow", "POST", true}};
+  session.respond_without_body(id, headers);
+}
+
+GrpcCall::GrpcCall(H2Server& server, const Method& method)
+    : method_(method),
+      connection_info_(server.connection_info()),
+      server_(&server),
+      reader_(server.worker().shared().options.receive_message_bytes_max) {}
+
+GrpcCall::~GrpcCall() = default;
+
+std::string_view GrpcCall::peer() const {
+  return connection_info_->remote.address;
+}
+
+std::string_view GrpcCall::certificate_name() const {
+  return connection_info_->remote.certificate_name;
+}
+
+void GrpcCall::open(RequestHead& head) {
+  ServerWorker& worker = server_->worker();
+  metadata_ = std::move(head.metadata());
+  encoding_ = head.encoding();
+  head_bytes_ = head.bytes();
+  method_.observer->started();
+  began_ = Clock::now();
+  if (method_.unary) worker.on_unary_started();
+  if (head.timeout()) {
+    deadline_ = worker.loop().now() + *head.timeout();
+    worker.loop().arm(*this, *deadline_);
+  }
+  if (!method_.stream) return;
+  server_->set_share(*this, {.kind = OutputShare::Kind::kStream});
+  handler_ = method_.stream(shared_from_this());
+  if (finished_ && handler_)
+    worker.loop().at_turn_end(shared_from_this());  // the factory has refused the call
+}
+
+// The following functions are thread-safe.
+
+void GrpcCall::pass_to_loop(InboxItem&& item) {
+  if (connection_info_->inbox->on_own_thread()) {
+    deliver(std::move(item));
+  } else {
+    // If the event loop has ended, the client's connection is closed too, and the message can be dropped.
+    static_cast<void>(connection_info_->inbox->push(shared_from_this(), std::move(item)));
+  }
+}
+
+void GrpcCall::send(std::string message) {
+  queued_bytes_.fetch_add(kFramePrefixBytes + message.size(), std::memory_order_relaxed);
+  pass_to_loop(SendMessage{std::move(message)});
+}
+
+void GrpcCall::send_parts(std::vector<std::shared_ptr<const std::string>> parts) {
+  std::size_t bytes = 0;
+  for (const auto& part : parts) bytes += part->size();
+  queued_bytes_.fetch_add(kFramePrefixBytes + bytes, std::memory_order_relaxed);
+  pass_to_loop(SendParts{std::move(parts), bytes});
+}
+
+void GrpcCall::finish(Status status) {
+  pass_to_loop(std::move(status));
+}
+
+void GrpcCall::reply(std::string message) {
+  queued_bytes_.fetch_add(kFramePrefixBytes + message.size(), std::memory_order_relaxed);
+  pass_to_loop(ReplyMessage{std::move(message)});
+}
+
+void GrpcCall::on_loop(Work work) {
+  static_cast<void>(
+      connection_info_->inbox->push(nullptr, Work([self = shared_from_this(), work = std::move(work)] {
+                                      if (!self->is_over()) work();
+                                    })));
+}
+
+void GrpcCall::reply_in_pieces(const std::shared_ptr<ResponsePieces>& pieces) {
+  on_loop([this, pieces] { begin_pieces(pieces); });
+}
+
+void GrpcCall::finish_at_limit(std::string_view limit, Status status) {
+  if (!connection_info_->inbox->on_own_thread())
+    return on_loop([this, name = std::string(limit), status] { finish_at_limit(name, status); });
+  if (!is_over()) server_->report_limit(limit);
+  finish_on_loop(std::move(status));
+}
+
+void GrpcCall::post_urgent(std::function<void()> work) {
+  static_cast<void>(connection_info_->inbox->push(shared_from_this(), UrgentWork{std::move(work)}));
+}
+
+void GrpcCall::post(std::function<void()> work) {
+  // Always uses the inbox, even on the event loop's thread: tasks run in order, and never inside the caller's
+  // stack frame.
+  static_cast<void>(connection_info_->inbox->push(shared_from_this(), std::move(work)));
+}
+
+void GrpcCall::post_slow(std::function<void()> work) {
+  post([this, work = std::move(work)]() mutable { server_->run_slow(*this, std::move(work)); });
+}
+
+// Requests
+
+bool GrpcCall::congested() const {
+  return server_ != nullptr && server_->congested();
+}
+
+void GrpcCall::pause_requests(bool paused) {
+  is_paused_ = paused;
+  if (!paused && server_ != nullptr && !paused_input_.empty()) server_->resume_input_later(*this);
+}
+
+/// What arrives of the request of a unary call is always read. If necessary, its handler waits.
+bool GrpcCall::must_pause_input() const {
+  return !finished_ && !method_.unary && (is_paused_ || server_->must_pause_input(*this));
+}
+
+void GrpcCall::on_data(std::string_view bytes) {
+  if (paused_input_.empty()) bytes.remove_prefix(read_messages(bytes));
+  paused_input_.append(bytes);
+  hold_input();
+}
+
+void GrpcCall::resume_input() {
+  paused_from_ += read_messages(std::string_view(paused_input_).substr(paused_from_));
+  if (paused_from_ > paused_input_.size() / 2)
+    paused_input_ = paused_input_.substr(std::exchange(paused_from_, 0));
+  if (paused_input_.empty()) paused_input_.shrink_to_fit();
+  hold_input();
+  if (paused_input_.empty() && std::exchange(paused_end_, false)) end_of_requests();
+  server_->flush();  // sends the window update
+}
+
+std::size_t GrpcCall::read_messages(std::string_view bytes) {
+  const std::size_t size = bytes.size();
+  while (!finished_ && !must_pause_input()) {
+    if (!handle_frame(reader_.next(bytes))) break;
+  }
+  const std::size_t used = finished_ ? size : size - bytes.size();
+  if (finished_ || !method_.unary) {
+    server_->session().consume(*this, used);
+  } else {
+    server_->expect_request(*this, reader_.awaited_bytes());
+  }
+  return used;
+}
+
+void GrpcCall::hold_input() {
+  if (!paused_input_.empty() && !is_paused_) server_->resume_input_later(*this);
+  if (!finished_ && (!dispatched_ || !reader_.at_boundary()))
+    static_cast<void>(hold(reader_.held_bytes() + paused_input_.size() - paused_from_));
+}
+
+/// Counts the memory that a request uses until it is answered. Returns false, and refuses the call, if the
+/// client's requests use too much together.
+bool GrpcCall::hold(std::size_t bytes) {
+  if (server_->hold_request(*this, head_bytes_ + bytes)) return true;
+  finish_at_limit("request_memory", {Code::kResourceExhausted, "etcdserver: too many requests"});
+  return false;
+}
+
+/// Returns false if there is no further message to process.
+bool GrpcCall::handle_frame(const FrameReader::Frame& frame) {
+  switch (frame.kind) {
+    case FrameReader::Kind::kNeedMore:
+      return false;
+    case FrameReader::Kind::kTooLarge:
+      finish_at_limit(
+          "message_size",
+          message_too_large(frame.length, server_->worker().shared().options.receive_message_bytes_max));
+      return false;
+    case FrameReader::Kind::kBadFlag:
+      finish_on_loop({Code::kInternal, "grpc: the message's compressed flag is neither 0 nor 1"});
+      return false;
+    case FrameReader::Kind::kMessage:
+      if (frame.compressed) return decompress_and_dispatch(frame.message);
+      dispatch(frame.message);
+      return true;
+  }
+  return false;
+}
+
+bool GrpcCall::decompress_and_dispatch(std::string_view compressed) {
+  if (encoding_.empty() || encoding_ == "identity") {
+    finish_on_loop({Code::kInternal, "grpc: compressed flag set with identity or empty encoding"});
+    return false;
+  }
+  if (encoding_ != "gzip") {
+    finish_on_loop({Code::kUnimplemented,
+                    "grpc: Decompressor is not installed for grpc-encoding \"" + encoding_ + "\""});
+    return false;
+  }
+  const std::size_t limit = server_->worker().shared().options.receive_message_bytes_max;
+  const Inflated inflated = gunzip(compressed, limit);
+  switch (inflated.outcome) {
+    case Inflated::Outcome::kOk:
+      dispatch(inflated.bytes);
+      return true;
+    case Inflated::Outcome::kTooLarge:
+      finish_at_limit("message_size", message_too_large(limit + 1, limit));
+      return false;
+    case Inflated::Outcome::kBroken:
+      finish_on_loop({Code::kInternal, "grpc: failed to decompress the received message"});
+      return false;
+  }
+  return false;
+}
+
+void GrpcCall::dispatch(std::string_view message) {
+  server_->worker().count_bytes(message.size(), 0);
+  method_.observer->received();
+  if (handler_) return handler_->on_message(message);
+  if (!method_.unary) return;
+  if (std::exchange(dispatched_, true)) {
+    return finish_on_loop({Code::kInternal, "grpc: more than one request message for a unary method"});
+  }
+  if (!hold(message.size())) return;
+  // began_ is close enough to the current time, which would take longer to get.
+  if (server_->can_run_handler(began_)) return method_.unary(shared_from_this(), message);
+  server_->run_handler(
+      *this, [this, request = std::string(message)] { method_.unary(shared_from_this(), request); });
+}
+
+void GrpcCall::on_peer_end() {
+  if (paused_input_.empty()) return end_of_requests();
+  paused_end_ = true;
+}
+
+void GrpcCall::end_of_requests() {
+  if (finished_) return;
+  if (!reader_.at_boundary()) return finish_on_loop({Code::kInternal, "grpc: unexpected end of a message"});
+  if (handler_) return handler_->on_half_close();
+  if (!dispatched_) finish_on_loop({Code::kInternal, "grpc: the request ended without a message"});
+}
+
+// Responses
+
+void GrpcCall::deliver(InboxItem&& item) {
+  if (auto* reply = std::get_if<ReplyMessage>(&item)) {
+    // A response that found room must not use up that of small ones, however large it is.
+    if (reply->bytes.size() > kSmallReplyBytesMax / 2 && !is_over() && !congested())
+      server_->set_share(*this, {.kind = OutputShare::Kind::kPaced, .queued = share.queued});
+    queue(reply->bytes.size(), std::move(reply->bytes));
+    finish_on_loop({});
+  } else if (auto* urgent = std::get_if<UrgentWork>(&item)) {
+    if (!is_over()) server_->run_urgent(*this, std::move(urgent->work));
+  } else if (auto* message = std::get_if<SendMessage>(&item)) {
+    queue(message->bytes.size(), std::move(message->bytes));
+  } else if (auto* shared = std::get_if<SendParts>(&item)) {
+    queue(shared->bytes, std::move(shared->parts));
+  } else if (auto* status = std::get_if<Status>(&item)) {
+    finish_on_loop(std::move(*status));
+  }
+}
+
+void GrpcCall::run(Work&& work) {
+  if (!is_over()) server_->run(*this, std::move(work));
+}
+
+template <class Message>
+void GrpcCall::queue(std::size_t bytes, Message&& message) {
+  const std::size_t size = kFramePrefixBytes + bytes;
+  if (finished_ || server_ == nullptr) {
+    queued_bytes_.fetch_sub(size, std::memory_order_relaxed);
+    return;
+  }
+  server_->worker().count_bytes(0, bytes);
+  response_bytes_ += bytes;
+  method_.observer->sent();
+  server_->output_queued(*this, size);
+  const bool idle = output.size() == 0;
+  output.push_message(std::forward<Message>(message));
+  send_queued(idle);
+}
+
+void GrpcCall::queue_bytes(std::string bytes) {
+  queued_bytes_.fetch_add(bytes.size(), std::memory_order_relaxed);
+  server_->output_queued(*this, bytes.size());
+  const bool idle = output.size() == 0;
+  output.push_raw(std::move(bytes));
+  send_queued(idle);
+}
+
+void GrpcCall::send_queued(bool was_idle) {
+  if (!headers_sent_) {
+    submit_headers();
+  } else if (was_idle) {
+    server_->session().resume(*this);
+  }
+  server_->flush();
+}
+
+void GrpcCall::begin_pieces(std::shared_ptr<ResponsePieces> pieces) {
+  unmade_bytes_ = pieces->size();
+  if (unmade_bytes_ == 0) return reply({});
+  server_->worker().count_bytes(0, unmade_bytes_);
+  response_bytes_ += unmade_bytes_;
+  method_.observer->sent();
+  server_->reserve(*this, kPieceBytes + pieces->memory_bytes());
+  const auto prefix = frame_prefix(unmade_bytes_);
+  queue_bytes({prefix.data(), prefix.size()});
+  pieces_ = std::move(pieces);
+  make_next_piece();
+}
+
+void GrpcCall::make_next_piece() {
+  if (!pieces_ || output.size() >= kPieceBytes / 2) return;
+  server_->worker().shared().slow_tasks->add(
+      [self = shared_from_this(), pieces = std::move(pieces_)] {
+        // Shared because a task must be copyable.
+        const auto piece = std::make_shared<std::expected<std::string, Status>>(pieces->next(kPieceBytes));
+        self->on_loop([call = self.get(), pieces, piece] { call->on_piece(pieces, std::move(*piece)); });
+      },
+      SlowTasks::Kind::kContinues);
+}
+
+void GrpcCall::on_piece(std::shared_ptr<ResponsePieces> pieces, std::expected<std::string, Status> piece) {
+  if (!piece) return finish_on_loop(std::move(piece.error()));
+  RAFT_CHECK(!piece->empty() && piece->size() <= unmade_bytes_);
+  unmade_bytes_ -= piece->size();
+  queue_bytes(std::move(*piece));
+  if (unmade_bytes_ == 0) return finish_on_loop({});
+  server_->reserve(*this, kPieceBytes + pieces->memory_bytes());
+  pieces_ = std::move(pieces);
+  make_next_piece();
+}
+
+void GrpcCall::submit_headers() {
+  static constexpr std::array kHeaders{kStatus200, kContentType};
+  headers_sent_ = true;
+  server_->session().respond(*this, kHeaders);
+}
+
+void GrpcCall::finish_on_loop(Status status) {
+  if (finished_ || server_ == nullptr) return;
+  const bool is_within_message = has_more_pieces();
+  mark_finished(status.code);
+  if (is_within_message) {
+    // Clients would not see trailers here. They take a refused stream for one that had no effect.
+    const bool is_late = status.code == Code::kDeadlineExceeded;
+    server_->session().reset(id, is_late ? H2Error::kCancel : H2Error::kInternal);
+  } else if (!headers_sent_ && !status.ok()) {
+    headers_sent_ = true;
+    send_trailers_only(server_->session(), id, status);
+  } else {
+    status_ = std::move(status);
+    output_ended = true;
+    if (!headers_sent_) {
+      submit_headers();
+    } else if (output.size() == 0) {
+      server_->session().resume(*this);
+    }
+  }
+  server_->flush();
+}
+
+/// Marks the call as finished for the handler and the metrics. Its last bytes may still be queued.
+void GrpcCall::mark_finished(Code code) {
+  finished_ = true;
+  server_->drop_tasks(*this);
+  pieces_.reset();
+  unmade_bytes_ = 0;
+  if (share.reserved > 0) server_->reserve(*this, 0);
+  disarm();
+  const auto took = Clock::now() - began_;
+  method_.observer->handled(code, took);
+  if (on_end) on_end(*this, {code, took, response_bytes_});
+  if (method_.unary) server_->worker().on_unary_finished();
+  if (handler_) server_->worker().loop().at_turn_end(shared_from_this());
+}
+
+void GrpcCall::at_turn_end() {
+  handler_->on_done();
+  handler_.reset();
+}
+
+bool GrpcCall::submit_trailers() {
+  if (status_.ok()) {
+    static constexpr std::array kTrailers{kStatusOk};
+    server_->session().trailers(id, kTrailers);
+    return true;
+  }
+  const std::string code = code_text(status_.code);
+  const std::string text = percent_encode(status_.message);
+  const std::array trailers{Header{"grpc-status", code}, Header{"grpc-message", text}};
+  server_->session().trailers(id, trailers);
+  return true;
+}
+
+void GrpcCall::on_output_taken(std::size_t count) {
+  server_->output_taken(*this, count);
+  queued_bytes_.fetch_sub(count, std::memory_order_relaxed);
+  make_next_piece();
+}
+
+void GrpcCall::on_timer() {
+  cancelled_.store(true, std::memory_order_relaxed);
+  // If responses are queued because the client does not read them, the trailers would never be sent. So the
+  // stream is reset.
+  const bool stuck = output.size() > 0 && !has_more_pieces();
+  finish_on_loop({Code::kDeadlineExceeded, "context deadline exceeded"});
+  if (stuck && server_ != nullptr) server_->session().reset(id, H2Error::kCancel);
+}
+
+void GrpcCall::abandon() {
+  if (finished_) return;
+  cancelled_.store(true, std::memory_order_relaxed);
+  mark_finished(Code::kCancelled);
+}
+
+void GrpcCall::on_shutdown() {
+  // The end of the connection tells the client that the server is unavailable; a reset would not.
+  if (has_more_pieces()) return abandon();
+  finish_on_loop(server_stopped());
+}
+
+void GrpcCall::on_closed() {
+  abandon();
+  queued_bytes_.fetch_sub(output.size(), std::memory_order_relaxed);
+  output.clear();
+  server_ = nullptr;
+}
+
+}  // namespace kv::rpc

@@ -1,0 +1,351 @@
+#include "libkv/rpc/http/http1_server.h"
+
+#include <algorithm>
+#include <boost/asio/buffer.hpp>
+#include <boost/beast/http/parser.hpp>
+#include <boost/beast/http/string_body.hpp>
+#include <cstdio>
+#include <optional>
+#include <utility>
+
+#include "libkv/rpc/http/http_exchange.h"
+#include "libkv/rpc/http/http_text.h"
+#include "libkv/rpc/http2/send_queue.h"
+#include "libkv/rpc/limits.h"
+#include "libkv/rpc/server.h"
+#include "libkv/rpc/server/server_connection.h"
+#include "libkv/rpc/server/server_worker.h"
+
+namespace kv::rpc {
+namespace {
+
+namespace http = boost::beast::http;
+using boost::system::error_code;
+using Parser = http::request_parser<http::string_body>;
+
+class Http1Server final : public Protocol, private HttpResponseWriter {
+ public:
+  Http1Server(ServerWorker& worker, ServerConnection& connection, Remote remote,
+              std::function<void()> established)
+      : worker_(worker),
+        connection_(connection),
+        remote_(std::move(remote)),
+        established_(std::move(established)),
+        timer_([this] { on_timeout(); }) {
+    next_request();
+  }
+  ~Http1Server() override { on_connection_lost(); }
+
+  bool receive(std::string_view bytes) override;
+  void produce(std::string& out, std::size_t bytes_max) override;
+  [[nodiscard]] bool wants_write() const override { return output_.size() > 0; }
+  [[nodiscard]] std::size_t queued_bytes() const override { return output_.size(); }
+  [[nodiscard]] bool wants_input() const override { return input_.size() < kReadBytesMax; }
+  [[nodiscard]] bool finished() const override { return closing_ && !exchange_ && output_.size() == 0; }
+  void on_connection_lost() override;
+  void drain() override;
+  void end() override;
+
+ private:
+  void respond(HttpResponse response) override;
+  void begin(const HttpResponse& head) override;
+  void stream(std::string_view piece, std::size_t counted) override;
+  void finish_stream() override;
+  void run(Work&& task) override { task(); }
+  void run_slow(Work&& task) override { worker_.shared().slow_tasks->add(std::move(task)); }
+  void run_urgent(Work&& task) override { task(); }
+  [[nodiscard]] bool congested() const override { return false; }
+  void report_limit(std::string_view limit) override {
+    worker_.shared().report_limit(remote_.address, limit);
+  }
+  void await_reader() override;
+  void resume_body() override { worker_.loop().flush_next_turn(connection_); }
+  [[nodiscard]] bool has_streamed_body() const;
+  void parse_streamed_body();
+  void limit_wait();
+  void count_output();
+  void on_timeout();
+  void write_head(const HttpResponse& response, const std::string& framing, bool keep);
+  void next_request();
+  void parse();
+  bool advance();
+  void dispatch();
+  void refuse(const error_code& error);
+  void send_continue_if_expected();
+
+  ServerWorker& worker_;
+  ServerConnection& connection_;
+  const Remote remote_;
+  std::function<void()> established_;
+  std::optional<Parser> parser_;
+  std::shared_ptr<HttpExchangeImpl> exchange_;  // of the current request; shared with its handler
+  std::string input_;                           // received, but not parsed yet
+  SendQueue output_;
+  std::size_t counted_bytes_ = 0;  // the size of output_ that is counted for the worker
+  CallbackTimer timer_;
+  bool keep_alive_ = true;
+  bool head_only_ = false;
+  bool expect_checked_ = false;  // the Expect header of this request was checked
+  bool closing_ = false;         // the connection is closed after the current response
+  bool body_continues_ = false;  // the request is being handled, and its body has not ended
+  // State of a response that is sent in pieces.
+  bool streaming_ = false;
+  bool awaits_reader_ = false;  // it is made while it is sent
+  bool chunked_ = false;        // HTTP/1.0 has no chunks: the end of the connection ends the response
+  std::size_t streamed_ = 0;    // the part of output_ that HttpExchange::queued_bytes() includes
+};
+
+void Http1Server::next_request() {
+  parser_.emplace();
+  expect_checked_ = false;
+  head_only_ = false;
+  parser_->header_limit(kHttp1HeaderBytesMax);
+  parser_->body_limit(worker_.shared().options.http_body_bytes_max);
+  parser_->eager(true);
+  worker_.loop().arm(timer_, worker_.loop().now() + kHttp1IdleTime);
+}
+
+bool Http1Server::receive(std::string_view bytes) {
+  if (closing_ && !exchange_) return false;
+  if (input_.empty() && !exchange_ && !parser_->got_some()) {
+    worker_.loop().arm(timer_, worker_.loop().now() + kHttp1RequestTime);
+  }
+  input_.append(bytes);
+  parse();
+  limit_wait();
+  return true;
+}
+
+/// While so many requests wait for the current one that the connection is not read, the server would not
+/// notice that the client has disconnected.
+void Http1Server::limit_wait() {
+  if (exchange_ && !body_continues_ && !wants_input())
+    worker_.loop().arm(timer_, worker_.loop().now() + kHttp1RequestTime);
+}
+
+void Http1Server::await_reader() {
+  awaits_reader_ = true;
+  Loop& loop = worker_.loop();
+  loop.arm(timer_, loop.now() + kStalledReaderTimes * worker_.shared().options.slow_reader_time);
+}
+
+void Http1Server::on_timeout() {
+  if (awaits_reader_)
+    return output_.size() > 0 ? connection_.close_at_limit("unread_response") : await_reader();
+  if (exchange_) return connection_.close_at_limit("pipelined_requests");
+  if (input_.empty() && !parser_->got_some()) return connection_.close("idle");
+  connection_.close_at_limit("request_time");
+}
+
+/// Must be called after output_ has changed.
+void Http1Server::count_output() {
+  const std::size_t size = output_.size();
+  worker_.add_queued_bytes(static_cast<std::ptrdiff_t>(size) - static_cast<std::ptrdiff_t>(counted_bytes_));
+  counted_bytes_ = size;
+}
+
+/// Afterwards, continues with the next requests.
+void Http1Server::produce(std::string& out, std::size_t bytes_max) {
+  const std::size_t count = std::min(output_.size(), bytes_max - std::min(bytes_max, out.size()));
+  output_.take(count, out);
+  count_output();
+  const std::size_t counted = std::min(count, streamed_);
+  streamed_ -= counted;
+  if (exchange_) exchange_->on_sent(counted);
+  if (awaits_reader_ && count > 0) await_reader();
+  const bool idle = !exchange_ && input_.empty() && !parser_->got_some();
+  if (idle && count > 0) worker_.loop().arm(timer_, worker_.loop().now() + kHttp1IdleTime);
+  parse();
+}
+
+/// Serves the requests in input_, until one of them is not answered at once, or the client has to read first.
+void Http1Server::parse() {
+  parse_streamed_body();
+  while (!exchange_ && !closing_ && !input_.empty() && output_.size() < kHttp1QueueBytesMax) {
+    Loop& loop = worker_.loop();
+    if (Loop::Clock::now() - loop.now() >= kTimeSlice) return loop.flush_next_turn(connection_);
+    const bool has_advanced = advance();
+    if (!has_advanced && (closing_ || !has_streamed_body())) return;
+    if (parser_->is_done()) {
+      dispatch();
+    } else {
+      send_continue_if_expected();
+      if (has_streamed_body()) dispatch();
+    }
+  }
+}
+
+bool Http1Server::has_streamed_body() const {
+  const auto is_streamed = worker_.shared().options.has_streamed_body;
+  if (is_streamed == nullptr || !parser_->is_header_done() || !parser_->chunked()) return false;
+  const auto target = parser_->get().target();
+  return is_streamed({target.data(), target.size()});
+}
+
+/// Passes on what has arrived of the body, unless the handler or the client has to catch up.
+void Http1Server::parse_streamed_body() {
+  const auto exchange = exchange_;
+  if (!body_continues_ || !exchange || !exchange->wants_body() || exchange->queued_bytes() > kPieceBytes)
+    return;
+  while (!input_.empty() && !parser_->is_done() && advance()) continue;
+  if (!exchange_) return;  // the body is malformed
+  if (!parser_->is_done() && !wants_input()) return refuse(http::error::bad_chunk_extension);
+  const std::string piece = std::exchange(parser_->get().body(), {});
+  body_continues_ = !parser_->is_done();
+  if (!piece.empty() || !body_continues_) exchange->on_body(piece, !body_continues_);
+}
+
+/// Passes input to the parser. Returns false if it needs more input or has found an error.
+bool Http1Server::advance() {
+  error_code error;
+  const std::size_t used = parser_->put(boost::asio::buffer(input_), error);
+  input_.erase(0, used);
+  // A streamed body is passed on in pieces, and each may have the full size.
+  if (body_continues_) parser_->body_limit(worker_.shared().options.http_body_bytes_max);
+  if (error == http::error::need_more) return false;
+  if (error) {
+    refuse(error);
+    return false;
+  }
+  return used > 0 || parser_->is_done();
+}
+
+/// Clients that send "Expect: 100-continue" wait for this response before they send the body.
+void Http1Server::send_continue_if_expected() {
+  if (!parser_->is_header_done() || expect_checked_) return;
+  expect_checked_ = true;
+  if (parser_->get()[http::field::expect] == "100-continue")
+    output_.push_raw("HTTP/1.1 100 Continue\r\n\r\n");
+}
+
+void Http1Server::refuse(const error_code& error) {
+  closing_ = true;
+  keep_alive_ = false;
+  int status = 400;
+  if (error == http::error::body_limit) status = 413;
+  if (error == http::error::header_limit) status = 431;
+  if (status != 400) report_limit(status == 413 ? "body_size" : "header_size");
+  worker_.shared().debug("invalid-http-request", {{"error", error.message()}});
+  if (const auto exchange = std::exchange(exchange_, nullptr)) exchange->disconnect();
+  if (std::exchange(streaming_, false)) return worker_.loop().flush_soon(connection_);
+  respond(plain_response(status));
+}
+
+void Http1Server::dispatch() {
+  timer_.disarm();
+  if (established_) std::exchange(established_, nullptr)();
+  auto& message = parser_->get();
+  HttpRequest request;
+  request.body_continues = body_continues_ = !parser_->is_done();
+  request.method = message.method_string();
+  request.target = message.target();
+  request.client = remote_.address;
+  request.has_tls = remote_.has_tls;
+  for (const auto& field : message) {
+    request.headers.emplace_back(lower_case({field.name_string().data(), field.name_string().size()}),
+                                 field.value());
+  }
+  keep_alive_ = message.keep_alive() && !closing_;
+  head_only_ = message.method() == http::verb::head;
+  chunked_ = message.version() >= 11;
+  if (!body_continues_) request.body = std::move(message.body());
+  const HttpHandler& handler = worker_.shared().http;
+  exchange_ = std::make_shared<HttpExchangeImpl>(static_cast<HttpResponseWriter&>(*this),
+                                                 worker_.loop().inbox(), *worker_.shared().slow_tasks);
+  request.exchange = exchange_;
+  limit_wait();
+  if (!handler) return exchange_->answer(plain_response(404));
+  handler(std::move(request),
+          [exchange = exchange_](HttpResponse response) { exchange->answer(std::move(response)); });
+}
+
+void Http1Server::respond(HttpResponse response) {
+  if (exchange_) exchange_->complete();
+  exchange_.reset();
+  const bool keep = keep_alive_ && !closing_ && !body_continues_;
+  write_head(response, "Content-Length: " + std::to_string(response.body.size()) + "\r\n", keep);
+  if (!head_only_) output_.push_raw(std::move(response.body));
+  closing_ = !keep;
+  count_output();
+  worker_.loop().flush_soon(connection_);
+  if (keep) next_request();
+}
+
+/// `framing` is the header line that tells how the body ends; empty if the end of the connection ends it.
+void Http1Server::write_head(const HttpResponse& response, const std::string& framing, bool keep) {
+  std::string head = "HTTP/1.1 " + std::to_string(response.status) + ' ' +
+                     std::string(http_reason(response.status)) + "\r\n";
+  if (!response.content_type.empty()) head += "Content-Type: " + response.content_type + "\r\n";
+  head += "Date: " + current_http_date() + "\r\n" + framing;
+  for (const auto& [name, value] : response.headers) head += name + ": " + value + "\r\n";
+  if (!keep) head += "Connection: close\r\n";
+  output_.push_raw(head + "\r\n");
+}
+
+void Http1Server::begin(const HttpResponse& head) {
+  streaming_ = true;
+  keep_alive_ = keep_alive_ && chunked_;
+  write_head(head, chunked_ ? "Transfer-Encoding: chunked\r\n" : "", keep_alive_);
+  stream(head.body, 0);
+}
+
+/// `counted` is the part of the piece that HttpExchange::queued_bytes() includes.
+void Http1Server::stream(std::string_view piece, std::size_t counted) {
+  streamed_ += counted;
+  if (!piece.empty() && !head_only_) {
+    char size[20];
+    if (chunked_)
+      output_.push_raw(
+          {size, static_cast<std::size_t>(std::snprintf(size, sizeof(size), "%zx\r\n", piece.size()))});
+    output_.push_raw(std::string(piece));
+    if (chunked_) output_.push_raw("\r\n");
+  }
+  count_output();
+  worker_.loop().flush_soon(connection_);
+}
+
+void Http1Server::finish_stream() {
+  if (chunked_ && !head_only_) output_.push_raw("0\r\n\r\n");
+  streaming_ = awaits_reader_ = false;
+  timer_.disarm();
+  streamed_ = 0;
+  exchange_->complete();
+  exchange_.reset();
+  count_output();
+  worker_.loop().flush_soon(connection_);
+  closing_ = closing_ || !keep_alive_ || body_continues_;
+  if (!closing_) next_request();
+}
+
+void Http1Server::on_connection_lost() {
+  timer_.disarm();
+  if (const auto exchange = std::exchange(exchange_, nullptr)) exchange->disconnect();
+  closing_ = true;
+  output_.clear();
+  count_output();
+}
+
+void Http1Server::drain() {
+  closing_ = true;
+}
+
+void Http1Server::end() {
+  closing_ = true;
+  if (streaming_) {
+    // Without the last chunk, the client notices that the response is incomplete.
+    streaming_ = false;
+    if (const auto exchange = std::exchange(exchange_, nullptr)) exchange->disconnect();
+    worker_.loop().flush_soon(connection_);
+  } else if (const auto exchange = exchange_) {
+    respond(plain_response(503));
+  }
+}
+
+}  // namespace
+
+std::unique_ptr<Protocol> make_http1_server(ServerWorker& worker, ServerConnection& connection, Remote remote,
+                                            std::function<void()> established) {
+  return std::make_unique<Http1Server>(worker, connection, std::move(remote), std::move(established));
+}
+
+}  // namespace kv::rpc

@@ -1,0 +1,113 @@
+#include "libkv/rpc/http/http_exchange.h"
+
+#include "libkv/rpc/limits.h"
+
+namespace kv::rpc {
+
+// Posted functions must be copyable, so they hold their data by shared_ptr.
+
+void HttpExchangeImpl::with_writer(std::function<void(HttpResponseWriter&)> work) {
+  static_cast<void>(inbox_->push(nullptr, Work([self = shared_from_this(), work = std::move(work)] {
+                                   if (self->writer_ != nullptr) work(*self->writer_);
+                                 })));
+}
+
+void HttpExchangeImpl::answer(HttpResponse response) {
+  if (inbox_->on_own_thread()) {
+    // At once, so that the connection knows how much is queued before it serves the next request.
+    if (writer_ != nullptr) writer_->respond(std::move(response));
+    return;
+  }
+  auto shared = std::make_shared<HttpResponse>(std::move(response));
+  with_writer([shared](HttpResponseWriter& writer) { writer.respond(std::move(*shared)); });
+}
+
+void HttpExchangeImpl::begin(HttpResponse head) {
+  with_writer([head = std::move(head)](HttpResponseWriter& writer) { writer.begin(head); });
+}
+
+void HttpExchangeImpl::write(std::string piece) {
+  queued_bytes_ += piece.size();
+  with_writer([piece = std::move(piece)](HttpResponseWriter& writer) { writer.stream(piece, piece.size()); });
+}
+
+void HttpExchangeImpl::end() {
+  with_writer([](HttpResponseWriter& writer) { writer.finish_stream(); });
+}
+
+void HttpExchangeImpl::report_limit(std::string_view limit) {
+  with_writer([name = std::string(limit)](HttpResponseWriter& writer) { writer.report_limit(name); });
+}
+
+void HttpExchangeImpl::post_next_piece(std::function<void()> work) {
+  with_writer([this, work = std::move(work)](HttpResponseWriter& writer) {
+    next_piece_ = work;
+    writer.await_reader();
+    make_next_piece();
+  });
+}
+
+void HttpExchangeImpl::on_sent(std::size_t bytes) {
+  queued_bytes_ -= bytes;
+  make_next_piece();
+}
+
+void HttpExchangeImpl::make_next_piece() {
+  if (next_piece_ && queued_bytes_ < kPieceBytes / 2)
+    slow_tasks_.add(std::exchange(next_piece_, nullptr), SlowTasks::Kind::kContinues);
+}
+
+void HttpExchangeImpl::read_body(const BodyReader& reader) {
+  if (writer_ == nullptr) return;
+  body_reader_ = reader;
+  pause_body(is_body_paused_);
+}
+
+void HttpExchangeImpl::pause_body(bool paused) {
+  is_body_paused_ = paused;
+  if (writer_ != nullptr && wants_body()) writer_->resume_body();
+}
+
+void HttpExchangeImpl::on_body(std::string_view piece, bool is_last) {
+  const BodyReader reader = body_reader_;  // it may complete the response
+  reader(piece, is_last);
+}
+
+void HttpExchangeImpl::post_urgent(std::function<void()> work) {
+  static_cast<void>(inbox_->push(shared_from_this(), UrgentWork{std::move(work)}));
+}
+
+void HttpExchangeImpl::deliver(InboxItem&& item) {
+  Work& work = std::get<UrgentWork>(item).work;
+  writer_ != nullptr ? writer_->run_urgent(std::move(work)) : work();
+}
+
+void HttpExchangeImpl::post(std::function<void()> work) {
+  static_cast<void>(inbox_->push(shared_from_this(), Work(std::move(work))));
+}
+
+void HttpExchangeImpl::post_slow(std::function<void()> work) {
+  post([self = shared_from_this(), work = std::move(work)]() mutable {
+    if (self->writer_ != nullptr) self->writer_->run_slow(std::move(work));
+  });
+}
+
+void HttpExchangeImpl::on_closed(std::function<void()> closed) {
+  if (writer_ == nullptr) return closed();
+  closed_ = std::move(closed);
+}
+
+void HttpExchangeImpl::complete() {
+  writer_ = nullptr;
+  closed_ = nullptr;
+  next_piece_ = nullptr;
+  body_reader_ = nullptr;
+}
+
+void HttpExchangeImpl::disconnect() {
+  const auto closed = std::move(closed_);
+  complete();
+  if (closed) closed();
+}
+
+}  // namespace kv::rpc

@@ -1,0 +1,97 @@
+// Connects the handler of a plain HTTP request, which may answer on any thread, with the connection, which
+// may be closed meanwhile.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "libkv/rpc/loop/inbox.h"
+#include "libkv/rpc/loop/slow_tasks.h"
+#include "libkv/rpc/server.h"
+
+namespace kv::rpc {
+
+/// Writes responses to a connection. Used on the event loop's thread only.
+class HttpResponseWriter {
+ public:
+  virtual void respond(HttpResponse response) = 0;
+  // The following functions send a response in pieces.
+  virtual void begin(const HttpResponse& head) = 0;
+  /// `counted` is the part of the piece that HttpExchange::queued_bytes() includes.
+  virtual void stream(std::string_view piece, std::size_t counted) = 0;
+  virtual void finish_stream() = 0;
+  /// Runs a task of the handler, now or after other connections had their turn. Tasks run in order.
+  virtual void run(Work&& task) = 0;
+  /// See the functions of HttpExchange.
+  virtual void run_urgent(Work&& task) = 0;
+  virtual void run_slow(Work&& task) = 0;
+  [[nodiscard]] virtual bool congested() const = 0;
+  virtual void report_limit(std::string_view limit) = 0;
+  /// The response is made while it is sent, and waits until the client has read more of it.
+  virtual void await_reader() = 0;
+  /// HttpExchangeImpl::wants_body() has become true. Must not call the reader at once.
+  virtual void resume_body() = 0;
+
+ protected:
+  ~HttpResponseWriter() = default;
+};
+
+/// The object that a handler uses to answer. Thread-safe, unless stated otherwise. Does nothing after the
+/// connection was closed.
+class HttpExchangeImpl final : public InboxReceiver,
+                               public HttpExchange,
+                               public std::enable_shared_from_this<HttpExchangeImpl> {
+ public:
+  HttpExchangeImpl(HttpResponseWriter& writer, std::shared_ptr<Inbox> inbox, SlowTasks& slow_tasks)
+      : writer_(&writer), inbox_(std::move(inbox)), slow_tasks_(slow_tasks) {}
+
+  void answer(HttpResponse response);
+  void begin(HttpResponse head) override;
+  void write(std::string piece) override;
+  void end() override;
+  [[nodiscard]] std::size_t queued_bytes() const override { return queued_bytes_.load(); }
+  void post(std::function<void()> work) override;
+  void post_slow(std::function<void()> work) override;
+  void post_urgent(std::function<void()> work) override;
+  void post_next_piece(std::function<void()> work) override;
+  void report_limit(std::string_view limit) override;
+
+  // The following functions are used on the event loop's thread only.
+  void on_closed(std::function<void()> closed) override;
+  [[nodiscard]] bool congested() const override { return writer_ != nullptr && writer_->congested(); }
+  void read_body(const BodyReader& reader) override;
+  void pause_body(bool paused) override;
+  [[nodiscard]] bool wants_body() const { return body_reader_ && !is_body_paused_; }
+  /// Requires wants_body().
+  void on_body(std::string_view piece, bool is_last);
+  /// The response is complete.
+  void complete();
+  /// The connection was closed, or is about to be.
+  void disconnect();
+  /// `bytes` of the response were sent.
+  void on_sent(std::size_t bytes);
+
+ private:
+  /// Calls `work` on the event loop's thread, unless the response is complete by then.
+  void with_writer(std::function<void(HttpResponseWriter&)> work);
+  void make_next_piece();
+  void deliver(InboxItem&& item) override;
+  void run(Work&& work) override { writer_ != nullptr ? writer_->run(std::move(work)) : work(); }
+
+  HttpResponseWriter*
+      writer_;  // null after the response is complete or the connection was closed; event loop's thread only
+  std::shared_ptr<Inbox> inbox_;
+  SlowTasks& slow_tasks_;
+  std::atomic<std::size_t> queued_bytes_ = 0;
+  // Used on the event loop's thread only.
+  std::function<void()> closed_;
+  Work next_piece_;
+  BodyReader body_reader_;
+  bool is_body_paused_ = false;
+};
+
+}  // namespace kv::rpc

@@ -1,0 +1,423 @@
+#include "libkv/rpc/http2/h2_server.h"
+
+#include <utility>
+
+#include "libkv/rpc/grpc/grpc_call.h"
+#include "libkv/rpc/http2/block_cache.h"
+#include "libkv/rpc/http2/h2_http_stream.h"
+#include "libkv/rpc/limits.h"
+#include "libkv/rpc/server/server_connection.h"
+
+namespace kv::rpc {
+
+std::unique_ptr<Protocol> make_h2_server(ServerWorker& worker, ServerConnection& connection, Remote remote,
+                                         std::function<void()> established) {
+  return std::make_unique<H2Server>(worker, connection, std::move(remote), std::move(established));
+}
+
+H2Server::H2Server(ServerWorker& worker, ServerConnection& connection, Remote remote,
+                   std::function<void()> established)
+    : worker_(worker),
+      connection_(connection),
+      connection_info_(std::make_shared<const ConnectionInfo>(worker.loop().inbox(), std::move(remote))),
+      established_(std::move(established)),
+      session_({H2Side::kServer, worker.shared().options.concurrent_streams_max}, *this),
+      ping_guard_(worker.shared().options.keepalive_min_time),
+      reset_limiter_(kResetBurst, kResetsPerSecond),
+      empty_data_limiter_(kEmptyDataBurst, kEmptyDataPerSecond),
+      settings_limiter_(kSettingsBurst, kSettingsPerSecond),
+      keepalive_(worker.shared().options.keepalive_interval, worker.shared().options.keepalive_timeout,
+                 worker.loop().now()),
+      keepalive_timer_([this] { check_keepalive(); }),
+      final_goaway_timer_([this] { final_goaway(); }),
+      stall_timer_([this] { end_stalled_calls(); }) {
+  check_keepalive();
+}
+
+H2Server::~H2Server() {
+  on_connection_lost();
+}
+
+bool H2Server::receive(std::string_view bytes) {
+  keepalive_.on_data_received(worker_.loop().now());
+  if (disconnecting_) return false;
+  return session_.receive(bytes);
+}
+
+void H2Server::produce(std::string& out, std::size_t bytes_max) {
+  session_.produce(out, bytes_max);
+  work();
+}
+
+void H2Server::work() {
+  hold_frames(session_.queued_frames());
+  resume_input();
+  admit_large_requests();
+  run_deferred();
+  start_slow_task();
+}
+
+/// grpc-go does not read while it has many frames to send, so each side would wait for the other.
+bool H2Server::reads_while_blocked() const {
+  return !disconnecting_ && !session_.finished() && !holds_too_much(false);
+}
+
+void H2Server::hold_frames(std::size_t count) {
+  const std::size_t added = (count - std::exchange(held_frames_, count)) * kQueuedFrameBytes;
+  request_bytes_ += added;
+  worker_.request_bytes += added;
+}
+
+bool H2Server::finished() const {
+  return session_.finished() || (disconnecting_ && !session_.wants_write());
+}
+
+void H2Server::flush() {
+  worker_.loop().flush_soon(connection_);
+}
+
+void H2Server::set_share(ServerStream& stream, const OutputShare& share) {
+  const std::size_t before = budget_.total();
+  budget_.remove(stream.share);
+  stream.share = share;
+  budget_.add(share);
+  worker_.add_queued_bytes(static_cast<std::ptrdiff_t>(budget_.total() - before));
+}
+
+void H2Server::reserve(ServerStream& stream, std::size_t bytes) {
+  set_share(stream, {.kind = OutputShare::Kind::kPaced, .queued = stream.share.queued, .reserved = bytes});
+  if (bytes > 0) watch_for_stalls();
+}
+
+void H2Server::output_queued(ServerStream& stream, std::size_t bytes) {
+  OutputShare share = stream.share;
+  if (share.queued == 0) stream.has_progressed = true;  // the client has read all there was
+  admitted_bytes_ -= std::exchange(stream.admitted_bytes, 0);
+  share.queued += bytes;
+  set_share(stream, share);
+}
+
+void H2Server::output_taken(ServerStream& stream, std::size_t bytes) {
+  OutputShare share = stream.share;
+  share.queued -= bytes;
+  set_share(stream, share);
+  stream.was_answered = stream.has_progressed = true;
+  has_progressed_ |= share.kind == OutputShare::Kind::kPaced;
+  if (stream.parked_tasks.empty() || share.queued > kPieceBytes) return;
+  for (Work& task : std::exchange(stream.parked_tasks, {})) defer(paced_, stream, std::move(task));
+}
+
+bool H2Server::holds_too_much(bool is_small) const {
+  const std::size_t limit = worker_.request_bytes > kThreadRequestBytesMax ? kConnectionRequestBytesMin
+                                                                           : kConnectionRequestBytesMax;
+  return request_bytes_ > limit + (is_small ? limit / 8 : 0);
+}
+
+bool H2Server::hold_request(ServerStream& stream, std::size_t bytes) {
+  request_bytes_ += bytes - stream.held_bytes;
+  worker_.request_bytes += bytes - stream.held_bytes;
+  const bool has_grown = bytes > std::exchange(stream.held_bytes, bytes);
+  return !has_grown ||
+         !holds_too_much(bytes <= kSmallRequestBytes || stream.share.kind == OutputShare::Kind::kStream);
+}
+
+void H2Server::expect_request(ServerStream& stream, std::size_t bytes) {
+  if (bytes <= kRequestWindowBytes / 2 || stream.admitted_bytes > 0 || !stream.window_tasks.empty()) return;
+  large_requests_.push(streams_.shared(stream), [this, &stream, bytes] {
+    stream.admitted_bytes = bytes;
+    admitted_bytes_ += bytes;
+    session_.open_window(stream, bytes);
+    flush();
+  });
+  admit_large_requests();
+}
+
+/// While the thread is short of memory, each connection has one at a time.
+void H2Server::admit_large_requests() {
+  const std::size_t limit = worker_.request_bytes > kThreadRequestBytesMax / 2 ? 1 : kLargeRequestsBytesMax;
+  while (large_requests_.size() > 0 && admitted_bytes_ < limit) large_requests_.pop().second();
+}
+
+void H2Server::add(std::int32_t id, std::shared_ptr<ServerStream> stream) {
+  session_.attach(id, *stream);
+  worker_.request_bytes += kCallBytes;
+  stream->opened_at = worker_.loop().now();
+  static_cast<void>(hold_request(*stream, head_.bytes()));
+  streams_.add(std::move(stream));
+}
+
+void H2Server::close(ServerStream& stream) {
+  set_share(stream, {});
+  static_cast<void>(hold_request(stream, 0));
+  worker_.request_bytes -= kCallBytes;
+  stream.on_closed();
+  worker_.loop().retire(streams_.remove(stream));
+}
+
+void H2Server::on_headers_begin(std::int32_t, H2Stream*) {
+  head_.reset();
+}
+
+void H2Server::on_header(std::string_view name, std::string_view value) {
+  head_.add(name, value);
+}
+
+void H2Server::on_headers_end(std::int32_t id, H2Stream*, bool trailers) {
+  if (trailers) return;  // gRPC has no trailers in requests
+  if (head_.malformed() && !head_.too_large()) {
+    on_violation("malformed request headers");
+    return session_.reset(id, H2Error::kProtocol);
+  }
+  if (holds_too_much(head_.bytes() <= kSmallRequestBytes)) {
+    report_limit("request_memory");
+    return session_.reset(id, H2Error::kRefusedStream);
+  }
+  if (head_.too_large()) report_limit("header_size");
+  if (head_.is_grpc()) return open_call(id);
+  auto stream = std::make_shared<H2HttpStream>(*this);
+  add(id, stream);
+  stream->open(head_);
+}
+
+void H2Server::open_call(std::int32_t id) {
+  const Registry& registry = worker_.shared().registry;
+  if (!head_.is_post()) return send_method_not_allowed(session_, id);
+  Status fault = head_.fault();
+  const Method* method = fault.ok() ? registry.find(head_.path()) : nullptr;
+  if (fault.ok() && method == nullptr) fault = registry.unimplemented_status(head_.path());
+  if (fault.ok() && final_goaway_sent_) fault = server_stopped();
+  if (!fault.ok()) return send_trailers_only(session_, id, fault);
+  auto call = make_cached<GrpcCall>(*this, *method);
+  GrpcCall& opened = *call;
+  add(id, std::move(call));
+  opened.open(head_);
+}
+
+void H2Server::on_data(H2Stream& stream, std::string_view bytes) {
+  static_cast<ServerStream&>(stream).on_data(bytes);
+}
+
+void H2Server::on_empty_data() {
+  if (!empty_data_limiter_.allow(worker_.loop().now())) disconnect_client("too_many_empty_frames");
+}
+
+void H2Server::on_peer_end(H2Stream& stream) {
+  static_cast<ServerStream&>(stream).on_peer_end();
+}
+
+void H2Server::on_stream_closed(H2Stream& stream, std::uint32_t) {
+  close(static_cast<ServerStream&>(stream));
+}
+
+/// Resets are limited because they let a client cause work faster than it gets the responses.
+void H2Server::on_stream_error(H2Stream* stream, std::uint32_t error) {
+  const auto now = worker_.loop().now();
+  const auto* const call = static_cast<const ServerStream*>(stream);
+  const bool is_free = call != nullptr ? call->was_answered || now - call->opened_at >= kFreeResetTime
+                                       : error == static_cast<std::uint32_t>(H2Error::kRefusedStream);
+  if (!is_free && !reset_limiter_.allow(now)) disconnect_client("too_many_resets");
+}
+
+void H2Server::on_ping(bool acknowledgement) {
+  if (acknowledgement) {
+    if (shutdown_announced_ && !final_goaway_sent_) final_goaway();
+    return;
+  }
+  if (!ping_guard_.allow(worker_.loop().now(), streams_.size() > 0)) disconnect_client("too_many_pings");
+}
+
+void H2Server::on_settings() {
+  if (!settings_limiter_.allow(worker_.loop().now())) return disconnect_client("too_many_settings");
+  if (established_) std::exchange(established_, nullptr)();
+}
+
+void H2Server::on_goaway(std::uint32_t error, std::string_view) {
+  if (error != 0) on_violation("GOAWAY from the client: " + h2_error_name(error));
+}
+
+void H2Server::on_violation(std::string_view what) {
+  worker_.shared().debug("http2-error",
+                         {{"client", connection_info_->remote.address}, {"error", std::string(what)}});
+}
+
+/// Sends a GOAWAY frame with the reason, then closes the connection.
+void H2Server::disconnect_client(std::string_view why) {
+  if (std::exchange(disconnecting_, true)) return;
+  worker_.shared().debug("client-disconnected",
+                         {{"client", connection_info_->remote.address}, {"reason", std::string(why)}});
+  report_limit(why);
+  session_.goaway(H2Error::kEnhanceYourCalm, why);
+}
+
+void H2Server::resume_input() {
+  if (paused_streams_.empty() || budget_.is_blocked(is_short())) return;
+  for (auto& stream : std::exchange(paused_streams_, {})) {
+    if (stream->index == H2Stream::kNoIndex) continue;  // closed
+    if (must_pause_input(*stream)) {
+      paused_streams_.push_back(std::move(stream));
+    } else {
+      stream->awaits_resume = false;
+      stream->resume_input();
+    }
+  }
+}
+
+void H2Server::resume_input_later(ServerStream& stream) {
+  if (std::exchange(stream.awaits_resume, true)) return;
+  if (paused_streams_.size() >= 2 * streams_.size() + kFinishedDeferredMax)
+    std::erase_if(paused_streams_, [](const auto& one) { return one->index == H2Stream::kNoIndex; });
+  paused_streams_.push_back(streams_.shared(stream));
+  flush();
+}
+
+void H2Server::run_handler(ServerStream& stream, Work&& task) {
+  if (has_too_many_waiting()) return defer(paced_, stream, std::move(task));
+  run_urgent(stream, std::move(task));
+}
+
+void H2Server::run_urgent(ServerStream& stream, Work&& task) {
+  if (can_run_urgent(Loop::Clock::now())) return task();
+  defer(urgent_, stream, std::move(task));
+}
+
+void H2Server::run(ServerStream& stream, Work&& task) {
+  OutputShare share = stream.share;
+  share.kind = OutputShare::Kind::kPaced;
+  set_share(stream, share);
+  watch_for_stalls();
+  if (share.queued > kPieceBytes) return stream.parked_tasks.push_back(std::move(task));
+  if (paced_.size() == 0 && !congested() && has_time(Loop::Clock::now())) return task();
+  defer(paced_, stream, std::move(task));
+}
+
+void H2Server::defer(TaskQueue& queue, ServerStream& stream, Work&& task) {
+  queue.push(streams_.shared(stream), std::move(task));
+  if (queue.size() == 1) worker_.loop().flush_next_turn(connection_);
+}
+
+void H2Server::drop_tasks(ServerStream& stream) {
+  for (TaskQueue* queue : {&urgent_, &paced_, &slow_, &large_requests_}) queue->drop(stream);
+  admitted_bytes_ -= std::exchange(stream.admitted_bytes, 0);
+  stream.parked_tasks.clear();
+}
+
+TaskQueue H2Server::* H2Server::next_queue() const {
+  const bool paced = paced_.size() > 0 && !congested();
+  const bool urgent = urgent_.size() > 0 && !budget_.is_blocked(is_short());
+  if (paced && (is_paced_next_ || !urgent)) return &H2Server::paced_;
+  return urgent ? &H2Server::urgent_ : nullptr;
+}
+
+/// Runs deferred tasks for at most kTimeSlice in each turn. The rest continues after further output was sent,
+/// or after the turns of other connections.
+void H2Server::run_deferred() {
+  if (next_queue() == nullptr) return;
+  Loop& loop = worker_.loop();
+  if (std::exchange(last_deferred_turn_, loop.now()) == loop.now()) return loop.flush_next_turn(connection_);
+  const auto began = Loop::Clock::now();
+  while (const auto queue = next_queue()) {
+    if (Loop::Clock::now() - began >= kTimeSlice) return loop.flush_next_turn(connection_);
+    is_paced_next_ = queue == &H2Server::urgent_;
+    (this->*queue).pop().second();
+  }
+}
+
+void H2Server::run_slow(ServerStream& stream, Work&& task) {
+  slow_.push(streams_.shared(stream), std::move(task));
+  start_slow_task();
+}
+
+void H2Server::start_slow_task() {
+  if (slow_.size() > 0 && !slow_task_owner_ && !budget_.delays_slow_tasks(is_short())) {
+    slow_task_owner_ = std::make_shared<H2Server*>(this);
+    worker_.shared().slow_tasks->add(
+        [task = slow_.pop().second, owner = slow_task_owner_, inbox = connection_info_->inbox] {
+          task();
+          static_cast<void>(inbox->push(nullptr, Work([owner] {
+                                          if (*owner == nullptr) return;  // the connection was closed
+                                          (*owner)->slow_task_owner_ = nullptr;
+                                          (*owner)->start_slow_task();
+                                        })));
+        });
+  }
+}
+
+void H2Server::watch_for_stalls() {
+  if (stall_timer_.armed()) return;
+  Loop& loop = worker_.loop();
+  loop.arm(stall_timer_, loop.now() + kStalledReaderTimes * worker_.shared().options.slow_reader_time);
+}
+
+/// Responses that are not complete may keep old data of the application in memory and on disk. They are given
+/// up if the client has read nothing of them, or of those that they wait for, since the last check.
+void H2Server::end_stalled_calls() {
+  const bool is_stuck = !std::exchange(has_progressed_, false) && congested();
+  for (const auto& stream : streams_.snapshot()) {
+    const bool waits = !stream->paced_tasks.empty() || !stream->slow_tasks.empty();
+    if (!waits && !stream->has_more_pieces()) continue;
+    watch_for_stalls();
+    if (std::exchange(stream->has_progressed, false)) continue;
+    if (stream->share.queued > 0 || (waits && is_stuck)) reset_at_limit(*stream, "unread_response");
+  }
+}
+
+bool H2Server::end_unread_calls() {
+  for (const auto& stream : streams_.snapshot()) {
+    if (stream->share.queued >= kConnectionQueueBytesMin) reset_at_limit(*stream, "response_memory");
+  }
+  return true;
+}
+
+/// The error is not one from which clients conclude that a write was not applied.
+void H2Server::reset_at_limit(ServerStream& stream, std::string_view limit) {
+  report_limit(limit);
+  stream.abandon();
+  session_.reset(stream.id, H2Error::kInternal);
+  flush();
+}
+
+void H2Server::check_keepalive() {
+  Loop& loop = worker_.loop();
+  const auto verdict = keepalive_.check(loop.now());
+  if (verdict.action == Keepalive::Action::kDrop) {
+    on_violation("no response to a keepalive ping");
+    return connection_.close_at_limit("keepalive_time");
+  }
+  if (verdict.action == Keepalive::Action::kPing) {
+    session_.ping();
+    flush();
+  }
+  loop.arm(keepalive_timer_, verdict.next_check);
+}
+
+void H2Server::on_connection_lost() {
+  if (std::exchange(lost_, true)) return;
+  keepalive_timer_.disarm();
+  final_goaway_timer_.disarm();
+  if (slow_task_owner_) *slow_task_owner_ = nullptr;
+  stall_timer_.disarm();
+  hold_frames(0);
+  for (const auto& stream : streams_.snapshot()) close(*stream);
+}
+
+void H2Server::drain() {
+  if (std::exchange(shutdown_announced_, true)) return;
+  session_.shutdown_notice();
+  session_.ping();  // the response shows that no request is under way any more
+  Loop& loop = worker_.loop();
+  loop.arm(final_goaway_timer_, loop.now() + kShutdownNoticeTime);
+}
+
+void H2Server::final_goaway() {
+  if (lost_ || std::exchange(final_goaway_sent_, true)) return;
+  final_goaway_timer_.disarm();
+  session_.goaway(H2Error::kNone, "");
+  flush();
+}
+
+void H2Server::end() {
+  final_goaway();
+  for (const auto& stream : streams_.snapshot()) stream->on_shutdown();
+}
+
+}  // namespace kv::rpc

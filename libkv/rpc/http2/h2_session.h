@@ -1,0 +1,147 @@
+// An HTTP/2 session without a socket, implemented with nghttp2: it is given received bytes, reports events,
+// and produces the bytes to send.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "libkv/rpc/http2/h2_stream.h"
+
+struct nghttp2_session;
+
+namespace kv::rpc {
+
+/// The HTTP/2 error codes that are used by name.
+enum class H2Error : std::uint32_t {
+  kNone = 0,
+  kProtocol = 1,
+  kInternal = 2,
+  kRefusedStream = 7,
+  kCancel = 8,
+  kEnhanceYourCalm = 11,
+};
+
+/// The name of a code in RFC 9113.
+std::string h2_error_name(std::uint32_t code);
+
+/// What a server sends before it closes a connection that it does not serve: a GOAWAY frame. No SETTINGS
+/// precede it, or gRPC's clients would take the connection for established, and try again without a pause.
+std::string h2_refusal(std::string_view reason);
+/// Returns the reason if these first bytes from a server are h2_refusal().
+std::optional<std::string_view> parse_h2_refusal(std::string_view bytes);
+
+struct Header {
+  std::string_view name;
+  std::string_view value;
+  bool value_outlives_stream = false;  ///< the value is not copied
+  bool name_outlives_stream = true;    ///< the name is not copied; usually it is a literal
+};
+
+/// Receives the events of a session. `stream` is null if no object is attached to the stream any more. The
+/// methods must not call receive() or produce().
+class H2Events {
+ public:
+  virtual ~H2Events() = default;
+  /// The beginning of a header block. Its headers follow immediately.
+  virtual void on_headers_begin(std::int32_t id, H2Stream* stream) = 0;
+  virtual void on_header(std::string_view name, std::string_view value) = 0;
+  virtual void on_headers_end(std::int32_t id, H2Stream* stream, bool trailers) = 0;
+  /// The receiver must call consume() when it has processed the bytes.
+  virtual void on_data(H2Stream& stream, std::string_view bytes) = 0;
+  /// An empty DATA frame that does not end the stream.
+  virtual void on_empty_data() = 0;
+  /// The peer has finished sending on this stream.
+  virtual void on_peer_end(H2Stream& stream) = 0;
+  /// The last event of a stream. `error` is an HTTP/2 error code.
+  virtual void on_stream_closed(H2Stream& stream, std::uint32_t error) = 0;
+  /// Client: the HEADERS frame that opens the stream was written to the output.
+  virtual void on_request_sent(H2Stream& stream) = 0;
+  /// A stream ended with an error or a reset. Also called if no object is attached to it.
+  virtual void on_stream_error(H2Stream* stream, std::uint32_t error) = 0;
+  virtual void on_ping(bool acknowledgement) = 0;
+  virtual void on_settings() = 0;
+  virtual void on_goaway(std::uint32_t error, std::string_view text) = 0;
+  /// A HEADERS or DATA frame was written to the output. PingGuard needs this.
+  virtual void on_response_sent() = 0;
+  /// A header block is so large that the session ends.
+  virtual void on_headers_too_large() {}
+  /// The peer violated the protocol. The session handles that itself; this is for the debug log.
+  virtual void on_violation(std::string_view what) = 0;
+};
+
+enum class H2Side { kServer, kClient };
+
+struct H2Options {
+  H2Side side = H2Side::kServer;
+  std::uint32_t concurrent_streams_max = 0;  ///< that a client may open
+};
+
+/// Used on the event loop's thread only.
+class H2Session {
+ public:
+  H2Session(const H2Options& options, H2Events& events);
+  ~H2Session();
+  H2Session(const H2Session&) = delete;
+  H2Session& operator=(const H2Session&) = delete;
+
+  /// Returns false if the session cannot continue. The remaining output should still be sent before the
+  /// connection is closed.
+  bool receive(std::string_view bytes);
+  /// Appends output until `out` contains `bytes_max` or slightly more.
+  void produce(std::string& out, std::size_t bytes_max);
+  [[nodiscard]] bool wants_write() const;
+  /// The number of frames that wait to be sent, other than DATA.
+  [[nodiscard]] std::size_t queued_frames() const;
+  /// Whether there is nothing more to send or receive.
+  [[nodiscard]] bool finished() const;
+
+  /// Server: attaches `stream` to the HTTP/2 stream `id`.
+  void attach(std::int32_t id, H2Stream& stream);
+
+  /// Client: opens a stream with the body stream.output. Returns false if no more requests can be sent.
+  bool request(H2Stream& stream, std::span<const Header> headers);
+  /// Server: sends response headers, followed by the body stream.output.
+  void respond(H2Stream& stream, std::span<const Header> headers);
+  /// Server: sends headers that end the stream. No object needs to be attached to it.
+  void respond_without_body(std::int32_t id, std::span<const Header> headers);
+  void trailers(std::int32_t id, std::span<const Header> headers);
+  /// Must be called after data was added to stream.output or output_ended was set.
+  void resume(H2Stream& stream);
+  void reset(std::int32_t id, H2Error error);
+
+  /// Returns flow control credit of a stream to the peer. Window updates are sent in large steps.
+  void consume(H2Stream& stream, std::size_t count);
+  /// Lets the peer send `bytes` on this stream in total, of which none have to be consumed.
+  void open_window(H2Stream& stream, std::size_t bytes);
+
+  void ping();
+  /// Server: announces a shutdown. The client should open no more streams; goaway() follows after a round
+  /// trip.
+  void shutdown_notice();
+  void goaway(H2Error error, std::string_view text);
+
+ private:
+  friend struct H2Callbacks;  // the functions that nghttp2 calls
+
+  void submit_preface(const H2Options& options);
+  H2Stream* find(std::int32_t id);
+
+  H2Events& events_;
+  H2Side side_;
+  nghttp2_session* session_ = nullptr;  // owned; freed by the destructor
+  H2Stream* headers_stream_ = nullptr;  // the stream whose headers are being received
+  std::string* out_ = nullptr;          // the output of produce()
+  std::size_t out_bytes_max_ = 0;
+  // The result of the last look-up. Consecutive callbacks often refer to the same stream.
+  std::int32_t found_id_ = 0;
+  H2Stream* found_ = nullptr;
+  bool broken_ = false;
+  std::string last_frame_;  // tells the peer why the session is broken
+};
+
+}  // namespace kv::rpc

@@ -1,0 +1,141 @@
+#include "libkv/rpc/loop/loop.h"
+
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <thread>
+#include <utility>
+
+#include "libkv/rpc/limits.h"
+#include "libraft/base/thread_name.h"
+
+namespace kv::rpc {
+
+struct Loop::Parts {
+  boost::asio::io_context context{1};
+  boost::asio::executor_work_guard<boost::asio::io_context::executor_type> guard{context.get_executor()};
+  boost::asio::steady_timer timer{context};
+  std::thread thread;
+};
+
+Loop::Turn::Turn(Loop& loop) : loop_(loop) {
+  if (loop_.depth_++ == 0) loop_.now_ = Clock::now();
+}
+
+Loop::Turn::~Turn() {
+  if (loop_.depth_ == 1) loop_.end_turn();
+  --loop_.depth_;
+}
+
+Loop::Loop(std::string name)
+    : name_(std::move(name)), parts_(std::make_unique<Parts>()), now_(Clock::now()), input_(kReadBytesMax) {
+  inbox_ = std::make_shared<Inbox>([this] {
+    boost::asio::post(parts_->context, [this] {
+      Turn turn(*this);
+      inbox_->deliver_all();
+    });
+  });
+}
+
+Loop::~Loop() {
+  stop({});
+  inbox_->close();  // also if the thread was never started: push() must not use the destroyed event loop
+}
+
+void Loop::start() {
+  parts_->thread = std::thread([this] {
+    raft::set_thread_name(name_);
+    inbox_->adopt_thread();
+    parts_->context.run();
+  });
+}
+
+void Loop::stop(const std::function<void()>& last) {
+  if (!parts_->thread.joinable()) return;
+  boost::asio::post(parts_->context, [this, &last] {
+    {
+      Turn turn(*this);
+      if (last) last();
+      inbox_->close();
+    }
+    parts_->context.stop();
+  });
+  parts_->thread.join();
+}
+
+boost::asio::io_context& Loop::context() {
+  return parts_->context;
+}
+
+void Loop::arm(Timer& timer, Clock::time_point when) {
+  wheel_.arm(timer, when);
+  // Waking up too early costs little, so the timer is never moved to a later time.
+  if (when < wake_at_) set_wake();
+}
+
+void Loop::set_wake() {
+  const auto when = wheel_.next_wake();
+  wake_at_ = when.value_or(Clock::time_point::max());
+  if (!when) return;
+  parts_->timer.expires_at(*when);
+  parts_->timer.async_wait([this](const boost::system::error_code& error) {
+    if (!error) on_wake();
+  });
+}
+
+void Loop::on_wake() {
+  Turn turn(*this);
+  wake_at_ = Clock::time_point::min();  // prevents arm() from setting the timer; that happens once, below
+  wheel_.expire(now_);
+  set_wake();
+}
+
+void Loop::flush_soon(Flushable& target) {
+  if (std::exchange(target.flush_due_, true)) return;
+  due_.push_back(target.shared_from_this());
+}
+
+void Loop::flush_next_turn(Flushable& target) {
+  if (std::exchange(target.next_turn_due_, true)) return;
+  next_turn_.push_back(target.shared_from_this());
+  if (next_turn_.size() == 1) schedule_next_turn();
+}
+
+/// Each of the objects has a turn of its own. Between the two posts, the event loop looks for sockets that
+/// have become ready, and these are served first.
+void Loop::schedule_next_turn() {
+  boost::asio::post(parts_->context,
+                    [this] { boost::asio::post(parts_->context, [this] { run_next_turn(); }); });
+}
+
+void Loop::run_next_turn() {
+  Turn turn(*this);
+  next_turn_.front()->next_turn_due_ = false;
+  flush_soon(*next_turn_.front());
+  next_turn_.pop_front();
+  if (!next_turn_.empty()) schedule_next_turn();
+}
+
+void Loop::at_turn_end(std::shared_ptr<EndOfTurnTask> task) {
+  end_of_turn_tasks_.push_back(std::move(task));
+}
+
+void Loop::retire(std::shared_ptr<void> object) {
+  retired_.push_back(std::move(object));
+}
+
+void Loop::end_turn() {
+  while (!end_of_turn_tasks_.empty() || !due_.empty()) {
+    for (const auto& task : std::exchange(end_of_turn_tasks_, {})) task->at_turn_end();
+    flushing_.swap(due_);
+    for (const auto& flushable : flushing_) {
+      flushable->flush_due_ = false;
+      flushable->flush();
+    }
+    flushing_.clear();
+  }
+  if (!retired_.empty()) retired_.clear();
+}
+
+}  // namespace kv::rpc

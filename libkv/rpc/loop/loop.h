@@ -1,0 +1,113 @@
+// An event loop on a thread of its own, for sockets, timers and messages from other threads.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "libkv/rpc/loop/inbox.h"
+#include "libkv/rpc/loop/timer_wheel.h"
+
+namespace boost::asio {
+class io_context;
+}
+
+namespace kv::rpc {
+
+/// An object that collects output during a turn, and sends it at the end of the turn.
+class Flushable : public std::enable_shared_from_this<Flushable> {
+ public:
+  virtual ~Flushable() = default;
+  virtual void flush() = 0;
+
+ private:
+  friend class Loop;  // sets the following members
+  bool flush_due_ = false;
+  bool next_turn_due_ = false;
+};
+
+/// A task for the end of a turn, when no other function of the object is on the call stack.
+class EndOfTurnTask {
+ public:
+  virtual ~EndOfTurnTask() = default;
+  virtual void at_turn_end() = 0;
+};
+
+/// An event loop. A turn is the processing of one event: a ready socket, a timer, or the messages in the
+/// inbox. Output is sent at the end of a turn, so that many responses need only one system call. start(),
+/// stop(), inbox() and context() are thread-safe; all other functions may only be called during a turn.
+class Loop {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  /// Begins a turn, and ends it in the destructor. Turns can be nested; output is sent at the end of the
+  /// outermost one.
+  class Turn {
+   public:
+    explicit Turn(Loop& loop);
+    Turn(const Turn&) = delete;
+    Turn& operator=(const Turn&) = delete;
+    ~Turn();
+
+   private:
+    const raft::DelayedWakeups wakeups_;  // other threads get all requests of the turn at once
+    Loop& loop_;
+  };
+
+  /// `name` is the name of the thread, at most 15 bytes.
+  explicit Loop(std::string name);
+  ~Loop();
+
+  void start();
+  /// Runs `last` on the event loop's thread, closes the inbox and ends the thread. Further calls have no
+  /// effect.
+  void stop(const std::function<void()>& last);
+
+  [[nodiscard]] const std::shared_ptr<Inbox>& inbox() const { return inbox_; }
+  boost::asio::io_context& context();
+
+  /// The time at which the current turn began.
+  [[nodiscard]] Clock::time_point now() const { return now_; }
+  void arm(Timer& timer, Clock::time_point when);
+  void flush_soon(Flushable& target);
+  /// Flushes `target` in a turn of its own, after other connections had theirs.
+  void flush_next_turn(Flushable& target);
+  void at_turn_end(std::shared_ptr<EndOfTurnTask> task);
+  /// Keeps `object` alive until the end of the turn, because its functions may be on the call stack.
+  void retire(std::shared_ptr<void> object);
+
+  /// Buffers for a single read or write, shared by all connections of this event loop.
+  std::span<char> input() { return input_; }
+  std::string& output() { return output_; }
+
+ private:
+  struct Parts;  // the members that need Asio's headers
+
+  void end_turn();
+  void schedule_next_turn();
+  void run_next_turn();
+  void set_wake();
+  void on_wake();
+
+  const std::string name_;
+  std::unique_ptr<Parts> parts_;
+  std::shared_ptr<Inbox> inbox_;  // shared with calls, which may outlive the event loop
+  TimerWheel wheel_;
+  Clock::time_point now_;
+  Clock::time_point wake_at_ = Clock::time_point::max();
+  int depth_ = 0;
+  std::vector<std::shared_ptr<Flushable>> due_;
+  std::vector<std::shared_ptr<Flushable>> flushing_;
+  std::deque<std::shared_ptr<Flushable>> next_turn_;
+  std::vector<std::shared_ptr<EndOfTurnTask>> end_of_turn_tasks_;
+  std::vector<std::shared_ptr<void>> retired_;
+  std::vector<char> input_;
+  std::string output_;
+};
+
+}  // namespace kv::rpc

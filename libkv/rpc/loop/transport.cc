@@ -1,0 +1,135 @@
+#include "libkv/rpc/loop/transport.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+#include <boost/asio/post.hpp>
+#include <boost/asio/ssl/error.hpp>
+#include <utility>
+
+#include "libraft/socket/stream.h"
+
+namespace kv::rpc {
+
+Transport::Transport(Loop& loop, std::unique_ptr<raft::Stream> stream)
+    : loop_(loop), stream_(std::move(stream)) {}
+
+Transport::~Transport() = default;
+
+void Transport::start(TransportEvents& events) {
+  events_ = &events;
+  // The caller does not expect events yet.
+  boost::asio::post(stream_->socket().get_executor(), [self = shared_from_this()] {
+    self->stream_->async_handshake([self](const error_code& error) { self->on_handshake(error); });
+  });
+}
+
+void Transport::on_handshake(const error_code& error) {
+  if (events_ == nullptr) return;
+  Loop::Turn turn(loop_);
+  if (error.category() == boost::asio::error::get_ssl_category()) {
+    const std::string reason = stream_->describe_handshake_error(error);
+    events_->on_refused(reason);
+    return fail(reason);
+  }
+  if (error) return fail(error);
+  ready_ = true;
+  events_->on_ready();
+  if (!waiting_) wait_readable();
+}
+
+void Transport::resume() {
+  paused_ = false;
+  if (ready_ && !waiting_) wait_readable();
+}
+
+void Transport::wait_readable() {
+  if (events_ == nullptr || paused_) return;
+  waiting_ = true;
+  stream_->async_wait_readable(
+      [self = shared_from_this()](const error_code& error) { self->on_readable(error); });
+}
+
+void Transport::on_readable(const error_code& error) {
+  waiting_ = false;
+  if (events_ == nullptr) return;
+  Loop::Turn turn(loop_);
+  if (error) return fail(error);
+  if (paused_) return;
+  error_code read_error;
+  const auto input = loop_.input();
+  const std::size_t count = stream_->read_some(input, read_error);
+  if (read_error) return fail(read_error);
+  if (count > 0) events_->on_bytes({input.data(), count});
+  if (!waiting_) wait_readable();
+}
+
+void Transport::write(std::string_view bytes) {
+  error_code error;
+  const std::size_t count = stream_->write_some(bytes, error);
+  if (error) {
+    // Report the error later: the caller does not expect events while it writes.
+    boost::asio::post(stream_->socket().get_executor(), [self = shared_from_this(), error] {
+      Loop::Turn turn(self->loop_);
+      self->fail(error);
+    });
+    return;
+  }
+  if (count == bytes.size()) return;
+  rest_.assign(bytes.substr(count));
+  wait_writable();
+}
+
+void Transport::wait_writable() {
+  stream_->async_wait_writable(
+      [self = shared_from_this()](const error_code& error) { self->on_writable(error); });
+}
+
+void Transport::on_writable(const error_code& error) {
+  if (events_ == nullptr) return;
+  Loop::Turn turn(loop_);
+  if (error) return fail(error);
+  const std::string rest = std::exchange(rest_, {});
+  write(rest);
+  if (rest_.empty() && events_ != nullptr) events_->on_writable();
+}
+
+void Transport::limit_unsent_bytes(int bytes) {
+  // This fails for Unix domain sockets, which hold little anyway.
+  static_cast<void>(
+      setsockopt(stream_->socket().native_handle(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes)));
+}
+
+void Transport::end_output() {
+  error_code ignored;
+  stream_->socket().shutdown(raft::StreamSocket::shutdown_send, ignored);
+}
+
+void Transport::close() {
+  events_ = nullptr;
+  stream_->close();
+}
+
+void Transport::fail(const error_code& error) {
+  fail(raft::closed_by_peer(error) ? "closed by the peer" : error.message());
+}
+
+void Transport::fail(std::string_view reason) {
+  if (events_ == nullptr) return;
+  std::exchange(events_, nullptr)->on_closed(reason);
+}
+
+std::string_view Transport::protocol() const {
+  return stream_->protocol();
+}
+
+bool Transport::has_tls() const {
+  return stream_->has_tls();
+}
+
+std::string Transport::certificate_name() const {
+  return stream_->certificate_name();
+}
+
+}  // namespace kv::rpc

@@ -1,0 +1,207 @@
+#include "libkv/rpc/server/server_connection.h"
+
+#include <utility>
+
+#include "libkv/rpc/http/http1_server.h"
+#include "libkv/rpc/http2/h2_server.h"
+#include "libkv/rpc/limits.h"
+#include "libkv/rpc/server/server_worker.h"
+
+namespace kv::rpc {
+namespace {
+
+constexpr std::chrono::seconds kMeasurementGapMax{1};
+
+constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+
+}  // namespace
+
+ServerConnection::ServerConnection(ServerWorker& worker, std::shared_ptr<Transport> transport,
+                                   std::string peer, std::shared_ptr<const void> counted)
+    : worker_(worker),
+      transport_(std::move(transport)),
+      peer_(std::move(peer)),
+      counted_(std::move(counted)),
+      timer_([this] { lingering_ ? close("closed by the server") : close_at_limit("handshake_time"); }) {}
+
+ServerConnection::~ServerConnection() = default;
+
+void ServerConnection::start() {
+  Loop& loop = worker_.loop();
+  loop.arm(timer_, loop.now() + worker_.shared().options.handshake_timeout);
+  transport_->start(*this);
+}
+
+void ServerConnection::on_ready() {
+  if (transport_->protocol() == "h2") {
+    use_http2();
+  } else if (transport_->protocol() == "http/1.1") {
+    set_protocol(make_http1_server(worker_, *this, remote(), [this] { timer_.disarm(); }));
+  }
+}
+
+void ServerConnection::use_http2() {
+  write_size_.emplace();
+  set_protocol(make_h2_server(worker_, *this, remote(), [this] { timer_.disarm(); }));
+}
+
+Remote ServerConnection::remote() const {
+  return {
+      .address = peer_, .certificate_name = transport_->certificate_name(), .has_tls = transport_->has_tls()};
+}
+
+void ServerConnection::set_protocol(std::unique_ptr<Protocol> protocol) {
+  protocol_ = std::move(protocol);
+  if (draining_) protocol_->drain();
+  worker_.loop().flush_soon(*this);
+}
+
+void ServerConnection::on_bytes(std::string_view bytes) {
+  if (lingering_ || closed_) return;
+  if (protocol_) return receive(bytes);
+  detect_protocol(bytes);
+}
+
+void ServerConnection::detect_protocol(std::string_view bytes) {
+  first_bytes_.append(bytes);
+  const std::size_t compared = std::min(first_bytes_.size(), kPreface.size());
+  const bool preface = std::string_view(first_bytes_).substr(0, compared) == kPreface.substr(0, compared);
+  if (preface && compared < kPreface.size()) return;
+  if (preface) {
+    use_http2();
+  } else {
+    set_protocol(make_http1_server(worker_, *this, remote(), [this] { timer_.disarm(); }));
+  }
+  const std::string first = std::exchange(first_bytes_, {});
+  receive(first);
+}
+
+/// Processes as much as possible in the time of one turn. flush() continues with the rest in the next one.
+void ServerConnection::receive(std::string_view bytes) {
+  worker_.loop().flush_soon(*this);
+  if (!input_.empty()) {
+    input_.append(bytes);
+    return;
+  }
+  do {
+    static_cast<void>(protocol_->receive(bytes.substr(0, kInputPieceBytes)));
+    bytes.remove_prefix(std::min(bytes.size(), kInputPieceBytes));
+  } while (!bytes.empty() && !closed_ && protocol_->wants_input() && has_time());
+  input_ = bytes;
+}
+
+bool ServerConnection::has_time() const {
+  return Loop::Clock::now() - worker_.loop().now() < kInputTimeSlice;
+}
+
+/// Writes the next part of the output. Returns false if there is none.
+bool ServerConnection::write_output() {
+  std::string& out = worker_.loop().output();
+  out.clear();
+  const std::size_t size = write_size_ ? write_size_->at(worker_.loop().now()) : kWriteBytesMax;
+  protocol_->produce(out, size);
+  if (out.empty()) return false;
+  if (write_size_) {
+    write_size_->add(out.size());
+    if (std::exchange(unsent_bytes_max_, size) != size)
+      transport_->limit_unsent_bytes(static_cast<int>(size));
+  }
+  sent_bytes_ += out.size();
+  transport_->write(out);
+  return true;
+}
+
+bool ServerConnection::wants_input() const {
+  return protocol_->wants_input() && (transport_->writable() || protocol_->reads_while_blocked());
+}
+
+void ServerConnection::flush() {
+  if (closed_ || lingering_ || !protocol_) return;
+  if (!input_.empty() && wants_input() && has_time()) receive(std::exchange(input_, {}));
+  if (closed_) return;
+  if (!transport_->writable()) protocol_->work();
+  const bool may_write_more = transport_->writable() && write_output() && transport_->writable();
+  if (transport_->writable() && protocol_->finished()) return linger();
+  const bool reads = wants_input();
+  if (reads && input_.empty()) {
+    transport_->resume();
+  } else {
+    transport_->pause();
+  }
+  if ((may_write_more && protocol_->wants_write()) || (reads && !input_.empty()))
+    worker_.loop().flush_next_turn(*this);
+}
+
+void ServerConnection::on_writable() {
+  if (closed_) return;
+  transport_->resume();
+  worker_.loop().flush_soon(*this);
+}
+
+/// Ends the output and continues to read until the peer closes the connection. Closing it with unread input
+/// would reset the connection, and the peer might lose the last response.
+void ServerConnection::linger() {
+  lingering_ = true;
+  worker_.on_connection_ended();
+  protocol_->on_connection_lost();
+  transport_->end_output();
+  transport_->resume();
+  Loop& loop = worker_.loop();
+  loop.arm(timer_, loop.now() + kLingerTime);
+}
+
+void ServerConnection::close_if_reading_slowly() {
+  if (closed_ || lingering_ || !protocol_ || protocol_->queued_bytes() < kConnectionQueueBytesMin) return;
+  const auto now = worker_.loop().now();
+  const bool continues = now - std::exchange(reading_.last_call, now) < kMeasurementGapMax;
+  if (!continues || sent_bytes_ - reading_.sent_before >= kSlowReaderBytes) {
+    reading_.since = now;
+    reading_.sent_before = sent_bytes_;
+  } else if (now - reading_.since >= worker_.shared().options.slow_reader_time) {
+    if (sent_bytes_ == reading_.sent_before || !protocol_->end_unread_calls())
+      return close_at_limit("response_memory");
+    reading_.since = now;
+    reading_.sent_before = sent_bytes_;
+  }
+}
+
+void ServerConnection::drain() {
+  if (closed_ || lingering_) return;
+  draining_ = true;
+  if (!protocol_) return close("draining");
+  protocol_->drain();
+  worker_.loop().flush_soon(*this);
+}
+
+void ServerConnection::end() {
+  if (closed_ || lingering_) return;
+  if (!protocol_) return close("draining");
+  protocol_->end();
+  worker_.loop().flush_soon(*this);
+}
+
+void ServerConnection::on_refused(std::string_view reason) {
+  worker_.shared().refusals->report(peer_, std::string(reason));
+}
+
+void ServerConnection::on_closed(std::string_view reason) {
+  close(reason);
+}
+
+void ServerConnection::close_at_limit(std::string_view limit) {
+  if (!closed_) worker_.shared().report_limit(peer_, limit);
+  close(limit);
+}
+
+void ServerConnection::close(std::string_view reason) {
+  if (closed_) return;
+  closed_ = true;
+  if (!lingering_) worker_.on_connection_ended();
+  timer_.disarm();
+  worker_.shared().debug("client-connection-closed", {{"client", peer_}, {"reason", std::string(reason)}});
+  if (protocol_) protocol_->on_connection_lost();
+  transport_->close();
+  worker_.remove(*this);
+}
+
+}  // namespace kv::rpc

@@ -1,0 +1,187 @@
+#include "tools/common/cli/completion.h"
+
+#include <algorithm>
+
+#include "tools/common/cli/option_tables.h"
+#include "tools/common/cluster/url.h"
+#include "tools/common/output/escape.h"
+
+namespace tools {
+namespace {
+
+using Kind = Suggestions::Kind;
+
+/// The names of the arguments, e.g. KEY and RANGE_END for "KEY [RANGE_END]".
+std::vector<std::string_view> argument_names(std::string_view arguments) {
+  std::vector<std::string_view> names = split_list(arguments, ' ');
+  for (std::string_view& name : names) {
+    if (name.starts_with('[')) name.remove_prefix(1);
+    name = name.substr(0, name.find(']'));
+  }
+  return names;
+}
+
+bool is_placeholder(std::string_view name) {
+  return std::ranges::any_of(name, [](char c) { return c >= 'A' && c <= 'Z'; });
+}
+
+class Completer {
+ public:
+  Completer(const std::vector<std::string>& words, const CompletionTables& tables)
+      : tables_(tables), previous_words_(words) {
+    if (previous_words_.empty()) return;
+    word_ = std::move(previous_words_.back());
+    previous_words_.pop_back();
+  }
+
+  Suggestions run() {
+    const auto positions = find_arguments(previous_words_, tables_.common, 2);
+    find_command(positions);
+    if (std::ranges::find(previous_words_, "--") != previous_words_.end()) {
+      suggestions_.kind = Kind::kFiles;  // for the command after --
+    } else if (const OptionSpec* option = option_without_value()) {
+      suggest_value(*option, 0);
+    } else if (word_.starts_with('-')) {
+      suggest_option();
+    } else if (command_ == nullptr) {
+      suggest_command(positions.empty() ? "" : previous_words_[positions[0]] + " ");
+    } else {
+      suggest_argument();
+    }
+    return std::move(suggestions_);
+  }
+
+ private:
+  [[nodiscard]] OptionTables options() const {
+    return {command_ == nullptr ? std::span<const OptionSpec>() : command_->options, tables_.common};
+  }
+
+  void find_command(const std::vector<std::size_t>& positions) {
+    std::string name;
+    for (const std::size_t position : positions) {
+      name += (name.empty() ? "" : " ") + previous_words_[position];
+      ++command_words_;
+      const auto found = std::ranges::find(tables_.commands, name, &CommandSpec::name);
+      if (found == tables_.commands.end()) continue;
+      command_ = &*found;
+      return;
+    }
+  }
+
+  /// The option before the word, if the word is its value.
+  [[nodiscard]] const OptionSpec* option_without_value() const {
+    if (previous_words_.empty()) return nullptr;
+    const std::string_view last = previous_words_.back();
+    const OptionSpec* option = last.starts_with("--")                      ? options().find(last.substr(2))
+                               : last.size() == 2 && last.starts_with('-') ? options().find(last[1])
+                                                                           : nullptr;
+    return option != nullptr && options().takes_value(*option) ? option : nullptr;
+  }
+
+  void add(std::string_view text, std::string_view help = {}, std::size_t skip = 0) {
+    if (!text.starts_with(std::string_view(word_).substr(skip))) return;
+    std::string whole = word_.substr(0, skip) + std::string(text);
+    if (std::ranges::find(suggestions_.words, whole, &Suggestions::Word::text) != suggestions_.words.end())
+      return;
+    suggestions_.words.push_back({std::move(whole), std::string(help)});
+  }
+
+  void add_files(Kind kind, std::size_t skip) {
+    suggestions_.kind = kind;
+    suggestions_.skip = skip;
+  }
+
+  void suggest_option() {
+    if (const auto equals = word_.find('='); equals != std::string::npos) {
+      const OptionSpec* option = options().find(std::string_view(word_).substr(0, equals).substr(2));
+      if (option != nullptr) suggest_value(*option, equals + 1);
+      return;
+    }
+    for (const auto table : {options().own(), options().common()}) {
+      for (const OptionSpec& option : table) {
+        if (option.alias_of.empty() && option.support == Support::kSupported)
+          add("--" + std::string(option.name), option.help);
+      }
+    }
+  }
+
+  void suggest_value(const OptionSpec& given, std::size_t skip) {
+    const OptionSpec& option = options().resolve(given);
+    if (option.kind == ValueKind::kSwitch) return suggest("true|false", skip);
+    suggest(option.choices.empty() ? option.placeholder : option.choices, skip);
+  }
+
+  /// Suggests the next word of the commands that begin with `noun`: commands may have two words, such as
+  /// "member list". `noun` is empty, or ends with a space.
+  void suggest_command(const std::string& noun) {
+    for (const CommandSpec& command : tables_.commands) {
+      if (!command.name.starts_with(noun)) continue;
+      const std::string_view rest = command.name.substr(noun.size());
+      const auto end = rest.find(' ');
+      add(rest.substr(0, end), end == std::string_view::npos ? command.summary : std::string_view());
+    }
+  }
+
+  void suggest_argument() {
+    std::vector<OptionSpec> all(options().own().begin(), options().own().end());
+    all.insert(all.end(), options().common().begin(), options().common().end());
+    const std::size_t given =
+        find_arguments(previous_words_, all, previous_words_.size()).size() - command_words_;
+    const auto names = argument_names(command_->arguments);
+    if (given < names.size()) suggest(names[given], 0);
+  }
+
+  /// `names`: the words to choose from, or the placeholder of the value in --help. Several are separated by
+  /// '|'.
+  void suggest(std::string_view names, std::size_t skip) {
+    for (const std::string_view name : split_list(names, '|')) {
+      if (name == "FILE" || name == "SNAPSHOT") {
+        add_files(Kind::kFiles, skip);
+      } else if (name == "DIR") {
+        add_files(Kind::kDirectories, skip);
+      } else if (name == "@FILE") {
+        if (word_.substr(skip).starts_with('@')) add_files(Kind::kFiles, skip + 1);
+      } else if (name == "COMMAND") {
+        suggest_command("");
+      } else if (!is_placeholder(name)) {
+        if (!name.empty() && name != "-") add(name, {}, skip);
+      } else if (tables_.source) {
+        for (const std::string& word : tables_.source(name, word_.substr(skip))) {
+          if (shell_word(word) == word) add(word, {}, skip);
+        }
+      }
+    }
+  }
+
+  const CompletionTables& tables_;
+  std::vector<std::string> previous_words_;
+  std::string word_;
+  const CommandSpec* command_ = nullptr;
+  std::size_t command_words_ = 0;
+  Suggestions suggestions_;
+};
+
+/// The output that the shells' scripts read: the kind, then one word per line, followed by a tab and its
+/// description.
+std::string print(const Suggestions& suggestions) {
+  if (suggestions.kind == Kind::kFiles) return "files " + std::to_string(suggestions.skip) + "\n";
+  if (suggestions.kind == Kind::kDirectories) return "directories " + std::to_string(suggestions.skip) + "\n";
+  std::string text = "words\n";
+  for (const auto& [word, help] : suggestions.words) text += word + "\t" + help + "\n";
+  return text;
+}
+
+}  // namespace
+
+Suggestions complete(const std::vector<std::string>& words, const CompletionTables& tables) {
+  return Completer(words, tables).run();
+}
+
+std::optional<std::string> completion_output(std::string_view program, const std::vector<std::string>& words,
+                                             const CompletionTables& tables) {
+  if (words.size() == 2 && words[0] == "completion") return completion_script(program, words[1]);
+  if (words.empty() || words[0] != "__complete") return std::nullopt;
+  return print(complete({words.begin() + 1, words.end()}, tables));
+}
+
+}  // namespace tools

@@ -1,0 +1,50 @@
+#include "tools/common/cli/error_exit.h"
+
+#include <filesystem>
+#include <system_error>
+
+namespace tools {
+namespace {
+
+ExitCode exit_for(raft::ErrorCode code) {
+  switch (code) {
+    case raft::ErrorCode::kInvalidArgument:
+      return kExitUsage;
+    case raft::ErrorCode::kCorruption:
+    case raft::ErrorCode::kMismatch:
+      return kExitData;
+    case raft::ErrorCode::kNotFound:
+      return kExitNoInput;
+    case raft::ErrorCode::kUnavailable:
+      return kExitUnavailable;
+    case raft::ErrorCode::kAlreadyExists:
+      return kExitCantCreate;
+    case raft::ErrorCode::kLimit:
+      return kExitLimit;
+    case raft::ErrorCode::kIo:
+    case raft::ErrorCode::kNoSpace:
+    case raft::ErrorCode::kTimeout:
+    case raft::ErrorCode::kCancelled:
+      return kExitIo;
+  }
+  return kExitSoftware;
+}
+
+}  // namespace
+
+Failure failure_of(const raft::Error& error) {
+  return {exit_for(error.code), error.text()};
+}
+
+Outcome<void> check_readable(const std::string& directory) {
+  std::error_code error;
+  const std::filesystem::directory_iterator files(directory, error);
+  if (!error) return {};
+  if (error == std::errc::permission_denied)
+    return refuse(kExitNoPermission,
+                  directory + ": permission denied; run this as root or as the user of kvd");
+  const bool missing = error == std::errc::no_such_file_or_directory || error == std::errc::not_a_directory;
+  return refuse(missing ? kExitNoInput : kExitIo, directory + ": " + error.message());
+}
+
+}  // namespace tools

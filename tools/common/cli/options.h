@@ -1,0 +1,196 @@
+// The tables of options. Parsing the command line, the environment and the configuration file, --help, the
+// shell completion and the test of the man pages are based on them.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <limits>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/common/cli/outcome.h"
+
+namespace tools {
+
+/// How an option's value is written.
+enum class ValueKind {
+  kSwitch,    ///< --name, --name=true, --name=false
+  kText,      ///< any bytes
+  kNumber,    ///< an integer, signed, 64 bits
+  kCount,     ///< an integer of 0 or more
+  kDuration,  ///< see parse_duration
+  kChoice,    ///< one of the words in `choices`
+  kUnknown,   ///< the next word is the value, unless it is an option
+};
+
+/// What a program does with an option.
+enum class Support {
+  kSupported,
+  kIgnored,   ///< accepted so that command lines for etcd work; has no effect, and a warning is logged if it
+              ///< is set
+  kRejected,  ///< the program does not have the requested protection or behaviour; setting it is an error
+};
+
+/// The valid values of a number.
+struct Range {
+  std::int64_t min = 0;
+  std::int64_t max = std::numeric_limits<std::int64_t>::max();
+};
+
+struct OptionSpec {
+  std::string_view name;  ///< without dashes; a * at the end stands for any text
+  char letter = 0;        ///< one-letter form; 0: none
+  ValueKind kind = ValueKind::kSwitch;
+  std::string_view placeholder;    ///< name of the value in --help
+  std::string_view help;           ///< one line
+  std::string_view default_value;  ///< default value; empty: none
+  std::string_view choices;        ///< kChoice: words separated by '|'
+  std::string_view alias_of;  ///< name of the option that this one is another spelling of; its kind applies
+  std::string_view group;     ///< heading in --help of kvd
+  Range range;                ///< kCount: the valid values in kvd
+  bool empty_is_default = false;  ///< in kvd, as in etcd, an empty value means the default
+  bool zero_is_default = false;   ///< the same for 0
+  bool no_max_in_etcd = false;    ///< so kvd lowers a larger value to range.max, with a warning
+  Support support = Support::kSupported;
+  bool only_on_command_line = false;  ///< cannot be set in the environment or the configuration file
+};
+
+/// These describe an option with a value, and without a one-letter form.
+constexpr OptionSpec text_option(std::string_view name, std::string_view placeholder, std::string_view help,
+                                 std::string_view default_value = {}) {
+  return {.name = name,
+          .kind = ValueKind::kText,
+          .placeholder = placeholder,
+          .help = help,
+          .default_value = default_value};
+}
+constexpr OptionSpec count_option(std::string_view name, std::string_view placeholder, std::string_view help,
+                                  std::string_view default_value = {}) {
+  OptionSpec option = text_option(name, placeholder, help, default_value);
+  option.kind = ValueKind::kCount;
+  return option;
+}
+constexpr OptionSpec duration_option(std::string_view name, std::string_view help,
+                                     std::string_view default_value = {}) {
+  OptionSpec option = text_option(name, "TIME", help, default_value);
+  option.kind = ValueKind::kDuration;
+  return option;
+}
+
+/// Concatenates tables of options.
+template <std::size_t... kSizes>
+constexpr auto concat(const std::array<OptionSpec, kSizes>&... tables) {
+  std::array<OptionSpec, (kSizes + ...)> all{};
+  std::size_t at = 0;
+  const auto append = [&all, &at](const auto& table) {
+    for (const OptionSpec& option : table) all[at++] = option;
+  };
+  (append(tables), ...);
+  return all;
+}
+
+/// How many arguments a command accepts.
+struct ArgumentCount {
+  std::size_t min = 0;
+  std::size_t max = 0;
+};
+
+/// Describes a command for the parser, --help and the shell completion.
+struct CommandSpec {
+  std::string_view name;       ///< e.g. "get", "member list"
+  std::string_view arguments;  ///< e.g. "KEY [RANGE_END]"
+  std::string_view summary;    ///< one line without a period at the end
+  std::string_view details;    ///< paragraphs, for --help
+  std::span<const OptionSpec> options;
+  std::string_view examples;  ///< lines, for --help
+  /// By default, one argument for each word of `arguments`, where those in brackets are optional.
+  std::optional<ArgumentCount> argument_count;
+  bool runs_command = false;  ///< the words after the first -- are a command that it runs
+};
+
+/// Fails with kExitUsage, and shows the usage, unless the command accepts `count` arguments.
+Outcome<void> check_arguments(std::string_view program, const CommandSpec& command, std::size_t count);
+
+/// Returns the value of an environment variable, or nothing if it is not set.
+using Environment = std::function<std::optional<std::string>(const std::string& name)>;
+
+/// The Environment of this process.
+std::optional<std::string> process_environment(const std::string& name);
+
+/// A value and its source, which is named in error messages: "--name", "KVD_NAME", "kvd.conf line 3: name".
+struct Setting {
+  std::string value;
+  std::string origin;  ///< empty for a default
+};
+
+/// The values of options by the names of the options.
+using Settings = std::map<std::string, Setting, std::less<>>;
+
+/// Returns the value of an option in the environment, where it is called PREFIX + NAME with one of
+/// `prefixes`. The first of them takes precedence. An empty variable counts as not set.
+std::optional<Setting> find_variable(const Environment& environment,
+                                     std::span<const std::string_view> prefixes, std::string_view option);
+
+class OptionTables;
+
+/// The options and arguments of one command line. Values have been checked against the kind of their option.
+/// Options that were not set and have no default are read as false, an empty string or 0. Asking for an
+/// option that is not in the tables is a bug, and aborts the program.
+class ParsedOptions {
+ public:
+  ParsedOptions() = default;
+  /// Adds the defaults in `tables` to `settings`.
+  ParsedOptions(Settings settings, const OptionTables& tables, std::vector<std::string> arguments = {});
+
+  /// Returns whether the command has this option, for code that several commands share.
+  [[nodiscard]] bool exists(std::string_view name) const { return settings_.contains(name); }
+  /// Returns whether the option was set, and does not just have its default.
+  [[nodiscard]] bool is_set(std::string_view name) const;
+  /// See Setting.
+  [[nodiscard]] const std::string& origin(std::string_view name) const { return find(name).origin; }
+  [[nodiscard]] bool is_on(std::string_view name) const;
+  [[nodiscard]] std::string text(std::string_view name) const;
+  [[nodiscard]] std::int64_t number(std::string_view name) const;
+  [[nodiscard]] std::chrono::nanoseconds duration(std::string_view name) const;
+  [[nodiscard]] std::chrono::milliseconds milliseconds(std::string_view name) const {
+    return std::chrono::duration_cast<std::chrono::milliseconds>(duration(name));
+  }
+  [[nodiscard]] const std::vector<std::string>& arguments() const { return arguments_; }
+
+ private:
+  [[nodiscard]] const Setting& find(std::string_view name) const;
+
+  Settings settings_;
+  std::vector<std::string> arguments_;
+};
+
+/// Parses command lines with two tables: the options of the command, and those that all commands have.
+class OptionParser {
+ public:
+  OptionParser(std::span<const OptionSpec> own, std::span<const OptionSpec> common)
+      : own_(own), common_(common) {}
+
+  /// Parses `words`. Common options that are not on the command line are looked up in `environment` as PREFIX
+  /// + NAME, with each of `prefixes` in turn. Errors have the exit code kExitUsage and name the option; for
+  /// an unknown option, they suggest a similar one.
+  [[nodiscard]] Outcome<ParsedOptions> parse(const std::vector<std::string>& words,
+                                             const Environment& environment,
+                                             std::span<const std::string_view> prefixes) const;
+
+ private:
+  std::span<const OptionSpec> own_;
+  std::span<const OptionSpec> common_;
+};
+
+/// Returns the positions of the first `count_max` words that are neither options nor values of the options in
+/// `common`. These words name the command.
+std::vector<std::size_t> find_arguments(const std::vector<std::string>& words,
+                                        std::span<const OptionSpec> common, std::size_t count_max);
+
+}  // namespace tools

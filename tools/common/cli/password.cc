@@ -1,0 +1,95 @@
+#include "tools/common/cli/password.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/signalfd.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <string_view>
+
+namespace tools {
+namespace {
+
+/// The terminal without echo, until the object is destroyed. Signals that end the process are blocked
+/// meanwhile, so that the echo is always turned on again.
+class TerminalWithoutEcho {
+ public:
+  TerminalWithoutEcho() {
+    sigset_t ending_signals;
+    sigemptyset(&ending_signals);
+    for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGQUIT}) sigaddset(&ending_signals, number);
+    signals_ = signalfd(-1, &ending_signals, SFD_CLOEXEC);
+    sigset_t blocked_signals = ending_signals;
+    sigaddset(&blocked_signals, SIGTSTP);  // if the process were stopped now, the shell would have no echo
+    pthread_sigmask(SIG_BLOCK, &blocked_signals, &original_signal_mask_);
+    terminal_ = open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC);
+    if (terminal_ < 0 || tcgetattr(terminal_, &original_settings_) != 0) return;
+    termios without_echo = original_settings_;
+    without_echo.c_lflag &= ~static_cast<tcflag_t>(ECHO | ECHONL);
+    echo_is_off_ = tcsetattr(terminal_, TCSAFLUSH, &without_echo) == 0;
+  }
+  ~TerminalWithoutEcho() {
+    if (echo_is_off_) tcsetattr(terminal_, TCSADRAIN, &original_settings_);
+    if (terminal_ >= 0) close(terminal_);
+    if (signals_ >= 0) close(signals_);
+    pthread_sigmask(SIG_SETMASK, &original_signal_mask_,
+                    nullptr);  // signals that arrived meanwhile are delivered now
+  }
+  TerminalWithoutEcho(const TerminalWithoutEcho&) = delete;
+  TerminalWithoutEcho& operator=(const TerminalWithoutEcho&) = delete;
+
+  [[nodiscard]] bool is_ready() const { return echo_is_off_; }
+
+  void print(std::string_view text) const {
+    while (!text.empty()) {
+      const ssize_t written = write(terminal_, text.data(), text.size());
+      if (written <= 0) return;
+      text.remove_prefix(static_cast<std::size_t>(written));
+    }
+  }
+
+  /// Reads the next line. Returns false if a signal arrived or the terminal was closed.
+  bool read_line(std::string& line) const {
+    for (;;) {
+      std::array<pollfd, 2> sources = {{{terminal_, POLLIN, 0}, {signals_, POLLIN, 0}}};
+      if (poll(sources.data(), sources.size(), -1) < 0 && errno != EINTR) return false;
+      if (sources[1].revents != 0) return false;
+      if (sources[0].revents == 0) continue;
+      std::array<char, kPasswordBytesMax> bytes{};
+      const ssize_t count = read(terminal_, bytes.data(), bytes.size());
+      if (count <= 0) return false;
+      line.append(bytes.data(), static_cast<std::size_t>(count));
+      if (line.ends_with('\n')) {
+        line.pop_back();
+        return true;
+      }
+      if (line.size() >= kPasswordBytesMax) return false;
+    }
+  }
+
+ private:
+  int terminal_ = -1;
+  int signals_ = -1;
+  bool echo_is_off_ = false;
+  termios original_settings_{};
+  sigset_t original_signal_mask_{};
+};
+
+}  // namespace
+
+Outcome<std::string> read_password_from_terminal(const std::string& prompt) {
+  const TerminalWithoutEcho terminal;
+  if (!terminal.is_ready()) return refuse_usage("cannot prompt for the password: there is no terminal");
+  terminal.print(prompt);
+  std::string line;
+  const bool read = terminal.read_line(line);
+  terminal.print("\n");
+  if (!read) return refuse(kExitTemporary, "no password was entered");
+  return line;
+}
+
+}  // namespace tools

@@ -1,0 +1,24 @@
+// Reads passwords from a terminal.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <string>
+
+#include "tools/common/cli/outcome.h"
+
+namespace tools {
+
+/// Shows `prompt` and reads a password without displaying it. Fails if there is no terminal.
+using AskSecret = std::function<Outcome<std::string>(const std::string& prompt)>;
+
+/// Maximum length of a password. Terminals deliver no longer lines.
+inline constexpr std::size_t kPasswordBytesMax = 4096;
+
+/// Prints `prompt` on the terminal that controls this process, and reads a line from there without echo.
+/// Standard input may be redirected. A signal that would end the process does so after the echo has been
+/// turned on again. Errors: kExitUsage if there is no terminal, kExitTemporary if the input was interrupted.
+/// Must be called before other threads are started.
+Outcome<std::string> read_password_from_terminal(const std::string& prompt);
+
+}  // namespace tools

@@ -1,0 +1,99 @@
+#include "tools/common/cluster/connection.h"
+
+#include <algorithm>
+
+namespace tools {
+namespace {
+
+std::string_view advice_for(std::string_view fault) {
+  if (fault.contains("etcdserver: unhealthy cluster")) {
+    return " (a member is healthy once it has been connected to the others for 5s; to find members that "
+           "do not respond, run: kvctl endpoint health --cluster)";
+  }
+  const bool is_explained = fault.contains("certificate has expired") || fault.contains("--cacert");
+  if (is_explained || !fault.contains("certificate verify failed")) return {};
+  return " (use --cacert to specify the CA certificate of the server)";
+}
+
+}  // namespace
+
+Outcome<void> read_connection(const ParsedOptions& parsed, kv::client::Settings& settings) {
+  using std::chrono::milliseconds;
+  TRY_ASSIGN(settings.endpoints, kv::client::parse_endpoints(parsed.text("endpoints"), "--endpoints"));
+  // Rounded up, so that a short timeout does not become 0, which means no limit.
+  settings.timeout = std::chrono::ceil<milliseconds>(parsed.duration("timeout"));
+  settings.dial_timeout =
+      std::max(milliseconds(1), std::chrono::ceil<milliseconds>(parsed.duration("dial-timeout")));
+  settings.waits_for_servers = parsed.is_set("timeout") && !parsed.is_set("dial-timeout");
+  settings.advice = advice_for;
+  settings.tls = {.trusted_ca_file = parsed.text("cacert"),
+                  .cert_file = parsed.text("cert"),
+                  .key_file = parsed.text("key"),
+                  .skip_verify = parsed.is_on("insecure-skip-tls-verify")};
+  if (settings.tls.cert_file.empty() == settings.tls.key_file.empty()) return {};
+  return refuse_usage("--cert and --key must be used together");
+}
+
+Outcome<void> read_credentials(const ParsedOptions& parsed, std::string_view user_option,
+                               std::string_view password_option, const AskSecret& ask_secret,
+                               kv::client::Settings& settings) {
+  const std::string user = parsed.text(user_option);
+  settings.user = user;
+  settings.password = parsed.text(password_option);
+  const std::string option = "--" + std::string(user_option);
+  if (settings.password.empty()) {
+    const auto colon = user.find(':');
+    settings.user = user.substr(0, colon);
+    if (colon != std::string::npos) settings.password = user.substr(colon + 1);
+  }
+  if (settings.user.empty() && (!settings.password.empty() || !user.empty())) {
+    return refuse_usage("--" + std::string(password_option) + " requires a user name in " + option);
+  }
+  if (settings.user.empty() || !settings.password.empty()) return {};
+  const std::string need = option + " requires a password: use NAME:PASSWORD, --" +
+                           std::string(password_option) +
+                           " or its environment variable, or run kvctl on a terminal";
+  if (!ask_secret) return refuse_usage(need);
+  auto answer = ask_secret("Password of " + settings.user + ": ");
+  if (!answer) return refuse(answer.error().exit == kExitUsage ? Failure{kExitUsage, need} : answer.error());
+  if (answer->empty()) return refuse_usage("the password is empty");
+  settings.password = std::move(*answer);
+  return {};
+}
+
+Failure failure_of(const kv::client::Error& error) {
+  using enum kv::client::ErrorCode;
+  switch (error.code) {
+    case kOutcomeUnknown:
+      return {kExitUnknown, error.text};
+    case kUnreachable:
+      return {kExitUnavailable, error.text};
+    case kTemporary:
+    case kCancelled:
+      return {kExitTemporary, error.text};
+    case kTimeout:
+      return {kExitTimeout, error.text};
+    case kNotFound:
+      return {kExitNo, error.text};
+    case kConflict:
+      return {kExitConflict, error.text};
+    case kCompacted:
+    case kLimit:
+      return {kExitLimit, error.text};
+    case kLost:
+      return {kExitLost, error.text};
+    case kNoPermission:
+      return {kExitNoPermission, error.text};
+    case kInvalidArgument:
+      return {kExitUsage, error.text};
+    case kCorruption:
+      return {kExitData, error.text};
+    case kProtocol:
+      return {kExitProtocol, error.text};
+    case kInternal:
+      break;
+  }
+  return {kExitSoftware, error.text};
+}
+
+}  // namespace tools

@@ -1,0 +1,128 @@
+#include "tools/common/files/atomic_file.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+#include <optional>
+#include <utility>
+
+#include "libraft/base/durable_file.h"
+#include "tools/common/output/units.h"
+
+namespace tools {
+namespace {
+
+namespace fs = std::filesystem;
+
+/// The kernel's limit for symbolic links in a path.
+constexpr int kLinksMax = 40;
+
+/// Follows the symbolic links that start at `path`. Links in /proc are not followed, because they stand for
+/// open files, as in the case of /dev/stdout.
+fs::path follow_links(fs::path path) {
+  std::error_code error;
+  for (int links = 0; links < kLinksMax && fs::is_symlink(fs::symlink_status(path, error)); ++links) {
+    const fs::path directory = path.has_parent_path() ? path.parent_path() : ".";
+    if (fs::canonical(directory, error).string().starts_with("/proc/")) break;
+    path = directory / fs::read_symlink(path, error);
+  }
+  return path;
+}
+
+/// Returns the file descriptor of this process that `path` stands for, if there is one.
+std::optional<int> own_descriptor(const fs::path& path) {
+  std::error_code error;
+  if (!fs::equivalent(path.parent_path(), "/proc/self/fd", error)) return std::nullopt;
+  return parse_number<int>(path.filename().string());
+}
+
+bool is_special(const std::string& path) {
+  struct stat found{};
+  return ::stat(path.c_str(), &found) == 0 && !S_ISREG(found.st_mode);
+}
+
+/// Whether `path` still refers to the open file.
+bool is_still_at(const std::string& path, int fd) {
+  struct stat named{};
+  struct stat open{};
+  return ::stat(path.c_str(), &named) == 0 && ::fstat(fd, &open) == 0 && named.st_dev == open.st_dev &&
+         named.st_ino == open.st_ino;
+}
+
+}  // namespace
+
+AtomicFile::~AtomicFile() {
+  if (fd_ < 0) return;
+  if (!partial_.empty()) ::unlink(partial_.c_str());
+  ::close(fd_);
+}
+
+Failure AtomicFile::failure(ExitCode code) const {
+  return {code, (path_ == "-" ? "standard output" : path_) + ": " + std::strerror(errno)};
+}
+
+Outcome<void> AtomicFile::open() {
+  const fs::path target = follow_links(path_);
+  const auto open = path_ == "-" ? std::optional<int>(STDOUT_FILENO) : own_descriptor(target);
+  if (open) {
+    fd_ = ::fcntl(*open, F_DUPFD_CLOEXEC, 0);  // opening it again would start at the beginning of the file
+  } else if (is_special(target)) {
+    fd_ = ::open(target.c_str(), O_WRONLY | O_CLOEXEC);
+  } else {
+    target_ = target.string();
+    return open_partial();
+  }
+  if (fd_ < 0) return refuse(failure(kExitCantCreate));
+  return {};
+}
+
+Outcome<void> AtomicFile::open_partial() {
+  const std::string partial = target_ + ".part";
+  const int fd = ::open(partial.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  if (fd < 0) return refuse(failure(kExitCantCreate));
+  // The lock is held until the file has been renamed. A process that gets the lock after that has opened a
+  // file that is no longer the partial one.
+  const bool locked_by_another = ::flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  if (locked_by_another || !is_still_at(partial, fd)) {
+    ::close(fd);
+    return refuse(kExitCantCreate, partial + ": another process is writing it");
+  }
+  fd_ = fd;
+  partial_ = partial;
+  // A file that an interrupted process has left may be readable by others.
+  if (::fchmod(fd_, S_IRUSR | S_IWUSR) != 0 || ::ftruncate(fd_, 0) != 0)
+    return refuse(failure(kExitCantCreate));
+  return {};
+}
+
+Outcome<void> AtomicFile::write(std::string_view bytes) {
+  if (!raft::write_all(fd_, bytes)) return refuse(failure(kExitIo));
+  return {};
+}
+
+Outcome<void> AtomicFile::finish() {
+  // Pipes and terminals do not support fsync.
+  const bool synced = ::fsync(fd_) == 0 || (is_stream() && (errno == EINVAL || errno == EROFS));
+  if (!synced) return refuse(failure(kExitIo));
+  return is_stream() ? Outcome<void>() : rename_partial();
+}
+
+Outcome<void> AtomicFile::rename_partial() {
+  if (std::rename(partial_.c_str(), target_.c_str()) != 0) return refuse(failure(kExitIo));
+  ::close(std::exchange(fd_, -1));
+  const std::string parent = fs::path(target_).parent_path().string();
+  const int directory = ::open(parent.empty() ? "." : parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (directory < 0) return refuse(failure(kExitIo));
+  const bool synced = ::fsync(directory) == 0;
+  ::close(directory);
+  if (!synced) return refuse(failure(kExitIo));
+  return {};
+}
+
+}  // namespace tools

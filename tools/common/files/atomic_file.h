@@ -1,0 +1,45 @@
+// Writes a file atomically: it appears only when it is complete.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "tools/common/cli/outcome.h"
+
+namespace tools {
+
+/// A regular file is written as `<path>.part`. finish() syncs it to disk and renames it; without finish(), it
+/// is deleted. Only the user who runs the program can read the file, even if it replaces one that others
+/// could read. If the path is a symbolic link, the link is kept and its target is replaced.
+///
+/// Anything else is written to directly and never replaced: a pipe, a device, an open file that is given as
+/// /dev/stdout or /dev/fd/N, and "-", which means standard output. Not thread-safe.
+class AtomicFile {
+ public:
+  explicit AtomicFile(std::string path) : path_(std::move(path)) {}
+  ~AtomicFile();
+  AtomicFile(const AtomicFile&) = delete;
+  AtomicFile& operator=(const AtomicFile&) = delete;
+
+  /// Fails with kExitCantCreate.
+  Outcome<void> open();
+  /// write() and finish() fail with kExitIo.
+  Outcome<void> write(std::string_view bytes);
+  Outcome<void> finish();
+
+  /// Valid after open(). True if the data is written to something other than a regular file. This may be
+  /// standard output, so nothing else should be printed there.
+  [[nodiscard]] bool is_stream() const { return partial_.empty(); }
+
+ private:
+  [[nodiscard]] Failure failure(ExitCode code) const;
+  Outcome<void> open_partial();
+  Outcome<void> rename_partial();
+
+  const std::string path_;
+  std::string target_;   // path_ after following symbolic links
+  std::string partial_;  // empty if the data is written directly
+  int fd_ = -1;
+};
+
+}  // namespace tools

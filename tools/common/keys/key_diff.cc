@@ -1,0 +1,71 @@
+#include "tools/common/keys/key_diff.h"
+
+#include "tools/common/keys/kubernetes.h"
+#include "tools/common/output/json_writer.h"
+#include "tools/common/output/terminal.h"
+
+namespace tools {
+namespace {
+
+void print_line(std::ostream& out, char sign, const std::string& key, const MaybeKey& before,
+                const MaybeKey& after, bool decode) {
+  JsonWriter json;
+  json.begin_object();
+  json.key("change").string(sign == '+' ? "added" : sign == '-' ? "removed" : "changed");
+  json.member("key", key);
+  if (before) json.member("before", before->value);
+  if (after) json.member("after", after->value);
+  if (decode && before) write_decoded(json, before->value, "before_decoded");
+  if (decode && after) write_decoded(json, after->value, "after_decoded");
+  out << json.end_object().take() << '\n';
+}
+
+void print_change(std::ostream& out, const KeyDiffOptions& options, const MaybeKey& before,
+                  const MaybeKey& after) {
+  const char sign = !before ? '+' : !after ? '-' : '~';
+  const std::string& key = before ? before->key : after->key;
+  if (options.format == Format::kJsonl) return print_line(out, sign, key, before, after, options.decode);
+  out << sign << ' ' << utf8_name_for(out, key) << '\n';
+  if (!options.values) return;
+  const auto shown = [&](const std::string& value) {
+    const auto decoded = options.decode ? kubernetes_json(value) : std::nullopt;
+    return utf8_name_for(out, decoded ? *decoded : value);
+  };
+  if (before) out << "  - " << shown(before->value) << '\n';
+  if (after) out << "  + " << shown(after->value) << '\n';
+}
+
+}  // namespace
+
+Outcome<void> for_each_difference(
+    KeySequence& first, KeySequence& second,
+    const std::function<Outcome<void>(MaybeKey before, MaybeKey after)>& visit) {
+  TRY_ASSIGN(MaybeKey before, first.next());
+  TRY_ASSIGN(MaybeKey after, second.next());
+  while (before || after) {
+    const int order = !before ? 1 : !after ? -1 : before->key.compare(after->key);
+    if (order != 0 || before->value != after->value) {
+      TRY(visit(order <= 0 ? std::move(before) : std::nullopt, order >= 0 ? std::move(after) : std::nullopt));
+    }
+    if (order <= 0) {
+      TRY_ASSIGN(before, first.next());
+    }
+    if (order >= 0) {
+      TRY_ASSIGN(after, second.next());
+    }
+  }
+  return {};
+}
+
+Outcome<bool> print_key_diff(std::ostream& out, const KeyDiffOptions& options, KeySequence& first,
+                             KeySequence& second) {
+  bool any = false;
+  TRY(for_each_difference(first, second, [&](const MaybeKey& before, const MaybeKey& after) {
+    print_change(out, options, before, after);
+    any = true;
+    return Outcome<void>();
+  }));
+  return any;
+}
+
+}  // namespace tools

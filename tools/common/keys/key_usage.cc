@@ -1,0 +1,87 @@
+#include "tools/common/keys/key_usage.h"
+
+#include <vector>
+
+#include "tools/common/keys/tree_options.h"
+#include "tools/common/output/json_writer.h"
+#include "tools/common/output/table.h"
+#include "tools/common/output/terminal.h"
+
+namespace tools {
+namespace {
+
+/// Of the name of a directory, without the prefix.
+constexpr std::size_t kDirectoryBytesMax = 4096;
+
+}  // namespace
+
+void KeyUsage::add(std::string_view key, std::uint64_t value_bytes, std::int64_t changes) {
+  if (options_.largest != 0) {
+    const Directory one{key.size() + value_bytes, 1, static_cast<std::uint64_t>(changes)};
+    largest_.emplace(one.bytes, std::pair(std::string(key), one));
+    if (largest_.size() > options_.largest) largest_.erase(std::prev(largest_.end()));
+    return;
+  }
+  const auto count = [&](std::string_view name) {
+    auto found = directories_.find(name);
+    if (found == directories_.end()) found = directories_.emplace(std::string(name), Directory()).first;
+    found->second.bytes += key.size() + value_bytes;
+    ++found->second.keys;
+    found->second.changes += static_cast<std::uint64_t>(changes);
+  };
+  std::size_t end = options_.prefix.size();
+  count(key.substr(0, end));
+  for (std::uint64_t level = 1; options_.depth == 0 || level <= options_.depth; ++level) {
+    const auto delimiter = key.find(options_.delimiter, end);
+    if (delimiter == std::string_view::npos) return;
+    end = delimiter + options_.delimiter.size();
+    if (level > kLevelsMax || end - options_.prefix.size() > kDirectoryBytesMax) {
+      is_cut_ = true;
+      return;
+    }
+    count(key.substr(0, end));
+  }
+}
+
+std::string KeyUsage::notice() const {
+  if (!is_cut_) return "";
+  return "directories below level " + std::to_string(kLevelsMax) + ", or with names of more than " +
+         std::to_string(kDirectoryBytesMax) +
+         " bytes, are not listed; their keys count for those above them\n";
+}
+
+std::string KeyUsage::json(const std::string& name, const Directory& directory) {
+  JsonWriter json;
+  json.begin_object();
+  json.member("name", name);
+  json.key("bytes").unsigned_number(directory.bytes).key("keys").unsigned_number(directory.keys);
+  return json.key("changes").unsigned_number(directory.changes).end_object().take();
+}
+
+Outcome<void> KeyUsage::print(std::ostream& out, std::string_view command, Format format) const {
+  TRY(require_format(command, format, {Format::kSimple, Format::kTable, Format::kJson, Format::kJsonl}));
+  std::vector<std::vector<std::string>> rows;
+  std::string array;
+  const auto add_row = [&](const std::string& name, const Directory& directory) {
+    if (format == Format::kJsonl) {
+      out << json(name, directory) << '\n';
+    } else if (format == Format::kJson) {
+      array += (array.empty() ? "" : ",") + json(name, directory);
+    } else {
+      rows.push_back({std::to_string(directory.bytes), std::to_string(directory.keys),
+                      std::to_string(directory.changes), name.empty() ? "." : utf8_name_for(out, name)});
+    }
+  };
+  for (const auto& [name, directory] : directories_) add_row(name, directory);
+  for (const auto& [bytes, key] : largest_) add_row(key.first, key.second);
+  if (format == Format::kTable) {
+    out << draw_table({"bytes", "keys", "changes", "name"}, rows);
+  } else if (format == Format::kJson) {
+    out << '[' << array << "]\n";
+  }
+  if (format != Format::kSimple) return {};
+  for (const auto& row : rows) out << row[0] << '\t' << row[1] << '\t' << row[2] << '\t' << row[3] << '\n';
+  return {};
+}
+
+}  // namespace tools

@@ -1,0 +1,50 @@
+// Counts keys and their sizes by directory, for kvctl du and kvsnap du.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <ostream>
+#include <string>
+#include <string_view>
+
+#include "tools/common/cli/outcome.h"
+#include "tools/common/output/format.h"
+
+namespace tools {
+
+struct KeyUsageOptions {
+  std::string prefix;       ///< that all keys have
+  std::string delimiter;    ///< between the parts of a key; not empty
+  std::uint64_t depth = 0;  ///< levels of directories below the prefix; 0: all
+  std::size_t largest = 0;  ///< if not 0, this many keys are listed instead of directories, the largest first
+};
+
+/// Not thread-safe.
+class KeyUsage {
+ public:
+  explicit KeyUsage(KeyUsageOptions options) : options_(std::move(options)) {}
+
+  /// Adds a key to each directory that contains it. `changes` is its version: how often it was written since
+  /// it was created.
+  void add(std::string_view key, std::uint64_t value_bytes, std::int64_t changes);
+  [[nodiscard]] bool empty() const { return directories_.empty() && largest_.empty(); }
+  /// `command` is named in the error for a format that is not supported.
+  Outcome<void> print(std::ostream& out, std::string_view command, Format format) const;
+  /// Returns a line that names the limits if print() leaves out directories because of them.
+  [[nodiscard]] std::string notice() const;
+
+ private:
+  struct Directory {
+    std::uint64_t bytes = 0;  // of the keys and their current values
+    std::uint64_t keys = 0;
+    std::uint64_t changes = 0;
+  };
+  static std::string json(const std::string& name, const Directory& directory);
+
+  const KeyUsageOptions options_;
+  std::map<std::string, Directory, std::less<>> directories_;
+  std::multimap<std::uint64_t, std::pair<std::string, Directory>, std::greater<>> largest_;  // by bytes
+  bool is_cut_ = false;
+};
+
+}  // namespace tools

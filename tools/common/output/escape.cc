@@ -1,0 +1,120 @@
+#include "tools/common/output/escape.h"
+
+#include <cstdint>
+
+#include "tools/common/output/units.h"
+
+namespace tools {
+namespace {
+
+/// Reads `count` digits of base `base` from the front of `text` and removes them.
+std::optional<std::uint32_t> take_number(std::string_view& text, std::size_t count, int base) {
+  if (text.size() < count) return std::nullopt;
+  const auto value = parse_number<std::uint32_t>(text.substr(0, count), base);
+  if (value) text.remove_prefix(count);
+  return value;
+}
+
+bool append_byte_escape(std::string& out, std::string_view& text, std::size_t count, int base) {
+  const auto value = take_number(text, count, base);
+  if (!value || *value > 255) return false;
+  out += static_cast<char>(*value);
+  return true;
+}
+
+bool append_rune_escape(std::string& out, std::string_view& text, std::size_t count) {
+  const auto point = take_number(text, count, 16);
+  if (!point || *point > 0x10ffff || (*point >= 0xd800 && *point < 0xe000)) return false;
+  append_utf8(out, *point);
+  return true;
+}
+
+/// Returns the character that a simple escape such as \n stands for, or 0 if there is no such escape.
+char simple_escape(char c) {
+  constexpr std::string_view kNames = "abfnrtv\\\"";
+  constexpr std::string_view kValues = "\a\b\f\n\r\t\v\\\"";
+  const auto at = kNames.find(c);
+  return at == std::string_view::npos ? '\0' : kValues[at];
+}
+
+/// Reads an escape. `text` begins after the backslash.
+bool append_escape(std::string& out, std::string_view& text) {
+  if (text.empty()) return false;
+  const char c = text.front();
+  if (c >= '0' && c <= '7') return append_byte_escape(out, text, 3, 8);
+  text.remove_prefix(1);
+  if (const char simple = simple_escape(c); simple != '\0') {
+    out += simple;
+    return true;
+  }
+  if (c == 'x') return append_byte_escape(out, text, 2, 16);
+  if (c == 'u') return append_rune_escape(out, text, 4);
+  if (c == 'U') return append_rune_escape(out, text, 8);
+  return false;
+}
+
+}  // namespace
+
+std::string hex_escape(std::string_view bytes) {
+  std::string out;
+  out.reserve(bytes.size() * 4);
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  for (const unsigned char c : bytes) out += {'\\', 'x', kDigits[c >> 4U], kDigits[c & 15U]};
+  return out;
+}
+
+void append_utf8(std::string& out, std::uint32_t point) {
+  if (point < 0x80) {
+    out += static_cast<char>(point);
+  } else if (point < 0x800) {
+    out += static_cast<char>(0xc0 | (point >> 6));
+    out += static_cast<char>(0x80 | (point & 63));
+  } else if (point < 0x10000) {
+    out += static_cast<char>(0xe0 | (point >> 12));
+    out += static_cast<char>(0x80 | ((point >> 6) & 63));
+    out += static_cast<char>(0x80 | (point & 63));
+  } else {
+    out += static_cast<char>(0xf0 | (point >> 18));
+    out += static_cast<char>(0x80 | ((point >> 12) & 63));
+    out += static_cast<char>(0x80 | ((point >> 6) & 63));
+    out += static_cast<char>(0x80 | (point & 63));
+  }
+}
+
+std::string id_text(std::uint64_t id) {
+  return format_hex(id);
+}
+
+std::optional<std::string> hex_decode(std::string_view text) {
+  std::string out;
+  while (!text.empty()) {
+    if (text.starts_with("\\x")) text.remove_prefix(2);
+    const auto value = take_number(text, 2, 16);
+    if (!value) return std::nullopt;
+    out += static_cast<char>(*value);
+  }
+  return out;
+}
+
+std::optional<std::string> unquote(std::string_view& text) {
+  std::string_view rest = text;
+  if (!rest.starts_with('"')) return std::nullopt;
+  rest.remove_prefix(1);
+  std::string out;
+  while (!rest.empty()) {
+    const char c = rest.front();
+    rest.remove_prefix(1);
+    if (c == '"') {
+      text = rest;
+      return out;
+    }
+    if (c != '\\') {
+      out += c;
+    } else if (!append_escape(out, rest)) {
+      return std::nullopt;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace tools

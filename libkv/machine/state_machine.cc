@@ -335,7 +335,10 @@ raft::Result<void> KvStateMachine::verify(const std::function<bool()>& should_co
     if (!should_continue()) return raft::fail(raft::ErrorCode::kCancelled, rows->path(), "was not verified");
     added = check.add_row(rows->key(), rows->value());
   }
-  RETURN_IF_ERROR(rows->status());  // first, because LevelDB skips what it cannot read
+  if (const auto read = rows->status(); !read) {  // first, because LevelDB skips what it cannot read
+    const std::shared_ptr<StoreCore> core = state_->view->load()->core();
+    return raft::fail(core->database->explain(read.error()));
+  }
   RETURN_IF_ERROR(added);
   ASSIGN_OR_RETURN(const StoreMetadata found, check.finish());
   for (const StateHash& known : {before, after}) {

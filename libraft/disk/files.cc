@@ -158,8 +158,10 @@ class PosixWritableFile final : public leveldb::WritableFile {
     *options_.open_log_bytes += added;
     const bool is_new = std::exchange(allocated_, target) == 0;
     // A new log file may use the reserve, so that a member whose disk is full can take part in elections.
+    const std::string database =
+        parent_of(is_cached_ ? parent_of(path_) : path_);  // with all its generations
     const std::uint64_t needed_free =
-        is_new ? options_.open_log_bytes->load() : added + space_to_keep(parent_of(path_), options_);
+        is_new ? options_.open_log_bytes->load() : added + space_to_keep(database, options_);
     if (const auto space = space_at(parent_of(path_)); space && space->free < needed_free) {
       return Status::IOError(path_, "No space left on device: " + std::to_string(space->free) +
                                         " bytes free, " + std::to_string(needed_free) +

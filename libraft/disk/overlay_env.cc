@@ -161,20 +161,21 @@ Status OverlayEnv::pin(const std::string& directory, Writer writer) {
     if (!status.ok()) return status;
     if (read_manifest(*target(), directory) != before) continue;
     std::lock_guard lock(mutex_);
-    if (pinned_.contains(directory)) {
-      const auto is_inside = [prefix = directory + "/"](const auto& file) {
-        return file.first.starts_with(prefix);
-      };
-      std::erase_if(contents_, is_inside);
-      std::erase_if(open_files_, is_inside);
-      std::erase_if(pinned_, [&](const std::string& inner) { return inner.starts_with(directory + "/"); });
-    }
     contents_.merge(files.contents);
     open_files_.merge(files.open);
     pinned_.insert(directory);
     return status;
   }
   return Status::IOError(directory, "changes too often to be read");
+}
+
+void OverlayEnv::unpin(const std::string& directory) {
+  const auto is_inside = [prefix = directory + "/"](const auto& file) {
+    return file.first.starts_with(prefix);
+  };
+  std::lock_guard lock(mutex_);
+  std::erase_if(contents_, is_inside);
+  std::erase_if(open_files_, is_inside);
 }
 
 /// Leaves out files that are removed meanwhile. If the database still needed them, its MANIFEST has changed.

@@ -33,9 +33,10 @@ class RAFT_EXPORT OverlayEnv final : public leveldb::EnvWrapper {
 
   /// From now on, everything in `directory` is read as it is at this moment, whatever a running member does
   /// with the files: those that never change stay open, and those that can still grow are copied to memory.
-  /// Subdirectories are only visible if they are pinned too. A second call replaces what was pinned in
-  /// `directory` and below. NotFound if there is no such directory.
+  /// Subdirectories are only visible if they are pinned too. NotFound if there is no such directory.
   leveldb::Status pin(const std::string& directory, Writer writer = Writer::kMayRun);
+  /// Forgets the files in `directory` and below, so that they can be pinned again.
+  void unpin(const std::string& directory);
 
   /// Makes all later attempts to open files fail. Then runs LevelDB's background work, which was held back
   /// until now and fails immediately. So a database that was opened through this Env is never compacted. Must

@@ -52,7 +52,7 @@ class FullDisk(unittest.TestCase):
             server, disk, backup = cluster.servers[0], cluster.directory / "disk", cluster.directory / "backup"
             with Api(server.endpoint) as api:
                 for number in range(36):
-                    api.kv.Put(pb.PutRequest(key=b"%d" % number, value=16 * VALUE), timeout=60 * testenv.time_scale())
+                    api.kv.Put(pb.PutRequest(key=b"%d" % number, value=os.urandom(1 << 20)), timeout=60 * testenv.time_scale())
             subprocess.run([testenv.binary("kvctl"), "--endpoints", server.endpoint, "snapshot", "save", backup],
                            capture_output=True, env=testenv.environment(), check=True)
             disk.mkdir()

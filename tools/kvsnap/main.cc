@@ -4,6 +4,7 @@
 #include <array>
 #include <string_view>
 
+#include "libraft/disk/open_files.h"
 #include "tools/common/cli/program.h"
 #include "tools/common/keys/kubernetes.h"
 #include "tools/common/keys/tree_options.h"
@@ -222,5 +223,6 @@ constexpr Program kProgram{.name = "kvsnap", .usage = kUsage, .common = kCommon,
 int main(int argc, char** argv) {
   // protobuf would write to standard error what the errors of kvsnap say.
   google::protobuf::SetLogHandler(nullptr);
+  raft::raise_open_files_limit();  // all tables of a member are opened at once
   return tools::run_program(tools::kvsnap::kProgram, argc, argv);
 }

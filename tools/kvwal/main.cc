@@ -2,6 +2,7 @@
 #include <array>
 #include <string_view>
 
+#include "libraft/disk/open_files.h"
 #include "tools/common/cli/program.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/entry_printer.h"
@@ -103,5 +104,6 @@ constexpr Program kProgram{.name = "kvwal", .usage = kUsage, .common = kCommon, 
 }  // namespace tools::kvwal
 
 int main(int argc, char** argv) {
+  raft::raise_open_files_limit();  // all tables of a member are opened at once
   return tools::run_program(tools::kvwal::kProgram, argc, argv);
 }

@@ -154,6 +154,7 @@ Database::Size Database::size() const {
     // A file that LevelDB has just deleted counts as empty.
     if (env_->GetFileSize(path_ + "/" + file, &bytes).ok()) (table ? size.unused : size.used) += bytes;
   }
+  size.used -= std::min(size.used, generations_->replaced_bytes(Generation::kRoot));
   return size;
 }
 
@@ -200,6 +201,7 @@ raft::Result<void> pin_database(raft::OverlayEnv& env, const std::string& path) 
     ASSIGN_OR_RETURN(const auto numbers, generation_numbers(disk, path));
     for (const std::uint64_t number : numbers) RETURN_IF_ERROR(pin(number));
     if (std::ranges::none_of(before, is_gone)) return {};
+    env.unpin(path);
   }
   return raft::fail(raft::ErrorCode::kIo, path, "changes too often to be read");
 }

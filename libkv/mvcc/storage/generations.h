@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "libkv/mvcc/storage/catalog.h"
@@ -50,13 +51,16 @@ class Generations {
   // generations_copy.cc
 
   /// Replaces the generations that plan_copy() chooses, or first a part of the history in the root. Ignores
-  /// the dead rows of those from the number `ignored_from` on. Returns false if there is nothing to do.
+  /// the dead rows of those from the number `ignored_from` on. Unless `dead_share_max` is 0, it also leaves
+  /// out damaged generations, and the root while a reader keeps its last piece. Returns false if there is
+  /// nothing to do.
   [[nodiscard]] raft::Result<bool> copy_some(const GoOn& go_on, double dead_share_max,
                                              std::uint64_t ignored_from = UINT64_MAX);
   [[nodiscard]] std::uint64_t next_number() const { return next_number_; }
   /// Removes the replaced generations that nobody reads.
   [[nodiscard]] raft::Result<void> remove_replaced();
-  [[nodiscard]] std::uint64_t replaced_bytes() const;
+  /// Of those that are left, up to this number.
+  [[nodiscard]] std::uint64_t replaced_bytes(std::uint64_t last = UINT64_MAX) const;
   /// A copy has about this size at most. The usual size of the newest generation is half of it.
   [[nodiscard]] std::uint64_t bytes_max() const { return 8 * write_buffer_bytes_; }
 
@@ -67,8 +71,8 @@ class Generations {
   };
 
   [[nodiscard]] raft::Result<void> open_listed(GenerationCatalog& catalog, Database::Access access);
-  [[nodiscard]] GenerationCatalog salvage(std::optional<GenerationCatalog> stored,
-                                          const std::vector<std::uint64_t>& numbers) const;
+  [[nodiscard]] raft::Result<GenerationCatalog> salvage(std::optional<GenerationCatalog> stored,
+                                                        const std::vector<std::uint64_t>& numbers) const;
   [[nodiscard]] raft::Result<void> replay(Database::Access access);
   [[nodiscard]] raft::Result<void> open_rows(Generation& generation, Database::Access access) const;
   [[nodiscard]] raft::Result<Generation> create(leveldb::Env& env);
@@ -82,6 +86,9 @@ class Generations {
   /// the waiting changes in the root. Writes continue meanwhile. An error is final.
   [[nodiscard]] raft::Result<void> checkpoint(const std::function<void(GenerationList&)>& change);
 
+  [[nodiscard]] std::optional<CopyPlan> plan(double dead_share_max, std::uint64_t ignored_from) const;
+  /// Finds the generation that has made a copy fail.
+  [[nodiscard]] raft::Error note_damage(const CopyPlan& failed, const raft::Error& error);
   [[nodiscard]] raft::Result<void> replace(const CopyPlan& plan, const GoOn& go_on);
   /// Copies rows until they have `bytes_max`. Returns nothing if there are none.
   [[nodiscard]] raft::Result<std::optional<Generation>> copy(leveldb::Iterator& rows, std::uint64_t bytes_max,
@@ -94,7 +101,9 @@ class Generations {
   const std::uint64_t write_buffer_bytes_;
   std::atomic<std::uint64_t> next_number_ = 1;
   std::atomic<std::uint64_t> flushes_ = 0;  // of the newest generation; each one writes a table
-  bool root_has_copied_rows_ = true;        // not known after a start; only for the thread of the copies
+  // Only for the thread of the copies.
+  bool root_has_copied_rows_ = true;  // not known after a start
+  std::set<std::uint64_t> damaged_;
 
   // Locked in this order. Readers only need the last one, which nobody holds while writing to the disk.
   std::mutex checkpoint_mutex_;  // held while the root lags behind the list

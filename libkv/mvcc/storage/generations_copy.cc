@@ -20,27 +20,51 @@ bool is_root(const Generation& generation) {
 
 }  // namespace
 
-raft::Result<bool> Generations::copy_some(const GoOn& go_on, double dead_share_max,
-                                          std::uint64_t ignored_from) {
-  std::optional<CopyPlan> plan;
-  {
-    const auto all = list();
-    const auto closed = std::span(*all).first(all->size() - 1);
-    const auto root = static_cast<std::size_t>(std::ranges::find_if(closed, is_root) - closed.begin());
-    std::vector<GenerationSize> sizes;
-    for (const Generation& one : closed) {
+std::optional<CopyPlan> Generations::plan(double dead_share_max, std::uint64_t ignored_from) const {
+  const auto all = list();
+  std::vector<GenerationSize> sizes;
+  for (const Generation& one : std::span(*all).first(all->size() - 1)) {
+    const bool must_wait =
+        damaged_.contains(one.number) || (is_root(one) && replaced_bytes(Generation::kRoot) > 0);
+    if (must_wait && dead_share_max > 0) {
+      sizes.push_back({.bytes = bytes_max() + 1});  // neither chosen nor merged
+    } else if (is_root(one)) {
+      return CopyPlan{sizes.size(), sizes.size() + 1};
+    } else {
       sizes.push_back(one.usage->size());
       if (one.number >= ignored_from) sizes.back().dead = 0;
     }
-    plan = root < closed.size() ? CopyPlan{root, root + 1} : plan_copy(sizes, dead_share_max, bytes_max());
   }
-  if (!plan) return false;
-  const auto replaced = replace(*plan, go_on);
+  std::uint64_t room = bytes_max();
+  while (room > 0 && !raft::check_room(path_, room)) room /= 2;
+  return plan_copy(sizes, dead_share_max, room);
+}
+
+raft::Error Generations::note_damage(const CopyPlan& failed, const raft::Error& error) {
+  const auto all = list();
+  for (const Generation& one : std::span(*all).subspan(failed.begin, failed.end - failed.begin)) {
+    const auto intact = raft::check_tables(*env_, directory(one), one.rows.get());
+    if (intact) continue;
+    damaged_.insert(one.number);
+    return intact.error();
+  }
+  damaged_.insert((*all)[failed.begin].number);
+  return error;
+}
+
+raft::Result<bool> Generations::copy_some(const GoOn& go_on, double dead_share_max,
+                                          std::uint64_t ignored_from) {
+  const auto chosen = plan(dead_share_max, ignored_from);
+  if (!chosen) return false;
+  const auto replaced = replace(*chosen, go_on);
   {
     const std::lock_guard writing(write_mutex_);
     const std::lock_guard reading(mutex_);
     deleted_during_copy_.reset();
+    if (fault_) return raft::fail(*fault_);
   }
+  if (!replaced && replaced.error().code == raft::ErrorCode::kCorruption)
+    return raft::fail(note_damage(*chosen, replaced.error()));
   RETURN_IF_ERROR(replaced);
   RETURN_IF_ERROR(remove_replaced());
   return true;
@@ -163,10 +187,10 @@ raft::Result<void> Generations::delete_copied_from_root() {
   return {};
 }
 
-std::uint64_t Generations::replaced_bytes() const {
+std::uint64_t Generations::replaced_bytes(std::uint64_t last) const {
   const std::lock_guard lock(mutex_);
   std::uint64_t bytes = 0;
-  for (const Replaced& one : replaced_) bytes += one.bytes;
+  for (const Replaced& one : replaced_) bytes += one.generation.number <= last ? one.bytes : 0;
   return bytes;
 }
 

@@ -21,6 +21,16 @@ using Access = Database::Access;
 /// in the root would share one with new records, and all history between them would be rewritten.
 constexpr std::size_t kTableBytes = 8U << 20U;
 
+/// Old journal rows can make up for a usage that is lost.
+void mark_deletions_of_journal(DatabaseSnapshot& rows, GenerationUsage& usage) {
+  for (; rows.valid() && is_history(rows.key()); rows.next()) {
+    if (!is_journal(rows.key())) continue;
+    for_each_change(decode_journal(rows.key(), rows.value()).value_or(""), [&usage](const RowChange& change) {
+      if (is_history(change.key)) usage.mark_dead(change.key, 0);
+    });
+  }
+}
+
 }  // namespace
 
 raft::Result<std::shared_ptr<leveldb::DB>> open_leveldb(leveldb::Env& env, const std::string& path,
@@ -80,7 +90,7 @@ raft::Result<void> Generations::open(Access access) {
   if (access == Access::kSalvage) {
     ASSIGN_OR_RETURN(const auto numbers, generation_numbers(*env_, path_));
     if (!row && numbers.empty()) return {};
-    catalog = salvage(catalog ? std::optional(*catalog) : std::nullopt, numbers);
+    ASSIGN_OR_RETURN(catalog, salvage(catalog ? std::optional(*catalog) : std::nullopt, numbers));
   } else if (!row) {
     return {};
   } else if (!catalog) {
@@ -114,8 +124,8 @@ raft::Result<void> Generations::open_listed(GenerationCatalog& catalog, Access a
 }
 
 /// The catalog may be an old one. Then unlisted generations may be needed, although they can overlap others.
-GenerationCatalog Generations::salvage(std::optional<GenerationCatalog> stored,
-                                       const std::vector<std::uint64_t>& numbers) const {
+raft::Result<GenerationCatalog> Generations::salvage(std::optional<GenerationCatalog> stored,
+                                                     const std::vector<std::uint64_t>& numbers) const {
   const auto dead = std::make_shared<GenerationUsage>();
   DatabaseSnapshot root(*root_, path_, nullptr);
   for (root.seek(kCatalogPrefix); root.valid() && root.key().starts_with(kCatalogPrefix); root.next())
@@ -130,11 +140,14 @@ GenerationCatalog Generations::salvage(std::optional<GenerationCatalog> stored,
   GenerationList found;
   for (const auto& [number, first] : listed_first) {
     Generation one{.number = number, .first = {}, .usage = dead};
-    if (!open_rows(one, Access::kSalvage)) continue;
+    const auto opened = open_rows(one, Access::kSalvage);
+    if (!opened && opened.error().code == raft::ErrorCode::kNotFound) continue;
+    RETURN_IF_ERROR(opened);
     DatabaseSnapshot rows(*one.rows, path_, nullptr);
     rows.seek(std::max<std::string_view>(first, kRecordPrefix));
     if (!rows.valid() || !is_history(rows.key())) continue;
     one.first = rows.key();
+    mark_deletions_of_journal(rows, *dead);
     if (!first.empty() || !is_complete || one.first > stored->last_key) found.push_back(std::move(one));
   }
   std::ranges::stable_sort(found, {}, &Generation::first);
@@ -146,7 +159,8 @@ GenerationCatalog Generations::salvage(std::optional<GenerationCatalog> stored,
   }
   // An empty last one, so that the root is never taken for the whole state.
   found.push_back({.number = UINT64_MAX, .first = std::string(kAfterHistory), .usage = dead, .rows = root_});
-  return {.last_key = stored ? stored->last_key : before_last, .generations = std::move(found)};
+  return GenerationCatalog{.last_key = stored ? stored->last_key : before_last,
+                           .generations = std::move(found)};
 }
 
 /// Reads what was written since the last checkpoint.

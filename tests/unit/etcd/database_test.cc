@@ -13,8 +13,7 @@ class EtcdDatabase : public SnapshotTest {
  protected:
   std::unique_ptr<EtcdSnapshotStream> stream() {
     const Database& database = *store_->core()->database;
-    auto opened = EtcdSnapshotStream::open(
-        std::make_unique<DatabaseSnapshot>(database.rows(), database.path(), store_->core()));
+    auto opened = EtcdSnapshotStream::open(database.snapshot(store_->core()));
     EXPECT_TRUE(opened) << opened.error().text();
     return std::move(*opened);
   }

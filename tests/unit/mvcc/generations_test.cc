@@ -239,7 +239,10 @@ TEST_F(GenerationsTest, TakeOverTheHistoryOfTheRootButNotFromItsReader) {
   append(100);
   begin();
   auto reader = database_->snapshot();
+  collect_all();
+  EXPECT_LT(database_->size().unused, 10'000U) << "one piece";
   ASSERT_TRUE(database_->reclaim(always));
+  EXPECT_LT(database_->bytes_on_disk(), 75'000U) << "the quota counts each row once";
   EXPECT_GT(*database_->remove_replaced_tables(), 50'000U);
   EXPECT_EQ(rows_of(*reader), model_);
   reader.reset();
@@ -300,6 +303,12 @@ TEST_F(GenerationsTest, ADamagedTableIsNeitherCopiedNorRemoved) {
   EXPECT_EQ(database_->reclaim(always).error().code, raft::ErrorCode::kCorruption);
   EXPECT_EQ(files_with("wALUE"), std::vector{table});
   EXPECT_EQ(database_->get(record_key({3, 0})).error().where, table);
+
+  for (std::int64_t revision = 3; revision <= revision_; revision += 2) remove(record_key({revision, 0}));
+  commit();
+  collect_all();
+  EXPECT_EQ(files_with("wALUE"), std::vector{table});
+  EXPECT_LE(database_->directories().size(), 3U) << "the others are removed";
 }
 
 TEST_F(GenerationsTest, ASalvageFindsAllRecordsWithoutTheCatalog) {
@@ -314,7 +323,7 @@ TEST_F(GenerationsTest, ASalvageFindsAllRecordsWithoutTheCatalog) {
   });
   Disk damaged(Disk::Background::kThread);
   damaged.restore(files);
-  EXPECT_TRUE(std::ranges::includes(rows_in(damaged, Database::Access::kSalvage), model_));
+  EXPECT_EQ(rows_in(damaged, Database::Access::kSalvage), model_) << "the journal has the deletions";
 }
 
 /// The kernel writes the log files of a generation in any order, or not at all.

@@ -85,7 +85,6 @@ raft::Result<std::unique_ptr<Store>> Store::open_in(std::unique_ptr<Database> da
 }
 
 raft::Result<void> Store::save_index(leveldb::Env& env) {
-  RETURN_IF_ERROR(sync());
   if (!compaction_.has_work()) index_writer_.emplace(env, metadata_, published_->load());
   while (index_writer_) RETURN_IF_ERROR(save_index_some(env));
   return {};

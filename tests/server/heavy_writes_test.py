@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Under heavy writes, a member begins, copies and removes generations (libkv/mvcc/FORMAT.md). Nothing is lost, and the tools can read it."""
+"""Under heavy writes, a member begins, copies and removes generations (libkv/mvcc/FORMAT.md). Nothing is lost."""
 
 import os
 import subprocess
@@ -42,10 +42,10 @@ class HeavyWrites(unittest.TestCase):
         listed = subprocess.check_output([testenv.binary("kvsnap"), "ls", self.server.data_dir], env=testenv.environment())
         return listed.count(b"key/")
 
-    def table_bytes(self) -> int:
+    def size_of(self, suffix: str) -> int:
         while True:
             try:
-                return sum(file.stat().st_size for file in self.server.data_dir.glob("snap/**/*.ldb"))
+                return sum(file.stat().st_size for file in self.server.data_dir.glob(f"snap/**/*{suffix}"))
             except FileNotFoundError:
                 continue
 
@@ -59,14 +59,14 @@ class HeavyWrites(unittest.TestCase):
 
     def test_a_stop_completes_the_state(self):
         self.server.terminate()
-        self.assertGreaterEqual(self.table_bytes(), KEYS * len(VALUE))
+        self.assertGreaterEqual(self.size_of(".ldb") + self.size_of(".log"), KEYS * len(VALUE))
 
     def test_compacted_values_go_by_themselves_while_the_tools_read(self):
         def replace_most_keys():
             for _ in range(3):
                 self.write(number for number in range(KEYS) if number % 4)
                 self.api.kv.Compact(rpc_pb2.CompactionRequest(revision=self.api.range(b"any").header.revision), timeout=60)
-            wait_until(lambda: self.table_bytes() < 1.6 * KEYS * len(VALUE), "less than a third of the tables is dead", 120)
+            wait_until(lambda: self.size_of(".ldb") < 1.6 * KEYS * len(VALUE), "less than a third of the tables is dead", 120)
 
         with ThreadPoolExecutor(1) as pool:
             writer = pool.submit(replace_most_keys)

@@ -16,7 +16,18 @@ constexpr std::uint64_t kFlushesPerGeneration = 32;
 /// The changes that wait for a checkpoint usually have at most this share of a write buffer.
 constexpr std::uint64_t kWaitingChangesShare = 4;
 
+leveldb::Status sync_log_file(leveldb::DB& database) {
+  leveldb::WriteOptions options;
+  options.sync = true;
+  leveldb::WriteBatch nothing;
+  return database.Write(options, &nothing);
+}
+
 }  // namespace
+
+Generations::~Generations() {
+  if (was_written_) sync_log_file(*list_->back().rows);
+}
 
 std::shared_ptr<const GenerationList> Generations::list() const {
   const std::lock_guard lock(mutex_);
@@ -51,6 +62,7 @@ raft::Result<void> Generations::write(RowBatch& batch) {
     add_changes(batch.changes, batch.history);
     return raft::to_result(root_->Write({}, &batch.history), path_);
   }
+  was_written_ = true;
   std::uint64_t journal_bytes = 0;
   if (!batch.changes.empty() && batch.last_key.size() == kMarkKeyBytes) {
     const auto [key, value] = journal_row(batch.last_key, batch.changes);
@@ -85,10 +97,7 @@ raft::Result<void> Generations::sync() {
     ++flushes_;
     return raft::flush_database(*env_, directory(newest), *newest.rows);
   }
-  leveldb::WriteOptions options;
-  options.sync = true;
-  leveldb::WriteBatch nothing;
-  return raft::to_result(root_->Write(options, &nothing), path_);
+  return raft::to_result(sync_log_file(*root_), path_);
 }
 
 raft::Result<void> Generations::begin() {

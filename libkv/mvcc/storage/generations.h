@@ -25,6 +25,9 @@ class Generations {
 
   Generations(leveldb::Env* env, std::string path, std::shared_ptr<leveldb::DB> root,
               std::size_t write_buffer_bytes);
+  /// Syncs the newest log file, as closing any other database does. If that fails, the Raft log has the
+  /// entries.
+  ~Generations();
 
   // generations_open.cc
 
@@ -101,6 +104,7 @@ class Generations {
   const std::uint64_t write_buffer_bytes_;
   std::atomic<std::uint64_t> next_number_ = 1;
   std::atomic<std::uint64_t> flushes_ = 0;  // of the newest generation; each one writes a table
+  bool was_written_ = false;                // a generation was; only for the writer
   // Only for the thread of the copies.
   bool root_has_copied_rows_ = true;  // not known after a start
   std::set<std::uint64_t> damaged_;

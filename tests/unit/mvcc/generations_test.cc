@@ -326,6 +326,18 @@ TEST_F(GenerationsTest, ASalvageFindsAllRecordsWithoutTheCatalog) {
   EXPECT_EQ(rows_in(damaged, Database::Access::kSalvage), model_) << "the journal has the deletions";
 }
 
+TEST_F(GenerationsTest, TheLogFileIsSyncedOnlyAtTheEnd) {
+  begin();
+  const std::uint64_t syncs = disk_.syncs();
+  append(5);
+  EXPECT_EQ(disk_.syncs(), syncs);
+  database_.reset();
+  raft::Random random(1);
+  disk_.power_on(raft::testing::Loss::kEverything, random);
+  reopen();
+  expect_model();
+}
+
 /// The kernel writes the log files of a generation in any order, or not at all.
 TEST_F(GenerationsTest, APowerFailureLeavesAPrefixAlsoIfOnlyTheNewerLogFileWasWritten) {
   write_buffer_bytes_ = 64U << 10U;

@@ -36,6 +36,12 @@ class OperationTimer {
   const Duration begin_;
 };
 
+/// Not part of the batch that raises the version: that would be visible although apply() had failed.
+raft::Result<void> upgrade_storage(const ReplicatedState& state) {
+  if (*state.command_version < kGenerationsVersion) return {};
+  return state.store->core()->database->use_generations();
+}
+
 }  // namespace
 
 KvStateMachine::KvStateMachine(KvStateMachineOptions options, std::unique_ptr<ReplicatedState> state)
@@ -68,6 +74,7 @@ raft::Result<std::vector<AppliedCommand>> KvStateMachine::apply(std::span<const 
 raft::Result<std::vector<AppliedCommand>> KvStateMachine::apply_all(std::span<const raft::Entry> entries,
                                                                     const IsAwaited& is_awaited) {
   Store& store = *state_->store;
+  RETURN_IF_ERROR(upgrade_storage(*state_));
   std::vector<AppliedCommand> outcomes;
   outcomes.reserve(entries.size());
   std::vector<std::pair<std::size_t, std::vector<UnreadRange>>> unread;  // by position in `outcomes`
@@ -92,7 +99,6 @@ raft::Result<std::vector<AppliedCommand>> KvStateMachine::apply_all(std::span<co
   const auto earlier = unread.empty() ? std::nullopt : std::optional(view());
   RETURN_IF_ERROR(store.commit({.index = entries.back().index, .term = entries.back().term}));
   state_->publish_tables();
-  if (command_version() >= kGenerationsVersion) RETURN_IF_ERROR(store.core()->database->use_generations());
   for (auto& [position, ranges] : unread) {
     outcomes[position].outcome.unread = std::make_shared<const UnreadResults>(
         UnreadResults{.ranges = std::move(ranges), .view = view(), .earlier = earlier});
@@ -122,6 +128,7 @@ raft::Result<bool> KvStateMachine::compact_some(bool /*may_postpone*/) {
   // The index comes first: until it is saved, the compaction waits for its view.
   auto more = options_.use_saved_index ? store.save_index_some(*options_.env) : false;
   if (more && !*more) more = store.compact_some();
+  if (auto upgraded = upgrade_storage(*state_); !upgraded) more = raft::fail(std::move(upgraded.error()));
   if (auto swept = delete_retired_states(); !swept) more = raft::fail(std::move(swept.error()));
   if (!more) fault_ = more.error();
   return more;

@@ -20,7 +20,7 @@ RAFT_EXPORT std::string numbered_name(std::string_view prefix, std::uint64_t num
 inline constexpr std::string_view kSegmentListName = "SEGMENTS";
 
 /// With a number, the name of a database whose writes are only made durable by flush_database().
-inline constexpr std::string_view kGenerationPrefix = "generation-";
+inline constexpr const char* kGenerationPrefix = "generation-";
 /// Whether this is a log file of such a database. It is left in the page cache
 /// (libraft/disk/README.md#cached-log-files).
 bool is_cached_log(std::string_view path);

@@ -1,6 +1,7 @@
 #include "libkv/mvcc/storage/copy_plan.h"
 
 #include <algorithm>
+#include <functional>
 
 namespace kv {
 namespace {

@@ -55,6 +55,7 @@ std::unique_ptr<leveldb::Iterator> Generations::read_history() const {
 }
 
 raft::Result<void> Generations::write(RowBatch& batch) {
+  RETURN_IF_ERROR(roll_over(2));
   std::unique_lock writing(write_mutex_);
   if (fault_) return raft::fail(*fault_);
   const Generation& newest = list_->back();
@@ -77,7 +78,7 @@ raft::Result<void> Generations::write(RowBatch& batch) {
     apply(batch.changes);
   }
   writing.unlock();
-  if (batch.changes.empty() || journal_bytes > 0) return roll_over(2);
+  if (batch.changes.empty() || journal_bytes > 0) return {};
   const std::lock_guard lock(checkpoint_mutex_);
   return checkpoint([](GenerationList&) {});
 }

@@ -15,7 +15,7 @@ struct StateParts {
   std::string last_key;  ///< later rows of the history are left out
   /// For the rows of the other tables. Without it, there is only the history.
   std::unique_ptr<leveldb::Iterator> root = nullptr;
-  std::string changes = {};  ///< of these rows, which `root` may lack (RowChange)
+  std::string changes;  ///< of these rows, which `root` may lack (RowChange)
   /// If `generations` are frozen(), the original, which keeps their files.
   std::shared_ptr<const GenerationList> original = nullptr;
 };

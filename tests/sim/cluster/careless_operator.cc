@@ -82,11 +82,18 @@ void Servers::tidy_up() {
       return is_at(member, machine) &&
              (cluster_.node(member.id) == nullptr || cluster_.is_retired(member.id));
     });
+    // Without data, it has only its settings to find members that have all moved since its start.
+    const bool finds_a_member = std::ranges::any_of(cluster_.running(), [&](const Node* member) {
+      const auto urls = raft::texts(member->host().settings().listen_peer_urls);
+      return std::ranges::any_of(machine.server->config().initial_cluster,
+                                 [&](const auto& named) { return named.second == urls; });
+    });
     if (!has_place) {
       give_up_member(machine);
       machine.server->stop(false);
       machine.is_off = true;
-    } else if (machine.peers != Peers::kAllAsExisting && machine.data != Data::kSecondCluster) {
+    } else if ((machine.peers != Peers::kAllAsExisting || !finds_a_member) &&
+               machine.data != Data::kSecondCluster) {
       machine.peers = Peers::kAllAsExisting;
       restart(machine);
     }

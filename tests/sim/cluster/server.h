@@ -72,6 +72,8 @@ class Server {
   [[nodiscard]] raft::NodeId address() const { return address_; }
   void set_address(raft::NodeId address) { address_ = address; }
   [[nodiscard]] const kv::member::Config& settings() const { return settings_; }
+  /// With which the process was started.
+  [[nodiscard]] const kv::member::Config& config() const { return config_; }
   [[nodiscard]] Disk& disk() const { return *disk_; }
   [[nodiscard]] ProcessClock& clock() { return clock_; }
   [[nodiscard]] const SimContext& context() const { return context_; }

@@ -111,6 +111,8 @@ class RemoteBackups(BackupTest):
         clients = Clients(servers, record)
         running = {"remote": self.serve(), "archiver": self.follow(first, backups), "uploader": self.upload(backups)}
         begin = moment()
+        # Nothing is uploaded for an idle cluster, so only a later entry proves this time on the remote.
+        self.run_tool("kvctl", "del", "absent", "--endpoints", first.endpoint, "--timeout", f"{60 * testenv.time_scale():.0f}s")
         self.wait_until_restorable(begin, f"rclone:{REMOTE}")
         end(running["remote"])
         clients.during(lambda: wait_until(lambda: "tried again" in running["uploader"].log.read_text(), "a warning"))

@@ -6,7 +6,6 @@
 #include "libkv/rpc/client/client_connection.h"
 #include "libkv/rpc/client/client_loop.h"
 #include "libkv/rpc/client/client_socket.h"
-#include "libkv/rpc/http2/block_cache.h"
 #include "libkv/rpc/loop/transport.h"
 #include "libraft/socket/stream.h"
 
@@ -41,8 +40,8 @@ class ChannelImpl final : public Channel {
 
  private:
   std::shared_ptr<ClientCall> start(ClientRequest request) {
-    auto call =
-        make_cached<ClientCall>(connection_, std::move(request), connection_->receive_message_bytes_max());
+    auto call = std::make_shared<ClientCall>(connection_, std::move(request),
+                                             connection_->receive_message_bytes_max());
     call->start();
     return call;
   }

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "libkv/rpc/grpc/grpc_call.h"
-#include "libkv/rpc/http2/block_cache.h"
 #include "libkv/rpc/http2/h2_http_stream.h"
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/server/server_connection.h"
@@ -187,7 +186,7 @@ void H2Server::open_call(std::int32_t id) {
   if (fault.ok() && method == nullptr) fault = registry.unimplemented_status(head_.path());
   if (fault.ok() && final_goaway_sent_) fault = server_stopped();
   if (!fault.ok()) return send_trailers_only(session_, id, fault);
-  auto call = make_cached<GrpcCall>(*this, *method);
+  auto call = std::make_shared<GrpcCall>(*this, *method);
   GrpcCall& opened = *call;
   add(id, std::move(call));
   opened.open(head_);

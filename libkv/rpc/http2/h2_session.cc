@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "libkv/rpc/http2/h2_callbacks.h"
-#include "libkv/rpc/http2/h2_memory.h"
 #include "libkv/rpc/limits.h"
 #include "libraft/base/check.h"
 
@@ -98,8 +97,8 @@ std::optional<std::string_view> parse_h2_refusal(std::string_view bytes) {
 
 H2Session::H2Session(const H2Options& options, H2Events& events) : events_(events), side_(options.side) {
   static const OptionPtr kOptions = make_options();
-  const auto create = side_ == H2Side::kServer ? nghttp2_session_server_new3 : nghttp2_session_client_new3;
-  RAFT_CHECK(create(&session_, h2_callbacks(), this, kOptions.get(), h2_memory()) == 0);
+  const auto create = side_ == H2Side::kServer ? nghttp2_session_server_new2 : nghttp2_session_client_new2;
+  RAFT_CHECK(create(&session_, h2_callbacks(), this, kOptions.get()) == 0);
   submit_preface(options);
 }
 

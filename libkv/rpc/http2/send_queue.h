@@ -6,8 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "libkv/rpc/http2/block_cache.h"
-
 namespace kv::rpc {
 
 /// A queue of messages that is read as one byte stream. The queue has no limit itself; its users check
@@ -36,7 +34,7 @@ class SendQueue {
   std::size_t take_prefix(const Item& item, std::size_t count, std::string& out);
   void drop_taken();
 
-  std::vector<Item, BlockAllocator<Item>> items_;
+  std::vector<Item> items_;
   std::size_t first_ = 0;   // index of the first item that is not completely sent
   std::size_t offset_ = 0;  // number of its bytes that were sent, including the prefix
   std::size_t size_ = 0;

@@ -4,9 +4,10 @@ kvd_module(kv_machine
     apply/apply_auth.cc apply/apply_entry.cc apply/apply_kv.cc apply/apply_lease.cc apply/apply_session.cc
     apply/apply_txn.cc apply/authorize.cc apply/read_txn.cc apply/result_reader.cc apply/txn_plan.cc
     apply/unread_results.cc
-    encoding/command_codec.cc encoding/command_describe.cc encoding/outcome_codec.cc
+    encoding/command_codec.cc encoding/command_compression.cc encoding/command_describe.cc encoding/outcome_codec.cc
     states/complete_state.cc states/partial_snapshot.cc states/past_state.cc states/received_state.cc
     states/state_directory.cc states/state_machine_open.cc
     tables/alarm_table.cc tables/ids.cc tables/member_rows.cc tables/member_table.cc
   NO_UNITY_BUILD tables/alarm_table.cc tables/member_rows.cc tables/member_table.cc
-  LINKS raft_base raft_core raft_log kv_auth kv_lease kv_mvcc kv_session kv_snapshot leveldb::leveldb OpenSSL::Crypto)
+  LINKS raft_base raft_core raft_log kv_auth kv_lease kv_mvcc kv_session kv_snapshot leveldb::leveldb OpenSSL::Crypto
+        PkgConfig::LZ4)

@@ -56,6 +56,7 @@ EXTERNAL_LIBRARIES = {
     "spdlog/": "spdlog::spdlog",
     "prometheus/": "prometheus-cpp::core",
     "xxhash.h": "PkgConfig::XXHASH",
+    "lz4.h": "PkgConfig::LZ4",
     "zstd.h": "PkgConfig::ZSTD",
     "zlib.h": "ZLIB::ZLIB",
     "crypt.h": "PkgConfig::CRYPT",

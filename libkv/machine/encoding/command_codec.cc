@@ -1,5 +1,6 @@
 #include "libkv/machine/command.h"
 #include "libkv/machine/command_table.h"
+#include "libkv/machine/encoding/command_compression.h"
 #include "libkv/machine/encoding/command_fields.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
@@ -176,6 +177,12 @@ raft::Result<Command> decode_command(std::string_view payload) {
   Command command;
   if (parsed.kind == kInTerm) {
     ASSIGN_OR_RETURN(parsed.kind, take_term(parsed.body, command.term.emplace()));
+  }
+  std::string decompressed;
+  if (command.term && parsed.kind == kCompressed) {
+    ASSIGN_OR_RETURN(decompressed, decompress_command(parsed.body));
+    parsed.kind = static_cast<std::uint8_t>(decompressed.front());
+    parsed.body = std::string_view(decompressed).substr(1);
   }
   if (parsed.kind == kAsUser) {
     ASSIGN_OR_RETURN(parsed.kind, take_principal(parsed.body, command.principal.emplace()));

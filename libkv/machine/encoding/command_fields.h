@@ -17,6 +17,7 @@ inline constexpr std::uint8_t kCommandFormat = 1;
 inline constexpr std::uint8_t kInSession = 40;
 inline constexpr std::uint8_t kAsUser = 41;
 inline constexpr std::uint8_t kInTerm = 42;
+inline constexpr std::uint8_t kCompressed = 43;
 
 /// The position of the term in a command of kind kInTerm: after the version, the kind, the origin and the
 /// sequence.

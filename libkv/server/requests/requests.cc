@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "libkv/machine/apply/unread_results.h"
+#include "libkv/machine/encoding/command_compression.h"
 #include "libkv/machine/tables/alarm_table.h"
 
 namespace kv {
@@ -75,11 +76,13 @@ void Requests::propose(const Operation& operation, WriteDone done, const WriteOp
   }
   const auto ticket = writes_.add(std::move(done));
   if (!ticket) return;
-  const bool has_terms = has_terms_.load(std::memory_order_relaxed);
+  const std::uint32_t version = command_version_.load(std::memory_order_relaxed);
+  const bool has_terms = version >= kTermVersion;  // lost writes are then proposed again
   std::string command =
       encode_command(options_.replica.self, *ticket, operation, options.session, options.principal,
                      has_terms ? std::optional<raft::Term>(0) : std::nullopt);
   if (command.size() > options_.request_bytes_max) return writes_.refuse(*ticket, ServerError::kTooLarge);
+  if (version >= kCompressionVersion) compress_command(command);
   raft::SharedBytes payload;
   if (has_terms) {
     const auto deadline = Clock::now() + options_.request_timeout;
@@ -103,7 +106,7 @@ void Requests::propose_again(const std::vector<raft::SharedBytes>& lost) {
 }
 
 void Requests::update_command_version() {
-  has_terms_.store(parts_.machine.command_version() >= kTermVersion, std::memory_order_relaxed);
+  command_version_.store(parts_.machine.command_version(), std::memory_order_relaxed);
 }
 
 // Writes: answered.

@@ -96,8 +96,8 @@ class Requests final : public MemberComponent {
   raft::Driver* driver_ = nullptr;
   PendingRequests<Outcome> writes_;
   PendingRequests<ReadView> reads_;
-  std::atomic<bool> has_terms_ = false;  // the cluster has kTermVersion, so lost writes are proposed again
-  mutable std::mutex proposed_mutex_;    // guards the next member
+  std::atomic<std::uint32_t> command_version_ = 0;  // of the cluster
+  mutable std::mutex proposed_mutex_;               // guards the next member
   ProposedWrites proposed_;
   std::atomic<std::uint64_t> applied_writes_ = 0;
   std::atomic<std::uint64_t> failed_writes_ = 0;

@@ -1,0 +1,62 @@
+#include "libkv/machine/encoding/command_compression.h"
+
+#include <lz4.h>
+
+#include <algorithm>
+#include <array>
+
+#include "libkv/machine/encoding/command_fields.h"
+#include "libraft/base/bytes.h"
+#include "libraft/base/check.h"
+
+namespace kv {
+namespace {
+
+/// Smaller commands gain too little, and larger ones would delay the other calls of their thread.
+constexpr std::size_t kPlainBytesMin = 1U << 10U;
+constexpr std::size_t kPlainBytesMax = 64U << 10U;
+/// Raft limits its batches and its log by the size of the entries. So that this also limits the memory and
+/// the time for applying them, no command shrinks more.
+constexpr std::size_t kCompressionRatioMax = 4;
+
+}  // namespace
+
+void compress_command(std::string& command) {
+  constexpr std::size_t kAfterTerm = kTermPosition + sizeof(std::uint64_t);
+  RAFT_CHECK(command.size() > kAfterTerm && command[1] == static_cast<char>(kInTerm));
+  const std::size_t plain_bytes = command.size() - kAfterTerm;
+  if (plain_bytes < kPlainBytesMin || plain_bytes > kPlainBytesMax) return;
+  std::array<char, kPlainBytesMax> block;
+  const int block_bytes =
+      LZ4_compress_default(&command[kAfterTerm], block.data(), static_cast<int>(plain_bytes),
+                           static_cast<int>(plain_bytes - plain_bytes / 8));
+  if (block_bytes == 0) return;  // it saves less than an eighth
+  std::string compressed = command.substr(0, kAfterTerm);
+  raft::ByteWriter writer(compressed);
+  writer.u8(kCompressed);
+  const std::size_t bytes_min = compressed.size() + plain_bytes / kCompressionRatioMax;
+  writer.varint(plain_bytes);
+  writer.bytes({block.data(), static_cast<std::size_t>(block_bytes)});
+  compressed.resize(std::max(compressed.size(), bytes_min), '\xff');
+  command = std::move(compressed);
+}
+
+raft::Result<std::string> decompress_command(std::string_view body) {
+  raft::ByteReader reader(body);
+  const std::uint64_t plain_bytes = reader.varint();
+  const std::string_view block = reader.bytes();
+  const std::size_t unpadded_bytes = body.size() - reader.rest().size();
+  std::string plain;
+  if (reader.ok() && plain_bytes <= kPlainBytesMax && block.size() < plain_bytes &&
+      body.size() == std::max(unpadded_bytes, plain_bytes / kCompressionRatioMax)) {
+    plain.resize_and_overwrite(plain_bytes, [&](char* to, std::size_t) {
+      const auto size = static_cast<int>(plain_bytes);
+      return LZ4_decompress_safe(block.data(), to, static_cast<int>(block.size()), size) == size ? plain_bytes
+                                                                                                 : 0;
+    });
+  }
+  if (plain.empty()) return raft::fail(raft::ErrorCode::kCorruption, "command", "cannot be decompressed");
+  return plain;
+}
+
+}  // namespace kv

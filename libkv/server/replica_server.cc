@@ -116,6 +116,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   }
   void move_leader(raft::NodeId target, TransferDone done) override;
   void read(ReadDone done) override { requests_.read(std::move(done)); }
+  bool may_read_at_once() const override { return !has_diverged() && driver_->may_read_at_once(); }
   void read_members(const ReadDone& done) override { read(members_.after_removals(done)); }
   void keep_alive(std::int64_t lease, LeaseDone done) override {
     if (has_diverged()) return done(std::unexpected(ServerError::kCorrupt));

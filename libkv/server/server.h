@@ -178,6 +178,8 @@ class KvServer {
   /// Returns a view that contains all writes that any member has acknowledged before this call (ReadIndex,
   /// Raft section 8).
   virtual void read(ReadDone done) = 0;
+  /// True if the next local_view() is as good as that of read() (raft::Driver::may_read_at_once).
+  [[nodiscard]] virtual bool may_read_at_once() const { return false; }
   /// Renews a lease. The returned TTL is 0 if the lease does not exist. Forwarded to the leader.
   virtual void keep_alive(std::int64_t lease, LeaseDone done) = 0;
   /// Returns the remaining TTL of a lease, or -1 if it does not exist. Forwarded to the leader.

@@ -138,6 +138,8 @@ struct Driver::Impl {
   std::vector<NodeId> caught_up_peers;
   DiskDelays disk_delays;
   std::atomic<std::uint64_t> committed = status.commit.value();
+  // The last index of a leader that is the only voter. Published before another member learns of an entry.
+  std::atomic<std::uint64_t> sole_voter_end = UINT64_MAX;
   std::atomic<std::uint64_t> raft_steps = 0;
   std::atomic<std::uint64_t> synced_batches = 0;
   std::atomic<std::uint64_t> peer_losses = 0;
@@ -186,6 +188,7 @@ void Driver::stop() {
   std::lock_guard lock(impl_->stop_mutex);
   impl_->inbox->close();
   if (impl_->raft_thread.joinable()) impl_->raft_thread.join();
+  impl_->sole_voter_end = UINT64_MAX;
   impl_->log_jobs.close();
   if (impl_->log_thread.joinable()) impl_->log_thread.join();
   impl_->apply_items.close();
@@ -200,6 +203,10 @@ bool Driver::propose(SharedBytes payload) {
 
 bool Driver::read(std::uint64_t ticket) {
   return impl_->inbox->read(ticket);
+}
+
+bool Driver::may_read_at_once() const {
+  return !impl_->failed && impl_->sole_voter_end <= applied().value();
 }
 
 void Driver::receive(NodeId from, std::vector<Message> messages) {
@@ -348,6 +355,10 @@ bool Driver::Impl::dispatch(ReplicaWork& work) {
 
 void Driver::Impl::publish_status() {
   const CoreStatus now = replica.status();
+  const Membership& members = replica.membership();
+  const bool is_sole_voter = now.role == RoleName::kLeader && !members.joint() &&
+                             members.voters.size() == 1 && members.voters.front() == options.self;
+  sole_voter_end = is_sole_voter ? now.last.index.value() : UINT64_MAX;
   CoreStatus before;
   {
     std::lock_guard lock(status_mutex);

@@ -80,6 +80,9 @@ class RAFT_EXPORT Driver {
   /// Requests a linearizable read. DriverEvents::reads_ready returns the ticket as soon as the read may be
   /// served. Returns false if the inbox is full.
   [[nodiscard]] bool read(std::uint64_t ticket);
+  /// True if a read of the state machine that begins now is linearizable without read(): this member is the
+  /// only voter, and has applied its whole log. Takes no lock.
+  [[nodiscard]] bool may_read_at_once() const;
   /// Receives messages from a peer: for the transport's ReceiveHandler.
   void receive(NodeId from, std::vector<Message> messages);
   /// `peer` has closed its connection: for the transport's DisconnectHandler.

@@ -109,7 +109,7 @@ void read(const Context& context, const rpc::CallPtr& call, bool serializable, R
       answer_in_turn(context, call, view, op, answer);
     });
   };
-  if (serializable) {
+  if (serializable || context.server.may_read_at_once()) {
     if (context.server.has_diverged()) return refuse(call, status_of(ServerError::kCorrupt));
     return on_view(context.server.local_view());
   }

@@ -244,7 +244,9 @@ void Node::change_members(kv::Operation operation, kv::WriteDone done) {
 }
 
 void Node::read(kv::ReadDone done) {
-  when_awake([this, answer = unless_stopped(std::move(done))] { server_->read(answer); });
+  when_awake([this, answer = unless_stopped(std::move(done))] {
+    server_->may_read_at_once() ? answer(server_->local_view()) : server_->read(answer);
+  });
 }
 
 void Node::keep_alive(std::int64_t lease, kv::LeaseDone done) {

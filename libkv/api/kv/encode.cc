@@ -171,13 +171,10 @@ std::expected<std::string, ReadFault> encode_range(const Header& header, const R
   return bytes;
 }
 
-std::string encode_chunk(const std::optional<Header>& last, const RangeResult& result) {
-  return encode_message([&](auto& sink) {
-    sink.template message<1>([&](auto& inner) {
-      if (last) embed<1>(*last, inner);
-      describe_body(result, inner);
-    });
-  });
+std::string nested_prefix(std::size_t field, std::size_t size) {
+  std::string bytes(1, static_cast<char>(field << 3U | 2U));
+  for (; size >= 0x80; size >>= 7U) bytes += static_cast<char>(size | 0x80U);
+  return bytes + static_cast<char>(size);
 }
 
 bool is_small(const OperationResult& result) {

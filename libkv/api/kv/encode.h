@@ -5,7 +5,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <expected>
-#include <optional>
 #include <string>
 
 #include "libkv/machine/outcome.h"
@@ -33,9 +32,8 @@ std::string encode(const Header& header, const OpResult& result);
 std::expected<std::string, ReadFault> encode_range(const Header& header, const ReadView& view,
                                                    const RangeOp& op);
 
-/// Encodes a RangeStreamResponse. The header and the fields `more` and `count` are only set in the last
-/// response of a stream.
-std::string encode_chunk(const std::optional<Header>& last, const RangeResult& result);
+/// The tag and the size that precede a nested message.
+std::string nested_prefix(std::size_t field, std::size_t size);
 
 /// Returns whether a result contains no keys and values, so that encoding it takes very little time.
 bool is_small(const OperationResult& result);

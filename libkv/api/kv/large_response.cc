@@ -19,13 +19,6 @@ namespace {
 constexpr std::uint32_t kDeletePreviousField = 3;
 constexpr std::uint32_t kTxnResponsesField = 3;
 
-/// The tag and the size that precede a nested message.
-std::string nested_prefix(std::size_t field, std::size_t size) {
-  std::string bytes(1, static_cast<char>(field << 3U | 2U));
-  for (; size >= 0x80; size >>= 7U) bytes += static_cast<char>(size | 0x80U);
-  return bytes + static_cast<char>(size);
-}
-
 /// The fields of a RangeResponse that follow its keys.
 std::string range_suffix(const RangeResult& result) {
   std::array<char, 16> bytes{};

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "libkv/api/call/errors.h"
 #include "libkv/api/call/services.h"
@@ -12,9 +13,12 @@
 #include "libkv/api/kv/encode.h"
 #include "libkv/api/kv/reads.h"
 #include "libkv/api/kv/validate.h"
+#include "libkv/mvcc/read/range_wire.h"
 
 namespace kv::api {
 namespace {
+
+constexpr std::size_t kRangeResponseField = 1;  // of a RangeStreamResponse
 
 // Number of keys in a chunk. It is doubled after small chunks and halved after large ones. The maximum bounds
 // the size of a chunk whose values are much larger than the previous ones.
@@ -56,38 +60,60 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
     const auto counted = view.range(all);
     if (!counted) return refuse(call_, status_of(counted.error()));
     count_ = counted->count;
-    if (op_.count_only) return send_chunk(*counted, true);
+    if (op_.count_only) return finish({}, *counted);
     next(view);
   }
 
  private:
+  using Parts = std::vector<std::shared_ptr<const std::string>>;  // of an encoded RangeResponse
+
   void next(const ReadView& view) {
     op_.limit = limit_ > 0 ? std::min(chunk_keys_, limit_ - sent_keys_) : chunk_keys_;
-    auto page = view.page(op_);
-    if (!page) return refuse(call_, status_of(page.error()));
-    sent_keys_ += static_cast<std::int64_t>(page->kvs.size());
-    const bool last = !page->more || sent_keys_ == limit_;
-    if (last) {
-      page->count = count_;
-    } else {
-      page->more = false;
-      op_.key = page->kvs.back().key + '\0';
+    RangeReader reader(view.context(), op_);
+    if (auto opened = reader.open(Counting::kNone); !opened) return refuse(call_, status_of(opened.error()));
+    Parts chunk;
+    std::string last_key;
+    for (;;) {
+      const auto rows = reader.next();
+      if (!rows) return refuse(call_, status_of(rows.error()));
+      if (rows->empty()) break;
+      auto part = std::make_shared<std::string>();
+      append_rows(*rows, kRangeKvsField, *part);
+      chunk.push_back(std::move(part));
+      sent_keys_ += std::ssize(*rows);
+      last_key = rows->back().kv.key;
     }
-    send_chunk(*page, last);
-  }
-
-  void send_chunk(const RangeResult& chunk, bool last) {
-    std::string bytes = encode_chunk(last ? std::optional(header_) : std::nullopt, chunk);
-    if (bytes.empty()) return refuse(call_, status_of(ApiError::kResponseTooLarge));
-    if (last) return call_->reply(std::move(bytes));
-    if (bytes.size() < kChunkBytesSmall) chunk_keys_ = std::min(2 * chunk_keys_, kChunkKeysMax);
-    if (bytes.size() > kChunkBytesLarge) chunk_keys_ = std::max<std::int64_t>(chunk_keys_ / 2, 1);
-    call_->send(std::move(bytes));
-    call_->post([self = shared_from_this()] {
+    const bool more = reader.summary().more;
+    if (!more || sent_keys_ == limit_) return finish(std::move(chunk), {.more = more, .count = count_});
+    op_.key = last_key + '\0';
+    if (!send(std::move(chunk))) return;
+    call_->post_slow([self = shared_from_this()] {
       if (self->call_->cancelled()) return;
       if (self->context_.server.has_diverged()) return refuse(self->call_, status_of(ServerError::kCorrupt));
       self->next(self->context_.server.local_view());
     });
+  }
+
+  /// Only the last chunk has the header, `more` and `count`.
+  void finish(Parts chunk, const RangeResult& summary) {
+    chunk.push_back(std::make_shared<const std::string>(encode(header_, OpResult{.value = summary})));
+    if (send(std::move(chunk))) call_->finish({});
+  }
+
+  bool send(Parts chunk) {
+    std::size_t bytes = 0;
+    for (const auto& part : chunk) bytes += part->size();
+    chunk.insert(chunk.begin(),
+                 std::make_shared<const std::string>(nested_prefix(kRangeResponseField, bytes)));
+    bytes += chunk.front()->size();
+    if (bytes > kMessageBytesMax) {
+      refuse(call_, status_of(ApiError::kResponseTooLarge));
+      return false;
+    }
+    if (bytes < kChunkBytesSmall) chunk_keys_ = std::min(2 * chunk_keys_, kChunkKeysMax);
+    if (bytes > kChunkBytesLarge) chunk_keys_ = std::max<std::int64_t>(chunk_keys_ / 2, 1);
+    call_->send_parts(std::move(chunk));
+    return true;
   }
 
   const Context& context_;

@@ -215,6 +215,7 @@ raft::Result<void> Store::write_batch() {
   metadata_.marks.push_back(next);
   const std::uint64_t bytes = batch_->bytes();
   RETURN_IF_ERROR(core_->database->write(*batch_));
+  move_values_to_changes();
   pending_.clear();
   measure(bytes);
   return {};

@@ -64,6 +64,10 @@ class Store {
   /// Like open(), for a database that is already open.
   static raft::Result<std::unique_ptr<Store>> open_in(std::unique_ptr<Database> database,
                                                       const StoreOptions& options);
+  /// Like open(), for a state whose rows were verified and added to the index of `core` while they were
+  /// written.
+  static raft::Result<std::unique_ptr<Store>> open_indexed(std::shared_ptr<StoreCore> core,
+                                                           StoreMetadata metadata);
   /// Only for open().
   Store(std::shared_ptr<StoreCore> core, StoreMetadata metadata, RowHashes row_hashes,
         std::optional<RecordCheck> unverified);
@@ -164,6 +168,7 @@ class Store {
   void collect_change(const Record& record, const Revision& revision, const Entry* before);
   /// Reads the previous values of the collected changes together, so that their waits for the disk overlap.
   [[nodiscard]] raft::Result<void> read_previous();
+  void move_values_to_changes();
   /// Adds the record to the batch and to the totals, and sets the size in `version`.
   void append_record(const Record& record, NewVersion& version);
   /// Ends the batch with its end mark, writes it and starts the next one.

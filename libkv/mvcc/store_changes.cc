@@ -21,7 +21,6 @@ void Store::collect_change(const Record& record, const Revision& revision, const
   change.revision = revision;
   change.deleted = record.deleted;
   change.kv = {.key = std::string(record.key),
-               .value = std::string(record.value),
                .create_revision = record.create,
                .mod_revision = revision.main,
                .version = record.version,
@@ -35,7 +34,7 @@ void Store::collect_change(const Record& record, const Revision& revision, const
     unread_previous_.emplace_back(collected_.changes.size() - 1, earlier->revision());
     collected_bytes_ += kPreviousWeight * earlier->size;
   }
-  collected_bytes_ += change.bytes();
+  collected_bytes_ += change.bytes() + record.value.size();
   if (collected_bytes_ <= kCollectBytesMax) return;
   collected_ = {};
   unread_previous_.clear();
@@ -49,6 +48,16 @@ raft::Result<void> Store::read_previous() {
   }
   unread_previous_.clear();
   return {};
+}
+
+/// The pending records are no longer needed, so their values need not be copied.
+void Store::move_values_to_changes() {
+  auto change = collected_.changes.begin();
+  for (PendingRecord& pending : pending_) {
+    while (change != collected_.changes.end() && change->revision < pending.revision) ++change;
+    if (change == collected_.changes.end()) return;
+    if (change->revision == pending.revision) change->kv.value = std::move(pending.record.value);
+  }
 }
 
 CollectedChanges Store::take_changes() {

@@ -41,96 +41,64 @@ Core::Core(CoreStart start)
 }
 
 Effects Core::step(std::vector<Event> events) {
-  for (Event& event : events) {
-    if (RoleChange next = handle(std::move(event))) change_role(std::move(*next));
-  }
-  if (auto* leader = std::get_if<Leader>(&role_)) {
-    if (RoleChange next = flush(*leader, shared_)) change_role(std::move(*next));
-  }
+  for (Event& event : events) handle(std::move(event));
+  if (auto* leader = std::get_if<Leader>(&role_)) change_role(flush(*leader, shared_));
   Effects effects = shared_.finish_step();
   shared_.log.trim_cache(effects.apply, shared_.options.cache_bytes_max);
   return effects;
 }
 
-RoleChange Core::handle(Event&& event) {
-  return std::visit(
-      Overloaded{
-          [&](Tick) {
-            if (shared_.granted_lease_ticks > 0) --shared_.granted_lease_ticks;
-            tick_priorities(shared_);
-            shared_.measure_delays();
-            return std::visit([&](auto& role) { return on_tick(role, shared_); }, role_);
-          },
-          [&](WallTime time) -> RoleChange {
-            shared_.wall_time = std::min(time.now, kEntryTimeMax);
-            return std::nullopt;
-          },
-          [&](Propose& propose) -> RoleChange {
-            if (auto* leader = std::get_if<Leader>(&role_)) {
-              return on_propose(*leader, shared_, std::move(propose.payloads));
-            }
-            if (auto* follower = std::get_if<Follower>(&role_)) {
-              return on_propose(*follower, shared_, std::move(propose.payloads));
-            }
-            shared_.reject_proposals(std::move(propose.payloads));
-            return std::nullopt;
-          },
-          [&](ReadIndex read) -> RoleChange {
-            if (auto* leader = std::get_if<Leader>(&role_))
-              return on_read(*leader, shared_, read.id, std::nullopt);
-            if (auto* follower = std::get_if<Follower>(&role_)) return on_read(*follower, shared_, read.id);
-            shared_.out.reads_failed.push_back(read.id);
-            return std::nullopt;
-          },
-          [&](Received& received) { return receive(received.from, std::move(received.message)); },
-          [&](Disconnected disconnected) -> RoleChange {
-            if (auto* leader = std::get_if<Leader>(&role_))
-              return on_peer_disconnected(*leader, shared_, disconnected.peer);
-            auto* follower = std::get_if<Follower>(&role_);
-            if (follower == nullptr || follower->leader != disconnected.peer) return std::nullopt;
-            return on_leader_disconnected(*follower, shared_);
-          },
-          [&](Persisted persisted) -> RoleChange {
-            shared_.persisted(persisted.sequence);
-            return std::nullopt;
-          },
-          [&](Applied applied) -> RoleChange {
-            shared_.last_applied = applied.index;
-            return std::nullopt;
-          },
-          [&](RoundTrip measured) -> RoleChange {
-            shared_.link_delay_ms = measured.ms / 2;
-            return std::nullopt;
-          },
-          [&](LogReadResult& read) -> RoleChange {
-            if (auto* leader = std::get_if<Leader>(&role_))
-              return on_log_read(*leader, shared_, std::move(read));
-            return std::nullopt;
-          },
-          [&](TransferLeadership& request) -> RoleChange {
-            if (auto* leader = std::get_if<Leader>(&role_)) return on_transfer(*leader, shared_, request);
-            return std::nullopt;
-          },
-          [&](SetMembershipTarget& request) -> RoleChange {
-            shared_.target = std::move(request.target);
-            shared_.target_applied = request.applied;
-            return std::nullopt;
-          },
-          [&](Paused) -> RoleChange {
-            if (auto* leader = std::get_if<Leader>(&role_)) leader->lease = Lease{.tick = leader->lease.tick};
-            return std::nullopt;
-          },
-          [&](Compact compact) -> RoleChange {
-            shared_.compact(compact.upto);
-            return std::nullopt;
-          },
-          [&](Restore& restore) { return restore_snapshot(std::move(restore)); },
-          [&](SnapshotEnded ended) -> RoleChange {
-            if (auto* leader = std::get_if<Leader>(&role_)) return on_snapshot_ended(*leader, ended);
-            return std::nullopt;
-          },
-      },
-      event);
+void Core::handle(Event&& event) {
+  auto* const leader = std::get_if<Leader>(&role_);
+  auto* const follower = std::get_if<Follower>(&role_);
+  std::visit(Overloaded{
+                 [&](Tick) {
+                   if (shared_.granted_lease_ticks > 0) --shared_.granted_lease_ticks;
+                   tick_priorities(shared_);
+                   shared_.measure_delays();
+                   change_role(std::visit([&](auto& role) { return on_tick(role, shared_); }, role_));
+                 },
+                 [&](WallTime time) { shared_.wall_time = std::min(time.now, kEntryTimeMax); },
+                 [&](Propose& propose) {
+                   if (leader != nullptr) return on_propose(*leader, shared_, std::move(propose.payloads));
+                   if (follower != nullptr)
+                     return on_propose(*follower, shared_, std::move(propose.payloads));
+                   shared_.reject_proposals(std::move(propose.payloads));
+                 },
+                 [&](ReadIndex read) {
+                   if (leader != nullptr) return on_read(*leader, shared_, read.id, std::nullopt);
+                   if (follower != nullptr) return on_read(*follower, shared_, read.id);
+                   shared_.out.reads_failed.push_back(read.id);
+                 },
+                 [&](Received& received) { receive(received.from, std::move(received.message)); },
+                 [&](Disconnected disconnected) {
+                   if (leader != nullptr) return on_peer_disconnected(*leader, shared_, disconnected.peer);
+                   if (follower == nullptr || follower->leader != disconnected.peer) return;
+                   change_role(on_leader_disconnected(*follower, shared_));
+                 },
+                 [&](Persisted persisted) { shared_.persisted(persisted.sequence); },
+                 [&](Applied applied) { shared_.last_applied = applied.index; },
+                 [&](RoundTrip measured) { shared_.link_delay_ms = measured.ms / 2; },
+                 [&](LogReadResult& read) {
+                   if (leader != nullptr) on_log_read(*leader, shared_, std::move(read));
+                 },
+                 [&](TransferLeadership& request) {
+                   if (leader != nullptr) on_transfer(*leader, shared_, request);
+                 },
+                 [&](SetMembershipTarget& request) {
+                   shared_.target = std::move(request.target);
+                   shared_.target_applied = request.applied;
+                 },
+                 [&](Paused) {
+                   if (leader != nullptr) leader->lease = Lease{.tick = leader->lease.tick};
+                 },
+                 [&](Compact compact) { shared_.compact(compact.upto); },
+                 [&](Restore& restore) { restore_snapshot(std::move(restore)); },
+                 [&](SnapshotEnded ended) {
+                   if (leader != nullptr) on_snapshot_ended(*leader, ended);
+                 },
+             },
+             event);
 }
 
 /// Refuses messages from servers that are not members. Requests for votes and entries are accepted from all:
@@ -143,73 +111,57 @@ bool Core::is_expected_sender(NodeId from, const Message& message) const {
 
 /// Enters a later term, but not yet the much later one of the message. So no message can use up the terms
 /// that future elections need. If others are in that term, their next messages lead this member there.
-RoleChange Core::approach_term_of(const Message& message) {
+void Core::approach_term_of(const Message& message) {
   const auto* vote = std::get_if<VoteReply>(&message);
   const bool is_current_term = std::holds_alternative<AppendEntries>(message) ||
                                std::holds_alternative<AppendReply>(message) ||
                                (vote != nullptr && !vote->granted);
-  if (!is_current_term) return std::nullopt;
-  shared_.enter_term(shared_.term() + kTermStepMax);
-  return make_follower(shared_, std::nullopt);
+  if (is_current_term) follow_in_term(shared_.term() + kTermStepMax);
 }
 
-RoleChange Core::receive(NodeId from, Message&& message) {
-  if (!is_expected_sender(from, message)) return std::nullopt;
+void Core::receive(NodeId from, Message&& message) {
+  if (!is_expected_sender(from, message)) return;
   const Term term = term_of(message);
   if (term > shared_.term() && term - shared_.term() > kTermStepMax) return approach_term_of(message);
-  return std::visit(
+  auto* const leader = std::get_if<Leader>(&role_);
+  auto* const follower = std::get_if<Follower>(&role_);
+  std::visit(
       Overloaded{
-          [&](RequestVote& request) { return answer_vote(shared_, from, request, sticks_to_leader()); },
-          [&](VoteReply& reply) { return receive_vote(from, reply); },
-          [&](AppendEntries& append) { return receive_append(from, std::move(append)); },
-          [&](AppendReply& reply) -> RoleChange {
-            if (reply.term > shared_.term()) {
-              shared_.enter_term(reply.term);
-              return make_follower(shared_, std::nullopt);
-            }
-            auto* leader = std::get_if<Leader>(&role_);
-            if (leader == nullptr || reply.term < shared_.term()) return std::nullopt;
-            return on_reply(*leader, shared_, from, reply);
+          [&](RequestVote& request) { change_role(answer_vote(shared_, from, request, sticks_to_leader())); },
+          [&](VoteReply& reply) { receive_vote(from, reply); },
+          [&](AppendEntries& append) { receive_append(from, std::move(append)); },
+          [&](AppendReply& reply) {
+            if (reply.term > shared_.term()) return follow_in_term(reply.term);
+            if (leader == nullptr || reply.term < shared_.term()) return;
+            on_reply(*leader, shared_, from, reply);
           },
-          [&](TimeoutNow& now) -> RoleChange {
-            auto* follower = std::get_if<Follower>(&role_);
-            if (follower == nullptr || now.term != shared_.term()) return std::nullopt;
-            return on_timeout_now(*follower, shared_);
+          [&](TimeoutNow& now) {
+            if (follower != nullptr && now.term == shared_.term()) change_role(on_timeout_now(shared_));
           },
-          [&](ForwardProposals& forward) -> RoleChange {
-            if (auto* leader = std::get_if<Leader>(&role_)) {
-              return on_propose(*leader, shared_, std::move(forward.payloads));
-            }
+          [&](ForwardProposals& forward) {
+            if (leader != nullptr) return on_propose(*leader, shared_, std::move(forward.payloads));
             shared_.reject_proposals(std::move(forward.payloads));
-            return std::nullopt;
           },
-          [&](ReadIndexRequest& request) -> RoleChange {
-            if (auto* leader = std::get_if<Leader>(&role_))
-              return on_read(*leader, shared_, request.id, from);
-            return std::nullopt;
+          [&](ReadIndexRequest& request) {
+            if (leader != nullptr) on_read(*leader, shared_, request.id, from);
           },
           // These are not for the core: the replica processes snapshots, and the application its own
           // messages.
-          [&](SnapshotChunk&) -> RoleChange { return std::nullopt; },
-          [&](SnapshotAck&) -> RoleChange { return std::nullopt; },
-          [&](PeerMessage&) -> RoleChange { return std::nullopt; },
-          [&](ElectionPriority& announced) -> RoleChange {
-            record_priority(shared_, from, announced.priority);
-            return std::nullopt;
-          },
+          [&](SnapshotChunk&) {},
+          [&](SnapshotAck&) {},
+          [&](PeerMessage&) {},
+          [&](ElectionPriority& announced) { record_priority(shared_, from, announced.priority); },
           // The index is valid whatever has happened since the request was sent, also if there is a new
           // leader.
-          [&](ReadIndexReply& reply) -> RoleChange {
-            const auto* follower = std::get_if<Follower>(&role_);
+          [&](ReadIndexReply& reply) {
             if (follower == nullptr || check_read_index(*follower, shared_, from, reply))
               shared_.out.reads_ready.push_back({reply.id, reply.index});
-            return std::nullopt;
           },
       },
       message);
 }
 
-RoleChange Core::receive_append(NodeId from, AppendEntries&& append) {
+void Core::receive_append(NodeId from, AppendEntries&& append) {
   shared_.false_alarms.leader_is_alive(append.term, append.term < shared_.term(), shared_.tick);
   if (append.term < shared_.term()) {
     // The sender is no longer the leader. The response tells it the current term, even if this member could
@@ -217,39 +169,35 @@ RoleChange Core::receive_append(NodeId from, AppendEntries&& append) {
     shared_.send(from,
                  AppendReply{.term = shared_.term(), .success = false, .match = {}, .hint = {}, .round = 0},
                  When::kDurable);
-    return std::nullopt;
+    return;
   }
   const bool is_new_term = append.term > shared_.term();
   if (is_new_term) {
     shared_.enter_term(append.term);
   } else if (const auto leader = status().leader; leader && leader != from) {
-    return std::nullopt;  // a second leader in the same term cannot exist: ignore it
+    return;  // a second leader in the same term cannot exist: ignore it
   }
   // In a new term, the same leader counts its read rounds from 0 again.
   const auto* follower = std::get_if<Follower>(&role_);
   if (is_new_term || follower == nullptr || follower->leader != from) {
     change_role(make_follower(shared_, from));
   }
-  return on_append(std::get<Follower>(role_), shared_, from, std::move(append));
+  on_append(std::get<Follower>(role_), shared_, from, std::move(append));
 }
 
-RoleChange Core::receive_vote(NodeId from, const VoteReply& reply) {
-  if (reply.term > shared_.term() && !reply.granted) {
-    shared_.enter_term(reply.term);
-    return make_follower(shared_, std::nullopt);
-  }
+void Core::receive_vote(NodeId from, const VoteReply& reply) {
+  if (reply.term > shared_.term() && !reply.granted) return follow_in_term(reply.term);
   auto* candidate = std::get_if<Candidate>(&role_);
-  if (candidate == nullptr || (!reply.pre_vote && reply.term < shared_.term())) return std::nullopt;
-  return on_vote(*candidate, shared_, from, reply);
+  if (candidate == nullptr || (!reply.pre_vote && reply.term < shared_.term())) return;
+  change_role(on_vote(*candidate, shared_, from, reply));
 }
 
-RoleChange Core::restore_snapshot(Restore&& restore) {
+void Core::restore_snapshot(Restore&& restore) {
   // Only followers receive snapshots. One that ends at or before the commit index is useless.
   const bool useful = std::holds_alternative<Follower>(role_) && restore.last.index > shared_.commit;
   const bool is_valid = restore.last.term <= shared_.term() && restore.last.index < Index(kCountMax) &&
                         restore.configuration.index <= restore.last.index;
   if (useful && is_valid) shared_.restore(restore.last, std::move(restore.configuration));
-  return std::nullopt;
 }
 
 bool Core::sticks_to_leader() const {
@@ -258,7 +206,13 @@ bool Core::sticks_to_leader() const {
   return std::holds_alternative<Leader>(role_);
 }
 
-void Core::change_role(Role next) {
+void Core::follow_in_term(Term term) {
+  shared_.enter_term(term);
+  change_role(make_follower(shared_, std::nullopt));
+}
+
+void Core::change_role(RoleChange&& next) {
+  if (!next) return;
   auto& failed = shared_.out.reads_failed;
   if (auto* leader = std::get_if<Leader>(&role_)) {
     fail_local_reads(leader->reads, failed);
@@ -267,7 +221,7 @@ void Core::change_role(Role next) {
     if (!leader->timeout_now_sent_in_term)
       shared_.false_alarms.leader_is_alive(led, led < shared_.term(), shared_.tick);
   }
-  role_ = std::move(next);
+  role_ = std::move(*next);
 }
 
 CoreStatus Core::status() const {

@@ -46,15 +46,16 @@ class Core {
   [[nodiscard]] const SharedState& shared() const { return shared_; }
 
  private:
-  RoleChange handle(Event&& event);
-  RoleChange receive(NodeId from, Message&& message);
+  void handle(Event&& event);
+  void receive(NodeId from, Message&& message);
   [[nodiscard]] bool is_expected_sender(NodeId from, const Message& message) const;
-  RoleChange approach_term_of(const Message& message);
-  RoleChange receive_append(NodeId from, AppendEntries&& append);
-  RoleChange restore_snapshot(Restore&& restore);
-  RoleChange receive_vote(NodeId from, const VoteReply& reply);
+  void approach_term_of(const Message& message);
+  void receive_append(NodeId from, AppendEntries&& append);
+  void restore_snapshot(Restore&& restore);
+  void receive_vote(NodeId from, const VoteReply& reply);
   [[nodiscard]] bool sticks_to_leader() const;
-  void change_role(Role next);
+  void follow_in_term(Term term);
+  void change_role(RoleChange&& next);
 
   SharedState shared_;
   Role role_;

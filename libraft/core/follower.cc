@@ -119,16 +119,15 @@ RoleChange on_leader_disconnected(Follower& follower, SharedState& shared) {
   return next;
 }
 
-RoleChange on_propose(Follower& follower, SharedState& shared, std::vector<SharedBytes> payloads) {
+void on_propose(Follower& follower, SharedState& shared, std::vector<SharedBytes> payloads) {
   if (follower.leader) {
     shared.send(*follower.leader, ForwardProposals{shared.term(), std::move(payloads)}, When::kNow);
   } else {
     shared.reject_proposals(std::move(payloads));
   }
-  return std::nullopt;
 }
 
-RoleChange on_read(Follower& follower, SharedState& shared, std::uint64_t id) {
+void on_read(Follower& follower, SharedState& shared, std::uint64_t id) {
   if (follower.leader) {
     if (!follower.sent_reads) follower.sent_reads = {.first_id = id, .last_id = id, .commit = shared.commit};
     follower.sent_reads->last_id = id;
@@ -136,7 +135,6 @@ RoleChange on_read(Follower& follower, SharedState& shared, std::uint64_t id) {
   } else {
     shared.out.reads_failed.push_back(id);
   }
-  return std::nullopt;
 }
 
 /// Terms do not tell two histories apart if a member that forgot its vote has elected a second leader in the
@@ -151,19 +149,19 @@ bool check_read_index(const Follower& follower, SharedState& shared, NodeId from
   return false;
 }
 
-RoleChange on_append(Follower& follower, SharedState& shared, NodeId from, AppendEntries&& append) {
+void on_append(Follower& follower, SharedState& shared, NodeId from, AppendEntries&& append) {
   follower.leader = from;
   follower.elapsed_ticks = 0;
   if (shared.options.lease_reads) shared.granted_lease_ticks = shared.options.election_ticks;
-  if (!is_well_formed(append)) return std::nullopt;
+  if (!is_well_formed(append)) return;
   if (const auto lost = find_contradiction(shared, append)) {
     shared.out.lost_history = {.leader = from, .first = *lost, .last = shared.commit};
-    return std::nullopt;
+    return;
   }
   if (append.previous.index < shared.commit) skip_committed(append, shared.commit);
   if (append.previous.index >= shared.commit && !shared.log.matches(append.previous)) {
     reject(shared, from, append);
-    return std::nullopt;
+    return;
   }
   const Index match = append.previous.index + append.entries.size();
   const bool heartbeat = append.entries.empty();
@@ -174,7 +172,7 @@ RoleChange on_append(Follower& follower, SharedState& shared, NodeId from, Appen
   if (heartbeat && shared.commit > committed_before && !is_new_round &&
       has_acknowledged_more(follower, shared)) {
     follower.durable_when_silent = shared.durable;
-    return std::nullopt;
+    return;
   }
   AppendReply reply{
       .term = shared.term(), .success = true, .match = match, .hint = {}, .round = append.round};
@@ -185,10 +183,9 @@ RoleChange on_append(Follower& follower, SharedState& shared, NodeId from, Appen
   // acknowledges only entries that are durable already.
   if (heartbeat) reply.match = std::min(match, shared.durable);
   shared.send(from, reply, heartbeat ? When::kNow : When::kDurable);
-  return std::nullopt;
 }
 
-RoleChange on_timeout_now(Follower& /*follower*/, SharedState& shared) {
+RoleChange on_timeout_now(SharedState& shared) {
   if (!shared.may_campaign()) return std::nullopt;
   return campaign(shared, Campaign::kTransfer);
 }

@@ -1,5 +1,5 @@
-// The event handlers, one function per role and event. They return the role to change to, or nothing to keep
-// the current one.
+// The event handlers, one function per role and event. Those that can end a role return the role to change
+// to, or nothing to keep the current one.
 #pragma once
 
 #include <cstdint>
@@ -19,13 +19,13 @@ RoleChange answer_vote(SharedState& shared, NodeId from, const RequestVote& requ
 
 // follower.cc
 RoleChange on_tick(Follower& follower, SharedState& shared);
-RoleChange on_propose(Follower& follower, SharedState& shared, std::vector<SharedBytes> payloads);
-RoleChange on_read(Follower& follower, SharedState& shared, std::uint64_t id);
+void on_propose(Follower& follower, SharedState& shared, std::vector<SharedBytes> payloads);
+void on_read(Follower& follower, SharedState& shared, std::uint64_t id);
 /// Returns false, and reports Effects::lost_history, if the leader has committed less than this member.
 bool check_read_index(const Follower& follower, SharedState& shared, NodeId from,
                       const ReadIndexReply& reply);
-RoleChange on_append(Follower& follower, SharedState& shared, NodeId from, AppendEntries&& append);
-RoleChange on_timeout_now(Follower& follower, SharedState& shared);
+void on_append(Follower& follower, SharedState& shared, NodeId from, AppendEntries&& append);
+RoleChange on_timeout_now(SharedState& shared);
 /// The leader has closed its connection to this member. If its process has ended, the others notice this at
 /// the same time, and there can be a new leader long before an election timeout has passed.
 RoleChange on_leader_disconnected(Follower& follower, SharedState& shared);
@@ -43,16 +43,16 @@ RoleChange on_vote(Candidate& candidate, SharedState& shared, NodeId from, const
 // leader.cc
 Role make_leader(SharedState& shared);
 RoleChange on_tick(Leader& leader, SharedState& shared);
-RoleChange on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> payloads);
+void on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> payloads);
 /// `from`: the follower that sent the request; empty for this member's own clients.
-RoleChange on_read(Leader& leader, SharedState& shared, std::uint64_t id, std::optional<NodeId> from);
-RoleChange on_peer_disconnected(Leader& leader, SharedState& shared, NodeId peer);
-RoleChange on_snapshot_ended(Leader& leader, const SnapshotEnded& ended);
+void on_read(Leader& leader, SharedState& shared, std::uint64_t id, std::optional<NodeId> from);
+void on_peer_disconnected(Leader& leader, SharedState& shared, NodeId peer);
+void on_snapshot_ended(Leader& leader, const SnapshotEnded& ended);
 /// Called at the end of each step: commits entries, answers confirmed reads, and sends messages to the peers.
 RoleChange flush(Leader& leader, SharedState& shared);
 
 // leader_transfer.cc
-RoleChange on_transfer(Leader& leader, SharedState& shared, const TransferLeadership& request);
+void on_transfer(Leader& leader, SharedState& shared, const TransferLeadership& request);
 /// Counts a tick: continues or ends a transfer, and starts one if this leader is slow or another is
 /// preferred.
 void tick_transfer(Leader& leader, SharedState& shared);
@@ -80,8 +80,8 @@ bool is_removed(const SharedState& shared);
 void hand_over_after_removal(Leader& leader, SharedState& shared);
 
 // leader_replies.cc: responses from peers and from the disk
-RoleChange on_reply(Leader& leader, SharedState& shared, NodeId from, const AppendReply& reply);
-RoleChange on_log_read(Leader& leader, SharedState& shared, LogReadResult&& read);
+void on_reply(Leader& leader, SharedState& shared, NodeId from, const AppendReply& reply);
+void on_log_read(Leader& leader, SharedState& shared, LogReadResult&& read);
 /// Sends new entries or a probe to `peer`, within the limits for unacknowledged messages.
 void replicate(Progress& progress, SharedState& shared, NodeId peer, std::uint64_t round);
 /// Sends an AppendEntries message without entries. Its `previous` is the last entry that is known to match.

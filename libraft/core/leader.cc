@@ -125,48 +125,44 @@ RoleChange on_tick(Leader& leader, SharedState& shared) {
   return std::nullopt;
 }
 
-RoleChange on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> payloads) {
+void on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> payloads) {
   if (leader.transfer) {
     shared.reject_proposals(std::move(payloads));
-    return std::nullopt;
+    return;
   }
   for (SharedBytes& payload : payloads) shared.append_new(EntryType::kCommand, std::move(payload));
-  return std::nullopt;
 }
 
-RoleChange on_read(Leader& leader, SharedState& shared, std::uint64_t id, std::optional<NodeId> from) {
+void on_read(Leader& leader, SharedState& shared, std::uint64_t id, std::optional<NodeId> from) {
   if (leader.reads.size() + leader.early_reads.size() >= shared.options.reads_max) {
     if (!from) shared.out.reads_failed.push_back(id);
-    return std::nullopt;
+    return;
   }
   PendingRead read{.id = id, .from = from, .index = shared.commit, .round = leader.round + 1};
   if (shared.commit < leader.first_of_term) {
     leader.early_reads.push_back(read);
-    return std::nullopt;
+    return;
   }
   if (holds_lease(leader, shared)) {
     read.round = 0;  // already confirmed by the lease
     leader.reads.insert(leader.reads.begin(), read);
-    return std::nullopt;
+    return;
   }
   leader.reads.push_back(read);
   leader.round_due = true;
-  return std::nullopt;
 }
 
-RoleChange on_peer_disconnected(Leader& leader, SharedState& shared, NodeId peer) {
+void on_peer_disconnected(Leader& leader, SharedState& shared, NodeId peer) {
   const auto found = leader.peers.find(peer);
-  if (found == leader.peers.end()) return std::nullopt;
+  if (found == leader.peers.end()) return;
   found->second.heard_at.reset();
   leader.eager_ticks = shared.options.heartbeat_ticks;
   shared.false_alarms.disconnected(shared.term(), shared.tick);
-  return std::nullopt;
 }
 
-RoleChange on_snapshot_ended(Leader& leader, const SnapshotEnded& ended) {
+void on_snapshot_ended(Leader& leader, const SnapshotEnded& ended) {
   const auto peer = leader.peers.find(ended.peer);
   if (peer != leader.peers.end()) peer->second.end_snapshot(ended.match);
-  return std::nullopt;
 }
 
 RoleChange flush(Leader& leader, SharedState& shared) {

@@ -107,9 +107,9 @@ void replicate(Progress& progress, SharedState& shared, NodeId peer, std::uint64
   }
 }
 
-RoleChange on_reply(Leader& leader, SharedState& shared, NodeId from, const AppendReply& reply) {
+void on_reply(Leader& leader, SharedState& shared, NodeId from, const AppendReply& reply) {
   const auto found = leader.peers.find(from);
-  if (found == leader.peers.end()) return std::nullopt;
+  if (found == leader.peers.end()) return;
   Progress& progress = found->second;
   progress.active = true;
   progress.heard_at = shared.tick;
@@ -119,7 +119,7 @@ RoleChange on_reply(Leader& leader, SharedState& shared, NodeId from, const Appe
     if (reply.promise_ms >= shared.to_ms(shared.options.election_ticks))
       progress.promised_round = std::max(progress.promised_round, reply.round);
   }
-  if (reply.round < progress.first_valid_round) return std::nullopt;
+  if (reply.round < progress.first_valid_round) return;
   if (!reply.success) {
     const EntryId agree = shared.log.newest_at_most(std::min(reply.hint.index, reply.match), reply.hint.term);
     if (reply.match <= progress.match()) {
@@ -127,32 +127,29 @@ RoleChange on_reply(Leader& leader, SharedState& shared, NodeId from, const Appe
     } else {
       progress.on_rejected(reply.match, agree.index.next());
     }
-    return std::nullopt;
+    return;
   }
-  if (reply.match > shared.log.last().index)
-    return std::nullopt;  // acknowledges entries that were never sent
-  if (progress.on_accepted(reply.match)) return std::nullopt;
+  if (reply.match > shared.log.last().index) return;  // acknowledges entries that were never sent
+  if (progress.on_accepted(reply.match)) return;
   progress.on_heartbeat_response();
   const bool may_have_lost_entries = progress.match() < shared.log.last().index && !progress.probing();
   if (std::exchange(progress.loss_check_due, false) && may_have_lost_entries && !progress.reading_log) {
     check_for_lost_entries(progress, shared, from, leader.round);
   }
-  return std::nullopt;
 }
 
-RoleChange on_log_read(Leader& leader, SharedState& shared, LogReadResult&& read) {
+void on_log_read(Leader& leader, SharedState& shared, LogReadResult&& read) {
   const auto found = leader.peers.find(read.peer);
-  if (found == leader.peers.end()) return std::nullopt;
+  if (found == leader.peers.end()) return;
   Progress& progress = found->second;
   progress.reading_log = false;
   if (read.entries.empty() || read.entries.front().index != progress.next() ||
       !progress.may_send(shared.options)) {
-    return std::nullopt;
+    return;
   }
   const Entry& last = read.entries.back();
-  if (!shared.log.matches({last.index, last.term})) return std::nullopt;
+  if (!shared.log.matches({last.index, last.term})) return;
   send_entries(progress, shared, read.peer, std::move(read.entries), leader.round);
-  return std::nullopt;
 }
 
 }  // namespace raft

@@ -76,7 +76,7 @@ bool responds(const Progress& peer, const SharedState& shared) {
   return peer.heard_at && shared.tick - *peer.heard_at <= shared.options.election_ticks / 2;
 }
 
-RoleChange on_transfer(Leader& leader, SharedState& shared, const TransferLeadership& request) {
+void on_transfer(Leader& leader, SharedState& shared, const TransferLeadership& request) {
   if (!request.target) {
     const bool has_other_voter = std::ranges::any_of(
         leader.peers, [&](const auto& one) { return shared.membership().is_voter(one.first); });
@@ -84,7 +84,6 @@ RoleChange on_transfer(Leader& leader, SharedState& shared, const TransferLeader
   } else if (leader.peers.contains(*request.target) && shared.membership().is_voter(*request.target)) {
     leader.transfer = Transfer{.target = request.target};
   }
-  return std::nullopt;
 }
 
 void tick_transfer(Leader& leader, SharedState& shared) {

@@ -1,7 +1,6 @@
 kvd_module(raft_core
   SOURCES
     candidate.cc
-    configuration_log.cc
     core.cc
     describe.cc
     follower.cc
@@ -15,9 +14,7 @@ kvd_module(raft_core
     options.cc
     priority.cc
     progress.cc
-    reconfigure.cc
     shared_state.cc
-    votes.cc
   LINKS raft_base)
 target_compile_options(raft_core PRIVATE -fno-exceptions)
 set_target_properties(raft_core PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)

@@ -1,6 +1,7 @@
 #include "libraft/core/describe.h"
 
-#include <charconv>
+#include "libraft/base/text.h"
+#include "libraft/base/units.h"
 
 namespace raft {
 namespace {
@@ -72,9 +73,7 @@ std::string body(const ElectionPriority& m) {
 }  // namespace
 
 std::string describe(NodeId id) {
-  char text[16];
-  const auto end = std::to_chars(text, text + sizeof(text), id.value(), 16).ptr;
-  return {text, end};
+  return format_hex(id.value());
 }
 
 std::string_view name(RoleName role) {
@@ -104,9 +103,7 @@ std::string describe(const CoreStatus& status) {
 
 LogFields log_fields(const Membership& membership) {
   const auto list = [](const std::vector<NodeId>& ids) {
-    std::string text;
-    for (NodeId id : ids) text += (text.empty() ? "" : ",") + describe(id);
-    return text.empty() ? "none" : text;
+    return ids.empty() ? "none" : joined(ids, ",", [](NodeId id) { return describe(id); });
   };
   LogFields fields{{"voters", list(membership.voters)}};
   if (membership.joint()) fields.push_back({"outgoing_voters", list(membership.outgoing)});

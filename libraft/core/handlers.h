@@ -11,12 +11,6 @@
 
 namespace raft {
 
-// votes.cc: for all roles
-/// Answers a request for a vote or a pre-vote (Figure 2, RequestVote; §5.4.1; thesis 9.6).
-/// `sticks_to_leader`: this member is the leader or has heard from the leader within an election timeout. It
-/// then refuses to vote for others, except if the leader transfers its leadership (thesis 6.2, 9.6).
-RoleChange answer_vote(SharedState& shared, NodeId from, const RequestVote& request, bool sticks_to_leader);
-
 // follower.cc
 RoleChange on_tick(Follower& follower, SharedState& shared);
 void on_propose(Follower& follower, SharedState& shared, std::vector<SharedBytes> payloads);
@@ -39,6 +33,10 @@ enum class Campaign : std::uint8_t { kPreVote, kElection, kTransfer };
 Role campaign(SharedState& shared, Campaign kind);
 RoleChange on_tick(Candidate& candidate, SharedState& shared);
 RoleChange on_vote(Candidate& candidate, SharedState& shared, NodeId from, const VoteReply& reply);
+/// In any role, answers a request for a vote or a pre-vote (Figure 2, RequestVote; §5.4.1; thesis 9.6).
+/// `sticks_to_leader`: this member is the leader or has heard from the leader within an election timeout. It
+/// then refuses to vote for others, except if the leader transfers its leadership (thesis 6.2, 9.6).
+RoleChange answer_vote(SharedState& shared, NodeId from, const RequestVote& request, bool sticks_to_leader);
 
 // leader.cc
 Role make_leader(SharedState& shared);

@@ -1,8 +1,70 @@
+// The configurations that a leader proposes, to get from the current membership to the requested one (§6).
+#include <algorithm>
+#include <functional>
+
 #include "libraft/core/handlers.h"
-#include "libraft/core/reconfigure.h"
 
 namespace raft {
 namespace {
+
+using Ids = std::vector<NodeId>;
+/// Returns whether a member's log is so close to the leader's that the member may become a voter.
+using CaughtUp = std::function<bool(NodeId)>;
+
+Ids sorted(Ids ids) {
+  std::sort(ids.begin(), ids.end());
+  ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
+  return ids;
+}
+
+/// Returns the members that can be voters now: the requested ones that have caught up, and the replaced ones
+/// whose replacements have not.
+Ids eligible_voters(const Membership& now, const MembershipTarget& target, const CaughtUp& caught_up) {
+  Ids voters;
+  for (NodeId id : target.voters) {
+    if (is_in(now.voters, id) || (is_in(now.learners, id) && caught_up(id))) voters.push_back(id);
+  }
+  for (const auto& [incoming, outgoing] : target.replacements) {
+    if (!is_in(voters, incoming) && is_in(now.voters, outgoing)) voters.push_back(outgoing);
+  }
+  return sorted(std::move(voters));
+}
+
+/// Returns the configuration that follows the joint configuration `joint`.
+Membership leave_joint(const Membership& joint) {
+  return {.voters = joint.voters, .outgoing = {}, .learners = joint.learners};
+}
+
+/// Returns the configuration to propose next, or nothing if `now` is as close to `target` as possible at the
+/// moment. `now` must not be a joint configuration.
+/// - New members are added as learners, which does not change the quorum.
+/// - Learners that have caught up become voters and unwanted voters are removed, in a single joint
+/// configuration. A member that is being replaced stays a voter until its replacement can vote. There is
+/// always at least one voter.
+std::optional<Membership> next_membership(const Membership& now, const MembershipTarget& target,
+                                          const CaughtUp& caught_up) {
+  Ids wanted = target.voters;
+  wanted.insert(wanted.end(), target.learners.begin(), target.learners.end());
+  const Ids voters = eligible_voters(now, target, caught_up);
+  if (voters.empty()) return std::nullopt;
+  // Change the learners first, in a configuration of their own. They do not count for the quorum, so it needs
+  // no joint configuration.
+  Ids learners = now.learners;
+  for (NodeId id : wanted) {
+    if (!is_in(now.voters, id)) learners.push_back(id);
+  }
+  std::erase_if(learners, [&](NodeId id) { return !is_in(wanted, id); });
+  learners = sorted(std::move(learners));
+  if (learners != sorted(now.learners)) return Membership{now.voters, {}, learners};
+  if (voters == sorted(now.voters)) return std::nullopt;
+  // A voter that is to become a learner is added to the learners now. Until the joint configuration is left,
+  // it also votes.
+  for (NodeId id : now.voters) {
+    if (!is_in(voters, id) && is_in(wanted, id)) learners.push_back(id);
+  }
+  std::erase_if(learners, [&](NodeId id) { return is_in(voters, id); });
+  return Membership{voters, now.voters, sorted(std::move(learners))};
+}
 
 /// Whether the leader may propose a new configuration. Only one change may be in progress, and an entry of
 /// the current term must be committed first. Otherwise two majorities without a common member could each

@@ -30,8 +30,7 @@ EntryId LogView::last() const {
 std::optional<Term> LogView::term_at(Index index) const {
   if (index == base_.index) return base_.term;
   if (index < base_.index || index > last_) return std::nullopt;
-  auto after = std::upper_bound(runs_.begin(), runs_.end(), index,
-                                [](Index wanted, const TermRun& run) { return wanted < run.first; });
+  auto after = std::ranges::upper_bound(runs_, index, {}, &TermRun::first);
   return std::prev(after)->term;
 }
 
@@ -107,6 +106,34 @@ void LogView::trim_cache(Index keep_after, std::size_t bytes_max) {
   while (cache_bytes_ > bytes_max && !cache_.empty() && cache_.front().index <= keep_after) {
     drop_oldest();
   }
+}
+
+ConfigurationLog::ConfigurationLog(std::vector<Configuration> found) {
+  if (!found.empty()) known_ = std::move(found);
+  RAFT_CHECK(std::ranges::is_sorted(known_, {}, &Configuration::index));
+}
+
+const Configuration& ConfigurationLog::at(Index index) const {
+  const auto after =
+      std::ranges::upper_bound(known_.begin() + 1, known_.end(), index, {}, &Configuration::index);
+  return *std::prev(after);
+}
+
+void ConfigurationLog::append(Configuration configuration) {
+  RAFT_CHECK(configuration.index > known_.back().index);
+  known_.push_back(std::move(configuration));
+}
+
+void ConfigurationLog::truncate_from(Index first) {
+  while (known_.size() > 1 && known_.back().index >= first) known_.pop_back();
+}
+
+void ConfigurationLog::commit_to(Index index) {
+  while (known_.size() > 1 && known_[1].index <= index) known_.erase(known_.begin());
+}
+
+void ConfigurationLog::reset(Configuration configuration) {
+  known_.assign(1, std::move(configuration));
 }
 
 }  // namespace raft

@@ -1,4 +1,5 @@
-// What the core knows about its log: the term of every entry, and the newest entries themselves.
+// What the core knows about its log: the term of every entry, the newest entries themselves, and the cluster
+// configurations.
 #pragma once
 
 #include <cstddef>
@@ -6,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "libraft/core/membership.h"
 #include "libraft/core/types.h"
 
 namespace raft {
@@ -45,7 +47,6 @@ class LogView {
   /// Removes the oldest entries from memory until they use at most `bytes_max` bytes. Entries after
   /// `keep_after` always stay.
   void trim_cache(Index keep_after, std::size_t bytes_max);
-  [[nodiscard]] const std::vector<TermRun>& runs() const { return runs_; }
 
  private:
   void drop_oldest();
@@ -55,6 +56,29 @@ class LogView {
   std::vector<TermRun> runs_;  // ascending by first and by term
   std::deque<Entry> cache_;    // contiguous; ends at last_ if not empty
   std::size_t cache_bytes_ = 0;
+};
+
+/// The newest committed configuration and all later ones in the log. A member uses the newest one, even
+/// before it is committed (§6).
+class ConfigurationLog {
+ public:
+  /// `found` is ascending, and its first configuration is committed. It is empty for a new member, which
+  /// knows no other members.
+  explicit ConfigurationLog(std::vector<Configuration> found);
+
+  [[nodiscard]] const Configuration& newest() const { return known_.back(); }
+  /// Returns the newest configuration at or before `index`, which must not be before the committed one.
+  [[nodiscard]] const Configuration& at(Index index) const;
+  void append(Configuration configuration);
+  /// Removes the configurations at or after `first`, when the log removes these entries because they conflict
+  /// with the leader's.
+  void truncate_from(Index first);
+  void commit_to(Index index);
+  /// Replaces all configurations with the one in a snapshot.
+  void reset(Configuration configuration);
+
+ private:
+  std::vector<Configuration> known_ = {{}};  // ascending; all but the first may be uncommitted
 };
 
 }  // namespace raft

@@ -46,7 +46,7 @@ struct Configuration {
 };
 
 /// The membership that the state machine requests. The leader changes the configuration step by step until it
-/// matches (reconfigure.h). All lists are sorted.
+/// matches (leader_membership.cc). All lists are sorted.
 struct MembershipTarget {
   std::vector<NodeId> voters;
   std::vector<NodeId> learners;

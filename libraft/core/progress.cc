@@ -46,10 +46,7 @@ bool Progress::on_rejected(Index rejected_previous, Index retry_next) {
   const bool stale = rejected_previous <= match_ || (probing_ && rejected_previous != next_.previous()) ||
                      rejected_previous >= next_;
   if (stale) return false;
-  probing_ = true;
-  probe_unanswered_ = false;
-  inflight_.clear();
-  inflight_bytes_ = 0;
+  begin_probing();
   next_ = std::max(match_.next(), std::min(retry_next, rejected_previous));
   return true;
 }
@@ -57,18 +54,12 @@ bool Progress::on_rejected(Index rejected_previous, Index retry_next) {
 void Progress::on_acknowledged_entries_lost(Index retry_next) {
   match_ = Index();
   next_ = retry_next;
-  probing_ = true;
-  probe_unanswered_ = false;
-  inflight_.clear();
-  inflight_bytes_ = 0;
+  begin_probing();
 }
 
 void Progress::begin_snapshot() {
   awaits_snapshot_ = true;
-  probing_ = true;
-  probe_unanswered_ = false;
-  inflight_.clear();
-  inflight_bytes_ = 0;
+  begin_probing();
 }
 
 void Progress::end_snapshot(std::optional<Index> match) {
@@ -76,6 +67,13 @@ void Progress::end_snapshot(std::optional<Index> match) {
   awaits_snapshot_ = false;
   probe_unanswered_ = !match;
   if (match) on_accepted(*match);
+}
+
+void Progress::begin_probing() {
+  probing_ = true;
+  probe_unanswered_ = false;
+  inflight_.clear();
+  inflight_bytes_ = 0;
 }
 
 }  // namespace raft

@@ -81,6 +81,8 @@ class Progress {
     std::size_t bytes;
   };
 
+  void begin_probing();
+
   Index match_;
   Index next_;
   bool probing_ = true;

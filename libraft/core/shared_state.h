@@ -1,22 +1,73 @@
 // The state that all roles share: the persistent state, the log, and the effects of the current step.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "libraft/base/random.h"
-#include "libraft/core/configuration_log.h"
-#include "libraft/core/delay_meter.h"
 #include "libraft/core/effects.h"
-#include "libraft/core/false_alarms.h"
 #include "libraft/core/log_view.h"
 #include "libraft/core/options.h"
 #include "libraft/core/priority.h"
 #include "libraft/core/roles.h"
+#include "libraft/core/types.h"
 
 namespace raft {
+
+/// Measures how long the writes of a log or a state machine take, one after the other.
+class DelayMeter {
+ public:
+  /// Counts a tick. `completed` changes whenever a write ends. The last write is forgotten after
+  /// `forget_ticks` without another one.
+  void tick(std::uint64_t completed, bool busy, std::uint32_t forget_ticks) {
+    if (std::exchange(completed_, completed) != completed) last_ = std::exchange(current_, 0);
+    current_ = busy ? current_ + 1 : 0;
+    idle_ = busy ? 0 : idle_ + 1;
+    if (idle_ >= forget_ticks) last_ = 0;
+  }
+  /// The ticks of the write in progress or of the last one, whichever is longer.
+  [[nodiscard]] std::uint64_t ticks() const { return std::max(current_, last_); }
+  [[nodiscard]] bool busy() const { return current_ > 0; }
+
+ private:
+  std::uint64_t completed_ = 0;
+  std::uint64_t current_ = 0;
+  std::uint64_t last_ = 0;
+  std::uint64_t idle_ = 0;
+};
+
+/// Followers elect a new leader at once if theirs closes its connection, because then its process has usually
+/// ended. Where something else keeps closing connections, such as a proxy, this would depose one healthy
+/// leader after the other. So a member that has seen it happen waits for its election timeout for some time.
+/// Times are in ticks since this member was started.
+class FalseAlarms {
+ public:
+  explicit FalseAlarms(std::uint32_t election_ticks) : election_ticks_(election_ticks) {}
+
+  /// A connection between this member and the leader of `term` was closed, or one of this leader's own.
+  void disconnected(Term term, std::uint64_t now) {
+    suspected_term_ = term;
+    suspected_until_ = now + election_ticks_;
+  }
+  /// The process of the leader of `term` is running. `deposed`: a later term has begun.
+  void leader_is_alive(Term term, bool deposed, std::uint64_t now) {
+    if (term != suspected_term_ || now >= suspected_until_) return;
+    if (deposed || !trusts_disconnects(now)) distrust_until_ = now + (kDistrust * election_ticks_);
+  }
+  [[nodiscard]] bool trusts_disconnects(std::uint64_t now) const { return now >= distrust_until_; }
+
+ private:
+  static constexpr std::uint64_t kDistrust = 60;  // in election timeouts
+
+  std::uint32_t election_ticks_;
+  Term suspected_term_;
+  std::uint64_t suspected_until_ = 0;
+  std::uint64_t distrust_until_ = 0;
+};
 
 /// When a message may be sent.
 enum class When : std::uint8_t {

@@ -2,8 +2,7 @@ kvd_module(raft_net
   SOURCES
     asio_transport.cc
     deduplicated_log.cc
-    codec_decode.cc
-    codec_encode.cc
+    codec.cc
     counters.cc
     frame.cc
     handshake.cc

@@ -16,7 +16,7 @@
 #include "libraft/base/check.h"
 #include "libraft/base/thread_name.h"
 #include "libraft/core/describe.h"
-#include "libraft/net/message_kind.h"
+#include "libraft/net/codec.h"
 #include "libraft/net/net_context.h"
 #include "libraft/net/peer.h"
 #include "libraft/net/peer_listener.h"

@@ -1,13 +1,16 @@
-// Encodes and decodes messages. FORMAT.md in this folder describes their format.
+// Encodes and decodes messages, and assigns them to connections. FORMAT.md in this folder describes both.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 #include "libraft/base/result.h"
 #include "libraft/core/message.h"
+#include "libraft/net/handshake.h"
 
 namespace raft {
 
@@ -27,5 +30,27 @@ void encode(const Message& message, std::string& out);
 /// kCorruption with the reason, and `out` contains the messages before it. Allocates memory in proportion to
 /// the size of `body`, whatever counts and lengths it contains.
 Result<void> decode_messages(std::string_view body, std::vector<Message>& out);
+
+/// Returns the version of the peer protocol that introduced this message. It is not sent to peers that only
+/// support older versions.
+inline std::uint32_t protocol_version_of(const Message& message) {
+  return std::holds_alternative<ElectionPriority>(message) ? 2 : 1;
+}
+
+/// Maximum size of a PeerMessage that is sent together with heartbeats and votes.
+inline constexpr std::size_t kSmallPeerMessageBytesMax = 4096;
+
+/// Returns the connection that carries a message. Whatever can be large stays off ConnectionKind::kMessages.
+/// So does the message by which a leader finds lost entries, which must arrive after them.
+inline ConnectionKind connection_kind(const Message& message) {
+  if (std::holds_alternative<SnapshotChunk>(message)) return ConnectionKind::kSnapshots;
+  const auto* append = std::get_if<AppendEntries>(&message);
+  const auto* other = std::get_if<PeerMessage>(&message);
+  const bool is_data =
+      (append != nullptr && !append->may_overtake) ||
+      (other != nullptr && other->bytes && other->bytes->size() > kSmallPeerMessageBytesMax) ||
+      std::holds_alternative<ForwardProposals>(message);
+  return is_data ? ConnectionKind::kEntries : ConnectionKind::kMessages;
+}
 
 }  // namespace raft

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "libraft/net/codec.h"
-#include "libraft/net/message_kind.h"
 
 namespace sim {
 namespace {

@@ -8,8 +8,8 @@
 #include <set>
 #include <thread>
 
+#include "libraft/net/codec.h"
 #include "libraft/net/member_list.h"
-#include "libraft/net/message_kind.h"
 #include "tests/support/wait_limit.h"
 #include "tests/unit/net/member.h"
 #include "tests/unit/net/raw_socket.h"

@@ -37,14 +37,6 @@ Result<void> check(const AsioTransportOptions& options) {
   return {};
 }
 
-/// Detects a dead peer within about `limit`: probes begin after half of it without data, and four of them fit
-/// into the other half.
-TcpTimeouts tcp_timeouts(std::chrono::milliseconds limit) {
-  const std::chrono::seconds second(1);
-  const auto idle = std::max(second, std::chrono::ceil<std::chrono::seconds>(limit) / 2);
-  return {.unacknowledged = limit, .keepalive_idle = idle, .keepalive_interval = std::max(second, idle / 4)};
-}
-
 /// Members ask for certificates only if client_cert_auth requires them.
 Result<TlsContext> server_tls(TlsOptions options, const LogSink& log) {
   if (!options.client_cert_auth) options.trusted_ca_file.clear();
@@ -57,76 +49,17 @@ std::uint64_t draw_process_number() {
   return std::uniform_int_distribution<std::uint64_t>(1)(device);
 }
 
-NetContext make_context(AsioTransportOptions& options, std::optional<TlsContext> client_tls) {
-  return {.self = options.self,
-          .cluster_id = options.cluster_id,
-          .limits = options.limits,
-          .tcp_timeouts = tcp_timeouts(options.limits.tcp_user_timeout),
-          .client_tls = std::move(client_tls),
-          .receive = {},
-          .disconnected = {},
-          .member_list = std::move(options.member_list),
-          .is_removed = std::move(options.is_removed),
-          .on_removed = std::move(options.on_removed),
-          .on_other_cluster = std::move(options.on_other_cluster),
-          .is_member_certificate = {},
-          .log = DeduplicatedLog(std::move(options.log)),
-          .stats = {},
-          .io_thread = {},
-          .process = draw_process_number(),
-          .is_leader = std::move(options.is_leader),
-          .on_other_leader = std::move(options.on_other_leader)};
-}
-
 }  // namespace
 
+/// The state of a transport, and the work of its I/O thread.
 class AsioTransport::Impl {
  public:
-  Impl(AsioTransportOptions& options, std::optional<TlsContext> client_tls,
+  Impl(AsioTransportOptions options, std::optional<TlsContext> client_tls,
        std::optional<TlsContext> server_tls)
-      : context_(make_context(options, std::move(client_tls))),
-        verifies_hosts_(options.verify_peer_hosts && options.tls && options.tls->client_cert_auth),
-        on_unknown_peer_(std::move(options.on_unknown_peer)),
-        random_(options.random_seed),
-        io_(1),  // tells Asio that a single thread runs it, which saves locking
-        work_(io_.get_executor()),
-        listener_(io_, context_, std::move(server_tls), [this](NodeId peer) { on_peer_connected(peer); }) {
-    context_.is_member_certificate = [this](const Stream& stream) { return is_member_certificate(stream); };
-  }
+      : context{std::move(options), std::move(client_tls), draw_process_number(),
+                [this](const Stream& stream) { return is_member_certificate(stream); }},
+        listener(io, context, std::move(server_tls), [this](NodeId peer) { on_peer_connected(peer); }) {}
 
-  Result<void> open(const AsioTransportOptions& options) {
-    RETURN_IF_ERROR(listener_.open(options.listen));
-    for (const PeerAddress& peer : options.peers) RETURN_IF_ERROR(set_peer(peer));
-    return {};
-  }
-
-  Result<void> start(ReceiveHandler receive, DisconnectHandler disconnected);
-  Result<void> start_thread();
-  void stop();
-  void wait(std::chrono::nanoseconds limit);
-  void wake() {
-    if (!context_.is_io_thread()) asio::post(io_, [] {});
-  }
-  void send(NodeId to, std::vector<Message>&& messages);
-  Result<void> set_peer(PeerAddress address);
-  void remove_peer(NodeId peer);
-
-  [[nodiscard]] bool connected(NodeId peer) const {
-    std::lock_guard lock(mutex_);
-    const auto found = peers_.find(peer);
-    return found != peers_.end() && found->second.for_messages->connected();
-  }
-  [[nodiscard]] std::chrono::milliseconds round_trip(NodeId peer) const {
-    std::lock_guard lock(mutex_);
-    const auto found = peers_.find(peer);
-    if (found == peers_.end() || !found->second.for_messages->connected())
-      return std::chrono::milliseconds::max();
-    return std::chrono::floor<std::chrono::milliseconds>(found->second.for_messages->delay());
-  }
-  [[nodiscard]] std::vector<std::uint16_t> bound_ports() const { return listener_.bound_ports(); }
-  [[nodiscard]] TransportCounters counters() const { return context_.stats.read(); }
-
- private:
   /// The connections to one member. Snapshots have a separate connection, which is opened when the first one
   /// is sent: behind a chunk of a megabyte, a heartbeat would arrive too late.
   struct PeerConnections {
@@ -139,44 +72,43 @@ class AsioTransport::Impl {
   void on_peer_connected(NodeId peer);
   bool is_member_certificate(const Stream& stream) const;
   void report_unknown_peer() const {
-    if (on_unknown_peer_) on_unknown_peer_();
+    if (context.on_unknown_peer) context.on_unknown_peer();
   }
   std::shared_ptr<Peer> make_peer(const PeerAddress& address, ConnectionKind kind);
   std::shared_ptr<Peer> connection_to(NodeId peer, ConnectionKind kind);
   void close_everything();
 
-  // Declared before io_, because pending operations refer to it and are destroyed together with io_.
-  NetContext context_;
-  const bool verifies_hosts_;
-  const std::function<void()> on_unknown_peer_;
-  Random random_;  // guarded by mutex_
-  asio::io_context io_;
-  asio::executor_work_guard<asio::io_context::executor_type> work_;
-  PeerListener listener_;  // after start(), used only by the I/O thread, except bound_ports()
+  // Declared before io, because pending operations refer to it and are destroyed together with io.
+  NetContext context;
+  Random random{context.random_seed};  // guarded by mutex
+  asio::io_context io{1};              // tells Asio that a single thread runs it, which saves locking
+  asio::executor_work_guard<asio::io_context::executor_type> work{io.get_executor()};
+  PeerListener listener;  // after start(), used only by the I/O thread, except bound_ports()
 
-  mutable std::mutex mutex_;  // guards peers_, random_
-  std::map<NodeId, PeerConnections> peers_;
+  mutable std::mutex mutex;  // guards peers, random
+  std::map<NodeId, PeerConnections> peers;
 
-  std::mutex lifecycle_;  // guards thread_, stopped_
-  std::thread thread_;
-  bool stopped_ = false;
+  std::mutex lifecycle;  // guards thread, stopped
+  std::thread thread;
+  bool stopped = false;
 };
 
-Result<void> AsioTransport::Impl::start(ReceiveHandler receive, DisconnectHandler disconnected) {
-  std::lock_guard lock(lifecycle_);
-  RAFT_CHECK(!thread_.joinable());
-  if (stopped_) return fail(ErrorCode::kUnavailable, "transport", "it was stopped");
-  context_.receive = std::move(receive);
-  context_.disconnected = disconnected ? std::move(disconnected) : [](NodeId) {};
-  asio::post(io_, [this] { listener_.start(); });
+Result<void> AsioTransport::start_without_thread(ReceiveHandler receive, DisconnectHandler disconnected) {
+  std::lock_guard lock(impl_->lifecycle);
+  RAFT_CHECK(!impl_->thread.joinable());
+  if (impl_->stopped) return fail(ErrorCode::kUnavailable, "transport", "it was stopped");
+  impl_->context.receive = std::move(receive);
+  impl_->context.disconnected = disconnected ? std::move(disconnected) : [](NodeId) {};
+  asio::post(impl_->io, [this] { impl_->listener.start(); });
   return {};
 }
 
-Result<void> AsioTransport::Impl::start_thread() {
-  std::lock_guard lock(lifecycle_);
-  if (stopped_) return fail(ErrorCode::kUnavailable, "transport", "it was stopped");
+Result<void> AsioTransport::start(ReceiveHandler receive, DisconnectHandler disconnected) {
+  RETURN_IF_ERROR(start_without_thread(std::move(receive), std::move(disconnected)));
+  std::lock_guard lock(impl_->lifecycle);
+  if (impl_->stopped) return fail(ErrorCode::kUnavailable, "transport", "it was stopped");
   try {
-    thread_ = std::thread([this]() noexcept { run(); });
+    impl_->thread = std::thread([this]() noexcept { impl_->run(); });
   } catch (const std::system_error& error) {
     return fail(ErrorCode::kUnavailable, "transport", std::string("no thread: ") + error.what());
   }
@@ -185,50 +117,54 @@ Result<void> AsioTransport::Impl::start_thread() {
 
 void AsioTransport::Impl::run() {
   set_thread_name("raft-net");
-  context_.io_thread.store(std::this_thread::get_id());
-  io_.run();
+  context.io_thread.store(std::this_thread::get_id());
+  io.run();
 }
 
-void AsioTransport::Impl::wait(std::chrono::nanoseconds limit) {
-  context_.io_thread.store(std::this_thread::get_id(), std::memory_order_relaxed);
+void AsioTransport::wait(std::chrono::nanoseconds limit) {
+  impl_->context.io_thread.store(std::this_thread::get_id(), std::memory_order_relaxed);
   // run_one_for() does nothing without a limit.
-  const std::size_t handled = limit.count() > 0 ? io_.run_one_for(limit) : io_.poll_one();
+  const std::size_t handled = limit.count() > 0 ? impl_->io.run_one_for(limit) : impl_->io.poll_one();
   if (handled == 0) return;
-  for (int handlers = 1; handlers < kHandlersPerWait && io_.poll_one() > 0; ++handlers) {
+  for (int handlers = 1; handlers < kHandlersPerWait && impl_->io.poll_one() > 0; ++handlers) {
   }
 }
 
-void AsioTransport::Impl::stop() {
-  std::lock_guard lock(lifecycle_);
-  if (std::exchange(stopped_, true)) return;
-  if (!thread_.joinable()) return close_everything();
-  RAFT_CHECK(thread_.get_id() != std::this_thread::get_id());
-  asio::post(io_, [this] { close_everything(); });
-  thread_.join();
+void AsioTransport::wake() {
+  if (!impl_->context.is_io_thread()) asio::post(impl_->io, [] {});
+}
+
+void AsioTransport::stop() {
+  std::lock_guard lock(impl_->lifecycle);
+  if (std::exchange(impl_->stopped, true)) return;
+  if (!impl_->thread.joinable()) return impl_->close_everything();
+  RAFT_CHECK(impl_->thread.get_id() != std::this_thread::get_id());
+  asio::post(impl_->io, [this] { impl_->close_everything(); });
+  impl_->thread.join();
 }
 
 void AsioTransport::Impl::close_everything() {
-  listener_.stop();
+  listener.stop();
   {
-    std::lock_guard lock(mutex_);
-    for (const auto& [id, connections] : peers_) {
+    std::lock_guard lock(mutex);
+    for (const auto& [id, connections] : peers) {
       connections.for_messages->stop();
       if (connections.for_snapshots) connections.for_snapshots->stop();
     }
   }
   // Stop without waiting for the handlers of cancelled operations.
-  io_.stop();
+  io.stop();
 }
 
-void AsioTransport::Impl::send(NodeId to, std::vector<Message>&& messages) {
+void AsioTransport::send(NodeId to, std::vector<Message> messages) {
   // Pass on consecutive messages for the same connection together. Usually, these are all messages.
   for (auto first = messages.begin(); first != messages.end();) {
     const ConnectionKind kind = connection_kind(*first);
     const auto end = std::find_if(first, messages.end(),
                                   [&](const Message& message) { return connection_kind(message) != kind; });
-    const std::shared_ptr<Peer> connection = connection_to(to, kind);
+    const std::shared_ptr<Peer> connection = impl_->connection_to(to, kind);
     if (connection == nullptr) {
-      context_.stats.for_peer(to)->messages_dropped += static_cast<std::uint64_t>(end - first);
+      impl_->context.stats.for_peer(to)->messages_dropped += static_cast<std::uint64_t>(end - first);
     } else if (first == messages.begin() && end == messages.end()) {
       return connection->send(kind, std::move(messages));
     } else {
@@ -239,54 +175,55 @@ void AsioTransport::Impl::send(NodeId to, std::vector<Message>&& messages) {
 }
 
 std::shared_ptr<Peer> AsioTransport::Impl::make_peer(const PeerAddress& address, ConnectionKind kind) {
-  auto peer = std::make_shared<Peer>(io_, context_, address, kind, Random(random_.next()));
-  asio::post(io_, [peer] { peer->start(); });
+  auto peer = std::make_shared<Peer>(io, context, address, kind, Random(random.next()));
+  asio::post(io, [peer] { peer->start(); });
   return peer;
 }
 
 /// Returns null if the peer is unknown.
 std::shared_ptr<Peer> AsioTransport::Impl::connection_to(NodeId peer, ConnectionKind kind) {
-  const std::lock_guard lock(mutex_);
-  const auto found = peers_.find(peer);
-  if (found == peers_.end()) return nullptr;
+  const std::lock_guard lock(mutex);
+  const auto found = peers.find(peer);
+  if (found == peers.end()) return nullptr;
   PeerConnections& connections = found->second;
   if (kind != ConnectionKind::kSnapshots) return connections.for_messages;
   if (!connections.for_snapshots) connections.for_snapshots = make_peer(connections.address, kind);
   return connections.for_snapshots;
 }
 
-Result<void> AsioTransport::Impl::set_peer(PeerAddress address) {
+Result<void> AsioTransport::set_peer(PeerAddress address) {
   const std::string where = "peer " + describe(address.id);
   if (address.id == NodeId(0)) return fail(ErrorCode::kInvalidArgument, where, "0 is not a valid member ID");
-  if (address.id == context_.self) return fail(ErrorCode::kInvalidArgument, where, "it is this member");
+  if (address.id == impl_->context.self) return fail(ErrorCode::kInvalidArgument, where, "it is this member");
   if (address.endpoints.empty()) return fail(ErrorCode::kInvalidArgument, where, "it has no endpoint");
-  std::lock_guard lock(mutex_);
-  PeerConnections& connections = peers_[address.id];
-  if (!connections.for_messages) connections.for_messages = make_peer(address, ConnectionKind::kMessages);
+  std::lock_guard lock(impl_->mutex);
+  Impl::PeerConnections& connections = impl_->peers[address.id];
+  if (!connections.for_messages)
+    connections.for_messages = impl_->make_peer(address, ConnectionKind::kMessages);
   for (const auto& peer : {connections.for_messages, connections.for_snapshots}) {
-    if (peer) asio::post(io_, [peer, address] { peer->set_address(address); });
+    if (peer) asio::post(impl_->io, [peer, address] { peer->set_address(address); });
   }
   connections.address = std::move(address);
   return {};
 }
 
-void AsioTransport::Impl::remove_peer(NodeId id) {
-  std::lock_guard lock(mutex_);
-  const auto found = peers_.find(id);
-  if (found == peers_.end()) return;
+void AsioTransport::remove_peer(NodeId id) {
+  std::lock_guard lock(impl_->mutex);
+  const auto found = impl_->peers.find(id);
+  if (found == impl_->peers.end()) return;
   for (const auto& peer : {found->second.for_messages, found->second.for_snapshots}) {
-    if (peer) asio::post(io_, [peer] { peer->stop(); });
+    if (peer) asio::post(impl_->io, [peer] { peer->stop(); });
   }
-  peers_.erase(found);
+  impl_->peers.erase(found);
   // The handshake is not repeated on an established connection. So the peer is disconnected, and learns that
   // it was removed when it connects again.
-  asio::post(io_, [this, id] { listener_.disconnect(id); });
+  asio::post(impl_->io, [this, id] { impl_->listener.disconnect(id); });
 }
 
 bool AsioTransport::Impl::is_member_certificate(const Stream& stream) const {
-  if (!verifies_hosts_) return true;
-  std::unique_lock lock(mutex_);
-  for (const auto& [id, connections] : peers_) {
+  if (!context.verify_peer_hosts || !context.tls || !context.tls->client_cert_auth) return true;
+  std::unique_lock lock(mutex);
+  for (const auto& [id, connections] : peers) {
     const auto& endpoints = connections.address.endpoints;
     const auto belongs = [&](const Endpoint& one) { return stream.certificate_is_valid_for(one.host); };
     if (std::ranges::any_of(endpoints, belongs)) return true;
@@ -299,19 +236,19 @@ bool AsioTransport::Impl::is_member_certificate(const Stream& stream) const {
 void AsioTransport::Impl::on_peer_connected(NodeId id) {
   PeerConnections connections;
   {
-    std::lock_guard lock(mutex_);
-    const auto found = peers_.find(id);
-    if (found != peers_.end()) connections = found->second;
+    std::lock_guard lock(mutex);
+    const auto found = peers.find(id);
+    if (found != peers.end()) connections = found->second;
   }
   if (!connections.for_messages) return report_unknown_peer();
-  connections.for_messages->reconnect_now();
-  if (connections.for_snapshots) connections.for_snapshots->reconnect_now();
+  connections.for_messages->start();
+  if (connections.for_snapshots) connections.for_snapshots->start();
 }
 
 AsioTransport::AsioTransport(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 AsioTransport::~AsioTransport() {
-  impl_->stop();
+  stop();
 }
 
 Result<std::unique_ptr<AsioTransport>> AsioTransport::create(AsioTransportOptions options) try {
@@ -323,49 +260,33 @@ Result<std::unique_ptr<AsioTransport>> AsioTransport::create(AsioTransportOption
     ASSIGN_OR_RETURN(server_context, server_tls(*options.tls, options.log));
   }
   auto impl = std::make_unique<Impl>(options, std::move(client_context), std::move(server_context));
-  RETURN_IF_ERROR(impl->open(options));
-  return std::make_unique<AsioTransport>(std::move(impl));
+  RETURN_IF_ERROR(impl->listener.open(options.listen));
+  auto transport = std::make_unique<AsioTransport>(std::move(impl));
+  for (const PeerAddress& peer : options.peers) RETURN_IF_ERROR(transport->set_peer(peer));
+  return transport;
 } catch (const std::system_error& error) {
   // Asio and OpenSSL throw exceptions if the process has run out of file descriptors or memory.
   return fail(ErrorCode::kUnavailable, "transport", error.what());
 }
 
-Result<void> AsioTransport::start(ReceiveHandler receive, DisconnectHandler disconnected) {
-  RETURN_IF_ERROR(impl_->start(std::move(receive), std::move(disconnected)));
-  return impl_->start_thread();
-}
-Result<void> AsioTransport::start_without_thread(ReceiveHandler receive, DisconnectHandler disconnected) {
-  return impl_->start(std::move(receive), std::move(disconnected));
-}
-void AsioTransport::wait(std::chrono::nanoseconds limit) {
-  impl_->wait(limit);
-}
-void AsioTransport::wake() {
-  impl_->wake();
-}
-void AsioTransport::stop() {
-  impl_->stop();
-}
-void AsioTransport::send(NodeId to, std::vector<Message> messages) {
-  impl_->send(to, std::move(messages));
-}
 bool AsioTransport::connected(NodeId peer) const {
-  return impl_->connected(peer);
+  return round_trip(peer) != std::chrono::milliseconds::max();
 }
+
 std::chrono::milliseconds AsioTransport::round_trip(NodeId peer) const {
-  return impl_->round_trip(peer);
+  std::lock_guard lock(impl_->mutex);
+  const auto found = impl_->peers.find(peer);
+  if (found == impl_->peers.end() || !found->second.for_messages->connected())
+    return std::chrono::milliseconds::max();
+  return std::chrono::floor<std::chrono::milliseconds>(found->second.for_messages->delay());
 }
-Result<void> AsioTransport::set_peer(PeerAddress address) {
-  return impl_->set_peer(std::move(address));
-}
-void AsioTransport::remove_peer(NodeId peer) {
-  impl_->remove_peer(peer);
-}
+
 std::vector<std::uint16_t> AsioTransport::bound_ports() const {
-  return impl_->bound_ports();
+  return impl_->listener.bound_ports();
 }
+
 TransportCounters AsioTransport::counters() const {
-  return impl_->counters();
+  return impl_->context.stats.read();
 }
 
 }  // namespace raft

@@ -82,19 +82,18 @@ void finish_frame(std::string& frame, FrameType type) {
   std::memcpy(frame.data(), header.data(), kFrameHeaderBytes);
 }
 
-std::string empty_frame(FrameType type) {
+std::string make_frame(FrameType type, std::string_view body) {
   std::string frame;
   begin_frame(frame);
+  frame += body;
   finish_frame(frame, type);
   return frame;
 }
 
 std::string ping_frame(std::chrono::milliseconds interval) {
-  std::string frame;
-  begin_frame(frame);
-  ByteWriter(frame).u32(static_cast<std::uint32_t>(std::min<std::int64_t>(interval.count(), UINT32_MAX)));
-  finish_frame(frame, FrameType::kPing);
-  return frame;
+  std::string body;
+  ByteWriter(body).u32(static_cast<std::uint32_t>(std::min<std::int64_t>(interval.count(), UINT32_MAX)));
+  return make_frame(FrameType::kPing, body);
 }
 
 Result<std::chrono::milliseconds> decode_ping(std::string_view body) {

@@ -46,8 +46,8 @@ void begin_frame(std::string& out);
 /// are the body, which may have at most kFrameBodyBytesMax bytes.
 void finish_frame(std::string& frame, FrameType type);
 
-/// Returns a complete frame without a body.
-[[nodiscard]] std::string empty_frame(FrameType type);
+/// Returns a complete frame.
+[[nodiscard]] std::string make_frame(FrameType type, std::string_view body = {});
 /// Returns a complete ping, which asks for a kProgress frame in each `interval` in which data arrives.
 [[nodiscard]] std::string ping_frame(std::chrono::milliseconds interval);
 /// Returns the interval in the body of a ping. kCorruption if it is too short.

@@ -5,6 +5,7 @@
 
 #include "libraft/base/bytes.h"
 #include "libraft/base/escape.h"
+#include "libraft/base/units.h"
 #include "libraft/core/describe.h"
 #include "libraft/net/frame.h"
 
@@ -19,16 +20,11 @@ std::string versions(std::uint32_t oldest, std::uint32_t newest) {
   return std::to_string(oldest) + " to " + std::to_string(newest);
 }
 
-std::string hex(std::uint64_t id) {
-  return describe(NodeId(id));
-}
-
 }  // namespace
 
 std::string hello_frame(const Hello& hello) {
-  std::string frame;
-  begin_frame(frame);
-  ByteWriter to(frame);
+  std::string body;
+  ByteWriter to(body);
   to.u32(hello.newest);
   to.u32(hello.oldest);
   to.u64(hello.cluster_id);
@@ -40,18 +36,15 @@ std::string hello_frame(const Hello& hello) {
     to.u64(hello.process);
     to.u8(hello.is_leader ? kLeaderFlag : std::uint8_t{0});
   }
-  finish_frame(frame, FrameType::kHello);
-  return frame;
+  return make_frame(FrameType::kHello, body);
 }
 
 std::string refusal_frame(const Refusal& refusal) {
-  std::string frame;
-  begin_frame(frame);
-  ByteWriter to(frame);
+  std::string body;
+  ByteWriter to(body);
   to.u8(static_cast<std::uint8_t>(refusal.code));
   to.bytes(std::string_view(refusal.reason).substr(0, kReasonBytesMax));
-  finish_frame(frame, FrameType::kRefusal);
-  return frame;
+  return make_frame(FrameType::kRefusal, body);
 }
 
 Result<Hello> decode_hello(std::string_view body) {
@@ -96,8 +89,9 @@ std::optional<Refusal> check_hello(const Hello& hello, const ExpectedHello& expe
   }
   if (hello.cluster_id != expected.cluster_id) {
     return Refusal{RefusalCode::kCluster,
-                   "member " + describe(hello.sender) + " belongs to cluster " + hex(hello.cluster_id) +
-                       ", member " + describe(expected.self) + " to cluster " + hex(expected.cluster_id) +
+                   "member " + describe(hello.sender) + " belongs to cluster " +
+                       format_hex(hello.cluster_id) + ", member " + describe(expected.self) + " to cluster " +
+                       format_hex(expected.cluster_id) +
                        "; if one was restored or recovered, delete the data directories of the other"};
   }
   if (hello.receiver != expected.self) {

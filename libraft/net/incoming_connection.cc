@@ -50,8 +50,8 @@ void IncomingConnection::close_with_error(const std::string& fault) {
   const std::string who = peer_ ? describe(*peer_) : "";
   LogFields fields{{"address", remote_}, {"reason", fault}};
   if (peer_) fields.insert(fields.begin() + 1, LogField{"peer", who});
-  context_.log.report(LogLevel::kWarning, "from " + host_of(remote_), who + fault, "peer-connection-closed",
-                      fields);
+  context_.event_log.report(LogLevel::kWarning, "from " + host_of(remote_), who + fault,
+                            "peer-connection-closed", fields);
   close_and_report();
 }
 
@@ -105,7 +105,7 @@ void IncomingConnection::respond() {
   const auto now = std::chrono::steady_clock::now();
   if (!pong_due_ && now - responded_ < *progress_interval_) return;
   responded_ = now;
-  write(empty_frame(std::exchange(pong_due_, false) ? FrameType::kPong : FrameType::kProgress));
+  write(make_frame(std::exchange(pong_due_, false) ? FrameType::kPong : FrameType::kProgress));
 }
 
 void IncomingConnection::on_ping(std::string_view body) {
@@ -173,11 +173,7 @@ void IncomingConnection::on_member_list_request(std::string_view request) {
   const std::string response = context_.member_list ? context_.member_list(request) : "";
   if (response.empty()) return close_with_error("it requested the list of members, which is not available");
   closing_after_write_ = true;
-  std::string frame;
-  begin_frame(frame);
-  frame += response;
-  finish_frame(frame, FrameType::kMemberList);
-  write(std::move(frame));
+  write(make_frame(FrameType::kMemberList, response));
 }
 
 /// A member that has restarted also has another number, while the connection to its old process may still
@@ -209,8 +205,9 @@ void IncomingConnection::refuse(const Hello& hello, const Refusal& refusal) {
     context_.on_other_leader(hello.cluster_id, hello.receiver);
   if (context_.cluster_id == 0)
     return write(refusal_frame(refusal));  // this member has nothing to report yet
-  context_.log.report(LogLevel::kWarning, "refusal " + host_of(remote_) + " " + describe(hello.sender),
-                      refusal.reason, "peer-rejected", {{"address", remote_}, {"reason", refusal.reason}});
+  context_.event_log.report(LogLevel::kWarning, "refusal " + host_of(remote_) + " " + describe(hello.sender),
+                            refusal.reason, "peer-rejected",
+                            {{"address", remote_}, {"reason", refusal.reason}});
   write(refusal_frame(refusal));
 }
 

@@ -29,9 +29,7 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
   MemberListRequest(asio::io_context& io, const Endpoint& endpoint, const std::optional<TlsContext>& tls,
                     const std::string& body, MemberListClient::Done done)
       : io_(io), endpoint_(endpoint), tls_(tls), done_(std::move(done)), timer_(io) {
-    begin_frame(request_);
-    request_ += body;
-    finish_frame(request_, FrameType::kMemberListRequest);
+    request_ = make_frame(FrameType::kMemberListRequest, body);
   }
 
   void start(std::chrono::milliseconds timeout) {

@@ -19,32 +19,31 @@
 
 namespace raft {
 
-/// Outlives all connections. Constant after the transport has started, except `log` (I/O thread only),
+/// Outlives all connections. Constant after the transport has started, except `event_log` (I/O thread only),
 /// `stats` and `io_thread` (any thread).
-struct NetContext {
-  NodeId self;
-  std::uint64_t cluster_id = 0;
-  TransportLimits limits;
-  TcpTimeouts tcp_timeouts;
+struct NetContext : AsioTransportOptions {
   std::optional<TlsContext> client_tls;  ///< for connections to peers; none: plain TCP
-  ReceiveHandler receive;
-  DisconnectHandler disconnected;
-  std::function<std::string(std::string_view)> member_list;     ///< see AsioTransportOptions
-  std::function<bool(NodeId)> is_removed;                       ///< see AsioTransportOptions
-  std::function<void(const std::string& reason)> on_removed;    ///< see AsioTransportOptions
-  std::function<void(std::uint64_t, NodeId)> on_other_cluster;  ///< see AsioTransportOptions
+  std::uint64_t process = 0;             ///< see Hello
   /// Returns whether the certificate of an incoming connection may be that of a member.
   std::function<bool(const Stream&)> is_member_certificate;
-  DeduplicatedLog log;
+  ReceiveHandler receive;
+  DisconnectHandler disconnected;
+  DeduplicatedLog event_log{log};
   TransportStats stats;
-  std::atomic<std::thread::id> io_thread;                           ///< the thread that does the I/O
-  std::uint64_t process = 0;                                        ///< see Hello
-  std::function<bool()> is_leader = {};                             ///< see AsioTransportOptions
-  std::function<void(std::uint64_t, NodeId)> on_other_leader = {};  ///< see AsioTransportOptions
+  std::atomic<std::thread::id> io_thread;  ///< the thread that does the I/O
   /// For each connected peer whose ID another process has used: the number of that process, and
   /// PeerCounters::pongs when it was first refused. I/O thread only.
   std::map<NodeId, std::pair<std::uint64_t, std::uint64_t>> refused_processes = {};
 
+  /// Detects a dead peer within about tcp_user_timeout: probes begin after half of it without data, and four
+  /// of them fit into the other half.
+  [[nodiscard]] TcpTimeouts tcp_timeouts() const {
+    const std::chrono::seconds second(1);
+    const auto idle = std::max(second, std::chrono::ceil<std::chrono::seconds>(limits.tcp_user_timeout) / 2);
+    return {.unacknowledged = limits.tcp_user_timeout,
+            .keepalive_idle = idle,
+            .keepalive_interval = std::max(second, idle / 4)};
+  }
   /// Interval between the pings on a connection.
   [[nodiscard]] std::chrono::milliseconds ping_interval() const {
     return std::max(limits.silence_timeout / 8, std::chrono::milliseconds(1));

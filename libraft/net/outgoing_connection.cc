@@ -124,7 +124,7 @@ void OutgoingConnection::on_connected(std::size_t tried, const error_code& error
   if (error) return connect_next(error.message());
   connected_ = true;
   start_timer(connect_deadline_ - Clock::now());
-  set_tcp_options(stream_.socket(), context_.tcp_timeouts);
+  set_tcp_options(stream_.socket(), context_.tcp_timeouts());
   if (context_.client_tls) stream_.use_tls(*context_.client_tls, target_.host);
   stream_.async_handshake(
       [self = shared_from_this()](const error_code& why) { self->on_tls_handshake(why); });

@@ -165,7 +165,7 @@ void Peer::report(LogLevel level, std::string_view event, const std::string& rea
   LogFields fields{{"peer", describe(id_)}, {"address", describe(endpoint())}};
   const std::string subject = log_line("", fields);
   if (!reason.empty()) fields.push_back({"reason", reason});
-  context_.log.report(level, subject, std::string(event) + reason, event, fields);
+  context_.event_log.report(level, subject, std::string(event) + reason, event, fields);
 }
 
 }  // namespace raft

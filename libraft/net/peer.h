@@ -36,12 +36,11 @@ class Peer : public std::enable_shared_from_this<Peer> {
 
   // The following methods may only be called on the I/O thread.
 
+  /// Connects. Called again when the peer has connected to this member, so as not to wait for the next
+  /// attempt.
   void start();
   /// Changes the address. An established connection remains if its endpoint is also in the new address.
   void set_address(PeerAddress address);
-  /// Connects immediately instead of waiting for the next attempt. Called when the peer has connected to this
-  /// member.
-  void reconnect_now() { start(); }
   /// Closes the connections permanently.
   void stop();
 

@@ -11,10 +11,10 @@ PeerListener::PeerListener(boost::asio::io_context& io, NetContext& context, std
       context_(context),
       on_peer_connected_(std::move(on_peer_connected)),
       listener_(io, {.tls = std::move(tls),
-                     .timeouts = context.tcp_timeouts,
+                     .timeouts = context.tcp_timeouts(),
                      .clients = "connections from other members",
                      .log = event_sink([&context](LogLevel level, auto event, const LogFields& fields) {
-                       context.log.report(level, log_line(event, fields), "", event, fields);
+                       context.event_log.report(level, log_line(event, fields), "", event, fields);
                      }),
                      .descriptors_max = context.limits.descriptors_max,
                      .is_full = {},
@@ -58,9 +58,10 @@ void PeerListener::admit(std::unique_ptr<Stream> stream, const std::string& remo
   if (connections_.size() >= context_.limits.connections_max) {
     context_.stats.rejected += 1;
     const std::string limit = std::to_string(context_.limits.connections_max);
-    context_.log.report(LogLevel::kWarning, "connections", "full", "peer-connection-rejected",
-                        {{"address", remote},
-                         {"reason", "the limit of " + limit + " connections from other members is reached"}});
+    context_.event_log.report(
+        LogLevel::kWarning, "connections", "full", "peer-connection-rejected",
+        {{"address", remote},
+         {"reason", "the limit of " + limit + " connections from other members is reached"}});
     if (!make_room()) return;
   }
   context_.stats.accepted += 1;
@@ -105,7 +106,7 @@ void PeerListener::on_closed(IncomingConnection& connection) {
   }
   connections_.erase(&connection);
   // Not as soon as there is room for one: during a flood, there would be a line for each connection.
-  if (connections_.size() <= context_.limits.connections_max / 2) context_.log.clear("connections");
+  if (connections_.size() <= context_.limits.connections_max / 2) context_.event_log.clear("connections");
 }
 
 }  // namespace raft

@@ -126,7 +126,7 @@ TEST(SlowLink, AConnectionThatAcceptsWritesButIsSilentIsReplaced) {
     RawSocket& working = main_is_silent ? entries : main;
     const auto deadline = std::chrono::steady_clock::now() + 60s;
     while (working.receive() && std::chrono::steady_clock::now() < deadline)
-      working.send(empty_frame(FrameType::kPong));
+      working.send(make_frame(FrameType::kPong));
     ASSERT_TRUE(member.wait_logged("the connection is open, but the peer does not respond on it"));
     EXPECT_TRUE((main_is_silent ? main : entries).closed_by_peer());
     accept_connection(listener, ConnectionKind::kMessages);
@@ -149,7 +149,7 @@ TEST(SlowLink, TheReceiverAnswersPingsAndConfirmsPartsOfAFrame) {
     EXPECT_EQ(socket.receive().value().type, FrameType::kProgress);
   }
   EXPECT_TRUE(member.wait_received(kOther, 1));
-  socket.send(empty_frame(FrameType::kPing));
+  socket.send(make_frame(FrameType::kPing));
   EXPECT_TRUE(member.wait_logged("ping: it is truncated"));
 }
 

@@ -1,22 +1,78 @@
 // Keeps the connections to one peer: resolves its host name, connects, and reconnects when one is lost.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
+#include <cstddef>
 #include <map>
 #include <memory>
 #include <string>
+#include <variant>
 #include <vector>
 
-#include "libraft/net/backoff.h"
+#include "libraft/base/random.h"
+#include "libraft/core/message.h"
 #include "libraft/net/net_context.h"
-#include "libraft/net/proposal_bypass.h"
 #include "libraft/net/sender.h"
 #include "libraft/socket/lookup.h"
 
 namespace raft {
+
+/// Exponential backoff for reconnects.
+/// The delay doubles from `min` to `max`. Each delay is shortened by a random part of up to one half, so that
+/// members that lost their connections at the same time do not reconnect at the same time. Requires 0 < min
+/// <= max.
+class Backoff {
+ public:
+  Backoff(std::chrono::milliseconds min, std::chrono::milliseconds max, Random random)
+      : min_(min), max_(max), next_(min), random_(random) {}
+
+  std::chrono::milliseconds next() {
+    const auto delay = next_;
+    next_ = std::min(next_ * 2, max_);
+    const auto half = static_cast<std::uint64_t>(delay.count() / 2);
+    return delay - std::chrono::milliseconds(random_.below(half + 1));
+  }
+  void reset() { next_ = min_; }
+
+ private:
+  const std::chrono::milliseconds min_;
+  const std::chrono::milliseconds max_;
+  std::chrono::milliseconds next_;
+  Random random_;
+};
+
+/// Lets small proposals pass a large one on their way to the leader.
+/// On a slow link, a large proposal occupies the connection for entries for seconds, and the writes of all
+/// other clients of this member would wait behind it. They may use the connection for heartbeats instead, but
+/// only with a small fraction of its bytes, so that they do not delay those. Thread-safe.
+class ProposalBypass {
+ public:
+  static constexpr std::size_t kLargeBytes = 64U << 10U;
+  static constexpr std::size_t kFraction = 32;
+
+  /// Must be called for all messages for ConnectionKind::kEntries. Returns whether these take the other way.
+  bool admits(const std::vector<Message>& messages) {
+    std::size_t bytes = 0;
+    for (const Message& message : messages) {
+      const auto* const forward = std::get_if<ForwardProposals>(&message);
+      if (forward == nullptr) return false;
+      for (const SharedBytes& payload : forward->payloads) bytes += payload ? payload->size() : 0;
+    }
+    if (bytes >= kLargeBytes) {
+      bytes_left_ = bytes / kFraction;
+      return false;
+    }
+    std::size_t left = bytes_left_;
+    return bytes < left && bytes_left_.compare_exchange_strong(left, left - bytes);
+  }
+
+ private:
+  std::atomic<std::size_t> bytes_left_ = 0;
+};
 
 /// Owned by the transport and by its own pending operations.
 class Peer : public std::enable_shared_from_this<Peer> {

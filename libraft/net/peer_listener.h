@@ -10,15 +10,17 @@
 #include <vector>
 
 #include "libraft/base/result.h"
-#include "libraft/net/incoming_connection.h"
+#include "libraft/net/handshake.h"
 #include "libraft/net/net_context.h"
 #include "libraft/socket/listener.h"
 
 namespace raft {
 
+class IncomingConnection;
+
 /// open must be called before the I/O thread starts. All other methods must be called on the I/O thread,
 /// except bound_ports.
-class PeerListener : private IncomingConnectionEvents {
+class PeerListener {
  public:
   /// Without `tls`, connections are not encrypted. `on_peer_connected` is called with the ID of every peer
   /// whose connection was accepted.
@@ -37,12 +39,15 @@ class PeerListener : private IncomingConnectionEvents {
   /// Closes all sockets and connections.
   void stop();
 
+  /// The handshake of `connection` is complete. No message from `peer` has been delivered yet.
+  void on_accepted(IncomingConnection& connection, NodeId peer);
+  /// `connection` is closed. This is the last call for it.
+  void on_closed(IncomingConnection& connection);
+
  private:
   void admit(std::unique_ptr<Stream> stream, const std::string& remote);
   bool make_room();
   void close(NodeId peer, ConnectionKind kind);
-  void on_accepted(IncomingConnection& connection, NodeId peer) override;
-  void on_closed(IncomingConnection& connection) override;
 
   boost::asio::io_context& io_;
   NetContext& context_;

@@ -89,7 +89,7 @@ void PeerPort::dial() {
   }
 }
 
-/// The other side does what libraft/net/incoming_connection.cc does.
+/// The other side does what libraft/net/peer_listener.cc does.
 void PeerPort::shake_hands(raft::NodeId id, Peer& peer, const Server& other) {
   const raft::AsioTransportOptions& its = other.port()->options_;
   const raft::Hello hello{.cluster_id = options_.cluster_id, .sender = options_.self, .receiver = id};

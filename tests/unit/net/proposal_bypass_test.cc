@@ -1,6 +1,6 @@
-#include "libraft/net/proposal_bypass.h"
-
 #include <gtest/gtest.h>
+
+#include "libraft/net/peer.h"
 
 namespace raft {
 namespace {

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "libraft/net/backoff.h"
-#include "libraft/net/deduplicated_log.h"
+#include "libraft/net/net_context.h"
+#include "libraft/net/peer.h"
 
 namespace raft {
 namespace {

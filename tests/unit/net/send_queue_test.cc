@@ -1,8 +1,7 @@
-#include "libraft/net/send_queue.h"
-
 #include <gtest/gtest.h>
 
 #include "libraft/net/codec.h"
+#include "libraft/net/sender.h"
 #include "tests/unit/net/sample_messages.h"
 
 namespace raft {

@@ -7,7 +7,7 @@
 
 #include "libraft/net/codec.h"
 #include "libraft/net/handshake.h"
-#include "libraft/net/liveness.h"
+#include "libraft/net/outgoing_connection.h"
 #include "tests/unit/net/member.h"
 #include "tests/unit/net/raw_socket.h"
 #include "tests/unit/net/sample_messages.h"

@@ -5,7 +5,7 @@
 
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
-#include "libraft/disk/no_logger.h"
+#include "libraft/disk/files.h"
 
 namespace raft {
 namespace {

@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "libraft/disk/file_names.h"
-#include "libraft/disk/log_fragment.h"
+#include "libraft/disk/log_format.h"
 #include "libraft/disk/read_ahead.h"
 
 namespace raft {

@@ -1,8 +1,9 @@
-// The file operations of the Env in disk_env.cc.
+// The file operations of the Env in disk_env.cc, and the logger of all Envs.
 #pragma once
 
 #include <leveldb/env.h>
 
+#include <cstdarg>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -49,5 +50,11 @@ leveldb::Status open_writable(const std::string& path, FileUse use, const DiskOp
 /// Opens `path` for reading with pread. A disk error is then returned as a status, whereas it would end the
 /// process if the file were mapped into memory (libraft/disk/README.md#f7).
 leveldb::Status open_random(const std::string& path, leveldb::RandomAccessFile** file);
+
+/// Discards LevelDB's own LOG, which contains nothing that its error codes do not report.
+class NoLogger final : public leveldb::Logger {
+ public:
+  void Logv(const char* /*format*/, std::va_list /*arguments*/) override {}
+};
 
 }  // namespace raft

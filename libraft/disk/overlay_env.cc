@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "libraft/disk/file_names.h"
-#include "libraft/disk/log_tail.h"
-#include "libraft/disk/no_logger.h"
+#include "libraft/disk/files.h"
+#include "libraft/disk/log_format.h"
 
 namespace raft {
 namespace {

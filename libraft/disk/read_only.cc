@@ -6,7 +6,6 @@
 
 #include "libraft/disk/database.h"
 #include "libraft/disk/overlay_env.h"
-#include "libraft/disk/salvage.h"
 
 namespace raft {
 
@@ -21,22 +20,9 @@ Result<std::unique_ptr<ReadOnlyDatabase>> ReadOnlyDatabase::open(leveldb::Env& e
     ASSIGN_OR_RETURN(truncated_files, repair_logs(*overlay, path, mode));
     return fail(ErrorCode::kNotFound, path, "contains no database");
   }
-  auto database = open_database(options, path, mode, &truncated_files);
-  if (!database) return fail(std::move(database.error()));
-  return std::make_unique<ReadOnlyDatabase>(std::move(overlay), path, std::move(*database),
+  ASSIGN_OR_RETURN(auto database, open_database(options, path, mode, &truncated_files));
+  return std::make_unique<ReadOnlyDatabase>(std::move(overlay), path, std::move(database),
                                             std::move(truncated_files));
-}
-
-Result<std::unique_ptr<ReadOnlyDatabase>> ReadOnlyDatabase::open_damaged(leveldb::Env& env,
-                                                                         const std::string& path,
-                                                                         LogRecoveryMode mode) {
-  auto overlay = std::make_unique<OverlayEnv>(&env);
-  RETURN_IF_ERROR(to_result(overlay->pin(path), path));
-  if (mode == LogRecoveryMode::kPointInTime) RETURN_IF_ERROR(truncate_damaged_logs(*overlay, path));
-  auto database = salvage_database(*overlay, path);
-  if (!database) return fail(std::move(database.error()));
-  return std::make_unique<ReadOnlyDatabase>(std::move(overlay), path, std::move(*database),
-                                            std::vector<TruncatedFile>());
 }
 
 ReadOnlyDatabase::ReadOnlyDatabase(std::unique_ptr<OverlayEnv> overlay, std::string path,

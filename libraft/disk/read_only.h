@@ -27,7 +27,7 @@ class RAFT_EXPORT ReadOnlyDatabase {
   /// memory.
   static Result<std::unique_ptr<ReadOnlyDatabase>> open(leveldb::Env& env, const std::string& path,
                                                         LogRecoveryMode mode);
-  /// Opens a damaged database with everything that can still be read, in memory; see salvage_database(). With
+  /// Opens a damaged database with everything that can still be read, in memory; see salvage.cc. With
   /// kPointInTime, the log ends at the first damage; otherwise the records after it are read too. Old values
   /// of keys may reappear, and records that were damaged may contain wrong bytes, so the caller needs
   /// checksums of its own. kNotFound if there are no files of a database.

@@ -9,12 +9,45 @@
 #include "libraft/base/bytes.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
-#include "libraft/disk/log_tail.h"
-#include "libraft/disk/manifest.h"
-#include "libraft/disk/write_batch.h"
+#include "libraft/disk/log_format.h"
 
 namespace raft {
 namespace {
+
+/// The tags in LevelDB's version_edit.cc. Tag 8 is no longer used.
+enum Tag : std::uint64_t {
+  kComparator = 1,
+  kLogNumber = 2,
+  kNextFileNumber = 3,
+  kLastSequence = 4,
+  kCompactPointer = 5,
+  kDeletedFile = 6,
+  kNewFile = 7,
+  kPrevLogNumber = 9,
+};
+
+/// Leaves out the sequence number and the type that follow a key in a table.
+std::string read_key(ByteReader& reader) {
+  constexpr std::size_t kSuffixBytes = 8;
+  const std::string_view key = reader.bytes();
+  return std::string(key.substr(0, key.size() - std::min(key.size(), kSuffixBytes)));
+}
+
+void read_deleted_file(ByteReader& reader, Manifest& manifest) {
+  (void)reader.varint();
+  const std::uint64_t number = reader.varint();
+  manifest.tables.erase(number);
+  manifest.replaced.insert(number);
+}
+
+/// A table that moves to another level is deleted and added again in the same record.
+void read_new_file(ByteReader& reader, Manifest& manifest) {
+  const std::uint64_t level = reader.varint();
+  const std::uint64_t number = reader.varint();
+  manifest.tables[number] = {
+      .level = level, .bytes = reader.varint(), .first_key = read_key(reader), .last_key = read_key(reader)};
+  manifest.replaced.erase(number);
+}
 
 Result<std::string> read_file(leveldb::Env& env, const std::string& path) {
   std::string bytes;
@@ -199,6 +232,42 @@ Result<void> reject_missing_current(leveldb::Env& env, const std::string& direct
 }
 
 }  // namespace
+
+bool apply_manifest_record(std::string_view record, Manifest& manifest) {
+  ByteReader reader(record);
+  while (reader.ok() && !reader.rest().empty()) {
+    switch (reader.varint()) {
+      case kComparator:
+        (void)reader.bytes();
+        break;
+      case kLogNumber:
+        manifest.oldest_log = reader.varint();
+        break;
+      case kNextFileNumber:
+        (void)reader.varint();
+        break;
+      case kLastSequence:
+        manifest.last_sequence = reader.varint();
+        break;
+      case kPrevLogNumber:
+        manifest.newest_log = reader.varint();
+        break;
+      case kCompactPointer:
+        (void)reader.varint();
+        (void)reader.bytes();
+        break;
+      case kDeletedFile:
+        read_deleted_file(reader, manifest);
+        break;
+      case kNewFile:
+        read_new_file(reader, manifest);
+        break;
+      default:
+        return false;
+    }
+  }
+  return reader.ok();
+}
 
 Error damaged_log_file(const std::string& path, std::uint64_t offset) {
   return {ErrorCode::kCorruption, path,

@@ -6,8 +6,7 @@
 
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
-#include "libraft/disk/log_fragment.h"
-#include "libraft/disk/write_batch.h"
+#include "libraft/disk/log_format.h"
 #include "libraft/log/record.h"
 #include "libraft/log/segment.h"
 #include "libraft/log/segment_list.h"

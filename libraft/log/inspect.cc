@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "libraft/disk/database.h"
-#include "libraft/disk/log_tail.h"
+#include "libraft/disk/log_format.h"
 #include "libraft/disk/read_only.h"
 #include "libraft/log/segment.h"
 #include "libraft/log/segment_list.h"

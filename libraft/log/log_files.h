@@ -14,7 +14,7 @@
 
 #include "libraft/base/result.h"
 #include "libraft/core/types.h"
-#include "libraft/disk/log_fragment.h"
+#include "libraft/disk/log_format.h"
 #include "libraft/log/record.h"
 
 namespace leveldb {

@@ -32,7 +32,7 @@ inline constexpr std::uint8_t kEntryFormatWithTime = 2;
 /// The first byte of a state record with a commit index.
 inline constexpr std::uint8_t kStateFormatWithCommit = 2;
 /// The last byte of every state record, and so of every batch that is written to the log. If it is missing,
-/// the batch is incomplete (libraft/disk/log_tail.h, RecordEnd::kNeverZero).
+/// the batch is incomplete (libraft/disk/log_format.h, RecordEnd::kNeverZero).
 inline constexpr std::uint8_t kEndMark = 0xa5;
 
 /// An entry and its position in the hash chain. The hash of each record covers the hash of the previous one,

@@ -7,9 +7,8 @@
 #include <utility>
 
 #include "libraft/disk/database.h"
-#include "libraft/disk/log_tail.h"
+#include "libraft/disk/log_format.h"
 #include "libraft/disk/overlay_env.h"
-#include "libraft/disk/write_batch.h"
 #include "libraft/log/segment.h"
 #include "libraft/log/segment_list.h"
 

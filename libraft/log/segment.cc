@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "libraft/disk/database.h"
-#include "libraft/disk/log_fragment.h"
+#include "libraft/disk/log_format.h"
 #include "libraft/disk/repair.h"
 #include "libraft/log/record.h"
 #include "libraft/log/segment_list.h"

@@ -11,7 +11,7 @@
 #include "libraft/base/checksum.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
-#include "libraft/disk/log_tail.h"
+#include "libraft/disk/log_format.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/log/segment.h"
 

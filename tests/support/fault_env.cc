@@ -6,7 +6,7 @@
 #include <deque>
 #include <utility>
 
-#include "libraft/disk/no_logger.h"
+#include "libraft/disk/files.h"
 
 namespace raft::testing {
 namespace {

@@ -21,8 +21,7 @@
 
 #include "libraft/disk/database.h"
 #include "libraft/disk/gradual_release.h"
-#include "libraft/disk/log_fragment.h"
-#include "libraft/disk/log_tail.h"
+#include "libraft/disk/log_format.h"
 #include "libraft/disk/repair.h"
 #include "tests/support/descriptor_limit.h"
 #include "tests/support/temporary_directory.h"

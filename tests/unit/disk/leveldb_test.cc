@@ -8,7 +8,7 @@
 #include <string>
 
 #include "libraft/disk/database.h"
-#include "libraft/disk/log_tail.h"
+#include "libraft/disk/log_format.h"
 #include "libraft/disk/tables.h"
 #include "tests/support/fault_env.h"
 

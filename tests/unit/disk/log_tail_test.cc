@@ -1,5 +1,3 @@
-#include "libraft/disk/log_tail.h"
-
 #include <gtest/gtest.h>
 #include <leveldb/db.h>
 
@@ -10,7 +8,7 @@
 
 #include "libraft/base/random.h"
 #include "libraft/disk/crc32c.h"
-#include "libraft/disk/log_fragment.h"
+#include "libraft/disk/log_format.h"
 #include "tests/support/fault_env.h"
 
 namespace raft {

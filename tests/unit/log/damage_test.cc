@@ -6,8 +6,7 @@
 #include <algorithm>
 
 #include "libraft/disk/database.h"
-#include "libraft/disk/log_tail.h"
-#include "libraft/disk/write_batch.h"
+#include "libraft/disk/log_format.h"
 #include "libraft/log/record.h"
 #include "libraft/log/recover.h"
 #include "tests/support/log_script.h"

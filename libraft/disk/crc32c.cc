@@ -7,10 +7,6 @@
 namespace raft {
 namespace {
 
-constexpr std::uint32_t shifted(std::uint32_t value) {
-  return (value >> 1U) ^ ((value & 1U) != 0 ? 0x82f63b78U : 0U);
-}
-
 /// tables[k][b] is the effect of byte b on the CRC register if k more bytes follow it. With it, eight bytes
 /// are processed at once.
 using Tables = std::array<std::array<std::uint32_t, 256>, 8>;
@@ -19,7 +15,7 @@ constexpr Tables make_tables() {
   Tables tables{};
   for (std::uint32_t byte = 0; byte < 256; ++byte) {
     std::uint32_t value = byte;
-    for (int bit = 0; bit < 8; ++bit) value = shifted(value);
+    for (int bit = 0; bit < 8; ++bit) value = crc32c_shift(value);
     tables[0][byte] = value;
   }
   for (std::size_t k = 1; k < tables.size(); ++k) {
@@ -57,11 +53,6 @@ __attribute__((target("sse4.2"))) std::uint32_t extend_with_instruction(std::uin
   for (const char c : bytes) narrow = __builtin_ia32_crc32qi(narrow, static_cast<std::uint8_t>(c));
   return ~narrow;
 }
-
-bool has_instruction() {
-  static const bool has = __builtin_cpu_supports("sse4.2") != 0;
-  return has;
-}
 #endif
 
 }  // namespace
@@ -79,22 +70,18 @@ std::uint32_t crc32c(std::string_view bytes) {
 
 std::uint32_t crc32c_extend(std::uint32_t crc, std::string_view bytes) {
 #if defined(__x86_64__)
-  if (has_instruction()) return extend_with_instruction(crc, bytes);
+  static const bool has_instruction = __builtin_cpu_supports("sse4.2") != 0;
+  if (has_instruction) return extend_with_instruction(crc, bytes);
 #endif
   return crc32c_with_tables(crc, bytes);
 }
 
-std::uint32_t crc32c_shift(std::uint32_t difference) {
-  return shifted(difference);
-}
-
 std::uint32_t mask_crc(std::uint32_t crc) {
-  return ((crc >> 15U) | (crc << 17U)) + 0xa282ead8U;
+  return std::rotr(crc, 15) + 0xa282ead8U;
 }
 
 std::uint32_t unmask_crc(std::uint32_t stored) {
-  const std::uint32_t rotated = stored - 0xa282ead8U;
-  return (rotated >> 17U) | (rotated << 15U);
+  return std::rotl(stored - 0xa282ead8U, 15);
 }
 
 }  // namespace raft

@@ -15,7 +15,9 @@ RAFT_EXPORT std::uint32_t crc32c_extend(std::uint32_t crc, std::string_view byte
 std::uint32_t crc32c_with_tables(std::uint32_t crc, std::string_view bytes);
 /// `difference` is the XOR of two CRC registers. Returns their difference after one more bit, the same for
 /// both, was processed.
-std::uint32_t crc32c_shift(std::uint32_t difference);
+constexpr std::uint32_t crc32c_shift(std::uint32_t difference) {
+  return (difference >> 1U) ^ ((difference & 1U) != 0 ? 0x82f63b78U : 0U);
+}
 /// LevelDB stores CRCs in a masked form (rotated, with a constant added), because the CRC of data that
 /// contains CRCs is weak.
 std::uint32_t mask_crc(std::uint32_t crc);

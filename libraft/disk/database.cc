@@ -5,6 +5,7 @@
 #include <leveldb/iterator.h>
 #include <leveldb/table.h>
 
+#include <algorithm>
 #include <optional>
 #include <set>
 #include <string_view>
@@ -52,32 +53,6 @@ leveldb::Status check_end_of_table(const leveldb::RandomAccessFile& file, std::u
   return mask_crc(crc32c(covered)) == crc ? status : damaged();
 }
 
-leveldb::Status read_table(leveldb::Env& env, const std::string& path, bool with_rows = true) {
-  std::uint64_t bytes = 0;
-  leveldb::RandomAccessFile* file = nullptr;
-  leveldb::Status status = env.GetFileSize(path, &bytes);
-  if (status.ok()) status = env.NewRandomAccessFile(path, &file);
-  const std::unique_ptr<leveldb::RandomAccessFile> owned(file);
-  if (status.ok()) status = check_end_of_table(*file, bytes);
-  leveldb::Table* opened = nullptr;
-  if (status.ok()) status = leveldb::Table::Open(database_options(&env), file, bytes, &opened);
-  const std::unique_ptr<leveldb::Table> table(opened);
-  if (!status.ok() || !with_rows) return status;
-  const std::unique_ptr<leveldb::Iterator> rows(table->NewIterator(read_options()));
-  for (rows->SeekToFirst(); rows->Valid();) rows->Next();
-  return rows->status();
-}
-
-Result<std::set<std::uint64_t>> log_file_numbers(leveldb::Env& env, const std::string& path) {
-  std::vector<std::string> names;
-  RETURN_IF_ERROR(to_result(env.GetChildren(path, &names), path));
-  std::set<std::uint64_t> numbers;
-  for (const std::string& name : names) {
-    if (const auto number = file_number(name, "", ".log")) numbers.insert(*number);
-  }
-  return numbers;
-}
-
 }  // namespace
 
 leveldb::Options database_options(leveldb::Env* env) {
@@ -119,6 +94,29 @@ Result<void> to_result(const leveldb::Status& status, const std::string& where) 
   return fail(database_error(status, where));
 }
 
+Result<std::string> read_file(leveldb::Env& env, const std::string& path) {
+  std::string bytes;
+  RETURN_IF_ERROR(to_result(leveldb::ReadFileToString(&env, path, &bytes), path));
+  return bytes;
+}
+
+Result<std::vector<std::string>> names_in(leveldb::Env& env, const std::string& directory) {
+  std::vector<std::string> names;
+  RETURN_IF_ERROR(to_result(env.GetChildren(directory, &names), directory));
+  return names;
+}
+
+Result<std::vector<std::uint64_t>> numbers_in(leveldb::Env& env, const std::string& directory,
+                                              std::string_view prefix, std::string_view suffix) {
+  ASSIGN_OR_RETURN(const auto names, names_in(env, directory));
+  std::vector<std::uint64_t> numbers;
+  for (const std::string& name : names) {
+    if (const auto number = file_number(name, prefix, suffix)) numbers.push_back(*number);
+  }
+  std::ranges::sort(numbers);
+  return numbers;
+}
+
 Result<void> replace_file(leveldb::Env& env, const std::string& path, const std::string& temporary,
                           std::string_view content) {
   leveldb::WritableFile* opened = nullptr;
@@ -134,10 +132,9 @@ Result<void> replace_file(leveldb::Env& env, const std::string& path, const std:
 Result<std::unique_ptr<leveldb::DB>> open_database(const leveldb::Options& options, const std::string& path,
                                                    LogRecoveryMode mode,
                                                    std::vector<TruncatedFile>* truncated_files) {
-  auto repaired = repair_logs(*options.env, path, mode);
-  if (!repaired) return fail(std::move(repaired.error()));
+  ASSIGN_OR_RETURN(const auto repaired, repair_logs(*options.env, path, mode));
   if (truncated_files != nullptr)
-    truncated_files->insert(truncated_files->end(), repaired->begin(), repaired->end());
+    truncated_files->insert(truncated_files->end(), repaired.begin(), repaired.end());
   leveldb::DB* opened = nullptr;
   const leveldb::Status status = leveldb::DB::Open(options, path, &opened);
   std::unique_ptr<leveldb::DB> database(opened);
@@ -154,9 +151,9 @@ Result<void> flush_database(leveldb::Env& env, const std::string& path, leveldb:
   constexpr int kAttemptsMax = 100;
   std::optional<std::uint64_t> needed;  // the newest log file that has earlier writes
   for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
-    ASSIGN_OR_RETURN(const auto numbers, log_file_numbers(env, path));
-    if (!numbers.empty() && !needed) needed = *numbers.rbegin();
-    if (!numbers.empty() && *numbers.begin() > *needed) return {};
+    ASSIGN_OR_RETURN(const auto numbers, numbers_in(env, path, "", ".log"));
+    if (!numbers.empty() && !needed) needed = numbers.back();
+    if (!numbers.empty() && numbers.front() > *needed) return {};
     leveldb::WriteBatch nothing;  // if LevelDB has stopped, a write tells why
     if (attempt > 0) RETURN_IF_ERROR(to_result(database.Write({}, &nothing), path));
     const leveldb::Slice nowhere;
@@ -165,18 +162,25 @@ Result<void> flush_database(leveldb::Env& env, const std::string& path, leveldb:
   return fail(ErrorCode::kIo, path, "LevelDB does not write its buffer to a table");
 }
 
-Result<void> check_table(leveldb::Env& env, const std::string& path) {
-  return to_result(read_table(env, path), path);
-}
-
-Result<void> check_table_index(leveldb::Env& env, const std::string& path) {
-  return to_result(read_table(env, path, false), path);
+leveldb::Status read_table(leveldb::Env& env, const std::string& path, bool with_rows) {
+  std::uint64_t bytes = 0;
+  leveldb::RandomAccessFile* file = nullptr;
+  leveldb::Status status = env.GetFileSize(path, &bytes);
+  if (status.ok()) status = env.NewRandomAccessFile(path, &file);
+  const std::unique_ptr<leveldb::RandomAccessFile> owned(file);
+  if (status.ok()) status = check_end_of_table(*file, bytes);
+  leveldb::Table* opened = nullptr;
+  if (status.ok()) status = leveldb::Table::Open(database_options(&env), file, bytes, &opened);
+  const std::unique_ptr<leveldb::Table> table(opened);
+  if (!status.ok() || !with_rows) return status;
+  const std::unique_ptr<leveldb::Iterator> rows(table->NewIterator(read_options()));
+  for (rows->SeekToFirst(); rows->Valid();) rows->Next();
+  return rows->status();
 }
 
 Result<void> check_tables(leveldb::Env& env, const std::string& directory, leveldb::DB* open) {
   const auto used = open == nullptr ? std::nullopt : std::optional(tables_in_use(*open));
-  std::vector<std::string> names;
-  RETURN_IF_ERROR(to_result(env.GetChildren(directory, &names), directory));
+  ASSIGN_OR_RETURN(auto names, names_in(env, directory));
   for (const std::string& name : names) {
     const auto number = table_number(name);
     if (!number || (used && !used->contains(*number))) continue;

@@ -32,6 +32,16 @@ RAFT_EXPORT leveldb::ReadOptions scan_options();
 RAFT_EXPORT Result<void> to_result(const leveldb::Status& status, const std::string& where);
 RAFT_EXPORT Error database_error(const leveldb::Status& status, const std::string& where);
 
+inline std::string_view as_view(const leveldb::Slice& slice) {
+  return {slice.data(), slice.size()};
+}
+
+Result<std::string> read_file(leveldb::Env& env, const std::string& path);
+Result<std::vector<std::string>> names_in(leveldb::Env& env, const std::string& directory);
+/// Returns the file_number() of all names in `directory` that have one, in ascending order.
+Result<std::vector<std::uint64_t>> numbers_in(leveldb::Env& env, const std::string& directory,
+                                              std::string_view prefix, std::string_view suffix);
+
 /// Replaces a file atomically: writes and syncs `content` to the file `temporary`, and renames that to
 /// `path`.
 RAFT_EXPORT Result<void> replace_file(leveldb::Env& env, const std::string& path,
@@ -48,10 +58,8 @@ RAFT_EXPORT Result<std::unique_ptr<leveldb::DB>> open_database(
 /// meanwhile. Requires an Env with a background thread.
 RAFT_EXPORT Result<void> flush_database(leveldb::Env& env, const std::string& path, leveldb::DB& database);
 
-/// Reads a table file. Returns kCorruption if it is damaged.
-Result<void> check_table(leveldb::Env& env, const std::string& path);
-/// The same for only its index and its footer.
-Result<void> check_table_index(leveldb::Env& env, const std::string& path);
+/// Reads a table file, or only its index and its footer. Returns Corruption if it is damaged.
+leveldb::Status read_table(leveldb::Env& env, const std::string& path, bool with_rows = true);
 
 /// Reads all tables of the database in `directory`. Returns an error that names the first damaged one, since
 /// LevelDB's own errors do not name the file. If the database is open, it must be passed as `open`: then only

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "libraft/base/units.h"
+
 namespace raft {
 
 std::optional<std::uint64_t> file_number(std::string_view name, std::string_view prefix,
@@ -10,11 +12,7 @@ std::optional<std::uint64_t> file_number(std::string_view name, std::string_view
   if (!name.starts_with(prefix) || !name.ends_with(suffix) || name.size() <= prefix.size() + suffix.size()) {
     return std::nullopt;
   }
-  const std::string_view digits = name.substr(prefix.size(), name.size() - prefix.size() - suffix.size());
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-  if (error != std::errc() || end != digits.data() + digits.size()) return std::nullopt;
-  return number;
+  return parse_number<std::uint64_t>(name.substr(prefix.size(), name.size() - prefix.size() - suffix.size()));
 }
 
 std::string numbered_name(std::string_view prefix, std::uint64_t number, std::string_view suffix) {

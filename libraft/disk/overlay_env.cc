@@ -17,36 +17,12 @@ using leveldb::Slice;
 using leveldb::Status;
 using Bytes = std::shared_ptr<std::string>;
 
-class MemorySequentialFile final : public leveldb::SequentialFile {
- public:
-  explicit MemorySequentialFile(Bytes bytes) : bytes_(std::move(bytes)) {}
-
-  Status Read(std::size_t n, Slice* result, char* scratch) override {
-    const std::size_t count = std::min(n, bytes_->size() - at_);
-    std::memcpy(scratch, bytes_->data() + at_, count);
-    at_ += count;
-    *result = Slice(scratch, count);
-    return Status::OK();
-  }
-  Status Skip(std::uint64_t n) override {
-    at_ += std::min<std::size_t>(n, bytes_->size() - at_);
-    return Status::OK();
-  }
-
- private:
-  const Bytes bytes_;
-  std::size_t at_ = 0;
-};
-
 class MemoryRandomFile final : public leveldb::RandomAccessFile {
  public:
   explicit MemoryRandomFile(Bytes bytes) : bytes_(std::move(bytes)) {}
 
   Status Read(std::uint64_t offset, std::size_t n, Slice* result, char* scratch) const override {
-    const std::size_t from = std::min<std::size_t>(offset, bytes_->size());
-    const std::size_t count = std::min(n, bytes_->size() - from);
-    std::memcpy(scratch, bytes_->data() + from, count);
-    *result = Slice(scratch, count);
+    *result = Slice(scratch, bytes_->copy(scratch, n, std::min<std::size_t>(offset, bytes_->size())));
     return Status::OK();
   }
 
@@ -235,49 +211,45 @@ void OverlayEnv::close() {
   std::unique_lock lock(mutex_);
   closed_ = true;
   while (!deferred_work_.empty()) {
-    const Work work = deferred_work_.back();
+    const auto work = deferred_work_.back();
     deferred_work_.pop_back();
     lock.unlock();
-    work.function(work.argument);
+    work();
     lock.lock();
   }
 }
 
-OverlayEnv::Bytes OverlayEnv::find(const std::string& path) const {
-  const auto found = contents_.find(path);
-  return found == contents_.end() ? nullptr : found->second;
+/// `file` is null if only the target has the file.
+OverlayEnv::OpenFile OverlayEnv::find(const std::string& path) const {
+  if (const auto content = contents_.find(path); content != contents_.end())
+    return {.file = std::make_shared<MemoryRandomFile>(content->second), .bytes = content->second->size()};
+  const auto open = open_files_.find(path);
+  return open == open_files_.end() ? OpenFile() : open->second;
+}
+
+/// Sets `result` to what `use` returns for a file of this Env. For other files, calls `of_target` instead.
+template <class T, class Use>
+Status OverlayEnv::access(const std::string& path, T* result,
+                          Status (Env::*of_target)(const std::string&, T*), Use use) {
+  *result = {};
+  std::lock_guard lock(mutex_);
+  if (closed_) return closed_status(path);
+  if (is_hidden(path)) return Status::NotFound(path, "does not exist");
+  const OpenFile open = find(path);
+  if (open.file == nullptr) return (target()->*of_target)(path, result);
+  *result = use(open);
+  return Status::OK();
 }
 
 Status OverlayEnv::NewSequentialFile(const std::string& path, leveldb::SequentialFile** file) {
-  *file = nullptr;
-  std::lock_guard lock(mutex_);
-  if (closed_) return closed_status(path);
-  if (is_hidden(path)) return Status::NotFound(path, "does not exist");
-  if (const Bytes bytes = find(path)) {
-    *file = std::make_unique<MemorySequentialFile>(bytes).release();
-    return Status::OK();
-  }
-  const auto open = open_files_.find(path);
-  if (open == open_files_.end() || open->second.file == nullptr)
-    return target()->NewSequentialFile(path, file);
-  *file = std::make_unique<SharedSequentialFile>(open->second.file).release();
-  return Status::OK();
+  return access(path, file, &Env::NewSequentialFile, [](const OpenFile& open) {
+    return std::make_unique<SharedSequentialFile>(open.file).release();
+  });
 }
 
 Status OverlayEnv::NewRandomAccessFile(const std::string& path, leveldb::RandomAccessFile** file) {
-  *file = nullptr;
-  std::lock_guard lock(mutex_);
-  if (closed_) return closed_status(path);
-  if (is_hidden(path)) return Status::NotFound(path, "does not exist");
-  if (const Bytes bytes = find(path)) {
-    *file = std::make_unique<MemoryRandomFile>(bytes).release();
-    return Status::OK();
-  }
-  const auto open = open_files_.find(path);
-  if (open == open_files_.end() || open->second.file == nullptr)
-    return target()->NewRandomAccessFile(path, file);
-  *file = std::make_unique<SharedRandomFile>(open->second.file).release();
-  return Status::OK();
+  return access(path, file, &Env::NewRandomAccessFile,
+                [](const OpenFile& open) { return std::make_unique<SharedRandomFile>(open.file).release(); });
 }
 
 Status OverlayEnv::NewWritableFile(const std::string& path, leveldb::WritableFile** file) {
@@ -299,7 +271,7 @@ Status OverlayEnv::NewAppendableFile(const std::string& path, leveldb::WritableF
 bool OverlayEnv::FileExists(const std::string& path) {
   std::lock_guard lock(mutex_);
   if (is_hidden(path)) return false;
-  return find(path) != nullptr || open_files_.contains(path) || target()->FileExists(path);
+  return contents_.contains(path) || open_files_.contains(path) || target()->FileExists(path);
 }
 
 Status OverlayEnv::GetChildren(const std::string& directory, std::vector<std::string>* names) {
@@ -326,19 +298,7 @@ Status OverlayEnv::GetChildren(const std::string& directory, std::vector<std::st
 }
 
 Status OverlayEnv::GetFileSize(const std::string& path, std::uint64_t* bytes) {
-  std::lock_guard lock(mutex_);
-  if (closed_) return closed_status(path);
-  if (is_hidden(path)) return Status::NotFound(path, "does not exist");
-  const Bytes found = find(path);
-  const auto open = open_files_.find(path);
-  if (found != nullptr) {
-    *bytes = found->size();
-  } else if (open != open_files_.end() && open->second.file != nullptr) {
-    *bytes = open->second.bytes;
-  } else {
-    return target()->GetFileSize(path, bytes);
-  }
-  return Status::OK();
+  return access(path, bytes, &Env::GetFileSize, [](const OpenFile& open) { return open.bytes; });
 }
 
 Status OverlayEnv::RemoveFile(const std::string& path) {
@@ -364,12 +324,11 @@ Status OverlayEnv::RemoveDir(const std::string& path) {
 /// LevelDB and repair_logs only rename files that they have just written.
 Status OverlayEnv::RenameFile(const std::string& from, const std::string& to) {
   std::lock_guard lock(mutex_);
-  const Bytes bytes = find(from);
-  if (bytes == nullptr) return Status::NotSupported(from, "was not written here");
-  contents_.erase(from);
+  const auto content = contents_.extract(from);
+  if (!content) return Status::NotSupported(from, "was not written here");
   removed_.insert(from);
   removed_.erase(to);
-  contents_[to] = bytes;
+  contents_[to] = content.mapped();
   return Status::OK();
 }
 
@@ -394,7 +353,7 @@ void OverlayEnv::Schedule(void (*function)(void*), void* argument) {
     return;
   }
   std::lock_guard lock(mutex_);
-  deferred_work_.push_back({function, argument});
+  deferred_work_.emplace_back([function, argument] { function(argument); });
 }
 
 }  // namespace raft

@@ -3,6 +3,7 @@
 
 #include <leveldb/env.h>
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -74,14 +75,12 @@ class RAFT_EXPORT OverlayEnv final : public leveldb::EnvWrapper {
     std::map<std::string, OpenFile> open;
   };
 
-  struct Work {
-    void (*function)(void*);
-    void* argument;
-  };
-
   leveldb::Status read_files(const std::string& directory, Writer writer, Files& files);
   leveldb::Status open_file(const std::string& path, OpenFile& open);
-  Bytes find(const std::string& path) const;
+  OpenFile find(const std::string& path) const;
+  template <class T, class Use>
+  leveldb::Status access(const std::string& path, T* result,
+                         leveldb::Status (Env::*of_target)(const std::string&, T*), Use use);
   bool is_pinned(const std::string& path) const;
   bool is_hidden(const std::string& path) const;
 
@@ -91,7 +90,7 @@ class RAFT_EXPORT OverlayEnv final : public leveldb::EnvWrapper {
   std::map<std::string, OpenFile> open_files_;
   std::set<std::string> pinned_;
   std::set<std::string> removed_;
-  std::vector<Work> deferred_work_;
+  std::vector<std::function<void()>> deferred_work_;
   bool closed_ = false;
 };
 

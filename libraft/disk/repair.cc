@@ -49,12 +49,6 @@ void read_new_file(ByteReader& reader, Manifest& manifest) {
   manifest.replaced.erase(number);
 }
 
-Result<std::string> read_file(leveldb::Env& env, const std::string& path) {
-  std::string bytes;
-  RETURN_IF_ERROR(to_result(leveldb::ReadFileToString(&env, path, &bytes), path));
-  return bytes;
-}
-
 /// Returns a name of the form NUMBER.dbtmp, which LevelDB treats as a temporary file and removes if it is
 /// left behind.
 std::string temporary_name(const std::string& path) {
@@ -102,12 +96,6 @@ Result<InspectedManifest> inspect_manifest(leveldb::Env& env, const std::string&
   if (tail.damaged_at)
     manifest.truncated = TruncatedFile{path, tail.valid_bytes, tail.used_bytes - tail.valid_bytes};
   return manifest;
-}
-
-Result<std::vector<std::string>> names_in(leveldb::Env& env, const std::string& directory) {
-  std::vector<std::string> names;
-  RETURN_IF_ERROR(to_result(env.GetChildren(directory, &names), directory));
-  return names;
 }
 
 /// Returns the log files that LevelDB will replay, oldest first.

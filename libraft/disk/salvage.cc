@@ -109,8 +109,7 @@ void for_each_entry(std::string_view block,
   if (!leveldb::Table::Open({}, &file, file.size(), &opened).ok()) return;
   const std::unique_ptr<leveldb::Table> table(opened);
   const std::unique_ptr<leveldb::Iterator> rows(table->NewIterator({}));
-  for (rows->SeekToFirst(); rows->Valid(); rows->Next())
-    visit({rows->key().data(), rows->key().size()}, {rows->value().data(), rows->value().size()});
+  for (rows->SeekToFirst(); rows->Valid(); rows->Next()) visit(as_view(rows->key()), as_view(rows->value()));
 }
 
 /// The metaindex is empty, as there are no filters.
@@ -160,10 +159,6 @@ std::vector<std::string_view> intact_blocks(std::string_view file) {
   return blocks;
 }
 
-std::string_view as_view(const leveldb::Slice& slice) {
-  return {slice.data(), slice.size()};
-}
-
 /// The order of the entries in a table: by key, and the newest entry of a key first. The last 8 bytes of an
 /// entry's key are the number of the write, as a little-endian integer.
 class TableOrder final : public leveldb::Comparator {
@@ -187,8 +182,7 @@ class TableOrder final : public leveldb::Comparator {
 
 /// Replaces a table by one with the entries of its intact blocks, or removes it if there are none.
 Result<void> rebuild_table(leveldb::Env& env, const std::string& path) {
-  std::string file;
-  RETURN_IF_ERROR(to_result(leveldb::ReadFileToString(&env, path, &file), path));
+  ASSIGN_OR_RETURN(const std::string file, read_file(env, path));
   leveldb::WritableFile* opened = nullptr;
   RETURN_IF_ERROR(to_result(env.NewWritableFile(path, &opened), path));
   const std::unique_ptr<leveldb::WritableFile> out(opened);
@@ -216,8 +210,7 @@ Result<void> rebuild_table(leveldb::Env& env, const std::string& path) {
 /// Rewrites the files of the database in `path`, without the damaged parts, and opens it. `env` must not pass
 /// the changes to the disk (overlay_env.h). kNotFound if there are no files of a database.
 Result<std::unique_ptr<leveldb::DB>> salvage_database(leveldb::Env& env, const std::string& path) {
-  std::vector<std::string> names;
-  RETURN_IF_ERROR(to_result(env.GetChildren(path, &names), path));
+  ASSIGN_OR_RETURN(auto names, names_in(env, path));
   std::erase_if(names, [](const std::string& name) {
     return !name.ends_with(".ldb") && !name.ends_with(".sst") && !name.ends_with(".log");
   });
@@ -230,7 +223,7 @@ Result<std::unique_ptr<leveldb::DB>> salvage_database(leveldb::Env& env, const s
     const auto number = table_number(name);
     if (number && manifest.replaced.contains(*number)) {
       RETURN_IF_ERROR(to_result(env.RemoveFile(file), file));
-    } else if (number && !check_table(env, file)) {
+    } else if (number && !read_table(env, file).ok()) {
       RETURN_IF_ERROR(rebuild_table(env, file));
     }
   }

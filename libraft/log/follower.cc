@@ -88,12 +88,8 @@ Result<std::vector<LogFollower::FileNumber>> LogFollower::file_numbers() const {
   ASSIGN_OR_RETURN(const auto list, read_segment_list(env_, path_));
   std::vector<FileNumber> numbers;
   if (!list || list->numbers.front() == kRootSegment) {
-    std::vector<std::string> names;
-    RETURN_IF_ERROR(to_result(env_.GetChildren(path_, &names), path_));
-    for (const std::string& name : names) {
-      if (const auto number = file_number(name, "", ".log")) numbers.emplace_back(kRootSegment, *number);
-    }
-    std::ranges::sort(numbers);
+    ASSIGN_OR_RETURN(const auto in_root, numbers_in(env_, path_, "", ".log"));
+    for (const std::uint64_t number : in_root) numbers.emplace_back(kRootSegment, number);
   }
   if (!list) return numbers;
   for (const std::uint64_t segment : list->numbers) {

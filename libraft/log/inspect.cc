@@ -19,10 +19,6 @@
 namespace raft {
 namespace {
 
-std::string_view bytes_of(const leveldb::Slice& slice) {
-  return {slice.data(), slice.size()};
-}
-
 /// Collects the valid records of a damaged log. Nothing is known about the others, so gaps are not errors.
 class Salvage {
  public:
@@ -57,9 +53,9 @@ class Salvage {
     const std::unique_ptr<leveldb::Iterator> it(database.NewIterator(read_options()));
     for (it->Seek(std::string(kEntryPrefix)); it->Valid(); it->Next()) {
       // Keys can be damaged as well.
-      const auto index = parse_key_number(bytes_of(it->key()), kEntryPrefix);
+      const auto index = parse_key_number(as_view(it->key()), kEntryPrefix);
       if (!index || Index(*index) >= end) continue;
-      const auto record = decode_entry(Index(*index), bytes_of(it->value()));
+      const auto record = decode_entry(Index(*index), as_view(it->value()));
       if (record && !visit(*record)) return;
     }
   }
@@ -70,9 +66,9 @@ class Salvage {
     const std::unique_ptr<leveldb::Iterator> it(database.NewIterator(read_options()));
     std::optional<Index> last;
     for (it->Seek(std::string(kStatePrefix)); it->Valid(); it->Next()) {
-      const auto sequence = parse_key_number(bytes_of(it->key()), kStatePrefix);
+      const auto sequence = parse_key_number(as_view(it->key()), kStatePrefix);
       if (!sequence) continue;
-      const auto record = decode_state(*sequence, bytes_of(it->value()));
+      const auto record = decode_state(*sequence, as_view(it->value()));
       if (!record) continue;
       last = record->last;
       if (record->sequence > found_.log.record.sequence) found_.log.record = *record;

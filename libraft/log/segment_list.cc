@@ -68,8 +68,7 @@ Result<SegmentList> decode_segment_list(std::string_view bytes, const std::strin
 Result<std::optional<SegmentList>> read_segment_list(leveldb::Env& env, const std::string& log) {
   const std::string path = list_path(log);
   if (!env.FileExists(path)) return std::optional<SegmentList>();
-  std::string bytes;
-  RETURN_IF_ERROR(to_result(leveldb::ReadFileToString(&env, path, &bytes), path));
+  ASSIGN_OR_RETURN(const std::string bytes, read_file(env, path));
   ASSIGN_OR_RETURN(SegmentList list, decode_segment_list(bytes, path));
   return std::optional(std::move(list));
 }
@@ -83,14 +82,8 @@ std::string segment_path(const std::string& log, std::uint64_t number) {
 }
 
 Result<std::vector<std::uint64_t>> segment_directories(leveldb::Env& env, const std::string& log) {
-  std::vector<std::string> names;
-  RETURN_IF_ERROR(to_result(env.GetChildren(log, &names), log));
-  std::vector<std::uint64_t> numbers;
-  for (const std::string& name : names) {
-    const std::uint64_t number = file_number(name, kSegmentPrefix, "").value_or(kRootSegment);
-    if (number != kRootSegment) numbers.push_back(number);
-  }
-  std::ranges::sort(numbers);
+  ASSIGN_OR_RETURN(auto numbers, numbers_in(env, log, kSegmentPrefix, ""));
+  std::erase(numbers, kRootSegment);
   return numbers;
 }
 

@@ -79,14 +79,6 @@ Result<void> write_file(leveldb::Env& env, const std::string& path, std::string_
   return to_result(file->Close(), path);
 }
 
-/// Returns nothing if the file does not exist.
-Result<std::optional<std::string>> read_file(leveldb::Env& env, const std::string& path) {
-  if (!env.FileExists(path)) return std::optional<std::string>();
-  std::string bytes;
-  RETURN_IF_ERROR(to_result(leveldb::ReadFileToString(&env, path, &bytes), path));
-  return std::optional(std::move(bytes));
-}
-
 class MemorySnapshotSource final : public SnapshotSource {
  public:
   MemorySnapshotSource(SnapshotInfo info, std::string text)
@@ -173,14 +165,16 @@ Result<std::unique_ptr<MemoryStateMachine>> MemoryStateMachine::open(MemoryState
 Result<void> MemoryStateMachine::load() {
   const std::string path = state_path(options_.directory);
   const std::string received = received_path(options_.directory);
-  ASSIGN_OR_RETURN(const auto kept, read_file(*options_.env, path));
-  if (kept) RETURN_IF_ERROR(take(*kept, path));
-  ASSIGN_OR_RETURN(const auto newer, read_file(*options_.env, received));
-  if (!newer) return {};
+  if (options_.env->FileExists(path)) {
+    ASSIGN_OR_RETURN(const std::string kept, read_file(*options_.env, path));
+    RETURN_IF_ERROR(take(kept, path));
+  }
+  if (!options_.env->FileExists(received)) return {};
+  ASSIGN_OR_RETURN(const std::string newer, read_file(*options_.env, received));
   if (position_.last.index >= options_.log_base.index) {
     return to_result(options_.env->RemoveFile(received), received);
   }
-  RETURN_IF_ERROR(take(*newer, received));
+  RETURN_IF_ERROR(take(newer, received));
   return to_result(options_.env->RenameFile(received, path), path);
 }
 
@@ -238,8 +232,7 @@ Result<void> MemoryStateMachine::apply(std::span<const Entry> entries) {
         ASSIGN_OR_RETURN(position_.configuration.members, decode_membership(entry.bytes()));
         position_.configuration.index = entry.index;
       } else if (entry.type == EntryType::kCommand) {
-        ASSIGN_OR_RETURN(auto result, apply_command(entry.bytes()));
-        results.push_back(std::move(result));
+        ASSIGN_OR_RETURN(results.emplace_back(), apply_command(entry.bytes()));
       }
       position_.last = {entry.index, entry.term};
     }

@@ -1,3 +1,3 @@
 kvd_module(raft_log
-  SOURCES file_log.cc follower.cc inspect.cc log_files.cc record.cc recover.cc segment.cc segment_list.cc segment_worker.cc
+  SOURCES file_log.cc follower.cc inspect.cc log_files.cc record.cc recover.cc segment.cc segment_worker.cc
   LINKS raft_core raft_disk)

@@ -14,7 +14,6 @@
 #include "libraft/log/record.h"
 #include "libraft/log/recover.h"
 #include "libraft/log/segment.h"
-#include "libraft/log/segment_list.h"
 #include "libraft/log/segment_worker.h"
 
 namespace raft {

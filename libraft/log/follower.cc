@@ -9,7 +9,6 @@
 #include "libraft/disk/log_format.h"
 #include "libraft/log/record.h"
 #include "libraft/log/segment.h"
-#include "libraft/log/segment_list.h"
 
 namespace raft {
 namespace {

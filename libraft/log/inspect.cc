@@ -14,7 +14,6 @@
 #include "libraft/disk/log_format.h"
 #include "libraft/disk/read_only.h"
 #include "libraft/log/segment.h"
-#include "libraft/log/segment_list.h"
 
 namespace raft {
 namespace {

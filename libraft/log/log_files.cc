@@ -11,13 +11,6 @@
 #include "libraft/disk/database.h"
 
 namespace raft {
-namespace {
-
-std::string describe_entry(Index index) {
-  return "entry " + std::to_string(index.value());
-}
-
-}  // namespace
 
 void LogFiles::begin_file(std::uint64_t number, Content content) {
   const std::lock_guard lock(mutex_);
@@ -136,9 +129,7 @@ Result<std::vector<EntryRecord>> LogFiles::read(Index first, Index last, std::si
 }
 
 Result<std::vector<EntryRecord>> LogFiles::read_root(Index first, Index last, std::size_t bytes_max) const {
-  leveldb::ReadOptions options = read_options();
-  options.fill_cache = false;  // few entries are read twice
-  const std::unique_ptr<leveldb::Iterator> row(root_->NewIterator(options));
+  const std::unique_ptr<leveldb::Iterator> row(root_->NewIterator(scan_options()));
   std::vector<EntryRecord> records;
   std::size_t bytes = 0;
   row->Seek(entry_key(first));
@@ -146,8 +137,7 @@ Result<std::vector<EntryRecord>> LogFiles::read_root(Index first, Index last, st
     RETURN_IF_ERROR(to_result(row->status(), describe_entry(index)));
     if (!row->Valid() || row->key() != entry_key(index))
       return fail(ErrorCode::kCorruption, describe_entry(index), "is missing");
-    ASSIGN_OR_RETURN(EntryRecord record, decode_entry(index, {row->value().data(), row->value().size()}));
-    records.push_back(std::move(record));
+    ASSIGN_OR_RETURN(records.emplace_back(), decode_entry(index, as_view(row->value())));
     bytes += row->value().size();
   }
   return records;

@@ -46,6 +46,10 @@ std::optional<std::uint64_t> parse_key_number(std::string_view key, std::string_
   return read_big_endian(key.substr(prefix.size()));
 }
 
+std::string describe_entry(Index index) {
+  return "entry " + std::to_string(index.value());
+}
+
 std::uint64_t encode_entry(const Entry& entry, std::uint64_t previous_hash, std::string& out) {
   const std::size_t start = out.size();
   ByteWriter writer(out);
@@ -62,7 +66,7 @@ std::uint64_t encode_entry(const Entry& entry, std::uint64_t previous_hash, std:
 }
 
 Result<EntryRecord> decode_entry(Index index, std::string_view bytes) {
-  const std::string where = "entry " + std::to_string(index.value());
+  const std::string where = describe_entry(index);
   ASSIGN_OR_RETURN(const std::string_view body, verify_record(bytes, kEntryFormatWithTime, where));
   ByteReader reader(body);
   EntryRecord record;
@@ -76,8 +80,7 @@ Result<EntryRecord> decode_entry(Index index, std::string_view bytes) {
   ByteReader hash(bytes.substr(bytes.size() - kHashBytes));
   record.hash = hash.u64();
   if (record.entry.index != index) {
-    return fail(ErrorCode::kCorruption, where,
-                "contains entry " + std::to_string(record.entry.index.value()));
+    return fail(ErrorCode::kCorruption, where, "contains " + describe_entry(record.entry.index));
   }
   if (type > static_cast<std::uint8_t>(EntryType::kConfiguration)) {
     return fail(ErrorCode::kMismatch, where, "has the unknown type " + std::to_string(type));

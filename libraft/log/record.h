@@ -43,6 +43,8 @@ struct EntryRecord {
   std::uint64_t hash = 0;
 };
 
+/// Returns "entry 7", the location in errors about an entry.
+std::string describe_entry(Index index);
 /// Appends the encoded record of `entry` to `out` and returns its hash.
 std::uint64_t encode_entry(const Entry& entry, std::uint64_t previous_hash, std::string& out);
 /// kCorruption if `bytes` is not a valid record of entry `index`; kMismatch if a newer version wrote it.

@@ -10,7 +10,6 @@
 #include "libraft/disk/log_format.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/log/segment.h"
-#include "libraft/log/segment_list.h"
 
 namespace raft {
 namespace {
@@ -131,8 +130,6 @@ class ChainVerifier {
   }
 
  private:
-  static std::string describe_entry(Index index) { return "entry " + std::to_string(index.value()); }
-
   Result<void> check_term(const Entry& entry) {
     auto& runs = found_.state.runs;
     const Term before = runs.empty() ? found_.state.base.term : runs.back().term;
@@ -217,8 +214,7 @@ class LogLoader {
     RecordReader reader(is_listed ? log_.files.get() : nullptr);
     const std::unique_ptr<leveldb::Iterator> row(log_.root->database().NewIterator(read_options()));
     for (row->SeekToFirst(); row->Valid(); row->Next()) {
-      reader.read({row->key().data(), row->key().size()},
-                  std::string_view(row->value().data(), row->value().size()), {});
+      reader.read(as_view(row->key()), as_view(row->value()), {});
     }
     // LevelDB's errors do not name the damaged table.
     if (row->status().IsCorruption()) RETURN_IF_ERROR(log_.root->verify());
@@ -278,17 +274,12 @@ class LogLoader {
   std::string bytes_;
 };
 
-/// Adds the path of the log to an error that only names an entry or a record.
-std::unexpected<Error> fail_with_path(const std::string& path, Error error) {
-  const bool has_path = error.where.starts_with(path);
-  return fail(error.code, has_path ? error.where : path + ": " + error.where, std::move(error.what));
-}
-
 }  // namespace
 
 Result<LoadedLog> load_log(leveldb::Env& env, const std::string& path, const EntryVisitor& visit) {
   auto log = LogLoader(env, path).load(visit);
-  if (!log) return fail_with_path(path, std::move(log.error()));
+  // Add the path of the log to an error that only names an entry or a record.
+  if (!log && !log.error().where.starts_with(path)) log.error().where.insert(0, path + ": ");
   return log;
 }
 

@@ -16,10 +16,6 @@
 #include "libraft/log/log_store.h"
 #include "libraft/log/record.h"
 
-namespace leveldb {
-class Env;
-}
-
 namespace raft {
 
 struct RecoveredLog {

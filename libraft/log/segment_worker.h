@@ -15,7 +15,6 @@
 #include "libraft/base/result.h"
 #include "libraft/base/worker.h"
 #include "libraft/log/segment.h"
-#include "libraft/log/segment_list.h"
 
 namespace raft {
 

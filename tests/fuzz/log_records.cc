@@ -3,7 +3,7 @@
 #include "libraft/disk/log_format.h"
 #include "libraft/disk/repair.h"
 #include "libraft/log/record.h"
-#include "libraft/log/segment_list.h"
+#include "libraft/log/segment.h"
 #include "libraft/node/member_table.h"
 #include "tests/fuzz/target.h"
 

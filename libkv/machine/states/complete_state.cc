@@ -12,7 +12,7 @@
 #include "libraft/disk/database.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/log/recover.h"
-#include "libraft/log/segment_list.h"
+#include "libraft/log/segment.h"
 
 namespace kv {
 namespace {

@@ -9,7 +9,7 @@
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
 #include "libraft/disk/database.h"
-#include "libraft/log/segment_list.h"
+#include "libraft/log/segment.h"
 #include "tests/support/log_script.h"
 
 namespace raft {

@@ -7,7 +7,7 @@
 
 #include "libraft/disk/database.h"
 #include "libraft/log/record.h"
-#include "libraft/log/segment_list.h"
+#include "libraft/log/segment.h"
 #include "tests/support/log_script.h"
 
 namespace raft {

@@ -9,7 +9,7 @@
 #include "libraft/log/follower.h"
 #include "libraft/log/inspect.h"
 #include "libraft/log/log_store.h"
-#include "libraft/log/segment_list.h"
+#include "libraft/log/segment.h"
 #include "tests/support/log_script.h"
 #include "tests/support/temporary_directory.h"
 

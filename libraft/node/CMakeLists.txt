@@ -8,8 +8,6 @@ kvd_module(raft_node
     member_table.cc
     memory_state_machine.cc
     node.cc
-    outbox.cc
-    pending_reads.cc
     replica.cc
     snapshot_worker.cc
     snapshot_receiver.cc

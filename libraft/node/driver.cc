@@ -127,10 +127,12 @@ struct Driver::Impl {
   BatchQueue<ApplyItem> apply_items{kQueuedItemsMax};
   BatchQueue<SnapshotJob> snapshot_jobs{kQueuedItemsMax};
   SnapshotWorker snapshot_worker{*parts.machine};
-  Applier applier{*parts.machine,
-                  snapshot_worker,
-                  {.reads_ready = events.reads_ready, .synced = [this](Index upto) { inbox->synced(upto); }},
-                  log};
+  Applier applier{
+      *parts.machine,
+      snapshot_worker,
+      {.reads_ready = events.reads_ready,
+       .synced = [this](Index upto) { inbox->add([&](ReplicaInput& input) { input.synced = upto; }); }},
+      log};
 
   std::mutex status_mutex;  // guards the next four members
   CoreStatus status = replica.status();
@@ -207,11 +209,13 @@ void Driver::receive(NodeId from, std::vector<Message> messages) {
 }
 
 void Driver::disconnected(NodeId peer) {
-  impl_->inbox->disconnected(peer);
+  impl_->inbox->add([&](ReplicaInput& input) {
+    if (!is_in(input.disconnected, peer)) input.disconnected.push_back(peer);
+  });
 }
 
 void Driver::transfer_leadership(std::optional<NodeId> target) {
-  impl_->inbox->request_transfer({target});
+  impl_->inbox->add([&](ReplicaInput& input) { input.transfer = TransferLeadership{target}; });
 }
 
 CoreStatus Driver::status() const {
@@ -413,7 +417,7 @@ void Driver::Impl::read_and_write() {
     if (const auto* const read = std::get_if<LogReadRequest>(&job)) {
       auto entries = parts.log->read(read->first, read->last, read->bytes_max);
       if (!entries) return fail_stop(entries.error());
-      inbox->add_entries_read({.request = *read, .entries = std::move(*entries)});
+      inbox->add([&](ReplicaInput& input) { input.entries_read.push_back({*read, std::move(*entries)}); });
     } else {
       taken_writes.push_back(std::move(std::get<Persist>(job)));
     }
@@ -433,7 +437,7 @@ void Driver::Impl::write() {
 void Driver::Impl::report_writes() {
   if (taken_writes.empty() || failed.load(std::memory_order_relaxed)) return;
   synced_batches.fetch_add(1, std::memory_order_relaxed);
-  inbox->persisted(taken_writes.back().sequence);
+  inbox->add([&](ReplicaInput& input) { input.persisted = taken_writes.back().sequence; });
 }
 
 void Driver::Impl::run_apply() {
@@ -487,7 +491,7 @@ void Driver::Impl::run_jobs(std::vector<SnapshotJob>& jobs) {
       const ErrorCode code = failure->error.code;
       if (code == ErrorCode::kIo || code == ErrorCode::kNoSpace) fail_stop(failure->error);
     }
-    inbox->add_snapshot_result(std::move(*result));
+    inbox->add([&](ReplicaInput& input) { input.snapshots.push_back(std::move(*result)); });
   }
 }
 

@@ -5,18 +5,6 @@
 
 namespace raft {
 
-template <class Change>
-void Inbox::change_and_wake(Change change) {
-  {
-    std::lock_guard lock(mutex_);
-    change();
-    has_input_ = true;
-    if (is_woken_ || DelayedWakeups::includes(*this)) return;
-    is_woken_ = true;
-  }
-  waiter_.wake();
-}
-
 void Inbox::wake() {
   {
     std::lock_guard lock(mutex_);
@@ -27,58 +15,32 @@ void Inbox::wake() {
 
 bool Inbox::propose(SharedBytes payload) {
   bool is_accepted = false;
-  change_and_wake([&] {
-    is_accepted = !closed_ && input_.proposals.size() < items_max_;
-    if (is_accepted) input_.proposals.push_back(std::move(payload));
+  add([&](ReplicaInput& input) {
+    is_accepted = !closed_ && input.proposals.size() < items_max_;
+    if (is_accepted) input.proposals.push_back(std::move(payload));
   });
   return is_accepted;
 }
 
 bool Inbox::read(std::uint64_t ticket) {
   bool is_accepted = false;
-  change_and_wake([&] {
-    is_accepted = !closed_ && input_.read_tickets.size() < items_max_;
-    if (is_accepted) input_.read_tickets.push_back(ticket);
+  add([&](ReplicaInput& input) {
+    is_accepted = !closed_ && input.read_tickets.size() < items_max_;
+    if (is_accepted) input.read_tickets.push_back(ticket);
   });
   return is_accepted;
 }
 
 void Inbox::receive(NodeId from, std::vector<Message> messages) {
-  change_and_wake([&] {
+  add([&](ReplicaInput& input) {
     if (messages_ + messages.size() > items_max_) return;
     messages_ += messages.size();
-    input_.messages.emplace_back(from, std::move(messages));
+    input.messages.emplace_back(from, std::move(messages));
   });
-}
-
-void Inbox::disconnected(NodeId peer) {
-  change_and_wake([&] {
-    if (std::ranges::count(input_.disconnected, peer) == 0) input_.disconnected.push_back(peer);
-  });
-}
-
-void Inbox::persisted(std::uint64_t sequence) {
-  change_and_wake([&] { input_.persisted = sequence; });
-}
-
-void Inbox::request_transfer(TransferLeadership request) {
-  change_and_wake([&] { input_.transfer = request; });
-}
-
-void Inbox::synced(Index upto) {
-  change_and_wake([&] { input_.synced = upto; });
-}
-
-void Inbox::add_snapshot_result(SnapshotResult result) {
-  change_and_wake([&] { input_.snapshots.push_back(std::move(result)); });
-}
-
-void Inbox::add_entries_read(EntriesRead read) {
-  change_and_wake([&] { input_.entries_read.push_back(std::move(read)); });
 }
 
 void Inbox::close() {
-  change_and_wake([&] { closed_ = true; });
+  add([&](ReplicaInput&) { closed_ = true; });
 }
 
 bool Inbox::take(ReplicaInput& input, std::chrono::nanoseconds limit) {

@@ -23,15 +23,18 @@ class Inbox final : public WakeableQueue {
   [[nodiscard]] bool read(std::uint64_t ticket);
   /// Messages beyond the limit are dropped. Raft tolerates lost messages.
   void receive(NodeId from, std::vector<Message> messages);
-  /// See Disconnected.
-  void disconnected(NodeId peer);
-  /// The writes to the log up to number `sequence` are durable.
-  void persisted(std::uint64_t sequence);
-  void request_transfer(TransferLeadership request);
-  /// The state machine is durable up to this entry.
-  void synced(Index upto);
-  void add_snapshot_result(SnapshotResult result);
-  void add_entries_read(EntriesRead read);
+  /// Lets `change` add to the input, with the lock held and without a limit, and wakes the raft thread.
+  template <class Change>
+  void add(Change change) {
+    {
+      std::lock_guard lock(mutex_);
+      change(input_);
+      has_input_ = true;
+      if (is_woken_ || DelayedWakeups::includes(*this)) return;
+      is_woken_ = true;
+    }
+    waiter_.wake();
+  }
   void close();
   void wake() override;
 
@@ -40,9 +43,6 @@ class Inbox final : public WakeableQueue {
   bool take(ReplicaInput& input, std::chrono::nanoseconds limit);
 
  private:
-  template <class Change>
-  void change_and_wake(Change change);
-
   const std::size_t items_max_;
   Waiter& waiter_;
   std::mutex mutex_;  // guards everything below

@@ -21,15 +21,36 @@ class PendingReads {
   PendingReads(std::uint32_t retry_ticks, std::size_t waiting_max, std::uint64_t first_id)
       : retry_ticks_(retry_ticks), waiting_max_(waiting_max), first_id_(first_id) {}
 
-  void add(const std::vector<std::uint64_t>& tickets);
+  void add(const std::vector<std::uint64_t>& tickets) {
+    for (const std::uint64_t ticket : tickets) waiting_.push_back({ticket, requests_});
+    while (waiting_.size() > waiting_max_) waiting_.pop_front();
+    if (!tickets.empty()) is_due_ = true;
+  }
+
   /// Counts a tick. If the last request has not been answered for a long time, another one is due.
-  void tick();
+  void tick() {
+    if (++ticks_ >= retry_ticks_) is_due_ = true;
+  }
+
   /// Returns the ID of a new request, or nothing if none is due or if `leader_known` is false.
-  std::optional<std::uint64_t> begin_request(bool leader_known);
+  std::optional<std::uint64_t> begin_request(bool leader_known) {
+    if (!is_due_ || waiting_.empty() || !leader_known) return std::nullopt;
+    is_due_ = false;
+    ticks_ = 0;
+    return first_id_ + requests_++;
+  }
+
   /// A request has failed, or the leader has changed: another one is due.
   void retry() { is_due_ = true; }
   /// The request was answered: returns the tickets of the reads that it serves.
-  std::vector<std::uint64_t> complete(std::uint64_t id);
+  std::vector<std::uint64_t> complete(std::uint64_t id) {
+    std::vector<std::uint64_t> tickets;
+    const std::uint64_t request = id - first_id_;
+    if (request >= requests_) return tickets;
+    for (; !waiting_.empty() && waiting_.front().first_request <= request; waiting_.pop_front())
+      tickets.push_back(waiting_.front().ticket);
+    return tickets;
+  }
 
  private:
   struct Read {

@@ -18,8 +18,8 @@ void SnapshotSenders::begin(NodeId peer, SnapshotOutput& output) {
 }
 
 SnapshotSenders::Transfer* SnapshotSenders::find(TransferId id) {
-  const auto found = std::find_if(transfers_.begin(), transfers_.end(),
-                                  [&](const auto& known) { return known.second.id == id; });
+  const auto found =
+      std::ranges::find_if(transfers_, [&](const auto& known) { return known.second.id == id; });
   return found == transfers_.end() ? nullptr : &found->second;
 }
 
@@ -149,8 +149,7 @@ void SnapshotSenders::failed(TransferId id, SnapshotOutput& output) {
 void SnapshotSenders::keep_only(const std::vector<NodeId>& peers, SnapshotOutput& output) {
   for (auto known = transfers_.begin(); known != transfers_.end();) {
     const auto here = known++;
-    const bool wanted = std::find(peers.begin(), peers.end(), here->first) != peers.end();
-    if (!wanted) end(here->second, std::nullopt, output);
+    if (!is_in(peers, here->first)) end(here->second, std::nullopt, output);
   }
 }
 

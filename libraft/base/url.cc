@@ -7,6 +7,7 @@
 #include <charconv>
 
 #include "libraft/base/text.h"
+#include "libraft/base/units.h"
 
 namespace raft {
 namespace {
@@ -55,10 +56,9 @@ Result<Url> parse_url(std::string_view text, UrlUse use) {
   const bool bracketed = address.starts_with('[');
   if (port_at == std::string_view::npos || (bracketed && address[port_at - 1] != ']'))
     return refuse("has no port; it must be like http://10.0.0.1:2380");
-  const std::string_view port = address.substr(port_at + 1);
-  const auto parsed = std::from_chars(port.data(), port.data() + port.size(), url.port);
-  if (parsed.ec != std::errc() || parsed.ptr != port.data() + port.size())
-    return refuse("has no valid port; it must be a number from 0 to 65535");
+  const auto port = parse_number<std::uint16_t>(address.substr(port_at + 1));
+  if (!port) return refuse("has no valid port; it must be a number from 0 to 65535");
+  url.port = *port;
   url.host = bracketed ? address.substr(1, port_at - 2) : address.substr(0, port_at);
   if (!is_host(url.host, bracketed))
     return refuse("has no valid host, or a path; it must be like http://10.0.0.1:2380");

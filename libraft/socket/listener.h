@@ -20,8 +20,8 @@
 #include "libraft/export.h"
 #include "libraft/socket/endpoint.h"
 #include "libraft/socket/handshakes.h"
+#include "libraft/socket/listen.h"
 #include "libraft/socket/stream.h"
-#include "libraft/socket/unix_socket.h"
 
 namespace raft {
 

@@ -5,6 +5,7 @@
 #include <boost/asio/io_context.hpp>
 
 #include "libraft/base/detached.h"
+#include "libraft/socket/endpoint.h"
 
 namespace raft {
 namespace {
@@ -27,6 +28,11 @@ LookupResult ask_system(const Endpoint& endpoint) try {
 }
 
 }  // namespace
+
+std::string describe(const Endpoint& endpoint) {
+  const bool v6 = endpoint.host.find(':') != std::string::npos;
+  return (v6 ? "[" + endpoint.host + "]" : endpoint.host) + ":" + std::to_string(endpoint.port);
+}
 
 Lookups& Lookups::of_process() {
   static Lookups lookups(ask_system);

@@ -5,18 +5,23 @@
 #include <openssl/x509_vfy.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <boost/asio/ssl/context.hpp>
 #include <chrono>
 #include <cstdint>
 #include <cstring>
+#include <memory>
 #include <mutex>
 #include <new>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "libraft/base/check.h"
 #include "libraft/base/detached.h"
+#include "libraft/base/text.h"
 #include "libraft/socket/certificate_rules.h"
+#include "libraft/socket/tls_options.h"
 
 namespace raft {
 namespace {
@@ -151,6 +156,19 @@ Result<NativeContext> load_client(const TlsOptions& options, const char* protoco
   return take(context);
 }
 
+/// The cipher suites with certificates that both OpenSSL and Go support.
+constexpr const char* kKnownCiphers = "kECDHE:kRSA:!aNULL:!eNULL:!ARIA:!CAMELLIA:!AESCCM";
+
+constexpr std::string_view kList = "the list of cipher suites";
+
+/// Older versions of Go named the ChaCha20 suites without the hash at the end. etcd still accepts these
+/// names.
+bool has_name(const SSL_CIPHER* cipher, std::string_view name) {
+  const std::string_view standard = SSL_CIPHER_standard_name(cipher);
+  return name == standard ||
+         (name.ends_with("_CHACHA20_POLY1305") && standard == std::string(name) + "_SHA256");
+}
+
 }  // namespace
 
 void FreeTls::operator()(ssl_ctx_st* context) const {
@@ -172,7 +190,9 @@ class TlsContext::Loaded {
         protocols_(protocols),
         log_(std::move(log)),
         files_{options_.cert_file,        options_.key_file,        options_.trusted_ca_file,
-               options_.client_cert_file, options_.client_key_file, options_.crl_file} {}
+               options_.client_cert_file, options_.client_key_file, options_.crl_file} {
+    std::erase(files_, "");
+  }
 
   /// Loads the files for the first time.
   Result<void> load() {
@@ -206,7 +226,7 @@ class TlsContext::Loaded {
 
   static FileState state_of(const std::string& file) {
     struct stat found{};
-    if (file.empty() || ::stat(file.c_str(), &found) != 0) return {};
+    if (::stat(file.c_str(), &found) != 0) return {};
     return {.inode = found.st_ino,
             .size = found.st_size,
             .written_ns = found.st_mtim.tv_sec * 1'000'000'000 + found.st_mtim.tv_nsec};
@@ -242,7 +262,7 @@ class TlsContext::Loaded {
     native_ = std::move(*check.loaded);
     states_ = std::move(check.states);
     failures_ = 0;
-    log_event(log_, LogLevel::kInfo, "certificates-reloaded", {{"files", names()}});
+    log_event(log_, LogLevel::kInfo, "certificates-reloaded", {{"files", joined(files_, ",")}});
   }
 
   /// A certificate and its key are replaced one after the other, so an error is only logged if it lasts.
@@ -254,20 +274,12 @@ class TlsContext::Loaded {
               {{"error", last_error_}, {"action", "the certificates that were loaded before stay in use"}});
   }
 
-  [[nodiscard]] std::string names() const {
-    std::string list;
-    for (const std::string& file : files_) {
-      if (!file.empty()) list.append(list.empty() ? "" : ",").append(file);
-    }
-    return list;
-  }
-
   const Load load_;
   const TlsOptions options_;
   const char* const protocols_;
   const LogSink log_;
-  const std::vector<std::string> files_;
-  std::mutex mutex_;  // guards the following members after the first load()
+  std::vector<std::string> files_;  // constant after the constructor
+  std::mutex mutex_;                // guards the following members after the first load()
   NativeContext native_;
   std::vector<FileState> states_;
   Clock::time_point next_check_;
@@ -305,6 +317,28 @@ TlsConnection TlsContext::begin(const std::string& host, Clock::time_point now,
     X509_VERIFY_PARAM_set1_host(expected, host.data(), host.size());
   }
   return connection;
+}
+
+Result<std::string> openssl_ciphers(std::span<const std::string_view> suites) {
+  const std::unique_ptr<SSL_CTX, FreeTls> context(SSL_CTX_new(TLS_method()));
+  RAFT_CHECK(context != nullptr && SSL_CTX_set_cipher_list(context.get(), kKnownCiphers) == 1);
+  const STACK_OF(SSL_CIPHER)* const stack = SSL_CTX_get_ciphers(context.get());
+  std::vector<const SSL_CIPHER*> known;
+  for (int i = 0; i < sk_SSL_CIPHER_num(stack); ++i) known.push_back(sk_SSL_CIPHER_value(stack, i));
+  std::string list;
+  for (const std::string_view suite : suites) {
+    const auto cipher = std::ranges::find_if(known, [&](const auto* one) { return has_name(one, suite); });
+    if (cipher == known.end()) {
+      return fail(ErrorCode::kInvalidArgument, std::string(kList),
+                  "contains '" + std::string(suite) + "', which is not supported; supported are: " +
+                      joined(known, ", ", SSL_CIPHER_standard_name));
+    }
+    if (std::string_view(SSL_CIPHER_get_version(*cipher)) == "TLSv1.3") continue;
+    list.append(list.empty() ? "" : ":").append(SSL_CIPHER_get_name(*cipher));
+  }
+  if (list.empty())
+    return fail(ErrorCode::kInvalidArgument, std::string(kList), "contains no cipher suite of TLS 1.2");
+  return list;
 }
 
 }  // namespace raft

@@ -1,5 +1,3 @@
-#include "libraft/socket/unix_socket.h"
-
 #include <gtest/gtest.h>
 
 #include <filesystem>
@@ -7,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "libraft/socket/listen.h"
 #include "tests/support/temporary_directory.h"
 
 namespace raft {

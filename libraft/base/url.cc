@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 
 #include "libraft/base/text.h"
 #include "libraft/base/units.h"

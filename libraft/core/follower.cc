@@ -2,7 +2,6 @@
 #include <iterator>
 #include <utility>
 
-#include "libraft/base/check.h"
 #include "libraft/core/handlers.h"
 
 namespace raft {

@@ -1,7 +1,5 @@
-#include <algorithm>
 #include <utility>
 
-#include "libraft/base/check.h"
 #include "libraft/core/handlers.h"
 #include "libraft/core/quorum.h"
 

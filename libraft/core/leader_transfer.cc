@@ -1,6 +1,5 @@
 // Transfers of the leadership (thesis 3.10): on request, to a preferred member, and away from a slow leader.
 #include <algorithm>
-#include <utility>
 
 #include "libraft/core/handlers.h"
 #include "libraft/core/quorum.h"

@@ -6,7 +6,6 @@
 #include <chrono>
 #include <filesystem>
 #include <thread>
-#include <utility>
 #include <vector>
 
 #include "libraft/base/thread_name.h"

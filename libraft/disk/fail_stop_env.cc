@@ -1,6 +1,5 @@
 #include "libraft/disk/fail_stop_env.h"
 
-#include <cstdarg>
 #include <utility>
 
 #include "libraft/disk/database.h"

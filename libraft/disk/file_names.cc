@@ -1,7 +1,6 @@
 #include "libraft/disk/file_names.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "libraft/base/units.h"
 

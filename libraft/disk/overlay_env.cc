@@ -1,8 +1,6 @@
 #include "libraft/disk/overlay_env.h"
 
 #include <algorithm>
-#include <cstdarg>
-#include <cstring>
 #include <optional>
 #include <utility>
 

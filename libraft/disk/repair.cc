@@ -3,7 +3,6 @@
 #include <leveldb/env.h>
 
 #include <algorithm>
-#include <memory>
 #include <optional>
 
 #include "libraft/base/bytes.h"

@@ -4,9 +4,6 @@
 #include <concepts>
 #include <limits>
 #include <memory>
-#include <optional>
-#include <type_traits>
-#include <utility>
 #include <variant>
 
 #include "libraft/base/bytes.h"

@@ -1,8 +1,5 @@
 #include "libraft/net/handshake.h"
 
-#include <algorithm>
-#include <charconv>
-
 #include "libraft/base/bytes.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"

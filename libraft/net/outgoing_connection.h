@@ -9,7 +9,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "libraft/net/frame.h"
 #include "libraft/net/handshake.h"

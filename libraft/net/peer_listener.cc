@@ -1,7 +1,6 @@
 #include "libraft/net/peer_listener.h"
 
 #include <algorithm>
-#include <boost/asio/error.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>

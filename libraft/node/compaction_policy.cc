@@ -1,7 +1,6 @@
 #include "libraft/node/compaction_policy.h"
 
 #include <algorithm>
-#include <utility>
 
 namespace raft {
 namespace {

@@ -1,11 +1,10 @@
 #include "libraft/disk/fail_stop_env.h"
 
-#include <cstdarg>
 #include <utility>
 
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
-#include "libraft/disk/no_logger.h"
+#include "libraft/disk/files.h"
 
 namespace raft {
 namespace {

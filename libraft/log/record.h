@@ -32,7 +32,7 @@ inline constexpr std::uint8_t kEntryFormatWithTime = 2;
 /// The first byte of a state record with a commit index.
 inline constexpr std::uint8_t kStateFormatWithCommit = 2;
 /// The last byte of every state record, and so of every batch that is written to the log. If it is missing,
-/// the batch is incomplete (libraft/disk/log_tail.h, RecordEnd::kNeverZero).
+/// the batch is incomplete (libraft/disk/log_format.h, RecordEnd::kNeverZero).
 inline constexpr std::uint8_t kEndMark = 0xa5;
 
 /// An entry and its position in the hash chain. The hash of each record covers the hash of the previous one,
@@ -43,6 +43,8 @@ struct EntryRecord {
   std::uint64_t hash = 0;
 };
 
+/// Returns "entry 7", the location in errors about an entry.
+std::string describe_entry(Index index);
 /// Appends the encoded record of `entry` to `out` and returns its hash.
 std::uint64_t encode_entry(const Entry& entry, std::uint64_t previous_hash, std::string& out);
 /// kCorruption if `bytes` is not a valid record of entry `index`; kMismatch if a newer version wrote it.

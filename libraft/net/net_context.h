@@ -8,43 +8,75 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <utility>
 
+#include "libraft/base/log_event.h"
 #include "libraft/net/counters.h"
-#include "libraft/net/deduplicated_log.h"
 #include "libraft/net/options.h"
 #include "libraft/net/transport.h"
 #include "libraft/socket/stream.h"
 
 namespace raft {
 
-/// Outlives all connections. Constant after the transport has started, except `log` (I/O thread only),
+/// Suppresses repeated log messages, for example about connections that are retried forever.
+/// Logs an event about a subject only if it differs from the previous event about the same subject. Must be
+/// used by one thread.
+class DeduplicatedLog {
+ public:
+  /// If `sink` is null, nothing is logged.
+  explicit DeduplicatedLog(LogSink sink) : sink_(std::move(sink)) {}
+
+  /// Logs an event, unless `what` is the same as in the previous call for `subject`. `what` is the part of
+  /// the event that has to change for the event to be logged again.
+  void report(LogLevel level, const std::string& subject, std::string_view what, std::string_view event,
+              const LogFields& fields = {}) {
+    const auto known = last_.find(subject);
+    if (known != last_.end() && known->second == what) return;
+    if (known == last_.end() && last_.size() >= kSubjectsMax) last_.clear();
+    last_[subject] = what;
+    log_event(sink_, level, event, fields);
+  }
+
+  /// Forgets the last event about `subject`, for example because the problem is solved. The next event is
+  /// logged in any case.
+  void clear(const std::string& subject) { last_.erase(subject); }
+
+ private:
+  // Some subjects are chosen by the other side, such as addresses and claimed IDs, so their number is
+  // limited. When the limit is reached, all are forgotten. Then some events are logged once more.
+  static constexpr std::size_t kSubjectsMax = 256;
+
+  LogSink sink_;
+  std::map<std::string, std::string, std::less<>> last_;
+};
+
+/// Outlives all connections. Constant after the transport has started, except `event_log` (I/O thread only),
 /// `stats` and `io_thread` (any thread).
-struct NetContext {
-  NodeId self;
-  std::uint64_t cluster_id = 0;
-  TransportLimits limits;
-  TcpTimeouts tcp_timeouts;
+struct NetContext : AsioTransportOptions {
   std::optional<TlsContext> client_tls;  ///< for connections to peers; none: plain TCP
-  ReceiveHandler receive;
-  DisconnectHandler disconnected;
-  std::function<std::string(std::string_view)> member_list;     ///< see AsioTransportOptions
-  std::function<bool(NodeId)> is_removed;                       ///< see AsioTransportOptions
-  std::function<void(const std::string& reason)> on_removed;    ///< see AsioTransportOptions
-  std::function<void(std::uint64_t, NodeId)> on_other_cluster;  ///< see AsioTransportOptions
+  std::uint64_t process = 0;             ///< see Hello
   /// Returns whether the certificate of an incoming connection may be that of a member.
   std::function<bool(const Stream&)> is_member_certificate;
-  DeduplicatedLog log;
+  ReceiveHandler receive;
+  DisconnectHandler disconnected;
+  DeduplicatedLog event_log{log};
   TransportStats stats;
-  std::atomic<std::thread::id> io_thread;                           ///< the thread that does the I/O
-  std::uint64_t process = 0;                                        ///< see Hello
-  std::function<bool()> is_leader = {};                             ///< see AsioTransportOptions
-  std::function<void(std::uint64_t, NodeId)> on_other_leader = {};  ///< see AsioTransportOptions
+  std::atomic<std::thread::id> io_thread;  ///< the thread that does the I/O
   /// For each connected peer whose ID another process has used: the number of that process, and
   /// PeerCounters::pongs when it was first refused. I/O thread only.
   std::map<NodeId, std::pair<std::uint64_t, std::uint64_t>> refused_processes = {};
 
+  /// Detects a dead peer within about tcp_user_timeout: probes begin after half of it without data, and four
+  /// of them fit into the other half.
+  [[nodiscard]] TcpTimeouts tcp_timeouts() const {
+    const std::chrono::seconds second(1);
+    const auto idle = std::max(second, std::chrono::ceil<std::chrono::seconds>(limits.tcp_user_timeout) / 2);
+    return {.unacknowledged = limits.tcp_user_timeout,
+            .keepalive_idle = idle,
+            .keepalive_interval = std::max(second, idle / 4)};
+  }
   /// Interval between the pings on a connection.
   [[nodiscard]] std::chrono::milliseconds ping_interval() const {
     return std::max(limits.silence_timeout / 8, std::chrono::milliseconds(1));

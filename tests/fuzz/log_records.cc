@@ -1,10 +1,9 @@
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
-#include "libraft/disk/log_tail.h"
-#include "libraft/disk/manifest.h"
-#include "libraft/disk/write_batch.h"
+#include "libraft/disk/log_format.h"
+#include "libraft/disk/repair.h"
 #include "libraft/log/record.h"
-#include "libraft/log/segment_list.h"
+#include "libraft/log/segment.h"
 #include "libraft/node/member_table.h"
 #include "tests/fuzz/target.h"
 

@@ -230,6 +230,21 @@ TEST_F(Txn, ASmallRequestCannotMakeAllMembersCopyAnyAmountOfValues) {
   EXPECT_EQ(revision_of(outer), 6);
 }
 
+/// Members with an older program apply it, so a refusal would make the states diverge.
+TEST_F(Txn, BeforeCommandVersion7KeptValuesHaveNoLimit) {
+  ASSERT_TRUE(apply(RaiseVersionOp{.version = 6, .members = {}}).result);
+  ASSERT_EQ(machine_->command_version(), 6U);
+  const std::string value(1U << 20U, 'v');
+  put("large", value);
+  TxnOp inner;
+  inner.success = {Op{PutOp{.key = "large", .value = "", .ignore_value = true}}};
+  TxnOp outer;
+  outer.success.assign(193, txn_op(inner));
+  EXPECT_EQ(revision_of(outer), 6);
+  EXPECT_TRUE(number(Target::kVersion, Result::kEqual, 194, "large"));
+  EXPECT_TRUE(bytes(Result::kEqual, value, "large"));
+}
+
 TEST_F(Txn, ErrorsOfPutsAreReportedFirst) {
   TxnOp op;
   op.success = {range_op("a", "", 99), range_op("a", "", -2),

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "libkv/machine/apply/apply_kv.h"
-#include "libkv/machine/apply/apply_txn.h"
 #include "libkv/machine/apply/authorize.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/mvcc/read/read_fault.h"

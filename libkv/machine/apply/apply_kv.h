@@ -1,10 +1,10 @@
-// Applies puts and deletes, both as separate requests and as operations inside a Txn.
+// Applies puts, deletes and Txns.
 #pragma once
 
 #include <expected>
 
 #include "libkv/lease/lease_table.h"
-#include "libkv/machine/apply/result_reader.h"
+#include "libkv/machine/apply/unread_results.h"
 #include "libkv/machine/command.h"
 #include "libkv/machine/outcome.h"
 #include "libkv/mvcc/store.h"
@@ -17,10 +17,9 @@ std::expected<PutResult, ReadFault> apply_put(Store& store, const LeaseTable& le
 std::expected<DeleteRangeResult, ReadFault> apply_delete_range(Store& store, const DeleteRangeOp& op,
                                                                ResultReader& results);
 
-/// For operations inside a request. The caller must have checked that the lease exists, and that the key
-/// exists if ignore_value or ignore_lease is set.
-std::expected<PutResult, ReadFault> put_step(Store& store, PutOp&& op, ResultReader& results);
-std::expected<DeleteRangeResult, ReadFault> delete_range_step(Store& store, const DeleteRangeOp& op,
-                                                              ResultReader& results);
+/// Evaluates all comparisons and checks all operations against the state before the Txn, and then executes
+/// the operations. If the result is an error, nothing was changed.
+std::expected<TxnResult, ReadFault> apply_txn(Store& store, const LeaseTable& leases, TxnOp&& txn,
+                                              ResultReader& results, std::uint32_t command_version);
 
 }  // namespace kv

@@ -1,9 +1,7 @@
 kvd_module(kv_machine
   SOURCES
     command_version.cc state_machine.cc
-    apply/apply_auth.cc apply/apply_entry.cc apply/apply_kv.cc apply/apply_lease.cc apply/apply_session.cc
-    apply/authorize.cc
-    apply/unread_results.cc
+    apply/apply_entry.cc apply/apply_kv.cc apply/authorize.cc apply/unread_results.cc
     encoding/command_codec.cc encoding/command_describe.cc encoding/outcome_codec.cc
     states/complete_state.cc states/partial_snapshot.cc states/past_state.cc states/received_state.cc
     states/state_directory.cc states/state_machine_open.cc

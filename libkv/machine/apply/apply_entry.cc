@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include "libkv/lease/lease_row.h"
 #include "libkv/machine/apply/apply_kv.h"
 #include "libkv/machine/apply/authorize.h"
 #include "libkv/machine/command_version.h"
+#include "libkv/machine/encoding/outcome_codec.h"
 #include "libkv/mvcc/read/read_fault.h"
 
 namespace kv {
@@ -12,19 +14,82 @@ namespace {
 
 using Applied = std::expected<OperationResult, ReadFault>;
 
+Outcome refused_outcome(std::int64_t revision, KvError error) {
+  return {.revision = revision, .result = std::unexpected(error)};
+}
+
+void store_row(Store& store, const TableRow& row) {
+  store.put_row(row.first, row.second);
+}
+
+void store_rows(Store& store, const RowChanges& changes) {
+  for (const std::string& key : changes.removed) store.remove_row(key);
+  for (const TableRow& row : changes.put) store_row(store, row);
+}
+
 /// Stores the members that have changed, and disarms the alarms of those that were removed, because they can
 /// no longer do this themselves.
 void store_members(ReplicatedState& state) {
   const bool keep_urls = *state.command_version >= kRemovedUrlsVersion;
-  for (const auto& [key, value] : state.members.change().take_changed_rows(keep_urls))
-    state.store->put_row(key, value);
+  store_rows(*state.store, {.put = state.members.change().take_changed_rows(keep_urls)});
   for (const Alarm& alarm : state.alarms->list()) {
     if (!state.members->removed().contains(alarm.member)) continue;
     apply_alarm(*state.store, state.alarms.change(), {.deactivate = true, .alarm = alarm});
   }
 }
 
-/// Applies an operation to the keys, or to the table that it belongs to.
+/// Updates the keys of each lease from the writes since the last call.
+void update_lease_keys(Store& store, SharedLeaseTable& leases) {
+  const std::vector<LeaseChange> moves = store.take_lease_changes();
+  if (moves.empty()) return;
+  leases.change([&moves](LeaseTable& table) {
+    for (const LeaseChange& move : moves) {
+      if (move.from != 0) table.detach(move.from, move.key);
+      if (move.to != 0) table.attach(move.to, move.key);
+    }
+  });
+}
+
+/// Tells whether a result contains a value that was compacted.
+struct HasCompactedValue {
+  const Store& store;
+
+  bool operator()(const KeyValue& kv) const {
+    return !kv.value.empty() && store.is_compacted(kv.key, kv.mod_revision);
+  }
+  bool operator()(const PutResult& put) const { return put.previous && (*this)(*put.previous); }
+  bool operator()(const DeleteRangeResult& deletion) const {
+    return std::ranges::any_of(deletion.previous, *this);
+  }
+  bool operator()(const RangeResult& range) const { return std::ranges::any_of(range.kvs, *this); }
+  bool operator()(const TxnResult& txn) const {
+    return std::ranges::any_of(txn.responses,
+                               [this](const OpResult& one) { return std::visit(*this, one.value); });
+  }
+  template <class Other>
+  bool operator()(const Other& /*without_values*/) const {
+    return false;
+  }
+};
+
+/// Replaces the stored outcomes that contain a value that was compacted by the error kResultDiscarded, as
+/// part of the current batch. Otherwise they would keep deleted values for as long as their sessions exist.
+void discard_compacted_outcomes(ReplicatedState& state) {
+  if (*state.command_version < kCompactedResultsVersion) return;
+  const auto replace = [&state](std::string_view bytes) -> std::optional<std::string> {
+    const std::string user = take_user(bytes);
+    const auto outcome = decode_outcome(bytes);
+    if (!outcome || !outcome->result || !std::visit(HasCompactedValue{*state.store}, *outcome->result))
+      return std::nullopt;
+    const std::string error =
+        encode_outcome(refused_outcome(outcome->revision, KvError::kResultDiscarded), bytes.size());
+    return user.empty() ? error : add_user(user, error);
+  };
+  store_rows(*state.store, {.put = state.sessions.replace_results(replace)});
+}
+
+/// Applies an operation to the keys, or to the table that it belongs to, as part of the current batch. If it
+/// is refused, nothing was changed.
 struct OperationApplier {
   ReplicatedState& state;
   raft::Term term;  ///< of the entry that contains the operation
@@ -40,15 +105,33 @@ struct OperationApplier {
   }
   Applied operator()(CompactOp& op) const {
     if (auto compacted = state.store->compact(op.revision); !compacted) return refuse(compacted.error());
-    discard_compacted_values();
+    discard_compacted_outcomes(state);
     return CompactResult{};
   }
 
-  Applied operator()(LeaseGrantOp& op) const { return apply_grant(*state.store, state.leases, op); }
-  Applied operator()(LeaseRevokeOp& op) const { return apply_revoke(*state.store, state.leases, op); }
-  Applied operator()(LeaseExpireOp& op) const { return apply_expire(*state.store, state.leases, op, term); }
+  // See ETCD_API.md#lease.
+  Applied operator()(LeaseGrantOp& op) const {
+    const LeaseInfo lease{.id = op.lease, .ttl = op.ttl};
+    if (!state.leases.change([&](LeaseTable& table) { return table.add(lease); }))
+      return refuse(KvError::kLeaseExists);
+    store_row(*state.store, lease_row(lease));
+    return LeaseGrantResult{.lease = op.lease, .ttl = op.ttl};
+  }
+  Applied operator()(LeaseRevokeOp& op) const { return end_lease(op.lease, /*expired=*/false); }
+  Applied operator()(LeaseExpireOp& op) const {
+    if (op.term != term) return refuse(KvError::kLeaseNotFound);
+    return end_lease(op.lease, /*expired=*/true);
+  }
   Applied operator()(LeaseCheckpointOp& op) const {
-    return apply_checkpoint(*state.store, state.leases, op, term);
+    LeaseCheckpointResult result;
+    if (op.term != term) return result;
+    for (const LeaseRemaining& one : op.leases) {
+      const auto set = [&](LeaseTable& table) { return table.set_remaining(one.lease, one.seconds); };
+      if (!state.leases.change(set)) continue;
+      store_row(*state.store, lease_row(*state.leases.table().find(one.lease)));
+      result.leases.push_back(one);
+    }
+    return result;
   }
 
   Applied operator()(PublishMemberOp& op) const {
@@ -70,11 +153,36 @@ struct OperationApplier {
 
   Applied operator()(AlarmOp& op) const { return apply_alarm(*state.store, state.alarms.change(), op); }
 
-  Applied operator()(AuthenticateOp& op) const { return apply_authenticate(*state.auth, op); }
-  template <class AuthOp>
-    requires std::is_constructible_v<AuthOperation, AuthOp&&>
-  Applied operator()(AuthOp& op) const {
-    return apply_auth(*state.store, state.auth.change(), std::move(op));
+  Applied operator()(AuthEnableOp&) const { return auth_after(auth().enable()); }
+  Applied operator()(AuthDisableOp&) const {
+    auth().disable();
+    return auth_after({});
+  }
+  Applied operator()(UserAddOp& op) const {
+    return auth_after(
+        auth().add_user({.name = op.name, .password_hash = op.password_hash, .no_password = op.no_password}));
+  }
+  Applied operator()(UserDeleteOp& op) const { return auth_after(auth().delete_user(op.name), op.name); }
+  Applied operator()(UserChangePasswordOp& op) const {
+    return auth_after(auth().change_password(op.name, std::move(op.password_hash)), op.name);
+  }
+  Applied operator()(UserGrantRoleOp& op) const { return auth_after(auth().grant_role(op.user, op.role)); }
+  Applied operator()(UserRevokeRoleOp& op) const { return auth_after(auth().revoke_role(op.user, op.role)); }
+  Applied operator()(RoleAddOp& op) const { return auth_after(auth().add_role(op.name)); }
+  Applied operator()(RoleDeleteOp& op) const { return auth_after(auth().delete_role(op.name)); }
+  Applied operator()(RoleGrantPermissionOp& op) const {
+    return auth_after(auth().grant_permission(op.role, op.permission));
+  }
+  Applied operator()(RoleRevokePermissionOp& op) const {
+    return auth_after(auth().revoke_permission(op.role, op.key, op.range_end));
+  }
+  /// Only checks that the authentication is still valid: each member keeps the tokens in memory.
+  Applied operator()(AuthenticateOp& op) const {
+    if (!state.auth->enabled()) return refuse(KvError::kAuthNotEnabled);
+    if (op.revision != state.auth->revision()) return refuse(KvError::kAuthOldRevision);
+    const User* const user = state.auth->find_user(op.user);
+    if (user == nullptr || user->no_password) return refuse(KvError::kAuthFailed);
+    return AuthenticateResult{.user = op.user, .token_digest = op.token_digest, .revision = op.revision};
   }
 
   Applied operator()(RaiseVersionOp& op) const {
@@ -85,18 +193,32 @@ struct OperationApplier {
       if (auto known = check_supported(op.version, state.supported_version); !known)
         return storage_error(known.error());
       state.command_version.change() = op.version;
-      const auto [key, value] = command_version_row(op.version);
-      state.store->put_row(key, value);
-      discard_compacted_values();
+      store_row(*state.store, command_version_row(op.version));
+      discard_compacted_outcomes(state);
     }
     return RaiseVersionResult{*state.command_version};
   }
 
  private:
-  void discard_compacted_values() const {
-    if (*state.command_version >= kCompactedResultsVersion)
-      discard_compacted_outcomes(*state.store, state.sessions);
+  /// Removes a lease and deletes its keys, in ascending order and in one revision.
+  [[nodiscard]] Applied end_lease(std::int64_t id, bool expired) const {
+    if (!state.leases.table().exists(id)) return refuse(KvError::kLeaseNotFound);
+    state.store->begin_request();
+    for (const std::string& key : state.leases.table().keys_of(id)) state.store->delete_range(key, {});
+    state.store->end_request();
+    state.leases.change([id](LeaseTable& table) { table.remove(id); });
+    state.store->remove_row(lease_key(id));
+    return LeaseRevokeResult{.lease = id, .expired = expired};
   }
+
+  [[nodiscard]] AuthTable& auth() const { return state.auth.change(); }
+  /// The tokens of `user` become invalid.
+  [[nodiscard]] Applied auth_after(AuthTable::ChangeResult changed, const std::string& user = {}) const {
+    if (!changed) return refuse(changed.error());
+    store_rows(*state.store, auth().take_row_changes());
+    return AuthResult{.enabled = auth().enabled(), .revision = auth().revision(), .invalidated_user = user};
+  }
+
   [[nodiscard]] Applied members_after(std::expected<MemberInfo, KvError> changed) const {
     if (!changed) return refuse(changed.error());
     store_members(state);
@@ -121,10 +243,34 @@ std::optional<KvError> refuse_retry(const ReplicatedState& state, const Command&
   return refused || !same_user ? std::optional(KvError::kResultDiscarded) : std::nullopt;
 }
 
-/// The user is not stored while a program could read the state that does not know this format.
-std::string user_to_store(const ReplicatedState& state, const Command& command) {
-  const bool stores = command.principal && *state.command_version >= kRetryPermissionsVersion;
-  return stores ? command.principal->user : std::string();
+/// The outcome of a write in a session that is not new, and so is not applied again. Fails with kCorruption
+/// if the stored outcome cannot be decoded.
+raft::Result<Outcome> outcome_of_retry(const ReplicatedState& state, const Command& command,
+                                       const SessionTable::WriteStatus& status,
+                                       std::optional<KvError> refused) {
+  const std::int64_t revision = state.store->revision();
+  const bool expired = std::holds_alternative<SessionTable::Expired>(status);
+  Outcome outcome = refused_outcome(revision, expired ? KvError::kSessionExpired : KvError::kResultDiscarded);
+  std::string user;  // who made the write; empty if this was not stored
+  if (const auto* known = std::get_if<SessionTable::Completed>(&status)) {
+    std::string_view bytes = known->result;
+    user = take_user(bytes);
+    ASSIGN_OR_RETURN(outcome, decode_outcome(bytes));
+  }
+  if (const auto error = refuse_retry(state, command, user, refused))
+    return refused_outcome(revision, *error);
+  return outcome;
+}
+
+/// Stores the outcome of a write in a session for later attempts, as part of the current batch.
+void store_outcome(ReplicatedState& state, const Command& command, raft::Index entry,
+                   const Outcome& outcome) {
+  std::string result = encode_outcome(outcome, state.sessions.limits().result_bytes_max);
+  // The user is not stored while a program could read the state that does not know this format.
+  const bool has_user = command.principal && !command.principal->user.empty();
+  if (has_user && *state.command_version >= kRetryPermissionsVersion)
+    result = add_user(command.principal->user, result);
+  store_rows(*state.store, state.sessions.add_result(*command.session, entry.value(), std::move(result)));
 }
 
 }  // namespace
@@ -141,22 +287,20 @@ raft::Result<AppliedCommand> apply_command(ReplicatedState& state, const raft::E
       applied.origin = header->origin;
       applied.sequence = header->sequence;
     }
-    applied.outcome = {.revision = store.revision(), .result = std::unexpected(KvError::kUnknownCommand)};
+    applied.outcome = refused_outcome(store.revision(), KvError::kUnknownCommand);
     return applied;
   }
   applied.origin = command->origin;
   applied.sequence = command->sequence;
   if (command->term && *command->term != entry.term) {
-    applied.outcome = {.revision = store.revision(), .result = std::unexpected(KvError::kOtherTerm)};
+    applied.outcome = refused_outcome(store.revision(), KvError::kOtherTerm);
     return applied;
   }
   const auto refused = authorize(*state.auth, state.leases.table(), command->principal, command->operation);
   if (command->session) {
-    ASSIGN_OR_RETURN(auto known, find_outcome(store, state.sessions, *command->session, entry.index));
-    if (known) {
-      applied.outcome = std::move(known->outcome);
-      if (const auto error = refuse_retry(state, *command, known->user, refused))
-        applied.outcome = {.revision = store.revision(), .result = std::unexpected(*error)};
+    const auto status = state.sessions.status_of(*command->session, entry.index.value());
+    if (!std::holds_alternative<SessionTable::New>(status)) {
+      ASSIGN_OR_RETURN(applied.outcome, outcome_of_retry(state, *command, status, refused));
       applied.is_retry = true;
       return applied;
     }
@@ -164,7 +308,7 @@ raft::Result<AppliedCommand> apply_command(ReplicatedState& state, const raft::E
   if (refused) {
     // Not stored in the session: the client authenticates again and then repeats the write with the same
     // sequence number.
-    applied.outcome = {.revision = store.revision(), .result = std::unexpected(*refused)};
+    applied.outcome = refused_outcome(store.revision(), *refused);
     return applied;
   }
   const std::size_t stored_bytes_max = state.sessions.limits().result_bytes_max;
@@ -181,11 +325,9 @@ raft::Result<AppliedCommand> apply_command(ReplicatedState& state, const raft::E
     applied.outcome.result = std::unexpected(*result.error().refused);
   }
   if (command->session) {
-    const std::string user = user_to_store(state, *command);
-    const Outcome too_large{.revision = store.revision(),
-                            .result = std::unexpected(KvError::kResultTooLarge)};
+    const Outcome too_large = refused_outcome(store.revision(), KvError::kResultTooLarge);
     const Outcome& stored = results.is_too_large_to_store() ? too_large : applied.outcome;
-    store_outcome(store, state.sessions, *command->session, entry.index, stored, user);
+    store_outcome(state, *command, entry.index, stored);
   }
   return applied;
 }
@@ -195,8 +337,7 @@ raft::Result<void> apply_configuration(ReplicatedState& state, const raft::Entry
   raft::Configuration& configuration = state.configuration.change();
   if (configuration.index.value() > 0) state.store->remove_row(configuration_key(configuration.index));
   configuration = {.index = entry.index, .members = std::move(members)};
-  const auto [key, value] = configuration_row(configuration);
-  state.store->put_row(key, value);
+  store_row(*state.store, configuration_row(configuration));
   state.members.change().configured(configuration.members);
   store_members(state);
   return {};

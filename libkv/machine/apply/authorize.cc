@@ -16,8 +16,24 @@ struct StepAuthorizer {
   const LeaseTable& leases;
 
   Refusal operator()(const RangeOp& op) const { return may_range(table, principal, op); }
-  Refusal operator()(const PutOp& op) const { return may_put(table, principal, op, leases); }
-  Refusal operator()(const DeleteRangeOp& op) const { return may_delete(table, principal, op); }
+  /// If the put attaches the key to a lease, the user also needs write permission for all keys of that lease.
+  Refusal operator()(const PutOp& op) const {
+    if (const Refusal refusal = table.check_permission(principal, PermissionType::kWrite, op.key, {}))
+      return refusal;
+    if (op.lease != 0) {
+      if (const Refusal refusal = may_change_lease(table, principal, op.lease, leases)) return refusal;
+    }
+    if (op.prev_kv) return table.check_permission(principal, PermissionType::kRead, op.key, {});
+    return std::nullopt;
+  }
+  Refusal operator()(const DeleteRangeOp& op) const {
+    if (const Refusal refusal =
+            table.check_permission(principal, PermissionType::kWrite, op.key, op.range_end)) {
+      return refusal;
+    }
+    if (op.prev_kv) return table.check_permission(principal, PermissionType::kRead, op.key, op.range_end);
+    return std::nullopt;
+  }
   Refusal operator()(const TxnOp& op) const { return may_txn(table, principal, op, leases); }
   Refusal operator()(const LeaseRevokeOp& op) const {
     return may_change_lease(table, principal, op.lease, leases);
@@ -42,27 +58,6 @@ Refusal may_access_all_keys(const AuthTable& table, const Principal& principal, 
 
 std::optional<KvError> may_range(const AuthTable& table, const Principal& principal, const RangeOp& op) {
   return table.check_permission(principal, PermissionType::kRead, op.key, op.range_end);
-}
-
-std::optional<KvError> may_put(const AuthTable& table, const Principal& principal, const PutOp& op,
-                               const LeaseTable& leases) {
-  if (const Refusal refusal = table.check_permission(principal, PermissionType::kWrite, op.key, {}))
-    return refusal;
-  if (op.lease != 0) {
-    if (const Refusal refusal = may_change_lease(table, principal, op.lease, leases)) return refusal;
-  }
-  if (op.prev_kv) return table.check_permission(principal, PermissionType::kRead, op.key, {});
-  return std::nullopt;
-}
-
-std::optional<KvError> may_delete(const AuthTable& table, const Principal& principal,
-                                  const DeleteRangeOp& op) {
-  if (const Refusal refusal =
-          table.check_permission(principal, PermissionType::kWrite, op.key, op.range_end)) {
-    return refusal;
-  }
-  if (op.prev_kv) return table.check_permission(principal, PermissionType::kRead, op.key, op.range_end);
-  return std::nullopt;
 }
 
 std::optional<KvError> may_txn(const AuthTable& table, const Principal& principal, const TxnOp& op,

@@ -16,11 +16,6 @@ namespace kv {
 // after the last change of users and roles.
 
 std::optional<KvError> may_range(const AuthTable& table, const Principal& principal, const RangeOp& op);
-/// If the put attaches the key to a lease, the user also needs write permission for all keys of that lease.
-std::optional<KvError> may_put(const AuthTable& table, const Principal& principal, const PutOp& op,
-                               const LeaseTable& leases);
-std::optional<KvError> may_delete(const AuthTable& table, const Principal& principal,
-                                  const DeleteRangeOp& op);
 /// Checks the comparisons and the operations of both branches, including nested Txns.
 std::optional<KvError> may_txn(const AuthTable& table, const Principal& principal, const TxnOp& op,
                                const LeaseTable& leases);

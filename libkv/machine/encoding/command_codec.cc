@@ -1,10 +1,110 @@
+// The format of commands (libkv/machine/FORMAT.md): the kind and the fields of each operation. To add an
+// operation, define it in command.h and add it here.
+#include <cstdint>
+
 #include "libkv/machine/command.h"
 #include "libkv/machine/command_table.h"
-#include "libkv/machine/encoding/command_fields.h"
+#include "libkv/machine/encoding/fields.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
 
 namespace kv {
+
+void fields(auto& f, Is<RangeOp> auto& op) {
+  f(op.key, op.range_end, op.limit, op.revision, op.sort_order, op.sort_target);
+  f.flags(op.keys_only, op.count_only);
+  f(op.min_mod_revision, op.max_mod_revision, op.min_create_revision, op.max_create_revision);
+}
+void fields(auto& f, Is<PutOp> auto& op) {
+  f.flags(op.prev_kv, op.ignore_value, op.ignore_lease);
+  f(op.lease, op.key, op.value);
+}
+void fields(auto& f, Is<DeleteRangeOp> auto& op) {
+  f.flags(op.prev_kv);
+  f(op.key, op.range_end);
+}
+void fields(auto& f, Is<Compare> auto& compare) {
+  f(compare.result, compare.target, compare.key, compare.range_end, compare.number, compare.value);
+}
+void fields(auto& f, Is<Op> auto& op) {
+  f.alternative(op.value);
+  f(op.value);
+}
+void fields(auto& f, Is<TxnOp> auto& op) {
+  f.nested(op.compares, op.success, op.failure);
+}
+void fields(auto& f, Is<CompactOp> auto& op) {
+  f(op.revision);
+}
+
+void fields(auto& f, Is<PublishMemberOp> auto& op) {
+  f(op.member, op.name, op.client_urls);
+}
+void fields(auto& f, Is<AddMemberOp> auto& op) {
+  auto& member = op.member;
+  bool replaces = member.replaces.has_value();
+  f.flags(member.learner, member.promote_when_caught_up, replaces);
+  f(member.id);
+  if (replaces) f(f.content(member.replaces));
+  f(op.learners_max, member.name, member.peer_urls, member.client_urls);
+}
+void fields(auto& f, Is<RemoveMemberOp, PromoteMemberOp> auto& op) {
+  f(op.member);
+}
+void fields(auto& f, Is<UpdateMemberOp> auto& op) {
+  f(op.member, op.peer_urls);
+}
+
+void fields(auto& f, Is<LeaseGrantOp> auto& op) {
+  f(op.lease, op.ttl);
+}
+void fields(auto& f, Is<LeaseRevokeOp> auto& op) {
+  f(op.lease);
+}
+void fields(auto& f, Is<LeaseExpireOp> auto& op) {
+  f(op.lease, op.term);
+}
+void fields(auto& f, Is<LeaseRemaining> auto& remaining) {
+  f(remaining.lease, remaining.seconds);
+}
+void fields(auto& f, Is<LeaseCheckpointOp> auto& op) {
+  f(op.term, op.leases);
+}
+
+void fields(auto& f, Is<AlarmOp> auto& op) {
+  f.flags(op.deactivate, op.alarm.automatic);
+  f(op.alarm.member);
+  f.known(op.alarm.type, AlarmType::kNoSpace, AlarmType::kCorrupt);
+}
+void fields(auto& f, Is<RaiseVersionOp> auto& op) {
+  f(op.version, op.members);
+}
+
+void fields(auto&, Is<AuthEnableOp, AuthDisableOp> auto&) {}
+void fields(auto& f, Is<UserAddOp> auto& op) {
+  f.flags(op.no_password);
+  f(op.name, op.password_hash);
+}
+void fields(auto& f, Is<UserDeleteOp, RoleAddOp, RoleDeleteOp> auto& op) {
+  f(op.name);
+}
+void fields(auto& f, Is<UserChangePasswordOp> auto& op) {
+  f(op.name, op.password_hash);
+}
+void fields(auto& f, Is<UserGrantRoleOp, UserRevokeRoleOp> auto& op) {
+  f(op.user, op.role);
+}
+void fields(auto& f, Is<RoleGrantPermissionOp> auto& op) {
+  f(op.role);
+  f.known(op.permission.type, PermissionType::kRead, PermissionType::kReadWrite);
+  f(op.permission.key, op.permission.range_end);
+}
+void fields(auto& f, Is<RoleRevokePermissionOp> auto& op) {
+  f(op.role, op.key, op.range_end);
+}
+void fields(auto& f, Is<AuthenticateOp> auto& op) {
+  f(op.user, op.token_digest, op.revision);
+}
 
 bool TxnOp::operator==(const TxnOp&) const = default;
 bool Op::operator==(const Op&) const = default;
@@ -14,6 +114,19 @@ namespace {
 using raft::ByteReader;
 using raft::ErrorCode;
 using Fault = FieldReader::Fault;
+
+/// The first byte of every command. Commands with another version are rejected, so it changes only with the
+/// layout.
+constexpr std::uint8_t kCommandFormat = 1;
+
+/// The kind of a command that contains another one.
+constexpr std::uint8_t kInSession = 40;
+constexpr std::uint8_t kAsUser = 41;
+constexpr std::uint8_t kInTerm = 42;
+
+/// The position of the term in a command of kind kInTerm: after the version, the kind, the origin and the
+/// sequence.
+constexpr std::size_t kTermPosition = 18;
 
 /// Where an error has occurred.
 const std::string kPlace = "command";
@@ -58,62 +171,18 @@ raft::Result<Operation> decode_operation(std::uint8_t kind, std::string_view bod
   return operation;
 }
 
-struct Parsed {
-  std::uint8_t kind = 0;
-  CommandHeader header;
-  std::string_view body;
-};
-
-raft::Result<Parsed> parse_header(std::string_view payload) {
-  ByteReader reader(payload);
-  Parsed parsed;
+/// Returns the kind of the command.
+raft::Result<std::uint8_t> read_header(ByteReader& reader, CommandHeader& header) {
   const std::uint8_t format = reader.u8();
   if (reader.ok() && format != kCommandFormat) {
     return raft::fail(ErrorCode::kMismatch, kPlace,
                       "format version " + std::to_string(format) + ", this version reads " +
                           std::to_string(kCommandFormat));
   }
-  parsed.kind = reader.u8();
-  parsed.header.origin = raft::NodeId(reader.u64());
-  parsed.header.sequence = reader.u64();
+  const std::uint8_t kind = reader.u8();
+  header.origin = raft::NodeId(reader.u64());
+  header.sequence = reader.u64();
   if (!reader.ok()) return raft::fail(ErrorCode::kCorruption, kPlace, "shorter than its header");
-  parsed.body = reader.rest();
-  return parsed;
-}
-
-/// Removes the term from the front of `body` and returns the kind of the command that follows.
-raft::Result<std::uint8_t> take_term(std::string_view& body, raft::Term& term) {
-  ByteReader reader(body);
-  term = raft::Term(reader.u64());
-  const std::uint8_t kind = reader.u8();
-  if (!reader.ok()) return raft::fail(ErrorCode::kCorruption, kPlace, "malformed term");
-  body = reader.rest();
-  return kind;
-}
-
-/// Removes the session from the front of `body` and returns the kind of the command that follows.
-raft::Result<std::uint8_t> take_session(std::string_view& body, SessionTag& tag) {
-  ByteReader reader(body);
-  tag.session.opened_index = reader.u64();
-  tag.session.nonce = reader.u64();
-  tag.sequence = reader.varint();
-  tag.acknowledged = reader.varint();
-  const std::uint8_t kind = reader.u8();
-  if (!reader.ok() || tag.acknowledged >= tag.sequence) {
-    return raft::fail(ErrorCode::kCorruption, kPlace, "malformed session");
-  }
-  body = reader.rest();
-  return kind;
-}
-
-/// Removes the user from the front of `body` and returns the kind of the command that follows.
-raft::Result<std::uint8_t> take_principal(std::string_view& body, Principal& principal) {
-  ByteReader reader(body);
-  principal.user = reader.bytes();
-  principal.revision = reader.varint();
-  const std::uint8_t kind = reader.u8();
-  if (!reader.ok()) return raft::fail(ErrorCode::kCorruption, kPlace, "malformed user");
-  body = reader.rest();
   return kind;
 }
 
@@ -166,26 +235,36 @@ void set_term(std::string& command, raft::Term term) {
 }
 
 std::optional<CommandHeader> peek_header(std::string_view payload) {
-  auto parsed = parse_header(payload);
-  if (!parsed) return std::nullopt;
-  return parsed->header;
+  ByteReader reader(payload);
+  CommandHeader header;
+  return read_header(reader, header) ? std::optional(header) : std::nullopt;
 }
 
 raft::Result<Command> decode_command(std::string_view payload) {
-  ASSIGN_OR_RETURN(Parsed parsed, parse_header(payload));
-  Command command;
-  if (parsed.kind == kInTerm) {
-    ASSIGN_OR_RETURN(parsed.kind, take_term(parsed.body, command.term.emplace()));
+  ByteReader reader(payload);
+  CommandHeader header;
+  ASSIGN_OR_RETURN(std::uint8_t kind, read_header(reader, header));
+  Command command{.origin = header.origin, .sequence = header.sequence};
+  if (kind == kInTerm) {
+    command.term = raft::Term(reader.u64());
+    kind = reader.u8();
+    if (!reader.ok()) return raft::fail(ErrorCode::kCorruption, kPlace, "malformed term");
   }
-  if (parsed.kind == kAsUser) {
-    ASSIGN_OR_RETURN(parsed.kind, take_principal(parsed.body, command.principal.emplace()));
+  if (kind == kAsUser) {
+    command.principal = Principal{.user = std::string(reader.bytes()), .revision = reader.varint()};
+    kind = reader.u8();
+    if (!reader.ok()) return raft::fail(ErrorCode::kCorruption, kPlace, "malformed user");
   }
-  if (parsed.kind == kInSession) {
-    ASSIGN_OR_RETURN(parsed.kind, take_session(parsed.body, command.session.emplace()));
+  if (kind == kInSession) {
+    command.session = SessionTag{.session = {.opened_index = reader.u64(), .nonce = reader.u64()},
+                                 .sequence = reader.varint(),
+                                 .acknowledged = reader.varint()};
+    kind = reader.u8();
+    if (!reader.ok() || command.session->acknowledged >= command.session->sequence) {
+      return raft::fail(ErrorCode::kCorruption, kPlace, "malformed session");
+    }
   }
-  command.origin = parsed.header.origin;
-  command.sequence = parsed.header.sequence;
-  ASSIGN_OR_RETURN(command.operation, decode_operation(parsed.kind, parsed.body));
+  ASSIGN_OR_RETURN(command.operation, decode_operation(kind, reader.rest()));
   if (command.session && !is_allowed_in_session(command.operation)) {
     return raft::fail(ErrorCode::kMismatch, kPlace, "a session around another kind of command");
   }

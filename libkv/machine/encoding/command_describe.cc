@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "libkv/machine/command_table.h"
+#include "libkv/machine/encoding/fields.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
 
@@ -10,19 +11,12 @@ namespace {
 constexpr std::size_t kKeyBytesShownMax = 128;
 constexpr std::size_t kStepsShownMax = 8;
 
-void append_field(std::string& out, std::string_view label, std::string_view bytes) {
-  out += ' ';
-  out += label;
-  out += "=\"";
-  out += raft::escape_ascii(bytes, kKeyBytesShownMax);
-  out += '"';
+void append_field(std::string& out, const std::string& label, std::string_view bytes) {
+  out += ' ' + label + "=\"" + raft::escape_ascii(bytes, kKeyBytesShownMax) + '"';
 }
 
-void append_number(std::string& out, std::string_view label, std::int64_t value) {
-  out += ' ';
-  out += label;
-  out += '=';
-  out += std::to_string(value);
+void append_number(std::string& out, const std::string& label, std::integral auto value) {
+  out += ' ' + label + '=' + std::to_string(value);
 }
 
 /// As etcdctl and kvctl print and read it.
@@ -47,14 +41,14 @@ struct Describer {
 
   void operator()(const PutOp& op) const {
     append_field(out, "key", op.key);
-    append_number(out, "value_bytes", static_cast<std::int64_t>(op.value.size()));
+    append_number(out, "value_bytes", op.value.size());
     if (op.lease != 0) append_lease(out, op.lease);
   }
 
   void operator()(const DeleteRangeOp& op) const { append_keys(out, op.key, op.range_end); }
 
   void operator()(const TxnOp& op) const {
-    append_number(out, "compares", static_cast<std::int64_t>(op.compares.size()));
+    append_number(out, "compares", op.compares.size());
     for (std::size_t i = 0; i < std::min(op.compares.size(), kStepsShownMax); ++i) {
       append_field(out, "if", op.compares[i].key);
     }
@@ -65,26 +59,26 @@ struct Describer {
   void operator()(const CompactOp& op) const { append_number(out, "revision", op.revision); }
 
   void operator()(const PublishMemberOp& op) const {
-    out += " member=" + std::to_string(op.member.value());
+    append_number(out, "member", op.member.value());
     append_field(out, "name", op.name);
   }
 
   void operator()(const AddMemberOp& op) const {
-    out += " member=" + std::to_string(op.member.id.value());
+    append_number(out, "member", op.member.id.value());
     urls(op.member.peer_urls);
     if (op.member.learner) out += " learner";
     if (op.member.promote_when_caught_up) out += " promote_when_caught_up";
-    if (op.member.replaces) out += " replaces=" + std::to_string(op.member.replaces->value());
+    if (op.member.replaces) append_number(out, "replaces", op.member.replaces->value());
   }
 
-  void operator()(const RemoveMemberOp& op) const { out += " member=" + std::to_string(op.member.value()); }
+  void operator()(const RemoveMemberOp& op) const { append_number(out, "member", op.member.value()); }
 
   void operator()(const UpdateMemberOp& op) const {
-    out += " member=" + std::to_string(op.member.value());
+    append_number(out, "member", op.member.value());
     urls(op.peer_urls);
   }
 
-  void operator()(const PromoteMemberOp& op) const { out += " member=" + std::to_string(op.member.value()); }
+  void operator()(const PromoteMemberOp& op) const { append_number(out, "member", op.member.value()); }
 
   void operator()(const LeaseGrantOp& op) const {
     append_lease(out, op.lease);
@@ -95,42 +89,36 @@ struct Describer {
 
   void operator()(const LeaseExpireOp& op) const {
     append_lease(out, op.lease);
-    out += " term=" + std::to_string(op.term.value());
+    append_number(out, "term", op.term.value());
   }
 
   void operator()(const LeaseCheckpointOp& op) const {
-    out += " term=" + std::to_string(op.term.value());
-    append_number(out, "leases", static_cast<std::int64_t>(op.leases.size()));
+    append_number(out, "term", op.term.value());
+    append_number(out, "leases", op.leases.size());
   }
 
   void operator()(const AlarmOp& op) const {
-    out += " member=" + std::to_string(op.alarm.member.value());
+    append_number(out, "member", op.alarm.member.value());
     out += op.alarm.type == AlarmType::kNoSpace ? " type=NOSPACE" : " type=CORRUPT";
     if (op.alarm.automatic) out += " automatic";
   }
   void operator()(const RaiseVersionOp& op) const {
-    out += " version=" + std::to_string(op.version);
-    append_number(out, "members", static_cast<std::int64_t>(op.members.size()));
+    append_number(out, "version", op.version);
+    append_number(out, "members", op.members.size());
   }
 
-  void operator()(const AuthEnableOp&) const {}
-  void operator()(const AuthDisableOp&) const {}
+  void operator()(const Is<AuthEnableOp, AuthDisableOp> auto&) const {}
   void operator()(const UserAddOp& op) const {
     append_field(out, "user", op.name);
     if (op.no_password) out += " no_password";
   }
   void operator()(const UserDeleteOp& op) const { append_field(out, "user", op.name); }
   void operator()(const UserChangePasswordOp& op) const { append_field(out, "user", op.name); }
-  void operator()(const UserGrantRoleOp& op) const {
+  void operator()(const Is<UserGrantRoleOp, UserRevokeRoleOp> auto& op) const {
     append_field(out, "user", op.user);
     append_field(out, "role", op.role);
   }
-  void operator()(const UserRevokeRoleOp& op) const {
-    append_field(out, "user", op.user);
-    append_field(out, "role", op.role);
-  }
-  void operator()(const RoleAddOp& op) const { append_field(out, "role", op.name); }
-  void operator()(const RoleDeleteOp& op) const { append_field(out, "role", op.name); }
+  void operator()(const Is<RoleAddOp, RoleDeleteOp> auto& op) const { append_field(out, "role", op.name); }
   void operator()(const RoleGrantPermissionOp& op) const {
     append_field(out, "role", op.role);
     out += ' ';
@@ -153,11 +141,9 @@ struct Describer {
     }
   }
 
-  void branch(std::string_view label, const std::vector<Op>& ops) const {
+  void branch(const std::string& label, const std::vector<Op>& ops) const {
     if (ops.empty()) return;
-    out += ' ';
-    out += label;
-    out += "=[";
+    out += ' ' + label + "=[";
     const std::size_t shown = std::min(ops.size(), kStepsShownMax);
     for (std::size_t i = 0; i < shown; ++i) {
       if (i != 0) out += "; ";

@@ -21,9 +21,9 @@
 
 namespace kv {
 
-/// Accepts `Type` and `const Type`: FieldWriter passes constant values.
-template <class T, class Type>
-concept Is = std::same_as<std::remove_const_t<T>, Type>;
+/// Accepts each of `Types`, also with `const`: FieldWriter passes constant values.
+template <class T, class... Types>
+concept Is = (std::same_as<std::remove_const_t<T>, Types> || ...);
 
 /// A strong type such as NodeId or Term.
 template <class T>

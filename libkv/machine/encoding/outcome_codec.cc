@@ -15,6 +15,13 @@ constexpr std::int64_t kUserFollows = -1;
 template <class Result>
 concept Encodable = requires { Result::kKind; };
 
+std::string encode_refusal(std::int64_t revision, KvError error) {
+  std::string out;
+  FieldWriter writer(out);
+  writer(revision, kRefused, error);
+  return out;
+}
+
 }  // namespace
 
 void fields(auto& f, Is<KeyValue> auto& kv) {
@@ -47,17 +54,6 @@ void fields(auto& f, Is<LeaseGrantResult> auto& result) {
 void fields(auto& f, Is<LeaseRevokeResult> auto& result) {
   f(result.lease);
 }
-
-namespace {
-
-std::string encode_refusal(std::int64_t revision, KvError error) {
-  std::string out;
-  FieldWriter writer(out);
-  writer(revision, kRefused, error);
-  return out;
-}
-
-}  // namespace
 
 std::string encode_outcome(const Outcome& outcome, std::size_t bytes_max) {
   if (!outcome.result) return encode_refusal(outcome.revision, outcome.result.error());

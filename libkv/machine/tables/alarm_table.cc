@@ -1,6 +1,7 @@
 #include "libkv/machine/tables/alarm_table.h"
 
 #include <algorithm>
+#include <ranges>
 #include <variant>
 
 #include "libkv/machine/command_table.h"
@@ -42,19 +43,17 @@ std::uint64_t cost_of_put(const PutOp& put) {
   return kKeyOverheadBytes + put.key.size() + put.value.size();
 }
 
-std::uint64_t cost_of_txn(const TxnOp& txn);
-
-std::uint64_t cost_of_branch(const std::vector<Op>& ops) {
-  std::uint64_t total = 0;
-  for (const Op& op : ops) {
-    if (const auto* put = std::get_if<PutOp>(&op.value)) total += cost_of_put(*put);
-    if (const auto* txn = std::get_if<TxnOp>(&op.value)) total += cost_of_txn(*txn);
-  }
-  return total;
-}
-
 std::uint64_t cost_of_txn(const TxnOp& txn) {
-  return std::max(cost_of_branch(txn.success), cost_of_branch(txn.failure));
+  std::uint64_t highest = 0;
+  for (const auto* branch : {&txn.success, &txn.failure}) {
+    std::uint64_t total = 0;
+    for (const Op& op : *branch) {
+      if (const auto* put = std::get_if<PutOp>(&op.value)) total += cost_of_put(*put);
+      if (const auto* nested = std::get_if<TxnOp>(&op.value)) total += cost_of_txn(*nested);
+    }
+    highest = std::max(highest, total);
+  }
+  return highest;
 }
 
 }  // namespace
@@ -94,9 +93,7 @@ Alarm AlarmTable::activate(const Alarm& alarm) {
 std::optional<Alarm> AlarmTable::deactivate(raft::NodeId member, AlarmType type, bool automatic_only) {
   const auto found = alarms_.find({type, member});
   if (found == alarms_.end() || (automatic_only && !found->second.automatic)) return std::nullopt;
-  const Alarm gone = found->second;
-  alarms_.erase(found);
-  return gone;
+  return alarms_.extract(found).mapped();
 }
 
 std::optional<KvError> AlarmTable::refusal(const Operation& operation) const {
@@ -109,10 +106,8 @@ std::optional<KvError> AlarmTable::refusal(const Operation& operation) const {
 }
 
 std::vector<Alarm> AlarmTable::list() const {
-  std::vector<Alarm> all;
-  all.reserve(alarms_.size());
-  for (const auto& [place, alarm] : alarms_) all.push_back(alarm);
-  return all;
+  const auto all = std::views::values(alarms_);
+  return {all.begin(), all.end()};
 }
 
 bool AlarmTable::any(AlarmType type) const {

@@ -31,15 +31,6 @@ std::vector<std::string> read_list(raft::ByteReader& reader) {
   return items;
 }
 
-std::uint8_t flags_of(const MemberInfo& member) {
-  std::uint8_t flags = 0;
-  if (member.learner) flags |= kLearner;
-  if (member.promote_when_caught_up) flags |= kPromoteWhenCaughtUp;
-  if (member.replaces) flags |= kReplaces;
-  if (member.has_announced_urls) flags |= kAnnounced;
-  return flags;
-}
-
 Row row_of(const MemberInfo& member, std::uint8_t flags) {
   std::string value;
   raft::ByteWriter writer(value);
@@ -52,21 +43,15 @@ Row row_of(const MemberInfo& member, std::uint8_t flags) {
   return close_row(numbered_key(kMemberPrefix, member.id.value()), std::move(value), member.id.value());
 }
 
-/// Decodes the fields after the flags.
-void read_body(raft::ByteReader& reader, std::uint8_t flags, MemberInfo& member) {
-  member.learner = (flags & kLearner) != 0;
-  member.promote_when_caught_up = (flags & kPromoteWhenCaughtUp) != 0;
-  if ((flags & kReplaces) != 0) member.replaces = raft::NodeId(reader.u64());
-  member.has_announced_urls = (flags & kAnnounced) != 0;
-  member.name = reader.bytes();
-  member.peer_urls = read_list(reader);
-  member.client_urls = read_list(reader);
-}
-
 }  // namespace
 
 Row member_row(const MemberInfo& member) {
-  return row_of(member, flags_of(member));
+  std::uint8_t flags = 0;
+  if (member.learner) flags |= kLearner;
+  if (member.promote_when_caught_up) flags |= kPromoteWhenCaughtUp;
+  if (member.replaces) flags |= kReplaces;
+  if (member.has_announced_urls) flags |= kAnnounced;
+  return row_of(member, flags);
 }
 
 Row removed_row(raft::NodeId id, std::vector<std::string> peer_urls) {
@@ -84,7 +69,13 @@ raft::Result<DecodedMember> decode_member(std::string_view key, std::string_view
     return raft::fail(raft::ErrorCode::kMismatch, row.where, "member row flags " + std::to_string(flags));
   }
   decoded.removed = (flags & kRemoved) != 0;
-  read_body(row.fields, flags, member);
+  member.learner = (flags & kLearner) != 0;
+  member.promote_when_caught_up = (flags & kPromoteWhenCaughtUp) != 0;
+  if ((flags & kReplaces) != 0) member.replaces = raft::NodeId(row.fields.u64());
+  member.has_announced_urls = (flags & kAnnounced) != 0;
+  member.name = row.fields.bytes();
+  member.peer_urls = read_list(row.fields);
+  member.client_urls = read_list(row.fields);
   if (!row.fields.done()) return malformed_row(row.where);
   return decoded;
 }

@@ -17,8 +17,7 @@ bool stays_learner(const MemberInfo& member) {
 
 MemberTable::MemberTable(std::vector<MemberInfo> members, Removed removed)
     : members_(std::move(members)), removed_(std::move(removed)) {
-  std::sort(members_.begin(), members_.end(),
-            [](const MemberInfo& a, const MemberInfo& b) { return a.id < b.id; });
+  std::ranges::sort(members_, {}, &MemberInfo::id);
 }
 
 raft::Result<MemberTable> MemberTable::from_rows(const std::vector<Row>& rows) {
@@ -44,12 +43,10 @@ void MemberTable::publish(const PublishMemberOp& op) {
 }
 
 std::expected<MemberInfo, KvError> MemberTable::add(const AddMemberOp& op, bool inherits_urls) {
-  if (auto allowed = may_add(op, inherits_urls); !allowed) return std::unexpected(allowed.error());
+  RETURN_IF_ERROR(may_add(op, inherits_urls));
   MemberInfo member = op.member;
   if (member.replaces) prepare_replacement(member);
-  const auto place = std::find_if(members_.begin(), members_.end(),
-                                  [&](const MemberInfo& other) { return member.id < other.id; });
-  members_.insert(place, member);
+  members_.insert(std::ranges::upper_bound(members_, member.id, {}, &MemberInfo::id), member);
   changed_.insert(member.id);
   return member;
 }
@@ -63,7 +60,8 @@ std::expected<void, KvError> MemberTable::may_add(const AddMemberOp& op, bool in
   if (member.replaces) {
     if (find(*member.replaces) == nullptr) return std::unexpected(KvError::kMemberNotFound);
     if (successor_of(*member.replaces) != nullptr) return std::unexpected(KvError::kBeingReplaced);
-  } else if (stays_learner(member) && learners() >= op.learners_max) {
+  } else if (stays_learner(member) &&
+             std::cmp_greater_equal(std::ranges::count_if(members_, stays_learner), op.learners_max)) {
     return std::unexpected(KvError::kTooManyLearners);
   }
   if (members_.size() >= raft::kMembersMax) return std::unexpected(KvError::kTooManyMembers);
@@ -84,7 +82,11 @@ void MemberTable::prepare_replacement(MemberInfo& incoming) {
 std::expected<MemberInfo, KvError> MemberTable::remove(const RemoveMemberOp& op) {
   const MemberInfo* const found = find(op.member);
   if (found == nullptr) return std::unexpected(KvError::kMemberNotFound);
-  if (!leaves_a_voter(op.member)) return std::unexpected(KvError::kNotEnoughStarted);
+  // A voter must remain. Learners that are about to become voters do not count.
+  const auto is_other_voter = [&op](const MemberInfo& other) {
+    return other.id != op.member && !other.learner;
+  };
+  if (std::ranges::none_of(members_, is_other_voter)) return std::unexpected(KvError::kNotEnoughStarted);
   MemberInfo member = *found;
   drop(op.member);
   return member;
@@ -152,9 +154,7 @@ std::vector<MemberInfo> MemberTable::peers() const {
 }
 
 const MemberInfo* MemberTable::find(raft::NodeId id) const {
-  const auto at =
-      std::lower_bound(members_.begin(), members_.end(), id,
-                       [](const MemberInfo& member, raft::NodeId wanted) { return member.id < wanted; });
+  const auto at = std::ranges::lower_bound(members_, id, {}, &MemberInfo::id);
   return at != members_.end() && at->id == id ? &*at : nullptr;
 }
 
@@ -174,8 +174,7 @@ raft::MembershipTarget MemberTable::target() const {
 }
 
 const MemberInfo* MemberTable::successor_of(raft::NodeId id) const {
-  const auto at = std::find_if(members_.begin(), members_.end(),
-                               [id](const MemberInfo& member) { return member.replaces == id; });
+  const auto at = std::ranges::find(members_, std::optional(id), &MemberInfo::replaces);
   return at == members_.end() ? nullptr : &*at;
 }
 
@@ -188,23 +187,11 @@ std::optional<raft::NodeId> MemberTable::inherited_by(const MemberInfo& incoming
 /// Whether another member, except `inherited`, uses one of these peer URLs. A member may use the URLs of the
 /// one that it replaces, because the usual reason for a replacement is a lost disk on the same host.
 bool MemberTable::url_taken(const MemberInfo& member, std::optional<raft::NodeId> inherited) const {
-  return std::any_of(members_.begin(), members_.end(), [&](const MemberInfo& other) {
+  return std::ranges::any_of(members_, [&](const MemberInfo& other) {
     if (other.id == member.id || member.replaces == other.id || other.replaces == member.id) return false;
     if (inherited == other.id) return false;
-    return std::any_of(member.peer_urls.begin(), member.peer_urls.end(), [&](const std::string& url) {
-      return std::find(other.peer_urls.begin(), other.peer_urls.end(), url) != other.peer_urls.end();
-    });
+    return std::ranges::find_first_of(member.peer_urls, other.peer_urls) != member.peer_urls.end();
   });
-}
-
-/// Whether a voter remains without this member. Learners that are about to become voters do not count.
-bool MemberTable::leaves_a_voter(raft::NodeId leaving) const {
-  return std::any_of(members_.begin(), members_.end(),
-                     [leaving](const MemberInfo& member) { return member.id != leaving && !member.learner; });
-}
-
-std::size_t MemberTable::learners() const {
-  return static_cast<std::size_t>(std::count_if(members_.begin(), members_.end(), stays_learner));
 }
 
 void MemberTable::drop(raft::NodeId id) {

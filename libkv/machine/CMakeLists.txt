@@ -5,6 +5,6 @@ kvd_module(kv_machine
     encoding/command_codec.cc encoding/command_describe.cc encoding/outcome_codec.cc
     states/complete_state.cc states/partial_snapshot.cc states/past_state.cc states/received_state.cc
     states/state_directory.cc states/state_machine_open.cc
-    tables/alarm_table.cc tables/ids.cc tables/member_rows.cc tables/member_table.cc
-  NO_UNITY_BUILD tables/alarm_table.cc tables/member_rows.cc tables/member_table.cc
+    tables/alarm_table.cc tables/ids.cc tables/member_table.cc
+  NO_UNITY_BUILD tables/alarm_table.cc tables/member_table.cc
   LINKS raft_base raft_core raft_log kv_auth kv_lease kv_mvcc kv_session kv_snapshot leveldb::leveldb OpenSSL::Crypto)

@@ -5,7 +5,7 @@
 #include <map>
 
 #include "libkv/machine/tables/ids.h"
-#include "libkv/machine/tables/member_rows.h"
+#include "libkv/machine/tables/member_table.h"
 #include "libkv/member/founding_file.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/node_options.h"

@@ -13,7 +13,7 @@
 #include "libkv/machine/state_machine.h"
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/machine/states/state_directory.h"
-#include "libkv/machine/tables/member_rows.h"
+#include "libkv/machine/tables/member_table.h"
 #include "libkv/member/founding_file.h"
 #include "libkv/member/member_list.h"
 #include "libkv/snapshot/state_sink.h"

@@ -1,7 +1,7 @@
 #include "libkv/auth/auth_rows.h"
 #include "libkv/lease/lease_row.h"
 #include "libkv/machine/command_version.h"
-#include "libkv/machine/tables/member_rows.h"
+#include "libkv/machine/tables/member_table.h"
 #include "libkv/mvcc/rows/configuration_row.h"
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/catalog.h"

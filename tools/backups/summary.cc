@@ -4,7 +4,7 @@
 
 #include <iostream>
 
-#include "libkv/machine/tables/member_rows.h"
+#include "libkv/machine/tables/member_table.h"
 #include "libkv/snapshot/stream_reader.h"
 #include "tools/common/output/progress.h"
 

@@ -10,7 +10,7 @@
 #include "libkv/directory/data_directory.h"
 #include "libkv/directory/link_tree.h"
 #include "libkv/machine/states/state_directory.h"
-#include "libkv/machine/tables/member_rows.h"
+#include "libkv/machine/tables/member_table.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/disk/disk_env.h"

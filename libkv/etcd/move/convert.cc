@@ -13,7 +13,7 @@
 #include "libkv/etcd/move/requests.h"
 #include "libkv/machine/state_machine.h"
 #include "libkv/machine/states/state_directory.h"
-#include "libkv/machine/tables/member_rows.h"
+#include "libkv/machine/tables/member_table.h"
 #include "libkv/mvcc/rows/etcd_row.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/disk/crc32c.h"

@@ -1,3 +1,3 @@
 kvd_module(kv_session
-  SOURCES session_row.cc session_table.cc
+  SOURCES session_table.cc
   LINKS raft_base kv_mvcc)

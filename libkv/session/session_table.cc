@@ -3,16 +3,73 @@
 #include <algorithm>
 
 #include "libraft/base/check.h"
+#include "libraft/base/checksum.h"
 
 namespace kv {
 namespace {
+
+constexpr std::uint8_t kSessionRowVersion = 1;
+constexpr std::size_t kSessionKeyBytes = 2 + 8 + 8 + 8;
 
 /// The size of a result besides its bytes: the rest of its row, and its entries in the maps.
 constexpr std::size_t kResultOverheadBytes = 128;
 
 }  // namespace
 
-raft::Result<SessionTable> SessionTable::from_rows(const std::vector<Row>& rows, std::uint64_t applied,
+std::string session_key(const SessionId& session, std::uint64_t sequence) {
+  std::string key(kSessionPrefix);
+  raft::append_big_endian(key, session.opened_index);
+  raft::append_big_endian(key, session.nonce);
+  raft::append_big_endian(key, sequence);
+  return key;
+}
+
+TableRow session_row(const SessionRow& row) {
+  std::string value;
+  raft::ByteWriter writer(value);
+  writer.u8(kSessionRowVersion);
+  writer.varint(row.write_index);
+  writer.varint(row.discarded_up_to);
+  writer.bytes(row.result);
+  return close_row(session_key(row.session, row.sequence), std::move(value));
+}
+
+raft::Result<SessionRow> decode_session(std::string_view key, std::string_view value) {
+  if (key.size() != kSessionKeyBytes) {
+    return raft::fail(raft::ErrorCode::kCorruption, "s/", "malformed key of a row");
+  }
+  SessionRow row;
+  std::string_view id = key.substr(kSessionPrefix.size());
+  row.session.opened_index = raft::read_big_endian(id.substr(0, 8));
+  row.session.nonce = raft::read_big_endian(id.substr(8, 8));
+  row.sequence = raft::read_big_endian(id.substr(16));
+  const std::string where = "s/" + std::to_string(row.session.opened_index) + "/" +
+                            std::to_string(row.session.nonce) + "/" + std::to_string(row.sequence);
+  ASSIGN_OR_RETURN(raft::ByteReader reader, open_row(value, raft::checksum(key), kSessionRowVersion, where));
+  row.write_index = reader.varint();
+  row.discarded_up_to = reader.varint();
+  row.result = reader.bytes();
+  if (!reader.done()) return malformed_row(where);
+  return row;
+}
+
+TableRow session_horizon_row(std::uint64_t horizon) {
+  std::string value;
+  raft::ByteWriter writer(value);
+  writer.u8(kSessionRowVersion);
+  writer.varint(horizon);
+  return close_row(std::string(kSessionPrefix), std::move(value));
+}
+
+raft::Result<std::uint64_t> decode_session_horizon(std::string_view value) {
+  ASSIGN_OR_RETURN(raft::ByteReader reader,
+                   open_row(value, raft::checksum(kSessionPrefix), kSessionRowVersion, "s/"));
+  const std::uint64_t horizon = reader.varint();
+  if (!reader.done()) return malformed_row("s/");
+  return horizon;
+}
+
+raft::Result<SessionTable> SessionTable::from_rows(const std::vector<TableRow>& rows, std::uint64_t applied,
                                                    const SessionLimits& limits) {
   SessionTable table(limits);
   for (const auto& [key, value] : rows) {
@@ -20,7 +77,10 @@ raft::Result<SessionTable> SessionTable::from_rows(const std::vector<Row>& rows,
       ASSIGN_OR_RETURN(table.horizon_, decode_session_horizon(value));
     } else {
       ASSIGN_OR_RETURN(const SessionRow row, decode_session(key, value));
-      table.load(row);
+      Session& session = table.sessions_[row.session];
+      session.write_index = std::max(session.write_index, row.write_index);
+      session.discarded_up_to = std::max(session.discarded_up_to, row.discarded_up_to);
+      table.set_result(session, row.sequence, row.result);
     }
   }
   for (const auto& [id, session] : table.sessions_) {
@@ -32,13 +92,6 @@ raft::Result<SessionTable> SessionTable::from_rows(const std::vector<Row>& rows,
     }
   }
   return table;
-}
-
-void SessionTable::load(const SessionRow& row) {
-  Session& session = sessions_[row.session];
-  session.write_index = std::max(session.write_index, row.write_index);
-  session.discarded_up_to = std::max(session.discarded_up_to, row.discarded_up_to);
-  set_result(session, row.sequence, row.result);
 }
 
 void SessionTable::set_result(Session& session, std::uint64_t sequence, std::string result) {
@@ -61,9 +114,8 @@ SessionTable::WriteStatus SessionTable::status_of(const SessionTag& tag, std::ui
   return New{};
 }
 
-SessionTable::Changes SessionTable::add_result(const SessionTag& tag, std::uint64_t index,
-                                               std::string result) {
-  Changes changes;
+RowChanges SessionTable::add_result(const SessionTag& tag, std::uint64_t index, std::string result) {
+  RowChanges changes;
   Session& session = sessions_[tag.session];
   RAFT_CHECK(index > session.write_index);
   RAFT_CHECK(tag.acknowledged < tag.sequence);
@@ -83,9 +135,9 @@ SessionTable::Changes SessionTable::add_result(const SessionTag& tag, std::uint6
   return changes;
 }
 
-std::vector<SessionTable::Row> SessionTable::replace_results(
+std::vector<TableRow> SessionTable::replace_results(
     const std::function<std::optional<std::string>(std::string_view)>& replace) {
-  std::vector<Row> rows;
+  std::vector<TableRow> rows;
   for (auto& [id, session] : sessions_) {
     for (auto& [sequence, result] : session.results) {
       auto replacement = replace(result);
@@ -105,7 +157,7 @@ std::vector<SessionTable::Row> SessionTable::replace_results(
 /// Discards the results up to a sequence number. This number does not need a row of its own: each row
 /// contains its value at that time, and the newest row of a session is kept as long as the session.
 void SessionTable::discard_results(const SessionId& id, Session& session, std::uint64_t up_to,
-                                   Changes& changes) {
+                                   RowChanges& changes) {
   session.discarded_up_to = std::max(session.discarded_up_to, up_to);
   while (!session.results.empty() && session.results.begin()->first <= session.discarded_up_to) {
     const auto oldest = session.results.begin();
@@ -115,7 +167,7 @@ void SessionTable::discard_results(const SessionId& id, Session& session, std::u
   }
 }
 
-void SessionTable::remove_old_sessions(Changes& changes) {
+void SessionTable::remove_old_sessions(RowChanges& changes) {
   const std::uint64_t before = horizon_;
   while (by_write_index_.size() > 1 &&
          (sessions_.size() > limits_.sessions_max || bytes_ > limits_.bytes_max)) {

@@ -14,24 +14,44 @@
 #include <variant>
 #include <vector>
 
+#include "libkv/mvcc/rows/record.h"
+#include "libkv/mvcc/table_row.h"
 #include "libkv/session/session.h"
 #include "libkv/session/session_limits.h"
-#include "libkv/session/session_row.h"
 #include "libraft/base/result.h"
 
 namespace kv {
+
+/// The stored result of a write (libkv/mvcc/FORMAT.md).
+struct SessionRow {
+  SessionId session;
+  std::uint64_t sequence = 0;
+  std::uint64_t write_index = 0;      ///< index of the entry with the write
+  std::uint64_t discarded_up_to = 0;  ///< results up to this sequence number had been discarded at that time
+  std::string result;                 ///< encoded by libkv/machine
+
+  bool operator==(const SessionRow&) const = default;
+};
+
+std::string session_key(const SessionId& session, std::uint64_t sequence);
+TableRow session_row(const SessionRow& row);
+/// Returns kCorruption, or kMismatch if the version of the row is unknown.
+raft::Result<SessionRow> decode_session(std::string_view key, std::string_view value);
+
+/// Returns the row under kSessionPrefix itself, which contains the horizon: the index of the newest write of
+/// all sessions that have been removed.
+TableRow session_horizon_row(std::uint64_t horizon);
+raft::Result<std::uint64_t> decode_session_horizon(std::string_view value);
 
 /// The same on every member that has applied the same entries. If a limit is exceeded, the sessions that have
 /// not been used for the longest time are removed. Later writes of a removed session are rejected, so that no
 /// write is applied twice. Thread: one at a time.
 class SessionTable {
  public:
-  using Row = TableRow;
-
   explicit SessionTable(const SessionLimits& limits = {}) : limits_(limits) {}
   /// Loads the table from the rows under kSessionPrefix, in key order. `applied` is the last applied entry of
   /// the state. Returns kCorruption with the location of the error.
-  static raft::Result<SessionTable> from_rows(const std::vector<Row>& rows, std::uint64_t applied,
+  static raft::Result<SessionTable> from_rows(const std::vector<TableRow>& rows, std::uint64_t applied,
                                               const SessionLimits& limits = {});
 
   /// The write has not been applied yet.
@@ -49,12 +69,11 @@ class SessionTable {
   /// Returns what is known about a write. `index` is the index of the entry that contains it.
   [[nodiscard]] WriteStatus status_of(const SessionTag& tag, std::uint64_t index) const;
 
-  using Changes = RowChanges;
   /// Stores the result of a write that was New. `index` is the index of the entry that contained it, and must
   /// be greater than that of all earlier writes.
-  Changes add_result(const SessionTag& tag, std::uint64_t index, std::string result);
+  RowChanges add_result(const SessionTag& tag, std::uint64_t index, std::string result);
   /// Replaces the results for which `replace` returns another one, and returns their rows.
-  std::vector<Row> replace_results(
+  std::vector<TableRow> replace_results(
       const std::function<std::optional<std::string>(std::string_view)>& replace);
 
   /// Compares the contents, but not the limits.
@@ -74,9 +93,8 @@ class SessionTable {
     bool operator==(const Session&) const = default;
   };
 
-  void load(const SessionRow& row);
-  void discard_results(const SessionId& id, Session& session, std::uint64_t up_to, Changes& changes);
-  void remove_old_sessions(Changes& changes);
+  void discard_results(const SessionId& id, Session& session, std::uint64_t up_to, RowChanges& changes);
+  void remove_old_sessions(RowChanges& changes);
   void set_result(Session& session, std::uint64_t sequence, std::string result);
 
   SessionLimits limits_;

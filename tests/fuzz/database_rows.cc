@@ -6,7 +6,7 @@
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/catalog.h"
 #include "libkv/mvcc/storage/row_batch.h"
-#include "libkv/session/session_row.h"
+#include "libkv/session/session_table.h"
 #include "libraft/base/bytes.h"
 #include "tests/fuzz/target.h"
 

@@ -1,8 +1,8 @@
-#include "libkv/session/session_row.h"
-
 #include <gtest/gtest.h>
 
 #include <limits>
+
+#include "libkv/session/session_table.h"
 
 namespace kv {
 namespace {

@@ -18,7 +18,7 @@ class SessionTableTest : public ::testing::Test {
 
   void write(const SessionTag& tag, const std::string& result = "r") {
     ASSERT_EQ(status(tag), "new");
-    SessionTable::Changes changes = table_.add_result(tag, next_++, result);
+    RowChanges changes = table_.add_result(tag, next_++, result);
     for (const std::string& key : changes.removed) EXPECT_EQ(rows_.erase(key), 1U);
     for (auto& [key, value] : changes.put) rows_[key] = value;
   }
@@ -33,7 +33,7 @@ class SessionTableTest : public ::testing::Test {
   }
 
   SessionTable loaded() {
-    const std::vector<SessionTable::Row> rows(rows_.begin(), rows_.end());
+    const std::vector<TableRow> rows(rows_.begin(), rows_.end());
     auto table = SessionTable::from_rows(rows, next_ - 1, table_.limits());
     EXPECT_TRUE(table) << table.error().text();
     return std::move(*table);
@@ -142,7 +142,7 @@ TEST_F(SessionTableTest, TheTableIsTheSameWhenItIsLoadedFromItsRows) {
 
 TEST_F(SessionTableTest, InconsistentRowsAreRejected) {
   const auto rows_of = [](const SessionRow& a, const SessionRow& b) {
-    return std::vector<SessionTable::Row>{session_row(a), session_row(b)};
+    return std::vector<TableRow>{session_row(a), session_row(b)};
   };
   const SessionRow one{.session = kOne, .sequence = 1, .write_index = 20};
   EXPECT_FALSE(

@@ -1,6 +1,7 @@
 #include "libkv/auth/auth_table.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "libkv/mvcc/key_range.h"
@@ -115,17 +116,21 @@ const Role* AuthTable::find_role(std::string_view name) const {
 }
 
 std::vector<std::string> AuthTable::users() const {
-  std::vector<std::string> names;
-  names.reserve(users_.size());
-  for (const auto& [name, user] : users_) names.push_back(name);
-  return names;
+  const auto names = std::views::keys(users_);
+  return {names.begin(), names.end()};
 }
 
 std::vector<std::string> AuthTable::roles() const {
-  std::vector<std::string> names;
-  names.reserve(roles_.size());
-  for (const auto& [name, role] : roles_) names.push_back(name);
-  return names;
+  const auto names = std::views::keys(roles_);
+  return {names.begin(), names.end()};
+}
+
+template <class UserOrRole>
+AuthTable::ChangeResult AuthTable::change(std::size_t before, UserOrRole changed) {
+  RETURN_IF_ERROR(fits(before, auth_bytes(changed)));
+  set(std::move(changed));
+  increase_revision();
+  return {};
 }
 
 AuthTable::ChangeResult AuthTable::enable() {
@@ -152,10 +157,7 @@ AuthTable::ChangeResult AuthTable::add_user(User user) {
   }
   user.roles.clear();
   if (user.no_password) user.password_hash.clear();
-  if (auto fit = fits(0, auth_bytes(user)); !fit) return fit;
-  set(std::move(user));
-  increase_revision();
-  return {};
+  return change(0, std::move(user));
 }
 
 AuthTable::ChangeResult AuthTable::delete_user(std::string_view name) {
@@ -171,10 +173,7 @@ AuthTable::ChangeResult AuthTable::change_password(std::string_view name, std::s
   if (known == nullptr) return reject(KvError::kUserNotFound);
   User user = *known;
   if (!user.no_password) user.password_hash = std::move(password_hash);
-  if (auto fit = fits(auth_bytes(*known), auth_bytes(user)); !fit) return fit;
-  set(std::move(user));
-  increase_revision();
-  return {};
+  return change(auth_bytes(*known), std::move(user));
 }
 
 AuthTable::ChangeResult AuthTable::grant_role(std::string_view user, std::string_view role) {
@@ -186,10 +185,7 @@ AuthTable::ChangeResult AuthTable::grant_role(std::string_view user, std::string
   if (known->roles.size() >= limits_.roles_per_user_max) return reject(KvError::kAuthLimit);
   User granted = *known;
   granted.roles.insert(granted.roles.begin() + (position - known->roles.begin()), std::string(role));
-  if (auto fit = fits(auth_bytes(*known), auth_bytes(granted)); !fit) return fit;
-  set(std::move(granted));
-  increase_revision();
-  return {};
+  return change(auth_bytes(*known), std::move(granted));
 }
 
 AuthTable::ChangeResult AuthTable::revoke_role(std::string_view user, std::string_view role) {
@@ -199,9 +195,7 @@ AuthTable::ChangeResult AuthTable::revoke_role(std::string_view user, std::strin
   if (known == nullptr) return reject(KvError::kUserNotFound);
   User left = *known;
   if (std::erase(left.roles, role) == 0) return reject(KvError::kRoleNotGranted);
-  set(std::move(left));
-  increase_revision();
-  return {};
+  return change(auth_bytes(*known), std::move(left));
 }
 
 AuthTable::ChangeResult AuthTable::add_role(std::string_view name) {
@@ -211,10 +205,7 @@ AuthTable::ChangeResult AuthTable::add_role(std::string_view name) {
     return reject(KvError::kAuthLimit);
   }
   Role role{.name = std::string(name), .permissions = {}};
-  if (auto fit = fits(0, auth_bytes(role)); !fit) return fit;
-  set(std::move(role));
-  increase_revision();
-  return {};
+  return change(0, std::move(role));
 }
 
 AuthTable::ChangeResult AuthTable::delete_role(std::string_view name) {
@@ -243,10 +234,7 @@ AuthTable::ChangeResult AuthTable::grant_permission(std::string_view role, const
     if (granted.permissions.size() >= limits_.permissions_per_role_max) return reject(KvError::kAuthLimit);
     granted.permissions.insert(position, permission);
   }
-  if (auto fit = fits(auth_bytes(*known), auth_bytes(granted)); !fit) return fit;
-  set(std::move(granted));
-  increase_revision();
-  return {};
+  return change(auth_bytes(*known), std::move(granted));
 }
 
 AuthTable::ChangeResult AuthTable::revoke_permission(std::string_view role, std::string_view key,
@@ -257,9 +245,7 @@ AuthTable::ChangeResult AuthTable::revoke_permission(std::string_view role, std:
   const auto position = find_permission(left.permissions, key, range_end);
   if (!is_at(left.permissions, position, key, range_end)) return reject(KvError::kPermissionNotGranted);
   left.permissions.erase(position);
-  set(std::move(left));
-  increase_revision();
-  return {};
+  return change(auth_bytes(*known), std::move(left));
 }
 
 std::optional<KvError> AuthTable::check_principal(const std::optional<Principal>& principal) const {
@@ -320,7 +306,7 @@ bool AuthTable::covers(const User& user, PermissionType need, std::string_view k
 
 RowChanges AuthTable::take_row_changes() {
   RowChanges changes;
-  for (const std::string& name : changed_users_) {
+  for (const std::string& name : std::exchange(changed_users_, {})) {
     const User* const user = find_user(name);
     if (user == nullptr) {
       changes.removed.push_back(user_key(name));
@@ -328,7 +314,7 @@ RowChanges AuthTable::take_row_changes() {
       changes.put.push_back(user_row(*user));
     }
   }
-  for (const std::string& name : changed_roles_) {
+  for (const std::string& name : std::exchange(changed_roles_, {})) {
     const Role* const role = find_role(name);
     if (role == nullptr) {
       changes.removed.push_back(role_key(name));
@@ -336,10 +322,7 @@ RowChanges AuthTable::take_row_changes() {
       changes.put.push_back(role_row(*role));
     }
   }
-  if (state_changed_) changes.put.push_back(auth_state_row(state_));
-  changed_users_.clear();
-  changed_roles_.clear();
-  state_changed_ = false;
+  if (std::exchange(state_changed_, false)) changes.put.push_back(auth_state_row(state_));
   return changes;
 }
 

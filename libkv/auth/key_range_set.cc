@@ -5,17 +5,10 @@
 #include "libkv/mvcc/key_range.h"
 
 namespace kv {
-namespace {
-
-bool includes(PermissionType has, PermissionType need) {
-  return has == need || has == PermissionType::kReadWrite;
-}
-
-}  // namespace
 
 KeyRangeSet::KeyRangeSet(const std::vector<Permission>& permissions, PermissionType need) {
   for (const Permission& permission : permissions) {
-    if (!includes(permission.type, need)) continue;
+    if (permission.type != need && permission.type != PermissionType::kReadWrite) continue;
     const KeyRange keys = key_range(permission.key, permission.range_end);
     Range range{.begin = permission.key, .end = std::string(keys.end), .unbounded = false};
     if (keys.kind == KeyRange::Kind::kFrom) range.unbounded = true;

@@ -4,6 +4,5 @@ kvd_module(kv_watch
     history_cache.cc
     hub.cc
     hub_events.cc
-    recent_revisions.cc
     watch_index.cc
   LINKS raft_base kv_mvcc)

@@ -35,22 +35,17 @@ Hub::Hub(const HubOptions& options, std::int64_t revision, std::int64_t compacte
   recent_.restart(revision + 1);
 }
 
-Hub::~Hub() = default;
-
 void Hub::open(StreamId id, std::shared_ptr<WatchSink> sink, const WatchStreamOptions& options) {
-  auto stream = std::make_unique<HubStream>();
-  stream->id = id;
-  stream->sink = std::move(sink);
-  stream->options = options;
+  HubStream stream{.id = id, .sink = std::move(sink), .options = options};
   const Clock::duration interval = options_.progress_interval;
   const auto tenth = static_cast<std::uint64_t>(interval.count() / 10 + 1);
-  stream->progress_pause = interval + Clock::duration(random_.below(tenth));
+  stream.progress_pause = interval + Clock::duration(random_.below(tenth));
   RAFT_CHECK(streams_.emplace(id, std::move(stream)).second);
 }
 
 HubStream* Hub::find(StreamId id) {
   const auto found = streams_.find(id);
-  return found == streams_.end() ? nullptr : found->second.get();
+  return found == streams_.end() ? nullptr : &found->second;
 }
 
 void Hub::create(StreamId id, WatchRequest request) {
@@ -120,13 +115,13 @@ void Hub::cancel(StreamId id, std::int64_t watch_id) {
 
 void Hub::check_permissions() {
   for (const auto& [id, stream] : streams_) {
-    for (auto next = stream->watchers.begin(); next != stream->watchers.end();) {
+    for (auto next = stream.watchers.begin(); next != stream.watchers.end();) {
       Watcher& watcher = *(next++)->second;
-      auto reason = stream->sink->refusal(watcher.request);
+      auto reason = stream.sink->refusal(watcher.request);
       if (!reason) continue;
       const std::int64_t watch_id = watcher.request.watch_id;
       remove(watcher);
-      stream->sink->canceled(
+      stream.sink->canceled(
           {.watch_id = watch_id, .revision = current_, .compacted = 0, .reason = std::move(*reason)});
     }
   }
@@ -156,14 +151,14 @@ void Hub::close(StreamId id) {
   streams_.erase(id);
 }
 
-void Hub::end(HubStream& stream, WatchEnd why) {
-  const std::shared_ptr<WatchSink> sink = stream.sink;
-  close(stream.id);
+void Hub::end(StreamId id, WatchEnd why) {
+  const std::shared_ptr<WatchSink> sink = streams_.at(id).sink;
+  close(id);
   sink->ended(why);
 }
 
 void Hub::stop(WatchEnd why) {
-  while (!streams_.empty()) end(*streams_.begin()->second, why);
+  while (!streams_.empty()) end(streams_.begin()->first, why);
 }
 
 std::size_t Hub::stream_bytes_max() const {
@@ -182,7 +177,7 @@ bool Hub::has_room(HubStream& stream) {
 
 void Hub::unblock_drained_streams() {
   std::erase_if(full_streams_, [this](StreamId id) {
-    HubStream& stream = *streams_.at(id);
+    HubStream& stream = streams_.at(id);
     if (stream.sink->queued_bytes() > stream_bytes_max() / 2) return false;
     stream.full = false;
     for (const auto& [watch_id, watcher] : stream.watchers) {
@@ -194,17 +189,16 @@ void Hub::unblock_drained_streams() {
 
 void Hub::tick(Clock::time_point now, bool has_leader) {
   unblock_drained_streams();
-  for (const auto& [id, stream] : streams_) tick_progress(*stream, now);
+  for (auto& [id, stream] : streams_) tick_progress(stream, now);
   if (now - leader_checked_at_ < options_.election_timeout) return;
   leader_checked_at_ = now;
   leaderless_ticks_ = has_leader ? 0 : leaderless_ticks_ + 1;
   if (leaderless_ticks_ < kLeaderlessTicks) return;
   leaderless_ticks_ = 0;
-  std::vector<HubStream*> lost;
-  for (const auto& [id, stream] : streams_) {
-    if (stream->options.needs_leader) lost.push_back(stream.get());
+  for (auto next = streams_.begin(); next != streams_.end();) {
+    const HubStream& stream = (next++)->second;
+    if (stream.options.needs_leader) end(stream.id, WatchEnd::kNoLeader);
   }
-  for (HubStream* stream : lost) end(*stream, WatchEnd::kNoLeader);
 }
 
 void Hub::tick_progress(HubStream& stream, Clock::time_point now) {

@@ -25,8 +25,7 @@
 #include "libkv/mvcc/change.h"
 #include "libkv/mvcc/read_view.h"
 #include "libkv/watch/history_cache.h"
-#include "libkv/watch/recent_revisions.h"
-#include "libkv/watch/watcher_groups.h"
+#include "libkv/watch/watch_index.h"
 #include "libkv/watch/watches.h"
 
 namespace kv {
@@ -77,7 +76,6 @@ class Hub {
 
   /// `revision` and `compacted` are the current ones of the store.
   Hub(const HubOptions& options, std::int64_t revision, std::int64_t compacted);
-  ~Hub();
 
   // Requests of streams. They have no effect if the stream has ended.
   void open(StreamId id, std::shared_ptr<WatchSink> sink, const WatchStreamOptions& options);
@@ -113,7 +111,6 @@ class Hub {
   [[nodiscard]] WatchCounts counts() const;
 
  private:
-  using Streams = std::map<StreamId, std::unique_ptr<HubStream>>;
   /// Consecutive revisions. Those without events may be missing in `revisions`.
   struct Slice {
     std::vector<const RevisionEvents*> revisions;
@@ -133,7 +130,7 @@ class Hub {
   HubStream* find(StreamId id);
   void start(Watcher& watcher);
   void remove(Watcher& watcher);
-  void end(HubStream& stream, WatchEnd why);
+  void end(StreamId id, WatchEnd why);
   [[nodiscard]] bool has_room(HubStream& stream);
   [[nodiscard]] std::size_t stream_bytes_max() const;
   void unblock_drained_streams();
@@ -152,7 +149,6 @@ class Hub {
   void serve_one(Watcher& watcher, const Slice& slice);
   [[nodiscard]] std::vector<Watcher*> unsynced_watchers_in(const Slice& slice) const;
   void cancel_compacted_watchers();
-  [[nodiscard]] bool has_missed_revisions(const Watcher& watcher) const;
   void cancel_compacted(Watcher& watcher);
 
   const HubOptions options_;
@@ -162,7 +158,7 @@ class Hub {
   RecentRevisions recent_;
   HistoryCache history_;
   WatcherGroups groups_;
-  Streams streams_;
+  std::map<StreamId, HubStream> streams_;
   std::vector<StreamId> full_streams_;  // streams whose queues are full
   std::optional<ChangesOp> reading_;    // the read that is in progress
   bool reading_replaced_ = false;  // the state has been replaced during the read, so the result is of no use

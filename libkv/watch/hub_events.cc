@@ -183,12 +183,8 @@ void Hub::complete_read(HistoryRead read, std::int64_t compacted) {
     return history_.trim();
   }
   if (read.error().storage_error) {
-    std::vector<StreamId> affected_streams;
-    for (const Watcher* watcher : groups_.at(WatcherState::kReadingDisk))
-      affected_streams.push_back(watcher->stream->id);
-    for (const StreamId id : affected_streams) {
-      if (HubStream* stream = find(id)) end(*stream, WatchEnd::kStorageError);
-    }
+    const WatcherList& waiting = groups_.at(WatcherState::kReadingDisk);
+    while (!waiting.empty()) end(waiting.front()->stream->id, WatchEnd::kStorageError);
     return;
   }
   // The revisions have been compacted during the read, or the state has been replaced. Watchers whose next
@@ -271,16 +267,13 @@ void Hub::serve_one(Watcher& watcher, const Slice& slice) {
   groups_.move(watcher, watcher.next > current_ ? WatcherState::kSynced : WatcherState::kUnsynced);
 }
 
-bool Hub::has_missed_revisions(const Watcher& watcher) const {
-  return watcher.next < compacted_ && !recent_.covers(watcher.next, watcher.request.prev_kv);
-}
-
 void Hub::cancel_compacted_watchers() {
   std::vector<Watcher*> affected;
   for (const WatcherState state :
        {WatcherState::kUnsynced, WatcherState::kReadingDisk, WatcherState::kBlocked}) {
     for (Watcher* watcher : groups_.at(state)) {
-      if (has_missed_revisions(*watcher)) affected.push_back(watcher);
+      if (watcher->next < compacted_ && !recent_.covers(watcher->next, watcher->request.prev_kv))
+        affected.push_back(watcher);
     }
   }
   for (Watcher* watcher : affected) cancel_compacted(*watcher);

@@ -6,10 +6,6 @@
 
 namespace kv {
 
-WatchIndex::WatchIndex(std::uint64_t seed) : random_(seed) {}
-
-WatchIndex::~WatchIndex() = default;
-
 void WatchIndex::add(Watcher& watcher) {
   if (watcher.range.kind == KeyRange::Kind::kOne) {
     return add_to_group(exact_.try_emplace(std::string(watcher.range.begin)).first->second, watcher);

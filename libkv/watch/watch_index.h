@@ -1,28 +1,85 @@
-// Finds the watchers of a key: those of a single key with a hash table, those of a range with an interval
-// tree.
+// The watchers of the hub, grouped by their state and found by key.
 #pragma once
 
+#include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <list>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
 
-#include "libkv/watch/watcher.h"
+#include "libkv/mvcc/key_range.h"
+#include "libkv/watch/watches.h"
 #include "libraft/base/random.h"
 
 namespace kv {
 
+struct HubStream;
+struct Watcher;
+
+/// The state of a watcher.
+enum class WatcherState : std::uint8_t {
+  kSynced,       ///< receives each revision when it is applied
+  kUnsynced,     ///< needs older revisions first
+  kReadingDisk,  ///< waits for revisions to be read from disk
+  kBlocked       ///< waits until the queue of its stream has room
+};
+inline constexpr std::size_t kWatcherStates = 4;
+
+using WatcherList = std::list<Watcher*>;
+
+struct Watcher {
+  Watcher(HubStream& of, WatchRequest what)
+      : stream(&of), request(std::move(what)), range(key_range(request.key, request.range_end)) {}
+  Watcher(const Watcher&) = delete;
+  Watcher& operator=(const Watcher&) = delete;
+
+  [[nodiscard]] bool wants(const Event& event) const {
+    return event.deleted ? !request.no_deletes : !request.no_puts;
+  }
+
+  HubStream* const stream;
+  const WatchRequest request;
+  const KeyRange range;  // refers to `request`
+  // The watcher receives no events before this revision. If it is not synced, this is the next revision that
+  // it needs.
+  std::int64_t next = 0;
+  bool sent_events = false;  // whether events were sent since the last periodic progress notification
+  std::vector<const Event*> matched;  // events that are about to be sent; empty otherwise
+  std::uint64_t large_read = 0;       // the last read of a large revision that has kept its events
+
+  // Used by WatcherGroups and WatchIndex.
+  WatcherState state = WatcherState::kSynced;
+  WatcherList::iterator position;
+  std::size_t slot = 0;
+};
+
+struct HubStream {
+  std::uint64_t id = 0;
+  std::shared_ptr<WatchSink> sink;  // shared with its owner, and with calls that are in progress there
+  WatchStreamOptions options;
+  std::map<std::int64_t, std::unique_ptr<Watcher>> watchers;
+  std::int64_t next_watch_id = 0;
+  std::size_t key_bytes = 0;  // total size of the keys of its watchers
+  bool full = false;          // the queue was full, and has not been half emptied since
+  std::chrono::steady_clock::time_point
+      progress_at{};  // time of the next periodic progress notification; zero: not set yet
+  std::chrono::steady_clock::duration progress_pause{};
+};
+
+/// Finds the watchers of a single key with a hash table, and those of a range with an interval tree.
 /// Does not own the watchers. Each one must be added and removed once. A lookup takes O(log n) for n ranges,
 /// and the time to visit the result. Watchers of the same range share a node.
 class WatchIndex {
  public:
   /// `seed` makes the shape of the tree random, so that no choice of ranges can make it deep.
-  explicit WatchIndex(std::uint64_t seed);
-  ~WatchIndex();
+  explicit WatchIndex(std::uint64_t seed) : random_(seed) {}
 
   void add(Watcher& watcher);
   void remove(Watcher& watcher);
@@ -83,6 +140,49 @@ class WatchIndex {
   raft::Random random_;
   std::unordered_map<std::string, Group, Hash, std::equal_to<>> exact_;
   Link root_;
+};
+
+/// Does not own the watchers. Each one is in the list of its state, and in one of the two indexes.
+class WatcherGroups {
+ public:
+  explicit WatcherGroups(std::uint64_t seed) : synced_(seed), unsynced_(seed + 1) {}
+
+  void add(Watcher& watcher, WatcherState state) {
+    watcher.state = state;
+    WatcherList& list = list_of(state);
+    watcher.position = list.insert(list.end(), &watcher);
+    index_of(state).add(watcher);
+  }
+  /// Moves the watcher to the end of the list of `state`.
+  void move(Watcher& watcher, WatcherState state) {
+    WatcherList& list = list_of(state);
+    list.splice(list.end(), list_of(watcher.state), watcher.position);
+    if (&index_of(state) != &index_of(watcher.state)) {
+      index_of(watcher.state).remove(watcher);
+      index_of(state).add(watcher);
+    }
+    watcher.state = state;
+  }
+  void remove(Watcher& watcher) {
+    index_of(watcher.state).remove(watcher);
+    list_of(watcher.state).erase(watcher.position);
+  }
+
+  /// Returns the watchers in the order in which they were added to the list.
+  [[nodiscard]] const WatcherList& at(WatcherState state) const {
+    return lists_[static_cast<std::size_t>(state)];
+  }
+  [[nodiscard]] const WatchIndex& synced() const { return synced_; }
+  /// All watchers that are not synced.
+  [[nodiscard]] const WatchIndex& unsynced() const { return unsynced_; }
+
+ private:
+  WatcherList& list_of(WatcherState state) { return lists_[static_cast<std::size_t>(state)]; }
+  WatchIndex& index_of(WatcherState state) { return state == WatcherState::kSynced ? synced_ : unsynced_; }
+
+  std::array<WatcherList, kWatcherStates> lists_;
+  WatchIndex synced_;
+  WatchIndex unsynced_;
 };
 
 }  // namespace kv

@@ -1,7 +1,6 @@
-#include "libkv/watch/recent_revisions.h"
-
 #include <gtest/gtest.h>
 
+#include "libkv/watch/history_cache.h"
 #include "tests/unit/watch/changes.h"
 
 namespace kv {

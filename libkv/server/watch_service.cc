@@ -24,41 +24,41 @@ class WatchService::Stream final : public WatchStream {
  public:
   Stream(WatchService& service, Hub::StreamId id) : service_(service), id_(id) {}
   ~Stream() override {
-    const Hub::StreamId id = id_;
-    service_.push(Request{[id](Hub& hub) { hub.close(id); }, nullptr});
+    service_.push([id = id_](Hub& hub) { hub.close(id); });
   }
 
   bool create(WatchRequest request) override {
-    const Hub::StreamId id = id_;
-    return ask([id, request = std::move(request)](Hub& hub) { hub.create(id, request); });
+    return ask([id = id_, request = std::move(request)](Hub& hub) { hub.create(id, request); });
   }
   bool refuse(std::string reason) override {
-    const Hub::StreamId id = id_;
-    return ask([id, reason = std::move(reason)](Hub& hub) { hub.refuse(id, reason); });
+    return ask([id = id_, reason = std::move(reason)](Hub& hub) { hub.refuse(id, reason); });
   }
   bool cancel(std::int64_t watch_id) override {
-    const Hub::StreamId id = id_;
-    return ask([id, watch_id](Hub& hub) { hub.cancel(id, watch_id); });
+    return ask([id = id_, watch_id](Hub& hub) { hub.cancel(id, watch_id); });
   }
   bool request_progress() override {
-    const Hub::StreamId id = id_;
-    return ask([id](Hub& hub) { hub.request_progress(id); });
+    return ask([id = id_](Hub& hub) { hub.request_progress(id); });
   }
   void await_requests(const std::function<void()>& done) override {
-    service_.push(Request{[done](Hub&) { done(); }, nullptr});
+    service_.push([done](Hub&) { done(); });
   }
 
  private:
-  bool ask(std::function<void(Hub&)> run) {
+  template <class Run>
+  bool ask(Run run) {
     if (waiting_->load(std::memory_order_relaxed) >= kWatchRequestsMax) return false;
     waiting_->fetch_add(1, std::memory_order_relaxed);
-    service_.push(Request{std::move(run), waiting_});
+    service_.push([run = std::move(run), waiting = waiting_](Hub& hub) {
+      run(hub);
+      waiting->fetch_sub(1, std::memory_order_relaxed);
+    });
     return true;
   }
 
   WatchService& service_;
   const Hub::StreamId id_;
-  const Waiting waiting_ = std::make_shared<std::atomic<std::size_t>>(0);
+  /// Shared by the stream and its requests.
+  const std::shared_ptr<std::atomic<std::size_t>> waiting_ = std::make_shared<std::atomic<std::size_t>>(0);
 };
 
 WatchService::WatchService(const HubOptions& options, WatchServiceCallbacks callbacks)
@@ -66,8 +66,8 @@ WatchService::WatchService(const HubOptions& options, WatchServiceCallbacks call
       hub_(options, callbacks_.view().revision(), callbacks_.view().compacted_revision()) {}
 
 void WatchService::start() {
+  reader_.emplace(raft::Worker::Options{.name = "watch-history"});
   sender_ = std::thread([this] { run_sender(); });
-  reader_ = std::thread([this] { run_reader(); });
 }
 
 bool WatchService::send_events() {
@@ -85,9 +85,8 @@ void WatchService::stop_threads() {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
     changed_.notify_all();
-    read_requested_.notify_all();
   }
-  if (reader_.joinable()) reader_.join();
+  if (reader_) reader_->stop();
   if (sender_.joinable()) sender_.join();
   finish();
 }
@@ -96,7 +95,7 @@ std::unique_ptr<WatchStream> WatchService::open(std::shared_ptr<WatchSink> sink,
                                                 const WatchStreamOptions& options) {
   const Hub::StreamId id = next_stream_.fetch_add(1, std::memory_order_relaxed);
   auto stream = std::make_unique<Stream>(*this, id);
-  const bool taken = push(Request{[id, sink, options](Hub& hub) { hub.open(id, sink, options); }, nullptr});
+  const bool taken = push([id, sink, options](Hub& hub) { hub.open(id, sink, options); });
   if (!taken) sink->ended(WatchEnd::kStopped);
   return stream;
 }
@@ -109,7 +108,7 @@ WatchCounts WatchService::counts() const {
 }
 
 void WatchService::check_permissions() {
-  static_cast<void>(push(Request{[](Hub& hub) { hub.check_permissions(); }, nullptr}));
+  push([](Hub& hub) { hub.check_permissions(); });
 }
 
 void WatchService::on_applied(AppliedBatch& batch) {
@@ -128,26 +127,27 @@ void WatchService::add_changes(AppliedChanges batch) {
   if (batch.collected.how != Collect::kNothing) {
     inbox_bytes_ += bytes;
     inbox_events_ += batch.collected.changes.size();
-    inbox_.emplace_back(std::move(batch));
+  }
+  auto* const last = inbox_.empty() ? nullptr : std::get_if<AppliedChanges>(&inbox_.back());
+  if (batch.collected.how == Collect::kNothing && last != nullptr &&
+      last->collected.how == Collect::kNothing) {
+    *last = std::move(batch);
   } else {
-    auto* const last = inbox_.empty() ? nullptr : std::get_if<AppliedChanges>(&inbox_.back());
-    if (last != nullptr && last->collected.how == Collect::kNothing) {
-      *last = std::move(batch);
-    } else {
-      inbox_.emplace_back(std::move(batch));
-    }
+    inbox_.emplace_back(std::move(batch));
   }
   if (watching_) changed_.notify_one();
 }
 
 void WatchService::end_streams() {
-  static_cast<void>(push(Request{[](Hub& hub) { hub.stop(WatchEnd::kStopped); }, nullptr}));
+  push([](Hub& hub) { hub.stop(WatchEnd::kStopped); });
 }
 
 void WatchService::on_snapshot_installed() {
   check_permissions();
   const ReadView view = callbacks_.view();
-  static_cast<void>(push(Installed{.revision = view.revision(), .compacted = view.compacted_revision()}));
+  push([revision = view.revision(), compacted = view.compacted_revision()](Hub& hub) {
+    hub.installed(revision, compacted);
+  });
 }
 
 bool WatchService::push(Message message) {
@@ -198,20 +198,15 @@ void WatchService::process(std::deque<Message> messages) {
   if (const auto op = hub_.take_read()) {
     const std::lock_guard lock(mutex_);
     requested_read_ = op;
-    read_requested_.notify_one();
+    if (reader_) reader_->add({.run = [this](const std::stop_token&) { read_history(); }});
   }
 }
 
 void WatchService::handle(Message& message) {
   if (auto* const batch = std::get_if<AppliedChanges>(&message)) {
     hub_.applied(std::move(*batch));
-  } else if (const auto* const installed = std::get_if<Installed>(&message)) {
-    hub_.installed(installed->revision, installed->compacted);
-  } else if (auto* const read = std::get_if<Read>(&message)) {
-    hub_.complete_read(std::move(read->result), read->compacted);
-  } else if (const auto* const request = std::get_if<Request>(&message)) {
-    request->run(hub_);
-    if (request->waiting) request->waiting->fetch_sub(1, std::memory_order_relaxed);
+  } else {
+    std::get<Task>(message)(hub_);
   }
 }
 
@@ -227,25 +222,15 @@ void WatchService::finish() {
   hub_.stop(WatchEnd::kStopped);
 }
 
-void WatchService::run_reader() {
-  raft::set_thread_name("watch-history");
-  for (;;) {
-    {
-      std::unique_lock lock(mutex_);
-      read_requested_.wait(lock, [this] { return stopping_ || requested_read_.has_value(); });
-      if (stopping_) return;
-    }
-    read_history();
-  }
-}
-
 void WatchService::read_history() {
   std::unique_lock lock(mutex_);
   const std::optional<ChangesOp> op = std::exchange(requested_read_, std::nullopt);
   lock.unlock();
   if (!op) return;
   const ReadView view = callbacks_.view();
-  push(Read{.result = view.changes(*op), .compacted = view.compacted_revision()});
+  push([read = view.changes(*op), compacted = view.compacted_revision()](Hub& hub) mutable {
+    hub.complete_read(std::move(read), compacted);
+  });
 }
 
 }  // namespace kv

@@ -17,6 +17,7 @@
 #include "libkv/mvcc/read_view.h"
 #include "libkv/server/member_component.h"
 #include "libkv/watch/hub.h"
+#include "libraft/base/worker.h"
 
 namespace kv {
 
@@ -69,21 +70,8 @@ class WatchService final : public Watches, public MemberComponent {
 
  private:
   class Stream;
-  using Waiting = std::shared_ptr<std::atomic<std::size_t>>;  // shared by a stream and its requests
-
-  struct Installed {
-    std::int64_t revision;
-    std::int64_t compacted;
-  };
-  struct Request {
-    std::function<void(Hub&)> run;
-    Waiting waiting;
-  };
-  struct Read {
-    HistoryRead result;
-    std::int64_t compacted;
-  };
-  using Message = std::variant<AppliedChanges, Installed, Request, Read>;
+  using Task = std::function<void(Hub&)>;
+  using Message = std::variant<AppliedChanges, Task>;
 
   /// Must be called before the changes are added that follow a change of permissions.
   void check_permissions();
@@ -94,7 +82,6 @@ class WatchService final : public Watches, public MemberComponent {
   void run_sender();
   void process(std::deque<Message> messages);
   void finish();
-  void run_reader();
 
   const WatchServiceCallbacks callbacks_;
   Hub hub_;  // this and the next two members are only for the thread that sends events
@@ -105,7 +92,6 @@ class WatchService final : public Watches, public MemberComponent {
 
   mutable std::mutex mutex_;  // guards the following members, except the threads
   std::condition_variable changed_;
-  std::condition_variable read_requested_;
   std::deque<Message> inbox_;
   std::size_t inbox_bytes_ = 0;   // the size of the changes in inbox_
   std::size_t inbox_events_ = 0;  // the number of events in inbox_
@@ -116,7 +102,7 @@ class WatchService final : public Watches, public MemberComponent {
   WatchCounts counts_;
   std::optional<ChangesOp> requested_read_;
   std::thread sender_;
-  std::thread reader_;
+  std::optional<raft::Worker> reader_;  // set by start()
 };
 
 }  // namespace kv

@@ -5,9 +5,17 @@
 #include <utility>
 #include <vector>
 
-#include "libraft/base/thread_name.h"
+#include "libraft/base/worker.h"
 
 namespace kv {
+
+PasswordThread::PasswordThread(std::size_t waiting_max)
+    : waiting_max_(waiting_max),
+      worker_(std::make_unique<raft::Worker>(raft::Worker::Options{.name = "passwords"})) {}
+
+PasswordThread::~PasswordThread() {
+  stop();
+}
 
 /// Each source has one piece of work in each turn.
 std::size_t PasswordThread::turn_of(const Work& work) const {
@@ -48,26 +56,22 @@ bool PasswordThread::add(Work work) {
     }
     waiting_.insert(std::ranges::upper_bound(waiting_, turn, {}, &Waiting::turn),
                     Waiting{.work = std::move(work), .turn = turn});
-    if (!std::exchange(started_, true)) thread_ = std::thread([this] { run(); });
-    changed_.notify_one();
+    if (!std::exchange(is_running_, true)) worker_->add({.run = [this](const std::stop_token&) { run(); }});
   }
   if (displaced) displaced->dropped(ServerError::kTooManyRequests);
   return true;
 }
 
 void PasswordThread::run() {
-  raft::set_thread_name("passwords");
   for (;;) {
-    Work work;
-    {
-      std::unique_lock lock(mutex_);
-      changed_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
-      if (stopping_) return;
-      turn_ = waiting_.front().turn;
-      work = std::move(waiting_.front().work);
-      waiting_.pop_front();
-    }
-    work.run();
+    std::unique_lock lock(mutex_);
+    is_running_ = !waiting_.empty();
+    if (!is_running_) return;
+    const Waiting next = std::move(waiting_.front());
+    waiting_.pop_front();
+    turn_ = next.turn;
+    lock.unlock();
+    next.work.run();
   }
 }
 
@@ -77,10 +81,9 @@ void PasswordThread::stop() {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
     dropped.swap(waiting_);
-    changed_.notify_all();
   }
   for (const Waiting& one : dropped) one.work.dropped(ServerError::kStopped);
-  if (thread_.joinable()) thread_.join();
+  worker_->stop();
 }
 
 }  // namespace kv

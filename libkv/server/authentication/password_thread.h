@@ -5,11 +5,16 @@
 #include <cstddef>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <thread>
 
 #include "libkv/server/server.h"
+
+namespace raft {
+class Worker;
+}
 
 namespace kv {
 
@@ -30,8 +35,8 @@ class KV_EXPORT PasswordThread {
     std::function<bool()> is_abandoned = nullptr;
   };
 
-  explicit PasswordThread(std::size_t waiting_max = kPasswordsMax) : waiting_max_(waiting_max) {}
-  ~PasswordThread() { stop(); }
+  explicit PasswordThread(std::size_t waiting_max = kPasswordsMax);
+  ~PasswordThread();
   PasswordThread(const PasswordThread&) = delete;
   PasswordThread& operator=(const PasswordThread&) = delete;
 
@@ -52,13 +57,12 @@ class KV_EXPORT PasswordThread {
   [[nodiscard]] std::size_t turn_of(const Work& work) const;
 
   const std::size_t waiting_max_;
-  std::mutex mutex_;  // guards the following members, except the thread
-  std::condition_variable changed_;
+  std::mutex mutex_;             // guards the following members, except the worker
   std::deque<Waiting> waiting_;  // in the order of their turns
   std::size_t turn_ = 0;         // that of the work that was started last
-  bool started_ = false;
+  bool is_running_ = false;      // run() will find work that is added now
   bool stopping_ = false;
-  std::thread thread_;  // started with the first work, because most clusters do not use passwords
+  const std::unique_ptr<raft::Worker> worker_;  // a pointer, because its header is not installed
 };
 
 }  // namespace kv

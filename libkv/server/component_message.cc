@@ -57,16 +57,9 @@ std::string encode_lease_message(const LeaseMessage& message) {
 
 std::optional<LeaseMessage> decode_lease_message(const ComponentMessage& received) {
   raft::ByteReader reader(received.body);
-  LeaseMessage message;
-  message.kind = static_cast<LeaseRequestKind>(received.kind);
-  message.ticket = reader.u64();
-  message.lease = reader.i64();
-  if (received.is_response) {
-    LeaseTtl answer;
-    answer.ttl = reader.i64();
-    answer.granted = reader.i64();
-    message.answer = answer;
-  }
+  LeaseMessage message{
+      .kind = static_cast<LeaseRequestKind>(received.kind), .ticket = reader.u64(), .lease = reader.i64()};
+  if (received.is_response) message.answer = LeaseTtl{.ttl = reader.i64(), .granted = reader.i64()};
   if (!reader.done()) return std::nullopt;
   return message;
 }
@@ -82,9 +75,7 @@ std::string encode_version_message(const VersionMessage& message) {
 std::optional<VersionMessage> decode_version_message(const ComponentMessage& received) {
   if (received.is_response) return std::nullopt;
   raft::ByteReader reader(received.body);
-  VersionMessage message;
-  message.supported = reader.u32();
-  message.cluster = reader.u32();
+  const VersionMessage message{.supported = reader.u32(), .cluster = reader.u32()};
   if (!reader.done()) return std::nullopt;
   return message;
 }
@@ -100,9 +91,7 @@ std::string encode_promotion_message(const PromotionMessage& message) {
 
 std::optional<PromotionMessage> decode_promotion_message(const ComponentMessage& received) {
   raft::ByteReader reader(received.body);
-  PromotionMessage message;
-  message.ticket = reader.u64();
-  message.learner = raft::NodeId(reader.u64());
+  PromotionMessage message{.ticket = reader.u64(), .learner = raft::NodeId(reader.u64())};
   if (received.is_response) {
     const auto verdict = static_cast<PromotionVerdict>(reader.u8());
     if (verdict > PromotionVerdict::kNotEnoughStarted) return std::nullopt;

@@ -22,6 +22,7 @@
 
 #include "libkv/server/authentication/token_table.h"
 #include "libraft/base/base64.h"
+#include "libraft/base/text.h"
 
 namespace kv {
 
@@ -171,9 +172,7 @@ double number_of(const boost::json::object& claims, std::string_view name, doubl
 }  // namespace
 
 std::string jwt_methods() {
-  std::string list;
-  for (const JwtMethod& method : kMethods) list.append(list.empty() ? "" : ", ").append(method.name);
-  return list;
+  return raft::joined(kMethods, ", ", std::mem_fn(&JwtMethod::name));
 }
 
 raft::Result<std::shared_ptr<const Jwt>> Jwt::load(const JwtOptions& options) {

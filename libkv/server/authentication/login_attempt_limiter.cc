@@ -9,10 +9,7 @@ namespace {
 
 /// A source contains no zero byte, so the key belongs to one pair only.
 std::string key_of_both(std::string_view user, std::string_view source) {
-  std::string key(source);
-  key += '\0';
-  key += user;
-  return key;
+  return std::string(source) + '\0' + std::string(user);
 }
 
 }  // namespace

@@ -4,10 +4,11 @@
 #include <openssl/sha.h>
 
 #include <array>
-#include <charconv>
 #include <cstring>
 #include <mutex>
 #include <vector>
+
+#include "libraft/base/units.h"
 
 namespace kv {
 namespace {
@@ -24,11 +25,9 @@ std::optional<Token> Token::parse(std::string_view text) {
   if (text.size() > kTokenBytesMax) return std::nullopt;
   const std::size_t dot = text.find('.');
   if (dot != kTokenSecretLength) return std::nullopt;
-  const std::string_view digits = text.substr(dot + 1);
-  std::uint64_t index = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), index);
-  if (digits.empty() || error != std::errc() || end != digits.data() + digits.size()) return std::nullopt;
-  return Token{.secret = text.substr(0, dot), .index = raft::Index(index)};
+  const auto index = raft::parse_number<std::uint64_t>(text.substr(dot + 1));
+  if (!index) return std::nullopt;
+  return Token{.secret = text.substr(0, dot), .index = raft::Index(*index)};
 }
 
 TokenDigest Token::digest() const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "libraft/base/text.h"
 #include "libraft/core/describe.h"
 
 namespace kv {
@@ -15,12 +16,6 @@ std::string hash_text(std::uint64_t hash) {
   return raft::describe(raft::NodeId(hash));
 }
 
-std::string names(const std::vector<raft::NodeId>& members) {
-  std::string text;
-  for (const raft::NodeId id : members) text += (text.empty() ? "" : ",") + raft::describe(id);
-  return text;
-}
-
 std::vector<MemberInfo> members_of(const raft::Membership& configuration) {
   std::vector<MemberInfo> members;
   for (const raft::NodeId id : configuration.peers_of(raft::NodeId()))
@@ -29,11 +24,12 @@ std::vector<MemberInfo> members_of(const raft::Membership& configuration) {
 }
 
 raft::LogFields fields(const Comparison& found, std::string action) {
-  return {{"index", std::to_string(found.index.value())},
-          {"own_hash", hash_text(found.own_hash)},
-          {"other_hash", hash_text(found.other_hash)},
-          {"other_members", names(found.others)},
-          {"action", std::move(action)}};
+  return {
+      {"index", std::to_string(found.index.value())},
+      {"own_hash", hash_text(found.own_hash)},
+      {"other_hash", hash_text(found.other_hash)},
+      {"other_members", raft::joined(found.others, ",", [](raft::NodeId id) { return raft::describe(id); })},
+      {"action", std::move(action)}};
 }
 
 }  // namespace
@@ -111,9 +107,7 @@ void DivergenceDetector::handle_result(Clock::time_point now, const Comparison& 
 /// disarmed by an administrator.
 void DivergenceDetector::disarm_own_alarm(Clock::time_point now) {
   const auto alarm = context_.find_alarm(context_.self(), AlarmType::kCorrupt);
-  if (!alarm || !alarm->automatic || !context_.has_leader() ||
-      (next_proposal_at_ && now < *next_proposal_at_))
-    return;
+  if (!alarm || !alarm->automatic || !context_.has_leader() || now < next_proposal_at_) return;
   next_proposal_at_ = now + kAlarmPause;
   context_.report(raft::LogLevel::kInfo, "alarm-disarmed",
                   {{"alarm", "CORRUPT"},
@@ -140,7 +134,7 @@ void DivergenceDetector::report_missing_majority(Clock::time_point now, const Co
   if (!context_.is_leader()) return no_majority_since_.reset();
   if (!no_majority_since_) no_majority_since_ = now;
   const auto timeout = std::max<Clock::duration>(kNoMajorityTimeout, 10 * options_.election_timeout);
-  if (now - *no_majority_since_ < timeout || (next_proposal_at_ && now < *next_proposal_at_)) return;
+  if (now - *no_majority_since_ < timeout || now < next_proposal_at_) return;
   for (const raft::NodeId other : found.others) {
     if (context_.find_alarm(other, AlarmType::kCorrupt)) continue;
     next_proposal_at_ = now + kAlarmPause;

@@ -22,13 +22,6 @@ struct AwaitedResets {
   std::vector<std::function<void(bool is_applied)>> waiting;
 };
 
-bool is_about_leases(const AppliedCommand& one) {
-  if (one.is_retry) return false;  // was processed when the first attempt was applied
-  return one.outcome.result && (std::holds_alternative<LeaseGrantResult>(*one.outcome.result) ||
-                                std::holds_alternative<LeaseRevokeResult>(*one.outcome.result) ||
-                                std::holds_alternative<LeaseCheckpointResult>(*one.outcome.result));
-}
-
 }  // namespace
 
 LeaseService::LeaseService(const LeaseTimerOptions& timers, const ForwardedRequestsOptions& requests,
@@ -139,7 +132,8 @@ void LeaseService::on_applied(AppliedBatch& batch) {
     const std::lock_guard lock(mutex_);
     const auto now = Clock::now();
     for (const AppliedCommand& one : batch.outcomes) {
-      if (is_about_leases(one)) process_result(*one.outcome.result, now, ended);
+      if (one.is_retry) continue;  // was processed when the first attempt was applied
+      if (one.outcome.result) process_result(*one.outcome.result, now, ended);
     }
     // Before the first entry of its term, the state of a leader may lack renewals by earlier leaders.
     if (leads_ && term == term_ && !timers_.is_leader()) {
@@ -169,11 +163,7 @@ void LeaseService::process_result(const OperationResult& result, Clock::time_poi
 
 void LeaseService::on_tick(Clock::time_point now) {
   probe_before_expiry(now);
-  {
-    const std::lock_guard lock(mutex_);
-    propose_due(now);
-  }
-  propose_queued();
+  propose_due(now);
   requests_.on_tick(now);
 }
 
@@ -196,23 +186,19 @@ void LeaseService::probe_before_expiry(Clock::time_point now) {
   });
 }
 
+/// Proposes the commands in the order in which they were created. A checkpoint that resets the TTL of a lease
+/// must come after an earlier checkpoint of the same lease.
 void LeaseService::propose_due(Clock::time_point now) {
+  std::unique_lock lock(mutex_);
   LeaseTimers::Work work = timers_.tick(now);
   if (work.checkpoint) proposals_.emplace_back(std::move(*work.checkpoint), [](const auto&) {});
   for (const LeaseExpireOp& op : work.expire) {
     proposals_.emplace_back(op, [this, op](const auto& outcome) {
       if (outcome && outcome->result) return;  // processed when the command was applied
-      const std::lock_guard lock(mutex_);
+      const std::lock_guard later_lock(mutex_);
       timers_.failed(op, Clock::now());
     });
   }
-}
-
-/// Proposes the commands in the order in which they were created, on whichever thread calls this. A
-/// checkpoint that resets the TTL of a lease must come after an earlier checkpoint of the same lease.
-void LeaseService::propose_queued() {
-  std::unique_lock lock(mutex_);
-  if (std::exchange(is_proposing_, true)) return;
   while (!proposals_.empty()) {
     auto [operation, done] = std::move(proposals_.front());
     proposals_.pop_front();
@@ -220,7 +206,6 @@ void LeaseService::propose_queued() {
     context_.write(std::move(operation), std::move(done));
     lock.lock();
   }
-  is_proposing_ = false;
 }
 
 void LeaseService::fail_requests() {

@@ -73,7 +73,6 @@ class LeaseService final : public MemberComponent {
   void process_result(const OperationResult& result, Clock::time_point now, std::vector<Reply>& ended);
   void probe_before_expiry(Clock::time_point now);
   void propose_due(Clock::time_point now);
-  void propose_queued();
 
   MemberContext& context_;
   const SharedLeaseTable& leases_;
@@ -86,8 +85,7 @@ class LeaseService final : public MemberComponent {
   bool leads_ = false;
   std::optional<Probe> probe_;
   std::unordered_map<std::int64_t, std::vector<Reply>> awaiting_revoke_;
-  std::deque<std::pair<Operation, WriteDone>> proposals_;  // proposed in this order, by one thread at a time
-  bool is_proposing_ = false;
+  std::deque<std::pair<Operation, WriteDone>> proposals_;  // proposed in this order, by on_tick()
   LeaseCounts counts_;
 };
 

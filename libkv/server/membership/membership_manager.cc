@@ -18,9 +18,7 @@ constexpr std::chrono::milliseconds kConnectionCheckInterval{250};
 
 MembershipManager::MembershipManager(const Options& options, MemberContext& context,
                                      const KvStateMachine& machine, PeerDirectory& peers)
-    : strict_reconfig_check_(options.strict_reconfig_check),
-      replace_lost_members_(options.replace_lost_members),
-      request_timeout_(options.promotions.request_timeout),
+    : options_(options),
       context_(context),
       machine_(machine),
       peers_(peers),
@@ -85,7 +83,7 @@ void MembershipManager::answer_when_configured(std::optional<raft::NodeId> voter
   };
   {
     const std::lock_guard lock(mutex_);
-    waiting_.push_back({voter, answer, Clock::now() + request_timeout_});
+    waiting_.push_back({voter, answer, Clock::now() + options_.promotions.request_timeout});
   }
   answer_waiting();
 }
@@ -147,7 +145,7 @@ void MembershipManager::withdraw_replacement(Clock::time_point now) {
 }
 
 std::optional<ServerError> MembershipManager::check_change(const Operation& operation) const {
-  if (!strict_reconfig_check_) return std::nullopt;
+  if (!options_.strict_reconfig_check) return std::nullopt;
   const auto now = Clock::now();
   return check_reconfiguration(context_.members(), operation,
                                [&](raft::NodeId id) { return connections_.connection_state(now, id); });
@@ -198,7 +196,7 @@ std::string MembershipManager::replace_lost(raft::NodeId lost, std::uint64_t non
   if (!op) return "";
   const std::vector<std::string>& peer_urls = find_member(members, lost)->peer_urls;
   const auto* const add = std::get_if<AddMemberOp>(&*op);
-  if (!replace_lost_members_) {
+  if (!options_.replace_lost_members) {
     return "the leader has --replace-lost-members=false; run kvctl member " +
            (add == nullptr ? "remove " + raft::describe(lost)
                            : "replace " + raft::describe(lost) +

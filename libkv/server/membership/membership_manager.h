@@ -78,9 +78,7 @@ class MembershipManager final : public MemberComponent {
   [[nodiscard]] PromotionVerdict check_promotion(raft::NodeId learner) const;
   void promote(const PromoteMemberOp& op, WriteDone done, const WriteOptions& options);
 
-  const bool strict_reconfig_check_;
-  const bool replace_lost_members_;
-  const Clock::duration request_timeout_;
+  const Options options_;
   MemberContext& context_;
   const KvStateMachine& machine_;
   PeerDirectory& peers_;

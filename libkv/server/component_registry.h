@@ -4,11 +4,11 @@
 #include <array>
 #include <cstddef>
 #include <initializer_list>
-#include <span>
 #include <string_view>
 #include <vector>
 
 #include "libkv/server/member_component.h"
+#include "libraft/base/check.h"
 
 namespace kv {
 
@@ -22,29 +22,30 @@ class ComponentRegistry {
   };
 
   /// The components are notified in the order of the list.
-  ComponentRegistry(std::initializer_list<Entry> components);
-
-  void on_applied(AppliedBatch& batch) {
-    for (MemberComponent* component : components_) component->on_applied(batch);
+  ComponentRegistry(std::initializer_list<Entry> components) {
+    for (const Entry& entry : components) {
+      components_.push_back(&entry.component);
+      for (const ComponentMessageKind kind : entry.messages) {
+        MemberComponent*& receiver = receivers_.at(static_cast<std::size_t>(kind));
+        RAFT_CHECK(receiver == nullptr);
+        receiver = &entry.component;
+      }
+    }
   }
-  void on_snapshot_installed() {
-    for (MemberComponent* component : components_) component->on_snapshot_installed();
+
+  /// Calls a function of MemberComponent for all components.
+  template <class Function, class... Arguments>
+  void notify(Function function, Arguments&... arguments) {
+    for (MemberComponent* component : components_) (component->*function)(arguments...);
   }
   /// Decodes a peer message and passes it to its receiver. Messages without a receiver are ignored. So are
   /// those from servers that are not members, except their peer URLs: a member that was just added may still
   /// be unknown here, and must be reached so that this one learns of it.
-  void on_message(raft::NodeId from, bool is_member, std::string_view message);
-  void on_status_changed(const raft::CoreStatus& status) {
-    for (MemberComponent* component : components_) component->on_status_changed(status);
-  }
-  void on_tick(MemberComponent::Clock::time_point now) {
-    for (MemberComponent* component : components_) component->on_tick(now);
-  }
-  void fail_requests() {
-    for (MemberComponent* component : components_) component->fail_requests();
-  }
-  void stop_threads() {
-    for (MemberComponent* component : components_) component->stop_threads();
+  void on_message(raft::NodeId from, bool is_member, std::string_view bytes) {
+    const auto message = decode_component_message(bytes);
+    if (!message || (!is_member && message->kind != ComponentMessageKind::kPeerUrls)) return;
+    MemberComponent* const component = receivers_[static_cast<std::size_t>(message->kind)];
+    if (component != nullptr) component->on_message(from, *message);
   }
 
  private:

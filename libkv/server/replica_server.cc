@@ -305,13 +305,13 @@ raft::Result<void> Member::start() {
       .ticked =
           [this](MemberComponent::Clock::time_point now) {
             if (started_driver() == nullptr) return;
-            components_.on_tick(now);
+            components_.notify(&MemberComponent::on_tick, now);
             if (leases_.is_leader_unreachable(now)) election_.notify_listeners();
           },
       .failed =
           [this](const raft::Error& error) {
             fail(error);
-            components_.fail_requests();
+            components_.notify(&MemberComponent::fail_requests);
           },
   };
   const raft::DriverParts parts{
@@ -355,7 +355,7 @@ void Member::send(raft::NodeId to, const ComponentMessage& message) {
 
 void Member::on_status_changed(const raft::CoreStatus& status) {
   term_.store(status.term.value(), std::memory_order_relaxed);
-  components_.on_status_changed(status);
+  components_.notify(&MemberComponent::on_status_changed, status);
   // In this order, requests wait whenever they find that the leader was just lost.
   if (!status.leader && has_leader()) election_.begin_election(MemberComponent::Clock::now());
   has_leader_.store(status.leader.has_value(), std::memory_order_relaxed);
@@ -376,7 +376,7 @@ raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
   has_state_.store(true, std::memory_order_release);
   AppliedBatch batch(entries, std::move(outcomes), machine());
   if (parts_.runner != nullptr) parts_.runner->on_applied(batch);
-  components_.on_applied(batch);
+  components_.notify(&MemberComponent::on_applied, batch);
   return {};
 }
 
@@ -392,7 +392,7 @@ raft::Result<raft::BackgroundWork> Member::background_work() {
 raft::Result<void> Member::install(std::unique_ptr<raft::SnapshotSink> received) {
   RETURN_IF_ERROR(machine().install(std::move(received)));
   if (parts_.runner != nullptr) parts_.runner->on_snapshot_installed();
-  components_.on_snapshot_installed();
+  components_.notify(&MemberComponent::on_snapshot_installed);
   has_state_.store(true, std::memory_order_release);
   return {};
 }
@@ -450,8 +450,8 @@ void Member::resign_leadership(std::chrono::milliseconds limit) {
 
 void Member::stop() {
   if (!driver_) return;
-  components_.fail_requests();
-  components_.stop_threads();
+  components_.notify(&MemberComponent::fail_requests);
+  components_.notify(&MemberComponent::stop_threads);
   driver_->stop();
 }
 

@@ -44,8 +44,8 @@ class ComponentRegistryTest : public ::testing::Test {
 };
 
 TEST_F(ComponentRegistryTest, NotifiesComponentsInTheOrderOfRegistration) {
-  components_.on_snapshot_installed();
-  components_.fail_requests();
+  components_.notify(&MemberComponent::on_snapshot_installed);
+  components_.notify(&MemberComponent::fail_requests);
   EXPECT_EQ(notifications_, "first installed, second installed, first closed, second closed, ");
 }
 

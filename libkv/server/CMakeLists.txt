@@ -5,7 +5,7 @@ kvd_module(kv_server
     authentication/login_attempt_limiter.cc authentication/password_thread.cc authentication/passwords.cc
     authentication/token_table.cc
     divergence/divergence_detector.cc divergence/state_comparison.cc
-    health/condition.cc health/condition_tracker.cc health/damage_monitor.cc health/health_monitor.cc
+    health/condition.cc health/damage_monitor.cc health/health_monitor.cc
     leases/lease_service.cc leases/lease_timers.cc
     membership/membership_manager.cc membership/peer_directory.cc
     membership/peer_url_announcer.cc membership/reconfiguration.cc membership/version_monitor.cc

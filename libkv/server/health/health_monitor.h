@@ -2,17 +2,93 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <ctime>
 #include <functional>
+#include <map>
 #include <mutex>
+#include <optional>
+#include <string>
+#include <tuple>
 #include <vector>
 
-#include "libkv/server/health/condition_tracker.h"
+#include "libkv/machine/alarm.h"
+#include "libkv/server/health/condition.h"
 #include "libkv/server/member_component.h"
 #include "libkv/server/member_context.h"
 #include "libraft/net/counters.h"
 
 namespace kv {
+
+/// Decides when a part of a member or of its network counts as slow or broken, and when it has recovered.
+/// Uses no clock: the caller passes the time and the measurements. Not thread-safe.
+class ConditionTracker {
+ public:
+  using Time = std::chrono::steady_clock::time_point;
+  using Duration = std::chrono::milliseconds;
+
+  struct Link {
+    raft::NodeId peer;
+    bool connected = false;
+    /// Changes as long as something arrives from the peer. Not set if this is unknown.
+    std::optional<std::uint64_t> received = std::nullopt;
+    Duration delay{};  ///< see raft::PeerCounters
+    Duration entries_delay{};
+    std::uint64_t second_processes = 0;
+  };
+  struct Observation {
+    Time now;
+    Duration log_delay{};  ///< see raft::DiskDelays
+    Duration state_delay{};
+    /// The processor time of the apply thread. An entry that takes long to compute is no hung disk, and a
+    /// restart would only begin it again.
+    std::chrono::nanoseconds state_work{};
+    std::vector<Link> links;
+    std::vector<Alarm> alarms;
+    bool disks_are_full = false;  ///< see SpaceMonitor
+  };
+  struct Change {
+    Condition condition;  ///< at its end: with its highest delay
+    bool has_begun = false;
+    Duration lasted{};  ///< at its end
+  };
+
+  /// `timeout` is the election timeout, from which the thresholds follow. A write that takes `hung_after` is
+  /// not expected to end.
+  ConditionTracker(Duration timeout, Duration hung_after) : timeout_(timeout), hung_after_(hung_after) {}
+
+  /// Must be called several times in each `timeout`. Returns the conditions that have begun or ended.
+  std::vector<Change> update(const Observation& observation);
+  [[nodiscard]] std::vector<Condition> conditions() const;
+
+ private:
+  using Key = std::tuple<Condition::Kind, std::string, raft::NodeId>;
+  struct Tracked {
+    Condition condition;
+    Time first_seen;
+    Time last_seen;
+    Duration highest{};
+    bool has_begun = false;
+  };
+  /// When a value changed for the last time.
+  struct LastChange {
+    Duration unchanged_for(std::uint64_t current, Time now);
+
+    std::optional<std::uint64_t> value;
+    Time time;
+  };
+
+  std::vector<Condition> find_symptoms(const Observation& observation);
+  [[nodiscard]] Duration begins_after(Condition::Kind kind) const;
+  [[nodiscard]] Duration ends_after(Condition::Kind kind) const;
+
+  const Duration timeout_;
+  const Duration hung_after_;
+  std::map<Key, Tracked> tracked_;
+  std::optional<Observation> previous_;
+  LastChange state_work_;
+  std::map<raft::NodeId, LastChange> received_;
+};
 
 struct HealthMonitorOptions {
   std::chrono::milliseconds election_timeout{};

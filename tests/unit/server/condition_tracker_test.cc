@@ -1,4 +1,3 @@
-#include "libkv/server/health/condition_tracker.h"
 
 #include <gtest/gtest.h>
 

@@ -5,9 +5,7 @@
 #include <algorithm>
 #include <array>
 
-#include "libkv/machine/encoding/command_fields.h"
 #include "libraft/base/bytes.h"
-#include "libraft/base/check.h"
 
 namespace kv {
 namespace {
@@ -21,27 +19,21 @@ constexpr std::size_t kCompressionRatioMax = 4;
 
 }  // namespace
 
-void compress_command(std::string& command) {
-  constexpr std::size_t kAfterTerm = kTermPosition + sizeof(std::uint64_t);
-  RAFT_CHECK(command.size() > kAfterTerm && command[1] == static_cast<char>(kInTerm));
-  const std::size_t plain_bytes = command.size() - kAfterTerm;
-  if (plain_bytes < kPlainBytesMin || plain_bytes > kPlainBytesMax) return;
+std::optional<std::string> compress_body(std::string_view plain) {
+  if (plain.size() < kPlainBytesMin || plain.size() > kPlainBytesMax) return std::nullopt;
+  const auto size = static_cast<int>(plain.size());
   std::array<char, kPlainBytesMax> block;
-  const int block_bytes =
-      LZ4_compress_default(&command[kAfterTerm], block.data(), static_cast<int>(plain_bytes),
-                           static_cast<int>(plain_bytes - plain_bytes / 8));
-  if (block_bytes == 0) return;  // it saves less than an eighth
-  std::string compressed = command.substr(0, kAfterTerm);
-  raft::ByteWriter writer(compressed);
-  writer.u8(kCompressed);
-  const std::size_t bytes_min = compressed.size() + plain_bytes / kCompressionRatioMax;
-  writer.varint(plain_bytes);
+  const int block_bytes = LZ4_compress_default(plain.data(), block.data(), size, size - size / 8);
+  if (block_bytes == 0) return std::nullopt;  // it saves less than an eighth
+  std::string body;
+  raft::ByteWriter writer(body);
+  writer.varint(plain.size());
   writer.bytes({block.data(), static_cast<std::size_t>(block_bytes)});
-  compressed.resize(std::max(compressed.size(), bytes_min), '\xff');
-  command = std::move(compressed);
+  body.resize(std::max(body.size(), plain.size() / kCompressionRatioMax), '\xff');
+  return body;
 }
 
-raft::Result<std::string> decompress_command(std::string_view body) {
+raft::Result<std::string> decompress_body(std::string_view body) {
   raft::ByteReader reader(body);
   const std::uint64_t plain_bytes = reader.varint();
   const std::string_view block = reader.bytes();

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -16,7 +17,8 @@ inline constexpr std::uint32_t kCompressionVersion = 7;
 /// Leaves the command as it is unless that pays. It must have a term, which set_term() can still replace.
 void compress_command(std::string& command);
 
-/// Returns the kind and the body that the body of a compressed command contains.
-raft::Result<std::string> decompress_command(std::string_view body);
+/// Turns the kind and the body of a command into the body of a compressed one, if that pays, and back.
+std::optional<std::string> compress_body(std::string_view plain);
+raft::Result<std::string> decompress_body(std::string_view body);
 
 }  // namespace kv

@@ -10,6 +10,7 @@
 #include "libkv/api/call/errors.h"
 #include "libkv/api/monitoring/metrics_renderer.h"
 #include "libkv/rpc/http/http_text.h"
+#include "libraft/base/text.h"
 #include "libraft/base/url.h"
 
 namespace kv::api {
@@ -199,7 +200,8 @@ std::optional<std::string_view> check_in_path(std::string_view path, std::string
 
 /// Returns whether the header Accept-Encoding lists gzip, without refusing it by a weight of 0.
 bool accepts_gzip(const HttpRequest& request) {
-  const std::string header = rpc::lower_case(rpc::find(request.headers, "accept-encoding").value_or(""));
+  const std::string header =
+      raft::lower_case(std::string(rpc::find(request.headers, "accept-encoding").value_or("")));
   return std::ranges::any_of(raft::split_list(header), [](std::string_view coding) {
     const std::vector<std::string_view> parts = raft::split_list(coding, ';');
     return parts[0] == "gzip" &&

@@ -1,45 +1,19 @@
 #include "libkv/rpc/status.h"
 
+#include <array>
+#include <cstddef>
+
 namespace kv::rpc {
 
 std::string_view name(Code code) {
-  switch (code) {
-    case Code::kOk:
-      return "OK";
-    case Code::kCancelled:
-      return "Canceled";
-    case Code::kUnknown:
-      return "Unknown";
-    case Code::kInvalidArgument:
-      return "InvalidArgument";
-    case Code::kDeadlineExceeded:
-      return "DeadlineExceeded";
-    case Code::kNotFound:
-      return "NotFound";
-    case Code::kAlreadyExists:
-      return "AlreadyExists";
-    case Code::kPermissionDenied:
-      return "PermissionDenied";
-    case Code::kResourceExhausted:
-      return "ResourceExhausted";
-    case Code::kFailedPrecondition:
-      return "FailedPrecondition";
-    case Code::kAborted:
-      return "Aborted";
-    case Code::kOutOfRange:
-      return "OutOfRange";
-    case Code::kUnimplemented:
-      return "Unimplemented";
-    case Code::kInternal:
-      return "Internal";
-    case Code::kUnavailable:
-      return "Unavailable";
-    case Code::kDataLoss:
-      return "DataLoss";
-    case Code::kUnauthenticated:
-      return "Unauthenticated";
-  }
-  return "Unknown";
+  // In the order of their numbers.
+  static constexpr std::array kNames = {
+      "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+      "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+      "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+      "DataLoss", "Unauthenticated"};
+  const auto number = static_cast<std::size_t>(code);
+  return number < kNames.size() ? kNames[number] : "Unknown";
 }
 
 }  // namespace kv::rpc

@@ -3,9 +3,8 @@
 #include <algorithm>
 
 #include "libkv/rpc/grpc/grpc_frame.h"
+#include "libkv/rpc/grpc/grpc_headers.h"
 #include "libkv/rpc/grpc/gzip.h"
-#include "libkv/rpc/grpc/timeout.h"
-#include "libkv/rpc/http/percent.h"
 #include "libkv/rpc/http/request_head.h"
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"

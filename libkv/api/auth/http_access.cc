@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "libkv/rpc/http/http_text.h"
+#include "libraft/base/text.h"
 
 namespace kv::api {
 namespace {
@@ -27,7 +28,7 @@ bool is_permitted(const std::vector<std::string>& list, std::string_view value) 
 bool may_use_host(const HttpAccess& access, const HttpRequest& request) {
   if (request.has_tls || access.hosts.empty()) return true;
   const std::string_view authority = rpc::find(request.headers, "host").value_or("");
-  return is_permitted(access.hosts, rpc::lower_case(host_of(authority)));
+  return is_permitted(access.hosts, raft::lower_case(std::string(host_of(authority))));
 }
 
 rpc::Metadata cors_headers(const HttpAccess& access, const HttpRequest& request) {
@@ -77,7 +78,7 @@ class ExchangeWithHeaders final : public rpc::HttpExchange {
 
 rpc::HttpHandler with_http_access(HttpAccess access, rpc::HttpHandler next) {
   for (std::string& host : access.hosts) {
-    host = rpc::lower_case(host.starts_with('[') ? host_of(host) : std::string_view(host));
+    host = raft::lower_case(host.starts_with('[') ? std::string(host_of(host)) : host);
   }
   return [access = std::move(access), next = std::move(next)](HttpRequest request,
                                                               std::function<void(HttpResponse)> answer) {

@@ -4,9 +4,7 @@
 #include <vector>
 
 #include "libkv/rpc/client/client_connection.h"
-#include "libkv/rpc/client/client_status.h"
-#include "libkv/rpc/grpc/timeout.h"
-#include "libkv/rpc/http/percent.h"
+#include "libkv/rpc/grpc/grpc_headers.h"
 #include "libraft/base/base64.h"
 
 namespace kv::rpc {

@@ -3,8 +3,8 @@
 #include <array>
 #include <utility>
 
+#include "libkv/rpc/grpc/grpc_headers.h"
 #include "libkv/rpc/grpc/gzip.h"
-#include "libkv/rpc/http/percent.h"
 #include "libkv/rpc/http2/h2_server.h"
 #include "libkv/rpc/limits.h"
 #include "libraft/base/check.h"

@@ -1,6 +1,7 @@
 #include "libkv/rpc/grpc/grpc_frame.h"
 
 #include <algorithm>
+#include <boost/endian/conversion.hpp>
 #include <utility>
 
 #include "libraft/base/check.h"
@@ -11,11 +12,7 @@ namespace {
 constexpr std::size_t kRoomPerByte = 8;
 
 std::uint32_t read_length(std::string_view prefix) {
-  std::uint32_t length = 0;
-  for (std::size_t i = 1; i < kFramePrefixBytes; ++i) {
-    length = (length << 8) | static_cast<unsigned char>(prefix[i]);
-  }
-  return length;
+  return boost::endian::load_big_u32(reinterpret_cast<const unsigned char*>(prefix.data() + 1));
 }
 
 }  // namespace

@@ -2,7 +2,6 @@
 
 #include <zlib.h>
 
-#include <algorithm>
 #include <array>
 #include <new>
 
@@ -28,7 +27,7 @@ Inflated inflate_all(z_stream& stream, std::size_t bytes_max) {
     const std::size_t produced = chunk.size() - stream.avail_out;
     if (produced > bytes_max - result.bytes.size()) return {Inflated::Outcome::kTooLarge, {}};
     result.bytes.append(chunk.data(), produced);
-    if (code == Z_STREAM_END) return result;
+    if (code == Z_STREAM_END && stream.avail_in == 0) return result;
     if (code != Z_OK || (produced == 0 && stream.avail_in == 0)) return {Inflated::Outcome::kBroken, {}};
   }
 }
@@ -41,9 +40,6 @@ Inflated gunzip(std::string_view compressed, std::size_t bytes_max) {
   stream.next_in = input_of(compressed);
   stream.avail_in = static_cast<uInt>(compressed.size());
   Inflated result = inflate_all(stream, bytes_max);
-  if (stream.avail_in != 0 && result.outcome == Inflated::Outcome::kOk) {
-    result = {Inflated::Outcome::kBroken, {}};
-  }
   inflateEnd(&stream);
   return result;
 }

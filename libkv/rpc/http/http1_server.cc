@@ -4,7 +4,6 @@
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
-#include <cstdio>
 #include <optional>
 #include <utility>
 
@@ -15,6 +14,8 @@
 #include "libkv/rpc/server.h"
 #include "libkv/rpc/server/server_connection.h"
 #include "libkv/rpc/server/server_worker.h"
+#include "libraft/base/text.h"
+#include "libraft/base/units.h"
 
 namespace kv::rpc {
 namespace {
@@ -242,8 +243,7 @@ void Http1Server::dispatch() {
   request.client = remote_.address;
   request.has_tls = remote_.has_tls;
   for (const auto& field : message) {
-    request.headers.emplace_back(lower_case({field.name_string().data(), field.name_string().size()}),
-                                 field.value());
+    request.headers.emplace_back(raft::lower_case(std::string(field.name_string())), field.value());
   }
   keep_alive_ = message.keep_alive() && !closing_;
   head_only_ = message.method() == http::verb::head;
@@ -293,10 +293,7 @@ void Http1Server::begin(const HttpResponse& head) {
 void Http1Server::stream(std::string_view piece, std::size_t counted) {
   streamed_ += counted;
   if (!piece.empty() && !head_only_) {
-    char size[20];
-    if (chunked_)
-      output_.push_raw(
-          {size, static_cast<std::size_t>(std::snprintf(size, sizeof(size), "%zx\r\n", piece.size()))});
+    if (chunked_) output_.push_raw(raft::format_hex(piece.size()) + "\r\n");
     output_.push_raw(std::string(piece));
     if (chunked_) output_.push_raw("\r\n");
   }

@@ -16,8 +16,6 @@ std::string_view http_reason(int status);
 /// A response with the reason phrase as its body, like those of Go's net/http.
 HttpResponse plain_response(int status);
 
-std::string lower_case(std::string_view text);
-
 /// The time in the format of the Date header (RFC 9110 section 5.6.7): "Thu, 31 Dec 2026 23:59:59 GMT".
 std::string format_http_date(std::chrono::sys_seconds time);
 /// Returns the current time in this format. Every response has this header.

@@ -3,10 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "libkv/rpc/grpc/timeout.h"
-#include "libkv/rpc/http/http_text.h"
-#include "libkv/rpc/limits.h"
+#include "libkv/rpc/grpc/grpc_headers.h"
 #include "libraft/base/base64.h"
+#include "libraft/base/text.h"
 
 namespace kv::rpc {
 namespace {
@@ -51,7 +50,6 @@ void RequestHead::reset() {
   pseudo_seen_ = 0;
   authority_seen_ = regular_seen_ = is_grpc_ = is_post_ = malformed_ = false;
   bytes_ = 0;
-  bytes_max_ = kHeaderListBytesMax;
 }
 
 void RequestHead::add(std::string_view name, std::string_view value) {
@@ -77,7 +75,7 @@ void RequestHead::add_pseudo(std::string_view name, std::string_view value) {
     mark_seen(kMethod);
     is_post_ = value == "POST";
     if (is_post_) return;
-    if (!is_field_name(lower_case(value))) malformed_ = true;
+    if (!is_field_name(raft::lower_case(std::string(value)))) malformed_ = true;
     method_ = value;
   } else if (name == ":scheme") {
     mark_seen(kScheme);
@@ -100,39 +98,24 @@ void RequestHead::add_metadata(std::string_view name, std::string_view value) {
 
 /// Returns true for headers that are defined by HTTP or gRPC. They are not part of the metadata.
 bool RequestHead::add_reserved(std::string_view name, std::string_view value) {
-  switch (name.size()) {
-    case 2:
-      if (name != "te") return false;
-      if (value != "trailers") malformed_ = true;
-      return true;
-    case 10:
-      return name == "user-agent" && !value.starts_with(kOwnUserAgent);
-    case 12:
-      if (name == "content-type") {
-        is_grpc_ = value.starts_with("application/grpc");
-        if (!is_grpc_) content_type_ = value;
-        return true;
-      }
-      if (name != "grpc-timeout") return false;
-      timeout_ = parse_timeout(value);
-      if (!timeout_) fault_ = "malformed grpc-timeout: \"" + std::string(value) + "\"";
-      return true;
-    case 13:
-      if (name != "grpc-encoding") return false;
-      encoding_ = value;
-      return true;
-    case 14:
-      has_content_length_ |= name == "content-length";
-      return name == "content-length";
-    case 15:
-      return name == "accept-encoding";
-    case 17:
-      return name == "grpc-message-type";
-    case 20:
-      return name == "grpc-accept-encoding";
-    default:
-      return false;
+  if (name == "te") {
+    if (value != "trailers") malformed_ = true;
+  } else if (name == "content-type") {
+    is_grpc_ = value.starts_with("application/grpc");
+    if (!is_grpc_) content_type_ = value;
+  } else if (name == "grpc-timeout") {
+    timeout_ = parse_timeout(value);
+    if (!timeout_) fault_ = "malformed grpc-timeout: \"" + std::string(value) + "\"";
+  } else if (name == "grpc-encoding") {
+    encoding_ = value;
+  } else if (name == "content-length") {
+    has_content_length_ = true;
+  } else if (name == "user-agent") {
+    return !value.starts_with(kOwnUserAgent);
+  } else {
+    return name == "accept-encoding" || name == "grpc-message-type" || name == "grpc-accept-encoding";
   }
+  return true;
 }
 
 /// A header may contain several binary values, separated by commas (gRPC over HTTP/2, "Custom-Metadata").
@@ -153,7 +136,7 @@ void RequestHead::add_binary(std::string_view name, std::string_view value) {
 Status RequestHead::fault() const {
   if (too_large()) {
     return {Code::kResourceExhausted, "grpc: header list larger than max (" + std::to_string(bytes_) +
-                                          " vs. " + std::to_string(bytes_max_) + ")"};
+                                          " vs. " + std::to_string(kHeaderListBytesMax) + ")"};
   }
   if (!fault_.empty()) return {Code::kInternal, fault_};
   return {};

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "libkv/rpc/limits.h"
 #include "libkv/rpc/metadata.h"
 #include "libkv/rpc/status.h"
 
@@ -27,7 +28,7 @@ class RequestHead {
   [[nodiscard]] bool is_grpc() const { return is_grpc_; }
   [[nodiscard]] bool is_post() const { return is_post_; }
   [[nodiscard]] bool has_content_length() const { return has_content_length_; }
-  [[nodiscard]] bool too_large() const { return bytes_ > bytes_max_; }
+  [[nodiscard]] bool too_large() const { return bytes_ > kHeaderListBytesMax; }
   /// The size of all headers, as HTTP/2 defines it.
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
@@ -59,7 +60,6 @@ class RequestHead {
   Metadata metadata_;
   std::string fault_;
   std::size_t bytes_ = 0;
-  std::size_t bytes_max_ = 0;
   unsigned pseudo_seen_ = 0;  // set of Pseudo values
   bool authority_seen_ = false;
   bool regular_seen_ = false;

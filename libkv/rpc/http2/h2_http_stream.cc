@@ -6,6 +6,7 @@
 
 #include "libkv/rpc/http/http_text.h"
 #include "libkv/rpc/http2/h2_server.h"
+#include "libraft/base/text.h"
 
 namespace kv::rpc {
 
@@ -105,7 +106,7 @@ std::vector<Header> header_list(const HttpResponse& response, const std::string&
   std::vector<Header> headers{
       {":status", status}, {"content-type", response.content_type}, {"date", texts.front()}};
   for (const auto& [name, value] : response.headers) {
-    texts.push_back(lower_case(name));
+    texts.push_back(raft::lower_case(name));
     headers.push_back({texts.back(), value, false, false});
   }
   return headers;

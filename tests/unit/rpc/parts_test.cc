@@ -3,11 +3,9 @@
 
 #include <vector>
 
-#include "libkv/rpc/client/client_status.h"
 #include "libkv/rpc/grpc/grpc_frame.h"
+#include "libkv/rpc/grpc/grpc_headers.h"
 #include "libkv/rpc/grpc/gzip.h"
-#include "libkv/rpc/grpc/timeout.h"
-#include "libkv/rpc/http/percent.h"
 #include "libkv/rpc/http2/keepalive.h"
 #include "libkv/rpc/http2/send_queue.h"
 #include "libkv/rpc/loop/timer_wheel.h"

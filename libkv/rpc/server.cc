@@ -179,8 +179,7 @@ bool ServerImpl::has_memory() {
   for (const auto& worker : workers_) queued += worker->queued_bytes();
   if (queued <= shared_.options.queued_bytes_max) return true;
   for (const auto& worker : workers_) {
-    static_cast<void>(worker->loop().inbox()->push(
-        nullptr, Work([target = worker.get()] { target->close_slow_readers(); })));
+    worker->loop().inbox()->post([target = worker.get()] { target->close_slow_readers(); });
   }
   return false;
 }
@@ -227,9 +226,8 @@ raft::Result<int> ServerImpl::open_socket() {
   }
   auto transport =
       std::make_shared<Transport>(worker.loop(), std::make_unique<raft::Stream>(std::move(*socket)));
-  static_cast<void>(worker.loop().inbox()->push(nullptr, Work([this, &worker, own = std::move(transport)] {
-                                                  admit(worker, own, "unix:embedded", {});
-                                                })));
+  worker.loop().inbox()->post(
+      [this, &worker, own = std::move(transport)] { admit(worker, own, "unix:embedded", {}); });
   return ends[1];
 }
 
@@ -241,9 +239,8 @@ void ServerImpl::on_accepted(std::unique_ptr<raft::Stream> stream, std::string p
   ServerWorker& worker = **found;
   auto transport = std::make_shared<Transport>(worker.loop(), std::move(stream));
   auto counted = by_address_.add(raft::source_of(peer));
-  static_cast<void>(worker.loop().inbox()->push(
-      nullptr, Work([this, &worker, transport = std::move(transport), peer = std::move(peer),
-                     counted = std::move(counted)] { admit(worker, transport, peer, counted); })));
+  worker.loop().inbox()->post([this, &worker, transport = std::move(transport), peer = std::move(peer),
+                               counted = std::move(counted)] { admit(worker, transport, peer, counted); });
 }
 
 void ServerImpl::admit(ServerWorker& worker, std::shared_ptr<Transport> transport, std::string peer,
@@ -267,10 +264,10 @@ void ServerImpl::report_progress() {
 void ServerImpl::on_each_worker(const std::function<void(ServerWorker&)>& work) {
   std::latch done(static_cast<std::ptrdiff_t>(workers_.size()));
   for (const auto& worker : workers_) {
-    const bool pushed = worker->loop().inbox()->push(nullptr, Work([&done, &work, target = worker.get()] {
-                                                       work(*target);
-                                                       done.count_down();
-                                                     }));
+    const bool pushed = worker->loop().inbox()->post([&done, &work, target = worker.get()] {
+      work(*target);
+      done.count_down();
+    });
     if (!pushed) done.count_down();
   }
   done.wait();

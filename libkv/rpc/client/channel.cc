@@ -20,8 +20,7 @@ class ChannelImpl final : public Channel {
  public:
   explicit ChannelImpl(std::shared_ptr<ClientConnection> connection) : connection_(std::move(connection)) {}
   ~ChannelImpl() override {
-    static_cast<void>(
-        connection_->inbox()->push(nullptr, Work([connection = connection_] { connection->release(); })));
+    connection_->inbox()->post([connection = connection_] { connection->release(); });
   }
 
   void unary(std::string_view path, std::string request, CallOptions options,
@@ -71,7 +70,7 @@ raft::Result<void> wait_until_ready(ClientConnection& connection, std::future<bo
     connection.disconnect({Code::kUnavailable, "the server did not respond in time"});
     reason.set_value(connection.lost_status().message);
   };
-  if (!connection.inbox()->push(nullptr, Work(give_up))) reason.set_value("the client loop has ended");
+  if (!connection.inbox()->post(give_up)) reason.set_value("the client loop has ended");
   return raft::fail(raft::ErrorCode::kUnavailable, where, text.get());
 }
 
@@ -91,7 +90,7 @@ raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, c
     client_loop.add(connection);
     connection->start();
   };
-  if (!client_loop.loop().inbox()->push(nullptr, Work(start))) {
+  if (!client_loop.loop().inbox()->post(start)) {
     return raft::fail(raft::ErrorCode::kCancelled, where, "the client loop has ended");
   }
   RETURN_IF_ERROR(wait_until_ready(*connection, std::move(future), where, limit));

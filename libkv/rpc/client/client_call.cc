@@ -76,7 +76,7 @@ void ClientCall::submit() {
   if (options.timeout) {
     timeout_text_ = format_timeout(*options.timeout);
     headers.push_back({"grpc-timeout", timeout_text_, true});
-    connection_->loop().arm(*this, connection_->loop().now() + *options.timeout);
+    connection_->loop().arm_after(*this, *options.timeout);
   }
   for (std::size_t i = 0; i < values.size(); ++i) {
     headers.push_back({options.metadata[i].first, values[i], false, false});

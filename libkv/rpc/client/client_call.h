@@ -11,7 +11,7 @@
 #include "libkv/rpc/client.h"
 #include "libkv/rpc/grpc/grpc_frame.h"
 #include "libkv/rpc/http2/h2_stream.h"
-#include "libkv/rpc/loop/inbox.h"
+#include "libkv/rpc/loop/loop.h"
 #include "libkv/rpc/loop/timer_wheel.h"
 
 namespace kv::rpc {

@@ -41,7 +41,7 @@ ClientConnection::~ClientConnection() = default;
 void ClientConnection::start() {
   transport_->start(*this);
   keepalive_.on_data_received(loop_.now());
-  loop_.arm(keepalive_timer_, loop_.now() + options_.keepalive_interval);
+  loop_.arm_after(keepalive_timer_, options_.keepalive_interval);
 }
 
 void ClientConnection::check_keepalive() {

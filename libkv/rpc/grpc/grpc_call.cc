@@ -44,7 +44,7 @@ GrpcCall::GrpcCall(H2Server& server, const Method& method)
     : method_(method),
       connection_info_(server.connection_info()),
       server_(&server),
-      reader_(server.worker().shared().options.receive_message_bytes_max) {}
+      reader_(server.worker().options().receive_message_bytes_max) {}
 
 GrpcCall::~GrpcCall() = default;
 
@@ -82,7 +82,7 @@ void GrpcCall::pass_to_loop(InboxItem&& item) {
     deliver(std::move(item));
   } else {
     // If the event loop has ended, the client's connection is closed too, and the message can be dropped.
-    static_cast<void>(connection_info_->inbox->push(shared_from_this(), std::move(item)));
+    connection_info_->inbox->push(shared_from_this(), std::move(item));
   }
 }
 
@@ -108,10 +108,9 @@ void GrpcCall::reply(std::string message) {
 }
 
 void GrpcCall::on_loop(Work work) {
-  static_cast<void>(
-      connection_info_->inbox->push(nullptr, Work([self = shared_from_this(), work = std::move(work)] {
-                                      if (!self->is_over()) work();
-                                    })));
+  connection_info_->inbox->post([self = shared_from_this(), work = std::move(work)] {
+    if (!self->is_over()) work();
+  });
 }
 
 void GrpcCall::reply_in_pieces(const std::shared_ptr<ResponsePieces>& pieces) {
@@ -126,13 +125,13 @@ void GrpcCall::finish_at_limit(std::string_view limit, Status status) {
 }
 
 void GrpcCall::post_urgent(std::function<void()> work) {
-  static_cast<void>(connection_info_->inbox->push(shared_from_this(), UrgentWork{std::move(work)}));
+  connection_info_->inbox->push(shared_from_this(), UrgentWork{std::move(work)});
 }
 
 void GrpcCall::post(std::function<void()> work) {
   // Always uses the inbox, even on the event loop's thread: tasks run in order, and never inside the caller's
   // stack frame.
-  static_cast<void>(connection_info_->inbox->push(shared_from_this(), std::move(work)));
+  connection_info_->inbox->push(shared_from_this(), std::move(work));
 }
 
 void GrpcCall::post_slow(std::function<void()> work) {
@@ -205,9 +204,8 @@ bool GrpcCall::handle_frame(const FrameReader::Frame& frame) {
     case FrameReader::Kind::kNeedMore:
       return false;
     case FrameReader::Kind::kTooLarge:
-      finish_at_limit(
-          "message_size",
-          message_too_large(frame.length, server_->worker().shared().options.receive_message_bytes_max));
+      finish_at_limit("message_size",
+                      message_too_large(frame.length, server_->worker().options().receive_message_bytes_max));
       return false;
     case FrameReader::Kind::kBadFlag:
       finish_on_loop({Code::kInternal, "grpc: the message's compressed flag is neither 0 nor 1"});
@@ -230,7 +228,7 @@ bool GrpcCall::decompress_and_dispatch(std::string_view compressed) {
                     "grpc: Decompressor is not installed for grpc-encoding \"" + encoding_ + "\""});
     return false;
   }
-  const std::size_t limit = server_->worker().shared().options.receive_message_bytes_max;
+  const std::size_t limit = server_->worker().options().receive_message_bytes_max;
   const Inflated inflated = gunzip(compressed, limit);
   switch (inflated.outcome) {
     case Inflated::Outcome::kOk:

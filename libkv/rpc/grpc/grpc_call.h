@@ -11,7 +11,6 @@
 #include "libkv/rpc/grpc/grpc_frame.h"
 #include "libkv/rpc/http/request_head.h"
 #include "libkv/rpc/http2/server_stream.h"
-#include "libkv/rpc/loop/inbox.h"
 #include "libkv/rpc/loop/loop.h"
 #include "libkv/rpc/loop/timer_wheel.h"
 #include "libkv/rpc/server.h"

@@ -101,15 +101,15 @@ void Http1Server::next_request() {
   expect_checked_ = false;
   head_only_ = false;
   parser_->header_limit(kHttp1HeaderBytesMax);
-  parser_->body_limit(worker_.shared().options.http_body_bytes_max);
+  parser_->body_limit(worker_.options().http_body_bytes_max);
   parser_->eager(true);
-  worker_.loop().arm(timer_, worker_.loop().now() + kHttp1IdleTime);
+  worker_.loop().arm_after(timer_, kHttp1IdleTime);
 }
 
 bool Http1Server::receive(std::string_view bytes) {
   if (closing_ && !exchange_) return false;
   if (input_.empty() && !exchange_ && !parser_->got_some()) {
-    worker_.loop().arm(timer_, worker_.loop().now() + kHttp1RequestTime);
+    worker_.loop().arm_after(timer_, kHttp1RequestTime);
   }
   input_.append(bytes);
   parse();
@@ -120,14 +120,12 @@ bool Http1Server::receive(std::string_view bytes) {
 /// While so many requests wait for the current one that the connection is not read, the server would not
 /// notice that the client has disconnected.
 void Http1Server::limit_wait() {
-  if (exchange_ && !body_continues_ && !wants_input())
-    worker_.loop().arm(timer_, worker_.loop().now() + kHttp1RequestTime);
+  if (exchange_ && !body_continues_ && !wants_input()) worker_.loop().arm_after(timer_, kHttp1RequestTime);
 }
 
 void Http1Server::await_reader() {
   awaits_reader_ = true;
-  Loop& loop = worker_.loop();
-  loop.arm(timer_, loop.now() + kStalledReaderTimes * worker_.shared().options.slow_reader_time);
+  worker_.loop().arm_after(timer_, kStalledReaderTimes * worker_.options().slow_reader_time);
 }
 
 void Http1Server::on_timeout() {
@@ -155,7 +153,7 @@ void Http1Server::produce(std::string& out, std::size_t bytes_max) {
   if (exchange_) exchange_->on_sent(counted);
   if (awaits_reader_ && count > 0) await_reader();
   const bool idle = !exchange_ && input_.empty() && !parser_->got_some();
-  if (idle && count > 0) worker_.loop().arm(timer_, worker_.loop().now() + kHttp1IdleTime);
+  if (idle && count > 0) worker_.loop().arm_after(timer_, kHttp1IdleTime);
   parse();
 }
 
@@ -177,7 +175,7 @@ void Http1Server::parse() {
 }
 
 bool Http1Server::has_streamed_body() const {
-  const auto is_streamed = worker_.shared().options.has_streamed_body;
+  const auto is_streamed = worker_.options().has_streamed_body;
   if (is_streamed == nullptr || !parser_->is_header_done() || !parser_->chunked()) return false;
   const auto target = parser_->get().target();
   return is_streamed({target.data(), target.size()});
@@ -202,7 +200,7 @@ bool Http1Server::advance() {
   const std::size_t used = parser_->put(boost::asio::buffer(input_), error);
   input_.erase(0, used);
   // A streamed body is passed on in pieces, and each may have the full size.
-  if (body_continues_) parser_->body_limit(worker_.shared().options.http_body_bytes_max);
+  if (body_continues_) parser_->body_limit(worker_.options().http_body_bytes_max);
   if (error == http::error::need_more) return false;
   if (error) {
     refuse(error);

@@ -7,9 +7,9 @@ namespace kv::rpc {
 // Posted functions must be copyable, so they hold their data by shared_ptr.
 
 void HttpExchangeImpl::with_writer(std::function<void(HttpResponseWriter&)> work) {
-  static_cast<void>(inbox_->push(nullptr, Work([self = shared_from_this(), work = std::move(work)] {
-                                   if (self->writer_ != nullptr) work(*self->writer_);
-                                 })));
+  inbox_->post([self = shared_from_this(), work = std::move(work)] {
+    if (self->writer_ != nullptr) work(*self->writer_);
+  });
 }
 
 void HttpExchangeImpl::answer(HttpResponse response) {
@@ -74,7 +74,7 @@ void HttpExchangeImpl::on_body(std::string_view piece, bool is_last) {
 }
 
 void HttpExchangeImpl::post_urgent(std::function<void()> work) {
-  static_cast<void>(inbox_->push(shared_from_this(), UrgentWork{std::move(work)}));
+  inbox_->push(shared_from_this(), UrgentWork{std::move(work)});
 }
 
 void HttpExchangeImpl::deliver(InboxItem&& item) {
@@ -83,7 +83,7 @@ void HttpExchangeImpl::deliver(InboxItem&& item) {
 }
 
 void HttpExchangeImpl::post(std::function<void()> work) {
-  static_cast<void>(inbox_->push(shared_from_this(), Work(std::move(work))));
+  inbox_->push(shared_from_this(), Work(std::move(work)));
 }
 
 void HttpExchangeImpl::post_slow(std::function<void()> work) {

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <utility>
 
-#include "libkv/rpc/loop/inbox.h"
+#include "libkv/rpc/loop/loop.h"
 #include "libkv/rpc/loop/slow_tasks.h"
 #include "libkv/rpc/server.h"
 

@@ -20,7 +20,7 @@ void H2HttpStream::open(RequestHead& head) {
   request_.has_tls = server_->connection_info()->remote.has_tls;
   if (!head.content_type().empty()) request_.headers.emplace_back("content-type", head.content_type());
   if (head.too_large()) return respond(plain_response(431));
-  const auto is_streamed = server_->worker().shared().options.has_streamed_body;
+  const auto is_streamed = server_->worker().options().has_streamed_body;
   has_streamed_body_ = request_.body_continues =
       is_streamed != nullptr && is_streamed(request_.target) && !head.has_content_length();
   if (has_streamed_body_) server_->run_handler(*this, [this] { serve(); });
@@ -39,7 +39,7 @@ void H2HttpStream::on_data(std::string_view bytes) {
     unread_body_.append(bytes);
     resume_body();
   } else {
-    const std::size_t limit = server_->worker().shared().options.http_body_bytes_max;
+    const std::size_t limit = server_->worker().options().http_body_bytes_max;
     if (request_.body.size() + bytes.size() > limit) return refuse_at_limit("body_size", 413);
     request_.body.append(bytes);
     if (request_.body.size() > kRequestWindowBytes / 2) server_->expect_request(*this, limit);

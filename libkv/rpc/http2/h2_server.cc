@@ -21,12 +21,12 @@ H2Server::H2Server(ServerWorker& worker, ServerConnection& connection, Remote re
       connection_(connection),
       connection_info_(std::make_shared<const ConnectionInfo>(worker.loop().inbox(), std::move(remote))),
       established_(std::move(established)),
-      session_({H2Side::kServer, worker.shared().options.concurrent_streams_max}, *this),
-      ping_guard_(worker.shared().options.keepalive_min_time),
+      session_({H2Side::kServer, worker.options().concurrent_streams_max}, *this),
+      ping_guard_(worker.options().keepalive_min_time),
       reset_limiter_(kResetBurst, kResetsPerSecond),
       empty_data_limiter_(kEmptyDataBurst, kEmptyDataPerSecond),
       settings_limiter_(kSettingsBurst, kSettingsPerSecond),
-      keepalive_(worker.shared().options.keepalive_interval, worker.shared().options.keepalive_timeout,
+      keepalive_(worker.options().keepalive_interval, worker.options().keepalive_timeout,
                  worker.loop().now()),
       keepalive_timer_([this] { check_keepalive(); }),
       final_goaway_timer_([this] { final_goaway(); }),
@@ -333,19 +333,18 @@ void H2Server::start_slow_task() {
     worker_.shared().slow_tasks->add(
         [task = slow_.pop().second, owner = slow_task_owner_, inbox = connection_info_->inbox] {
           task();
-          static_cast<void>(inbox->push(nullptr, Work([owner] {
-                                          if (*owner == nullptr) return;  // the connection was closed
-                                          (*owner)->slow_task_owner_ = nullptr;
-                                          (*owner)->start_slow_task();
-                                        })));
+          inbox->post([owner] {
+            if (*owner == nullptr) return;  // the connection was closed
+            (*owner)->slow_task_owner_ = nullptr;
+            (*owner)->start_slow_task();
+          });
         });
   }
 }
 
 void H2Server::watch_for_stalls() {
   if (stall_timer_.armed()) return;
-  Loop& loop = worker_.loop();
-  loop.arm(stall_timer_, loop.now() + kStalledReaderTimes * worker_.shared().options.slow_reader_time);
+  worker_.loop().arm_after(stall_timer_, kStalledReaderTimes * worker_.options().slow_reader_time);
 }
 
 /// Responses that are not complete may keep old data of the application in memory and on disk. They are given
@@ -404,8 +403,7 @@ void H2Server::drain() {
   if (std::exchange(shutdown_announced_, true)) return;
   session_.shutdown_notice();
   session_.ping();  // the response shows that no request is under way any more
-  Loop& loop = worker_.loop();
-  loop.arm(final_goaway_timer_, loop.now() + kShutdownNoticeTime);
+  worker_.loop().arm_after(final_goaway_timer_, kShutdownNoticeTime);
 }
 
 void H2Server::final_goaway() {

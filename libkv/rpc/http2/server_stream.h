@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "libkv/rpc/http2/h2_stream.h"
-#include "libkv/rpc/loop/inbox.h"
+#include "libkv/rpc/loop/loop.h"
 #include "libkv/rpc/server/output_budget.h"
 
 namespace kv::rpc {

@@ -12,6 +12,52 @@
 
 namespace kv::rpc {
 
+thread_local Inbox* Inbox::current_ = nullptr;
+
+bool Inbox::push(std::shared_ptr<InboxReceiver> to, InboxItem&& item) {
+  std::lock_guard lock(mutex_);
+  if (closed_) return false;
+  items_.push_back({std::move(to), std::move(item)});
+  if (!is_woken_ && !raft::DelayedWakeups::includes(*this)) wake_loop();
+  return true;
+}
+
+void Inbox::wake() {
+  std::lock_guard lock(mutex_);
+  if (!closed_ && !is_woken_ && !items_.empty()) wake_loop();
+}
+
+/// Called with the lock held, so that close() cannot destroy the event loop in the meantime.
+void Inbox::wake_loop() {
+  is_woken_ = true;
+  wake_();
+}
+
+void Inbox::deliver_all() {
+  {
+    std::lock_guard lock(mutex_);
+    batch_.swap(items_);
+    is_woken_ = false;
+  }
+  for (Envelope& envelope : batch_) {
+    if (auto* work = std::get_if<Work>(&envelope.item)) {
+      envelope.to ? envelope.to->run(std::move(*work)) : (*work)();
+    } else {
+      envelope.to->deliver(std::move(envelope.item));
+    }
+  }
+  batch_.clear();
+}
+
+void Inbox::close() {
+  {
+    std::lock_guard lock(mutex_);
+    closed_ = true;
+    wake_ = nullptr;
+  }
+  deliver_all();
+}
+
 struct Loop::Parts {
   boost::asio::io_context context{1};
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> guard{context.get_executor()};
@@ -115,14 +161,6 @@ void Loop::run_next_turn() {
   flush_soon(*next_turn_.front());
   next_turn_.pop_front();
   if (!next_turn_.empty()) schedule_next_turn();
-}
-
-void Loop::at_turn_end(std::shared_ptr<EndOfTurnTask> task) {
-  end_of_turn_tasks_.push_back(std::move(task));
-}
-
-void Loop::retire(std::shared_ptr<void> object) {
-  retired_.push_back(std::move(object));
 }
 
 void Loop::end_turn() {

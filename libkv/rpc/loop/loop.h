@@ -6,18 +6,94 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
+#include <variant>
 #include <vector>
 
-#include "libkv/rpc/loop/inbox.h"
 #include "libkv/rpc/loop/timer_wheel.h"
+#include "libkv/rpc/status.h"
+#include "libraft/base/delayed_wakeups.h"
 
 namespace boost::asio {
 class io_context;
 }
 
 namespace kv::rpc {
+
+using Work = std::function<void()>;
+/// See ServerCall::post_urgent().
+struct UrgentWork {
+  Work work;
+};
+struct SendMessage {
+  std::string bytes;
+};
+/// Sends a message and finishes the call with status OK.
+struct ReplyMessage {
+  std::string bytes;
+};
+struct SendParts {
+  std::vector<std::shared_ptr<const std::string>> parts;
+  std::size_t bytes = 0;
+};
+struct StartCall {};
+struct HalfClose {};
+struct CancelCall {};
+
+/// A Status finishes the call.
+using InboxItem = std::variant<Work, UrgentWork, SendMessage, ReplyMessage, SendParts, Status, StartCall,
+                               HalfClose, CancelCall>;
+
+/// Receives messages from an inbox. Used on the event loop's thread only.
+class InboxReceiver {
+ public:
+  virtual ~InboxReceiver() = default;
+  virtual void deliver(InboxItem&& item) = 0;
+  /// Runs a task that was pushed for this object. Implementations may run it later.
+  virtual void run(Work&& work) { work(); }
+};
+
+/// Passes messages and tasks from other threads to an I/O thread, in batches with one wake-up each.
+/// It outlives the thread, so that calls can always use it; push() fails after
+/// the thread has ended. Its size is not limited here: its messages belong to open calls, whose number is
+/// limited for each connection, and streams limit themselves with ServerCall::queued_bytes. push() and
+/// post() are thread-safe; all other functions are used on the event loop's thread only.
+class Inbox final : public raft::WakeableQueue {
+ public:
+  /// `wake` must make the event loop call deliver_all() soon. It is called once for each batch, with the lock
+  /// held.
+  explicit Inbox(std::function<void()> wake) : wake_(std::move(wake)) {}
+
+  /// Returns false, and does not change `item`, if the event loop has ended. `to` may be null for tasks.
+  bool push(std::shared_ptr<InboxReceiver> to, InboxItem&& item);
+  bool post(Work task) { return push(nullptr, std::move(task)); }
+  [[nodiscard]] bool on_own_thread() const { return current_ == this; }
+
+  /// Makes this the inbox of the calling thread.
+  void adopt_thread() { current_ = this; }
+  void deliver_all();
+  void wake() override;
+  /// Delivers the remaining messages. Later calls of push() fail.
+  void close();
+
+ private:
+  struct Envelope {
+    std::shared_ptr<InboxReceiver> to;  // shared with other users of the call
+    InboxItem item;
+  };
+  void wake_loop();
+
+  static thread_local Inbox* current_;
+
+  std::vector<Envelope> batch_;  // used on the event loop's thread only
+  std::mutex mutex_;             // guards the following members
+  std::function<void()> wake_;
+  bool closed_ = false;
+  std::vector<Envelope> items_;
+  bool is_woken_ = false;  // the event loop was woken for items_
+};
 
 /// An object that collects output during a turn, and sends it at the end of the turn.
 class Flushable : public std::enable_shared_from_this<Flushable> {
@@ -74,12 +150,13 @@ class Loop {
   /// The time at which the current turn began.
   [[nodiscard]] Clock::time_point now() const { return now_; }
   void arm(Timer& timer, Clock::time_point when);
+  void arm_after(Timer& timer, Clock::duration delay) { arm(timer, now_ + delay); }
   void flush_soon(Flushable& target);
   /// Flushes `target` in a turn of its own, after other connections had theirs.
   void flush_next_turn(Flushable& target);
-  void at_turn_end(std::shared_ptr<EndOfTurnTask> task);
+  void at_turn_end(std::shared_ptr<EndOfTurnTask> task) { end_of_turn_tasks_.push_back(std::move(task)); }
   /// Keeps `object` alive until the end of the turn, because its functions may be on the call stack.
-  void retire(std::shared_ptr<void> object);
+  void retire(std::shared_ptr<void> object) { retired_.push_back(std::move(object)); }
 
   /// Buffers for a single read or write, shared by all connections of this event loop.
   std::span<char> input() { return input_; }

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "libkv/rpc/limits.h"
-#include "libkv/rpc/loop/inbox.h"
+#include "libkv/rpc/loop/loop.h"
 #include "libraft/base/worker.h"
 
 namespace kv::rpc {

@@ -17,49 +17,28 @@ std::int64_t tick_at_or_before(Timer::Clock::time_point when) {
 
 }  // namespace
 
-void Timer::disarm() {
-  if (next_ == nullptr) return;
-  previous_->next_ = next_;
-  next_->previous_ = previous_;
-  previous_ = next_ = nullptr;
-}
-
-TimerWheel::TimerWheel() : last_tick_(tick_at_or_before(Clock::now())) {
-  for (Slot& slot : slots_) slot.previous_ = slot.next_ = &slot;
-}
-
-void TimerWheel::link(Timer& head, Timer& timer) {
-  timer.previous_ = head.previous_;
-  timer.next_ = &head;
-  head.previous_->next_ = &timer;
-  head.previous_ = &timer;
-}
+TimerWheel::TimerWheel() : last_tick_(tick_at_or_before(Clock::now())) {}
 
 void TimerWheel::arm(Timer& timer, Clock::time_point when) {
   timer.disarm();
   timer.when_ = when;
   const std::int64_t tick = std::max(tick_at_or_after(when), last_tick_ + 1);
-  link(slots_[static_cast<std::size_t>(tick) % kSlots], timer);
+  slots_[static_cast<std::size_t>(tick) % kSlots].push_back(timer);
 }
 
-void TimerWheel::expire_slot(Timer& head, Clock::time_point now) {
-  if (head.next_ == &head) return;
+void TimerWheel::expire_slot(Slot& slot, Clock::time_point now) {
   // Callbacks may change the slot, so its timers are moved to a local list first.
   Slot taken;
-  taken.previous_ = head.previous_;
-  taken.next_ = head.next_;
-  taken.previous_->next_ = taken.next_->previous_ = &taken;
-  head.previous_ = head.next_ = &head;
-  while (taken.next_ != &taken) {
-    Timer& timer = *taken.next_;
+  taken.swap(slot);
+  while (!taken.empty()) {
+    Timer& timer = taken.front();
     timer.disarm();
     if (timer.when_ <= now) {
       timer.on_timer();
     } else {
-      link(head, timer);
+      slot.push_back(timer);
     }
   }
-  taken.previous_ = taken.next_ = nullptr;
 }
 
 void TimerWheel::expire(Clock::time_point now) {
@@ -73,8 +52,7 @@ void TimerWheel::expire(Clock::time_point now) {
 
 std::optional<TimerWheel::Clock::time_point> TimerWheel::next_wake() const {
   for (std::int64_t t = last_tick_ + 1; t <= last_tick_ + static_cast<std::int64_t>(kSlots); ++t) {
-    const Slot& slot = slots_[static_cast<std::size_t>(t) % kSlots];
-    if (slot.next_ != &slot) return Clock::time_point(t * kTick);
+    if (!slots_[static_cast<std::size_t>(t) % kSlots].empty()) return Clock::time_point(t * kTick);
   }
   return std::nullopt;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <boost/intrusive/list.hpp>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -12,25 +13,24 @@ namespace kv::rpc {
 
 /// Calls on_timer() at a certain time, unless it is disarmed before. Timers are started with Loop::arm().
 /// Used on the event loop's thread only, including the destruction of an armed timer.
-class Timer {
+class Timer
+    : public boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
  public:
   using Clock = std::chrono::steady_clock;
 
   Timer() = default;
   Timer(const Timer&) = delete;
   Timer& operator=(const Timer&) = delete;
-  virtual ~Timer() { disarm(); }
+  virtual ~Timer() = default;
 
   virtual void on_timer() = 0;
 
-  void disarm();
-  [[nodiscard]] bool armed() const { return next_ != nullptr; }
+  void disarm() { unlink(); }
+  [[nodiscard]] bool armed() const { return is_linked(); }
 
  private:
-  friend class TimerWheel;  // links timers into its slots
+  friend class TimerWheel;  // sets when_
 
-  Timer* previous_ = nullptr;
-  Timer* next_ = nullptr;
   Clock::time_point when_;
 };
 
@@ -61,12 +61,8 @@ class TimerWheel {
   [[nodiscard]] std::optional<Clock::time_point> next_wake() const;
 
  private:
-  class Slot final : public Timer {
-   public:
-    void on_timer() override {}
-  };
-  static void link(Timer& head, Timer& timer);
-  void expire_slot(Timer& head, Clock::time_point now);
+  using Slot = boost::intrusive::list<Timer, boost::intrusive::constant_time_size<false>>;
+  static void expire_slot(Slot& slot, Clock::time_point now);
 
   std::array<Slot, kSlots> slots_;
   std::int64_t last_tick_;  // the last tick that expire() has processed

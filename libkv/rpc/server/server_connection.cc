@@ -27,8 +27,7 @@ ServerConnection::ServerConnection(ServerWorker& worker, std::shared_ptr<Transpo
 ServerConnection::~ServerConnection() = default;
 
 void ServerConnection::start() {
-  Loop& loop = worker_.loop();
-  loop.arm(timer_, loop.now() + worker_.shared().options.handshake_timeout);
+  worker_.loop().arm_after(timer_, worker_.options().handshake_timeout);
   transport_->start(*this);
 }
 
@@ -146,8 +145,7 @@ void ServerConnection::linger() {
   protocol_->on_connection_lost();
   transport_->end_output();
   transport_->resume();
-  Loop& loop = worker_.loop();
-  loop.arm(timer_, loop.now() + kLingerTime);
+  worker_.loop().arm_after(timer_, kLingerTime);
 }
 
 void ServerConnection::close_if_reading_slowly() {
@@ -157,7 +155,7 @@ void ServerConnection::close_if_reading_slowly() {
   if (!continues || sent_bytes_ - reading_.sent_before >= kSlowReaderBytes) {
     reading_.since = now;
     reading_.sent_before = sent_bytes_;
-  } else if (now - reading_.since >= worker_.shared().options.slow_reader_time) {
+  } else if (now - reading_.since >= worker_.options().slow_reader_time) {
     if (sent_bytes_ == reading_.sent_before || !protocol_->end_unread_calls())
       return close_at_limit("response_memory");
     reading_.since = now;

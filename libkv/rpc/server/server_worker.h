@@ -57,6 +57,7 @@ class ServerWorker {
 
   [[nodiscard]] Loop& loop() { return loop_; }
   [[nodiscard]] const ServerShared& shared() const { return shared_; }
+  [[nodiscard]] const ServerOptions& options() const { return shared_.options; }
 
   /// `counted` is destroyed with the connection.
   void add(std::shared_ptr<Transport> transport, std::string peer,

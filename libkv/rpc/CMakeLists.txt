@@ -3,11 +3,11 @@ find_package(ZLIB REQUIRED GLOBAL)
 kvd_module(kv_rpc
   SOURCES
     metadata.cc rate_limiter.cc server.cc status.cc
-    client/channel.cc client/client_call.cc client/client_connection.cc client/client_loop.cc client/client_socket.cc
+    client/channel.cc client/client_call.cc client/client_connection.cc client/client_socket.cc
     grpc/grpc_call.cc grpc/grpc_frame.cc grpc/grpc_headers.cc grpc/gzip.cc
     http/http1_server.cc http/http_exchange.cc http/http_get.cc http/http_text.cc http/request_head.cc
-    http2/block_cache.cc http2/h2_callbacks.cc http2/h2_http_stream.cc http2/h2_memory.cc http2/h2_server.cc
-    http2/h2_session.cc http2/keepalive.cc http2/send_queue.cc
+    http2/block_cache.cc http2/h2_http_stream.cc http2/h2_memory.cc http2/h2_server.cc
+    http2/h2_session.cc http2/send_queue.cc
     loop/loop.cc loop/timer_wheel.cc loop/transport.cc
     server/registry.cc server/server_connection.cc server/server_worker.cc
   LINKS raft_base raft_socket Boost::headers PkgConfig::NGHTTP2 ZLIB::ZLIB)

@@ -4,7 +4,6 @@
 
 #include "libkv/rpc/client/client_call.h"
 #include "libkv/rpc/client/client_connection.h"
-#include "libkv/rpc/client/client_loop.h"
 #include "libkv/rpc/client/client_socket.h"
 #include "libkv/rpc/http2/block_cache.h"
 #include "libkv/rpc/loop/transport.h"
@@ -30,8 +29,18 @@ class ChannelImpl final : public Channel {
   UnaryResult call(std::string_view path, std::string request, CallOptions options) override {
     return cancellable_call(path, std::move(request), std::move(options), {});
   }
+
   UnaryResult cancellable_call(std::string_view path, std::string request, CallOptions options,
-                               const std::stop_token& stop) override;
+                               const std::stop_token& stop) override {
+    std::promise<UnaryResult> promise;
+    auto result = promise.get_future();
+    const auto done = [&promise](UnaryResult outcome) { promise.set_value(std::move(outcome)); };
+    const auto started =
+        start({std::string(path), std::move(options), std::move(request), done, std::nullopt});
+    const std::stop_callback cancel(stop, [&started] { started->cancel(); });
+    return result.get();
+  }
+
   std::shared_ptr<ClientStream> stream(std::string_view path, CallOptions options,
                                        StreamEvents events) override {
     return start({std::string(path), std::move(options), {}, nullptr, std::move(events)});
@@ -48,16 +57,6 @@ class ChannelImpl final : public Channel {
 
   std::shared_ptr<ClientConnection> connection_;  // shared with the event loop and with calls
 };
-
-UnaryResult ChannelImpl::cancellable_call(std::string_view path, std::string request, CallOptions options,
-                                          const std::stop_token& stop) {
-  std::promise<UnaryResult> promise;
-  auto result = promise.get_future();
-  const auto done = [&promise](UnaryResult outcome) { promise.set_value(std::move(outcome)); };
-  const auto started = start({std::string(path), std::move(options), std::move(request), done, std::nullopt});
-  const std::stop_callback cancel(stop, [&started] { started->cancel(); });
-  return result.get();
-}
 
 /// Waits for the server's SETTINGS frame. The error says why it did not arrive.
 raft::Result<void> wait_until_ready(ClientConnection& connection, std::future<bool> ready,
@@ -98,6 +97,10 @@ raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, c
 }
 
 }  // namespace
+
+std::unique_ptr<ClientLoop> ClientLoop::create() {
+  return std::make_unique<ClientLoopImpl>();
+}
 
 raft::Result<std::shared_ptr<Channel>> Channel::connect(ClientLoop& loop, ChannelOptions options) {
   const auto connect_limit = SteadyClock::now() + options.connect_timeout;

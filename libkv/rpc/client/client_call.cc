@@ -8,100 +8,50 @@
 #include "libraft/base/base64.h"
 
 namespace kv::rpc {
-namespace {
-
-/// Encodes binary metadata in base64, as headers carry it.
-std::vector<std::string> encode_values(const Metadata& metadata) {
-  std::vector<std::string> values;
-  values.reserve(metadata.size());
-  for (const auto& [name, value] : metadata) {
-    values.push_back(name.ends_with("-bin") ? raft::base64_encode(value, raft::Base64::kUnpadded) : value);
-  }
-  return values;
-}
-
-}  // namespace
 
 ClientCall::ClientCall(std::shared_ptr<ClientConnection> connection, ClientRequest request,
                        std::size_t message_bytes_max)
     : connection_(std::move(connection)), request_(std::move(request)), reader_(message_bytes_max) {}
 
-ClientCall::~ClientCall() = default;
-
-// The following functions are thread-safe.
-
+/// Thread-safe.
 void ClientCall::pass_to_loop(InboxItem&& item) {
   const auto& inbox = connection_->inbox();
   if (inbox->on_own_thread()) return deliver(std::move(item));
   if (inbox->push(shared_from_this(), std::move(item))) return;
   // The event loop has ended, and with it all other uses of this call.
-  fail({Code::kCancelled, "the client loop has ended"});
-}
-
-void ClientCall::send(std::string message) {
-  pass_to_loop(SendMessage{std::move(message)});
-}
-
-void ClientCall::half_close() {
-  pass_to_loop(HalfClose{});
-}
-
-void ClientCall::cancel() {
-  pass_to_loop(CancelCall{});
-}
-
-void ClientCall::start() {
-  pass_to_loop(StartCall{});
+  finish({Code::kCancelled, "the client loop has ended"});
 }
 
 // The following functions run on the event loop's thread.
 
 void ClientCall::deliver(InboxItem&& item) {
   if (finished_) return;
-  if (std::holds_alternative<StartCall>(item)) {
-    submit();
-  } else if (auto* message = std::get_if<SendMessage>(&item)) {
-    push_output(std::move(message->bytes));
-  } else if (std::holds_alternative<HalfClose>(item)) {
-    end_output();
-  } else if (std::holds_alternative<CancelCall>(item)) {
-    abort({Code::kCancelled, "context canceled"});
-  }
+  if (std::holds_alternative<StartCall>(item)) return submit();
+  if (std::holds_alternative<CancelCall>(item)) return abort({Code::kCancelled, "context canceled"});
+  if (output_ended) return;
+  if (auto* message = std::get_if<SendMessage>(&item)) output.push_message(std::move(message->bytes));
+  output_ended = std::holds_alternative<HalfClose>(item);
+  connection_->resume(*this);
 }
 
 void ClientCall::submit() {
   const CallOptions& options = request_.options;
-  const std::vector<std::string> values = encode_values(options.metadata);
   std::vector<Header>& headers = connection_->common_headers(request_.path);
   if (options.timeout) {
     timeout_text_ = format_timeout(*options.timeout);
     headers.push_back({"grpc-timeout", timeout_text_, true});
     connection_->loop().arm_after(*this, *options.timeout);
   }
-  for (std::size_t i = 0; i < values.size(); ++i) {
-    headers.push_back({options.metadata[i].first, values[i], false, false});
+  for (auto& [name, value] : request_.options.metadata) {
+    if (name.ends_with("-bin")) value = raft::base64_encode(value, raft::Base64::kUnpadded);
+    headers.push_back({name, value, false, false});
   }
   if (!request_.stream_events) {
     output.push_message(std::move(request_.message));
     output_ended = true;
   }
   started_ = connection_->submit(shared_from_this(), headers);
-  if (!started_) fail(connection_->lost_status());
-}
-
-void ClientCall::push_output(std::string message) {
-  if (output_ended) return;
-  output.push_message(std::move(message));
-  connection_->resume(*this);
-}
-
-void ClientCall::end_output() {
-  if (std::exchange(output_ended, true)) return;
-  connection_->resume(*this);
-}
-
-void ClientCall::on_timer() {
-  abort({Code::kDeadlineExceeded, "context deadline exceeded"});
+  if (!started_) finish(connection_->lost_status());
 }
 
 void ClientCall::abort(Status status) {
@@ -131,6 +81,7 @@ void ClientCall::on_headers_end() {
 }
 
 void ClientCall::on_data(std::string_view bytes) {
+  connection_->consume(*this, bytes.size());
   while (!finished_) {
     const FrameReader::Frame frame = reader_.next(bytes);
     switch (frame.kind) {
@@ -139,9 +90,7 @@ void ClientCall::on_data(std::string_view bytes) {
       case FrameReader::Kind::kBadFlag:
         return abort({Code::kInternal, "grpc: malformed message prefix"});
       case FrameReader::Kind::kTooLarge:
-        return abort({Code::kResourceExhausted,
-                      "grpc: received message larger than max (" + std::to_string(frame.length) + " vs. " +
-                          std::to_string(connection_->receive_message_bytes_max()) + ")"});
+        return abort(message_too_large(frame.length, connection_->receive_message_bytes_max()));
       case FrameReader::Kind::kMessage:
         if (frame.compressed) return abort({Code::kInternal, "grpc: compressed message without an encoding"});
         handle_message(reader_.take(frame));
@@ -183,12 +132,8 @@ void ClientCall::on_stream_closed(std::uint32_t h2_error) {
   finish(status_of_reset(h2_error));
 }
 
-void ClientCall::fail(Status status) {
-  if (!finished_) finish(std::move(status));
-}
-
 void ClientCall::finish(Status status) {
-  finished_ = true;
+  if (std::exchange(finished_, true)) return;
   disarm();
   if (auto events = std::exchange(request_.stream_events, std::nullopt)) {
     if (events->on_done) events->on_done(std::move(status));

@@ -10,9 +10,8 @@
 
 #include "libkv/rpc/client.h"
 #include "libkv/rpc/grpc/grpc_frame.h"
-#include "libkv/rpc/http2/h2_stream.h"
+#include "libkv/rpc/http2/h2_session.h"
 #include "libkv/rpc/loop/loop.h"
-#include "libkv/rpc/loop/timer_wheel.h"
 
 namespace kv::rpc {
 
@@ -36,44 +35,37 @@ class ClientCall final : public ClientStream,
  public:
   ClientCall(std::shared_ptr<ClientConnection> connection, ClientRequest request,
              std::size_t message_bytes_max);
-  ~ClientCall() override;
 
   // ClientStream: thread-safe.
-  void send(std::string message) override;
-  void half_close() override;
-  void cancel() override;
+  void send(std::string message) override { pass_to_loop(SendMessage{std::move(message)}); }
+  void half_close() override { pass_to_loop(HalfClose{}); }
+  void cancel() override { pass_to_loop(CancelCall{}); }
 
   /// Sends the request, or finishes the call with an error.
-  void start();
+  void start() { pass_to_loop(StartCall{}); }
 
   // Called by the connection.
   void on_header(std::string_view name, std::string_view value);
   void on_headers_end();
-  void on_data(std::string_view bytes);
-  void on_peer_end();
+  void on_data(std::string_view bytes) override;
+  void on_peer_end() override;
   void on_stream_closed(std::uint32_t h2_error);
-  void on_sent() { sent_ = true; }
-  /// Finishes the call because the connection was lost or the event loop ends.
-  void fail(Status status);
-
-  [[nodiscard]] bool finished() const { return finished_; }
+  void on_request_sent() override { sent_ = true; }
+  /// Finishes the call without telling the server. Further calls have no effect.
+  void finish(Status status);
 
  private:
   void deliver(InboxItem&& item) override;
-  void on_timer() override;
-  bool submit_trailers() override { return false; }
+  void on_timer() override { abort({Code::kDeadlineExceeded, "context deadline exceeded"}); }
   void on_output_taken(std::size_t) override {}
 
   void pass_to_loop(InboxItem&& item);
   void submit();
-  void push_output(std::string message);
-  void end_output();
   void abort(Status status);
   void handle_message(std::string message);
-  void finish(Status status);
   [[nodiscard]] Status final_status() const;
 
-  // Not changed after construction, except that finish() resets the callbacks.
+  // Not changed after construction, except by submit() and finish().
   std::shared_ptr<ClientConnection> connection_;  // keeps the connection open as long as there are calls
   ClientRequest request_;
   std::string timeout_text_;

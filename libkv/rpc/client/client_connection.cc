@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "libkv/rpc/client/client_loop.h"
 #include "libkv/rpc/limits.h"
 #include "libraft/socket/endpoint.h"
 
@@ -32,11 +31,9 @@ ClientConnection::ClientConnection(ClientLoopImpl& client_loop, ChannelOptions o
       authority_(options_.unix_path.empty() ? name_ : host_of(options_)),
       transport_(std::move(transport)),
       ready_(std::move(ready)),
-      session_({.side = H2Side::kClient}, *this),
+      session_(H2Side::kClient, *this),
       keepalive_(options_.keepalive_interval, options_.keepalive_timeout, {}),
       keepalive_timer_([this] { check_keepalive(); }) {}
-
-ClientConnection::~ClientConnection() = default;
 
 void ClientConnection::start() {
   transport_->start(*this);
@@ -140,10 +137,6 @@ void ClientConnection::on_bytes(std::string_view bytes) {
   loop_.flush_soon(*this);
 }
 
-void ClientConnection::on_writable() {
-  loop_.flush_soon(*this);
-}
-
 void ClientConnection::on_closed(std::string_view reason) {
   disconnect({Code::kUnavailable, name_ + ": connection lost: " + std::string(reason)});
 }
@@ -159,7 +152,7 @@ void ClientConnection::disconnect(Status status) {
   loop_.retire(std::move(transport_));
   for (const auto& call : calls_.snapshot()) {
     loop_.retire(calls_.remove(*call));
-    call->fail(lost_status_);
+    call->finish(lost_status_);
   }
   notify_ready(false);
   client_loop_.remove(*this);
@@ -167,10 +160,6 @@ void ClientConnection::disconnect(Status status) {
 
 void ClientConnection::notify_ready(bool is_ready) {
   if (ready_) std::exchange(ready_, nullptr)(is_ready);
-}
-
-void ClientConnection::on_headers_begin(std::int32_t, H2Stream* stream) {
-  headers_call_ = static_cast<ClientCall*>(stream);
 }
 
 void ClientConnection::on_header(std::string_view name, std::string_view value) {
@@ -182,15 +171,6 @@ void ClientConnection::on_headers_end(std::int32_t, H2Stream* stream, bool trail
   if (stream != nullptr && !trailers) static_cast<ClientCall*>(stream)->on_headers_end();
 }
 
-void ClientConnection::on_data(H2Stream& stream, std::string_view bytes) {
-  session_.consume(stream, bytes.size());
-  static_cast<ClientCall&>(stream).on_data(bytes);
-}
-
-void ClientConnection::on_peer_end(H2Stream& stream) {
-  static_cast<ClientCall&>(stream).on_peer_end();
-}
-
 void ClientConnection::on_stream_closed(H2Stream& stream, std::uint32_t error) {
   auto& call = static_cast<ClientCall&>(stream);
   if (headers_call_ == &call) headers_call_ = nullptr;
@@ -199,22 +179,10 @@ void ClientConnection::on_stream_closed(H2Stream& stream, std::uint32_t error) {
   if (released_ && calls_.size() == 0) loop_.flush_soon(*this);
 }
 
-void ClientConnection::on_request_sent(H2Stream& stream) {
-  static_cast<ClientCall&>(stream).on_sent();
-}
-
-void ClientConnection::on_settings() {
-  notify_ready(true);
-}
-
 void ClientConnection::on_goaway(std::uint32_t error, std::string_view text) {
   connected_.store(false, std::memory_order_release);
   if (error == 0) return;
   violation_ = "GOAWAY " + h2_error_name(error) + " \"" + std::string(text) + "\"";
-}
-
-void ClientConnection::on_violation(std::string_view what) {
-  violation_ = what;
 }
 
 }  // namespace kv::rpc

@@ -12,7 +12,6 @@
 #include "libkv/rpc/client/client_call.h"
 #include "libkv/rpc/http2/h2_session.h"
 #include "libkv/rpc/http2/keepalive.h"
-#include "libkv/rpc/http2/stream_table.h"
 #include "libkv/rpc/loop/loop.h"
 #include "libkv/rpc/loop/transport.h"
 
@@ -34,7 +33,6 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
   /// connection fails before that.
   ClientConnection(ClientLoopImpl& client_loop, ChannelOptions options, std::shared_ptr<Transport> transport,
                    std::function<void(bool)> ready);
-  ~ClientConnection() override;
 
   /// False if the connection was lost, or if the server announced that it will close it.
   [[nodiscard]] bool connected() const { return connected_.load(std::memory_order_acquire); }
@@ -56,6 +54,7 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
   /// Returns false if the connection accepts no more requests.
   bool submit(const std::shared_ptr<ClientCall>& call, std::span<const Header> headers);
   void resume(ClientCall& call);
+  void consume(ClientCall& call, std::size_t bytes) { session_.consume(call, bytes); }
   void reset(std::int32_t id);
   [[nodiscard]] Status lost_status() const;
 
@@ -63,23 +62,20 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
   // TransportEvents
   void on_ready() override;
   void on_bytes(std::string_view bytes) override;
-  void on_writable() override;
+  void on_writable() override { loop_.flush_soon(*this); }
   void on_closed(std::string_view reason) override;
   // H2Events
-  void on_headers_begin(std::int32_t id, H2Stream* stream) override;
+  void on_headers_begin(H2Stream* stream) override { headers_call_ = static_cast<ClientCall*>(stream); }
   void on_header(std::string_view name, std::string_view value) override;
   void on_headers_end(std::int32_t id, H2Stream* stream, bool trailers) override;
-  void on_data(H2Stream& stream, std::string_view bytes) override;
   void on_empty_data() override {}
-  void on_peer_end(H2Stream& stream) override;
   void on_stream_closed(H2Stream& stream, std::uint32_t error) override;
-  void on_request_sent(H2Stream& stream) override;
   void on_stream_error(H2Stream*, std::uint32_t) override {}
   void on_ping(bool) override {}
-  void on_settings() override;
+  void on_settings() override { notify_ready(true); }
   void on_goaway(std::uint32_t error, std::string_view text) override;
   void on_response_sent() override {}
-  void on_violation(std::string_view what) override;
+  void on_violation(std::string_view what) override { violation_ = what; }
 
   void notify_ready(bool is_ready);
   void check_keepalive();
@@ -106,6 +102,34 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
   Status lost_status_{};
   bool lost_ = false;
   bool released_ = false;
+};
+
+/// The client's I/O thread and its connections. loop() is thread-safe. All other functions must be called on
+/// the event loop's thread.
+class ClientLoopImpl final : public ClientLoop {
+ public:
+  ClientLoopImpl() : loop_("kv-rpc-client") { loop_.start(); }
+
+  ~ClientLoopImpl() override {
+    loop_.stop([this] {
+      for (const auto& connection : std::vector(connections_)) {
+        connection->disconnect({Code::kCancelled, "the client loop has ended"});
+      }
+    });
+  }
+
+  [[nodiscard]] Loop& loop() { return loop_; }
+  void add(std::shared_ptr<ClientConnection> connection) { connections_.push_back(std::move(connection)); }
+
+  /// Called when the connection was lost.
+  void remove(ClientConnection& connection) {
+    loop_.retire(connection.shared_from_this());
+    std::erase_if(connections_, [&](const auto& held) { return held.get() == &connection; });
+  }
+
+ private:
+  Loop loop_;
+  std::vector<std::shared_ptr<ClientConnection>> connections_;  // shared with channels and calls
 };
 
 }  // namespace kv::rpc

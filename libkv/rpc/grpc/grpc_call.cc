@@ -35,18 +35,11 @@ void send_trailers_only(H2Session& session, std::int32_t id, const Status& statu
   session.respond_without_body(id, headers);
 }
 
-void send_method_not_allowed(H2Session& session, std::int32_t id) {
-  const std::array headers{Header{":status", "405", true}, Header{"allow", "POST", true}};
-  session.respond_without_body(id, headers);
-}
-
 GrpcCall::GrpcCall(H2Server& server, const Method& method)
     : method_(method),
       connection_info_(server.connection_info()),
       server_(&server),
       reader_(server.worker().options().receive_message_bytes_max) {}
-
-GrpcCall::~GrpcCall() = default;
 
 std::string_view GrpcCall::peer() const {
   return connection_info_->remote.address;
@@ -78,12 +71,9 @@ void GrpcCall::open(RequestHead& head) {
 // The following functions are thread-safe.
 
 void GrpcCall::pass_to_loop(InboxItem&& item) {
-  if (connection_info_->inbox->on_own_thread()) {
-    deliver(std::move(item));
-  } else {
-    // If the event loop has ended, the client's connection is closed too, and the message can be dropped.
-    connection_info_->inbox->push(shared_from_this(), std::move(item));
-  }
+  if (connection_info_->inbox->on_own_thread()) return deliver(std::move(item));
+  // If the event loop has ended, the client's connection is closed too, and the message can be dropped.
+  connection_info_->inbox->push(shared_from_this(), std::move(item));
 }
 
 void GrpcCall::send(std::string message) {
@@ -96,10 +86,6 @@ void GrpcCall::send_parts(std::vector<std::shared_ptr<const std::string>> parts)
   for (const auto& part : parts) bytes += part->size();
   queued_bytes_.fetch_add(kFramePrefixBytes + bytes, std::memory_order_relaxed);
   pass_to_loop(SendParts{std::move(parts), bytes});
-}
-
-void GrpcCall::finish(Status status) {
-  pass_to_loop(std::move(status));
 }
 
 void GrpcCall::reply(std::string message) {
@@ -172,8 +158,10 @@ void GrpcCall::resume_input() {
 
 std::size_t GrpcCall::read_messages(std::string_view bytes) {
   const std::size_t size = bytes.size();
-  while (!finished_ && !must_pause_input()) {
-    if (!handle_frame(reader_.next(bytes))) break;
+  while (!is_over() && !must_pause_input()) {
+    const FrameReader::Frame frame = reader_.next(bytes);
+    if (frame.kind == FrameReader::Kind::kNeedMore) break;
+    handle_frame(frame);
   }
   const std::size_t used = finished_ ? size : size - bytes.size();
   if (finished_ || !method_.unary) {
@@ -198,50 +186,36 @@ bool GrpcCall::hold(std::size_t bytes) {
   return false;
 }
 
-/// Returns false if there is no further message to process.
-bool GrpcCall::handle_frame(const FrameReader::Frame& frame) {
-  switch (frame.kind) {
-    case FrameReader::Kind::kNeedMore:
-      return false;
-    case FrameReader::Kind::kTooLarge:
-      finish_at_limit("message_size",
-                      message_too_large(frame.length, server_->worker().options().receive_message_bytes_max));
-      return false;
-    case FrameReader::Kind::kBadFlag:
-      finish_on_loop({Code::kInternal, "grpc: the message's compressed flag is neither 0 nor 1"});
-      return false;
-    case FrameReader::Kind::kMessage:
-      if (frame.compressed) return decompress_and_dispatch(frame.message);
-      dispatch(frame.message);
-      return true;
+void GrpcCall::handle_frame(const FrameReader::Frame& frame) {
+  if (frame.kind == FrameReader::Kind::kTooLarge) {
+    const std::size_t limit = server_->worker().options().receive_message_bytes_max;
+    return finish_at_limit("message_size", message_too_large(frame.length, limit));
   }
-  return false;
+  if (frame.kind == FrameReader::Kind::kBadFlag) {
+    return finish_on_loop({Code::kInternal, "grpc: the message's compressed flag is neither 0 nor 1"});
+  }
+  if (frame.compressed) return decompress_and_dispatch(frame.message);
+  dispatch(frame.message);
 }
 
-bool GrpcCall::decompress_and_dispatch(std::string_view compressed) {
+void GrpcCall::decompress_and_dispatch(std::string_view compressed) {
   if (encoding_.empty() || encoding_ == "identity") {
-    finish_on_loop({Code::kInternal, "grpc: compressed flag set with identity or empty encoding"});
-    return false;
+    return finish_on_loop({Code::kInternal, "grpc: compressed flag set with identity or empty encoding"});
   }
   if (encoding_ != "gzip") {
-    finish_on_loop({Code::kUnimplemented,
-                    "grpc: Decompressor is not installed for grpc-encoding \"" + encoding_ + "\""});
-    return false;
+    return finish_on_loop({Code::kUnimplemented,
+                           "grpc: Decompressor is not installed for grpc-encoding \"" + encoding_ + "\""});
   }
   const std::size_t limit = server_->worker().options().receive_message_bytes_max;
   const Inflated inflated = gunzip(compressed, limit);
   switch (inflated.outcome) {
     case Inflated::Outcome::kOk:
-      dispatch(inflated.bytes);
-      return true;
+      return dispatch(inflated.bytes);
     case Inflated::Outcome::kTooLarge:
-      finish_at_limit("message_size", message_too_large(limit + 1, limit));
-      return false;
+      return finish_at_limit("message_size", message_too_large(limit + 1, limit));
     case Inflated::Outcome::kBroken:
-      finish_on_loop({Code::kInternal, "grpc: failed to decompress the received message"});
-      return false;
+      return finish_on_loop({Code::kInternal, "grpc: failed to decompress the received message"});
   }
-  return false;
 }
 
 void GrpcCall::dispatch(std::string_view message) {
@@ -298,7 +272,7 @@ void GrpcCall::run(Work&& work) {
 template <class Message>
 void GrpcCall::queue(std::size_t bytes, Message&& message) {
   const std::size_t size = kFramePrefixBytes + bytes;
-  if (finished_ || server_ == nullptr) {
+  if (is_over()) {
     queued_bytes_.fetch_sub(size, std::memory_order_relaxed);
     return;
   }
@@ -320,8 +294,9 @@ void GrpcCall::queue_bytes(std::string bytes) {
 }
 
 void GrpcCall::send_queued(bool was_idle) {
-  if (!headers_sent_) {
-    submit_headers();
+  static constexpr std::array kHeaders{kStatus200, kContentType};
+  if (!std::exchange(headers_sent_, true)) {
+    server_->session().respond(*this, kHeaders);
   } else if (was_idle) {
     server_->session().resume(*this);
   }
@@ -363,14 +338,8 @@ void GrpcCall::on_piece(std::shared_ptr<ResponsePieces> pieces, std::expected<st
   make_next_piece();
 }
 
-void GrpcCall::submit_headers() {
-  static constexpr std::array kHeaders{kStatus200, kContentType};
-  headers_sent_ = true;
-  server_->session().respond(*this, kHeaders);
-}
-
 void GrpcCall::finish_on_loop(Status status) {
-  if (finished_ || server_ == nullptr) return;
+  if (is_over()) return;
   const bool is_within_message = has_more_pieces();
   mark_finished(status.code);
   if (is_within_message) {
@@ -383,11 +352,7 @@ void GrpcCall::finish_on_loop(Status status) {
   } else {
     status_ = std::move(status);
     output_ended = true;
-    if (!headers_sent_) {
-      submit_headers();
-    } else if (output.size() == 0) {
-      server_->session().resume(*this);
-    }
+    return send_queued(output.size() == 0);
   }
   server_->flush();
 }

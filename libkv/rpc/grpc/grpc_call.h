@@ -12,22 +12,17 @@
 #include "libkv/rpc/http/request_head.h"
 #include "libkv/rpc/http2/server_stream.h"
 #include "libkv/rpc/loop/loop.h"
-#include "libkv/rpc/loop/timer_wheel.h"
 #include "libkv/rpc/server.h"
-#include "libkv/rpc/server/registry.h"
 
 namespace kv::rpc {
 
 class H2Server;
-class H2Session;
 struct ConnectionInfo;
 
 /// The status of calls that are refused or aborted because the server stops.
 Status server_stopped();
 /// Refuses a request with a single HEADERS frame that contains the status (a Trailers-Only response).
 void send_trailers_only(H2Session& session, std::int32_t id, const Status& status);
-/// Refuses a request whose HTTP method is not POST.
-void send_method_not_allowed(H2Session& session, std::int32_t id);
 
 /// The methods of ServerCall are thread-safe, and may be called after the stream was closed. Everything else
 /// is used on the event loop's thread only, and not after on_closed().
@@ -41,11 +36,7 @@ class GrpcCall final : public ServerCall,
   using Clock = std::chrono::steady_clock;
 
   GrpcCall(H2Server& server, const Method& method);
-  ~GrpcCall() override;
 
-  /// Takes the call's data from `head` and starts the handler. The stream must have been added to its
-  /// StreamTable.
-  void open(RequestHead& head);
   // ServerCall: thread-safe.
   [[nodiscard]] std::string_view path() const override { return method_.path; }
   [[nodiscard]] const Metadata& metadata() const override { return metadata_; }
@@ -55,7 +46,7 @@ class GrpcCall final : public ServerCall,
   [[nodiscard]] bool cancelled() const override { return cancelled_.load(std::memory_order_relaxed); }
   void send(std::string message) override;
   void send_parts(std::vector<std::shared_ptr<const std::string>> parts) override;
-  void finish(Status status) override;
+  void finish(Status status) override { pass_to_loop(std::move(status)); }
   void reply(std::string message) override;
   void reply_in_pieces(const std::shared_ptr<ResponsePieces>& pieces) override;
   void finish_at_limit(std::string_view limit, Status status) override;
@@ -71,6 +62,7 @@ class GrpcCall final : public ServerCall,
 
  private:
   // ServerStream
+  void open(RequestHead& head) override;
   void on_data(std::string_view bytes) override;
   void on_peer_end() override;
   void on_closed() override;
@@ -97,8 +89,8 @@ class GrpcCall final : public ServerCall,
   std::size_t read_messages(std::string_view bytes);
   void hold_input();
   [[nodiscard]] bool hold(std::size_t bytes);
-  bool handle_frame(const FrameReader::Frame& frame);
-  bool decompress_and_dispatch(std::string_view compressed);
+  void handle_frame(const FrameReader::Frame& frame);
+  void decompress_and_dispatch(std::string_view compressed);
   void dispatch(std::string_view message);
   void end_of_requests();
   [[nodiscard]] bool must_pause_input() const;
@@ -111,7 +103,6 @@ class GrpcCall final : public ServerCall,
   void on_piece(std::shared_ptr<ResponsePieces> pieces, std::expected<std::string, Status> piece);
   void finish_on_loop(Status status);
   void mark_finished(Code code);
-  void submit_headers();
 
   // Not changed after open().
   const Method& method_;

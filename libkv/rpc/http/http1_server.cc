@@ -1,5 +1,4 @@
-#include "libkv/rpc/http/http1_server.h"
-
+// HTTP/1.1 on the same port as gRPC.
 #include <algorithm>
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/parser.hpp>
@@ -26,31 +25,29 @@ using Parser = http::request_parser<http::string_body>;
 
 class Http1Server final : public Protocol, private HttpResponseWriter {
  public:
-  Http1Server(ServerWorker& worker, ServerConnection& connection, Remote remote,
-              std::function<void()> established)
+  Http1Server(ServerWorker& worker, ServerConnection& connection)
       : worker_(worker),
         connection_(connection),
-        remote_(std::move(remote)),
-        established_(std::move(established)),
+        remote_(connection.remote()),
         timer_([this] { on_timeout(); }) {
     next_request();
   }
   ~Http1Server() override { on_connection_lost(); }
 
-  bool receive(std::string_view bytes) override;
+  void receive(std::string_view bytes) override;
   void produce(std::string& out, std::size_t bytes_max) override;
   [[nodiscard]] bool wants_write() const override { return output_.size() > 0; }
   [[nodiscard]] std::size_t queued_bytes() const override { return output_.size(); }
   [[nodiscard]] bool wants_input() const override { return input_.size() < kReadBytesMax; }
   [[nodiscard]] bool finished() const override { return closing_ && !exchange_ && output_.size() == 0; }
   void on_connection_lost() override;
-  void drain() override;
+  void drain() override { closing_ = true; }
   void end() override;
 
  private:
   void respond(HttpResponse response) override;
   void begin(const HttpResponse& head) override;
-  void stream(std::string_view piece, std::size_t counted) override;
+  void stream(std::string_view piece) override;
   void finish_stream() override;
   void run(Work&& task) override { task(); }
   void run_slow(Work&& task) override { worker_.shared().slow_tasks->add(std::move(task)); }
@@ -77,7 +74,6 @@ class Http1Server final : public Protocol, private HttpResponseWriter {
   ServerWorker& worker_;
   ServerConnection& connection_;
   const Remote remote_;
-  std::function<void()> established_;
   std::optional<Parser> parser_;
   std::shared_ptr<HttpExchangeImpl> exchange_;  // of the current request; shared with its handler
   std::string input_;                           // received, but not parsed yet
@@ -93,7 +89,6 @@ class Http1Server final : public Protocol, private HttpResponseWriter {
   bool streaming_ = false;
   bool awaits_reader_ = false;  // it is made while it is sent
   bool chunked_ = false;        // HTTP/1.0 has no chunks: the end of the connection ends the response
-  std::size_t streamed_ = 0;    // the part of output_ that HttpExchange::queued_bytes() includes
 };
 
 void Http1Server::next_request() {
@@ -106,15 +101,14 @@ void Http1Server::next_request() {
   worker_.loop().arm_after(timer_, kHttp1IdleTime);
 }
 
-bool Http1Server::receive(std::string_view bytes) {
-  if (closing_ && !exchange_) return false;
+void Http1Server::receive(std::string_view bytes) {
+  if (closing_ && !exchange_) return;
   if (input_.empty() && !exchange_ && !parser_->got_some()) {
     worker_.loop().arm_after(timer_, kHttp1RequestTime);
   }
   input_.append(bytes);
   parse();
   limit_wait();
-  return true;
 }
 
 /// While so many requests wait for the current one that the connection is not read, the server would not
@@ -148,9 +142,7 @@ void Http1Server::produce(std::string& out, std::size_t bytes_max) {
   const std::size_t count = std::min(output_.size(), bytes_max - std::min(bytes_max, out.size()));
   output_.take(count, out);
   count_output();
-  const std::size_t counted = std::min(count, streamed_);
-  streamed_ -= counted;
-  if (exchange_) exchange_->on_sent(counted);
+  if (exchange_) exchange_->on_sent(count);
   if (awaits_reader_ && count > 0) await_reader();
   const bool idle = !exchange_ && input_.empty() && !parser_->got_some();
   if (idle && count > 0) worker_.loop().arm_after(timer_, kHttp1IdleTime);
@@ -232,7 +224,7 @@ void Http1Server::refuse(const error_code& error) {
 
 void Http1Server::dispatch() {
   timer_.disarm();
-  if (established_) std::exchange(established_, nullptr)();
+  connection_.on_established();
   auto& message = parser_->get();
   HttpRequest request;
   request.body_continues = body_continues_ = !parser_->is_done();
@@ -284,12 +276,10 @@ void Http1Server::begin(const HttpResponse& head) {
   streaming_ = true;
   keep_alive_ = keep_alive_ && chunked_;
   write_head(head, chunked_ ? "Transfer-Encoding: chunked\r\n" : "", keep_alive_);
-  stream(head.body, 0);
+  stream(head.body);
 }
 
-/// `counted` is the part of the piece that HttpExchange::queued_bytes() includes.
-void Http1Server::stream(std::string_view piece, std::size_t counted) {
-  streamed_ += counted;
+void Http1Server::stream(std::string_view piece) {
   if (!piece.empty() && !head_only_) {
     if (chunked_) output_.push_raw(raft::format_hex(piece.size()) + "\r\n");
     output_.push_raw(std::string(piece));
@@ -303,7 +293,6 @@ void Http1Server::finish_stream() {
   if (chunked_ && !head_only_) output_.push_raw("0\r\n\r\n");
   streaming_ = awaits_reader_ = false;
   timer_.disarm();
-  streamed_ = 0;
   exchange_->complete();
   exchange_.reset();
   count_output();
@@ -320,10 +309,6 @@ void Http1Server::on_connection_lost() {
   count_output();
 }
 
-void Http1Server::drain() {
-  closing_ = true;
-}
-
 void Http1Server::end() {
   closing_ = true;
   if (streaming_) {
@@ -338,9 +323,8 @@ void Http1Server::end() {
 
 }  // namespace
 
-std::unique_ptr<Protocol> make_http1_server(ServerWorker& worker, ServerConnection& connection, Remote remote,
-                                            std::function<void()> established) {
-  return std::make_unique<Http1Server>(worker, connection, std::move(remote), std::move(established));
+std::unique_ptr<Protocol> make_http1_server(ServerWorker& worker, ServerConnection& connection) {
+  return std::make_unique<Http1Server>(worker, connection);
 }
 
 }  // namespace kv::rpc

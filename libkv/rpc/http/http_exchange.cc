@@ -1,5 +1,7 @@
 #include "libkv/rpc/http/http_exchange.h"
 
+#include <algorithm>
+
 #include "libkv/rpc/limits.h"
 
 namespace kv::rpc {
@@ -28,7 +30,10 @@ void HttpExchangeImpl::begin(HttpResponse head) {
 
 void HttpExchangeImpl::write(std::string piece) {
   queued_bytes_ += piece.size();
-  with_writer([piece = std::move(piece)](HttpResponseWriter& writer) { writer.stream(piece, piece.size()); });
+  with_writer([this, piece = std::move(piece)](HttpResponseWriter& writer) {
+    streamed_ += piece.size();
+    writer.stream(piece);
+  });
 }
 
 void HttpExchangeImpl::end() {
@@ -48,7 +53,9 @@ void HttpExchangeImpl::post_next_piece(std::function<void()> work) {
 }
 
 void HttpExchangeImpl::on_sent(std::size_t bytes) {
-  queued_bytes_ -= bytes;
+  const std::size_t counted = std::min(bytes, streamed_);
+  streamed_ -= counted;
+  queued_bytes_ -= counted;
   make_next_piece();
 }
 

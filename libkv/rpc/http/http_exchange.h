@@ -21,8 +21,7 @@ class HttpResponseWriter {
   virtual void respond(HttpResponse response) = 0;
   // The following functions send a response in pieces.
   virtual void begin(const HttpResponse& head) = 0;
-  /// `counted` is the part of the piece that HttpExchange::queued_bytes() includes.
-  virtual void stream(std::string_view piece, std::size_t counted) = 0;
+  virtual void stream(std::string_view piece) = 0;
   virtual void finish_stream() = 0;
   /// Runs a task of the handler, now or after other connections had their turn. Tasks run in order.
   virtual void run(Work&& task) = 0;
@@ -89,6 +88,7 @@ class HttpExchangeImpl final : public InboxReceiver,
   std::atomic<std::size_t> queued_bytes_ = 0;
   // Used on the event loop's thread only.
   std::function<void()> closed_;
+  std::size_t streamed_ = 0;  // the part of queued_bytes_ that the writer has got
   Work next_piece_;
   BodyReader body_reader_;
   bool is_body_paused_ = false;

@@ -1,47 +1,27 @@
 #include "libkv/rpc/http2/h2_server.h"
 
+#include <array>
 #include <utility>
 
 #include "libkv/rpc/grpc/grpc_call.h"
 #include "libkv/rpc/http2/block_cache.h"
-#include "libkv/rpc/http2/h2_http_stream.h"
-#include "libkv/rpc/limits.h"
-#include "libkv/rpc/server/server_connection.h"
 
 namespace kv::rpc {
 
-std::unique_ptr<Protocol> make_h2_server(ServerWorker& worker, ServerConnection& connection, Remote remote,
-                                         std::function<void()> established) {
-  return std::make_unique<H2Server>(worker, connection, std::move(remote), std::move(established));
-}
-
-H2Server::H2Server(ServerWorker& worker, ServerConnection& connection, Remote remote,
-                   std::function<void()> established)
+H2Server::H2Server(ServerWorker& worker, ServerConnection& connection)
     : worker_(worker),
       connection_(connection),
-      connection_info_(std::make_shared<const ConnectionInfo>(worker.loop().inbox(), std::move(remote))),
-      established_(std::move(established)),
-      session_({H2Side::kServer, worker.options().concurrent_streams_max}, *this),
+      connection_info_(std::make_shared<const ConnectionInfo>(worker.loop().inbox(), connection.remote())),
+      session_(H2Side::kServer, *this, worker.options().concurrent_streams_max),
       ping_guard_(worker.options().keepalive_min_time),
-      reset_limiter_(kResetBurst, kResetsPerSecond),
-      empty_data_limiter_(kEmptyDataBurst, kEmptyDataPerSecond),
-      settings_limiter_(kSettingsBurst, kSettingsPerSecond),
       keepalive_(worker.options().keepalive_interval, worker.options().keepalive_timeout,
-                 worker.loop().now()),
-      keepalive_timer_([this] { check_keepalive(); }),
-      final_goaway_timer_([this] { final_goaway(); }),
-      stall_timer_([this] { end_stalled_calls(); }) {
+                 worker.loop().now()) {
   check_keepalive();
 }
 
-H2Server::~H2Server() {
-  on_connection_lost();
-}
-
-bool H2Server::receive(std::string_view bytes) {
+void H2Server::receive(std::string_view bytes) {
   keepalive_.on_data_received(worker_.loop().now());
-  if (disconnecting_) return false;
-  return session_.receive(bytes);
+  if (!disconnecting_) session_.receive(bytes);
 }
 
 void H2Server::produce(std::string& out, std::size_t bytes_max) {
@@ -70,10 +50,6 @@ void H2Server::hold_frames(std::size_t count) {
 
 bool H2Server::finished() const {
   return session_.finished() || (disconnecting_ && !session_.wants_write());
-}
-
-void H2Server::flush() {
-  worker_.loop().flush_soon(connection_);
 }
 
 void H2Server::set_share(ServerStream& stream, const OutputShare& share) {
@@ -143,7 +119,9 @@ void H2Server::add(std::int32_t id, std::shared_ptr<ServerStream> stream) {
   worker_.request_bytes += kCallBytes;
   stream->opened_at = worker_.loop().now();
   static_cast<void>(hold_request(*stream, head_.bytes()));
+  ServerStream& added = *stream;
   streams_.add(std::move(stream));
+  added.open(head_);
 }
 
 void H2Server::close(ServerStream& stream) {
@@ -152,14 +130,6 @@ void H2Server::close(ServerStream& stream) {
   worker_.request_bytes -= kCallBytes;
   stream.on_closed();
   worker_.loop().retire(streams_.remove(stream));
-}
-
-void H2Server::on_headers_begin(std::int32_t, H2Stream*) {
-  head_.reset();
-}
-
-void H2Server::on_header(std::string_view name, std::string_view value) {
-  head_.add(name, value);
 }
 
 void H2Server::on_headers_end(std::int32_t id, H2Stream*, bool trailers) {
@@ -174,39 +144,24 @@ void H2Server::on_headers_end(std::int32_t id, H2Stream*, bool trailers) {
   }
   if (head_.too_large()) report_limit("header_size");
   if (head_.is_grpc()) return open_call(id);
-  auto stream = std::make_shared<H2HttpStream>(*this);
-  add(id, stream);
-  stream->open(head_);
+  add(id, make_h2_http_stream(*this));
 }
 
 void H2Server::open_call(std::int32_t id) {
   const Registry& registry = worker_.shared().registry;
-  if (!head_.is_post()) return send_method_not_allowed(session_, id);
+  static constexpr std::array kNotAllowed{Header{":status", "405", true}, Header{"allow", "POST", true}};
+  if (!head_.is_post()) return session_.respond_without_body(id, kNotAllowed);
   Status fault = head_.fault();
   const Method* method = fault.ok() ? registry.find(head_.path()) : nullptr;
   if (fault.ok() && method == nullptr) fault = registry.unimplemented_status(head_.path());
   if (fault.ok() && final_goaway_sent_) fault = server_stopped();
   if (!fault.ok()) return send_trailers_only(session_, id, fault);
   auto call = make_cached<GrpcCall>(*this, *method);
-  GrpcCall& opened = *call;
   add(id, std::move(call));
-  opened.open(head_);
-}
-
-void H2Server::on_data(H2Stream& stream, std::string_view bytes) {
-  static_cast<ServerStream&>(stream).on_data(bytes);
 }
 
 void H2Server::on_empty_data() {
   if (!empty_data_limiter_.allow(worker_.loop().now())) disconnect_client("too_many_empty_frames");
-}
-
-void H2Server::on_peer_end(H2Stream& stream) {
-  static_cast<ServerStream&>(stream).on_peer_end();
-}
-
-void H2Server::on_stream_closed(H2Stream& stream, std::uint32_t) {
-  close(static_cast<ServerStream&>(stream));
 }
 
 /// Resets are limited because they let a client cause work faster than it gets the responses.
@@ -228,7 +183,7 @@ void H2Server::on_ping(bool acknowledgement) {
 
 void H2Server::on_settings() {
   if (!settings_limiter_.allow(worker_.loop().now())) return disconnect_client("too_many_settings");
-  if (established_) std::exchange(established_, nullptr)();
+  connection_.on_established();
 }
 
 void H2Server::on_goaway(std::uint32_t error, std::string_view) {

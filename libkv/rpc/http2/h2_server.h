@@ -1,7 +1,6 @@
 // The server's side of an HTTP/2 connection.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -10,19 +9,13 @@
 #include "libkv/rpc/http2/h2_session.h"
 #include "libkv/rpc/http2/keepalive.h"
 #include "libkv/rpc/http2/server_stream.h"
-#include "libkv/rpc/http2/stream_table.h"
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/loop/loop.h"
-#include "libkv/rpc/loop/task_queue.h"
 #include "libkv/rpc/rate_limiter.h"
-#include "libkv/rpc/server/protocol.h"
+#include "libkv/rpc/server/server_connection.h"
 #include "libkv/rpc/server/server_worker.h"
 
 namespace kv::rpc {
-
-/// `established` is called when the client's first SETTINGS frame arrives.
-std::unique_ptr<Protocol> make_h2_server(ServerWorker& worker, ServerConnection& connection, Remote remote,
-                                         std::function<void()> established);
 
 /// The data of a connection that its calls need. Calls may outlive the connection.
 struct ConnectionInfo {
@@ -34,11 +27,10 @@ struct ConnectionInfo {
 /// Used on the worker's thread only.
 class H2Server final : public Protocol, private H2Events {
  public:
-  H2Server(ServerWorker& worker, ServerConnection& connection, Remote remote,
-           std::function<void()> established);
-  ~H2Server() override;
+  H2Server(ServerWorker& worker, ServerConnection& connection);
+  ~H2Server() override { on_connection_lost(); }
 
-  bool receive(std::string_view bytes) override;
+  void receive(std::string_view bytes) override;
   void produce(std::string& out, std::size_t bytes_max) override;
   void work() override;
   [[nodiscard]] bool reads_while_blocked() const override;
@@ -57,11 +49,8 @@ class H2Server final : public Protocol, private H2Events {
   [[nodiscard]] const std::shared_ptr<const ConnectionInfo>& connection_info() const {
     return connection_info_;
   }
-  [[nodiscard]] const std::shared_ptr<ServerStream>& shared(const ServerStream& stream) const {
-    return streams_.shared(stream);
-  }
   /// Schedules sending, because output was queued.
-  void flush();
+  void flush() { worker_.loop().flush_soon(connection_); }
   void output_queued(ServerStream& stream, std::size_t bytes);
   void output_taken(ServerStream& stream, std::size_t bytes);
   void set_share(ServerStream& stream, const OutputShare& share);
@@ -96,14 +85,13 @@ class H2Server final : public Protocol, private H2Events {
   void drop_tasks(ServerStream& stream);
 
  private:
-  void on_headers_begin(std::int32_t id, H2Stream* stream) override;
-  void on_header(std::string_view name, std::string_view value) override;
+  void on_headers_begin(H2Stream*) override { head_.reset(); }
+  void on_header(std::string_view name, std::string_view value) override { head_.add(name, value); }
   void on_headers_end(std::int32_t id, H2Stream* stream, bool trailers) override;
-  void on_data(H2Stream& stream, std::string_view bytes) override;
   void on_empty_data() override;
-  void on_peer_end(H2Stream& stream) override;
-  void on_stream_closed(H2Stream& stream, std::uint32_t error) override;
-  void on_request_sent(H2Stream&) override {}
+  void on_stream_closed(H2Stream& stream, std::uint32_t) override {
+    close(static_cast<ServerStream&>(stream));
+  }
   void on_stream_error(H2Stream* stream, std::uint32_t error) override;
   void on_ping(bool acknowledgement) override;
   void on_settings() override;
@@ -142,7 +130,6 @@ class H2Server final : public Protocol, private H2Events {
   ServerWorker& worker_;
   ServerConnection& connection_;
   std::shared_ptr<const ConnectionInfo> connection_info_;  // shared with the calls
-  std::function<void()> established_;
   H2Session session_;
   StreamTable<ServerStream> streams_;
   std::vector<std::shared_ptr<ServerStream>> paused_streams_;
@@ -157,13 +144,13 @@ class H2Server final : public Protocol, private H2Events {
   std::shared_ptr<H2Server*> slow_task_owner_;  // shared with the running slow task; null if there is none
   RequestHead head_;
   PingGuard ping_guard_;
-  RateLimiter reset_limiter_;
-  RateLimiter empty_data_limiter_;
-  RateLimiter settings_limiter_;
+  RateLimiter reset_limiter_{kResetBurst, kResetsPerSecond};
+  RateLimiter empty_data_limiter_{kEmptyDataBurst, kEmptyDataPerSecond};
+  RateLimiter settings_limiter_{kSettingsBurst, kSettingsPerSecond};
   Keepalive keepalive_;
-  CallbackTimer keepalive_timer_;
-  CallbackTimer final_goaway_timer_;
-  CallbackTimer stall_timer_;
+  CallbackTimer keepalive_timer_{[this] { check_keepalive(); }};
+  CallbackTimer final_goaway_timer_{[this] { final_goaway(); }};
+  CallbackTimer stall_timer_{[this] { end_stalled_calls(); }};
   std::size_t request_bytes_ = 0;    // total of all streams
   std::size_t admitted_bytes_ = 0;   // the same
   std::size_t held_frames_ = 0;      // counted in request_bytes_
@@ -173,5 +160,8 @@ class H2Server final : public Protocol, private H2Events {
       false;  // the client violated a limit; the connection is closed after the GOAWAY frame was sent
   bool lost_ = false;
 };
+
+/// A plain HTTP request (ETCD_API.md#connections). It is served by the same handler as HTTP/1.1 requests.
+std::shared_ptr<ServerStream> make_h2_http_stream(H2Server& server);
 
 }  // namespace kv::rpc

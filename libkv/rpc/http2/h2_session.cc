@@ -1,12 +1,14 @@
 #include "libkv/rpc/http2/h2_session.h"
 
+#include <nghttp2/nghttp2.h>
+
 #include <algorithm>
 #include <array>
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
-#include "libkv/rpc/http2/h2_callbacks.h"
 #include "libkv/rpc/http2/h2_memory.h"
 #include "libkv/rpc/limits.h"
 #include "libraft/base/check.h"
@@ -14,6 +16,7 @@
 namespace kv::rpc {
 namespace {
 
+constexpr std::size_t kFrameHeaderBytes = 9;
 constexpr std::size_t kSettingsPerFrameMax = 32;
 constexpr std::size_t kContinuationsMax = 8;
 constexpr std::size_t kSendHeaderBytesMax = 1 << 20;  // no practical limit: the peer decides what it accepts
@@ -81,6 +84,176 @@ class Fields {
   std::vector<nghttp2_nv> many_;
 };
 
+H2Session& session_of(void* user) {
+  return *static_cast<H2Session*>(user);
+}
+
+std::string_view view(const std::uint8_t* data, std::size_t size) {
+  return {reinterpret_cast<const char*>(data), size};
+}
+
+bool ends_stream(const nghttp2_frame& frame) {
+  return (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
+}
+
+bool opens_stream(const nghttp2_frame& frame) {
+  return frame.hd.type == NGHTTP2_HEADERS && frame.headers.cat == NGHTTP2_HCAT_REQUEST;
+}
+
+}  // namespace
+
+/// The callbacks, with the signatures that nghttp2 requires. `user` is the H2Session.
+struct H2Callbacks {
+  static int begin_headers(nghttp2_session*, const nghttp2_frame* frame, void* user) {
+    H2Session& self = session_of(user);
+    self.headers_stream_ = self.find(frame->hd.stream_id);
+    self.events_.on_headers_begin(self.headers_stream_);
+    return 0;
+  }
+
+  static int header(nghttp2_session*, const nghttp2_frame*, const std::uint8_t* name, std::size_t name_size,
+                    const std::uint8_t* value, std::size_t value_size, std::uint8_t, void* user) {
+    session_of(user).events_.on_header(view(name, name_size), view(value, value_size));
+    return 0;
+  }
+
+  static int frame_received(nghttp2_session*, const nghttp2_frame* frame, void* user) {
+    H2Session& self = session_of(user);
+    const std::int32_t id = frame->hd.stream_id;
+    switch (frame->hd.type) {
+      case NGHTTP2_HEADERS: {
+        const bool trailers = self.side_ == H2Side::kServer ? frame->headers.cat != NGHTTP2_HCAT_REQUEST
+                                                            : frame->headers.cat != NGHTTP2_HCAT_RESPONSE;
+        self.events_.on_headers_end(id, self.headers_stream_, trailers);
+        break;
+      }
+      case NGHTTP2_DATA:
+        if (frame->hd.length == frame->data.padlen && !ends_stream(*frame)) self.events_.on_empty_data();
+        break;
+      case NGHTTP2_PING:
+        self.events_.on_ping((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0);
+        return 0;
+      case NGHTTP2_SETTINGS:
+        if ((frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) self.events_.on_settings();
+        return 0;
+      case NGHTTP2_GOAWAY:
+        self.events_.on_goaway(frame->goaway.error_code,
+                               view(frame->goaway.opaque_data, frame->goaway.opaque_data_len));
+        return 0;
+      default:
+        return 0;
+    }
+    if (!ends_stream(*frame)) return 0;
+    if (H2Stream* stream = self.find(id)) stream->on_peer_end();
+    return 0;
+  }
+
+  static int invalid_frame(nghttp2_session*, const nghttp2_frame* frame, int code, void* user) {
+    const std::string what = "frame of type " + std::to_string(frame->hd.type) + " on stream " +
+                             std::to_string(frame->hd.stream_id) + ": " + nghttp2_strerror(code);
+    session_of(user).events_.on_violation(what);
+    return 0;
+  }
+
+  /// Input that has to wait keeps the window of its stream closed, but never that of the connection.
+  static int data_chunk(nghttp2_session* session, std::uint8_t, std::int32_t id, const std::uint8_t* data,
+                        std::size_t size, void* user) {
+    H2Session& self = session_of(user);
+    nghttp2_session_consume_connection(session, size);
+    if (H2Stream* stream = self.find(id)) stream->on_data(view(data, size));
+    return 0;
+  }
+
+  static int stream_closed(nghttp2_session*, std::int32_t id, std::uint32_t error, void* user) {
+    H2Session& self = session_of(user);
+    if (self.headers_stream_ != nullptr && self.headers_stream_->id == id) self.headers_stream_ = nullptr;
+    if (error != NGHTTP2_NO_ERROR) self.events_.on_stream_error(self.find(id), error);
+    if (H2Stream* stream = self.find(id)) self.events_.on_stream_closed(*stream, error);
+    self.found_id_ = 0;
+    self.found_ = nullptr;
+    return 0;
+  }
+
+  static int frame_sent(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
+    if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
+    H2Session& self = session_of(user);
+    if (self.side_ == H2Side::kClient) {
+      H2Stream* stream = opens_stream(*frame) ? self.find(frame->hd.stream_id) : nullptr;
+      if (stream != nullptr) stream->on_request_sent();
+      return 0;
+    }
+    self.events_.on_response_sent();
+    // The response is complete, but the client is still sending. Tell it to stop (gRPC over HTTP/2,
+    // "Responses").
+    if (ends_stream(*frame) && nghttp2_session_get_stream_remote_close(session, frame->hd.stream_id) == 0) {
+      self.reset(frame->hd.stream_id, H2Error::kNone);
+    }
+    return 0;
+  }
+
+  static int frame_not_sent(nghttp2_session* session, const nghttp2_frame* frame, int code, void* user) {
+    const bool stream_gone = code == NGHTTP2_ERR_STREAM_CLOSED || code == NGHTTP2_ERR_STREAM_CLOSING;
+    if (frame->hd.type != NGHTTP2_HEADERS || stream_gone) return 0;
+    H2Session& self = session_of(user);
+    self.events_.on_violation("headers not sent: " + std::string(nghttp2_strerror(code)));
+    // The client would otherwise wait for ever for a response that cannot be sent.
+    if (self.side_ == H2Side::kServer) {
+      nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_INTERNAL_ERROR);
+    }
+    return 0;
+  }
+
+  static ssize_t read_body(nghttp2_session*, std::int32_t, std::uint8_t*, std::size_t size,
+                           std::uint32_t* flags, nghttp2_data_source* source, void*) {
+    auto& stream = *static_cast<H2Stream*>(source->ptr);
+    const std::size_t available = stream.output.size();
+    if (available == 0 && !stream.output_ended) return NGHTTP2_ERR_DEFERRED;
+    const std::size_t count = std::min(size, available);
+    if (count > 0) *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
+    if (count == available && stream.output_ended) {
+      *flags |= NGHTTP2_DATA_FLAG_EOF;
+      if (stream.submit_trailers()) *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
+    }
+    return static_cast<ssize_t>(count);
+  }
+
+  static int send_data(nghttp2_session*, nghttp2_frame* frame, const std::uint8_t* frame_header,
+                       std::size_t size, nghttp2_data_source* source, void* user) {
+    H2Session& self = session_of(user);
+    if (self.out_->size() >= self.out_bytes_max_) return NGHTTP2_ERR_WOULDBLOCK;  // nghttp2 calls again later
+    auto& stream = *static_cast<H2Stream*>(source->ptr);
+    RAFT_CHECK(frame->data.padlen == 0);  // we never request padding
+    self.out_->append(view(frame_header, kFrameHeaderBytes));
+    stream.output.take(size, *self.out_);
+    stream.on_output_taken(size);
+    return 0;
+  }
+};
+
+namespace {
+
+using CallbacksPtr = std::unique_ptr<nghttp2_session_callbacks, decltype(&nghttp2_session_callbacks_del)>;
+
+CallbacksPtr make_callbacks() {
+  nghttp2_session_callbacks* made = nullptr;
+  RAFT_CHECK(nghttp2_session_callbacks_new(&made) == 0);
+  nghttp2_session_callbacks_set_on_begin_headers_callback(made, H2Callbacks::begin_headers);
+  nghttp2_session_callbacks_set_on_header_callback(made, H2Callbacks::header);
+  nghttp2_session_callbacks_set_on_frame_recv_callback(made, H2Callbacks::frame_received);
+  nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(made, H2Callbacks::invalid_frame);
+  nghttp2_session_callbacks_set_on_data_chunk_recv_callback(made, H2Callbacks::data_chunk);
+  nghttp2_session_callbacks_set_on_stream_close_callback(made, H2Callbacks::stream_closed);
+  nghttp2_session_callbacks_set_on_frame_send_callback(made, H2Callbacks::frame_sent);
+  nghttp2_session_callbacks_set_on_frame_not_send_callback(made, H2Callbacks::frame_not_sent);
+  nghttp2_session_callbacks_set_send_data_callback(made, H2Callbacks::send_data);
+  return {made, nghttp2_session_callbacks_del};
+}
+
+/// Lets nghttp2 read a stream's body from its output queue.
+nghttp2_data_provider h2_body(H2Stream& stream) {
+  return {.source = {.ptr = &stream}, .read_callback = H2Callbacks::read_body};
+}
+
 }  // namespace
 
 std::string h2_error_name(std::uint32_t code) {
@@ -96,18 +269,12 @@ std::optional<std::string_view> parse_h2_refusal(std::string_view bytes) {
   return bytes == h2_refusal(reason) ? std::optional(reason) : std::nullopt;
 }
 
-H2Session::H2Session(const H2Options& options, H2Events& events) : events_(events), side_(options.side) {
+H2Session::H2Session(H2Side side, H2Events& events, std::uint32_t concurrent_streams_max)
+    : events_(events), side_(side) {
+  static const CallbacksPtr kCallbacks = make_callbacks();
   static const OptionPtr kOptions = make_options();
   const auto create = side_ == H2Side::kServer ? nghttp2_session_server_new3 : nghttp2_session_client_new3;
-  RAFT_CHECK(create(&session_, h2_callbacks(), this, kOptions.get(), h2_memory()) == 0);
-  submit_preface(options);
-}
-
-H2Session::~H2Session() {
-  nghttp2_session_del(session_);
-}
-
-void H2Session::submit_preface(const H2Options& options) {
+  RAFT_CHECK(create(&session_, kCallbacks.get(), this, kOptions.get(), h2_memory()) == 0);
   std::vector<nghttp2_settings_entry> entries{{NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, kHeaderListBytesMax}};
   if (side_ == H2Side::kClient) {
     entries.push_back({NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kResponseWindowBytes});
@@ -115,11 +282,15 @@ void H2Session::submit_preface(const H2Options& options) {
   } else {
     static_assert(kRequestWindowBytes == NGHTTP2_INITIAL_WINDOW_SIZE);
     entries.push_back(
-        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, std::min(options.concurrent_streams_max, kOpenStreamsMax)});
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, std::min(concurrent_streams_max, kOpenStreamsMax)});
   }
   RAFT_CHECK(nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, entries.data(), entries.size()) == 0);
   RAFT_CHECK(nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindowBytes) ==
              0);
+}
+
+H2Session::~H2Session() {
+  nghttp2_session_del(session_);
 }
 
 bool H2Session::receive(std::string_view bytes) {

@@ -4,17 +4,83 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
-#include "libkv/rpc/http2/h2_stream.h"
+#include "libkv/rpc/http2/send_queue.h"
 
 struct nghttp2_session;
 
 namespace kv::rpc {
+
+/// The base class of streams. A StreamTable owns them while the session may refer to them. Used on the event
+/// loop's thread only.
+class H2Stream {
+ public:
+  static constexpr std::size_t kNoIndex = std::numeric_limits<std::size_t>::max();
+
+  H2Stream() = default;
+  H2Stream(const H2Stream&) = delete;
+  H2Stream& operator=(const H2Stream&) = delete;
+  virtual ~H2Stream() = default;
+
+  /// Receives a part of the body. The stream must call H2Session::consume() when it has processed it,
+  /// or H2Server::expect_request().
+  virtual void on_data(std::string_view bytes) = 0;
+  /// The peer has finished sending on this stream.
+  virtual void on_peer_end() = 0;
+  /// Client: the HEADERS frame that opens the stream was written to the output.
+  virtual void on_request_sent() {}
+  /// Called when the rest of `output` is being sent and output_ended is set. Returns true if the stream has
+  /// trailers, which it submits in this function.
+  virtual bool submit_trailers() { return false; }
+  /// `count` bytes of `output` were sent.
+  virtual void on_output_taken(std::size_t count) = 0;
+
+  std::int32_t id = 0;
+  std::size_t index = kNoIndex;  ///< position in the StreamTable
+  SendQueue output;
+  bool output_ended = false;  ///< no more data will be added to `output`
+};
+
+/// Owns the streams. Adding and removing takes constant time. S must derive from H2Stream. Used on the event
+/// loop's thread only.
+template <class S>
+class StreamTable {
+ public:
+  void add(std::shared_ptr<S> stream) {
+    stream->index = streams_.size();
+    streams_.push_back(std::move(stream));
+  }
+
+  /// Removes a stream and returns it.
+  std::shared_ptr<S> remove(S& stream) {
+    std::shared_ptr<S> removed = std::move(streams_[stream.index]);
+    if (removed->index + 1 != streams_.size()) {
+      streams_.back()->index = removed->index;
+      streams_[removed->index] = std::move(streams_.back());
+    }
+    streams_.pop_back();
+    removed->index = H2Stream::kNoIndex;
+    return removed;
+  }
+
+  /// Requires that `stream` is in the table.
+  [[nodiscard]] const std::shared_ptr<S>& shared(const S& stream) const { return streams_[stream.index]; }
+
+  /// A copy, for loops during which streams are added or removed.
+  [[nodiscard]] std::vector<std::shared_ptr<S>> snapshot() const { return streams_; }
+  [[nodiscard]] std::size_t size() const { return streams_.size(); }
+
+ private:
+  std::vector<std::shared_ptr<S>> streams_;  // shared with the code that answers the calls
+};
 
 /// The HTTP/2 error codes that are used by name.
 enum class H2Error : std::uint32_t {
@@ -48,19 +114,13 @@ class H2Events {
  public:
   virtual ~H2Events() = default;
   /// The beginning of a header block. Its headers follow immediately.
-  virtual void on_headers_begin(std::int32_t id, H2Stream* stream) = 0;
+  virtual void on_headers_begin(H2Stream* stream) = 0;
   virtual void on_header(std::string_view name, std::string_view value) = 0;
   virtual void on_headers_end(std::int32_t id, H2Stream* stream, bool trailers) = 0;
-  /// The receiver must call consume() when it has processed the bytes.
-  virtual void on_data(H2Stream& stream, std::string_view bytes) = 0;
   /// An empty DATA frame that does not end the stream.
   virtual void on_empty_data() = 0;
-  /// The peer has finished sending on this stream.
-  virtual void on_peer_end(H2Stream& stream) = 0;
   /// The last event of a stream. `error` is an HTTP/2 error code.
   virtual void on_stream_closed(H2Stream& stream, std::uint32_t error) = 0;
-  /// Client: the HEADERS frame that opens the stream was written to the output.
-  virtual void on_request_sent(H2Stream& stream) = 0;
   /// A stream ended with an error or a reset. Also called if no object is attached to it.
   virtual void on_stream_error(H2Stream* stream, std::uint32_t error) = 0;
   virtual void on_ping(bool acknowledgement) = 0;
@@ -76,15 +136,11 @@ class H2Events {
 
 enum class H2Side { kServer, kClient };
 
-struct H2Options {
-  H2Side side = H2Side::kServer;
-  std::uint32_t concurrent_streams_max = 0;  ///< that a client may open
-};
-
 /// Used on the event loop's thread only.
 class H2Session {
  public:
-  H2Session(const H2Options& options, H2Events& events);
+  /// `concurrent_streams_max`: how many streams a server lets its client open.
+  H2Session(H2Side side, H2Events& events, std::uint32_t concurrent_streams_max = 0);
   ~H2Session();
   H2Session(const H2Session&) = delete;
   H2Session& operator=(const H2Session&) = delete;
@@ -128,7 +184,6 @@ class H2Session {
  private:
   friend struct H2Callbacks;  // the functions that nghttp2 calls
 
-  void submit_preface(const H2Options& options);
   H2Stream* find(std::int32_t id);
 
   H2Events& events_;

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <optional>
+#include <utility>
 
 namespace kv::rpc {
 
@@ -19,7 +20,17 @@ class PingGuard {
   explicit PingGuard(std::chrono::milliseconds min_time) : min_time_(min_time) {}
 
   /// Returns false if the connection must be closed because of this ping.
-  bool allow(Clock::time_point now, bool has_calls);
+  bool allow(Clock::time_point now, bool has_calls) {
+    const auto last = std::exchange(last_, now);
+    if (std::exchange(reset_strikes_, false)) {
+      strikes_ = 0;
+      return true;
+    }
+    const Clock::duration least = has_calls ? Clock::duration(min_time_) : Clock::duration(kIdleMinTime);
+    if (last && now - *last < least) ++strikes_;
+    return strikes_ <= kStrikesMax;
+  }
+
   /// A HEADERS or DATA frame was sent. The next ping resets the strikes.
   void on_response_sent() { reset_strikes_ = true; }
 
@@ -48,8 +59,17 @@ class Keepalive {
     last_received_ = now;
     pinged_at_.reset();
   }
+
   /// If the result is kPing, the caller must send a ping.
-  Verdict check(Clock::time_point now);
+  Verdict check(Clock::time_point now) {
+    if (pinged_at_) {
+      if (now >= *pinged_at_ + timeout_) return {Action::kDrop, now};
+      return {Action::kWait, *pinged_at_ + timeout_};
+    }
+    if (now < last_received_ + interval_) return {Action::kWait, last_received_ + interval_};
+    pinged_at_ = now;
+    return {Action::kPing, now + timeout_};
+  }
 
  private:
   std::chrono::milliseconds interval_;

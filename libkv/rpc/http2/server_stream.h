@@ -3,10 +3,14 @@
 
 #include <chrono>
 #include <cstddef>
+#include <deque>
 #include <list>
-#include <string_view>
+#include <memory>
+#include <utility>
 
-#include "libkv/rpc/http2/h2_stream.h"
+#include "libkv/rpc/http/request_head.h"
+#include "libkv/rpc/http2/h2_session.h"
+#include "libkv/rpc/limits.h"
 #include "libkv/rpc/loop/loop.h"
 #include "libkv/rpc/server/output_budget.h"
 
@@ -15,10 +19,8 @@ namespace kv::rpc {
 /// Used on the event loop's thread only.
 class ServerStream : public H2Stream {
  public:
-  /// Receives a part of the body. The stream must call H2Session::consume() when it has processed it,
-  /// or H2Server::expect_request().
-  virtual void on_data(std::string_view bytes) = 0;
-  virtual void on_peer_end() = 0;
+  /// Takes the request's data from `head` and starts to serve it. The stream must be in its StreamTable.
+  virtual void open(RequestHead& head) = 0;
   /// The stream was closed, or the connection was lost. Always the last function that is called.
   virtual void on_closed() = 0;
   /// Queued responses were sent: processes input that was held back because of them.
@@ -43,6 +45,42 @@ class ServerStream : public H2Stream {
   bool was_answered = false;   ///< some of its output was sent
   bool has_progressed = true;  ///< since the last check for stalled streams
   bool awaits_resume = false;  ///< resume_input() will be called
+};
+
+/// The tasks of a connection's streams that wait for their turn, first in, first out. The tasks are kept in
+/// their streams, so that those of a stream can be dropped at once. Used on the event loop's thread only.
+class TaskQueue {
+ public:
+  explicit TaskQueue(std::list<Work> ServerStream::* tasks) : tasks_(tasks) {}
+
+  void push(std::shared_ptr<ServerStream> stream, Work&& task) {
+    // Otherwise a client that reads no responses and resets its streams could make order_ grow without bound.
+    if (order_.size() >= 2 * size_ + kFinishedDeferredMax)
+      std::erase_if(order_, [this](const auto& one) { return ((*one).*tasks_).empty(); });
+    ((*stream).*tasks_).push_back(std::move(task));
+    order_.push_back(std::move(stream));
+    ++size_;
+  }
+  /// Returns the oldest task, and the stream that must exist while it runs. Requires size() > 0.
+  std::pair<std::shared_ptr<ServerStream>, Work> pop() {
+    while (((*order_.front()).*tasks_).empty()) order_.pop_front();
+    auto stream = std::move(order_.front());
+    order_.pop_front();
+    std::list<Work>& tasks = (*stream).*tasks_;
+    Work task = std::move(tasks.front());
+    tasks.pop_front();
+    --size_;
+    return {std::move(stream), std::move(task)};
+  }
+  /// The stream must get no further tasks.
+  void drop(ServerStream& stream) { size_ -= std::exchange(stream.*tasks_, {}).size(); }
+  [[nodiscard]] std::size_t size() const { return size_; }
+
+ private:
+  std::list<Work> ServerStream::* const tasks_;
+  // Has a stream once for each of its tasks, also for some that were dropped. Shared with the StreamTable.
+  std::deque<std::shared_ptr<ServerStream>> order_;
+  std::size_t size_ = 0;
 };
 
 }  // namespace kv::rpc

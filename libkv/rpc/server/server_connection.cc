@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "libkv/rpc/http/http1_server.h"
 #include "libkv/rpc/http2/h2_server.h"
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/server/server_worker.h"
@@ -24,24 +23,14 @@ ServerConnection::ServerConnection(ServerWorker& worker, std::shared_ptr<Transpo
       counted_(std::move(counted)),
       timer_([this] { lingering_ ? close("closed by the server") : close_at_limit("handshake_time"); }) {}
 
-ServerConnection::~ServerConnection() = default;
-
 void ServerConnection::start() {
   worker_.loop().arm_after(timer_, worker_.options().handshake_timeout);
   transport_->start(*this);
 }
 
 void ServerConnection::on_ready() {
-  if (transport_->protocol() == "h2") {
-    use_http2();
-  } else if (transport_->protocol() == "http/1.1") {
-    set_protocol(make_http1_server(worker_, *this, remote(), [this] { timer_.disarm(); }));
-  }
-}
-
-void ServerConnection::use_http2() {
-  write_size_.emplace();
-  set_protocol(make_h2_server(worker_, *this, remote(), [this] { timer_.disarm(); }));
+  const std::string_view chosen = transport_->protocol();
+  if (chosen == "h2" || chosen == "http/1.1") start_protocol(chosen == "h2");
 }
 
 Remote ServerConnection::remote() const {
@@ -49,9 +38,9 @@ Remote ServerConnection::remote() const {
       .address = peer_, .certificate_name = transport_->certificate_name(), .has_tls = transport_->has_tls()};
 }
 
-void ServerConnection::set_protocol(std::unique_ptr<Protocol> protocol) {
-  protocol_ = std::move(protocol);
-  if (draining_) protocol_->drain();
+void ServerConnection::start_protocol(bool is_http2) {
+  if (is_http2) write_size_.emplace();
+  protocol_ = is_http2 ? std::make_unique<H2Server>(worker_, *this) : make_http1_server(worker_, *this);
   worker_.loop().flush_soon(*this);
 }
 
@@ -66,13 +55,8 @@ void ServerConnection::detect_protocol(std::string_view bytes) {
   const std::size_t compared = std::min(first_bytes_.size(), kPreface.size());
   const bool preface = std::string_view(first_bytes_).substr(0, compared) == kPreface.substr(0, compared);
   if (preface && compared < kPreface.size()) return;
-  if (preface) {
-    use_http2();
-  } else {
-    set_protocol(make_http1_server(worker_, *this, remote(), [this] { timer_.disarm(); }));
-  }
-  const std::string first = std::exchange(first_bytes_, {});
-  receive(first);
+  start_protocol(preface);
+  receive(std::exchange(first_bytes_, {}));
 }
 
 /// Processes as much as possible in the time of one turn. flush() continues with the rest in the next one.
@@ -83,7 +67,7 @@ void ServerConnection::receive(std::string_view bytes) {
     return;
   }
   do {
-    static_cast<void>(protocol_->receive(bytes.substr(0, kInputPieceBytes)));
+    protocol_->receive(bytes.substr(0, kInputPieceBytes));
     bytes.remove_prefix(std::min(bytes.size(), kInputPieceBytes));
   } while (!bytes.empty() && !closed_ && protocol_->wants_input() && has_time());
   input_ = bytes;
@@ -152,38 +136,24 @@ void ServerConnection::close_if_reading_slowly() {
   if (closed_ || lingering_ || !protocol_ || protocol_->queued_bytes() < kConnectionQueueBytesMin) return;
   const auto now = worker_.loop().now();
   const bool continues = now - std::exchange(reading_.last_call, now) < kMeasurementGapMax;
-  if (!continues || sent_bytes_ - reading_.sent_before >= kSlowReaderBytes) {
-    reading_.since = now;
-    reading_.sent_before = sent_bytes_;
-  } else if (now - reading_.since >= worker_.options().slow_reader_time) {
+  if (continues && sent_bytes_ - reading_.sent_before < kSlowReaderBytes) {
+    if (now - reading_.since < worker_.options().slow_reader_time) return;
     if (sent_bytes_ == reading_.sent_before || !protocol_->end_unread_calls())
       return close_at_limit("response_memory");
-    reading_.since = now;
-    reading_.sent_before = sent_bytes_;
   }
+  reading_.since = now;
+  reading_.sent_before = sent_bytes_;
 }
 
-void ServerConnection::drain() {
-  if (closed_ || lingering_) return;
-  draining_ = true;
-  if (!protocol_) return close("draining");
-  protocol_->drain();
-  worker_.loop().flush_soon(*this);
-}
-
-void ServerConnection::end() {
+void ServerConnection::shut_down(void (Protocol::*step)()) {
   if (closed_ || lingering_) return;
   if (!protocol_) return close("draining");
-  protocol_->end();
+  (*protocol_.*step)();
   worker_.loop().flush_soon(*this);
 }
 
 void ServerConnection::on_refused(std::string_view reason) {
   worker_.shared().refusals->report(peer_, std::string(reason));
-}
-
-void ServerConnection::on_closed(std::string_view reason) {
-  close(reason);
 }
 
 void ServerConnection::close_at_limit(std::string_view limit) {

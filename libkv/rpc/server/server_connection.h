@@ -1,18 +1,82 @@
 // An accepted connection. Detects its protocol, and transfers data between the socket and the protocol.
 #pragma once
 
+#include <algorithm>
+#include <bit>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
+#include "libkv/rpc/limits.h"
 #include "libkv/rpc/loop/loop.h"
-#include "libkv/rpc/loop/timer_wheel.h"
 #include "libkv/rpc/loop/transport.h"
-#include "libkv/rpc/loop/write_size.h"
-#include "libkv/rpc/server/protocol.h"
 
 namespace kv::rpc {
+
+/// How much an HTTP/2 connection passes to its socket at once.
+/// A small response has to wait behind the last write and the unsent bytes in the socket. So a write has what
+/// the connection has lately sent in about 10 ms: large ones only save system calls on fast links.
+class WriteSize {
+ public:
+  using Clock = std::chrono::steady_clock;
+  static constexpr std::size_t kBytesMin = 16U << 10U;
+
+  /// A power of two, so that it seldom changes.
+  [[nodiscard]] std::size_t at(Clock::time_point now) {
+    const std::int64_t periods = (now - period_began_) / kHalfLife;
+    period_began_ += periods * kHalfLife;
+    recent_bytes_ >>= std::min<std::int64_t>(periods, 63);
+    return std::clamp<std::size_t>(std::bit_floor(recent_bytes_ / 16), kBytesMin, kWriteBytesMax);
+  }
+  void add(std::size_t written) { recent_bytes_ += written; }
+
+ private:
+  static constexpr std::chrono::milliseconds kHalfLife{100};
+
+  Clock::time_point period_began_;
+  std::uint64_t recent_bytes_ = 0;
+};
+
+/// The client of a connection.
+struct Remote {
+  std::string address;
+  std::string certificate_name;  ///< see ServerCall::certificate_name
+  bool has_tls = false;
+};
+
+/// The server's side of HTTP/2 or HTTP/1.1, independent of the socket. Used during a turn of the event loop.
+class Protocol {
+ public:
+  virtual ~Protocol() = default;
+
+  virtual void receive(std::string_view bytes) = 0;
+  /// Appends output to `out` until it contains `bytes_max` or slightly more.
+  virtual void produce(std::string& out, std::size_t bytes_max) = 0;
+  /// Called instead of produce() while the socket accepts no output.
+  virtual void work() {}
+  /// Whether the connection is still read then.
+  [[nodiscard]] virtual bool reads_while_blocked() const { return false; }
+  [[nodiscard]] virtual bool wants_write() const = 0;
+  /// The size of the responses that wait to be sent.
+  [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
+  /// Ends the calls that have large responses queued. Returns false if that is impossible without closing the
+  /// connection.
+  virtual bool end_unread_calls() { return false; }
+  /// False while earlier requests have to be processed first. The connection is then not read.
+  [[nodiscard]] virtual bool wants_input() const = 0;
+  /// Whether the connection can be closed, because there is nothing more to read or write.
+  [[nodiscard]] virtual bool finished() const = 0;
+  /// The connection was lost. Ends all calls.
+  virtual void on_connection_lost() = 0;
+  /// Refuses new requests, and completes the open ones.
+  virtual void drain() = 0;
+  /// Ends the calls that are still open after a drain. finished() then becomes true.
+  virtual void end() = 0;
+};
 
 class ServerWorker;
 
@@ -24,12 +88,14 @@ class ServerConnection final : public Flushable, private TransportEvents {
   /// `counted` is destroyed with the connection.
   ServerConnection(ServerWorker& worker, std::shared_ptr<Transport> transport, std::string peer,
                    std::shared_ptr<const void> counted);
-  ~ServerConnection() override;
 
   void start();
   void flush() override;
-  void drain();
-  void end();
+  [[nodiscard]] Remote remote() const;
+  /// A SETTINGS frame or a complete HTTP/1.1 request has arrived, so the handshake timeout ends.
+  void on_established() { timer_.disarm(); }
+  /// Calls Protocol::drain() or Protocol::end(). Closes the connection if its protocol is not known yet.
+  void shut_down(void (Protocol::*step)());
   /// Ends the calls with large responses if the client has read less than kSlowReaderBytes for
   /// ServerOptions::slow_reader_time, and closes the connection if it has read nothing. The first call begins
   /// to measure, and others must follow at least once a second.
@@ -44,12 +110,10 @@ class ServerConnection final : public Flushable, private TransportEvents {
   void on_bytes(std::string_view bytes) override;
   void on_writable() override;
   void on_refused(std::string_view reason) override;
-  void on_closed(std::string_view reason) override;
+  void on_closed(std::string_view reason) override { close(reason); }
 
   void detect_protocol(std::string_view bytes);
-  [[nodiscard]] Remote remote() const;
-  void use_http2();
-  void set_protocol(std::unique_ptr<Protocol> protocol);
+  void start_protocol(bool is_http2);
   void receive(std::string_view bytes);
   [[nodiscard]] bool has_time() const;
   [[nodiscard]] bool wants_input() const;
@@ -74,7 +138,9 @@ class ServerConnection final : public Flushable, private TransportEvents {
   CallbackTimer timer_;  // first the handshake timeout, later the time limit of linger()
   bool lingering_ = false;
   bool closed_ = false;
-  bool draining_ = false;
 };
+
+/// Supports persistent connections. Requests are served one at a time, and pipelined ones wait.
+std::unique_ptr<Protocol> make_http1_server(ServerWorker& worker, ServerConnection& connection);
 
 }  // namespace kv::rpc

@@ -22,15 +22,12 @@ void ServerWorker::add(std::shared_ptr<Transport> transport, std::string peer,
       std::make_shared<ServerConnection>(*this, std::move(transport), std::move(peer), std::move(counted));
   connections_.insert(connection);
   connection->start();
-  if (draining_) connection->drain();
+  if (draining_) connection->shut_down(&Protocol::drain);
 }
 
 void ServerWorker::remove(ServerConnection& connection) {
-  const auto found =
-      connections_.find(std::static_pointer_cast<ServerConnection>(connection.shared_from_this()));
-  if (found == connections_.end()) return;
-  loop_.retire(*found);
-  connections_.erase(found);
+  const auto held = std::static_pointer_cast<ServerConnection>(connection.shared_from_this());
+  if (connections_.erase(held) != 0) loop_.retire(held);
 }
 
 void ServerWorker::on_connection_ended() {
@@ -58,12 +55,12 @@ void ServerWorker::close_slow_readers() {
 
 void ServerWorker::drain() {
   draining_ = true;
-  for (const auto& connection : snapshot()) connection->drain();
+  for (const auto& connection : snapshot()) connection->shut_down(&Protocol::drain);
   progress_();
 }
 
 void ServerWorker::end() {
-  for (const auto& connection : snapshot()) connection->end();
+  for (const auto& connection : snapshot()) connection->shut_down(&Protocol::end);
 }
 
 void ServerWorker::close_all() {

@@ -9,9 +9,9 @@
 #include "libkv/rpc/http2/keepalive.h"
 #include "libkv/rpc/http2/send_queue.h"
 #include "libkv/rpc/loop/timer_wheel.h"
-#include "libkv/rpc/loop/write_size.h"
 #include "libkv/rpc/rate_limiter.h"
 #include "libkv/rpc/server/registry.h"
+#include "libkv/rpc/server/server_connection.h"
 
 namespace kv::rpc {
 namespace {

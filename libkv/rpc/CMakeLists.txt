@@ -9,5 +9,5 @@ kvd_module(kv_rpc
     http2/block_cache.cc http2/h2_http_stream.cc http2/h2_memory.cc http2/h2_server.cc
     http2/h2_session.cc http2/send_queue.cc
     loop/loop.cc loop/timer_wheel.cc loop/transport.cc
-    server/registry.cc server/server_connection.cc server/server_worker.cc
+    server/server_connection.cc server/server_worker.cc
   LINKS raft_base raft_socket Boost::headers PkgConfig::NGHTTP2 ZLIB::ZLIB)

@@ -93,14 +93,11 @@ class ServerImpl final : public Server {
   raft::Result<std::unique_ptr<raft::Listener>> make_listener(const std::optional<TlsOptions>& tls);
   [[nodiscard]] std::string reason_if_full(const std::string& peer) const;
   [[nodiscard]] bool has_memory();
-  void on_accepted(std::unique_ptr<raft::Stream> stream, std::string peer);
-  void admit(ServerWorker& worker, std::shared_ptr<Transport> transport, std::string peer,
-             std::shared_ptr<const void> counted);
+  void admit(std::unique_ptr<raft::Stream> stream, std::string peer, std::shared_ptr<const void> counted);
   void stop();
-  void stop_listening();
   void on_each_worker(const std::function<void(ServerWorker&)>& work);
   void report_progress();
-  void wait_until(Clock::time_point limit, const std::function<bool()>& done);
+  void wait_until_none(std::size_t (ServerWorker::*count)() const, Clock::duration limit);
 
   MethodObserver unobserved_;
   ServerShared shared_;
@@ -112,9 +109,8 @@ class ServerImpl final : public Server {
   std::size_t next_worker_ = 0;  // used on the accepting thread only
   bool started_ = false;
 
-  std::mutex mutex_;  // guards changes_
+  std::mutex mutex_;  // held while drain() checks the workers, so that it misses no progress
   std::condition_variable changed_;
-  std::uint64_t changes_ = 0;
 };
 
 ServerImpl::ServerImpl(ServerOptions options, ServerObserver observer, raft::LogSink log)
@@ -208,7 +204,8 @@ void ServerImpl::start() {
     listener->start(
         [this]() -> auto& { return workers_[next_worker_++ % workers_.size()]->loop().context(); },
         [this](std::unique_ptr<raft::Stream> stream, std::string peer) {
-          on_accepted(std::move(stream), std::move(peer));
+          auto counted = by_address_.add(raft::source_of(peer));
+          admit(std::move(stream), std::move(peer), std::move(counted));
         });
   }
   for (const auto& worker : workers_) worker->loop().start();
@@ -218,45 +215,33 @@ raft::Result<int> ServerImpl::open_socket() {
   int ends[2];
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
     return raft::fail(raft::ErrorCode::kUnavailable, "socketpair", std::system_category().message(errno));
-  ServerWorker& worker = *workers_.back();
-  auto socket = adopt_socket(worker.loop().context(), ends[0]);
+  auto socket = adopt_socket(workers_.back()->loop().context(), ends[0]);
   if (!socket) {
     close(ends[1]);
     return raft::fail(socket.error());
   }
-  auto transport =
-      std::make_shared<Transport>(worker.loop(), std::make_unique<raft::Stream>(std::move(*socket)));
-  worker.loop().inbox()->post(
-      [this, &worker, own = std::move(transport)] { admit(worker, own, "unix:embedded", {}); });
+  admit(std::make_unique<raft::Stream>(std::move(*socket)), "unix:embedded", {});
   return ends[1];
 }
 
 /// Passes the connection to the worker that was chosen for it.
-void ServerImpl::on_accepted(std::unique_ptr<raft::Stream> stream, std::string peer) {
+void ServerImpl::admit(std::unique_ptr<raft::Stream> stream, std::string peer,
+                       std::shared_ptr<const void> counted) {
   const auto& context = stream->socket().get_executor().context();
   const auto found =
       std::ranges::find_if(workers_, [&](const auto& one) { return &one->loop().context() == &context; });
   ServerWorker& worker = **found;
   auto transport = std::make_shared<Transport>(worker.loop(), std::move(stream));
-  auto counted = by_address_.add(raft::source_of(peer));
   worker.loop().inbox()->post([this, &worker, transport = std::move(transport), peer = std::move(peer),
-                               counted = std::move(counted)] { admit(worker, transport, peer, counted); });
-}
-
-void ServerImpl::admit(ServerWorker& worker, std::shared_ptr<Transport> transport, std::string peer,
-                       std::shared_ptr<const void> counted) {
-  if (draining_) {
+                               counted = std::move(counted)] {
+    if (!draining_) return worker.add(transport, peer, counted);
     shared_.debug("client-rejected", {{"client", peer}, {"reason", "the server is shutting down"}});
-    return transport->close();
-  }
-  worker.add(std::move(transport), std::move(peer), std::move(counted));
+    transport->close();
+  });
 }
 
 void ServerImpl::report_progress() {
-  {
-    std::lock_guard lock(mutex_);
-    ++changes_;
-  }
+  const std::lock_guard lock(mutex_);
   changed_.notify_all();
 }
 
@@ -273,32 +258,23 @@ void ServerImpl::on_each_worker(const std::function<void(ServerWorker&)>& work) 
   done.wait();
 }
 
-void ServerImpl::wait_until(Clock::time_point limit, const std::function<bool()>& done) {
+void ServerImpl::wait_until_none(std::size_t (ServerWorker::*count)() const, Clock::duration limit) {
   std::unique_lock lock(mutex_);
-  while (!done() && Clock::now() < limit) {
-    const std::uint64_t seen = changes_;
-    changed_.wait_until(lock, limit, [&] { return changes_ != seen; });
-  }
-}
-
-void ServerImpl::stop_listening() {
-  on_each_worker([this](ServerWorker& worker) {
-    if (&worker != workers_.front().get()) return;
-    for (const auto& listener : listeners_) listener->stop();
+  changed_.wait_for(lock, limit, [&] {
+    return std::ranges::all_of(workers_, [count](const auto& worker) { return (*worker.*count)() == 0; });
   });
 }
 
 void ServerImpl::drain(std::chrono::milliseconds limit) {
   if (!started_ || draining_.exchange(true)) return;
-  const auto none = [this](std::size_t (ServerWorker::*count)() const) {
-    return std::ranges::all_of(workers_,
-                               [count](const auto& worker) { return (worker.get()->*count)() == 0; });
-  };
-  stop_listening();
+  on_each_worker([this](ServerWorker& worker) {
+    if (&worker != workers_.front().get()) return;
+    for (const auto& listener : listeners_) listener->stop();
+  });
   on_each_worker([](ServerWorker& worker) { worker.drain(); });
-  wait_until(Clock::now() + limit, [&] { return none(&ServerWorker::open_unary); });
+  wait_until_none(&ServerWorker::open_unary, limit);
   on_each_worker([](ServerWorker& worker) { worker.end(); });
-  wait_until(Clock::now() + kDrainFlushTime, [&] { return none(&ServerWorker::open_connections); });
+  wait_until_none(&ServerWorker::open_connections, kDrainFlushTime);
   stop();
 }
 

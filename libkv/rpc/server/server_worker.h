@@ -1,4 +1,4 @@
-// An I/O thread of a server, and its connections.
+// An I/O thread of a server with its connections, and the data that all these threads share.
 #pragma once
 
 #include <atomic>
@@ -6,6 +6,8 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
+#include <unordered_map>
 #include <unordered_set>
 #include <vector>
 
@@ -13,12 +15,31 @@
 #include "libkv/rpc/loop/slow_tasks.h"
 #include "libkv/rpc/loop/transport.h"
 #include "libkv/rpc/server.h"
-#include "libkv/rpc/server/registry.h"
+#include "libkv/rpc/status.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/log_sink.h"
 #include "libraft/socket/refusal_log.h"
 
 namespace kv::rpc {
+
+/// The methods of a server. Must be filled before it starts. After that, all I/O threads read it.
+class Registry {
+ public:
+  void add(Method method);
+
+  /// Returns null if there is no such method.
+  [[nodiscard]] const Method* find(std::string_view path) const;
+  /// Returns the error for a path that find() does not know.
+  [[nodiscard]] Status unimplemented_status(std::string_view path) const;
+
+ private:
+  struct Hash {
+    using is_transparent = void;
+    std::size_t operator()(std::string_view text) const { return std::hash<std::string_view>()(text); }
+  };
+  std::unordered_map<std::string, std::unique_ptr<Method>, Hash, std::equal_to<>> methods_;
+  std::unordered_set<std::string> services_;
+};
 
 /// The data that all connections of a server share. Not changed after the server has started.
 struct ServerShared {

@@ -10,8 +10,8 @@
 #include "libkv/rpc/http2/send_queue.h"
 #include "libkv/rpc/loop/timer_wheel.h"
 #include "libkv/rpc/rate_limiter.h"
-#include "libkv/rpc/server/registry.h"
 #include "libkv/rpc/server/server_connection.h"
+#include "libkv/rpc/server/server_worker.h"
 
 namespace kv::rpc {
 namespace {

@@ -1,16 +1,16 @@
 kvd_module(kv_api
   SOURCES
     audit_log.cc http_pages.cc metrics.cc
-    auth/auth_roles.cc auth/auth_service.cc auth/auth_users.cc auth/http_access.cc
-    call/caller.cc call/client_versions.cc call/election_gate.cc call/errors.cc call/intercept.cc call/methods.cc
+    auth/auth_service.cc auth/http_access.cc
+    call/caller.cc call/client_versions.cc call/election_gate.cc call/errors.cc call/methods.cc
     call/request_log.cc call/waiting_call.cc
     kv/convert.cc kv/encode.cc kv/history_service.cc kv/key_spans.cc kv/kv_service.cc kv/large_response.cc
     kv/range_stream.cc kv/session_service.cc kv/sessions.cc kv/validate.cc
-    leases/keep_alive_stream.cc leases/lease_id.cc leases/lease_service.cc
+    leases/keep_alive_stream.cc leases/lease_service.cc
     locks/election_observer.cc locks/election_service.cc locks/lock_service.cc locks/queue_waiter.cc locks/recipe.cc
-    maintenance/alarm_service.cc maintenance/cluster_service.cc maintenance/downgrade_service.cc
-    maintenance/hash_service.cc maintenance/maintenance_service.cc maintenance/peer_urls.cc
-    maintenance/snapshot_service.cc maintenance/snapshot_streams.cc
+    maintenance/cluster_service.cc
+    maintenance/maintenance_service.cc
+    maintenance/snapshot_service.cc
     monitoring/call_counters.cc monitoring/health_service.cc monitoring/latency_histogram.cc monitoring/load_service.cc
     monitoring/metrics_page.cc monitoring/metrics_renderer.cc monitoring/process_stats.cc
     watch/watch_response.cc watch/watch_service.cc

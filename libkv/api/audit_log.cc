@@ -13,18 +13,11 @@ namespace {
 constexpr std::size_t kOperationBytesMax = 2048;
 
 /// Whether an operation only changes keys and leases.
-struct ChangesKeys {
-  bool operator()(const PutOp&) const { return true; }
-  bool operator()(const DeleteRangeOp&) const { return true; }
-  bool operator()(const TxnOp&) const { return true; }
-  bool operator()(const CompactOp&) const { return true; }
-  bool operator()(const LeaseGrantOp&) const { return true; }
-  bool operator()(const LeaseRevokeOp&) const { return true; }
-  template <class Other>
-  bool operator()(const Other&) const {
-    return false;
-  }
-};
+bool changes_only_keys(const Operation& operation) {
+  return std::holds_alternative<PutOp>(operation) || std::holds_alternative<DeleteRangeOp>(operation) ||
+         std::holds_alternative<TxnOp>(operation) || std::holds_alternative<CompactOp>(operation) ||
+         std::holds_alternative<LeaseGrantOp>(operation) || std::holds_alternative<LeaseRevokeOp>(operation);
+}
 
 /// Returns a field whose value cannot be mistaken for the end of the field: double quotes become single ones,
 /// and single ones are escaped, as describe() already does with double ones in names and keys.
@@ -54,7 +47,7 @@ AuditLog::AuditLog(AuditScope scope, raft::LogSink log) : scope_(scope), log_(st
 
 WriteDone AuditLog::record(const rpc::ServerCall& call, const std::optional<Principal>& user,
                            const Operation& operation, WriteDone done) {
-  const bool keys = std::visit(ChangesKeys(), operation);
+  const bool keys = changes_only_keys(operation);
   if (keys && scope_ != AuditScope::kKeys) return done;
   return [this, keys, fields = beginning(call, user, describe(operation)),
           done = std::move(done)](std::expected<Outcome, RequestFailure> outcome) {

@@ -1,5 +1,6 @@
 #include "libkv/api/call/methods.h"
 
+#include <algorithm>
 #include <array>
 #include <string>
 #include <type_traits>
@@ -9,8 +10,10 @@
 #include "libkv/api/call/election_gate.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
+#include "libkv/api/metrics.h"
 #include "libkv/api/proto/methods.pb.h"
 #include "libraft/base/check.h"
+#include "libraft/base/utf8.h"
 
 namespace kv::api {
 namespace {
@@ -54,25 +57,22 @@ void prepare(const Context& context, const CallPtr& call, std::string_view bytes
   next(request);
 }
 
-template <Steps kSteps, class Request>
-void add_unary(const Method& method, rpc::Server& server, const Context& context, const StatePtr&) {
-  server.add_unary(std::string(method.path),
-                   after_election(context, [&context, learners = method.learners](const CallPtr& call,
-                                                                                  std::string_view bytes) {
-                     prepare<kSteps, Request>(context, call, bytes, learners,
-                                              [&](Request& request) { serve(context, call, request); });
-                   }));
-}
-
 template <class Request>
-void add_unary_with_state(const Method& method, rpc::Server& server, const Context& context,
-                          const StatePtr& state) {
-  server.add_unary(
-      std::string(method.path), after_election(context, [&context, learners = method.learners, state](
-                                                            const CallPtr& call, std::string_view bytes) {
-        prepare<Steps::kCheckAndDecode, Request>(
-            context, call, bytes, learners, [&](Request& request) { serve(context, call, request, *state); });
-      }));
+concept UsesState = requires { static_cast<ServeWithState<Request>*>(serve); };
+
+template <Steps kSteps, class Request>
+void add_unary(const Method& method, rpc::Server& server, const Context& context, const StatePtr& state) {
+  const auto handler = [&context, learners = method.learners, state](const CallPtr& call,
+                                                                     std::string_view bytes) {
+    prepare<kSteps, Request>(context, call, bytes, learners, [&](Request& request) {
+      if constexpr (UsesState<Request>) {
+        serve(context, call, request, *state);
+      } else {
+        serve(context, call, request);
+      }
+    });
+  };
+  server.add_unary(std::string(method.path), after_election(context, handler));
 }
 
 /// A call with one request and several responses. Further requests are ignored.
@@ -126,13 +126,6 @@ template <Steps kSteps = Steps::kDecodeAndCheck, class Request, class Response>
 constexpr Method unary(RpcMethod<Request, Response> name, Access access, std::string_view route = {},
                        LearnerPolicy learners = LearnerPolicy::kRefuse) {
   return {name, access, route, learners, add_unary<kSteps, Request>};
-}
-
-/// The same, if serve() uses the shared state.
-template <class Request, class Response>
-constexpr Method unary_with_state(RpcMethod<Request, Response> name, Access access, std::string_view route,
-                                  LearnerPolicy learners) {
-  return {name, access, route, learners, add_unary_with_state<Request>};
 }
 
 /// One request and several responses: serve_stream().
@@ -215,8 +208,8 @@ constexpr auto make_table() {
       unary<kCheckAndDecode>(etcdserverpb::Maintenance::Alarm, kPerRequest, "/maintenance/alarm"),
       unary<kCheck>(etcdserverpb::Maintenance::Defragment, kAdmin, "/maintenance/defragment", kServe),
       unary<kCheckAndDecode>(etcdserverpb::Maintenance::Downgrade, kAdmin, "/maintenance/downgrade"),
-      unary_with_state(etcdserverpb::Maintenance::Hash, kAdmin, "/maintenance/hash", kServe),
-      unary_with_state(etcdserverpb::Maintenance::HashKV, kAdmin, "/maintenance/hashkv", kServe),
+      unary<kCheckAndDecode>(etcdserverpb::Maintenance::Hash, kAdmin, "/maintenance/hash", kServe),
+      unary<kCheckAndDecode>(etcdserverpb::Maintenance::HashKV, kAdmin, "/maintenance/hashkv", kServe),
       server_stream(etcdserverpb::Maintenance::Snapshot, kAdmin, "/maintenance/snapshot", kServe),
 
       unary<kDecode>(grpc::health::v1::Health::Check, kEveryone, {}, kServe),
@@ -227,6 +220,15 @@ constexpr auto make_table() {
 
 constexpr auto kMethods = make_table();
 static_assert(kMethods.size() == kRpcMethodCount, "the table must have every method of the .proto files");
+
+std::size_t depth_of(const etcdserverpb::TxnRequest& txn) {
+  std::size_t below = 0;
+  for (const auto* branch : {&txn.success(), &txn.failure()}) {
+    for (const auto& op : *branch)
+      below = std::max(below, op.has_request_txn() ? depth_of(op.request_txn()) : 0);
+  }
+  return below + 1;
+}
 
 }  // namespace
 
@@ -260,6 +262,32 @@ const google::protobuf::MethodDescriptor& definition_of(std::string_view path) {
 void register_services(rpc::Server& server, const Context& context) {
   const auto state = std::make_shared<SharedState>();  // shared by the handlers of the methods
   for (const Method& method : kMethods) method.add(method, server, context, state);
+}
+
+std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCall& call,
+                                     LearnerPolicy learners, bool is_stream) {
+  if (!context.server.has_state())
+    return status_of(RequestFailure{ServerError::kNoLeader, Stage::kQueued, std::string(kWaitsForState)});
+  if (learners == LearnerPolicy::kRefuse && context.server.is_learner())
+    return status_of(ApiError::kNotSupportedForLearner);
+  const rpc::Metadata& metadata = call.metadata();
+  const auto version = rpc::find(metadata, "client-api-version");
+  if (version && !raft::is_utf8(*version)) return status_of(ApiError::kInvalidClientVersion);
+  if (Metrics* const metrics = context.metrics)
+    is_stream ? metrics->count_stream_client(version.value_or(""))
+              : metrics->count_client(version.value_or(""));
+  const auto has_leader = rpc::find(metadata, "hasleader");
+  if (has_leader == "true" && !context.server.has_leader()) return status_of(ApiError::kNoLeader);
+  return std::nullopt;
+}
+
+std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCall& call) {
+  return intercept(context, call, find_method(call.path())->learners,
+                   definition_of(call.path()).server_streaming());
+}
+
+ApiError parse_error(const etcdserverpb::TxnRequest& partial) {
+  return depth_of(partial) > kTxnDepthMax ? ApiError::kNestedTooDeeply : ApiError::kBadMessage;
 }
 
 }  // namespace kv::api

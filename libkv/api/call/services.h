@@ -1,9 +1,13 @@
-// The functions that serve the methods. The table in methods.cc refers to them.
+// The functions that serve the methods, to which the table in methods.cc refers, and what they share.
 #pragma once
 
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
+#include <optional>
+#include <string>
+#include <vector>
 
 #include "libkv/api/context.h"
 #include "libkv/api/kv/long_reads.h"
@@ -105,5 +109,14 @@ void track_request(const Context& context, rpc::ServerCall& call, std::size_t by
                    std::string_view range_end);
 void track_request(const Context& context, rpc::ServerCall& call, std::size_t bytes,
                    const etcdserverpb::TxnRequest& request);
+
+/// Returns peer URLs in the given order, without surrounding whitespace. Returns nothing if there are none,
+/// or if one is not of the form http://HOST:PORT or https://HOST:PORT (ETCD_API.md#cluster). Unlike etcd, kvd
+/// does not support unix sockets between members.
+std::optional<std::vector<std::string>> read_peer_urls(const std::vector<std::string>& texts);
+
+/// Returns a random positive number of 63 bits, so that IDs do not collide in practice. Returns 0 if the
+/// operating system provides no random numbers.
+std::int64_t new_lease_id();
 
 }  // namespace kv::api

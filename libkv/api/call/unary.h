@@ -5,6 +5,7 @@
 #include <google/protobuf/io/coded_stream.h>
 
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <string>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "libkv/api/call/errors.h"
 #include "libkv/api/call/methods.h"
 #include "libkv/api/context.h"
+#include "libkv/api/kv/convert.h"
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/machine/command.h"
 
@@ -66,11 +68,27 @@ bool parse(const rpc::CallPtr& call, std::string_view bytes, Message& request) {
   return false;
 }
 
-template <class Message>
-void reply(const rpc::CallPtr& call, const Message& response) {
-  std::string bytes;
-  response.SerializeToString(&bytes);
-  call->reply(std::move(bytes));
+inline void reply(const rpc::CallPtr& call, const google::protobuf::Message& response) {
+  call->reply(response.SerializeAsString());
+}
+
+/// Returns a response in which only the header is filled.
+template <class Response>
+Response response_at(const Context& context, std::int64_t revision) {
+  Response response;
+  fill_header(context.server.origin(), revision, *response.mutable_header());
+  return response;
+}
+
+/// Returns the callback for a write. It calls `next(outcome)`, or answers the call with the error.
+template <class Next>
+WriteDone on_success(rpc::CallPtr call, Next next) {
+  return [call = std::move(call),
+          next = std::move(next)](const std::expected<Outcome, RequestFailure>& outcome) {
+    if (!outcome) return refuse(call, status_of(outcome.error()));
+    if (!outcome->result) return refuse(call, status_of(outcome->result.error()));
+    next(*outcome);
+  };
 }
 
 }  // namespace kv::api

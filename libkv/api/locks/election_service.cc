@@ -8,7 +8,6 @@
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
 #include "libkv/api/call/waiting_call.h"
-#include "libkv/api/kv/convert.h"
 #include "libkv/api/kv/reads.h"
 #include "libkv/api/locks/election_observer.h"
 #include "libkv/api/locks/recipe.h"
@@ -45,8 +44,7 @@ bool read_campaign(const CallPtr& call, std::string_view bytes, WaitRequest& wai
 
 void answer_campaign(const Context& context, const CallPtr& call, const WaitRequest& request,
                      const QueueEntry& entry) {
-  v3electionpb::CampaignResponse response;
-  fill_header(context.server.origin(), entry.joined_revision, *response.mutable_header());
+  auto response = response_at<v3electionpb::CampaignResponse>(context, entry.joined_revision);
   auto& leader = *response.mutable_leader();
   leader.set_name(request.name);
   leader.set_key(entry.key);
@@ -69,9 +67,7 @@ void write_if_leader(const Context& context, const CallPtr& call, const Caller& 
     if (!outcome->result) return refuse(call, recipe_error(status_of(outcome->result.error())));
     if (not_leader_error && !std::get<TxnResult>(*outcome->result).succeeded)
       return refuse(call, *not_leader_error);
-    Response response;
-    fill_header(context.server.origin(), outcome->revision, *response.mutable_header());
-    reply(call, response);
+    reply(call, response_at<Response>(context, outcome->revision));
   };
   write_for(context, *call, std::move(txn), answer, {.principal = caller});
 }

@@ -6,7 +6,6 @@
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
 #include "libkv/api/call/waiting_call.h"
-#include "libkv/api/kv/convert.h"
 #include "libkv/api/locks/recipe.h"
 
 namespace kv::api {
@@ -24,8 +23,7 @@ bool read_lock(const CallPtr& call, std::string_view bytes, WaitRequest& wait_re
 
 void answer_lock(const Context& context, const CallPtr& call, const WaitRequest& /*request*/,
                  const QueueEntry& entry) {
-  v3lockpb::LockResponse response;
-  fill_header(context.server.origin(), entry.acquired_revision, *response.mutable_header());
+  auto response = response_at<v3lockpb::LockResponse>(context, entry.acquired_revision);
   response.set_key(entry.key);
   reply(call, response);
 }
@@ -42,9 +40,7 @@ void serve(const Context& context, const CallPtr& call, v3lockpb::UnlockRequest&
   const auto answer = [&context, call](const auto& outcome) {
     if (!outcome) return refuse(call, recipe_error(status_of(outcome.error().error)));
     if (!outcome->result) return refuse(call, recipe_error(status_of(outcome->result.error())));
-    v3lockpb::UnlockResponse response;
-    fill_header(context.server.origin(), outcome->revision, *response.mutable_header());
-    reply(call, response);
+    reply(call, response_at<v3lockpb::UnlockResponse>(context, outcome->revision));
   };
   with_caller(context, call, [&context, call, key = request.key(), answer](Caller caller) {
     write_for(context, *call, DeleteRangeOp{.key = key, .range_end = {}}, answer,

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "libkv/api/audit_log.h"
+#include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/api/leases/lease_id.h"
 #include "libkv/machine/apply/authorize.h"
 
 namespace kv::api {

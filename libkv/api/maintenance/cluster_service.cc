@@ -10,9 +10,8 @@
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
 #include "libkv/api/context.h"
-#include "libkv/api/kv/convert.h"
-#include "libkv/api/maintenance/peer_urls.h"
 #include "libkv/machine/tables/ids.h"
+#include "libraft/base/url.h"
 
 namespace kv::api {
 namespace {
@@ -30,64 +29,51 @@ void describe(const MemberInfo& info, etcdserverpb::Member& member) {
 }
 
 /// The header has no revision (ETCD_API.md#response-headers).
-template <class Response>
-void list(const Context& context, const std::vector<MemberInfo>& members, Response& response) {
-  fill_header(context.server.origin(), 0, *response.mutable_header());
+template <class Response = etcdserverpb::MemberListResponse>
+Response list(const Context& context, const std::vector<MemberInfo>& members) {
+  auto response = response_at<Response>(context, 0);
   for (const MemberInfo& info : members) describe(info, *response.add_members());
+  return response;
 }
 
 /// Answers with the list of all members. The response to MemberAdd also contains the new member.
 template <class Response>
-void answer_change(const Context& context, const CallPtr& call,
-                   const std::expected<Outcome, RequestFailure>& outcome) {
-  if (!outcome) return refuse(call, status_of(outcome.error()));
-  if (!outcome->result) return refuse(call, status_of(outcome->result.error()));
-  const auto& result = std::get<MembersResult>(*outcome->result);
-  MessageArena arena;
-  auto& response = arena.make<Response>();
-  list(context, result.members, response);
-  if constexpr (std::is_same_v<Response, etcdserverpb::MemberAddResponse>) {
-    describe(result.member, *response.mutable_member());
-  }
-  reply(call, response);
-}
-
-template <class Response>
 void change(const Context& context, const CallPtr& call, Operation operation) {
   with_caller(context, call, [&context, call, operation = std::move(operation)](Caller caller) mutable {
-    const auto answer = [&context, call](const std::expected<Outcome, RequestFailure>& outcome) {
-      answer_change<Response>(context, call, outcome);
-    };
+    const auto answer = on_success(call, [&context, call](const Outcome& outcome) {
+      const auto& result = std::get<MembersResult>(*outcome.result);
+      auto response = list<Response>(context, result.members);
+      if constexpr (std::is_same_v<Response, etcdserverpb::MemberAddResponse>) {
+        describe(result.member, *response.mutable_member());
+      }
+      reply(call, response);
+    });
     change_members_for(context, *call, std::move(operation), answer,
                        client_write_options(context, std::move(caller)));
   });
 }
 
-std::optional<std::vector<std::string>> peer_urls_of(
-    const google::protobuf::RepeatedPtrField<std::string>& urls) {
-  return read_peer_urls({urls.begin(), urls.end()});
-}
-
-std::int64_t unix_seconds() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return std::chrono::duration_cast<std::chrono::seconds>(now).count();
-}
-
-void answer_members(const Context& context, const CallPtr& call, const std::vector<MemberInfo>& members) {
-  MessageArena arena;
-  auto& response = arena.make<etcdserverpb::MemberListResponse>();
-  list(context, members, response);
-  reply(call, response);
-}
-
 }  // namespace
 
+std::optional<std::vector<std::string>> read_peer_urls(const std::vector<std::string>& texts) {
+  std::vector<std::string> urls;
+  for (const std::string& text : texts) {
+    const auto items = raft::split_list(text);  // without white space
+    const auto url = raft::parse_url(items.front());
+    if (!url || items.size() != 1 || items.front().ends_with('/')) return std::nullopt;
+    urls.push_back(url->text());
+  }
+  if (urls.empty()) return std::nullopt;
+  return urls;
+}
+
 void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberAddRequest& request) {
-  auto urls = peer_urls_of(request.peerurls());
+  auto urls = read_peer_urls({request.peerurls().begin(), request.peerurls().end()});
   if (!urls) return refuse(call, status_of(ApiError::kBadUrls));
   std::sort(urls->begin(), urls->end());
   AddMemberOp op{.member = {}, .learners_max = context.options.learners_max};
-  op.member.id = raft::NodeId(member_id(*urls, unix_seconds()));
+  op.member.id =
+      raft::NodeId(member_id(*urls, std::chrono::system_clock::to_time_t(std::chrono::system_clock::now())));
   op.member.peer_urls = std::move(*urls);
   op.member.promote_when_caught_up = request.promotewhencaughtup();
   op.member.learner = request.islearner() || request.promotewhencaughtup();
@@ -100,7 +86,7 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberRemo
 }
 
 void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberUpdateRequest& request) {
-  auto urls = peer_urls_of(request.peerurls());
+  auto urls = read_peer_urls({request.peerurls().begin(), request.peerurls().end()});
   if (!urls) return refuse(call, status_of(ApiError::kBadUrls));
   change<etcdserverpb::MemberUpdateResponse>(context, call,
                                              UpdateMemberOp{raft::NodeId(request.id()), std::move(*urls)});
@@ -112,11 +98,11 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberProm
 
 void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberListRequest& request) {
   const auto answer = [&context, call, linearizable = request.linearizable()](const Caller&) {
-    if (!linearizable) return answer_members(context, call, context.server.members());
+    if (!linearizable) return reply(call, list(context, context.server.members()));
     context.server.read_members([&context, call](const std::expected<ReadView, RequestFailure>& view) {
       if (!view) return refuse(call, status_of(view.error()));
       call->post_urgent(
-          [&context, call, members = context.server.members()] { answer_members(context, call, members); });
+          [&context, call, members = context.server.members()] { reply(call, list(context, members)); });
     });
   };
   if (context.options.open_member_list) return answer(Caller());

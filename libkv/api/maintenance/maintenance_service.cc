@@ -1,18 +1,25 @@
-// The methods Status and MoveLeader of etcdserverpb.Maintenance (ETCD_API.md#maintenance).
+// The service etcdserverpb.Maintenance, except for Snapshot (ETCD_API.md#maintenance and #quota).
+#include <algorithm>
+#include <string_view>
+#include <type_traits>
+
+#include "libkv/api/audit_log.h"
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/errors.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/api/kv/convert.h"
 
 namespace kv::api {
 namespace {
 
-void status(const Context& context, const rpc::CallPtr& call) {
+using etcdserverpb::AlarmRequest;
+using etcdserverpb::AlarmResponse;
+using etcdserverpb::HashKVResponse;
+using etcdserverpb::HashResponse;
+
+void answer_status(const Context& context, const rpc::CallPtr& call) {
   const ServerStatus now = context.server.status();
-  MessageArena arena;
-  auto& response = arena.make<etcdserverpb::StatusResponse>();
-  fill_header(context.server.origin(), context.server.local_view().revision(), *response.mutable_header());
+  auto response = response_at<etcdserverpb::StatusResponse>(context, context.server.local_view().revision());
   response.set_version(std::string(kEtcdVersion));
   response.set_storageversion(std::string(kClusterVersion));
   response.set_dbsize(static_cast<std::int64_t>(context.server.bytes_on_disk()));
@@ -32,10 +39,121 @@ void status(const Context& context, const rpc::CallPtr& call) {
   reply(call, response);
 }
 
+void add_alarm(const Alarm& alarm, AlarmResponse& response) {
+  auto& added = *response.add_alarms();
+  added.set_memberid(alarm.member.value());
+  added.set_alarm(static_cast<etcdserverpb::AlarmType>(alarm.type));
+}
+
+/// Lists the alarms of all members, whichever member the request names, as etcd does.
+void list_alarms(const Context& context, const rpc::CallPtr& call, etcdserverpb::AlarmType wanted,
+                 const Caller& caller) {
+  if (auto status = access_error(context, caller, Access::kUser)) return refuse(call, std::move(*status));
+  context.server.read([&context, call, wanted](std::expected<ReadView, RequestFailure> view) {
+    if (!view) return refuse(call, status_of(view.error()));
+    auto response = response_at<AlarmResponse>(context, view->revision());
+    for (const Alarm& alarm : context.server.alarms()) {
+      const bool listed = wanted == etcdserverpb::AlarmType::NONE || wanted == static_cast<int>(alarm.type);
+      if (listed) add_alarm(alarm, response);
+    }
+    reply(call, response);
+  });
+}
+
+void change_alarm(const Context& context, const rpc::CallPtr& call, const AlarmOp& op, Caller caller) {
+  const auto answer = on_success(call, [&context, call](const Outcome& outcome) {
+    auto response = response_at<AlarmResponse>(context, outcome.revision);
+    const auto& result = std::get<AlarmResult>(*outcome.result);
+    if (result.alarm) add_alarm(*result.alarm, response);
+    reply(call, response);
+  });
+  write_for(context, *call, op, answer, client_write_options(context, std::move(caller)));
+}
+
+bool is_raisable(etcdserverpb::AlarmType type) {
+  return type == etcdserverpb::AlarmType::NOSPACE || type == etcdserverpb::AlarmType::CORRUPT;
+}
+
+void serve_alarm(const Context& context, const rpc::CallPtr& call, const AlarmRequest& request,
+                 Caller caller) {
+  if (request.action() == AlarmRequest::GET) return list_alarms(context, call, request.alarm(), caller);
+  if (auto status = access_error(context, caller, Access::kAdmin)) return refuse(call, std::move(*status));
+  // Alarms of type NONE cannot be raised, and there are none to clear.
+  if (!is_raisable(request.alarm())) {
+    return reply(call, response_at<AlarmResponse>(context, context.server.local_view().revision()));
+  }
+  change_alarm(context, call,
+               {.deactivate = request.action() == AlarmRequest::DEACTIVATE,
+                .alarm = {.member = raft::NodeId(request.memberid()),
+                          .type = static_cast<AlarmType>(request.alarm())}},
+               std::move(caller));
+}
+
+void defragment(const Context& context, const rpc::CallPtr& call, bool is_up_to_date) {
+  context.server.defragment([call, is_up_to_date](const raft::Result<std::string>& warning) {
+    if (!warning) {
+      const bool stops = warning.error().code == raft::ErrorCode::kCancelled;
+      if (stops) return refuse(call, status_of(ServerError::kStopped));
+      return refuse(call,
+                    {rpc::Code::kFailedPrecondition, "kvd: not defragmented: " + warning.error().text()});
+    }
+    etcdserverpb::DefragmentResponse response;  // etcd sends no header either
+    response.set_warning(is_up_to_date || !warning->empty()
+                             ? *warning
+                             : "no leader has confirmed that this member has applied the last compaction");
+    reply(call, response);
+  });
+}
+
+/// Answers with the hash of this member's local state (ETCD_API.md#hashkv).
+template <class Response>
+void hash(const Context& context, const rpc::CallPtr& call, std::int64_t revision,
+          const std::stop_token& stop) {
+  const ReadView view = context.server.local_view();
+  const auto hashed =
+      view.hash(revision, [&call, &stop] { return stop.stop_requested() || call->cancelled(); });
+  if (!hashed) return refuse(call, status_of(hashed.error()));
+  if (!*hashed) return refuse(call, status_of(ServerError::kStopped));  // stopped, or the call was cancelled
+  auto response = response_at<Response>(context, view.revision());
+  response.set_hash((*hashed)->hash);
+  if constexpr (std::is_same_v<Response, HashKVResponse>) {
+    response.set_compact_revision((*hashed)->compacted);
+    response.set_hash_revision((*hashed)->revision);
+  }
+  reply(call, response);
+}
+
+template <class Response>
+void hash_later(const Context& context, const rpc::CallPtr& call, std::int64_t revision, LongReads& reads) {
+  const auto read = [&context, call, revision](const std::stop_token& stop) {
+    hash<Response>(context, call, revision, stop);
+  };
+  with_caller(context, call, [call, &reads, read](const Caller&) { reads.add(read, call); });
+}
+
+/// Whether the text has the form "3.5" or "3.5.0".
+bool is_version(std::string_view text) {
+  const auto dots = std::ranges::count(text, '.');
+  const bool has_empty_part = text.starts_with('.') || text.ends_with('.') || text.contains("..");
+  return (dots == 1 || dots == 2) && !has_empty_part &&
+         text.find_first_not_of("0123456789.") == std::string_view::npos;
+}
+
+void confirm_upgrade(const Context& context, const rpc::CallPtr& call, Caller caller) {
+  const auto confirmation = context.server.unconfirmed_upgrade();
+  if (!confirmation) return refuse(call, status_of(ApiError::kNoDowngrade));
+  const auto answer = on_success(call, [&context, call](const Outcome& outcome) {
+    auto response = response_at<etcdserverpb::DowngradeResponse>(context, outcome.revision);
+    response.set_version(std::string(kClusterVersion));
+    reply(call, response);
+  });
+  write_for(context, *call, *confirmation, answer, client_write_options(context, std::move(caller)));
+}
+
 }  // namespace
 
 void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::StatusRequest& /*request*/) {
-  with_caller(context, call, [&context, call](const Caller&) { status(context, call); });
+  with_caller(context, call, [&context, call](const Caller&) { answer_status(context, call); });
 }
 
 void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::MoveLeaderRequest& request) {
@@ -44,6 +162,48 @@ void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::MoveL
       if (!moved) return refuse(call, status_of(moved.error()));
       reply(call, etcdserverpb::MoveLeaderResponse());  // etcd sends no header either
     });
+  });
+}
+
+void serve(const Context& context, const rpc::CallPtr& call, AlarmRequest& request) {
+  with_caller(context, call, [&context, call, request](Caller caller) {
+    serve_alarm(context, call, request, std::move(caller));
+  });
+}
+
+/// The disk space of deleted data is released continuously. This method releases it at once, without blocking
+/// other requests. The read makes it wait for a compaction that another member has already acknowledged.
+void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::DefragmentRequest& /*request*/) {
+  with_caller(context, call, [&context, call](const Caller&) {
+    if (!context.server.has_leader()) return defragment(context, call, false);
+    context.server.read([&context, call](const std::expected<ReadView, RequestFailure>& view) {
+      defragment(context, call, view.has_value());
+    });
+  });
+}
+
+/// etcd defines Hash as the hash of the whole backend, and leaves the details open. kvd returns the hash of
+/// the whole history.
+void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::HashRequest& /*request*/,
+           SharedState& state) {
+  hash_later<HashResponse>(context, call, 0, state.long_reads);
+}
+
+void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::HashKVRequest& request,
+           SharedState& state) {
+  hash_later<HashKVResponse>(context, call, request.revision(), state.long_reads);
+}
+
+/// After an upgrade, members can be rolled back to the previous version until the upgrade is confirmed
+/// (libkv/server/membership/version_monitor.h). No request is needed to permit that. Until then, Status
+/// reports a downgrade as enabled, and the action CANCEL confirms the upgrade. A confirmed upgrade cannot be
+/// undone, so ENABLE and VALIDATE refuse every version.
+void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::DowngradeRequest& request) {
+  with_caller(context, call, [&context, call, request](Caller caller) {
+    if (request.action() == etcdserverpb::DowngradeRequest::CANCEL)
+      return confirm_upgrade(context, call, std::move(caller));
+    const bool readable = is_version(request.version());
+    refuse(call, status_of(readable ? ApiError::kDowngradeTarget : ApiError::kDowngradeFormat));
   });
 }
 

@@ -58,7 +58,7 @@ void serve(const Context& context, const rpc::CallPtr& call,
            grpc::health::v1::HealthListRequest& /*request*/) {
   grpc::health::v1::HealthListResponse response;
   response.add_statuses()->mutable_value()->set_status(serving_status(context));
-  call->reply(response.SerializeAsString());
+  reply(call, response);
 }
 
 }  // namespace kv::api

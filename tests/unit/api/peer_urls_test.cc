@@ -1,6 +1,6 @@
-#include "libkv/api/maintenance/peer_urls.h"
-
 #include <gtest/gtest.h>
+
+#include "libkv/api/call/services.h"
 
 namespace kv::api {
 namespace {

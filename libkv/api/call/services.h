@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libkv/api/context.h"
@@ -102,6 +103,19 @@ OpenCall open_lock;
 OpenCall open_campaign;
 OpenCall open_observe;
 OpenCall open_health_watch;
+
+/// Lets a call share its handler with pending callbacks, which may outlive the call.
+class SharedHandler final : public rpc::StreamHandler {
+ public:
+  explicit SharedHandler(std::shared_ptr<rpc::StreamHandler> handler) : handler_(std::move(handler)) {}
+
+  void on_message(std::string_view message) override { handler_->on_message(message); }
+  void on_half_close() override { handler_->on_half_close(); }
+  void on_done() override { handler_->on_done(); }
+
+ private:
+  const std::shared_ptr<rpc::StreamHandler> handler_;
+};
 
 /// Reports a request of `bytes` to context.requests when its call ends. A transaction counts for the keys of
 /// its first operation.

@@ -26,14 +26,20 @@ constexpr std::size_t kAllKeepAlivesMax = kLeaseRequestsMax / 2;
 
 /// The keep-alive requests of one stream. Responses are sent in the order of the requests. Used on the call's
 /// thread only, except where noted.
-class KeepAlives : public std::enable_shared_from_this<KeepAlives> {
+class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_from_this<KeepAlives> {
  public:
   KeepAlives(const Context& context, rpc::CallPtr call, std::shared_ptr<std::atomic<std::size_t>> all_waiting)
       : context_(context), call_(std::move(call)), all_waiting_(std::move(all_waiting)) {}
   /// Called on any thread. The renewals of a call that has ended count until the last one is answered.
-  ~KeepAlives() { *all_waiting_ -= waiting_.size(); }
+  ~KeepAlives() override { *all_waiting_ -= waiting_.size(); }
 
-  void add(std::int64_t lease) {
+  void on_message(std::string_view bytes) override {
+    if (!std::exchange(is_open_, true)) {
+      if (auto refusal = intercept(context_, *call_)) return refuse(call_, std::move(*refusal));
+    }
+    etcdserverpb::LeaseKeepAliveRequest request;
+    if (!parse(call_, bytes, request)) return;
+    const std::int64_t lease = request.id();
     // The header has the revision from before the renewal.
     waiting_.push_back({.lease = lease, .revision = context_.server.local_view().revision()});
     ++*all_waiting_;
@@ -44,12 +50,15 @@ class KeepAlives : public std::enable_shared_from_this<KeepAlives> {
     });
   }
 
-  void half_close() {
+  void on_half_close() override {
     is_half_closed_ = true;
     flush();
   }
 
-  void end() { has_ended_ = true; }
+  void on_done() override {
+    leader_watch_.reset();
+    has_ended_ = true;
+  }
 
  private:
   using Answer = std::expected<LeaseTtl, rpc::Status>;
@@ -107,45 +116,21 @@ class KeepAlives : public std::enable_shared_from_this<KeepAlives> {
   const Context& context_;
   const rpc::CallPtr call_;
   const std::shared_ptr<std::atomic<std::size_t>> all_waiting_;
+  LeaderWatch leader_watch_ = end_without_leader(context_, call_);
   std::deque<Waiting> waiting_;
   std::uint64_t first_ = 0;  // sequence number of the first element of waiting_
+  bool is_open_ = false;
   bool is_half_closed_ = false;
   bool has_ended_ = false;
   std::mutex mutex_;  // guards arrived_
   std::vector<std::pair<std::uint64_t, Answer>> arrived_;
 };
 
-class KeepAliveCall final : public rpc::StreamHandler {
- public:
-  KeepAliveCall(const Context& context, const rpc::CallPtr& call, SharedState& state)
-      : context_(context),
-        call_(call),
-        stream_(std::make_shared<KeepAlives>(context, call, state.waiting_renewals)),
-        leader_watch_(end_without_leader(context, call)) {}
-
-  void on_message(std::string_view bytes) override {
-    if (!std::exchange(open_, true)) {
-      if (auto refusal = intercept(context_, *call_)) return refuse(call_, std::move(*refusal));
-    }
-    etcdserverpb::LeaseKeepAliveRequest request;
-    if (parse(call_, bytes, request)) stream_->add(request.id());
-  }
-  void on_half_close() override { stream_->half_close(); }
-  void on_done() override { stream_->end(); }
-
- private:
-  const Context& context_;
-  const rpc::CallPtr call_;
-  const std::shared_ptr<KeepAlives> stream_;  // shared with pending callbacks
-  const LeaderWatch leader_watch_;
-  bool open_ = false;
-};
-
 }  // namespace
 
 std::unique_ptr<rpc::StreamHandler> open_keep_alive(const Context& context, const rpc::CallPtr& call,
                                                     SharedState& state) {
-  return std::make_unique<KeepAliveCall>(context, call, state);
+  return std::make_unique<SharedHandler>(std::make_shared<KeepAlives>(context, call, state.waiting_renewals));
 }
 
 }  // namespace kv::api

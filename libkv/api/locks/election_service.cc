@@ -1,56 +1,49 @@
-// The service v3electionpb.Election (ETCD_API.md#locks-and-elections).
+// The service v3electionpb.Election, except for Campaign (ETCD_API.md#locks-and-elections).
+#include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
-#include "libkv/api/audit_log.h"
+#include "libkv/api/call/caller.h"
 #include "libkv/api/call/election_gate.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/api/call/waiting_call.h"
+#include "libkv/api/context.h"
 #include "libkv/api/kv/reads.h"
-#include "libkv/api/locks/election_observer.h"
 #include "libkv/api/locks/recipe.h"
+#include "libkv/watch/watches.h"
 
 namespace kv::api {
 namespace {
 
 using rpc::CallPtr;
 
-rpc::Status not_leader() {
-  return {rpc::Code::kUnknown, "election: not leader"};
+mvccpb::KeyValue to_message(const KeyValue& kv) {
+  mvccpb::KeyValue message;
+  message.set_key(kv.key);
+  message.set_value(kv.value);
+  message.set_create_revision(kv.create_revision);
+  message.set_mod_revision(kv.mod_revision);
+  message.set_version(kv.version);
+  message.set_lease(kv.lease);
+  return message;
 }
 
-rpc::Status no_leader() {
-  return {rpc::Code::kUnknown, "election: no leader"};
+v3electionpb::LeaderResponse leader_response(const Context& context, std::int64_t revision,
+                                             mvccpb::KeyValue kv) {
+  auto response = response_at<v3electionpb::LeaderResponse>(context, revision);
+  *response.mutable_kv() = std::move(kv);
+  return response;
 }
 
 /// Returns the error for a request whose leader key is missing; nothing if it is valid.
 template <class Request>
 std::optional<rpc::Status> leader_key_error(const Request& request) {
   if (!request.has_leader()) return rpc::Status{rpc::Code::kUnknown, "\"leader\" field must be provided"};
-  if (request.leader().key().empty()) return empty_key_error();
+  if (request.leader().key().empty()) return recipe_error(status_of(ApiError::kEmptyKey));
   return std::nullopt;
-}
-
-bool read_campaign(const CallPtr& call, std::string_view bytes, WaitRequest& wait_request) {
-  v3electionpb::CampaignRequest request;
-  if (!parse(call, bytes, request)) return false;
-  wait_request = {.name = std::move(*request.mutable_name()),
-                  .lease = request.lease(),
-                  .value = std::move(*request.mutable_value())};
-  return true;
-}
-
-void answer_campaign(const Context& context, const CallPtr& call, const WaitRequest& request,
-                     const QueueEntry& entry) {
-  auto response = response_at<v3electionpb::CampaignResponse>(context, entry.joined_revision);
-  auto& leader = *response.mutable_leader();
-  leader.set_name(request.name);
-  leader.set_key(entry.key);
-  leader.set_rev(entry.revision);
-  leader.set_lease(entry.lease);
-  reply(call, response);
 }
 
 /// Executes `step` if the leader's key still has the given create revision. If it does not, the call fails
@@ -59,17 +52,13 @@ template <class Response>
 void write_if_leader(const Context& context, const CallPtr& call, const Caller& caller,
                      const v3electionpb::LeaderKey& leader, Op step,
                      std::optional<rpc::Status> not_leader_error) {
-  TxnOp txn;
-  txn.compares.push_back(compare_create_revision(leader.key(), leader.rev()));
-  txn.success.push_back(std::move(step));
-  const auto answer = [&context, call, not_leader_error](const auto& outcome) {
-    if (!outcome) return refuse(call, recipe_error(status_of(outcome.error().error)));
-    if (!outcome->result) return refuse(call, recipe_error(status_of(outcome->result.error())));
-    if (not_leader_error && !std::get<TxnResult>(*outcome->result).succeeded)
+  TxnOp txn = if_created_at(leader.key(), leader.rev(), std::move(step));
+  const auto answer = [&context, call, not_leader_error](const Outcome& outcome) {
+    if (not_leader_error && !std::get<TxnResult>(*outcome.result).succeeded)
       return refuse(call, *not_leader_error);
-    reply(call, response_at<Response>(context, outcome->revision));
+    reply(call, response_at<Response>(context, outcome.revision));
   };
-  write_for(context, *call, std::move(txn), answer, {.principal = caller});
+  recipe_write(context, call, caller, std::move(txn), answer);
 }
 
 /// With `only_if_small`, a large response waits for those that the client has not read.
@@ -80,49 +69,133 @@ void answer_leader(const Context& context, const CallPtr& call, const Caller& ca
   if (auto status = queue_access_error(context, caller, name)) return refuse(call, std::move(*status));
   const auto oldest = view.range(range_of_oldest(name));
   if (!oldest) return refuse(call, recipe_error(status_of(oldest.error())));
-  if (oldest->kvs.empty()) return refuse(call, no_leader());
+  if (oldest->kvs.empty()) return refuse(call, {rpc::Code::kUnknown, "election: no leader"});
   const KeyValue& kv = oldest->kvs.front();
   if (only_if_small && kv.key.size() + kv.value.size() > kSmallRead.bytes)
     return call->post([&context, call, caller, name] { answer_leader(context, call, caller, name, false); });
-  reply(call, leader_response({context.server.origin(), view.revision()}, to_message(kv)));
+  reply(call, leader_response(context, view.revision(), to_message(kv)));
 }
 
-class ObserveCall final : public rpc::StreamHandler {
+/// Sends a LeaderResponse with the current leader's key, and another one whenever its value or the leader
+/// changes, until the call ends. Used on the call's thread only.
+class ElectionObserver final : public rpc::StreamHandler,
+                               public std::enable_shared_from_this<ElectionObserver> {
  public:
-  ObserveCall(const Context& context, const CallPtr& call)
-      : context_(context), call_(call), leader_watch_(end_without_leader(context, call)) {}
+  ElectionObserver(const Context& context, rpc::CallPtr call) : context_(context), call_(std::move(call)) {}
 
   void on_message(std::string_view bytes) override {
-    if (observer_) return refuse(call_, {rpc::Code::kInternal, "grpc: more than one request message"});
+    if (asked_) return refuse(call_, {rpc::Code::kInternal, "grpc: more than one request message"});
     v3electionpb::LeaderRequest request;
     if (!parse(call_, bytes, request)) return;
     if (auto refusal = intercept(context_, *call_)) return refuse(call_, std::move(*refusal));
-    observer_ = std::make_shared<ElectionObserver>(context_, call_, request.name());
-    with_caller(context_, call_,
-                [observer = observer_](Caller caller) { observer->begin(std::move(caller)); });
+    asked_ = true;
+    name_ = request.name();
+    with_caller(context_, call_, [self = shared_from_this()](Caller caller) {
+      self->caller_ = std::move(caller);
+      self->read_leader();
+    });
   }
   void on_half_close() override {}
   void on_done() override {
-    if (observer_) observer_->cancel();
+    stream_.reset();
+    leader_watch_.reset();
   }
 
  private:
+  /// Forwards the events of the newest watch to the call's thread.
+  class Sink final : public RecipeSink {
+   public:
+    Sink(ElectionObserver& observer, std::function<void()> lost)
+        : RecipeSink(observer.call_, std::move(lost)),
+          observer_(observer.weak_from_this()),
+          number_(observer.watch_number_) {}
+
+    void events(const WatchEvents& events) override {
+      std::vector<mvccpb::Event> copied;
+      for (const Event* event : events.events)
+        copied.emplace_back().ParseFromString(std::string(event->message(false)));
+      call_->post_urgent(
+          [weak = observer_, number = number_, copied = std::move(copied), revision = events.revision] {
+            if (const auto observer = weak.lock()) observer->on_events(number, copied, revision);
+          });
+    }
+
+   private:
+    const std::weak_ptr<ElectionObserver> observer_;
+    const std::uint64_t number_;
+  };
+
+  /// Reads the current leader, and continues with a watch from that revision.
+  void read_leader() {
+    stream_.reset();
+    context_.server.read([self = shared_from_this()](const auto& view) {
+      if (!view) return refuse(self->call_, recipe_error(status_of(view.error().error)));
+      self->call_->post_urgent([self, view = *view] { self->on_leader_read(view); });
+    });
+  }
+
+  void on_leader_read(const ReadView& view) {
+    if (auto status = queue_access_error(context_, caller_, name_)) return refuse(call_, std::move(*status));
+    const auto oldest = view.range(range_of_oldest(name_));
+    if (!oldest) return refuse(call_, recipe_error(status_of(oldest.error())));
+    has_leader_ = !oldest->kvs.empty();
+    if (!has_leader_) {
+      RangeOp queue = range_of_oldest(name_);
+      return watch({.key = std::move(queue.key),
+                    .range_end = std::move(queue.range_end),
+                    .start_revision = view.revision() + 1,
+                    .no_deletes = true});
+    }
+    const KeyValue& kv = oldest->kvs.front();
+    send_leader(to_message(kv), view.revision());
+    watch({.key = kv.key, .range_end = {}, .start_revision = view.revision() + 1});
+  }
+
+  void watch(WatchRequest request) {
+    const auto lost = [weak = weak_from_this(), number = ++watch_number_] {
+      if (const auto self = weak.lock()) self->on_watch_lost(number);
+    };
+    stream_ = context_.server.watches().open(std::make_shared<Sink>(*this, lost), {});
+    if (!stream_->create(std::move(request))) {
+      refuse(call_, recipe_error(status_of(ServerError::kTooManyRequests)));
+    }
+  }
+
+  void on_events(std::uint64_t number, const std::vector<mvccpb::Event>& events, std::int64_t revision) {
+    if (number != watch_number_ || stream_ == nullptr) return;
+    // There was no leader before. Read again instead of using the event: the leader may have changed since.
+    if (!has_leader_) return read_leader();
+    if (auto status = queue_access_error(context_, caller_, name_)) return refuse(call_, std::move(*status));
+    for (const auto& event : events) {
+      if (event.type() == mvccpb::Event::DELETE) return read_leader();
+      send_leader(event.kv(), revision);
+    }
+  }
+
+  void on_watch_lost(std::uint64_t number) {
+    if (number == watch_number_ && stream_ != nullptr) read_leader();
+  }
+  void send_leader(mvccpb::KeyValue kv, std::int64_t revision) {
+    call_->send(leader_response(context_, revision, std::move(kv)).SerializeAsString());
+  }
+
   const Context& context_;
-  const CallPtr call_;
-  const LeaderWatch leader_watch_;
-  std::shared_ptr<ElectionObserver> observer_;  // shared with its pending callbacks
+  const rpc::CallPtr call_;
+  LeaderWatch leader_watch_ = end_without_leader(context_, call_);
+  bool asked_ = false;
+  std::string name_;
+  Caller caller_;
+
+  std::unique_ptr<WatchStream> stream_;
+  bool has_leader_ = false;         // there is a leader, whose key is watched
+  std::uint64_t watch_number_ = 0;  // number of watches so far; events of earlier watches are ignored
 };
 
 }  // namespace
 
-std::unique_ptr<rpc::StreamHandler> open_campaign(const Context& context, const CallPtr& call,
-                                                  SharedState& /*state*/) {
-  return open_waiting_call(context, call, read_campaign, answer_campaign);
-}
-
 std::unique_ptr<rpc::StreamHandler> open_observe(const Context& context, const CallPtr& call,
                                                  SharedState& /*state*/) {
-  return std::make_unique<ObserveCall>(context, call);
+  return std::make_unique<SharedHandler>(std::make_shared<ElectionObserver>(context, call));
 }
 
 void serve(const Context& context, const CallPtr& call, v3electionpb::ProclaimRequest& request) {
@@ -132,7 +205,8 @@ void serve(const Context& context, const CallPtr& call, v3electionpb::ProclaimRe
       const v3electionpb::LeaderKey& leader = request.leader();
       write_if_leader<v3electionpb::ProclaimResponse>(
           context, call, caller, leader,
-          Op{PutOp{.key = leader.key(), .value = request.value(), .lease = lease}}, not_leader());
+          Op{PutOp{.key = leader.key(), .value = request.value(), .lease = lease}},
+          rpc::Status{rpc::Code::kUnknown, "election: not leader"});
     };
     with_lease(context, call, caller, request.leader().lease(), put);
   });

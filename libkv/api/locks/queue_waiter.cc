@@ -1,13 +1,51 @@
-#include "libkv/api/locks/queue_waiter.h"
-
+// Serves Lock and Campaign, which wait in a queue until the caller's key is the oldest one, and Unlock
+// (ETCD_API.md#locks-and-elections).
+#include <charconv>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
 #include <utility>
 
 #include "libkv/api/audit_log.h"
+#include "libkv/api/call/caller.h"
+#include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
+#include "libkv/api/context.h"
 #include "libkv/api/locks/recipe.h"
+#include "libkv/machine/outcome.h"
+#include "libkv/watch/watches.h"
 
 namespace kv::api {
 namespace {
+
+/// The key that the owner of `lease` creates in the queue of `name`.
+std::string queue_key(const std::string& name, std::int64_t lease) {
+  char digits[17];  // a sign and up to 16 digits: clients format negative IDs like Go's %x does
+  const auto written = std::to_chars(digits, digits + sizeof(digits), lease, 16);
+  return (name + '/').append(digits, written.ptr);
+}
+
+/// A range with the newest of the keys that were created before `revision`. Each participant waits only for
+/// its predecessor, so the deletion of a key wakes one participant, not all.
+RangeOp range_of_predecessor(const std::string& name, std::int64_t revision) {
+  RangeOp op = range_of_oldest(name);
+  op.sort_order = SortOrder::kDescend;
+  op.keys_only = true;
+  op.max_create_revision = revision - 1;
+  return op;
+}
+
+/// A range with `key`, if it still has the create revision `revision`.
+RangeOp range_of_own_key(const std::string& key, std::int64_t revision) {
+  return {.key = key,
+          .range_end = {},
+          .keys_only = true,
+          .min_create_revision = revision,
+          .max_create_revision = revision};
+}
 
 /// Returns the first key-value pair of one response in a transaction's result; null if there is none.
 const KeyValue* first_kv(const TxnResult& result, std::size_t response) {
@@ -20,189 +58,254 @@ rpc::Status session_expired() {
   return {rpc::Code::kUnknown, "mutex: session is expired"};
 }
 
-}  // namespace
-
-/// Wakes the waiter when one of the watched keys is deleted. Called on the thread of all watches.
-class QueueWaiter::Sink final : public WatchSink {
- public:
-  Sink(std::weak_ptr<QueueWaiter> weak_waiter, rpc::CallPtr call, std::uint64_t number)
-      : weak_waiter_(std::move(weak_waiter)), call_(std::move(call)), number_(number) {}
-
-  void created(const WatchCreated& created) override {
-    if (created.refused) wake();
-  }
-  void events(const WatchEvents&) override { wake(); }
-  void canceled(const WatchCanceled&) override { wake(); }
-  void progress(std::int64_t, std::int64_t) override {}
-  void ended(WatchEnd why) override {
-    const auto error =
-        why == WatchEnd::kStorageError ? status_of(ReadFault{}) : status_of(ServerError::kStopped);
-    refuse(call_, recipe_error(error));
-  }
-  [[nodiscard]] std::size_t queued_bytes() const override { return 0; }
-
- private:
-  void wake() {
-    call_->post_urgent([weak_waiter = weak_waiter_, number = number_] {
-      if (const auto waiter = weak_waiter.lock()) waiter->on_woken(number);
-    });
-  }
-
-  const std::weak_ptr<QueueWaiter> weak_waiter_;
-  const rpc::CallPtr call_;
-  const std::uint64_t number_;
+struct WaitRequest {
+  std::string name;
+  std::int64_t lease = 0;  ///< 0: the server grants one
+  /// The value of the key; it replaces the value of an existing key. Nothing: the key is created with an
+  /// empty value, and an existing value is not changed.
+  std::optional<std::string> value;
 };
 
-QueueWaiter::QueueWaiter(const Context& context, rpc::CallPtr call, WaitRequest request,
-                         OnAcquired on_acquired)
-    : context_(context),
-      call_(std::move(call)),
-      request_(std::move(request)),
-      on_acquired_(std::move(on_acquired)) {}
+/// The caller's entry in the queue.
+struct QueueEntry {
+  std::string key;
+  std::int64_t lease = 0;
+  std::int64_t revision = 0;  ///< create revision of the key
+  std::int64_t joined_revision =
+      0;  ///< revision of the store when the key was created, or found to exist already
+  std::int64_t acquired_revision = 0;  ///< revision of the store when the entry became the first one
+};
 
-void QueueWaiter::start(Caller caller) {
-  caller_ = std::move(caller);
-  with_lease(context_, call_, caller_, request_.lease,
-             [self = shared_from_this()](std::int64_t lease) { self->join_queue(lease); });
-}
+/// Does not poll: the waiter is woken when its predecessor's key or its own key is deleted. If the call ends
+/// before that, the key is deleted. Used on the call's thread, except for the results of writes.
+/// Lock and Campaign are unary, but handled like streams, because only streams are notified when the client
+/// goes away.
+class QueueWaiter : public rpc::StreamHandler, public std::enable_shared_from_this<QueueWaiter> {
+ public:
+  QueueWaiter(const Context& context, rpc::CallPtr call) : context_(context), call_(std::move(call)) {}
 
-/// The caller may have waited for a long time, so the write uses the current auth revision.
-void QueueWaiter::write(TxnOp txn, WriteDone done) {
-  write_for(context_, *call_, std::move(txn), std::move(done),
-            {.principal = with_current_auth_revision(context_, caller_)});
-}
-
-void QueueWaiter::join_queue(std::int64_t lease) {
-  const std::string key = queue_key(request_.name, lease);
-  {
-    const std::lock_guard lock(mutex_);
-    entry_.key = key;
-    entry_.lease = lease;
+  void on_message(std::string_view bytes) override {
+    if (std::exchange(asked_, true)) {
+      return refuse(call_, {rpc::Code::kInternal, "grpc: more than one request message"});
+    }
+    if (auto refusal = intercept(context_, *call_)) return refuse(call_, std::move(*refusal));
+    on_request(bytes);
   }
-  TxnOp txn;
-  txn.compares.push_back(compare_create_revision(key, 0));
-  txn.success.push_back({PutOp{.key = key, .value = request_.value.value_or(""), .lease = lease}});
-  txn.success.push_back({range_of_oldest(request_.name)});
-  txn.failure.push_back({RangeOp{.key = key, .range_end = {}}});
-  txn.failure.push_back({range_of_oldest(request_.name)});
-  write(std::move(txn), [self = shared_from_this()](const auto& outcome) {
-    if (!outcome) return self->fail(status_of(outcome.error().error));
-    if (!outcome->result) return self->fail(status_of(outcome->result.error()));
-    self->on_joined(std::get<TxnResult>(*outcome->result), outcome->revision);
-  });
-}
-
-void QueueWaiter::on_joined(const TxnResult& result, std::int64_t revision) {
-  const KeyValue* const own = result.succeeded ? nullptr : first_kv(result, 0);
-  const KeyValue* const oldest = first_kv(result, 1);
-  std::unique_lock lock(mutex_);
-  entry_.joined_revision = revision;
-  entry_.revision = own == nullptr ? revision : own->create_revision;
-  const bool first = oldest == nullptr || oldest->create_revision == entry_.revision;
-  if (call_ended_) {
-    lock.unlock();
-    return leave_queue(entry_);
+  void on_half_close() override {
+    if (!asked_) refuse(call_, {rpc::Code::kInternal, "grpc: no request message"});
   }
-  lock.unlock();
-  const bool other_value = own != nullptr && request_.value && own->value != *request_.value;
-  call_->post_urgent([self = shared_from_this(), first, other_value] {
-    if (other_value) return self->update_value(first);
-    self->wait_unless_first(first);
-  });
-}
 
-/// The key existed already, with another value.
-void QueueWaiter::update_value(bool first) {
-  TxnOp txn;
-  txn.compares.push_back(compare_create_revision(entry_.key, entry_.revision));
-  txn.success.push_back({PutOp{.key = entry_.key, .value = *request_.value, .lease = entry_.lease}});
-  write(std::move(txn), [self = shared_from_this(), first](const auto& outcome) {
-    if (!outcome) return self->fail(status_of(outcome.error().error));
-    if (!outcome->result) return self->fail(status_of(outcome->result.error()));
-    if (!std::get<TxnResult>(*outcome->result).succeeded) return self->fail(session_expired());
-    self->call_->post_urgent([self, first] { self->wait_unless_first(first); });
-  });
-}
-
-void QueueWaiter::wait_unless_first(bool first) {
-  if (first) return acquire(entry_.joined_revision);
-  check_queue();
-}
-
-/// This member has applied the creation of our key, so its local view contains all older keys that still
-/// exist. No older key can be added later, so a linearizable read is not needed.
-void QueueWaiter::check_queue() {
-  const ReadView view = context_.server.local_view();
-  const auto own = view.range(range_of_own_key(entry_.key, entry_.revision));
-  if (!own) return fail(status_of(own.error()));
-  if (own->kvs.empty()) return fail(session_expired());
-  const auto before = view.range(range_of_predecessor(request_.name, entry_.revision));
-  if (!before) return fail(status_of(before.error()));
-  if (before->kvs.empty()) return confirm_own_key();
-  wait_for_predecessor(before->kvs.front().key, view.revision());
-}
-
-void QueueWaiter::wait_for_predecessor(const std::string& before, std::int64_t revision) {
-  stream_ =
-      context_.server.watches().open(std::make_shared<Sink>(weak_from_this(), call_, ++wait_number_), {});
-  bool watching = true;
-  for (const std::string& key : {before, entry_.key}) {
-    watching =
-        watching &&
-        stream_->create({.key = key, .range_end = {}, .start_revision = revision + 1, .no_puts = true});
+  void on_done() override {
+    stream_.reset();
+    {
+      const std::lock_guard lock(mutex_);
+      call_ended_ = true;
+      if (acquired_ || entry_.revision == 0) return;
+    }
+    leave_queue(entry_);
   }
-  if (!watching) fail(status_of(ServerError::kTooManyRequests));
-}
 
-void QueueWaiter::on_woken(std::uint64_t number) {
-  if (number != wait_number_ || stream_ == nullptr) return;
-  stream_.reset();
-  check_queue();
-}
+ protected:
+  /// Parses the request, and calls start() unless it has answered the call with an error.
+  virtual void on_request(std::string_view bytes) = 0;
+  /// Answers the call when the caller holds the lock or is the leader.
+  virtual void answer(const QueueEntry& entry) = 0;
 
-/// Our lease may have expired without this member having applied it yet. A linearizable read makes sure that
-/// our key still exists.
-void QueueWaiter::confirm_own_key() {
-  context_.server.read([self = shared_from_this()](const auto& view) {
-    if (!view) return self->fail(status_of(view.error().error));
-    self->call_->post_urgent([self, view = *view] {
-      const auto own = view.range(range_of_own_key(self->entry_.key, self->entry_.revision));
-      if (!own) return self->fail(status_of(own.error()));
-      if (own->kvs.empty()) return self->fail(session_expired());
-      self->acquire(view.revision());
+  void start(WaitRequest request) {
+    request_ = std::move(request);
+    with_caller(context_, call_, [this, self = shared_from_this()](Caller caller) {
+      caller_ = std::move(caller);
+      with_lease(context_, call_, caller_, request_.lease,
+                 [self](std::int64_t lease) { self->join_queue(lease); });
     });
+  }
+
+  const Context& context_;
+  const rpc::CallPtr call_;
+  WaitRequest request_;
+
+ private:
+  void join_queue(std::int64_t lease) {
+    const std::string key = queue_key(request_.name, lease);
+    {
+      const std::lock_guard lock(mutex_);
+      entry_.key = key;
+      entry_.lease = lease;
+    }
+    TxnOp txn =
+        if_created_at(key, 0, {PutOp{.key = key, .value = request_.value.value_or(""), .lease = lease}});
+    txn.success.push_back({range_of_oldest(request_.name)});
+    txn.failure.push_back({RangeOp{.key = key, .range_end = {}}});
+    txn.failure.push_back({range_of_oldest(request_.name)});
+    write(std::move(txn), [self = shared_from_this()](const Outcome& outcome) {
+      self->on_joined(std::get<TxnResult>(*outcome.result), outcome.revision);
+    });
+  }
+
+  void on_joined(const TxnResult& result, std::int64_t revision) {
+    const KeyValue* const own = result.succeeded ? nullptr : first_kv(result, 0);
+    const KeyValue* const oldest = first_kv(result, 1);
+    std::unique_lock lock(mutex_);
+    entry_.joined_revision = revision;
+    entry_.revision = own == nullptr ? revision : own->create_revision;
+    const bool first = oldest == nullptr || oldest->create_revision == entry_.revision;
+    const bool has_ended = call_ended_;
+    lock.unlock();
+    if (has_ended) return leave_queue(entry_);
+    const bool other_value = own != nullptr && request_.value && own->value != *request_.value;
+    call_->post_urgent([self = shared_from_this(), first, other_value] {
+      if (other_value) return self->update_value(first);
+      self->wait_unless_first(first);
+    });
+  }
+
+  /// The key existed already, with another value.
+  void update_value(bool first) {
+    TxnOp txn = if_created_at(entry_.key, entry_.revision,
+                              {PutOp{.key = entry_.key, .value = *request_.value, .lease = entry_.lease}});
+    write(std::move(txn), [self = shared_from_this(), first](const Outcome& outcome) {
+      if (!std::get<TxnResult>(*outcome.result).succeeded) return self->fail(session_expired());
+      self->call_->post_urgent([self, first] { self->wait_unless_first(first); });
+    });
+  }
+
+  void wait_unless_first(bool first) {
+    if (first) return acquire(entry_.joined_revision);
+    check_queue();
+  }
+
+  /// This member has applied the creation of our key, so its local view contains all older keys that still
+  /// exist. No older key can be added later, so a linearizable read is not needed.
+  void check_queue() {
+    const ReadView view = context_.server.local_view();
+    const auto own = view.range(range_of_own_key(entry_.key, entry_.revision));
+    if (!own) return fail(status_of(own.error()));
+    if (own->kvs.empty()) return fail(session_expired());
+    const auto before = view.range(range_of_predecessor(request_.name, entry_.revision));
+    if (!before) return fail(status_of(before.error()));
+    if (before->kvs.empty()) return confirm_own_key();
+    wait_for_predecessor(before->kvs.front().key, view.revision());
+  }
+
+  void wait_for_predecessor(const std::string& before, std::int64_t revision) {
+    const auto wake = [weak = weak_from_this(), number = ++wait_number_] {
+      if (const auto self = weak.lock()) self->on_woken(number);
+    };
+    stream_ = context_.server.watches().open(std::make_shared<RecipeSink>(call_, wake), {});
+    for (const std::string& key : {before, entry_.key}) {
+      if (!stream_->create({.key = key, .range_end = {}, .start_revision = revision + 1, .no_puts = true}))
+        return fail(status_of(ServerError::kTooManyRequests));
+    }
+  }
+
+  void on_woken(std::uint64_t number) {
+    if (number != wait_number_ || stream_ == nullptr) return;
+    stream_.reset();
+    check_queue();
+  }
+
+  /// Our lease may have expired without this member having applied it yet. A linearizable read makes sure
+  /// that our key still exists.
+  void confirm_own_key() {
+    context_.server.read([self = shared_from_this()](const auto& view) {
+      if (!view) return self->fail(status_of(view.error().error));
+      self->call_->post_urgent([self, view = *view] {
+        const auto own = view.range(range_of_own_key(self->entry_.key, self->entry_.revision));
+        if (!own) return self->fail(status_of(own.error()));
+        if (own->kvs.empty()) return self->fail(session_expired());
+        self->acquire(view.revision());
+      });
+    });
+  }
+
+  void acquire(std::int64_t revision) {
+    {
+      const std::lock_guard lock(mutex_);
+      acquired_ = true;
+      entry_.acquired_revision = revision;
+    }
+    answer(entry_);
+  }
+
+  /// on_done() follows.
+  void fail(rpc::Status status) { refuse(call_, recipe_error(std::move(status))); }
+
+  void leave_queue(const QueueEntry& entry) {
+    TxnOp txn = if_created_at(entry.key, entry.revision, {DeleteRangeOp{.key = entry.key, .range_end = {}}});
+    write_for(context_, *call_, std::move(txn), [](const auto&) {},
+              {.principal = with_current_auth_revision(context_, caller_)});
+  }
+
+  /// The caller may have waited for a long time, so the write uses the current auth revision.
+  void write(TxnOp txn, std::function<void(const Outcome&)> next) {
+    recipe_write(context_, call_, with_current_auth_revision(context_, caller_), std::move(txn),
+                 std::move(next));
+  }
+
+  bool asked_ = false;
+  Caller caller_;
+
+  std::mutex mutex_;         // guards the next three members: a write may complete while the call ends
+  QueueEntry entry_;         // revision 0: not in the queue yet
+  bool call_ended_ = false;  // the call has ended
+  bool acquired_ = false;
+
+  std::unique_ptr<WatchStream> stream_;
+  std::uint64_t wait_number_ = 0;  // number of waits so far; events of earlier waits are ignored
+};
+
+class LockCall final : public QueueWaiter {
+  using QueueWaiter::QueueWaiter;
+
+  void on_request(std::string_view bytes) override {
+    v3lockpb::LockRequest request;
+    if (parse(call_, bytes, request)) start({request.name(), request.lease(), std::nullopt});
+  }
+  void answer(const QueueEntry& entry) override {
+    auto response = response_at<v3lockpb::LockResponse>(context_, entry.acquired_revision);
+    response.set_key(entry.key);
+    reply(call_, response);
+  }
+};
+
+class CampaignCall final : public QueueWaiter {
+  using QueueWaiter::QueueWaiter;
+
+  void on_request(std::string_view bytes) override {
+    v3electionpb::CampaignRequest request;
+    if (parse(call_, bytes, request)) start({request.name(), request.lease(), request.value()});
+  }
+  void answer(const QueueEntry& entry) override {
+    auto response = response_at<v3electionpb::CampaignResponse>(context_, entry.joined_revision);
+    auto& leader = *response.mutable_leader();
+    leader.set_name(request_.name);
+    leader.set_key(entry.key);
+    leader.set_rev(entry.revision);
+    leader.set_lease(entry.lease);
+    reply(call_, response);
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<rpc::StreamHandler> open_lock(const Context& context, const rpc::CallPtr& call,
+                                              SharedState& /*state*/) {
+  return std::make_unique<SharedHandler>(std::make_shared<LockCall>(context, call));
+}
+
+std::unique_ptr<rpc::StreamHandler> open_campaign(const Context& context, const rpc::CallPtr& call,
+                                                  SharedState& /*state*/) {
+  return std::make_unique<SharedHandler>(std::make_shared<CampaignCall>(context, call));
+}
+
+void serve(const Context& context, const rpc::CallPtr& call, v3lockpb::UnlockRequest& request) {
+  if (request.key().empty()) return refuse(call, recipe_error(status_of(ApiError::kEmptyKey)));
+  const auto answer = [&context, call](const Outcome& outcome) {
+    reply(call, response_at<v3lockpb::UnlockResponse>(context, outcome.revision));
+  };
+  with_caller(context, call, [&context, call, key = request.key(), answer](const Caller& caller) {
+    recipe_write(context, call, caller, DeleteRangeOp{.key = key, .range_end = {}}, answer);
   });
-}
-
-void QueueWaiter::acquire(std::int64_t revision) {
-  {
-    const std::lock_guard lock(mutex_);
-    acquired_ = true;
-    entry_.acquired_revision = revision;
-  }
-  on_acquired_(entry_);
-}
-
-/// The call's handler calls cancel() afterwards.
-void QueueWaiter::fail(rpc::Status status) {
-  refuse(call_, recipe_error(std::move(status)));
-}
-
-void QueueWaiter::cancel() {
-  stream_.reset();
-  {
-    const std::lock_guard lock(mutex_);
-    call_ended_ = true;
-    if (acquired_ || entry_.revision == 0) return;
-  }
-  leave_queue(entry_);
-}
-
-void QueueWaiter::leave_queue(const QueueEntry& entry) {
-  TxnOp txn;
-  txn.compares.push_back(compare_create_revision(entry.key, entry.revision));
-  txn.success.push_back({DeleteRangeOp{.key = entry.key, .range_end = {}}});
-  write(std::move(txn), [](const auto&) {});
 }
 
 }  // namespace kv::api

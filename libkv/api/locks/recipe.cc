@@ -1,7 +1,6 @@
 #include "libkv/api/locks/recipe.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "libkv/api/audit_log.h"
@@ -10,52 +9,21 @@
 #include "libkv/machine/apply/authorize.h"
 
 namespace kv::api {
-namespace {
-
-RangeOp range_of_queue(const std::string& name) {
-  // The prefix ends with '/', so its last byte can be incremented without overflow.
-  std::string end = queue_prefix(name);
-  ++end.back();
-  return {
-      .key = queue_prefix(name), .range_end = std::move(end), .limit = 1, .sort_target = SortTarget::kCreate};
-}
-
-}  // namespace
-
-std::string queue_prefix(const std::string& name) {
-  return name + "/";
-}
-
-std::string queue_key(const std::string& name, std::int64_t lease) {
-  char digits[17];  // a sign and up to 16 digits: clients format negative IDs like Go's %x does
-  const auto written = std::to_chars(digits, digits + sizeof(digits), lease, 16);
-  return queue_prefix(name).append(digits, written.ptr);
-}
 
 RangeOp range_of_oldest(const std::string& name) {
-  RangeOp op = range_of_queue(name);
-  op.sort_order = SortOrder::kAscend;
-  return op;
+  // '0' is the byte that follows '/'.
+  return {.key = name + '/',
+          .range_end = name + '0',
+          .limit = 1,
+          .sort_order = SortOrder::kAscend,
+          .sort_target = SortTarget::kCreate};
 }
 
-RangeOp range_of_predecessor(const std::string& name, std::int64_t revision) {
-  RangeOp op = range_of_queue(name);
-  op.sort_order = SortOrder::kDescend;
-  op.keys_only = true;
-  op.max_create_revision = revision - 1;
-  return op;
-}
-
-RangeOp range_of_own_key(const std::string& key, std::int64_t revision) {
-  return {.key = key,
-          .range_end = {},
-          .keys_only = true,
-          .min_create_revision = revision,
-          .max_create_revision = revision};
-}
-
-Compare compare_create_revision(const std::string& key, std::int64_t revision) {
-  return {.target = Compare::Target::kCreate, .key = key, .range_end = {}, .number = revision, .value = {}};
+TxnOp if_created_at(const std::string& key, std::int64_t revision, Op step) {
+  TxnOp txn;
+  txn.compares.push_back({.target = Compare::Target::kCreate, .key = key, .number = revision});
+  txn.success.push_back(std::move(step));
+  return txn;
 }
 
 std::optional<rpc::Status> queue_access_error(const Context& context, const Caller& caller,
@@ -73,20 +41,22 @@ rpc::Status recipe_error(rpc::Status status) {
   return status;
 }
 
-rpc::Status empty_key_error() {
-  return recipe_error(status_of(ApiError::kEmptyKey));
+void recipe_write(const Context& context, const rpc::CallPtr& call, const Caller& caller, Operation operation,
+                  std::function<void(const Outcome&)> next) {
+  auto done = [call, next = std::move(next)](const auto& outcome) {
+    if (!outcome) return refuse(call, recipe_error(status_of(outcome.error().error)));
+    if (!outcome->result) return refuse(call, recipe_error(status_of(outcome->result.error())));
+    next(*outcome);
+  };
+  write_for(context, *call, std::move(operation), std::move(done), {.principal = caller});
 }
 
 void with_lease(const Context& context, const rpc::CallPtr& call, const Caller& caller, std::int64_t lease,
                 LeaseReady ready) {
   if (lease != 0) return ready(lease);
   LeaseGrantOp grant{.lease = new_lease_id(), .ttl = std::max(kRecipeTtl, context.server.lease_ttl_min())};
-  const auto granted = [call, given = grant.lease, ready = std::move(ready)](const auto& outcome) {
-    if (!outcome) return refuse(call, recipe_error(status_of(outcome.error().error)));
-    if (!outcome->result) return refuse(call, recipe_error(status_of(outcome->result.error())));
-    ready(given);
-  };
-  write_for(context, *call, grant, granted, {.principal = caller});
+  recipe_write(context, call, caller, grant,
+               [given = grant.lease, ready = std::move(ready)](const Outcome&) { ready(given); });
 }
 
 }  // namespace kv::api

@@ -8,29 +8,23 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "libkv/api/call/caller.h"
 #include "libkv/api/context.h"
 #include "libkv/machine/command.h"
 #include "libkv/mvcc/range.h"
+#include "libkv/watch/watches.h"
 
 namespace kv::api {
 
 /// TTL in seconds of the lease that the server grants if the client provides none. It is not renewed.
 inline constexpr std::int64_t kRecipeTtl = 60;
 
-std::string queue_prefix(const std::string& name);
-/// The key that the owner of `lease` creates in the queue of `name`.
-std::string queue_key(const std::string& name, std::int64_t lease);
-
 /// A range with the oldest key of the queue.
 RangeOp range_of_oldest(const std::string& name);
-/// A range with the newest of the keys that were created before `revision`. Each participant waits only for
-/// its predecessor, so the deletion of a key wakes one participant, not all.
-RangeOp range_of_predecessor(const std::string& name, std::int64_t revision);
-/// A range with `key`, if it still has the create revision `revision`.
-RangeOp range_of_own_key(const std::string& key, std::int64_t revision);
-Compare compare_create_revision(const std::string& key, std::int64_t revision);
+/// A transaction that executes `step` if `key` has the create revision `revision`.
+TxnOp if_created_at(const std::string& key, std::int64_t revision, Op step);
 
 /// Returns the error if `caller` may not read the queue of `name`.
 std::optional<rpc::Status> queue_access_error(const Context& context, const Caller& caller,
@@ -38,12 +32,41 @@ std::optional<rpc::Status> queue_access_error(const Context& context, const Call
 
 /// etcd's lock and election services return all errors with the code Unknown, and with their usual texts.
 rpc::Status recipe_error(rpc::Status status);
-rpc::Status empty_key_error();
+
+/// Writes, and calls `next` on another thread, or answers the call with the error.
+void recipe_write(const Context& context, const rpc::CallPtr& call, const Caller& caller, Operation operation,
+                  std::function<void(const Outcome&)> next);
 
 using LeaseReady = std::function<void(std::int64_t lease)>;
 /// Calls `ready(lease)`. If `lease` is 0, a new lease is granted first. If that fails, the call is answered
 /// with the error. `ready` may run on another thread.
 void with_lease(const Context& context, const rpc::CallPtr& call, const Caller& caller, std::int64_t lease,
                 LeaseReady ready);
+
+/// Runs `wake` on the call's thread when a watch has events or is lost. Called on the thread of all watches.
+class RecipeSink : public WatchSink {
+ public:
+  RecipeSink(rpc::CallPtr call, std::function<void()> wake)
+      : call_(std::move(call)), wake_(std::move(wake)) {}
+
+  void created(const WatchCreated& created) override {
+    if (created.refused) call_->post_urgent(wake_);
+  }
+  void events(const WatchEvents&) override { call_->post_urgent(wake_); }
+  void canceled(const WatchCanceled&) override { call_->post_urgent(wake_); }
+  void progress(std::int64_t, std::int64_t) override {}
+  void ended(WatchEnd why) override {
+    const auto error =
+        why == WatchEnd::kStorageError ? status_of(ReadFault{}) : status_of(ServerError::kStopped);
+    call_->finish(recipe_error(error));
+  }
+  [[nodiscard]] std::size_t queued_bytes() const override { return call_->queued_bytes(); }
+
+ protected:
+  const rpc::CallPtr call_;
+
+ private:
+  const std::function<void()> wake_;
+};
 
 }  // namespace kv::api

@@ -1,6 +1,7 @@
 // The service etcdserverpb.Watch (ETCD_API.md#watch).
 #include <memory>
 #include <mutex>
+#include <span>
 #include <utility>
 
 #include "libkv/api/call/caller.h"
@@ -8,12 +9,104 @@
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
 #include "libkv/api/context.h"
-#include "libkv/api/watch/watch_response.h"
+#include "libkv/mvcc/read/wire_sink.h"
+#include "libkv/watch/watches.h"
 
 namespace kv::api {
 namespace {
 
 using rpc::CallPtr;
+
+/// WatchResponse.events: field 11, length-delimited.
+constexpr char kEventTag = 11 << 3 | 2;
+/// All watchers share one copy of an event of this size.
+constexpr std::size_t kSharedBytesMin = 4096;
+
+std::string reason_of(const WatchCreated& created) {
+  switch (*created.refused) {
+    case WatchRefusal::kDuplicateId:
+      return "mvcc: duplicate watch ID provided on the WatchStream";
+    case WatchRefusal::kEmptyRange:
+      return "mvcc: watcher range is empty";
+    case WatchRefusal::kBadRevision:
+      return "etcdserver: mvcc: required revision has been compacted";
+    case WatchRefusal::kTooManyWatches:
+      return "kvd: too many watches on the stream";
+    case WatchRefusal::kNotAllowed:
+      return created.reason;
+  }
+  return {};
+}
+
+std::size_t size_of(std::string_view event) {
+  return 1 + varint_size(event.size()) + event.size();
+}
+
+void append_length(std::uint64_t size, std::string& out) {
+  out += kEventTag;
+  for (; size >= 0x80; size >>= 7U) out += static_cast<char>(size | 0x80U);
+  out += static_cast<char>(size);
+}
+
+/// Appends the encoded events to the other fields. Protobuf accepts fields in any order.
+void send_response(etcdserverpb::WatchResponse& head, bool fragment, std::span<const Event* const> events,
+                   bool with_previous, rpc::ServerCall& call) {
+  head.set_fragment(fragment);
+  std::string bytes = head.SerializeAsString();
+  std::size_t size = bytes.size();
+  for (const Event* event : events) {
+    if (const auto message = event->message(with_previous); message.size() < kSharedBytesMin)
+      size += size_of(message);
+  }
+  bytes.reserve(size);
+  std::vector<std::shared_ptr<const std::string>> parts;
+  const auto end_part = [&] {
+    parts.push_back(std::make_shared<const std::string>(std::exchange(bytes, {})));
+  };
+  for (const Event* event : events) {
+    const std::string_view message = event->message(with_previous);
+    append_length(message.size(), bytes);
+    if (message.size() < kSharedBytesMin) {
+      bytes += message;
+    } else {
+      end_part();
+      parts.push_back(event->shared_message(with_previous));
+    }
+  }
+  if (parts.empty()) return call.send(std::move(bytes));
+  if (!bytes.empty()) end_part();
+  call.send_parts(std::move(parts));
+}
+
+/// Returns how many of `events` fit into one fragment; at least one.
+std::size_t fragment_of(std::span<const Event* const> events, bool with_previous, std::size_t head_bytes,
+                        std::size_t limit) {
+  std::size_t bytes = head_bytes;
+  for (std::size_t count = 0; count < events.size(); ++count) {
+    bytes += size_of(events[count]->message(with_previous));
+    if (count > 0 && bytes >= limit) return count;
+  }
+  return events.size();
+}
+
+/// Encodes events and sends the response. If the watch asked for fragments and the response has at
+/// least `fragment_bytes`, it is split into fragments below that size; a single event is never split.
+void send_events(etcdserverpb::WatchResponse head, const WatchEvents& events, std::size_t fragment_bytes,
+                 rpc::ServerCall& call) {
+  const bool with_previous = events.request->prev_kv;
+  const std::size_t head_bytes = head.ByteSizeLong();
+  std::span<const Event* const> left = events.events;
+  if (!events.request->fragment ||
+      fragment_of(left, with_previous, head_bytes, fragment_bytes) == left.size())
+    return send_response(head, false, left, with_previous, call);
+  constexpr std::size_t kFragmentFlagBytes = 2;
+  while (!left.empty()) {
+    const std::size_t count =
+        fragment_of(left, with_previous, head_bytes + kFragmentFlagBytes, fragment_bytes);
+    send_response(head, count < left.size(), left.first(count), with_previous, call);
+    left = left.subspan(count);
+  }
+}
 
 rpc::Status status_at_end(WatchEnd why) {
   switch (why) {
@@ -65,22 +158,37 @@ class CallSink final : public WatchSink {
   }
 
   void created(const WatchCreated& created) override {
-    call_->send(encode(header(created.revision), created));
+    etcdserverpb::WatchResponse response = response_of(created.revision, created.watch_id);
+    response.set_created(true);
+    if (created.refused) {
+      response.set_canceled(true);
+      response.set_cancel_reason(reason_of(created));
+    }
+    call_->send(response.SerializeAsString());
   }
   void events(const WatchEvents& events) override {
-    send_events(header(events.revision), events, context_.options.watch_fragment_bytes, *call_);
+    send_events(response_of(events.revision, events.watch_id), events, context_.options.watch_fragment_bytes,
+                *call_);
   }
   void canceled(const WatchCanceled& canceled) override {
-    call_->send(encode(header(canceled.revision), canceled));
+    etcdserverpb::WatchResponse response = response_of(canceled.revision, canceled.watch_id);
+    response.set_canceled(true);
+    response.set_compact_revision(canceled.compacted);
+    response.set_cancel_reason(canceled.reason);
+    call_->send(response.SerializeAsString());
   }
   void progress(std::int64_t watch_id, std::int64_t revision) override {
-    call_->send(encode_progress(header(revision), watch_id));
+    call_->send(response_of(revision, watch_id).SerializeAsString());
   }
   void ended(WatchEnd why) override { call_->finish(status_at_end(why)); }
   [[nodiscard]] std::size_t queued_bytes() const override { return call_->queued_bytes(); }
 
  private:
-  [[nodiscard]] Header header(std::int64_t revision) const { return {context_.server.origin(), revision}; }
+  [[nodiscard]] etcdserverpb::WatchResponse response_of(std::int64_t revision, std::int64_t watch_id) const {
+    auto response = response_at<etcdserverpb::WatchResponse>(context_, revision);
+    response.set_watch_id(watch_id);
+    return response;
+  }
 
   const Context& context_;
   const CallPtr call_;
@@ -104,23 +212,31 @@ WatchRequest to_watch(etcdserverpb::WatchCreateRequest& request) {
 }
 
 /// Passes on the requests of one stream in order. Used on the call's thread only.
-class WatchRequestHandler : public std::enable_shared_from_this<WatchRequestHandler> {
+class WatchCall final : public rpc::StreamHandler, public std::enable_shared_from_this<WatchCall> {
  public:
-  WatchRequestHandler(const Context& context, CallPtr call, const WatchStreamOptions& options)
-      : context_(context),
-        call_(std::move(call)),
-        sink_(std::make_shared<CallSink>(context, call_)),
-        stream_(context.server.watches().open(sink_, options)) {}
+  WatchCall(const Context& context, CallPtr call)
+      : context_(context), call_(std::move(call)), sink_(std::make_shared<CallSink>(context, call_)) {
+    auto refusal = intercept(context, *call_);
+    if (!refusal && context.server.has_diverged()) refusal = status_of(ServerError::kCorrupt);
+    if (refusal) {
+      refuse(call_, std::move(*refusal));
+      return;
+    }
+    const bool needs_leader = rpc::find(call_->metadata(), "hasleader") == "true";
+    stream_ = context.server.watches().open(sink_, {.needs_leader = needs_leader});
+  }
 
-  void handle(std::string_view bytes) {
+  void on_message(std::string_view bytes) override {
     etcdserverpb::WatchRequest request;
-    if (!parse(call_, bytes, request)) return;
+    if (stream_ == nullptr || !parse(call_, bytes, request)) return;
     batch_bytes_ += bytes.size() + sizeof(WatchRequest);
     if (request.has_create_request()) return create(to_watch(*request.mutable_create_request()));
     if (request.has_cancel_request()) return passed(stream_->cancel(request.cancel_request().watch_id()));
     if (request.has_progress_request()) passed(stream_->request_progress());
   }
-  void close() { stream_.reset(); }
+  /// The client can still receive responses.
+  void on_half_close() override {}
+  void on_done() override { stream_.reset(); }
 
  private:
   /// After requests of this size, the stream is not read until they have been processed.
@@ -156,43 +272,15 @@ class WatchRequestHandler : public std::enable_shared_from_this<WatchRequestHand
   const Context& context_;
   const CallPtr call_;
   const std::shared_ptr<CallSink> sink_;  // shared with the thread of the watches
-  std::unique_ptr<WatchStream> stream_;   // null after close()
+  std::unique_ptr<WatchStream> stream_;   // null if the call was refused or has ended
   std::size_t batch_bytes_ = 0;
-};
-
-class WatchCall final : public rpc::StreamHandler {
- public:
-  WatchCall(const Context& context, const CallPtr& call) {
-    auto refusal = intercept(context, *call);
-    if (!refusal && context.server.has_diverged()) refusal = status_of(ServerError::kCorrupt);
-    if (refusal) {
-      refuse(call, std::move(*refusal));
-      return;
-    }
-    const bool needs_leader = rpc::find(call->metadata(), "hasleader") == "true";
-    requests_ = std::make_shared<WatchRequestHandler>(context, call,
-                                                      WatchStreamOptions{.needs_leader = needs_leader});
-  }
-
-  void on_message(std::string_view bytes) override {
-    if (requests_ != nullptr) requests_->handle(bytes);
-  }
-  /// The client can still receive responses.
-  void on_half_close() override {}
-  void on_done() override {
-    if (requests_) requests_->close();
-  }
-
- private:
-  std::shared_ptr<WatchRequestHandler>
-      requests_;  // shared with pending callbacks; null if the stream was refused
 };
 
 }  // namespace
 
 std::unique_ptr<rpc::StreamHandler> open_watch(const Context& context, const CallPtr& call,
                                                SharedState& /*state*/) {
-  return std::make_unique<WatchCall>(context, call);
+  return std::make_unique<SharedHandler>(std::make_shared<WatchCall>(context, call));
 }
 
 }  // namespace kv::api

@@ -1,9 +1,10 @@
 #include "libkv/api/http_pages.h"
 
 #include <algorithm>
-#include <array>
+#include <map>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -20,31 +21,22 @@ using rpc::HttpRequest;
 using rpc::HttpResponse;
 using Answer = std::function<void(HttpResponse)>;
 
-/// The query string of a URL as name=value pairs. Escape sequences are not decoded, as health checks do not
-/// need them.
-class Query {
- public:
-  explicit Query(std::string_view text) {
-    while (!text.empty()) {
-      const auto end = text.find('&');
-      const std::string_view pair = text.substr(0, end);
-      text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
+/// The path of a URL, and its query as name=value pairs. Escape sequences are not decoded, as health checks
+/// do not need them.
+struct Target {
+  explicit Target(std::string_view text) : path(text.substr(0, text.find('?'))) {
+    for (const auto part : std::views::split(text.substr(std::min(path.size() + 1, text.size())), '&')) {
+      const std::string_view pair(part.begin(), part.end());
       const auto equals = pair.find('=');
-      values_.emplace_back(pair.substr(0, equals),
-                           equals == std::string_view::npos ? "" : pair.substr(equals + 1));
+      query[pair.substr(0, equals)].insert(equals == std::string_view::npos ? "" : pair.substr(equals + 1));
     }
   }
-  [[nodiscard]] bool has(std::string_view name) const {
-    return std::any_of(values_.begin(), values_.end(),
-                       [&](const auto& value) { return value.first == name; });
-  }
-  [[nodiscard]] bool has(std::string_view name, std::string_view wanted) const {
-    return std::any_of(values_.begin(), values_.end(),
-                       [&](const auto& value) { return value.first == name && value.second == wanted; });
+  [[nodiscard]] bool has(std::string_view name, std::string_view value) const {
+    return query.contains(name) && query.at(name).contains(value);
   }
 
- private:
-  std::vector<std::pair<std::string_view, std::string_view>> values_;
+  std::string_view path;
+  std::map<std::string_view, std::set<std::string_view>> query;
 };
 
 /// The name of a check and, if it failed, the reason.
@@ -58,10 +50,7 @@ void check_read(const Context& context, bool serializable,
     if (!result) return status_of(result.error()).message;
     return std::nullopt;
   };
-  if (serializable) {
-    done(read(context.server.local_view()));
-    return;
-  }
+  if (serializable) return done(read(context.server.local_view()));
   context.server.read([read, done = std::move(done)](std::expected<ReadView, RequestFailure> view) {
     done(view ? read(*view) : std::optional<std::string>(status_of(view.error()).message));
   });
@@ -78,24 +67,24 @@ HttpResponse health_page(const std::string& fault) {
   return response;
 }
 
-void health(const Context& context, Metrics& metrics, const Query& query, const Answer& answer) {
+void health(const Context& context, Metrics& metrics, const Target& target, const Answer& answer) {
   const auto count_and_answer = [&metrics, answer](const std::string& fault) {
     metrics.count_health(fault.empty());
     answer(health_page(fault));
   };
   for (const Alarm& alarm : context.server.alarms()) {
     const std::string_view name = name_of(alarm.type);
-    if (!query.has("exclude", name)) return count_and_answer("ALARM " + std::string(name));
+    if (!target.has("exclude", name)) return count_and_answer("ALARM " + std::string(name));
   }
   for (const Condition& condition : context.server.conditions()) {
-    if (condition.kind == Condition::Kind::kDisksFull && !query.has("exclude", "NOSPACE"))
+    if (condition.kind == Condition::Kind::kDisksFull && !target.has("exclude", "NOSPACE"))
       return count_and_answer("NOSPACE: " + condition.text());
   }
-  const bool serializable = query.has("serializable", "true");
+  const bool serializable = target.has("serializable", "true");
   // With `serializable`, the page is a liveness probe, which must not end a long transfer.
   if (!serializable && !context.server.has_state())
     return count_and_answer("NO STATE:" + std::string(kWaitsForState));
-  if (context.server.has_diverged() && !query.has("exclude", "CORRUPT"))
+  if (context.server.has_diverged() && !target.has("exclude", "CORRUPT"))
     return count_and_answer("STATE DIVERGED");
   if (!serializable && !context.server.has_leader()) return count_and_answer("RAFT NO LEADER");
   check_read(context, serializable, [count_and_answer](const std::optional<std::string>& fault) {
@@ -116,31 +105,21 @@ HttpResponse checks_page(const std::vector<Check>& checks, bool verbose) {
   return response;
 }
 
-constexpr std::array kLive = {"serializable_read"};
-constexpr std::array kReady = {"data_corruption", "serializable_read", "linearizable_read", "non_learner"};
-
 std::optional<std::string> corruption(const Context& context) {
   if (context.server.has_diverged()) return "the data of this member differs from that of a majority";
-  const std::vector<Alarm> alarms = context.server.alarms();
-  const bool corrupt =
-      std::ranges::any_of(alarms, [](const Alarm& alarm) { return alarm.type == AlarmType::kCorrupt; });
-  if (!corrupt) return std::nullopt;
+  if (std::ranges::count(context.server.alarms(), AlarmType::kCorrupt, &Alarm::type) == 0)
+    return std::nullopt;
   return "alarm activated: CORRUPT";
 }
 
 /// Serves /livez and /readyz. `only` is the name of a single check, or empty for all checks.
-void probe(const Context& context, Metrics& metrics, bool ready, std::string_view only, const Query& query,
+void probe(const Context& context, Metrics& metrics, bool ready, std::string_view only, const Target& target,
            const Answer& answer) {
-  std::set<std::string> wanted;
-  if (ready) {
-    wanted.insert(kReady.begin(), kReady.end());
-  } else {
-    wanted.insert(kLive.begin(), kLive.end());
-  }
-  if (!only.empty() && !wanted.contains(std::string(only)))
-    return answer({.status = 404, .body = "404 page not found\n"});
+  std::set<std::string> wanted{"serializable_read"};
+  if (ready) wanted.insert({"data_corruption", "linearizable_read", "non_learner"});
+  if (!only.empty() && !wanted.contains(std::string(only))) return answer(rpc::plain_response(404));
   std::erase_if(wanted, [&](const std::string& check) {
-    return only.empty() ? query.has("exclude", check) : check != only;
+    return only.empty() ? target.has("exclude", check) : check != only;
   });
   std::vector<Check> checks;
   if (ready && !context.server.has_state()) {
@@ -161,13 +140,13 @@ void probe(const Context& context, Metrics& metrics, bool ready, std::string_vie
   }
   // etcd does not have these checks, so they are listed only when they fail.
   for (const Condition& condition : only.empty() ? context.server.conditions() : std::vector<Condition>()) {
-    if (condition.is_fatal() && !query.has("exclude", "progress"))
+    if (condition.is_fatal() && !target.has("exclude", "progress"))
       checks.emplace_back("progress", condition.text());
-    if (condition.kind == Condition::Kind::kDisksFull && ready && !query.has("exclude", "disk_space"))
+    if (condition.kind == Condition::Kind::kDisksFull && ready && !target.has("exclude", "disk_space"))
       checks.emplace_back("disk_space", condition.text());
   }
   const auto finish = [&metrics, ready, answer,
-                       verbose = query.has("verbose")](const std::vector<Check>& all) {
+                       verbose = target.query.contains("verbose")](const std::vector<Check>& all) {
     for (const auto& [check, fault] : all) {
       if (check != "progress" && check != "disk_space")
         metrics.count_check(ready ? "readyz" : "livez", check, !fault);
@@ -231,21 +210,19 @@ rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
     return metrics.page(context.server, peers(), context.options);
   });  // shared by the copies of the handler
   return [&context, &metrics, pages, renderer](const HttpRequest& request, const Answer& answer) {
-    const std::string_view target = request.target;
-    const auto question = target.find('?');
-    const std::string_view path = target.substr(0, question);
-    const Query query(question == std::string_view::npos ? "" : target.substr(question + 1));
+    const Target target(request.target);
+    const std::string_view path = target.path;
     const auto live = check_in_path(path, "/livez");
     const auto ready = check_in_path(path, "/readyz");
     const bool known = live || ready || path == "/health" || path == "/metrics" ||
                        (path == "/version" && pages == Pages::kClient);
-    if (!known) return answer({.status = 404, .body = "404 page not found\n"});
+    if (!known) return answer(rpc::plain_response(404));
     if (request.method != "GET") {
       return answer({.status = 405, .body = "Method Not Allowed\n", .headers = {{"allow", "GET"}}});
     }
-    if (live) return probe(context, metrics, false, *live, query, answer);
-    if (ready) return probe(context, metrics, true, *ready, query, answer);
-    if (path == "/health") return health(context, metrics, query, answer);
+    if (live) return probe(context, metrics, false, *live, target, answer);
+    if (ready) return probe(context, metrics, true, *ready, target, answer);
+    if (path == "/health") return health(context, metrics, target, answer);
     if (path == "/version") return answer(version_page());
     answer_with_metrics(*renderer, request, answer);
   };
@@ -253,15 +230,13 @@ rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
 
 rpc::HttpHandler pages_while_starting() {
   return [](const HttpRequest& request, const Answer& answer) {
-    const std::string_view target = request.target;
-    const auto question = target.find('?');
-    const std::string_view path = target.substr(0, question);
-    const Query query(question == std::string_view::npos ? "" : target.substr(question + 1));
+    const Target target(request.target);
+    const std::string_view path = target.path;
     if (check_in_path(path, "/livez")) return answer(checks_page({}, false));
     if (check_in_path(path, "/readyz"))
       return answer(checks_page({{"linearizable_read", "this member is starting"}}, false));
     if (path == "/health")
-      return answer(health_page(query.has("serializable", "true") ? "" : "RAFT NO LEADER"));
+      return answer(health_page(target.has("serializable", "true") ? "" : "RAFT NO LEADER"));
     answer({.status = 503, .body = "this member is starting\n"});
   };
 }

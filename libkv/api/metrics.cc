@@ -4,10 +4,8 @@
 #include <mutex>
 #include <optional>
 
-#include "libkv/api/call/client_versions.h"
 #include "libkv/api/context.h"
 #include "libkv/api/monitoring/call_counters.h"
-#include "libkv/api/monitoring/latency_histogram.h"
 #include "libkv/api/monitoring/metrics_page.h"
 #include "libkv/api/monitoring/process_stats.h"
 #include "libkv/auth/auth_table.h"
@@ -20,10 +18,6 @@ namespace {
 /// The threshold of etcd_server_slow_apply_total: etcd's default.
 constexpr std::chrono::milliseconds kSlowApply{100};
 
-double number(std::uint64_t value) {
-  return static_cast<double>(value);
-}
-
 MetricsPage::Labels labels_of(const MethodCounters& method) {
   return {{"grpc_method", method.method()},
           {"grpc_service", method.service()},
@@ -33,7 +27,7 @@ MetricsPage::Labels labels_of(const MethodCounters& method) {
 void add_calls(MetricsPage& page, const CallCounters& calls) {
   const auto add = [&](std::string_view name, std::string_view help, auto count) {
     for (const auto& method : calls.methods())
-      page.counter(name, help, number((*method.*count)()), labels_of(*method));
+      page.counter(name, help, (*method.*count).load(), labels_of(*method));
   };
   add("grpc_server_started_total", "Number of gRPC calls started on the server.",
       &MethodCounters::calls_started);
@@ -47,7 +41,7 @@ void add_calls(MetricsPage& page, const CallCounters& calls) {
       auto with_code = labels_of(*method);
       with_code.emplace(with_code.begin(), "grpc_code", name(code));
       page.counter("grpc_server_handled_total", "Number of gRPC calls completed, by status code.",
-                   number(method->calls_handled(code)), std::move(with_code));
+                   method->calls_handled(code), std::move(with_code));
     }
   }
   for (const auto& method : calls.methods()) {
@@ -55,9 +49,9 @@ void add_calls(MetricsPage& page, const CallCounters& calls) {
                    labels_of(*method));
   }
   page.counter("etcd_network_client_grpc_received_bytes_total", "Number of bytes received from gRPC clients.",
-               number(calls.bytes_received()));
+               calls.bytes_received.load());
   page.counter("etcd_network_client_grpc_sent_bytes_total", "Number of bytes sent to gRPC clients.",
-               number(calls.bytes_sent()));
+               calls.bytes_sent.load());
 }
 
 /// As in etcd, a series begins with its first request.
@@ -98,73 +92,71 @@ void add_maintenance(MetricsPage& page, const CallCounters& calls) {
     } else if (name == "MemberPromote") {
       page.counter("etcd_server_learner_promote_successes",
                    "Number of learners that clients promoted through this member.",
-                   number(method->calls_handled(rpc::Code::kOk)));
+                   method->calls_handled(rpc::Code::kOk));
     }
   }
 }
 
 void add_connections(MetricsPage& page, const CallCounters& calls, std::size_t connections_max) {
-  page.gauge("kvd_client_connections", "Number of open connections of clients.",
-             number(calls.connections_open()));
-  page.gauge("kvd_client_connections_max", "Maximum number of connections of clients.",
-             number(connections_max));
+  page.gauge("kvd_client_connections", "Number of open connections of clients.", calls.connections_open());
+  page.gauge("kvd_client_connections_max", "Maximum number of connections of clients.", connections_max);
   page.counter("kvd_client_connections_refused_total",
                "Number of connections of clients that were closed because there were too many.",
-               number(calls.connections_refused()));
+               calls.connections(rpc::ConnectionEvent::kRefused));
   page.counter(
       "kvd_client_connections_refused_by_address_total",
       "Number of these connections that were closed because there were too many from the same address.",
-      number(calls.addresses_refused()));
+      calls.connections(rpc::ConnectionEvent::kAddressRefused));
   for (const auto& [limit, count] : calls.limits_reached()) {
     page.counter("kvd_client_limits_reached_total",
-                 "Number of calls and connections of clients that were ended because of a limit.",
-                 number(count), {{"limit", limit}});
+                 "Number of calls and connections of clients that were ended because of a limit.", count,
+                 {{"limit", limit}});
   }
 }
 
 void add_raft(MetricsPage& page, const ServerStatus& status) {
   const bool leads = status.leader == status.member;
-  page.gauge("etcd_server_has_leader", "Whether this member knows a leader: 1 or 0.", status.leader ? 1 : 0);
-  page.gauge("etcd_server_is_leader", "Whether this member is the leader: 1 or 0.", leads ? 1 : 0);
-  page.gauge("etcd_server_is_learner", "Whether this member is a learner: 1 or 0.", status.learner ? 1 : 0);
+  page.gauge("etcd_server_has_leader", "Whether this member knows a leader: 1 or 0.",
+             status.leader.has_value());
+  page.gauge("etcd_server_is_leader", "Whether this member is the leader: 1 or 0.", leads);
+  page.gauge("etcd_server_is_learner", "Whether this member is a learner: 1 or 0.", status.learner);
   page.gauge("kvd_command_version",
              "Version of the replicated commands that the cluster uses; all members support it.",
              status.command_version);
   page.gauge("kvd_state_diverged",
-             "Whether this member's state has diverged from that of a majority: 1 or 0.",
-             status.diverged ? 1 : 0);
+             "Whether this member's state has diverged from that of a majority: 1 or 0.", status.diverged);
   page.gauge("kvd_state_verified_index",
              "Index of the last log entry after which this member's state matched that of a majority.",
-             number(status.agreed_index.value()));
-  page.gauge("kvd_state_odd", "Deprecated: use kvd_state_diverged.", status.diverged ? 1 : 0);
+             status.agreed_index.value());
+  page.gauge("kvd_state_odd", "Deprecated: use kvd_state_diverged.", status.diverged);
   page.gauge("kvd_state_agreed_index", "Deprecated: use kvd_state_verified_index.",
-             number(status.agreed_index.value()));
+             status.agreed_index.value());
   page.counter(
       "kvd_peer_lost_entries_total",
       "Number of times that another member's disk had lost log entries that it had acknowledged to this "
       "member as leader.",
-      number(status.peer_losses));
+      status.peer_losses);
   page.counter("etcd_server_leader_changes_seen_total", "Number of leader changes seen.",
-               number(status.leader_changes));
+               status.leader_changes);
   page.counter(
       "etcd_server_heartbeat_send_failures_total",
       "Number of heartbeats that this member sent too late as leader, because its disk or CPU was busy.",
-      number(status.heartbeats_late));
+      status.heartbeats_late);
   page.gauge("etcd_server_proposals_committed_total", "Index of the last committed entry.",
-             number(status.commit.value()));
+             status.commit.value());
   page.gauge("etcd_server_proposals_applied_total", "Index of the last applied entry.",
-             number(status.applied.value()));
+             status.applied.value());
   page.gauge("etcd_server_proposals_pending", "Number of proposals that wait to be committed and applied.",
-             number(status.proposals_pending));
+             status.proposals_pending);
   page.counter("etcd_server_proposals_failed_total", "Number of proposals that failed or timed out.",
-               number(status.proposals_failed));
+               status.proposals_failed);
   page.counter("kvd_proposals_repeated_total",
                "Number of writes that were proposed again because they were lost when the leader changed.",
-               number(status.proposals_repeated));
+               status.proposals_repeated);
   for (const std::string_view name :
        {"etcd_server_slow_read_indexes_total", "etcd_server_read_indexes_failed_total"}) {
     page.counter(name, "Number of linearizable reads that a majority did not confirm in time.",
-                 number(status.reads_failed));
+                 status.reads_failed);
   }
 }
 
@@ -178,13 +170,13 @@ void add_conditions(MetricsPage& page, const KvServer& server, const ServerStatu
                MetricsPage::Labels(labels.begin(), labels.end()));
   }
   page.counter("kvd_conditions_total", "Number of times that a part has become slow or broken.",
-               number(status.conditions_begun));
+               status.conditions_begun);
 }
 
 /// etcd renamed these counters in version 3.4. Both names are served.
 void add_operation(MetricsPage& page, const std::string& what, std::string_view help, std::uint64_t count) {
-  page.counter("etcd_mvcc_" + what + "_total", help, number(count));
-  page.counter("etcd_debugging_mvcc_" + what + "_total", help, number(count));
+  page.counter("etcd_mvcc_" + what + "_total", help, count);
+  page.counter("etcd_debugging_mvcc_" + what + "_total", help, count);
 }
 
 /// Counts successful calls of Range and RangeStream. Ranges in transactions are not included.
@@ -205,67 +197,60 @@ void add_operations(MetricsPage& page, const ReadView& view, const CallCounters&
   add_operation(page, "txn", "Number of transactions applied with more than one write.", writes.txns);
   add_operation(page, "range", "Number of ranges read, excluding those in transactions.", ranges_read(calls));
   page.gauge("etcd_debugging_mvcc_total_put_size_in_bytes",
-             "Total size of the keys and values put, in bytes.", number(writes.put_bytes));
+             "Total size of the keys and values put, in bytes.", writes.put_bytes);
   page.counter("etcd_debugging_mvcc_db_compaction_keys_total",
-               "Number of key versions deleted by compaction.", number(writes.compacted));
+               "Number of key versions deleted by compaction.", writes.compacted);
 }
 
 void add_store(MetricsPage& page, const KvServer& server, std::int64_t quota_bytes) {
-  page.gauge("etcd_server_quota_backend_bytes", "Size limit of the database, in bytes.",
-             static_cast<double>(quota_bytes));
+  page.gauge("etcd_server_quota_backend_bytes", "Size limit of the database, in bytes.", quota_bytes);
   for (const std::string_view name :
        {"etcd_mvcc_db_total_size_in_bytes", "etcd_debugging_mvcc_db_total_size_in_bytes"}) {
-    page.gauge(name, "Size of the database on disk, in bytes.", number(server.bytes_on_disk()));
+    page.gauge(name, "Size of the database on disk, in bytes.", server.bytes_on_disk());
   }
   page.gauge("etcd_mvcc_db_total_size_in_use_in_bytes",
-             "Approximate size of the live data in the database, in bytes.", number(server.bytes_in_use()));
+             "Approximate size of the live data in the database, in bytes.", server.bytes_in_use());
   const ReadView view = server.local_view();
-  page.gauge("etcd_debugging_mvcc_current_revision", "Current revision of the store.",
-             static_cast<double>(view.revision()));
+  page.gauge("etcd_debugging_mvcc_current_revision", "Current revision of the store.", view.revision());
   page.gauge("etcd_debugging_mvcc_compact_revision",
-             "Last compacted revision; -1 if there was no compaction.",
-             static_cast<double>(view.compacted_revision()));
-  page.gauge("etcd_debugging_mvcc_keys_total", "Number of keys.", number(view.keys()));
+             "Last compacted revision; -1 if there was no compaction.", view.compacted_revision());
+  page.gauge("etcd_debugging_mvcc_keys_total", "Number of keys.", view.keys());
 }
 
 void add_watches(MetricsPage& page, const WatchCounts& counts) {
-  page.gauge("etcd_debugging_mvcc_watch_stream_total", "Number of open watch streams.",
-             number(counts.streams));
-  page.gauge("etcd_debugging_mvcc_watcher_total", "Number of watchers.", number(counts.watches));
+  page.gauge("etcd_debugging_mvcc_watch_stream_total", "Number of open watch streams.", counts.streams);
+  page.gauge("etcd_debugging_mvcc_watcher_total", "Number of watchers.", counts.watches);
   page.gauge("etcd_debugging_mvcc_slow_watcher_total",
              "Number of watchers that are behind, because they read old revisions or their clients are slow.",
-             number(counts.behind));
-  page.counter("etcd_debugging_mvcc_events_total", "Number of events sent to watchers.",
-               number(counts.events));
+             counts.behind);
+  page.counter("etcd_debugging_mvcc_events_total", "Number of events sent to watchers.", counts.events);
   page.counter("kvd_watch_events_encoded_total",
                "Number of events encoded for watchers; an event is encoded once for all of its watchers.",
-               number(counts.encoded));
+               counts.encoded);
   page.gauge("etcd_debugging_mvcc_pending_events_total",
-             "Number of events that are applied, but not yet sent to watchers.", number(counts.pending));
+             "Number of events that are applied, but not yet sent to watchers.", counts.pending);
 }
 
 void add_leases(MetricsPage& page, const LeaseCounts& counts) {
-  page.counter("etcd_debugging_lease_granted_total", "Number of leases granted.", number(counts.granted));
-  page.counter("etcd_debugging_lease_revoked_total", "Number of leases revoked or expired.",
-               number(counts.revoked));
+  page.counter("etcd_debugging_lease_granted_total", "Number of leases granted.", counts.granted);
+  page.counter("etcd_debugging_lease_revoked_total", "Number of leases revoked or expired.", counts.revoked);
   page.counter("etcd_debugging_lease_renewed_total",
-               "Number of lease renewals handled by this member as leader.", number(counts.renewed));
+               "Number of lease renewals handled by this member as leader.", counts.renewed);
   page.counter("etcd_debugging_server_lease_expired_total",
-               "Number of leases that expired while this member was the leader.", number(counts.expired));
+               "Number of leases that expired while this member was the leader.", counts.expired);
   page.counter("etcd_server_lease_expired_total",
-               "Number of leases that expired while this member was the leader.", number(counts.expired));
+               "Number of leases that expired while this member was the leader.", counts.expired);
 }
 
 void add_auth(MetricsPage& page, const KvServer& server) {
   const AuthCounts counts = server.auth_counts();
   page.gauge("etcd_debugging_auth_revision", "Current revision of the users and roles.",
-             number(server.auth()->revision()));
-  page.gauge("kvd_auth_enabled", "Whether authentication is enabled: 1 or 0.", server.auth_enabled() ? 1 : 0);
-  page.gauge("kvd_auth_tokens", "Number of valid authentication tokens on this member.",
-             number(counts.tokens));
+             server.auth()->revision());
+  page.gauge("kvd_auth_enabled", "Whether authentication is enabled: 1 or 0.", server.auth_enabled());
+  page.gauge("kvd_auth_tokens", "Number of valid authentication tokens on this member.", counts.tokens);
   page.counter("kvd_auth_failures_total",
                "Number of failed authentications: unknown users, wrong passwords and invalid tokens.",
-               number(counts.failures));
+               counts.failures);
 }
 
 MetricsPage::Labels labels_of_certificate(const CertificateMetrics& certificate) {
@@ -294,19 +279,19 @@ void add_peers(MetricsPage& page, const std::string& self, const std::vector<Pee
   }
   for (const PeerMetrics& peer : peers) {
     page.gauge("etcd_network_active_peers", "Whether this member is connected to the peer: 1 or 0.",
-               peer.connected ? 1 : 0, {{"Local", self}, {"Remote", peer.peer}});
+               peer.connected, {{"Local", self}, {"Remote", peer.peer}});
   }
   for (const PeerMetrics& peer : peers) {
-    page.counter("etcd_network_peer_sent_bytes_total", "Number of bytes sent to the peer.",
-                 number(peer.bytes_sent), {{"To", peer.peer}});
+    page.counter("etcd_network_peer_sent_bytes_total", "Number of bytes sent to the peer.", peer.bytes_sent,
+                 {{"To", peer.peer}});
   }
   for (const PeerMetrics& peer : peers) {
     page.counter("etcd_network_peer_sent_failures_total", "Number of messages to the peer that were dropped.",
-                 number(peer.send_failures), {{"To", peer.peer}});
+                 peer.send_failures, {{"To", peer.peer}});
   }
   for (const PeerMetrics& peer : peers) {
     page.counter("etcd_network_peer_received_bytes_total", "Number of bytes received from the peer.",
-                 number(peer.bytes_received), {{"From", peer.peer}});
+                 peer.bytes_received, {{"From", peer.peer}});
   }
 }
 
@@ -422,7 +407,7 @@ class PrometheusMetrics final : public Metrics {
                    {{"op", "Batch"}, {"success", "true"}, {"version", "v3"}});
     page.counter("etcd_server_slow_apply_total",
                  "Number of batches of entries that took more than 100 ms to apply.",
-                 number(slow_applies_.load(std::memory_order_relaxed)));
+                 slow_applies_.load(std::memory_order_relaxed));
     page.histogram("etcd_debugging_snap_save_total_duration_seconds",
                    "Duration of writing the state to disk before the log is compacted, in seconds.",
                    state_sync_);
@@ -435,16 +420,16 @@ class PrometheusMetrics final : public Metrics {
     if (!disk_space_) return;
     page.gauge("kvd_disk_free_bytes",
                "Free space on the disk of the data or that of the log, whichever is fuller, in bytes.",
-               number(disk_space_->free));
+               disk_space_->free);
     page.gauge("kvd_disk_low_bytes", "Free space below which this member warns that the disk will be full.",
-               number(disk_space_->low));
+               disk_space_->low);
     page.gauge("kvd_disk_required_bytes",
                "Free space below which clients cannot add data, in bytes; a majority must have more.",
-               number(disk_space_->required));
+               disk_space_->required);
     if (!disk_space_->free_inodes) return;
     page.gauge("kvd_disk_free_inodes",
                "Free inodes on the disk of the data or that of the log, whichever has fewer.",
-               number(*disk_space_->free_inodes));
+               *disk_space_->free_inodes);
   }
 
   void add_backups(MetricsPage& page) {
@@ -454,7 +439,7 @@ class PrometheusMetrics final : public Metrics {
       if (!time) continue;
       page.gauge("kvd_backup_complete_timestamp_seconds",
                  "Time up to which all writes can be restored, in seconds since 1970-01-01 00:00 UTC.",
-                 number(*time) / 1000, {{"place", place}});
+                 static_cast<double>(*time) / 1000, {{"place", place}});
     }
   }
 
@@ -471,13 +456,13 @@ class PrometheusMetrics final : public Metrics {
     for (const CertificateMetrics& certificate : certificates_) {
       page.gauge("kvd_certificate_expiry_timestamp_seconds",
                  "Time at which the certificates in a file expire, in seconds since 1970-01-01 00:00 UTC.",
-                 static_cast<double>(certificate.expires), labels_of_certificate(certificate));
+                 certificate.expires, labels_of_certificate(certificate));
     }
     for (const CertificateMetrics& certificate : certificates_) {
       page.gauge("kvd_certificate_renewal_timestamp_seconds",
                  "Time from which the certificates in a file should be renewed, in seconds since 1970-01-01 "
                  "00:00 UTC.",
-                 static_cast<double>(certificate.renewal), labels_of_certificate(certificate));
+                 certificate.renewal, labels_of_certificate(certificate));
     }
   }
 
@@ -486,28 +471,28 @@ class PrometheusMetrics final : public Metrics {
          {std::pair("unary", &clients_), std::pair("stream", &stream_clients_)}) {
       for (const auto& [version, requests] : clients->read()) {
         page.counter("etcd_server_client_requests_total",
-                     "Number of requests, by the API version that the client reports.", number(requests),
+                     "Number of requests, by the API version that the client reports.", requests,
                      {{"client_api_version", version}, {"type", type}});
       }
     }
     page.counter("etcd_server_health_success", "Number of successful health checks with /health.",
-                 number(health_successes_.load()));
+                 health_successes_.load());
     page.counter("etcd_server_health_failures", "Number of failed health checks with /health.",
-                 number(health_failures_.load()));
+                 health_failures_.load());
   }
 
   void add_checks(MetricsPage& page) {
     std::lock_guard lock(checks_mutex_);
     for (const auto& [check, results] : checks_) {
       page.gauge("etcd_server_healthcheck",
-                 "Whether a check of /livez or /readyz passed the last time: 1 or 0.",
-                 results.last_passed ? 1 : 0, {{"name", check.second}, {"type", check.first}});
+                 "Whether a check of /livez or /readyz passed the last time: 1 or 0.", results.last_passed,
+                 {{"name", check.second}, {"type", check.first}});
     }
     for (const auto& [check, results] : checks_) {
       for (const bool passed : {false, true}) {
         page.counter(
             "etcd_server_healthchecks_total", "Number of checks of /livez and /readyz, by result.",
-            number(passed ? results.passed : results.failed),
+            passed ? results.passed : results.failed,
             {{"name", check.second}, {"status", passed ? "success" : "error"}, {"type", check.first}});
       }
     }

@@ -13,9 +13,10 @@
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
-#include "libkv/api/monitoring/latency_histogram.h"
+#include "libkv/api/monitoring/metrics_page.h"
 #include "libkv/rpc/server.h"
 
 namespace kv::api {
@@ -27,9 +28,9 @@ class MethodCounters final : public rpc::MethodObserver {
 
   explicit MethodCounters(std::string_view path);
 
-  void started() override { count(started_); }
-  void received() override { count(received_); }
-  void sent() override { count(sent_); }
+  void started() override { count(calls_started); }
+  void received() override { count(messages_received); }
+  void sent() override { count(messages_sent); }
   void handled(rpc::Code code, std::chrono::nanoseconds took) override {
     count(handled_.at(static_cast<std::size_t>(code)));
     if (!waits_for_clients_) took_.observe(took);
@@ -43,9 +44,6 @@ class MethodCounters final : public rpc::MethodObserver {
   /// "bidi_stream".
   [[nodiscard]] std::string_view type() const;
 
-  [[nodiscard]] std::uint64_t calls_started() const { return started_.load(std::memory_order_relaxed); }
-  [[nodiscard]] std::uint64_t messages_received() const { return received_.load(std::memory_order_relaxed); }
-  [[nodiscard]] std::uint64_t messages_sent() const { return sent_.load(std::memory_order_relaxed); }
   [[nodiscard]] std::uint64_t calls_handled(rpc::Code code) const {
     return handled_.at(static_cast<std::size_t>(code)).load(std::memory_order_relaxed);
   }
@@ -57,15 +55,16 @@ class MethodCounters final : public rpc::MethodObserver {
     return success ? succeeded_ : failed_;
   }
 
+  std::atomic<std::uint64_t> calls_started = 0;
+  std::atomic<std::uint64_t> messages_received = 0;
+  std::atomic<std::uint64_t> messages_sent = 0;
+
  private:
   static void count(std::atomic<std::uint64_t>& counter) { counter.fetch_add(1, std::memory_order_relaxed); }
 
   const google::protobuf::MethodDescriptor& definition_;
   const bool waits_for_clients_;  // for a lock or an election, so the duration says nothing about the server
   const std::string request_type_;
-  std::atomic<std::uint64_t> started_ = 0;
-  std::atomic<std::uint64_t> received_ = 0;
-  std::atomic<std::uint64_t> sent_ = 0;
   std::array<std::atomic<std::uint64_t>, kCodes> handled_{};  // indexed by status code
   LatencyHistogram took_{LatencyHistogram::go_default()};
   LatencyHistogram succeeded_;
@@ -81,39 +80,57 @@ class CallCounters {
 
   /// In the order of registration.
   [[nodiscard]] const std::vector<std::unique_ptr<MethodCounters>>& methods() const { return methods_; }
-  [[nodiscard]] std::uint64_t bytes_received() const {
-    return bytes_received_.load(std::memory_order_relaxed);
-  }
-  [[nodiscard]] std::uint64_t bytes_sent() const { return bytes_sent_.load(std::memory_order_relaxed); }
   [[nodiscard]] std::uint64_t connections_open() const {
     // A connection may be closed between the two calls.
     const std::uint64_t closed = connections(rpc::ConnectionEvent::kClosed);
     return connections(rpc::ConnectionEvent::kOpened) - closed;
-  }
-  [[nodiscard]] std::uint64_t connections_refused() const {
-    return connections(rpc::ConnectionEvent::kRefused);
-  }
-  /// Those that were refused because there were too many from the same address.
-  [[nodiscard]] std::uint64_t addresses_refused() const {
-    return connections(rpc::ConnectionEvent::kAddressRefused);
   }
   /// By the name of the limit. Has only those that were reached.
   [[nodiscard]] std::map<std::string, std::uint64_t> limits_reached() const {
     const std::lock_guard lock(limits_mutex_);
     return limits_;
   }
-
- private:
   [[nodiscard]] std::uint64_t connections(rpc::ConnectionEvent event) const {
     return connections_.at(static_cast<std::size_t>(event)).load();
   }
 
+  std::atomic<std::uint64_t> bytes_received = 0;
+  std::atomic<std::uint64_t> bytes_sent = 0;
+
+ private:
   std::vector<std::unique_ptr<MethodCounters>> methods_;
-  std::atomic<std::uint64_t> bytes_received_ = 0;
-  std::atomic<std::uint64_t> bytes_sent_ = 0;
   std::array<std::atomic<std::uint64_t>, 4> connections_{};  // indexed by rpc::ConnectionEvent
   mutable std::mutex limits_mutex_;                          // guards limits_
   std::map<std::string, std::uint64_t> limits_;
+};
+
+/// Counts requests by the API version that the client reports.
+/// Clients choose the version text freely. To limit the number of time series, only the first kVersionsMax
+/// versions are counted separately; later ones and long ones are counted as "other". Thread-safe. Counting
+/// takes no lock, except for the first request of a new version.
+class ClientVersions {
+ public:
+  ClientVersions() { add(kOther); }
+
+  /// An empty version is counted as "unknown".
+  void count(std::string_view version);
+  [[nodiscard]] std::vector<std::pair<std::string, std::uint64_t>> read() const;
+
+ private:
+  static constexpr std::string_view kOther = "other";
+  static constexpr std::size_t kVersionsMax = 16;
+  static constexpr std::size_t kVersionBytesMax = 32;
+
+  struct Slot {
+    std::string version;  // never changes once the slot is in use
+    std::atomic<std::uint64_t> requests = 0;
+  };
+  [[nodiscard]] Slot* find(std::string_view version);
+  Slot& add(std::string_view version);
+
+  std::array<Slot, kVersionsMax> slots_;
+  std::atomic<std::size_t> used_ = 0;
+  std::mutex adding_;  // guards the slots from used_ on
 };
 
 }  // namespace kv::api

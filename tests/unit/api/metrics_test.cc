@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "libkv/api/call/client_versions.h"
-#include "libkv/api/monitoring/latency_histogram.h"
+#include "libkv/api/monitoring/call_counters.h"
+#include "libkv/api/monitoring/metrics_page.h"
 #include "tests/unit/api/fake_member.h"
 
 namespace kv::api {

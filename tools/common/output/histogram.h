@@ -1,5 +1,5 @@
 // A histogram with log-linear buckets: quantiles have a bounded relative error, and memory usage is constant.
-// Metrics use libkv/api/monitoring/latency_histogram.h instead: it has the few, exact buckets that Prometheus
+// Metrics use libkv/api/monitoring/metrics_page.h instead: it has the few, exact buckets that Prometheus
 // expects from etcd, and is updated by many threads.
 #pragma once
 

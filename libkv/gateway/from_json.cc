@@ -1,13 +1,10 @@
 #include <google/protobuf/descriptor.h>
 
-#include <boost/json/parse_options.hpp>
-#include <boost/json/stream_parser.hpp>
 #include <cstdint>
-#include <limits>
-#include <optional>
 
 #include "libkv/gateway/json.h"
 #include "libraft/base/base64.h"
+#include "libraft/base/result.h"
 #include "libraft/base/units.h"
 
 namespace kv::gateway {
@@ -20,23 +17,8 @@ using google::protobuf::Reflection;
 using ReadResult = std::expected<void, JsonError>;
 
 std::string_view kind_name(const json::value& value) {
-  switch (value.kind()) {
-    case json::kind::null:
-      return "null";
-    case json::kind::bool_:
-      return "bool";
-    case json::kind::int64:
-    case json::kind::uint64:
-    case json::kind::double_:
-      return "number";
-    case json::kind::string:
-      return "string";
-    case json::kind::array:
-      return "array";
-    case json::kind::object:
-      return "object";
-  }
-  return "value";
+  if (value.is_number()) return "number";
+  return json::to_string(value.kind());
 }
 
 /// Uses the error texts of Go's encoding/json, as etcd does.
@@ -82,7 +64,7 @@ class Reader {
     for (const auto& [name, field_value] : value.get_object()) {
       const FieldDescriptor* const found = find({name.data(), name.size()});
       if (found == nullptr || field_value.is_null()) continue;
-      if (auto read = field(*found, field_value); !read) return read;
+      RETURN_IF_ERROR(field(*found, field_value));
     }
     return {};
   }
@@ -103,7 +85,7 @@ class Reader {
     if (!field.is_repeated()) return read_single(field, value);
     if (!value.is_array()) return unmarshal_error(kind_name(value), "[]json.RawMessage");
     for (const json::value& element : value.get_array()) {
-      if (auto read = read_single(field, element); !read) return read;
+      RETURN_IF_ERROR(read_single(field, element));
     }
     return {};
   }
@@ -146,9 +128,8 @@ class Reader {
 
   template <class Number, class Setter>
   ReadResult number(const FieldDescriptor& field, const json::value& value, Setter set, Setter add) {
-    const auto read = read_number<Number>(value);
-    if (!read) return std::unexpected(read.error());
-    return store(field, set, add, *read);
+    ASSIGN_OR_RETURN(const Number read, read_number<Number>(value));
+    return store(field, set, add, read);
   }
 
   ReadResult text(const FieldDescriptor& field, const json::value& value) {
@@ -179,20 +160,14 @@ class Reader {
   }
 
   ReadResult enumerator(const FieldDescriptor& field, const json::value& value) {
-    int number = 0;
-    if (value.is_string()) {
-      const std::string name(value.get_string().data(), value.get_string().size());
-      const auto* const known = field.enum_type()->FindValueByName(name);
-      if (known == nullptr) {
-        return std::unexpected("unknown value \"" + name + "\" for enum " + go_enum_name(field));
-      }
-      number = known->number();
-    } else {
-      const auto read = read_number<std::int32_t>(value);
-      if (!read) return std::unexpected(read.error());
-      number = *read;
+    if (!value.is_string())
+      return number<std::int32_t>(field, value, &Reflection::SetEnumValue, &Reflection::AddEnumValue);
+    const std::string name(value.get_string().data(), value.get_string().size());
+    const auto* const known = field.enum_type()->FindValueByName(name);
+    if (known == nullptr) {
+      return std::unexpected("unknown value \"" + name + "\" for enum " + go_enum_name(field));
     }
-    return store(field, &Reflection::SetEnumValue, &Reflection::AddEnumValue, number);
+    return store(field, &Reflection::SetEnumValue, &Reflection::AddEnumValue, known->number());
   }
 
   /// Go joins the names of nested types with an underscore: "etcdserverpb.RangeRequest_SortOrder".

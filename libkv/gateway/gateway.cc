@@ -1,12 +1,23 @@
 #include "libkv/gateway/gateway.h"
 
+#include <google/protobuf/descriptor.h>
+
+#include <atomic>
+#include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
+#include <deque>
 #include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
 #include <utility>
 
-#include "libkv/gateway/errors.h"
-#include "libkv/gateway/gateway_call.h"
+#include "libkv/gateway/json_stream.h"
+#include "libkv/gateway/request_reader.h"
 #include "libkv/gateway/routes.h"
 #include "libkv/rpc/http/http_text.h"
+#include "libkv/rpc/limits.h"
+#include "libkv/rpc/server.h"
 
 namespace kv::gateway {
 namespace {
@@ -14,6 +25,7 @@ namespace {
 using google::protobuf::MethodDescriptor;
 using rpc::Code;
 using rpc::HttpRequest;
+using HttpAnswer = std::function<void(rpc::HttpResponse)>;
 
 constexpr std::string_view kMetadataPrefix = "grpc-metadata-";
 
@@ -37,22 +49,328 @@ rpc::Metadata metadata_of(const rpc::Metadata& headers) {
   return metadata;
 }
 
+/// The HTTP status for a gRPC status code.
+int http_status(Code code) {
+  switch (code) {
+    case Code::kOk:
+      return 200;
+    case Code::kCancelled:
+      return 408;
+    case Code::kInvalidArgument:
+    case Code::kFailedPrecondition:
+    case Code::kOutOfRange:
+      return 400;
+    case Code::kDeadlineExceeded:
+      return 504;
+    case Code::kNotFound:
+      return 404;
+    case Code::kAlreadyExists:
+    case Code::kAborted:
+      return 409;
+    case Code::kPermissionDenied:
+      return 403;
+    case Code::kUnauthenticated:
+      return 401;
+    case Code::kResourceExhausted:
+      return 429;
+    case Code::kUnimplemented:
+      return 501;
+    case Code::kUnavailable:
+      return 503;
+    case Code::kUnknown:
+    case Code::kInternal:
+    case Code::kDataLoss:
+      return 500;
+  }
+  return 500;
+}
+
+/// A response {"error":…,"message":…,"code":…} with the HTTP status for the code.
+rpc::HttpResponse error_page(const rpc::Status& status) {
+  const boost::json::object body{
+      {"error", status.message}, {"message", status.message}, {"code", static_cast<int>(status.code)}};
+  return {.status = http_status(status.code),
+          .content_type = "application/json",
+          .body = boost::json::serialize(body),
+          .headers = {}};
+}
+
+/// The line that ends a stream after some responses were sent.
+std::string error_line(const rpc::Status& status) {
+  const int http = http_status(status.code);
+  const boost::json::object error{{"grpc_code", static_cast<int>(status.code)},
+                                  {"http_code", http},
+                                  {"message", status.message},
+                                  {"http_status", rpc::http_reason(http)}};
+  return boost::json::serialize(boost::json::object{{"error", error}});
+}
+
+/// etcd's gateway copies this header from the gRPC response that it receives itself.
+constexpr std::pair<const char*, const char*> kGrpcHeader{"Grpc-Metadata-Content-Type", "application/grpc"};
+
+/// Larger responses are converted to JSON by the thread that produces them, which may take long. Smaller ones
+/// come from threads that have no time for it, and are converted by the connection's thread.
+constexpr std::size_t kSmallMessageBytes = 64U << 10U;
+
+/// So many requests are read at a time. If one of the first ones of a whole body is malformed, none is
+/// served.
+constexpr std::size_t kRequestsAtOnce = 1024;
+
+rpc::Status unconvertible() {
+  return {rpc::Code::kInternal, "kvd: the request was served, but its response cannot be converted to JSON"};
+}
+
+rpc::HttpResponse success(std::string body) {
+  return {.content_type = "application/json", .body = std::move(body), .headers = {kGrpcHeader}};
+}
+
+/// Runs a request as a call of the gRPC handler that is registered for the method.
+/// Thread-safe like rpc::ServerCall, except that it must be created and run on the connection's thread.
+class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from_this<GatewayCall> {
+ public:
+  /// Malformed requests have the same codes as in etcd.
+  /// `method` must outlive the call.
+  GatewayCall(const rpc::Method& method, const MethodDescriptor& types, const HttpRequest& request,
+              HttpAnswer answer, std::size_t message_bytes_max)
+      : method_(method),
+        types_(types),
+        exchange_(request.exchange),
+        answer_(std::move(answer)),
+        metadata_(metadata_of(request.headers)),
+        client_(request.client),
+        reader_(*types_.input_type(), message_bytes_max,
+                types_.client_streaming() ? rpc::Code::kUnknown : rpc::Code::kInvalidArgument) {}
+
+  /// Passes the client's messages to the handler, then signals their end. See rpc::HttpRequest.
+  void run(std::string_view body, bool body_continues) {
+    reader_.add(body, !body_continues);
+    read_requests();
+    if (refusal_) return answer_(error_page(*refusal_));
+    const auto self = shared_from_this();
+    began_ = Clock::now();
+    method_.observer->started();
+    exchange_->on_closed([this, self] {
+      cancelled_.store(true, std::memory_order_release);
+      end_call(rpc::Code::kCancelled);
+    });
+    if (!types_.client_streaming() && requests_.empty()) requests_.emplace_back();  // the body is empty
+    if (method_.unary) {
+      method_.observer->received();
+      return method_.unary(self, std::exchange(requests_, {}).front());
+    }
+    handler_ = method_.stream(self);
+    if (body_continues) {
+      exchange_->read_body([this, self](std::string_view piece, bool is_last) {
+        reader_.add(piece, is_last);
+        is_drained_ = false;
+        pass_requests();
+      });
+    }
+    pass_requests();
+  }
+
+  [[nodiscard]] std::string_view path() const override { return method_.path; }
+  [[nodiscard]] const rpc::Metadata& metadata() const override { return metadata_; }
+  /// The gateway has no deadlines.
+  [[nodiscard]] std::optional<Clock::time_point> deadline() const override { return std::nullopt; }
+  [[nodiscard]] std::string_view peer() const override { return client_; }
+  /// Certificates do not identify the user of the gateway, as in etcd.
+  [[nodiscard]] std::string_view certificate_name() const override { return {}; }
+  [[nodiscard]] bool cancelled() const override { return cancelled_.load(std::memory_order_acquire); }
+
+  void send(std::string message) override {
+    if (finished_.load(std::memory_order_acquire)) return;
+    posted_bytes_ += message.size();
+    post_urgent([self = shared_from_this(), message = std::move(message)] {
+      self->posted_bytes_ -= message.size();
+      self->write(message);
+    });
+  }
+
+  void finish(rpc::Status status) override {
+    if (finished_.exchange(true)) return;
+    post_urgent([self = shared_from_this(), status = std::move(status)] { self->end(status); });
+  }
+
+  void reply(std::string message) override {
+    if (finished_.exchange(true)) return;
+    response_bytes_ = message.size();
+    if (message.size() > kSmallMessageBytes && !types_.server_streaming()) {
+      // Shared because a posted task must be copyable.
+      const auto json = std::make_shared<std::expected<std::string, rpc::Status>>(response_json(message));
+      return post_urgent([self = shared_from_this(), json] { self->send_whole_response(std::move(*json)); });
+    }
+    post_urgent([self = shared_from_this(), message = std::move(message)] {
+      if (self->types_.server_streaming()) {
+        self->write(message);
+        self->end({});
+      } else {
+        self->send_whole_response(self->response_json(message));
+      }
+    });
+  }
+
+  void reply_in_pieces(const std::shared_ptr<rpc::ResponsePieces>& pieces) override {
+    if (finished_.exchange(true)) return;
+    response_bytes_ = pieces->size();
+    post_urgent([this, self = shared_from_this(), pieces] {
+      if (ended_) return;
+      method_.observer->sent();
+      begin();
+      write_next_piece(pieces, std::make_shared<JsonStream>(*types_.output_type(), pieces->size()));
+    });
+  }
+
+  void finish_at_limit(std::string_view limit, rpc::Status status) override {
+    exchange_->report_limit(limit);
+    finish(std::move(status));
+  }
+
+  void post_urgent(std::function<void()> work) override { exchange_->post_urgent(std::move(work)); }
+  [[nodiscard]] bool congested() const override { return exchange_->congested(); }
+
+  void pause_requests(bool paused) override {
+    if (std::exchange(is_paused_, paused) && !paused)
+      post_urgent([self = shared_from_this()] { self->pass_requests(); });
+  }
+
+  void post(std::function<void()> work) override { exchange_->post(std::move(work)); }
+  void post_slow(std::function<void()> work) override { exchange_->post_slow(std::move(work)); }
+  [[nodiscard]] std::size_t queued_bytes() const override {
+    return posted_bytes_.load(std::memory_order_relaxed) + exchange_->queued_bytes();
+  }
+
+ private:
+  /// After an error, the text is incomplete, so that no client takes it for a response.
+  void write_next_piece(const std::shared_ptr<rpc::ResponsePieces>& pieces,
+                        const std::shared_ptr<JsonStream>& json) {
+    exchange_->post_next_piece([this, self = shared_from_this(), pieces, json] {
+      const auto piece = pieces->next(rpc::kPieceBytes);
+      auto text = piece ? json->convert(*piece) : std::nullopt;
+      rpc::Status status;
+      if (text) {
+        exchange_->write(std::move(*text));
+        if (!json->is_complete()) return write_next_piece(pieces, json);
+      } else {
+        status = piece ? unconvertible() : piece.error();
+      }
+      post_urgent([self, status] { self->end(status); });
+    });
+  }
+
+  [[nodiscard]] std::expected<std::string, rpc::Status> response_json(const std::string& message) const {
+    auto json = to_json(*types_.output_type(), message);
+    if (!json) return std::unexpected(unconvertible());
+    return std::move(*json);
+  }
+
+  // The following functions run on the connection's thread.
+  /// Methods with one request ignore the text after it.
+  void read_requests() {
+    while (!is_drained_ && !refusal_ && requests_.size() < kRequestsAtOnce) {
+      auto request = reader_.next();
+      if (!request) {
+        if (request.error().code == rpc::Code::kResourceExhausted) exchange_->report_limit("message_size");
+        refusal_ = std::move(request.error());
+        return;
+      }
+      is_drained_ = !*request || !types_.client_streaming();
+      if (*request) requests_.push_back(std::move(**request));
+    }
+  }
+
+  void pass_requests() {
+    const auto may_pass = [this] {
+      return handler_ && !is_paused_ && !finished_.load(std::memory_order_acquire);
+    };
+    if (requests_.empty()) read_requests();
+    for (; may_pass() && !requests_.empty(); requests_.pop_front()) {
+      method_.observer->received();
+      handler_->on_message(requests_.front());
+    }
+    exchange_->pause_body(!may_pass() || !is_drained_);
+    if (!may_pass()) return;
+    if (refusal_) return finish(*refusal_);
+    if (!is_drained_) return post_urgent([self = shared_from_this()] { self->pass_requests(); });
+    if (reader_.has_ended() && !std::exchange(is_half_closed_, true)) handler_->on_half_close();
+  }
+
+  void write(const std::string& message) {
+    if (ended_) return;
+    const auto json = response_json(message);
+    if (!json) return end(json.error());
+    method_.observer->sent();
+    begin();
+    exchange_->write("{\"result\":" + *json + "}\n");
+  }
+
+  void end(const rpc::Status& status) {
+    if (ended_) return;
+    if (!status.ok() && !begun_) {
+      answer_(error_page(status));
+    } else {
+      begin();
+      if (!status.ok()) exchange_->write(error_line(status));
+      exchange_->end();
+    }
+    end_call(status.code);
+  }
+
+  void send_whole_response(std::expected<std::string, rpc::Status> json) {
+    if (ended_) return;
+    if (!json) return end(json.error());
+    method_.observer->sent();
+    answer_(success(std::move(*json)));
+    end_call(rpc::Code::kOk);
+  }
+
+  void begin() {
+    if (std::exchange(begun_, true)) return;
+    exchange_->begin(success({}));
+  }
+
+  void end_call(rpc::Code code) {
+    if (std::exchange(ended_, true)) return;
+    const auto took = Clock::now() - began_;
+    method_.observer->handled(code, took);
+    if (on_end) on_end(*this, {code, took, response_bytes_});
+    // The handler and this call refer to each other; resetting handler_ ends that.
+    if (const auto handler = std::exchange(handler_, nullptr)) handler->on_done();
+  }
+
+  const rpc::Method& method_;
+  const MethodDescriptor& types_;
+  const std::shared_ptr<rpc::HttpExchange> exchange_;  // shared with the connection
+  const HttpAnswer answer_;
+  const rpc::Metadata metadata_;
+  const std::string client_;
+  std::atomic<bool> cancelled_ = false;
+  std::atomic<bool> finished_ = false;
+  std::atomic<std::size_t> response_bytes_ = 0;  // of a unary call, before it becomes JSON
+  std::atomic<std::size_t> posted_bytes_ =
+      0;  ///< bytes of messages that are posted to the connection's thread
+  // The following members are used on the connection's thread only.
+  Clock::time_point began_;
+  std::unique_ptr<rpc::StreamHandler> handler_;
+  RequestReader reader_;
+  std::deque<std::string> requests_;    // read, but not passed to the handler yet
+  std::optional<rpc::Status> refusal_;  // why the request after them cannot be read
+  bool is_drained_ = false;             // reader_ has no further complete request
+  bool is_paused_ = false;
+  bool is_half_closed_ = false;
+  bool begun_ = false;
+  bool ended_ = false;
+};
+
 void serve(const rpc::Server& server, const GatewayOptions& options, const MethodDescriptor& types,
-           HttpRequest request, const HttpAnswer& answer) {
+           const HttpRequest& request, const HttpAnswer& answer) {
   const std::string path = "/" + types.service()->full_name() + "/" + types.name();
   const rpc::Method* const method = server.find(path);
   if (method == nullptr) {
     return answer(error_page({Code::kUnimplemented, "unknown method " + types.name() + " for service " +
                                                         types.service()->full_name()}));
   }
-  const auto call =
-      std::make_shared<GatewayCall>(GatewayCall::Parts{.method = method,
-                                                       .types = &types,
-                                                       .exchange = std::move(request.exchange),
-                                                       .answer = answer,
-                                                       .metadata = metadata_of(request.headers),
-                                                       .client = std::move(request.client),
-                                                       .message_bytes_max = options.message_bytes_max});
+  const auto call = std::make_shared<GatewayCall>(*method, types, request, answer, options.message_bytes_max);
   call->run(request.body, request.body_continues);
 }
 
@@ -70,7 +388,7 @@ rpc::HttpHandler with_gateway(const rpc::Server& server, GatewayOptions options,
     const MethodDescriptor* const types = find_route(path);
     if (types == nullptr) return answer(plain_error(404));
     if (request.method != "POST") return answer(plain_error(405));
-    serve(server, options, *types, std::move(request), answer);
+    serve(server, options, *types, request, answer);
   };
 }
 

@@ -4,6 +4,7 @@
 
 #include "libkv/rpc/limits.h"
 #include "libraft/socket/endpoint.h"
+#include "libraft/socket/stream.h"
 
 namespace kv::rpc {
 namespace {
@@ -118,7 +119,7 @@ void ClientConnection::flush() {
 }
 
 void ClientConnection::on_ready() {
-  if (options_.tls && transport_->protocol() != "h2") {
+  if (options_.tls && transport_->stream().protocol() != "h2") {
     return disconnect({Code::kUnavailable, name_ + ": the server does not speak HTTP/2 (ALPN)"});
   }
   loop_.flush_soon(*this);

@@ -64,8 +64,7 @@ void GrpcCall::open(RequestHead& head) {
   if (!method_.stream) return;
   server_->set_share(*this, {.kind = OutputShare::Kind::kStream});
   handler_ = method_.stream(shared_from_this());
-  if (finished_ && handler_)
-    worker.loop().at_turn_end(shared_from_this());  // the factory has refused the call
+  if (finished_ && handler_) end_handler();  // the factory has refused the call
 }
 
 // The following functions are thread-safe.
@@ -369,12 +368,14 @@ void GrpcCall::mark_finished(Code code) {
   method_.observer->handled(code, took);
   if (on_end) on_end(*this, {code, took, response_bytes_});
   if (method_.unary) server_->worker().on_unary_finished();
-  if (handler_) server_->worker().loop().at_turn_end(shared_from_this());
+  if (handler_) end_handler();
 }
 
-void GrpcCall::at_turn_end() {
-  handler_->on_done();
-  handler_.reset();
+void GrpcCall::end_handler() {
+  server_->worker().loop().at_turn_end([self = shared_from_this()] {
+    self->handler_->on_done();
+    self->handler_.reset();
+  });
 }
 
 bool GrpcCall::submit_trailers() {

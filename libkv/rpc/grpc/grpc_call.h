@@ -29,7 +29,6 @@ void send_trailers_only(H2Session& session, std::int32_t id, const Status& statu
 class GrpcCall final : public ServerCall,
                        public InboxReceiver,
                        public ServerStream,
-                       public EndOfTurnTask,
                        public Timer,
                        public std::enable_shared_from_this<GrpcCall> {
  public:
@@ -78,8 +77,6 @@ class GrpcCall final : public ServerCall,
   void run(Work&& work) override;
   // Timer
   void on_timer() override;
-  // EndOfTurnTask
-  void at_turn_end() override;
 
   [[nodiscard]] bool is_over() const { return finished_ || server_ == nullptr; }
   void pass_to_loop(InboxItem&& item);
@@ -103,6 +100,7 @@ class GrpcCall final : public ServerCall,
   void on_piece(std::shared_ptr<ResponsePieces> pieces, std::expected<std::string, Status> piece);
   void finish_on_loop(Status status);
   void mark_finished(Code code);
+  void end_handler();
 
   // Not changed after open().
   const Method& method_;

@@ -165,7 +165,7 @@ void Loop::run_next_turn() {
 
 void Loop::end_turn() {
   while (!end_of_turn_tasks_.empty() || !due_.empty()) {
-    for (const auto& task : std::exchange(end_of_turn_tasks_, {})) task->at_turn_end();
+    for (const auto& task : std::exchange(end_of_turn_tasks_, {})) task();
     flushing_.swap(due_);
     for (const auto& flushable : flushing_) {
       flushable->flush_due_ = false;

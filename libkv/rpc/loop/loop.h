@@ -9,6 +9,7 @@
 #include <mutex>
 #include <span>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -107,13 +108,6 @@ class Flushable : public std::enable_shared_from_this<Flushable> {
   bool next_turn_due_ = false;
 };
 
-/// A task for the end of a turn, when no other function of the object is on the call stack.
-class EndOfTurnTask {
- public:
-  virtual ~EndOfTurnTask() = default;
-  virtual void at_turn_end() = 0;
-};
-
 /// An event loop. A turn is the processing of one event: a ready socket, a timer, or the messages in the
 /// inbox. Output is sent at the end of a turn, so that many responses need only one system call. start(),
 /// stop(), inbox() and context() are thread-safe; all other functions may only be called during a turn.
@@ -154,7 +148,8 @@ class Loop {
   void flush_soon(Flushable& target);
   /// Flushes `target` in a turn of its own, after other connections had theirs.
   void flush_next_turn(Flushable& target);
-  void at_turn_end(std::shared_ptr<EndOfTurnTask> task) { end_of_turn_tasks_.push_back(std::move(task)); }
+  /// Runs `task` when no other function of its object is on the call stack.
+  void at_turn_end(Work task) { end_of_turn_tasks_.push_back(std::move(task)); }
   /// Keeps `object` alive until the end of the turn, because its functions may be on the call stack.
   void retire(std::shared_ptr<void> object) { retired_.push_back(std::move(object)); }
 
@@ -181,7 +176,7 @@ class Loop {
   std::vector<std::shared_ptr<Flushable>> due_;
   std::vector<std::shared_ptr<Flushable>> flushing_;
   std::deque<std::shared_ptr<Flushable>> next_turn_;
-  std::vector<std::shared_ptr<EndOfTurnTask>> end_of_turn_tasks_;
+  std::vector<Work> end_of_turn_tasks_;
   std::vector<std::shared_ptr<void>> retired_;
   std::vector<char> input_;
   std::string output_;

@@ -120,16 +120,4 @@ void Transport::fail(std::string_view reason) {
   std::exchange(events_, nullptr)->on_closed(reason);
 }
 
-std::string_view Transport::protocol() const {
-  return stream_->protocol();
-}
-
-bool Transport::has_tls() const {
-  return stream_->has_tls();
-}
-
-std::string Transport::certificate_name() const {
-  return stream_->certificate_name();
-}
-
 }  // namespace kv::rpc

@@ -57,12 +57,8 @@ class Transport final : public std::enable_shared_from_this<Transport> {
   void limit_unsent_bytes(int bytes);
   /// Closes the connection. No further events are reported.
   void close();
-  /// The protocol that ALPN has chosen; empty if there is none. Like certificate_name(), it is known from
-  /// on_ready() until close().
-  [[nodiscard]] std::string_view protocol() const;
-  [[nodiscard]] bool has_tls() const;
-  /// The common name of the peer's verified certificate; empty if there is none.
-  [[nodiscard]] std::string certificate_name() const;
+  /// The protocol that ALPN has chosen and the peer's certificate are known from on_ready() until close().
+  [[nodiscard]] raft::Stream& stream() const { return *stream_; }
 
  private:
   using error_code = boost::system::error_code;

@@ -5,6 +5,7 @@
 #include "libkv/rpc/http2/h2_server.h"
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/server/server_worker.h"
+#include "libraft/socket/stream.h"
 
 namespace kv::rpc {
 namespace {
@@ -29,13 +30,14 @@ void ServerConnection::start() {
 }
 
 void ServerConnection::on_ready() {
-  const std::string_view chosen = transport_->protocol();
+  const std::string_view chosen = transport_->stream().protocol();
   if (chosen == "h2" || chosen == "http/1.1") start_protocol(chosen == "h2");
 }
 
 Remote ServerConnection::remote() const {
-  return {
-      .address = peer_, .certificate_name = transport_->certificate_name(), .has_tls = transport_->has_tls()};
+  return {.address = peer_,
+          .certificate_name = transport_->stream().certificate_name(),
+          .has_tls = transport_->stream().has_tls()};
 }
 
 void ServerConnection::start_protocol(bool is_http2) {

@@ -4,7 +4,6 @@
 
 #include "libkv/rpc/client/client_call.h"
 #include "libkv/rpc/client/client_connection.h"
-#include "libkv/rpc/client/client_loop.h"
 #include "libkv/rpc/client/client_socket.h"
 #include "libkv/rpc/loop/transport.h"
 #include "libraft/socket/stream.h"
@@ -19,8 +18,7 @@ class ChannelImpl final : public Channel {
  public:
   explicit ChannelImpl(std::shared_ptr<ClientConnection> connection) : connection_(std::move(connection)) {}
   ~ChannelImpl() override {
-    static_cast<void>(
-        connection_->inbox()->push(nullptr, Work([connection = connection_] { connection->release(); })));
+    connection_->inbox()->post([connection = connection_] { connection->release(); });
   }
 
   void unary(std::string_view path, std::string request, CallOptions options,
@@ -30,8 +28,18 @@ class ChannelImpl final : public Channel {
   UnaryResult call(std::string_view path, std::string request, CallOptions options) override {
     return cancellable_call(path, std::move(request), std::move(options), {});
   }
+
   UnaryResult cancellable_call(std::string_view path, std::string request, CallOptions options,
-                               const std::stop_token& stop) override;
+                               const std::stop_token& stop) override {
+    std::promise<UnaryResult> promise;
+    auto result = promise.get_future();
+    const auto done = [&promise](UnaryResult outcome) { promise.set_value(std::move(outcome)); };
+    const auto started =
+        start({std::string(path), std::move(options), std::move(request), done, std::nullopt});
+    const std::stop_callback cancel(stop, [&started] { started->cancel(); });
+    return result.get();
+  }
+
   std::shared_ptr<ClientStream> stream(std::string_view path, CallOptions options,
                                        StreamEvents events) override {
     return start({std::string(path), std::move(options), {}, nullptr, std::move(events)});
@@ -49,16 +57,6 @@ class ChannelImpl final : public Channel {
   std::shared_ptr<ClientConnection> connection_;  // shared with the event loop and with calls
 };
 
-UnaryResult ChannelImpl::cancellable_call(std::string_view path, std::string request, CallOptions options,
-                                          const std::stop_token& stop) {
-  std::promise<UnaryResult> promise;
-  auto result = promise.get_future();
-  const auto done = [&promise](UnaryResult outcome) { promise.set_value(std::move(outcome)); };
-  const auto started = start({std::string(path), std::move(options), std::move(request), done, std::nullopt});
-  const std::stop_callback cancel(stop, [&started] { started->cancel(); });
-  return result.get();
-}
-
 /// Waits for the server's SETTINGS frame. The error says why it did not arrive.
 raft::Result<void> wait_until_ready(ClientConnection& connection, std::future<bool> ready,
                                     const std::string& where, SteadyClock::time_point limit) {
@@ -70,7 +68,7 @@ raft::Result<void> wait_until_ready(ClientConnection& connection, std::future<bo
     connection.disconnect({Code::kUnavailable, "the server did not respond in time"});
     reason.set_value(connection.lost_status().message);
   };
-  if (!connection.inbox()->push(nullptr, Work(give_up))) reason.set_value("the client loop has ended");
+  if (!connection.inbox()->post(give_up)) reason.set_value("the client loop has ended");
   return raft::fail(raft::ErrorCode::kUnavailable, where, text.get());
 }
 
@@ -90,7 +88,7 @@ raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, c
     client_loop.add(connection);
     connection->start();
   };
-  if (!client_loop.loop().inbox()->push(nullptr, Work(start))) {
+  if (!client_loop.loop().inbox()->post(start)) {
     return raft::fail(raft::ErrorCode::kCancelled, where, "the client loop has ended");
   }
   RETURN_IF_ERROR(wait_until_ready(*connection, std::move(future), where, limit));
@@ -98,6 +96,10 @@ raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, c
 }
 
 }  // namespace
+
+std::unique_ptr<ClientLoop> ClientLoop::create() {
+  return std::make_unique<ClientLoopImpl>();
+}
 
 raft::Result<std::shared_ptr<Channel>> Channel::connect(ClientLoop& loop, ChannelOptions options) {
   const auto connect_limit = SteadyClock::now() + options.connect_timeout;

@@ -11,42 +11,31 @@
 #include "libkv/rpc/grpc/grpc_frame.h"
 #include "libkv/rpc/http/request_head.h"
 #include "libkv/rpc/http2/server_stream.h"
-#include "libkv/rpc/loop/inbox.h"
 #include "libkv/rpc/loop/loop.h"
-#include "libkv/rpc/loop/timer_wheel.h"
 #include "libkv/rpc/server.h"
-#include "libkv/rpc/server/registry.h"
 
 namespace kv::rpc {
 
 class H2Server;
-class H2Session;
 struct ConnectionInfo;
 
 /// The status of calls that are refused or aborted because the server stops.
 Status server_stopped();
 /// Refuses a request with a single HEADERS frame that contains the status (a Trailers-Only response).
 void send_trailers_only(H2Session& session, std::int32_t id, const Status& status);
-/// Refuses a request whose HTTP method is not POST.
-void send_method_not_allowed(H2Session& session, std::int32_t id);
 
 /// The methods of ServerCall are thread-safe, and may be called after the stream was closed. Everything else
 /// is used on the event loop's thread only, and not after on_closed().
 class GrpcCall final : public ServerCall,
                        public InboxReceiver,
                        public ServerStream,
-                       public EndOfTurnTask,
                        public Timer,
                        public std::enable_shared_from_this<GrpcCall> {
  public:
   using Clock = std::chrono::steady_clock;
 
   GrpcCall(H2Server& server, const Method& method);
-  ~GrpcCall() override;
 
-  /// Takes the call's data from `head` and starts the handler. The stream must have been added to its
-  /// StreamTable.
-  void open(RequestHead& head);
   // ServerCall: thread-safe.
   [[nodiscard]] std::string_view path() const override { return method_.path; }
   [[nodiscard]] const Metadata& metadata() const override { return metadata_; }
@@ -56,7 +45,7 @@ class GrpcCall final : public ServerCall,
   [[nodiscard]] bool cancelled() const override { return cancelled_.load(std::memory_order_relaxed); }
   void send(std::string message) override;
   void send_parts(std::vector<std::shared_ptr<const std::string>> parts) override;
-  void finish(Status status) override;
+  void finish(Status status) override { pass_to_loop(std::move(status)); }
   void reply(std::string message) override;
   void reply_in_pieces(const std::shared_ptr<ResponsePieces>& pieces) override;
   void finish_at_limit(std::string_view limit, Status status) override;
@@ -72,6 +61,7 @@ class GrpcCall final : public ServerCall,
 
  private:
   // ServerStream
+  void open(RequestHead& head) override;
   void on_data(std::string_view bytes) override;
   void on_peer_end() override;
   void on_closed() override;
@@ -87,8 +77,6 @@ class GrpcCall final : public ServerCall,
   void run(Work&& work) override;
   // Timer
   void on_timer() override;
-  // EndOfTurnTask
-  void at_turn_end() override;
 
   [[nodiscard]] bool is_over() const { return finished_ || server_ == nullptr; }
   void pass_to_loop(InboxItem&& item);
@@ -98,8 +86,8 @@ class GrpcCall final : public ServerCall,
   std::size_t read_messages(std::string_view bytes);
   void hold_input();
   [[nodiscard]] bool hold(std::size_t bytes);
-  bool handle_frame(const FrameReader::Frame& frame);
-  bool decompress_and_dispatch(std::string_view compressed);
+  void handle_frame(const FrameReader::Frame& frame);
+  void decompress_and_dispatch(std::string_view compressed);
   void dispatch(std::string_view message);
   void end_of_requests();
   [[nodiscard]] bool must_pause_input() const;
@@ -112,7 +100,7 @@ class GrpcCall final : public ServerCall,
   void on_piece(std::shared_ptr<ResponsePieces> pieces, std::expected<std::string, Status> piece);
   void finish_on_loop(Status status);
   void mark_finished(Code code);
-  void submit_headers();
+  void end_handler();
 
   // Not changed after open().
   const Method& method_;

@@ -1,5 +1,7 @@
 #include "libkv/rpc/http/http_exchange.h"
 
+#include <algorithm>
+
 #include "libkv/rpc/limits.h"
 
 namespace kv::rpc {
@@ -7,9 +9,9 @@ namespace kv::rpc {
 // Posted functions must be copyable, so they hold their data by shared_ptr.
 
 void HttpExchangeImpl::with_writer(std::function<void(HttpResponseWriter&)> work) {
-  static_cast<void>(inbox_->push(nullptr, Work([self = shared_from_this(), work = std::move(work)] {
-                                   if (self->writer_ != nullptr) work(*self->writer_);
-                                 })));
+  inbox_->post([self = shared_from_this(), work = std::move(work)] {
+    if (self->writer_ != nullptr) work(*self->writer_);
+  });
 }
 
 void HttpExchangeImpl::answer(HttpResponse response) {
@@ -28,7 +30,10 @@ void HttpExchangeImpl::begin(HttpResponse head) {
 
 void HttpExchangeImpl::write(std::string piece) {
   queued_bytes_ += piece.size();
-  with_writer([piece = std::move(piece)](HttpResponseWriter& writer) { writer.stream(piece, piece.size()); });
+  with_writer([this, piece = std::move(piece)](HttpResponseWriter& writer) {
+    streamed_ += piece.size();
+    writer.stream(piece);
+  });
 }
 
 void HttpExchangeImpl::end() {
@@ -48,7 +53,9 @@ void HttpExchangeImpl::post_next_piece(std::function<void()> work) {
 }
 
 void HttpExchangeImpl::on_sent(std::size_t bytes) {
-  queued_bytes_ -= bytes;
+  const std::size_t counted = std::min(bytes, streamed_);
+  streamed_ -= counted;
+  queued_bytes_ -= counted;
   make_next_piece();
 }
 
@@ -74,7 +81,7 @@ void HttpExchangeImpl::on_body(std::string_view piece, bool is_last) {
 }
 
 void HttpExchangeImpl::post_urgent(std::function<void()> work) {
-  static_cast<void>(inbox_->push(shared_from_this(), UrgentWork{std::move(work)}));
+  inbox_->push(shared_from_this(), UrgentWork{std::move(work)});
 }
 
 void HttpExchangeImpl::deliver(InboxItem&& item) {
@@ -83,7 +90,7 @@ void HttpExchangeImpl::deliver(InboxItem&& item) {
 }
 
 void HttpExchangeImpl::post(std::function<void()> work) {
-  static_cast<void>(inbox_->push(shared_from_this(), Work(std::move(work))));
+  inbox_->push(shared_from_this(), Work(std::move(work)));
 }
 
 void HttpExchangeImpl::post_slow(std::function<void()> work) {

@@ -6,7 +6,6 @@
 #include <span>
 #include <utility>
 
-#include "libkv/server/space/space_policy.h"
 #include "libraft/base/text.h"
 #include "tools/common/cluster/initial_cluster.h"
 #include "tools/common/output/units.h"
@@ -55,74 +54,60 @@ std::string find_error(const OptionSpec& option, const std::string& value) {
 /// Reads settings one by one and collects the errors in them.
 class SettingsReader {
  public:
-  explicit SettingsReader(const Settings& settings)
-      : options(settings, option_tables()), settings_(settings) {}
+  SettingsReader(const Settings& settings, CheckedConfig& result)
+      : options(settings, option_tables()), checked(result) {}
 
   std::string text(std::string_view name) const { return options.text(name); }
   bool is_set(std::string_view name) const { return options.is_set(name); }
-  bool is_in_file(const std::string& name) const {
-    return is_set(name) && settings_.at(name).origin.contains(" line ");
-  }
 
   /// Checks a value against the table of options.
   void check(const OptionSpec& option, const Setting& setting) {
     const bool is_requested = setting.value != "" && setting.value != "false";
     if (option.support == Support::kIgnored) {
-      warnings.push_back(setting.origin + " is an option of etcd that has no effect in kvd");
+      warn(setting.origin + " is an option of etcd that has no effect in kvd");
     } else if (option.support == Support::kSupported) {
       if (const std::string error = find_error(option, setting.value); !error.empty())
         add_error(option.name, error);
     } else if (is_requested) {
-      errors.push_back(setting.origin + " is '" + setting.value +
-                       "'; kvd does not support this option, so it must not be set");
+      checked.errors.push_back(setting.origin + " is '" + setting.value +
+                               "'; kvd does not support this option, so it must not be set");
     }
   }
   /// Returns what is wrong with the value of an option that has choices, or an empty string.
   std::string choice_error(std::string_view name) const {
     return find_choice_error(*option_tables().find(name), text(name));
   }
-  std::vector<Url> urls(std::string_view name, UrlUse use = UrlUse::kPeers) {
-    const std::string value = text(name);
-    if (value.empty()) return {};
-    auto parsed = parse_urls(value, use);
+  /// Checks and returns the URLs of an option.
+  std::vector<Url> check_urls(std::string_view name) {
+    auto parsed = read_urls(options, name);
     if (parsed) return std::move(*parsed);
-    const raft::Error& error = parsed.error();
-    add_error(name,
-              error.where == value ? error.what : "has the URL '" + error.where + "', which " + error.what);
+    const auto& [code, url, what] = parsed.error();
+    add_error(name, url == text(name) ? what : "has the URL '" + url + "', which " + what);
     return {};
   }
-  /// Reads URLs to listen on. Their hosts must be addresses, so that it is clear which interface is meant
+  /// Checks URLs to listen on. Their hosts must be addresses, so that it is clear which interface is meant
   /// (URLs in kvd(8)).
-  std::vector<Url> addresses(std::string_view name, UrlUse use) {
-    std::vector<Url> all = urls(name, use);
-    for (const Url& url : all) {
+  void check_addresses(std::string_view name) {
+    for (const Url& url : check_urls(name)) {
       if (!url.is_address()) add_error(name, "must use an IP address or localhost, not '" + url.host + "'");
     }
-    // 0.0.0.0 includes the IPv6 addresses, whose port could not be bound again.
-    const std::vector<Url> given = all;
-    std::erase_if(all, [&](Url url) {
-      return std::exchange(url.host, "0.0.0.0").contains(':') && std::ranges::count(given, url) > 0;
-    });
-    return all;
   }
-  void add_error(std::string_view name, const std::string& what) { errors.push_back(describe(name, what)); }
+  void warn(std::string warning) { checked.warnings.push_back(std::move(warning)); }
+  void add_error(std::string_view name, const std::string& what) {
+    checked.errors.push_back(describe(name, what));
+  }
   void add_first_start_error(std::string_view name, const std::string& what) {
-    first_start_errors.push_back(describe(name, what));
+    checked.first_start_errors.push_back(describe(name, what));
   }
 
   const ParsedOptions options;
-  std::vector<std::string> errors;
-  std::vector<std::string> first_start_errors;
-  std::vector<std::string> warnings;
+  CheckedConfig& checked;
 
  private:
   std::string describe(std::string_view name, const std::string& what) const {
-    const auto set = settings_.find(name);
-    const std::string origin = set != settings_.end() ? set->second.origin : "--" + std::string(name);
+    const std::string origin = is_set(name) ? options.origin(name) : "--" + std::string(name);
     return origin + " is '" + text(name) + "'; it " + what;
   }
-
-  const Settings& settings_;
 };
 
 /// Returns whether each URL of either list leads to the same address and port as one of the other list.
@@ -174,7 +159,7 @@ void read_cluster(SettingsReader& reader, Config& config, const LookUp& look_up)
     config.peer_urls_as_set = std::exchange(config.initial_advertise_peer_urls, std::move(known));
     return;
   }
-  reader.first_start_errors.push_back(
+  reader.checked.first_start_errors.push_back(
       "--initial-cluster has " + config.name + "=" + comma_list(listed) +
       " but missing from --initial-advertise-peer-urls=" + comma_list(advertised));
 }
@@ -193,26 +178,20 @@ void check_bootstrap_expect(SettingsReader& reader, const Config& config) {
 
 void read_member(SettingsReader& reader, Config& config) {
   if (config.data_dir.empty()) config.data_dir = config.name + ".etcd";
-  config.wal_dir = kv::DataDirectory(config.data_dir, reader.text("wal-dir")).log();
-  config.listen_client_urls = reader.addresses("listen-client-urls", UrlUse::kClients);
-  config.listen_client_http_urls = reader.addresses("listen-client-http-urls", UrlUse::kClients);
+  config.wal_dir = config.directory().log();
+  reader.check_addresses("listen-client-urls");
+  reader.check_addresses("listen-client-http-urls");
   if (std::ranges::find_first_of(config.listen_client_http_urls, config.listen_client_urls) !=
       config.listen_client_http_urls.end()) {
     reader.add_error("listen-client-http-urls", "must have other URLs than --listen-client-urls");
   }
-  config.listen_peer_urls = reader.addresses("listen-peer-urls", UrlUse::kPeers);
-  config.listen_metrics_urls = reader.addresses("listen-metrics-urls", UrlUse::kClients);
+  reader.check_addresses("listen-peer-urls");
+  reader.check_addresses("listen-metrics-urls");
   config.watch_progress_interval = std::max(kWatchProgressMin, config.watch_progress_interval);
-}
-
-/// Reads the quota as etcd does: 0 means the default (ETCD_API.md#limits).
-void read_quota(SettingsReader& reader, Config& config) {
-  const auto option = parse_integer(reader.text("quota-backend-bytes"));
-  if (!option) {
+  if (!parse_integer(reader.text("quota-backend-bytes"))) {
     reader.add_error("quota-backend-bytes",
                      "must be a whole number; 0 means 2 GiB, a negative number means no limit");
   }
-  config.quota_bytes = option.value_or(0) == 0 ? static_cast<std::int64_t>(kv::kDefaultQuotaBytes) : *option;
 }
 
 /// Reads the retention as etcd does: a number without a unit means hours, or revisions with
@@ -220,7 +199,7 @@ void read_quota(SettingsReader& reader, Config& config) {
 void read_auto_compaction(SettingsReader& reader, Config& config) {
   using Mode = kv::AutoCompactionOptions::Mode;
   constexpr std::string_view kRetention = "auto-compaction-retention";
-  const bool by_revision = reader.text("auto-compaction-mode") == "revision";
+  const bool by_revision = config.auto_compaction.mode == Mode::kRevision;
   // The default is a duration. As in etcd, there is no default for a number of revisions.
   const bool unset = by_revision && !reader.is_set(kRetention);
   const std::string text = unset ? "0" : reader.text(kRetention);
@@ -230,7 +209,7 @@ void read_auto_compaction(SettingsReader& reader, Config& config) {
   if (by_revision) {
     if (number < 0 && parse_milliseconds(text)) {
       // etcd keeps as many revisions as the duration has nanoseconds.
-      reader.warnings.push_back(
+      reader.warn(
           "--auto-compaction-retention is a duration, but --auto-compaction-mode is revision; as in etcd, "
           "all history is kept");
     } else if (number < 0) {
@@ -254,17 +233,8 @@ void check_timing(SettingsReader& reader, const Config& config) {
   }
 }
 
-std::vector<std::string> read_list(const SettingsReader& reader, const std::string& name) {
-  const std::string text = reader.text(name);
-  if (text.empty()) return {};
-  const std::vector<std::string_view> items = split_list(text);
-  return {items.begin(), items.end()};
-}
-
 /// An origin is compared with what browsers send, which is a URL without a path.
-void read_http_access(SettingsReader& reader, Config& config) {
-  config.cors_origins = read_list(reader, "cors");
-  config.host_whitelist = read_list(reader, "host-whitelist");
+void check_origins(SettingsReader& reader, const Config& config) {
   for (const std::string& origin : config.cors_origins) {
     const std::size_t scheme = origin.find("://");
     const bool is_origin = scheme != std::string::npos && scheme > 0 && scheme + 3 < origin.size() &&
@@ -274,24 +244,8 @@ void read_http_access(SettingsReader& reader, Config& config) {
   }
 }
 
-/// Reads the TLS options that clients and peers have in common. `prefix` is the beginning of their names:
-/// empty or "peer-".
-raft::TlsOptions read_tls(const SettingsReader& reader, const std::string& prefix) {
-  const std::string crl_option = prefix.empty() ? "client-crl-file" : "peer-crl-file";
-  const std::string hosts_option = (prefix.empty() ? "client-" : prefix) + "cert-allowed-hostname";
-  raft::TlsOptions tls{.cert_file = reader.text(prefix + "cert-file"),
-                       .key_file = reader.text(prefix + "key-file"),
-                       .trusted_ca_file = reader.text(prefix + "trusted-ca-file"),
-                       .client_cert_file = reader.text(prefix + "client-cert-file"),
-                       .client_key_file = reader.text(prefix + "client-key-file"),
-                       .crl_file = reader.text(crl_option),
-                       .allowed_hosts = read_list(reader, hosts_option)};
-  // As in etcd, the authorities alone are enough to request certificates (ETCD_API.md#certificates).
-  tls.client_cert_auth = reader.options.is_on(prefix + "client-cert-auth") || !tls.trusted_ca_file.empty();
-  return tls;
-}
-
-/// Checks the options that read_tls() has read. `urls_option` names the URLs that they are for.
+/// Checks the TLS options that clients and peers have in common. `prefix` is the beginning of their names:
+/// empty or "peer-". `urls_option` names the URLs that they are for.
 void check_tls(SettingsReader& reader, const std::string& prefix, const raft::TlsOptions& tls,
                std::string_view urls_option, bool https) {
   const std::string option = "--" + prefix;
@@ -300,9 +254,8 @@ void check_tls(SettingsReader& reader, const std::string& prefix, const raft::Tl
                                       "key-file, or " + option + "auto-tls");
   }
   if (!https && !(tls.cert_file + tls.key_file + tls.trusted_ca_file).empty()) {
-    reader.warnings.push_back(option + "cert-file, " + option + "key-file and " + option +
-                              "trusted-ca-file have no effect: --" + std::string(urls_option) +
-                              " has no https URL");
+    reader.warn(option + "cert-file, " + option + "key-file and " + option +
+                "trusted-ca-file have no effect: --" + std::string(urls_option) + " has no https URL");
   }
   if (tls.client_cert_file.empty() != tls.client_key_file.empty()) {
     reader.add_error(prefix + "client-cert-file", "must be set together with " + option + "client-key-file");
@@ -317,16 +270,14 @@ void check_tls(SettingsReader& reader, const std::string& prefix, const raft::Tl
   }
 }
 
-/// Returns whether --auto-tls or --peer-auto-tls is set and has an effect, and then sets the names of the
-/// files. They are those of etcd.
+/// Returns whether --auto-tls or --peer-auto-tls has an effect, and then sets the names of the files.
+/// They are those of etcd.
 bool use_own_certificate(SettingsReader& reader, const std::string& prefix, const std::string& directory,
                          bool https, raft::TlsOptions& tls) {
-  const std::string option = prefix + "auto-tls";
-  if (!reader.options.is_on(option)) return false;
   const bool has_files = !tls.cert_file.empty() || !tls.key_file.empty();
   if (has_files || !https) {
-    reader.warnings.push_back("--" + option + " has no effect: " +
-                              (has_files ? "--" + prefix + "cert-file is set" : "there is no https URL"));
+    reader.warn("--" + prefix + "auto-tls has no effect: " +
+                (has_files ? "--" + prefix + "cert-file is set" : "there is no https URL"));
     return false;
   }
   tls.cert_file = directory + "/cert.pem";
@@ -353,7 +304,7 @@ std::map<std::string, std::string> read_token_options(SettingsReader& reader,
 void read_token_type(SettingsReader& reader, Config& config) {
   const std::string text = reader.text("auth-token");
   const std::vector<std::string_view> words = split_list(text);
-  const std::string_view type = words.empty() ? "" : words.front();
+  const std::string_view type = words.front();
   if (type != "simple" && type != "jwt") {
     return reader.add_error("auth-token", "must be simple, or begin with jwt,sign-method=");
   }
@@ -368,7 +319,7 @@ void read_token_type(SettingsReader& reader, Config& config) {
     } else if (name == "priv-key") {
       jwt.private_key_file = value;
     } else if (name != "ttl") {
-      reader.warnings.push_back("--auth-token: " + name + " is unknown and has no effect");
+      reader.warn("--auth-token: " + name + " is unknown and has no effect");
     } else if (const auto ttl = parse_milliseconds(value); ttl && *ttl >= std::chrono::seconds(1)) {
       jwt.ttl = *ttl;
     } else if (!value.empty()) {
@@ -381,19 +332,21 @@ void read_token_type(SettingsReader& reader, Config& config) {
 void check_plain_urls(SettingsReader& reader, const std::string& option, const std::vector<Url>& urls) {
   for (const Url& url : urls) {
     if (url.scheme != "http") continue;
-    reader.warnings.push_back("clients need no certificate at " + url.text() + ", because this URL of --" +
-                              option + " does not use TLS");
+    reader.warn("clients need no certificate at " + url.text() + ", because this URL of --" + option +
+                " does not use TLS");
   }
 }
 
 void read_client_security(SettingsReader& reader, Config& config) {
   raft::TlsOptions& tls = config.client_tls;
-  tls = read_tls(reader, "");
+  // As in etcd, the authorities alone are enough to request certificates (ETCD_API.md#certificates).
+  tls.client_cert_auth = config.certificate_names || !tls.trusted_ca_file.empty();
   const bool clients = std::ranges::any_of(config.listen_client_urls, &Url::has_tls);
   const bool http = std::ranges::any_of(config.listen_client_http_urls, &Url::has_tls);
   const bool metrics = std::ranges::any_of(config.listen_metrics_urls, &Url::has_tls);
   const bool any = clients || http || metrics;
   config.creates_client_certificate =
+      config.creates_client_certificate &&
       use_own_certificate(reader, "", config.data_dir + "/fixtures/client", any, tls);
   const char* const other_option = http ? "listen-client-http-urls" : "listen-metrics-urls";
   check_tls(reader, "", tls, clients || !any ? "listen-client-urls" : other_option, any);
@@ -407,25 +360,23 @@ void warn_of_open_peer_port(SettingsReader& reader, const Config& config) {
   for (const Url& url : config.listen_peer_urls) {
     const bool is_loopback = url.host == "localhost" || url.host == "::1" || url.host.starts_with("127.");
     if (url.has_tls() || is_loopback) continue;
-    reader.warnings.push_back(
-        "anyone who can reach " + url.text() +
-        " can change all data, because this URL of --listen-peer-urls does not use TLS; "
-        "kvctl cert create makes the certificates for https");
+    reader.warn("anyone who can reach " + url.text() +
+                " can change all data, because this URL of --listen-peer-urls does not use TLS; "
+                "kvctl cert create makes the certificates for https");
     return;
   }
 }
 
 void read_peer_security(SettingsReader& reader, Config& config) {
-  constexpr std::string_view kNames = "peer-cert-allowed-cn";
   raft::TlsOptions& tls = config.peer_tls;
-  tls = read_tls(reader, "peer-");
-  tls.allowed_common_names = read_list(reader, std::string(kNames));
+  tls.client_cert_auth |= !tls.trusted_ca_file.empty();
   if (!tls.allowed_common_names.empty() && !tls.allowed_hosts.empty())
-    reader.add_error(kNames, "must not be set together with --peer-cert-allowed-hostname");
+    reader.add_error("peer-cert-allowed-cn", "must not be set together with --peer-cert-allowed-hostname");
   config.verify_peer_hosts = tls.allowed_common_names.empty() && tls.allowed_hosts.empty() &&
                              !reader.options.is_on("peer-skip-client-san-verification");
   config.uses_peer_tls = std::ranges::any_of(config.listen_peer_urls, &Url::has_tls);
   config.creates_peer_certificate =
+      config.creates_peer_certificate &&
       use_own_certificate(reader, "peer-", config.data_dir + "/fixtures/peer", config.uses_peer_tls, tls);
   if (config.creates_peer_certificate) {
     tls.skip_verification = true;
@@ -484,12 +435,13 @@ raft::TlsPolicy read_tls_policy(SettingsReader& reader) {
 }
 
 void read_clustering(SettingsReader& reader, Config& config, const LookUp& look_up) {
-  config.advertise_client_urls = reader.urls("advertise-client-urls", UrlUse::kClients);
-  config.initial_advertise_peer_urls = reader.urls("initial-advertise-peer-urls");
+  reader.check_urls("advertise-client-urls");
+  reader.check_urls("initial-advertise-peer-urls");
   if (reader.is_set("listen-client-urls") && !reader.is_set("advertise-client-urls")) {
-    if (reader.is_in_file("listen-client-urls")) {  // etcd only insists on it without a file
-      reader.warnings.push_back("advertise-client-urls is not set, so clients are told to use " +
-                                reader.text("advertise-client-urls"));
+    if (reader.options.origin("listen-client-urls").contains(" line ")) {
+      // etcd only insists on it without a file.
+      reader.warn("advertise-client-urls is not set, so clients are told to use " +
+                  reader.text("advertise-client-urls"));
     } else {
       reader.add_error("advertise-client-urls", "must be set when --listen-client-urls is");
     }
@@ -521,34 +473,26 @@ void read_logging(SettingsReader& reader, Config& config) {
 }  // namespace
 
 CheckedConfig check_settings(const Settings& given, const LookUp& look_up) {
-  std::vector<std::string> warnings;
-  JoinSettings join = read_join_settings(with_plain_values(given, warnings));
-  const Settings& settings = join.settings;
-  SettingsReader reader(settings);
-  reader.warnings = std::move(warnings);
-  reader.errors = std::move(join.errors);
-  reader.first_start_errors = std::move(join.first_start_errors);
   CheckedConfig checked;
-  if (join.token) checked.config.join_token = kv::Identity{join.token->cluster, join.token->member};
+  Config& config = checked.config;
+  Settings settings = with_plain_values(given, checked.warnings);
+  add_join_settings(settings, checked);
+  SettingsReader reader(settings, checked);
   const auto peer_urls = given.find("initial-advertise-peer-urls");
-  checked.config.sets_peer_urls = peer_urls != given.end() && !peer_urls->second.value.empty();
-  checked.config.join_peers = texts(reader.urls("peer"));
+  config.sets_peer_urls = peer_urls != given.end() && !peer_urls->second.value.empty();
+  config.join_peers = texts(reader.check_urls("peer"));
   for (const auto& [name, setting] : settings) reader.check(*option_tables().find(name), setting);
-  set_fields(reader.options, checked.config);
-  read_member(reader, checked.config);
-  read_quota(reader, checked.config);
-  read_auto_compaction(reader, checked.config);
-  check_timing(reader, checked.config);
-  read_clustering(reader, checked.config, look_up);
-  read_client_security(reader, checked.config);
-  read_token_type(reader, checked.config);
-  read_http_access(reader, checked.config);
-  read_peer_security(reader, checked.config);
-  checked.config.client_tls.policy = checked.config.peer_tls.policy = read_tls_policy(reader);
-  read_logging(reader, checked.config);
-  checked.errors = std::move(reader.errors);
-  checked.first_start_errors = std::move(reader.first_start_errors);
-  checked.warnings = std::move(reader.warnings);
+  set_fields(reader.options, config);
+  read_member(reader, config);
+  read_auto_compaction(reader, config);
+  check_timing(reader, config);
+  read_clustering(reader, config, look_up);
+  read_client_security(reader, config);
+  read_token_type(reader, config);
+  check_origins(reader, config);
+  read_peer_security(reader, config);
+  config.client_tls.policy = config.peer_tls.policy = read_tls_policy(reader);
+  read_logging(reader, config);
   return checked;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "tools/common/cluster/join_token.h"
 #include "tools/common/cluster/url.h"
 #include "tools/kvd/options.h"
 
@@ -16,14 +17,6 @@ constexpr std::array<std::string_view, 3> kConflictingOptions = {"initial-cluste
 bool same_urls(const std::string& list, const std::vector<std::string>& expected) {
   const auto urls = parse_urls(list);
   return !urls || sorted(texts(*urls)) == sorted(expected);  // errors are reported elsewhere
-}
-
-/// The URLs to listen on for peers if --listen-peer-urls is not set: the URLs in the token, if their hosts
-/// are addresses.
-std::optional<std::string> listen_urls(const JoinToken& token) {
-  const auto urls = parse_urls(comma_list(token.peer_urls));
-  if (!urls || !std::ranges::all_of(*urls, &Url::is_address)) return std::nullopt;
-  return comma_list(token.peer_urls);
 }
 
 /// The client URLs if they are not set: the hosts of the peer URLs with the default client port. As peers run
@@ -43,8 +36,7 @@ std::string client_urls(const Settings& settings, std::string_view peer_option) 
   return comma_list(urls);
 }
 
-void add_token_settings(const JoinToken& token, JoinSettings& join) {
-  Settings& settings = join.settings;
+void add_token_settings(const JoinToken& token, Settings& settings, CheckedConfig& checked) {
   const auto set_if_missing = [&](std::string_view name, std::string value) {
     settings.try_emplace(std::string(name), Setting{std::move(value), std::string(kTokenOrigin)});
   };
@@ -54,17 +46,17 @@ void add_token_settings(const JoinToken& token, JoinSettings& join) {
   set_if_missing("initial-cluster-state", "existing");
   const Setting& advertised = settings.find("initial-advertise-peer-urls")->second;
   if (!same_urls(advertised.value, token.peer_urls)) {
-    join.first_start_errors.push_back(advertised.origin + " is '" + advertised.value +
-                                      "', but the member was added with " + own);
+    checked.first_start_errors.push_back(advertised.origin + " is '" + advertised.value +
+                                         "', but the member was added with " + own);
   }
   if (!settings.contains("listen-peer-urls")) {
-    const auto listen = listen_urls(token);
-    if (!listen) {
-      join.errors.push_back("--listen-peer-urls must be set: " + own +
-                            " contains a host name, and kvd listens only on IP addresses or localhost");
+    const auto urls = parse_urls(own);
+    if (!urls || !std::ranges::all_of(*urls, &Url::is_address)) {
+      checked.errors.push_back("--listen-peer-urls must be set: " + own +
+                               " contains a host name, and kvd listens only on IP addresses or localhost");
       return;
     }
-    set_if_missing("listen-peer-urls", *listen);
+    set_if_missing("listen-peer-urls", own);
   }
   if (settings.contains("listen-client-urls")) return;
   set_if_missing("listen-client-urls", client_urls(settings, "listen-peer-urls"));
@@ -73,28 +65,26 @@ void add_token_settings(const JoinToken& token, JoinSettings& join) {
 
 }  // namespace
 
-JoinSettings read_join_settings(const Settings& settings) {
-  JoinSettings join{.settings = settings, .token = {}, .errors = {}, .first_start_errors = {}};
+void add_join_settings(Settings& settings, CheckedConfig& checked) {
   const auto set = settings.find("token");
   if (set == settings.end()) {
-    if (settings.contains("peer")) join.errors.emplace_back("--peer requires --token");
-    return join;
+    if (settings.contains("peer")) checked.errors.emplace_back("--peer requires --token");
+    return;
   }
-  if (!settings.contains("peer")) join.errors.push_back(*missing_for_join(settings));
+  if (!settings.contains("peer")) checked.errors.push_back(*missing_for_join(settings));
   for (const std::string_view other : kConflictingOptions) {
     const auto conflicting = settings.find(other);
     if (conflicting == settings.end()) continue;
-    join.first_start_errors.push_back(conflicting->second.origin + " must not be set together with " +
-                                      set->second.origin);
+    checked.first_start_errors.push_back(conflicting->second.origin + " must not be set together with " +
+                                         set->second.origin);
   }
   auto token = decode_join_token(set->second.value);
   if (!token) {
-    join.errors.push_back(set->second.origin + ": the " + token.error().where + " " + token.error().what);
-    return join;
+    checked.errors.push_back(set->second.origin + ": the " + token.error().where + " " + token.error().what);
+    return;
   }
-  add_token_settings(*token, join);
-  join.token = std::move(*token);
-  return join;
+  add_token_settings(*token, settings, checked);
+  checked.config.join_token = kv::Identity{token->cluster, token->member};
 }
 
 std::optional<std::string> missing_for_join(const Settings& settings) {

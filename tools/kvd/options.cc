@@ -1,5 +1,10 @@
 #include "tools/kvd/options.h"
 
+#include <algorithm>
+#include <concepts>
+#include <functional>
+#include <utility>
+
 #include "libkv/server/authentication/passwords.h"
 #include "libraft/base/units.h"
 #include "libraft/core/membership.h"
@@ -8,6 +13,8 @@ namespace tools::kvd {
 namespace {
 
 using enum ValueKind;
+using CompactionMode = kv::AutoCompactionOptions::Mode;
+using Tls = raft::TlsOptions;
 
 constexpr std::int64_t kUint32Max = std::numeric_limits<std::uint32_t>::max();
 
@@ -19,40 +26,94 @@ struct Option : OptionSpec {
 };
 
 /// `help` is one line. If the default is empty, `help` contains it in brackets. `rest` has the valid values.
-Option supported(std::string_view name, ValueKind kind, const char* default_text, std::string_view help,
+Option supported(std::string_view name, ValueKind kind, std::string default_text, std::string_view help,
                  OptionSpec rest = {}) {
   Option option(rest);
   option.name = name;
   option.kind = kind;
   option.placeholder = name.ends_with("-file") ? "FILE" : name.ends_with("-dir") ? "DIR" : "";
   option.help = help;
-  option.default_text = default_text;
+  option.default_text = std::move(default_text);
   return option;
 }
-/// An option that sets a field, and has its default. A kCount for a duration is in the unit of the field.
-template <class T, class Owner>
-Option supported(std::string_view name, ValueKind kind, T Owner::* field, std::string_view help,
-                 OptionSpec rest = {}) {
-  Option option = supported(name, kind, "", help, rest);
-  const T usual = Owner().*field;
+
+/// Like raft::format_duration, without units at the end that are 0.
+std::string duration_text(std::chrono::nanoseconds duration) {
+  std::string text = raft::format_duration(duration);
+  while (text.ends_with("m0s") || text.ends_with("h0m")) text.resize(text.size() - 2);
+  return text;
+}
+
+/// 0.0.0.0 includes the IPv6 addresses, whose port could not be bound again.
+void remove_included_addresses(std::vector<Url>& urls) {
+  std::erase_if(urls, [given = urls](Url url) {
+    return std::exchange(url.host, "0.0.0.0").contains(':') && std::ranges::count(given, url) > 0;
+  });
+}
+
+/// Converts the value of a field to that of its option. A kCount for a duration is in the unit of the field.
+template <class T>
+std::string field_text(const T& field, [[maybe_unused]] ValueKind kind) {
   if constexpr (std::is_same_v<T, std::string>) {
-    option.default_text = usual;
-    option.set_field = [=](auto& given, Config& config) { config.*field = given.text(name); };
+    return field;
+  } else if constexpr (std::is_same_v<T, std::vector<std::string>>) {
+    return comma_list(field);
+  } else if constexpr (std::is_same_v<T, std::vector<Url>>) {
+    return comma_list(texts(field));
+  } else if constexpr (std::is_same_v<T, CompactionMode>) {
+    return field == CompactionMode::kRevision ? "revision" : "periodic";
   } else if constexpr (std::is_same_v<T, bool>) {
-    option.default_text = usual ? "true" : "false";
-    option.set_field = [=](auto& given, Config& config) { config.*field = given.is_on(name); };
+    return field ? "true" : "false";
   } else if constexpr (std::is_integral_v<T>) {
-    option.default_text = std::to_string(usual);
-    option.set_field = [=](auto& given, Config& config) { config.*field = T(given.number(name)); };
+    return std::to_string(field);
   } else {
-    std::string text = kind == kCount ? std::to_string(usual.count()) : raft::format_duration(usual);
-    while (text.ends_with("m0s") || text.ends_with("h0m")) text.resize(text.size() - 2);
-    option.default_text = text;
-    option.set_field = [=](auto& given, Config& config) {
-      config.*field = kind == kCount ? T(given.number(name)) : std::chrono::floor<T>(given.duration(name));
-    };
+    return kind == kCount ? std::to_string(field.count()) : duration_text(field);
   }
+}
+
+/// The reverse, for a field that still has its default. config.cc reports invalid values.
+template <class T>
+void read_field(const ParsedOptions& given, const OptionSpec& option, T& field) {
+  const std::string_view name = option.name;
+  if constexpr (std::is_same_v<T, std::string>) {
+    field = given.text(name);
+  } else if constexpr (std::is_same_v<T, std::vector<std::string>>) {
+    const std::string text = given.text(name);
+    const auto items = split_list(text);
+    field = text.empty() ? T() : T(items.begin(), items.end());
+  } else if constexpr (std::is_same_v<T, std::vector<Url>>) {
+    field = read_urls(given, name).value_or(T());
+    if (name.starts_with("listen-")) remove_included_addresses(field);
+  } else if constexpr (std::is_same_v<T, CompactionMode>) {
+    field = given.text(name) == "revision" ? CompactionMode::kRevision : CompactionMode::kPeriodic;
+  } else if constexpr (std::is_same_v<T, bool>) {
+    field = given.is_on(name);
+  } else if constexpr (std::is_integral_v<T>) {
+    if (given.number(name) != 0 || !option.zero_is_default) field = T(given.number(name));
+  } else {
+    field = option.kind == kCount ? T(given.number(name)) : std::chrono::floor<T>(given.duration(name));
+  }
+}
+
+const Config kDefaults{};
+
+/// An option that sets a field. It has the default of the field, unless `rest` has another one.
+Option supported(std::string_view name, ValueKind kind, std::invocable<Config&> auto field,
+                 std::string_view help, OptionSpec rest = {}) {
+  Option option = supported(name, kind, field_text(std::invoke(field, kDefaults), kind), help, rest);
+  if (!rest.default_value.empty()) option.default_text = rest.default_value;
+  option.set_field = [field, spec = OptionSpec(option)](const ParsedOptions& given, Config& config) {
+    read_field(given, spec, std::invoke(field, config));
+  };
   return option;
+}
+/// These name the fields in parts of the configuration.
+constexpr auto kCompactionMode = [](auto& config) -> auto& { return config.auto_compaction.mode; };
+auto client_tls(auto field) {
+  return [field](auto& config) -> auto& { return config.client_tls.*field; };
+}
+auto peer_tls(auto field) {
+  return [field](auto& config) -> auto& { return config.peer_tls.*field; };
 }
 /// The heading in --help of the options that follow.
 constexpr OptionSpec heading(std::string_view text) {
@@ -75,15 +136,17 @@ const auto kOptions = std::to_array<Option>({
     heading("Member"),
     supported("name", kText, &Config::name, "name of this member"),
     supported("data-dir", kText, &Config::data_dir, "data directory [<name>.etcd]"),
-    supported("wal-dir", kText, "", "directory of the Raft log [<data-dir>/wal]"),
-    supported("listen-client-urls", kText, "http://localhost:2379", "URLs to listen on for clients",
-              {.empty_is_default = true}),
-    supported("listen-client-http-urls", kText, "", "URLs for HTTP; the above are then for gRPC only"),
-    supported("advertise-client-urls", kText, "http://localhost:2379", "client URLs to announce"),
-    supported("listen-peer-urls", kText, "http://localhost:2380", "URLs to listen on for other members",
-              {.empty_is_default = true}),
-    supported("initial-advertise-peer-urls", kText, "http://localhost:2380", "peer URLs to announce",
-              {.empty_is_default = true}),
+    supported("wal-dir", kText, &Config::wal_dir, "directory of the Raft log [<data-dir>/wal]"),
+    supported("listen-client-urls", kText, &Config::listen_client_urls, "URLs to listen on for clients",
+              {.default_value = "http://localhost:2379", .empty_is_default = true}),
+    supported("listen-client-http-urls", kText, &Config::listen_client_http_urls,
+              "URLs for HTTP; the above are then for gRPC only"),
+    supported("advertise-client-urls", kText, &Config::advertise_client_urls, "client URLs to announce",
+              {.default_value = "http://localhost:2379"}),
+    supported("listen-peer-urls", kText, &Config::listen_peer_urls, "URLs to listen on for other members",
+              {.default_value = "http://localhost:2380", .empty_is_default = true}),
+    supported("initial-advertise-peer-urls", kText, &Config::initial_advertise_peer_urls,
+              "peer URLs to announce", {.default_value = "http://localhost:2380", .empty_is_default = true}),
     heading("Cluster"),
     supported("initial-cluster", kText, "", "initial members: name=url,... [this member]"),
     supported("initial-cluster-state", kText, "new", "new, or existing to join a running cluster",
@@ -116,10 +179,12 @@ const auto kOptions = std::to_array<Option>({
               "log entries to keep for slow followers",
               {.range = {0, kUint32Max}, .zero_is_default = true, .no_max_in_etcd = true}),
     heading("Storage"),
-    supported("quota-backend-bytes", kNumber, "0", "database size limit, in bytes; 0: 2 GiB"),
-    supported("auto-compaction-mode", kChoice, "periodic", "periodic (time) or revision (number)",
+    supported("quota-backend-bytes", kNumber, &Config::quota_bytes, "database size limit, in bytes; 0: 2 GiB",
+              {.default_value = "0", .zero_is_default = true}),
+    supported("auto-compaction-mode", kChoice, kCompactionMode, "periodic (time) or revision (number)",
               {.choices = "periodic|revision", .empty_is_default = true}),
-    supported("auto-compaction-retention", kText, "1h", "history to keep; 0: all"),
+    supported("auto-compaction-retention", kText, duration_text(kDefaults.auto_compaction.period),
+              "history to keep; 0: all"),
     heading("Client requests"),
     supported("max-request-bytes", kCount, &Config::max_request_bytes, "maximum request size, in bytes",
               {.range = {1, 1U << 30U}, .no_max_in_etcd = true}),
@@ -140,34 +205,44 @@ const auto kOptions = std::to_array<Option>({
     supported("watch-progress-notify-interval", kDuration, &Config::watch_progress_interval,
               "time between progress notifications"),
     supported("enable-grpc-gateway", kSwitch, &Config::enable_grpc_gateway, "serve the JSON API under /v3"),
-    supported("cors", kText, "", "origins whose web pages may use the JSON API, or *"),
-    supported("host-whitelist", kText, "*", "host names for HTTP requests without TLS"),
+    supported("cors", kText, &Config::cors_origins, "origins whose web pages may use the JSON API, or *"),
+    supported("host-whitelist", kText, &Config::host_whitelist, "host names for HTTP requests without TLS"),
     supported("io-threads", kCount, &Config::io_threads, "client threads; 0: one per core, up to 4",
               {.range = {0, 256}}),
     heading("TLS"),
-    supported("cert-file", kText, "", "certificate to present to clients"),
-    supported("key-file", kText, "", "private key of that certificate"),
-    supported("trusted-ca-file", kText, "", "require client certificates signed by this CA"),
+    supported("cert-file", kText, client_tls(&Tls::cert_file), "certificate to present to clients"),
+    supported("key-file", kText, client_tls(&Tls::key_file), "private key of that certificate"),
+    supported("trusted-ca-file", kText, client_tls(&Tls::trusted_ca_file),
+              "require client certificates signed by this CA"),
     supported("client-cert-auth", kSwitch, &Config::certificate_names,
               "require client certificates; common name = user"),
-    supported("client-cert-allowed-hostname", kText, "", "host names that client certificates may have"),
-    supported("client-crl-file", kText, "", "revoked client certificates"),
-    supported("client-cert-file", kText, "", "certificate for requests to members [that of --cert-file]"),
-    supported("client-key-file", kText, "", "private key of that certificate"),
-    supported("auto-tls", kSwitch, "false", "present a self-signed certificate to clients"),
-    supported("peer-cert-file", kText, "", "certificate to present to other members"),
-    supported("peer-key-file", kText, "", "private key of that certificate"),
-    supported("peer-trusted-ca-file", kText, "", "require member certificates signed by this CA"),
-    supported("peer-client-cert-auth", kSwitch, "false", "require member certificates"),
-    supported("peer-cert-allowed-cn", kText, "", "common names that members may have"),
-    supported("peer-cert-allowed-hostname", kText, "", "host names that members may have"),
+    supported("client-cert-allowed-hostname", kText, client_tls(&Tls::allowed_hosts),
+              "host names that client certificates may have"),
+    supported("client-crl-file", kText, client_tls(&Tls::crl_file), "revoked client certificates"),
+    supported("client-cert-file", kText, client_tls(&Tls::client_cert_file),
+              "certificate for requests to members [that of --cert-file]"),
+    supported("client-key-file", kText, client_tls(&Tls::client_key_file), "private key of that certificate"),
+    supported("auto-tls", kSwitch, &Config::creates_client_certificate,
+              "present a self-signed certificate to clients"),
+    supported("peer-cert-file", kText, peer_tls(&Tls::cert_file), "certificate to present to other members"),
+    supported("peer-key-file", kText, peer_tls(&Tls::key_file), "private key of that certificate"),
+    supported("peer-trusted-ca-file", kText, peer_tls(&Tls::trusted_ca_file),
+              "require member certificates signed by this CA"),
+    supported("peer-client-cert-auth", kSwitch, peer_tls(&Tls::client_cert_auth),
+              "require member certificates"),
+    supported("peer-cert-allowed-cn", kText, peer_tls(&Tls::allowed_common_names),
+              "common names that members may have"),
+    supported("peer-cert-allowed-hostname", kText, peer_tls(&Tls::allowed_hosts),
+              "host names that members may have"),
     supported("peer-skip-client-san-verification", kSwitch, "false",
               "accept every certificate signed by the CA"),
-    supported("peer-crl-file", kText, "", "revoked member certificates"),
-    supported("peer-client-cert-file", kText, "",
+    supported("peer-crl-file", kText, peer_tls(&Tls::crl_file), "revoked member certificates"),
+    supported("peer-client-cert-file", kText, peer_tls(&Tls::client_cert_file),
               "certificate for outgoing connections [that of --peer-cert-file]"),
-    supported("peer-client-key-file", kText, "", "private key of that certificate"),
-    supported("peer-auto-tls", kSwitch, "false", "encrypt with self-signed certificates"),
+    supported("peer-client-key-file", kText, peer_tls(&Tls::client_key_file),
+              "private key of that certificate"),
+    supported("peer-auto-tls", kSwitch, &Config::creates_peer_certificate,
+              "encrypt with self-signed certificates"),
     supported("self-signed-cert-validity", kCount, &Config::self_signed_cert_validity,
               "validity of these certificates, in years",
               {.range = {1, 100}, .zero_is_default = true, .no_max_in_etcd = true}),
@@ -184,7 +259,8 @@ const auto kOptions = std::to_array<Option>({
     supported("member-list-without-login", kSwitch, &Config::member_list_without_login,
               "list members without login (Patroni)"),
     heading("Monitoring and logging"),
-    supported("listen-metrics-urls", kText, "", "more URLs for /metrics and the health pages"),
+    supported("listen-metrics-urls", kText, &Config::listen_metrics_urls,
+              "more URLs for /metrics and the health pages"),
     supported("log-level", kChoice, "info", "debug, info, warn or error",
               {.choices = "debug|info|warn|error|panic|fatal", .empty_is_default = true}),
     supported("log-format", kChoice, "console", "console (key=value) or json",
@@ -309,6 +385,11 @@ const OptionTables& option_tables() {
   static const std::vector<OptionSpec> specs = make_specs();
   static const OptionTables tables(kObsoleteOptions, specs);
   return tables;
+}
+
+raft::Result<std::vector<Url>> read_urls(const ParsedOptions& options, std::string_view name) {
+  if (options.text(name).empty()) return {};
+  return parse_urls(options.text(name), name.contains("peer") ? UrlUse::kPeers : UrlUse::kClients);
 }
 
 void set_fields(const ParsedOptions& options, Config& config) {

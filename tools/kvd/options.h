@@ -11,6 +11,9 @@ namespace tools::kvd {
 /// compatibility with etcd, and --help does not list them. own() has options of very old versions of etcd.
 const OptionTables& option_tables();
 
+/// Parses the URLs of an option. Those of options for peers cannot be Unix sockets.
+raft::Result<std::vector<Url>> read_urls(const ParsedOptions& options, std::string_view name);
+
 /// Sets the fields that the table names.
 void set_fields(const ParsedOptions& options, Config& config);
 

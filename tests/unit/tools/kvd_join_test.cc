@@ -1,6 +1,7 @@
 // The settings that follow from --token and --peer, and those that cannot be combined with them.
 #include <gtest/gtest.h>
 
+#include "tools/common/cluster/join_token.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/join.h"
 

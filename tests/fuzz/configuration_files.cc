@@ -1,6 +1,6 @@
 #include "tests/fuzz/target.h"
 #include "tools/kvd/config.h"
-#include "tools/kvd/config_file.h"
+#include "tools/kvd/settings.h"
 
 namespace fuzz {
 

@@ -1,8 +1,8 @@
 # All of kvd that the unit tests link to.
 kvd_module(kvd_lib
-  SOURCES config.cc config_file.cc contradictions.cc etcd_values.cc help.cc join.cc log.cc log_queue.cc notify.cc options.cc
-    preflight.cc reload.cc settings.cc signals.cc
+  SOURCES config.cc config_file.cc help.cc join.cc log.cc notify.cc options.cc
+    preflight.cc settings.cc signals.cc
   LINKS tools_common kv_member spdlog::spdlog Boost::json PkgConfig::SYSTEMD PkgConfig::YAML)
 
-kvd_tool(kvd SOURCES etcd_settings.cc main.cc move.cc recover.cc LINKS kvd_lib)
+kvd_tool(kvd SOURCES main.cc move.cc LINKS kvd_lib)
 kvd_use_mimalloc(kvd)

@@ -9,9 +9,9 @@
 #include "libraft/base/text.h"
 #include "tools/common/cluster/initial_cluster.h"
 #include "tools/common/output/units.h"
-#include "tools/kvd/etcd_values.h"
 #include "tools/kvd/join.h"
 #include "tools/kvd/options.h"
+#include "tools/kvd/settings.h"
 
 namespace tools::kvd {
 namespace {

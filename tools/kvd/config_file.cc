@@ -1,5 +1,4 @@
-#include "tools/kvd/config_file.h"
-
+// Reads the file of --config-file: YAML with the names of the options, as in etcd.
 #include <yaml-cpp/yaml.h>
 
 #include <algorithm>
@@ -11,6 +10,7 @@
 #include "tools/common/files/line_reader.h"
 #include "tools/common/output/escape.h"
 #include "tools/kvd/options.h"
+#include "tools/kvd/settings.h"
 
 namespace tools::kvd {
 namespace {
@@ -102,8 +102,7 @@ raft::Result<std::string> as_plain_text(std::string_view file, const std::string
       if (has_ambiguous_directory(take_line(rest))) {
         return refusal(
             "contains a no-break space; replace it with a space, or put the directory in quotes if it is "
-            "part "
-            "of its name");
+            "part of its name");
       }
       plain += with_plain_spaces(line) + '\n';
     } while (!rest.empty());

@@ -12,14 +12,25 @@
 #include <array>
 #include <boost/json.hpp>
 #include <cctype>
+#include <chrono>
+#include <condition_variable>
 #include <cstdlib>
+#include <deque>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
+#include <thread>
+#include <utility>
 #include <vector>
+
+#include "libraft/base/thread_name.h"
 
 namespace tools::kvd {
 namespace {
+
+constexpr std::chrono::milliseconds kLogWaitPerSecond{50};
+constexpr std::chrono::seconds kLogFlushMax{1};
 
 constexpr std::size_t kLogQueueBytesMax = 4U << 20U;
 
@@ -111,6 +122,91 @@ std::shared_ptr<LogQueue> make_queue(const std::shared_ptr<spdlog::logger>& logg
 
 }  // namespace
 
+struct LogQueue::Shared {
+  using Clock = std::chrono::steady_clock;
+  struct Line {
+    std::size_t bytes;
+    std::function<void()> write;
+  };
+
+  void run();
+
+  std::size_t bytes_max = 0;
+  std::function<void(std::uint64_t)> report_dropped;
+  std::mutex mutex;  // guards the following members
+  std::condition_variable changed;
+  std::deque<Line> lines;  // the first one is being written
+  std::size_t bytes = 0;
+  std::uint64_t written = 0;
+  std::uint64_t dropped = 0;
+  bool is_behind = false;  // a caller has given up waiting, and the queue has not been empty since
+  bool is_closed = false;
+  Clock::time_point second_ends;
+  Clock::duration waited{};  // in this second
+};
+
+void LogQueue::Shared::run() {
+  raft::set_thread_name("log-output");
+  std::unique_lock lock(mutex);
+  for (;;) {
+    changed.wait(lock, [this] { return is_closed || !lines.empty(); });
+    if (is_closed) return;
+    const std::function<void()> write = std::move(lines.front().write);
+    lock.unlock();
+    write();
+    lock.lock();
+    bytes -= lines.front().bytes;
+    lines.pop_front();
+    ++written;
+    if (dropped > 0 && bytes <= bytes_max / 2)
+      lines.push_back({0, [this, count = std::exchange(dropped, 0)] { report_dropped(count); }});
+    if (lines.empty()) is_behind = false;
+    changed.notify_all();
+  }
+}
+
+LogQueue::LogQueue(std::size_t bytes_max, std::function<void(std::uint64_t)> report_dropped)
+    : shared_(std::make_shared<Shared>()) {
+  shared_->bytes_max = bytes_max;
+  shared_->report_dropped = std::move(report_dropped);
+  std::thread([shared = shared_] { shared->run(); }).detach();
+}
+
+LogQueue::~LogQueue() {
+  flush();
+  const std::lock_guard lock(shared_->mutex);
+  shared_->is_closed = true;
+  shared_->changed.notify_all();
+}
+
+void LogQueue::push(std::size_t bytes, std::function<void()> write) {
+  Shared& queue = *shared_;
+  std::unique_lock lock(queue.mutex);
+  if (!queue.lines.empty() && queue.bytes + bytes > queue.bytes_max) {
+    ++queue.dropped;
+    return;
+  }
+  queue.bytes += bytes;
+  queue.lines.push_back({bytes, std::move(write)});
+  queue.changed.notify_all();
+  const auto now = Shared::Clock::now();
+  if (now >= queue.second_ends) {
+    queue.second_ends = now + std::chrono::seconds(1);
+    queue.waited = {};
+  }
+  if (queue.is_behind || queue.waited >= kLogWaitPerSecond) return;
+  const std::uint64_t number = queue.written + queue.lines.size();
+  if (!queue.changed.wait_for(lock, kLogWaitPerSecond - queue.waited,
+                              [&] { return queue.written >= number; }))
+    queue.is_behind = true;
+  queue.waited += Shared::Clock::now() - now;
+}
+
+bool LogQueue::flush() {
+  std::unique_lock lock(shared_->mutex);
+  return shared_->changed.wait_for(lock, kLogFlushMax, [this] { return shared_->lines.empty(); });
+}
+
 bool stderr_is_journal() {
   const char* const stream = std::getenv("JOURNAL_STREAM");
   struct stat file{};
@@ -122,19 +218,11 @@ JournalSend find_journal() {
   return ::access("/run/systemd/journal/socket", F_OK) == 0 ? &sd_journal_sendv : nullptr;
 }
 
-Log::Log(const LogOptions& options)
-    : options_(options),
-      logger_(make_logger(options)),
-      level_(std::make_shared<std::atomic<raft::LogLevel>>(options.level)),
-      queue_(make_queue(logger_, options)) {}
-
-void Log::flush() const {
-  if (queue_) queue_->flush();
-}
-
-raft::LogSink Log::sink() const {
-  return raft::event_sink([logger = logger_, options = options_, lowest = level_, queue = queue_](
-                              raft::LogLevel level, std::string_view name, const raft::LogFields& fields) {
+Log::Log(const LogOptions& options) : level_(std::make_shared<std::atomic<raft::LogLevel>>(options.level)) {
+  const auto logger = make_logger(options);
+  queue_ = make_queue(logger, options);
+  sink_ = raft::event_sink([logger, options, lowest = level_, queue = queue_](
+                               raft::LogLevel level, std::string_view name, const raft::LogFields& fields) {
     if (level < lowest->load()) return;
     Event event{spdlog::log_clock::now(), level, std::string(name), fields};
     if (!queue) return write_event(*logger, options, event);
@@ -142,6 +230,10 @@ raft::LogSink Log::sink() const {
     for (const raft::LogField& field : fields) bytes += sizeof field + field.value.size();
     queue->push(bytes, [logger, options, event = std::move(event)] { write_event(*logger, options, event); });
   });
+}
+
+void Log::flush() const {
+  if (queue_) queue_->flush();
 }
 
 }  // namespace tools::kvd

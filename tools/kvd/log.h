@@ -5,16 +5,36 @@
 #include <sys/uio.h>
 
 #include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "libraft/base/log_event.h"
-#include "tools/kvd/log_queue.h"
-
-namespace spdlog {
-class logger;
-}
 
 namespace tools::kvd {
+
+/// Writes the log on a thread of its own, so that a full pipe, a slow journal or a hung disk stops no other.
+/// Thread-safe. The thread inherits the signal mask of the one that constructs the queue.
+class LogQueue {
+ public:
+  /// Lines beyond `bytes_max` are dropped. When there is room again, `report_dropped` is called with their
+  /// number. Like the functions that write lines, it must own what it uses, because nobody joins the thread.
+  LogQueue(std::size_t bytes_max, std::function<void(std::uint64_t lines)> report_dropped);
+  ~LogQueue();  ///< calls flush()
+  LogQueue(const LogQueue&) = delete;
+  LogQueue& operator=(const LogQueue&) = delete;
+
+  /// Queues a line of about `bytes`. Usually returns when it has been written, so that a crash does not lose
+  /// it, but all callers together wait for at most 50 ms in a second, and not at all while the output hangs.
+  void push(std::size_t bytes, std::function<void()> write);
+  /// Waits until all lines are written, but at most for a second. Returns whether they are.
+  bool flush();
+
+ private:
+  struct Shared;
+  const std::shared_ptr<Shared> shared_;  // with the thread
+};
 
 /// A function like sd_journal_sendv(3), which sends one entry. Returns a negative number if it was not sent.
 using JournalSend = int (*)(const struct iovec* fields, int count);
@@ -43,17 +63,15 @@ class Log {
  public:
   explicit Log(const LogOptions& options);
 
-  [[nodiscard]] raft::LogSink sink() const;
+  [[nodiscard]] raft::LogSink sink() const { return sink_; }
   void set_level(raft::LogLevel level) const { *level_ = level; }
   /// Waits a short time for queued lines. Call it before the process ends.
   void flush() const;
 
  private:
-  const LogOptions options_;
-  // The following members are shared with the sinks.
-  const std::shared_ptr<spdlog::logger> logger_;
-  const std::shared_ptr<std::atomic<raft::LogLevel>> level_;
-  const std::shared_ptr<LogQueue> queue_;  // null without `has_thread`
+  const std::shared_ptr<std::atomic<raft::LogLevel>> level_;  // shared with the sinks
+  std::shared_ptr<LogQueue> queue_;  // shared with them too; null without `has_thread`
+  raft::LogSink sink_;
 };
 
 }  // namespace tools::kvd

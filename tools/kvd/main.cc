@@ -1,9 +1,14 @@
 // The main program of kvd: reads the settings, starts the node, and waits for signals.
 #include <google/protobuf/stubs/logging.h>
+#include <grp.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -13,6 +18,7 @@
 #include "libkv/api/context.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/member.h"
+#include "libkv/member/recovery.h"
 #include "libkv/version/version.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/log_event.h"
@@ -21,18 +27,18 @@
 #include "libraft/socket/listen.h"
 #include "tools/common/cli/error_exit.h"
 #include "tools/common/files/line_reader.h"
-#include "tools/kvd/allocator.h"
 #include "tools/kvd/config.h"
-#include "tools/kvd/config_file.h"
-#include "tools/kvd/contradictions.h"
 #include "tools/kvd/join.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/move.h"
 #include "tools/kvd/notify.h"
 #include "tools/kvd/preflight.h"
-#include "tools/kvd/recover.h"
-#include "tools/kvd/reload.h"
+#include "tools/kvd/settings.h"
 #include "tools/kvd/signals.h"
+
+#ifndef KVD_SANITIZED
+#include <mimalloc.h>
+#endif
 
 namespace tools::kvd {
 namespace {
@@ -60,8 +66,8 @@ int print_error(const std::string& text, int code) {
   std::fprintf(stderr, "%skvd: %s\n", stderr_is_journal() ? "<3>" : "", text.c_str());
   return code;
 }
-int print_error(const StartError& start_error) {
-  return print_error(start_error.text, start_error.exit_code);
+int print_error(const Failure& start_error) {
+  return print_error(start_error.text, start_error.exit);
 }
 
 /// Prints why this member has stopped or cannot start, and what to do if its disk is full.
@@ -109,7 +115,7 @@ bool is_switched_on(const Settings& settings, std::string_view name) {
 }
 
 /// Returns the settings of the configuration file; none if --config-file is not set or empty.
-std::expected<Settings, StartError> read_config_file(const Settings& settings) {
+Outcome<Settings> read_config_file(const Settings& settings) {
   Settings of_file;
   const auto file = settings.find("config-file");
   if (file == settings.end() || file->second.value.empty()) return of_file;
@@ -117,12 +123,12 @@ std::expected<Settings, StartError> read_config_file(const Settings& settings) {
   std::ifstream in(path);
   std::error_code error;
   if (!in || std::filesystem::is_directory(path, error))
-    return std::unexpected(StartError{path + ": cannot be read; see --config-file", kExitNoInput});
+    return refuse(kExitNoInput, path + ": cannot be read; see --config-file");
   std::string text;
   if (read_all(in, kConfigFileBytesMax, text) == ReadAll::kTooLong)
-    return std::unexpected(StartError{path + ": is larger than 1 MiB; see --config-file", kExitConfig});
+    return refuse(kExitConfig, path + ": is larger than 1 MiB; see --config-file");
   if (auto added = add_file(of_file, text, path); !added) {
-    return std::unexpected(StartError{added.error().text(), kExitConfig});
+    return refuse(kExitConfig, added.error().text());
   }
   return of_file;
 }
@@ -134,15 +140,14 @@ struct Collected {
 
 /// Returns the settings of the command line, the environment and the configuration file, and the defaults of
 /// the service manager.
-std::expected<Collected, StartError> collect_settings(const std::vector<std::string>& arguments) {
+Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
   auto settings = parse_arguments(arguments);
-  if (!settings) return std::unexpected(StartError{settings.error().text(), kExitUsage});
+  if (!settings) return refuse(kExitUsage, settings.error().text());
   add_environment(*settings, process_environment);
-  auto of_file = read_config_file(*settings);
-  if (!of_file) return std::unexpected(std::move(of_file.error()));
-  settings->insert(of_file->begin(), of_file->end());
+  TRY_ASSIGN(Settings of_file, read_config_file(*settings));
+  settings->insert(of_file.begin(), of_file.end());
   add_service_defaults(*settings, process_environment);
-  return Collected{.settings = std::move(*settings), .of_file = std::move(*of_file)};
+  return Collected{.settings = std::move(*settings), .of_file = std::move(of_file)};
 }
 
 std::vector<std::string> addresses_of(const Url& url) {
@@ -215,20 +220,15 @@ std::string list_of(const std::vector<std::string_view>& names) {
 }
 
 /// Reads the settings again. Returns an error if the member could not start with them.
-std::expected<std::pair<Settings, Config>, std::string> reread_settings(const Process& process) {
-  auto collected = collect_settings(process.arguments);
-  if (!collected) return std::unexpected(collected.error().text);
-  CheckedConfig checked = check_settings_and_environment(*collected);
-  if (!checked.errors.empty()) return std::unexpected(checked.errors.front());
-  if (const auto start_error = find_start_error(checked.config)) return std::unexpected(start_error->text);
-  return std::pair(std::move(collected->settings), std::move(checked.config));
+Outcome<std::pair<Settings, Config>> reread_settings(const Process& process) {
+  TRY_ASSIGN(Collected collected, collect_settings(process.arguments));
+  CheckedConfig checked = check_settings_and_environment(collected);
+  if (!checked.errors.empty()) return refuse(kExitConfig, checked.errors.front());
+  if (const auto start_error = find_start_error(checked.config)) return refuse(*start_error);
+  return std::pair(std::move(collected.settings), std::move(checked.config));
 }
 
-/// Applies the options that can change while the member runs: those in kReloadable in reload.cc.
-void apply_settings(const Config& config, const Process& process) {
-  process.log.set_level(config.log_level);
-}
-
+/// Applies the options that can change while the member runs: those in kReloadable in settings.cc.
 void reload(Process& process) {
   const raft::LogSink log = process.log.sink();
   process.notifier.reloading();
@@ -240,14 +240,14 @@ void reload(Process& process) {
     log_event(log, changes.needs_restart.empty() ? raft::LogLevel::kInfo : raft::LogLevel::kWarning,
               "settings-reloaded",
               {{"changed", list_of(changes.reloadable)}, {"needs_restart", list_of(changes.needs_restart)}});
-    apply_settings(config, process);
+    process.log.set_level(config.log_level);
     for (const std::string_view name : changes.reloadable) {
       process.settings.erase(std::string(name));
       if (const auto set = settings.find(name); set != settings.end()) process.settings.insert(*set);
     }
   } else {
     log_event(log, raft::LogLevel::kError, "settings-not-reloaded",
-              {{"error", reread.error()}, {"action", "the previous settings stay in effect"}});
+              {{"error", reread.error().text}, {"action", "the previous settings stay in effect"}});
   }
   process.notifier.reloaded();
 }
@@ -304,9 +304,47 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
   }
 }
 
-int run_recover(const Config& config) {
-  const auto recovered = recover_command(config);
-  return recovered ? kExitOk : print_error(recovered.error().text(), exit_code(recovered.error()));
+/// If root ran the command as itself, a service with a user of its own could not open the new files.
+raft::Result<void> become_owner(const std::string& directory) {
+  struct stat found{};
+  if (::geteuid() != 0 || ::stat(directory.c_str(), &found) != 0 || found.st_uid == 0) return {};
+  if (::setgroups(0, nullptr) == 0 && ::setgid(found.st_gid) == 0 && ::setuid(found.st_uid) == 0) return {};
+  return raft::fail(raft::ErrorCode::kIo, directory,
+                    "cannot run as the owner of the directory: " + std::string(std::strerror(errno)));
+}
+
+/// On a terminal, shows the current step in one line, which the next step replaces.
+void show_step(const std::string& step) {
+  if (::isatty(STDERR_FILENO) == 1) std::fprintf(stderr, "\r%s\033[K", step.c_str());
+}
+
+/// `kvd recover`: creates a cluster of one member from a data directory, and prints the result.
+raft::Result<void> recover_command(const Config& config) {
+  RETURN_IF_ERROR(become_owner(config.data_dir));
+  const kv::member::RecoveryProgress progress = show_step;
+  ASSIGN_OR_RETURN(const bool finished,
+                   kv::member::finish_recovery(config.data_dir, config.wal_dir, progress));
+  if (finished) {
+    show_step("");
+    std::printf("%s: the interrupted recovery is complete; start kvd with its usual settings\n",
+                config.data_dir.c_str());
+    return {};
+  }
+  const auto recovery = recover_member(recovery_options(config, progress));
+  show_step("");
+  if (!recovery) return raft::fail(recovery.error());
+  if (*recovery) {
+    std::fputs(describe(**recovery).c_str(), stdout);
+  } else {
+    std::printf("%s: nothing to do, as this member is the only one of its cluster\n",
+                config.data_dir.c_str());
+  }
+  return {};
+}
+
+/// Prints the error of a command, if it has failed, and returns its exit code.
+int report(const raft::Result<void>& result) {
+  return result ? kExitOk : print_error(result.error().text(), exit_code(result.error()));
 }
 
 /// Prints the result of `kvd config check` if the settings have no errors.
@@ -322,16 +360,19 @@ int report_check(const CheckedConfig& checked, bool moves = false) {
   return start_error ? print_error(*start_error) : kExitOk;
 }
 
-int run_move(const CheckedConfig& checked, const Manifest& manifest) {
-  if (const int code = report_check(checked, true); code != kExitOk) return code;
-  const auto moved = move_command(checked.config, manifest);
-  return moved ? kExitOk : print_error(moved.error().text(), exit_code(moved.error()));
-}
-
-int run_move_back(const Config& config, const Manifest& manifest) {
-  if (!manifest.path.empty()) return print_error("--back cannot be used with --image", kExitUsage);
-  const auto moved = move_back_command(config);
-  return moved ? kExitOk : print_error(moved.error().text(), exit_code(moved.error()));
+/// Free memory goes back to the kernel after a second instead of a few milliseconds. LevelDB frees a write
+/// buffer as a whole and fills the next one at once, which would otherwise cause a fault for each page.
+void tune_allocator() {
+#ifndef KVD_SANITIZED
+  if (std::getenv("MIMALLOC_PURGE_DELAY") != nullptr || std::getenv("MIMALLOC_DECOMMIT_DELAY") != nullptr)
+    return;
+#if MI_MALLOC_VERSION >= 212
+  mi_option_set(mi_option_purge_delay, 1000);
+  mi_option_set(mi_option_arena_purge_mult, 1);
+#else
+  mi_option_set(mi_option_decommit_delay, 1000);
+#endif
+#endif
 }
 
 int main_with(std::vector<std::string> arguments) {
@@ -345,7 +386,7 @@ int main_with(std::vector<std::string> arguments) {
   if (join || recover || moves) arguments.erase(arguments.begin());
   const bool moves_back = moves && std::erase(arguments, "--back") > 0;
   const Outcome<Manifest> manifest = moves ? use_settings_of_etcd(arguments) : Manifest();
-  if (!manifest) return print_error(manifest.error().text, manifest.error().exit);
+  if (!manifest) return print_error(manifest.error());
   auto collected = collect_settings(arguments);
   if (!collected) return print_error(collected.error());
   Settings& settings = collected->settings;
@@ -358,9 +399,14 @@ int main_with(std::vector<std::string> arguments) {
   for (const std::string& error : checked.errors) print_error(error, kExitConfig);
   if (!checked.errors.empty()) return kExitConfig;
   if (check_only) return report_check(checked);
-  if (moves_back) return run_move_back(checked.config, *manifest);
-  if (moves) return run_move(checked, *manifest);
-  if (recover) return run_recover(checked.config);
+  if (moves_back && !manifest->path.empty())
+    return print_error("--back cannot be used with --image", kExitUsage);
+  if (moves_back) return report(move_back_command(checked.config));
+  if (moves) {
+    const int code = report_check(checked, true);
+    return code != kExitOk ? code : report(move_command(checked.config, *manifest));
+  }
+  if (recover) return report(recover_command(checked.config));
   return run(std::move(arguments), std::move(settings), checked);
 }
 

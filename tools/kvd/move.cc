@@ -2,20 +2,93 @@
 
 #include <sys/stat.h>
 #include <unistd.h>
+#include <yaml-cpp/yaml.h>
 
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
+#include <map>
 #include <thread>
 
 #include "libkv/etcd/move/move_files.h"
 #include "libkv/member/move.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/url.h"
+#include "tools/common/files/line_reader.h"
 
 namespace tools::kvd {
 namespace {
+
+constexpr std::size_t kSettingsBytesMax = 1U << 20U;
+
+Outcome<std::string> read_settings_file(const std::string& path) {
+  std::ifstream in(path, std::ios::binary);
+  if (!in)
+    return refuse(errno == EACCES ? kExitNoPermission : kExitNoInput, path + ": " + std::strerror(errno));
+  std::string text;
+  if (read_all(in, kSettingsBytesMax, text) == ReadAll::kTooLong)
+    return refuse(kExitConfig, path + ": is larger than 1 MiB");
+  return text;
+}
+
+/// Reads a file in /proc in which a zero byte ends each word.
+Outcome<std::vector<std::string>> read_words(const std::string& path) {
+  TRY_ASSIGN(const std::string text, read_settings_file(path));
+  const auto words = raft::split_list(text, '\0');
+  return std::vector<std::string>(words.begin(), words.end() - (words.empty() ? 0 : 1));
+}
+
+/// Each variable has the form NAME=value.
+void replace_environment(const std::vector<std::string>& variables) {
+  ::clearenv();
+  ::setenv("PATH", "", 1);  // otherwise `environ` would be null without variables
+  for (const std::string& variable : variables) {
+    const auto equals = variable.find('=');
+    if (equals != std::string::npos)
+      ::setenv(variable.substr(0, equals).c_str(), variable.c_str() + equals + 1, 1);
+  }
+}
+
+Outcome<void> use_process(const std::string& pid, std::vector<std::string>& command) {
+  if (pid.empty() || pid.find_first_not_of("0123456789") != std::string::npos)
+    return refuse_usage("--pid is '" + pid + "', but must be the ID of one process of etcd");
+  const std::string process = "/proc/" + pid;
+  TRY_ASSIGN(command, read_words(process + "/cmdline"));
+  TRY_ASSIGN(const auto variables, read_words(process + "/environ"));
+  if (::chdir((process + "/cwd").c_str()) != 0)
+    return refuse(kExitNoPermission, process + "/cwd: " + std::strerror(errno));
+  replace_environment(variables);
+  return {};
+}
+
+Outcome<Manifest> use_manifest(const std::string& path, const std::string& image,
+                               std::vector<std::string>& command) try {
+  TRY_ASSIGN(std::string text, read_settings_file(path));
+  const YAML::Node pod = YAML::Load(text);
+  const YAML::Node container = pod["spec"]["containers"][0];
+  if (!container["command"]) return refuse(kExitConfig, path + ": the first container has no command");
+  for (const char* list : {"command", "args"}) {
+    for (const YAML::Node& word : container[list]) command.push_back(word.as<std::string>());
+  }
+  std::vector<std::string> variables;
+  for (const YAML::Node& variable : container["env"])
+    variables.push_back(variable["name"].as<std::string>() + "=" + variable["value"].as<std::string>(""));
+  replace_environment(variables);
+  if (image.empty()) return Manifest();
+  // Only these bytes change, so that comments and the layout stay.
+  const auto old = container["image"].as<std::string>();
+  const auto at = text.find(old, static_cast<std::size_t>(container["image"].Mark().pos));
+  if (at != std::string::npos) text.replace(at, old.size(), image);
+  if (YAML::Load(text)["spec"]["containers"][0]["image"].as<std::string>() != image)
+    return refuse(kExitConfig, path + ": the image cannot be replaced by '" + image + "'");
+  return Manifest{path, std::move(text)};
+} catch (const YAML::Exception& error) {
+  return refuse(kExitConfig, path + ": is not the manifest of a pod: " + error.msg);
+}
 
 constexpr std::chrono::minutes kKubeletTimeout{5};
 constexpr std::chrono::milliseconds kConversionPollInterval{100};
@@ -47,6 +120,36 @@ raft::Result<void> write_manifest(const Manifest& manifest) {
 }
 
 }  // namespace
+
+Outcome<Manifest> use_settings_of_etcd(std::vector<std::string>& arguments) {
+  std::map<std::string, std::string> own;
+  bool has_others = false;
+  for (std::size_t i = 0; i < arguments.size(); ++i) {
+    const std::string& word = arguments[i];
+    const std::string name = word.substr(0, word.find('='));
+    if (name != "--pid" && name != "--manifest" && name != "--image") {
+      has_others = true;
+      continue;
+    }
+    if (name == word && ++i == arguments.size()) return refuse_usage(name + ": requires a value");
+    own[name] = name == word ? arguments[i] : word.substr(name.size() + 1);
+  }
+  if (own.empty()) return Manifest();
+  const bool of_process = own.contains("--pid");
+  if (has_others || (of_process ? own.size() > 1 : !own.contains("--manifest")))
+    return refuse_usage(
+        "kvd move takes either the options of etcd, or --pid, or --manifest with or without --image");
+  if (own.contains("--image") && own["--image"].empty()) return refuse_usage("--image: requires a value");
+  arguments.clear();
+  Manifest manifest;
+  if (of_process) {
+    TRY(use_process(own["--pid"], arguments));
+  } else {
+    TRY_ASSIGN(manifest, use_manifest(own["--manifest"], own["--image"], arguments));
+  }
+  if (!arguments.empty()) arguments.erase(arguments.begin());  // the program
+  return manifest;
+}
 
 raft::Result<void> move_back_command(const Config& config) {
   ASSIGN_OR_RETURN(const std::string done,

@@ -1,11 +1,25 @@
 // `kvd move`: lets kvd take the place of a member of etcd (libkv/member/move.h).
 #pragma once
 
+#include <string>
+#include <vector>
+
 #include "libraft/base/result.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/kvd/config.h"
-#include "tools/kvd/etcd_settings.h"
 
 namespace tools::kvd {
+
+/// A manifest whose image is to be replaced.
+struct Manifest {
+  std::string path;  ///< empty: there is none
+  std::string text;  ///< with the new image
+};
+
+/// If `arguments` are --pid, or --manifest with or without --image, replaces them by those of etcd, and gives
+/// this process the environment of etcd, and with --pid its working directory. Leaves other arguments as they
+/// are.
+Outcome<Manifest> use_settings_of_etcd(std::vector<std::string>& arguments);
 
 /// Runs `kvd move`: prints the result, or returns the error. If there is a manifest, writes it, and waits
 /// until the data is converted.

@@ -1,5 +1,5 @@
-// Collects the settings. The command line takes precedence over the environment, and the environment over the
-// configuration file.
+// Collects the settings, brings their values into one form, and compares them. The command line takes
+// precedence over the environment, and the environment over the configuration file.
 #pragma once
 
 #include <span>
@@ -26,6 +26,13 @@ void add_environment(Settings& settings, const Environment& environment);
 /// Returns whether a setting was added by add_environment().
 bool is_from_environment(const Setting& setting);
 
+/// Adds the settings of --config-file that are not in `settings` yet. `path` is used in error messages.
+///
+/// The text is YAML: `name: value` for each option, or etcd's sections such as client-transport-security. If
+/// the first setting has the form `name = value`, every line must be one setting, with = instead of the
+/// colon. An option without a value counts as not set. Errors: kInvalidArgument, with the number of the line.
+raft::Result<void> add_file(Settings& settings, std::string_view text, const std::string& path);
+
 /// Adds the defaults of the service manager: --data-dir is the first directory that StateDirectory= created
 /// for the service (systemd.exec(5)). Must be called last, as the configuration file takes precedence.
 void add_service_defaults(Settings& settings, const Environment& environment);
@@ -33,5 +40,20 @@ void add_service_defaults(Settings& settings, const Environment& environment);
 /// Returns the names of variables that begin like options but are none, so that misspelled ones are noticed.
 /// `environment` has all variables, each as NAME=value.
 std::vector<std::string> unknown_variables(std::span<const std::string> environment);
+
+/// Rewrites each value that etcd accepts (Go's spellings, 0, the empty string) to the plain one with the same
+/// meaning. Where kvd has no such value, it takes the nearest one, and adds a warning. Invalid values stay as
+/// they are.
+Settings with_plain_values(Settings settings, std::vector<std::string>& warnings);
+
+/// Options whose values differ between two sets of settings, sorted by name.
+struct SettingChanges {
+  std::vector<std::string_view> reloadable;     ///< take effect at once
+  std::vector<std::string_view> needs_restart;  ///< take effect at the next start
+};
+
+/// Compares the settings before and after a reload (SIGHUP). An option that is not set has its default value.
+/// Options that have no effect, or none after the first start of a member, are ignored.
+SettingChanges find_changes(const Settings& before, const Settings& after);
 
 }  // namespace tools::kvd

@@ -70,7 +70,7 @@ TEST_F(CertificateSettingsTest, AKeyOfAnotherCertificateIsAStartError) {
           .config;
   const auto error = find_start_error(config);
   ASSERT_TRUE(error);
-  EXPECT_EQ(error->exit_code, kExitConfig);
+  EXPECT_EQ(error->exit, kExitConfig);
   EXPECT_EQ(error->text, key + ": key values mismatch (x509 certificate routines)");
 }
 

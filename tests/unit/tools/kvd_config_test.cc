@@ -6,8 +6,8 @@
 #include <map>
 
 #include "tools/kvd/config.h"
-#include "tools/kvd/config_file.h"
 #include "tools/kvd/options.h"
+#include "tools/kvd/settings.h"
 
 namespace tools::kvd {
 namespace {

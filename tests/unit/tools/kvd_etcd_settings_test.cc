@@ -8,10 +8,9 @@
 
 #include "tests/support/temporary_directory.h"
 #include "tools/kvd/config.h"
-#include "tools/kvd/config_file.h"
-#include "tools/kvd/contradictions.h"
-#include "tools/kvd/etcd_values.h"
 #include "tools/kvd/options.h"
+#include "tools/kvd/preflight.h"
+#include "tools/kvd/settings.h"
 
 namespace tools::kvd {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "tests/support/wait_limit.h"
-#include "tools/kvd/log_queue.h"
+#include "tools/kvd/log.h"
 
 namespace tools::kvd {
 namespace {

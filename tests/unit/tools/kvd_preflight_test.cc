@@ -25,7 +25,7 @@ class PreflightTest : public ::testing::Test {
   void expect_start_error(int exit_code, const std::string& words) {
     const auto start_error = find_start_error(config_);
     ASSERT_TRUE(start_error) << words;
-    EXPECT_EQ(start_error->exit_code, exit_code) << start_error->text;
+    EXPECT_EQ(start_error->exit, exit_code) << start_error->text;
     EXPECT_NE(start_error->text.find(words), std::string::npos) << start_error->text;
   }
 
@@ -71,7 +71,7 @@ int exit_code_as_nobody(const Config& config) {
   if (child == 0) {
     if (::geteuid() == 0 && ::setuid(kNobody) != 0) ::_exit(1);
     const auto start_error = find_start_error(config);
-    ::_exit(start_error ? start_error->exit_code : 0);
+    ::_exit(start_error ? start_error->exit : 0);
   }
   int status = 0;
   EXPECT_EQ(::waitpid(child, &status, 0), child);

@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "tools/kvd/reload.h"
+#include "tools/kvd/settings.h"
 
 namespace tools::kvd {
 namespace {

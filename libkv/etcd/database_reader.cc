@@ -20,17 +20,15 @@
 #include "libkv/snapshot/stream_writer.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
+#include "libraft/disk/crc32c.h"
 
 namespace kv {
 namespace {
 
+using bbolt::corrupt;
 using raft::ErrorCode;
 
 constexpr std::size_t kChecksumReadBytes = 1U << 20U;
-
-std::unexpected<raft::Error> corrupt(std::string where, std::string what) {
-  return raft::fail(ErrorCode::kCorruption, std::move(where), std::move(what));
-}
 
 template <class Message>
 raft::Result<Message> parse(std::string_view bytes, const std::string& where) {
@@ -74,13 +72,12 @@ raft::Result<EtcdState> read_state(const bbolt::Database& database) {
   header.last = {raft::Index(std::max<std::uint64_t>(position.index, 1)),
                  raft::Term(std::max<std::uint64_t>(position.term, 1))};
   header.compacted = position.compacted;
-  RETURN_IF_ERROR(for_each(database, etcd::kAuthBucket,
-                           [&](std::string_view key, std::string_view value) -> raft::Result<void> {
-                             if (key == etcd::kAuthEnabled) state.auth.enabled = value == "\1";
-                             if (key == etcd::kAuthRevision)
-                               state.auth.revision = std::max<std::uint64_t>(number_in(value), 1);
-                             return {};
-                           }));
+  const auto read_auth = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
+    if (key == etcd::kAuthEnabled) state.auth.enabled = value == "\1";
+    if (key == etcd::kAuthRevision) state.auth.revision = std::max<std::uint64_t>(number_in(value), 1);
+    return {};
+  };
+  RETURN_IF_ERROR(for_each(database, etcd::kAuthBucket, read_auth));
   ASSIGN_OR_RETURN(const auto keys, database.find(etcd::kKeyBucket));
   if (!keys) return corrupt(database.file().name(), "is a bbolt database, but not one of etcd");
   ASSIGN_OR_RETURN(const auto last, database.last_key(*keys));
@@ -262,19 +259,17 @@ raft::Result<std::unique_ptr<raft::SnapshotSource>> open_etcd_database(bbolt::Da
 
 raft::Result<EtcdPosition> read_etcd_position(const bbolt::Database& database) {
   EtcdPosition position;
-  RETURN_IF_ERROR(for_each(database, etcd::kMetaBucket,
-                           [&](std::string_view key, std::string_view value) -> raft::Result<void> {
-                             if (key == etcd::kConsistentIndex) position.index = number_in(value);
-                             if (key == etcd::kTerm) position.term = number_in(value);
-                             if (key != etcd::kFinishedCompaction && key != etcd::kScheduledCompaction)
-                               return {};
-                             // If the two differ, etcd is still deleting the old revisions, but does not
-                             // return them any more.
-                             ASSIGN_OR_RETURN(const EtcdKey compacted, decode_etcd_key(value));
-                             if (compacted.revision.main > 0)
-                               position.compacted = std::max(position.compacted, compacted.revision.main);
-                             return {};
-                           }));
+  const auto read_meta = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
+    if (key == etcd::kConsistentIndex) position.index = number_in(value);
+    if (key == etcd::kTerm) position.term = number_in(value);
+    if (key != etcd::kFinishedCompaction && key != etcd::kScheduledCompaction) return {};
+    // If the two differ, etcd is still deleting the old revisions, but does not return them any more.
+    ASSIGN_OR_RETURN(const EtcdKey compacted, decode_etcd_key(value));
+    if (compacted.revision.main > 0)
+      position.compacted = std::max(position.compacted, compacted.revision.main);
+    return {};
+  };
+  RETURN_IF_ERROR(for_each(database, etcd::kMetaBucket, read_meta));
   return position;
 }
 
@@ -291,6 +286,36 @@ raft::Result<void> verify_etcd_checksum(const bbolt::RandomAccessBytes& file) {
   ASSIGN_OR_RETURN(const std::string expected, file.read(end, kDigestBytes));
   if (digest.value() != expected) return corrupt(file.name(), "is damaged: its checksum is wrong");
   return {};
+}
+
+raft::Result<EtcdStatus> read_etcd_status(const std::string& path) {
+  ASSIGN_OR_RETURN(const auto database, bbolt::open_database(path));
+  RETURN_IF_ERROR(bbolt::check_pages(database));
+  EtcdStatus status{.bytes = database.meta().pages * database.meta().page_bytes};
+  std::unordered_set<std::string> live_keys;
+  const auto count = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
+    ASSIGN_OR_RETURN(const EtcdKey at, decode_etcd_key(key));
+    status.revision = at.revision.main;
+    const auto kv = parse<mvccpb::KeyValue>(value, path);
+    if (!kv) return corrupt(path, "contains an invalid value");
+    if (at.deleted) {
+      live_keys.erase(kv->key());
+    } else {
+      live_keys.insert(kv->key());
+    }
+    return {};
+  };
+  const auto read_bucket = [&](std::string_view name, std::string_view place) -> raft::Result<void> {
+    status.hash = raft::crc32c_extend(status.hash, name);
+    ASSIGN_OR_RETURN(auto bucket, bbolt::decode_bucket(place, path));
+    return for_each(database, std::move(bucket), [&](std::string_view key, std::string_view value) {
+      status.hash = raft::crc32c_extend(raft::crc32c_extend(status.hash, key), value);
+      return name == etcd::kKeyBucket ? count(key, value) : raft::Result<void>();
+    });
+  };
+  RETURN_IF_ERROR(for_each(database, database.root(), read_bucket));
+  status.keys = live_keys.size();
+  return status;
 }
 
 }  // namespace kv

@@ -28,21 +28,19 @@ struct EtcdPosition {
 };
 raft::Result<EtcdPosition> read_etcd_position(const bbolt::Database& database);
 
-/// Calls `visit(key, value)` for all entries of a bucket, if it exists.
-template <class Visit>
-raft::Result<void> for_each(const bbolt::Database& database, std::string_view bucket, const Visit& visit) {
-  ASSIGN_OR_RETURN(const auto found, database.find(bucket));
-  if (!found) return {};
-  bbolt::Cursor cursor(database, *found);
-  for (;;) {
-    ASSIGN_OR_RETURN(const bool more, cursor.next());
-    if (!more) return {};
-    RETURN_IF_ERROR(visit(cursor.entry().key, cursor.entry().value));
-  }
-}
-
 /// Verifies the checksum at the end of an etcd snapshot. A file without one is accepted, because the database
 /// of a member has none.
 KV_EXPORT raft::Result<void> verify_etcd_checksum(const bbolt::RandomAccessBytes& file);
+
+/// What `etcdutl snapshot status` prints about an etcd snapshot.
+struct EtcdStatus {
+  std::uint32_t hash = 0;  ///< of all buckets, as etcd's tools compute it
+  std::int64_t revision = 0;
+  std::uint64_t keys = 0;
+  std::uint64_t bytes = 0;  ///< of the database, without the checksum
+};
+
+/// Reads the whole file and verifies its pages, but not its checksum. Holds the names of all keys in memory.
+KV_EXPORT raft::Result<EtcdStatus> read_etcd_status(const std::string& path);
 
 }  // namespace kv

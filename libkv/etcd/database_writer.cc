@@ -8,7 +8,9 @@
 #include "libkv/lease/lease_row.h"
 #include "libkv/mvcc/rows/etcd_row.h"
 #include "libkv/mvcc/rows/record.h"
+#include "libkv/snapshot/state_source.h"
 #include "libraft/base/bytes.h"
+#include "libraft/base/check.h"
 
 namespace kv {
 namespace {
@@ -18,6 +20,9 @@ std::string big_endian(std::uint64_t value) {
   raft::append_big_endian(out, value);
   return out;
 }
+
+/// The number of bytes that are written to memory at once.
+constexpr std::size_t kPieceBytes = 256U << 10U;
 
 }  // namespace
 
@@ -36,9 +41,17 @@ raft::Result<void> EtcdDatabaseWriter::add(std::string_view key, std::string_vie
 }
 
 void EtcdDatabaseWriter::finish() {
-  close_bucket();
-  write_auth();
-  write_meta();
+  put(etcd::kAuthBucket, etcd::kAuthEnabled, std::string(1, auth_.enabled ? '\1' : '\0'));
+  put(etcd::kAuthBucket, etcd::kAuthRevision, big_endian(auth_.revision));
+  put(etcd::kMetaBucket, etcd::kConsistentIndex, big_endian(header_.last.index.value()));
+  if (header_.compacted > 0) {
+    std::string revision;
+    append_etcd_key(revision, {.main = header_.compacted}, false);
+    put(etcd::kMetaBucket, etcd::kFinishedCompaction, revision);
+    put(etcd::kMetaBucket, etcd::kScheduledCompaction, revision);
+  }
+  put(etcd::kMetaBucket, etcd::kTerm, big_endian(header_.last.term.value()));
+  pages_.end_bucket();
   for (const std::string_view name : std::exchange(missing_buckets_, {})) {
     pages_.begin_bucket(name);
     pages_.end_bucket();
@@ -47,17 +60,14 @@ void EtcdDatabaseWriter::finish() {
 }
 
 /// Each kind of row has its own bucket, and the rows of a kind follow each other.
-void EtcdDatabaseWriter::open_bucket(std::string_view name) {
-  if (bucket_ == name) return;
-  close_bucket();
-  pages_.begin_bucket(name);
-  missing_buckets_.erase(name);
-  bucket_ = name;
-}
-
-void EtcdDatabaseWriter::close_bucket() {
-  if (!bucket_.empty()) pages_.end_bucket();
-  bucket_ = {};
+void EtcdDatabaseWriter::put(std::string_view bucket, std::string_view key, std::string_view value) {
+  if (bucket_ != bucket) {
+    if (!bucket_.empty()) pages_.end_bucket();
+    pages_.begin_bucket(bucket);
+    missing_buckets_.erase(bucket);
+    bucket_ = bucket;
+  }
+  pages_.add(key, value);
 }
 
 raft::Result<void> EtcdDatabaseWriter::add_record(std::string_view key, std::string_view value) {
@@ -72,8 +82,7 @@ raft::Result<void> EtcdDatabaseWriter::add_record(std::string_view key, std::str
   scratch_value_.clear();
   append_etcd_key(scratch_key_, parsed.revision, decoded.record.deleted);
   append_etcd_value(scratch_value_, parsed.revision, decoded.record);
-  open_bucket(etcd::kKeyBucket);
-  pages_.add(scratch_key_, scratch_value_);
+  put(etcd::kKeyBucket, scratch_key_, scratch_value_);
   return {};
 }
 
@@ -85,8 +94,7 @@ void EtcdDatabaseWriter::mark_increased_revision() {
   newest_revision_ = header_.revision;
   scratch_key_.clear();
   append_etcd_key(scratch_key_, {.main = header_.revision}, false);
-  open_bucket(etcd::kKeyBucket);
-  pages_.add(scratch_key_, "");
+  put(etcd::kKeyBucket, scratch_key_, "");
 }
 
 raft::Result<void> EtcdDatabaseWriter::add_lease(std::string_view key, std::string_view value) {
@@ -95,8 +103,7 @@ raft::Result<void> EtcdDatabaseWriter::add_lease(std::string_view key, std::stri
   stored.set_id(lease.id);
   stored.set_ttl(lease.ttl);
   stored.set_remainingttl(lease.remaining);
-  open_bucket(etcd::kLeaseBucket);
-  pages_.add(big_endian(static_cast<std::uint64_t>(lease.id)), stored.SerializeAsString());
+  put(etcd::kLeaseBucket, big_endian(static_cast<std::uint64_t>(lease.id)), stored.SerializeAsString());
   return {};
 }
 
@@ -108,8 +115,7 @@ raft::Result<void> EtcdDatabaseWriter::add_user(std::string_view key, std::strin
   for (const std::string& role : user.roles) stored.add_roles(role);
   // etcd 3.4 requires that the options exist, even if they are empty.
   stored.mutable_options()->set_no_password(user.no_password);
-  open_bucket(etcd::kUsersBucket);
-  pages_.add(user.name, stored.SerializeAsString());
+  put(etcd::kUsersBucket, user.name, stored.SerializeAsString());
   return {};
 }
 
@@ -123,29 +129,68 @@ raft::Result<void> EtcdDatabaseWriter::add_role(std::string_view key, std::strin
     added.set_key(permission.key);
     added.set_range_end(permission.range_end);
   }
-  open_bucket(etcd::kRolesBucket);
-  pages_.add(role.name, stored.SerializeAsString());
+  put(etcd::kRolesBucket, role.name, stored.SerializeAsString());
   return {};
 }
 
-void EtcdDatabaseWriter::write_auth() {
-  open_bucket(etcd::kAuthBucket);
-  pages_.add(etcd::kAuthEnabled, std::string(1, auth_.enabled ? '\1' : '\0'));
-  pages_.add(etcd::kAuthRevision, big_endian(auth_.revision));
-  close_bucket();
+raft::Result<std::unique_ptr<EtcdSnapshotStream>> EtcdSnapshotStream::open(
+    std::unique_ptr<DatabaseSnapshot> rows) {
+  ASSIGN_OR_RETURN(const SnapshotHeader header,
+                   read_snapshot_header(*rows, 0));  // etcd does not store the id
+  return std::make_unique<EtcdSnapshotStream>(std::move(rows), header);
 }
 
-void EtcdDatabaseWriter::write_meta() {
-  open_bucket(etcd::kMetaBucket);
-  pages_.add(etcd::kConsistentIndex, big_endian(header_.last.index.value()));
-  if (header_.compacted > 0) {
-    std::string revision;
-    append_etcd_key(revision, {.main = header_.compacted}, false);
-    pages_.add(etcd::kFinishedCompaction, revision);
-    pages_.add(etcd::kScheduledCompaction, revision);
+EtcdSnapshotStream::EtcdSnapshotStream(std::unique_ptr<DatabaseSnapshot> rows, const SnapshotHeader& header)
+    : rows_(std::move(rows)),
+      header_(header),
+      check_(header.revision, header.compacted),
+      writer_(std::make_unique<EtcdDatabaseWriter>(header_)) {
+  rows_->seek("");
+}
+
+raft::Result<std::string> EtcdSnapshotStream::read(std::size_t bytes_max) {
+  RAFT_CHECK(bytes_max > 0);
+  if (!left_) {
+    RETURN_IF_ERROR(measure_some());
+    return std::string();
   }
-  pages_.add(etcd::kTerm, big_endian(header_.last.term.value()));
-  close_bucket();
+  if (returned_ == ready_.size()) {
+    RETURN_IF_ERROR(write_rows());
+    ready_ = writer_->pages().take();
+    returned_ = 0;
+  }
+  std::string bytes = ready_.substr(returned_, bytes_max);
+  returned_ += bytes.size();
+  *left_ -= bytes.size();
+  return bytes;
+}
+
+raft::Result<void> EtcdSnapshotStream::measure_some() {
+  RETURN_IF_ERROR(write_rows());
+  writer_->pages().take();
+  if (!finished_) return {};
+  RETURN_IF_ERROR(check_.finish());
+  left_ = writer_->pages().bytes();
+  ready_ = writer_->pages().meta_pages();
+  writer_ = std::make_unique<EtcdDatabaseWriter>(header_);
+  finished_ = false;
+  rows_->seek("");
+  return {};
+}
+
+raft::Result<void> EtcdSnapshotStream::write_rows() {
+  while (!finished_ && writer_->pages().ready() < kPieceBytes) {
+    if (rows_->valid()) {
+      if (!left_) RETURN_IF_ERROR(check_.add_row(rows_->key(), rows_->value()));
+      RETURN_IF_ERROR(writer_->add(rows_->key(), rows_->value()));
+      rows_->next();
+      continue;
+    }
+    RETURN_IF_ERROR(rows_->status());
+    writer_->finish();
+    finished_ = true;
+  }
+  return {};
 }
 
 }  // namespace kv

@@ -12,6 +12,32 @@ namespace kv::etcd {
 /// etcd logs a grant of a lease for more seconds, but refuses it.
 inline constexpr std::int64_t kLeaseSecondsMax = 9'000'000'000;
 
+/// The fields of an etcdserverpb.InternalRaftRequest.
+enum RequestField : std::uint16_t {
+  kV2Request = 2,
+  kPut = 4,
+  kDeleteRange = 5,
+  kTxn = 6,
+  kCompaction = 7,
+  kLeaseGrant = 8,
+  kLeaseRevoke = 9,
+  kAlarm = 10,
+  kLeaseCheckpoint = 11,
+  kHeader = 100,
+  kAuthEnable = 1000,
+  kAuthDisable = 1011,
+  kUserAdd = 1100,
+  kUserDelete = 1101,
+  kUserChangePassword = 1103,
+  kUserGrantRole = 1104,
+  kUserRevokeRole = 1105,
+  kRoleAdd = 1200,
+  kRoleDelete = 1201,
+  kRoleGrantPermission = 1203,
+  kRoleRevokePermission = 1204,
+};
+
+/// A field of a protobuf message of etcd that is not part of its API.
 struct Field {
   std::uint64_t number = 0;
   std::uint64_t value = 0;  ///< of a number

@@ -1,12 +1,17 @@
 #include "libkv/etcd/log_reader.h"
 
 #include <algorithm>
-#include <charconv>
+#include <array>
 #include <filesystem>
+#include <map>
 #include <optional>
+#include <set>
 
-#include "libkv/etcd/bbolt/file.h"
+#include "libkv/etcd/buckets.h"
+#include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/fields.h"
+#include "libraft/base/bytes.h"
+#include "libraft/base/units.h"
 #include "libraft/disk/crc32c.h"
 
 namespace kv {
@@ -42,13 +47,10 @@ std::optional<Segment> parse_name(const std::filesystem::path& path) {
   constexpr std::size_t kNumberDigits = 16;
   if (name.size() != 2 * kNumberDigits + 5 || name[kNumberDigits] != '-' || !name.ends_with(".wal"))
     return {};
-  Segment segment{.path = path.string()};
-  const auto parse_hex = [&](std::size_t at, std::uint64_t& number) {
-    const char* const end = name.data() + at + kNumberDigits;
-    return std::from_chars(name.data() + at, end, number, 16).ptr == end;
-  };
-  if (!parse_hex(0, segment.number) || !parse_hex(kNumberDigits + 1, segment.first_index)) return {};
-  return segment;
+  const auto number = raft::parse_number<std::uint64_t>(name.substr(0, kNumberDigits), 16);
+  const auto first = raft::parse_number<std::uint64_t>(name.substr(kNumberDigits + 1, kNumberDigits), 16);
+  if (!number || !first) return {};
+  return Segment{.number = *number, .first_index = *first, .path = path.string()};
 }
 
 /// Returns the files that can contain entries after `index`, in order.
@@ -146,6 +148,73 @@ class EtcdLogReader {
   EtcdLog log_;
 };
 
+/// The requests for put, delete range and txn, and for changes of users and roles.
+constexpr std::array<std::uint64_t, 14> kChanges = {4,    5,    6,    1000, 1011, 1100, 1101,
+                                                    1103, 1104, 1105, 1200, 1201, 1203, 1204};
+
+/// The entries after a position that may change something.
+class Tail {
+ public:
+  explicit Tail(const EtcdPosition& position) : position_(position) {}
+
+  void add(const EtcdEntry& entry) {
+    if (!entry.changes_members && may_change(entry.index, entry.data)) changes_.insert(entry.index);
+  }
+  /// `stored` are the leases in the database.
+  [[nodiscard]] std::optional<EtcdLogRange> range(const std::set<std::uint64_t>& stored) const {
+    std::set<std::uint64_t> missing = changes_;
+    for (const auto& [id, lease] : leases_) {
+      if (lease.is_grant != stored.contains(id)) missing.insert(lease.index);
+    }
+    if (missing.empty()) return std::nullopt;
+    return EtcdLogRange{.first = *missing.begin(), .last = *missing.rbegin()};
+  }
+
+ private:
+  struct LeaseRequest {
+    std::uint64_t index = 0;
+    bool is_grant = false;
+    std::uint64_t id = 0;
+  };
+
+  /// `request` is an etcdserverpb.InternalRaftRequest, whose fields are the header and one request.
+  [[nodiscard]] bool may_change(std::uint64_t index, std::string_view request) {
+    raft::ByteReader reader(request);
+    while (const auto field = etcd::next_field(reader)) {
+      if (field->number == etcd::kV2Request) return false;  // does not change the keys of v3
+      if (field->number == etcd::kCompaction) return revision_of(field->bytes) > position_.compacted;
+      if (std::ranges::count(kChanges, field->number) > 0) return true;
+      if (field->number != etcd::kLeaseGrant && field->number != etcd::kLeaseRevoke) continue;
+      // Databases of etcd 3.4 contain grants and revocations, but do not say so.
+      if (position_.term != 0) return true;
+      add_lease_request(index, *field);
+    }
+    return false;
+  }
+  /// A grant has the fields TTL and ID, and a revocation only the ID.
+  void add_lease_request(std::uint64_t index, const etcd::Field& request) {
+    LeaseRequest lease{.index = index, .is_grant = request.number == etcd::kLeaseGrant};
+    raft::ByteReader reader(request.bytes);
+    while (const auto field = etcd::next_field(reader)) {
+      if (field->number == (lease.is_grant ? 2U : 1U)) {
+        lease.id = field->value;
+      } else if (lease.is_grant && static_cast<std::int64_t>(field->value) > etcd::kLeaseSecondsMax) {
+        return;
+      }
+    }
+    if (lease.id != 0) leases_[lease.id] = lease;
+  }
+  static std::int64_t revision_of(std::string_view compaction) {
+    raft::ByteReader reader(compaction);
+    const auto revision = etcd::next_field(reader);
+    return revision ? static_cast<std::int64_t>(revision->value) : 0;
+  }
+
+  const EtcdPosition position_;
+  std::set<std::uint64_t> changes_;
+  std::map<std::uint64_t, LeaseRequest> leases_;  // the newest for each ID; only of etcd 3.4
+};
+
 }  // namespace
 
 bool has_etcd_log(const std::string& directory) {
@@ -159,6 +228,20 @@ raft::Result<EtcdLog> read_etcd_log(const std::string& directory, std::uint64_t 
   EtcdLogReader reader(requests_after, changes_after);
   for (const Segment& segment : segments) RETURN_IF_ERROR(reader.read(segment.path));
   return reader.take();
+}
+
+raft::Result<std::optional<EtcdLogRange>> missing_requests(const std::string& directory,
+                                                           const bbolt::Database& database) {
+  ASSIGN_OR_RETURN(const EtcdPosition position, read_etcd_position(database));
+  std::set<std::uint64_t> leases;
+  RETURN_IF_ERROR(for_each(database, etcd::kLeaseBucket, [&](std::string_view id, std::string_view) {
+    if (id.size() == 8) leases.insert(raft::read_big_endian(id));
+    return raft::Result<void>();
+  }));
+  ASSIGN_OR_RETURN(const EtcdLog log, read_etcd_log(directory, position.index, position.index));
+  Tail tail(position);
+  for (const EtcdEntry& entry : log.entries) tail.add(entry);
+  return tail.range(leases);
 }
 
 }  // namespace kv

@@ -60,7 +60,7 @@ raft::Result<void> check_running_member(const Config& config, const MoveFiles& f
 /// Begins anew until the last step has locked etcd out, because etcd may have run in between.
 raft::Result<move::Converted> convert_member(const Config& config, const MoveFiles& files) {
   const DataDirectory& directory = files.directory;
-  const auto etcd_cannot_start = move::open_database(files.etcd_states + "/db");
+  const auto etcd_cannot_start = bbolt::open_database(files.etcd_states + "/db");
   if (!etcd_cannot_start) return raft::fail(etcd_cannot_start.error());
   ASSIGN_OR_RETURN(const move::EtcdMember etcd, move::read_etcd_member(files.etcd_states, files.etcd_log));
   ASSIGN_OR_RETURN(FoundingFile founding, members_of(etcd, config));

@@ -1,6 +1,6 @@
-#include "libkv/etcd/bbolt/check.h"
+#include "libkv/etcd/bbolt/database.h"
 #include "libkv/etcd/database_reader.h"
-#include "libkv/etcd/snapshot_stream.h"
+#include "libkv/etcd/database_writer.h"
 #include "tests/fuzz/sample_state.h"
 #include "tests/fuzz/target.h"
 #include "tests/unit/etcd/bbolt/database_fixture.h"

@@ -3,10 +3,9 @@
 #include <filesystem>
 
 #include "libkv/directory/data_directory.h"
-#include "libkv/etcd/bbolt/check.h"
 #include "libkv/etcd/bbolt/database.h"
 #include "libkv/etcd/database_reader.h"
-#include "libkv/etcd/log_tail.h"
+#include "libkv/etcd/log_reader.h"
 #include "libkv/snapshot/format.h"
 #include "tools/common/cli/error_exit.h"
 

@@ -7,7 +7,7 @@
 #include "libkv/api/call/errors.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/etcd/snapshot_stream.h"
+#include "libkv/etcd/database_writer.h"
 #include "libkv/snapshot/format.h"
 #include "libkv/snapshot/state_source.h"
 

@@ -1,6 +1,14 @@
 #include "libkv/etcd/bbolt/database.h"
 
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <bit>
+#include <cerrno>
+#include <cstring>
+#include <vector>
 
 #include "libraft/base/bytes.h"
 
@@ -9,12 +17,39 @@ namespace {
 
 using raft::ErrorCode;
 
+/// Reads with pread() and not through a mapping, because a file that is truncated meanwhile must not end the
+/// process.
+class File final : public RandomAccessBytes {
+ public:
+  File(int fd, std::uint64_t size, std::string path) : fd_(fd), size_(size), path_(std::move(path)) {}
+  ~File() override { ::close(fd_); }
+  File(const File&) = delete;
+  File& operator=(const File&) = delete;
+
+  [[nodiscard]] std::uint64_t size() const override { return size_; }
+  [[nodiscard]] raft::Result<std::string> read(std::uint64_t offset, std::size_t count) const override {
+    std::string bytes(count, '\0');
+    for (std::size_t done = 0; done < count;) {
+      const ssize_t got = ::pread(fd_, bytes.data() + done, count - done, static_cast<off_t>(offset + done));
+      if (got < 0 && errno == EINTR) continue;
+      if (got <= 0) {
+        return raft::fail(raft::ErrorCode::kIo, path_,
+                          got < 0 ? std::strerror(errno) : "was truncated while it was read");
+      }
+      done += static_cast<std::size_t>(got);
+    }
+    return bytes;
+  }
+  [[nodiscard]] const std::string& name() const override { return path_; }
+
+ private:
+  const int fd_;
+  const std::uint64_t size_;
+  const std::string path_;
+};
+
 /// Every branch page has at least two children, so no tree that fits on a disk is deeper.
 constexpr std::size_t kDepthMax = 64;
-
-std::unexpected<raft::Error> corrupt(std::string where, std::string what) {
-  return raft::fail(ErrorCode::kCorruption, std::move(where), std::move(what));
-}
 
 /// Reads the meta page at `offset`.
 raft::Result<Meta> read_meta(const RandomAccessBytes& file, std::uint64_t offset) {
@@ -40,7 +75,100 @@ raft::Result<Meta> newest_meta(const RandomAccessBytes& file) {
   return newest;
 }
 
+class PageCheck {
+ public:
+  explicit PageCheck(const Database& database) : database_(database), seen_(database.meta().pages) {}
+
+  raft::Result<void> run() {
+    seen_[0] = seen_[1] = true;
+    todo_.push_back(database_.meta().root);
+    while (!todo_.empty()) {
+      const PageId id = todo_.back();
+      todo_.pop_back();
+      RETURN_IF_ERROR(visit(id));
+    }
+    if (database_.meta().freelist == kNoFreelist) return {};  // so bbolt uses all other pages as free ones
+    RETURN_IF_ERROR(visit_freelist());
+    for (PageId id = 0; id < seen_.size(); ++id) {
+      if (!seen_[id]) return corrupt(id, "is neither used nor free");
+    }
+    return {};
+  }
+
+ private:
+  [[nodiscard]] std::unexpected<raft::Error> corrupt(PageId id, const std::string& what) const {
+    return raft::fail(raft::ErrorCode::kCorruption, database_.location_of(id), what);
+  }
+  raft::Result<void> mark(PageId id) {
+    if (id >= seen_.size()) return corrupt(id, "is listed as free, but does not exist");
+    if (seen_[id]) return corrupt(id, "is used twice");
+    seen_[id] = true;
+    return {};
+  }
+  /// Marks a page and its overflow pages, and returns its bytes.
+  raft::Result<std::string> take(PageId id) {
+    ASSIGN_OR_RETURN(std::string bytes, database_.load_bytes(id));
+    for (PageId i = 0; i < bytes.size() / database_.meta().page_bytes; ++i) RETURN_IF_ERROR(mark(id + i));
+    return bytes;
+  }
+
+  raft::Result<void> visit(PageId id) {
+    ASSIGN_OR_RETURN(std::string bytes, take(id));
+    ASSIGN_OR_RETURN(const Page page, Page::decode(std::move(bytes), database_.location_of(id)));
+    for (std::size_t i = 0; i < page.count(); ++i) {
+      const Element element = page.at(i);
+      if (!page.is_leaf()) {
+        todo_.push_back(element.child);
+      } else if (element.is_bucket) {
+        ASSIGN_OR_RETURN(const Bucket bucket, decode_bucket(element.value, database_.location_of(id)));
+        if (bucket.root != 0) todo_.push_back(bucket.root);
+      }
+    }
+    return {};
+  }
+
+  raft::Result<void> visit_freelist() {
+    const PageId id = database_.meta().freelist;
+    ASSIGN_OR_RETURN(const std::string bytes, take(id));
+    const PageHeader header = read_page_header(bytes);
+    raft::ByteReader free(std::string_view(bytes).substr(kPageHeaderBytes));
+    // A longer list begins with its length.
+    const std::uint64_t count = header.count == UINT16_MAX ? free.u64() : header.count;
+    if (header.type != PageType::kFreelist || count > free.rest().size() / sizeof(PageId)) {
+      return corrupt(id, "is not a valid list of free pages");
+    }
+    for (std::uint64_t i = 0; i < count; ++i) RETURN_IF_ERROR(mark(free.u64()));
+    return {};
+  }
+
+  const Database& database_;
+  std::vector<bool> seen_;
+  std::vector<PageId> todo_;
+};
+
 }  // namespace
+
+raft::Result<std::unique_ptr<RandomAccessBytes>> open_file(const std::string& path, Access access) {
+  const int fd =
+      ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);  // does not wait for a pipe's writer
+  if (fd < 0) {
+    return raft::fail(errno == ENOENT ? ErrorCode::kNotFound : ErrorCode::kIo, path, std::strerror(errno));
+  }
+  struct stat found{};
+  const bool is_file = ::fstat(fd, &found) == 0 && S_ISREG(found.st_mode);
+  auto file = std::make_unique<File>(fd, static_cast<std::uint64_t>(found.st_size), path);
+  // A process that has a database open for writing holds a lock on it.
+  if (is_file && access == Access::kLocked && ::flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    return raft::fail(ErrorCode::kUnavailable, path, "is in use by another process");
+  }
+  if (!is_file) return raft::fail(ErrorCode::kInvalidArgument, path, "is not a regular file");
+  return std::unique_ptr<RandomAccessBytes>(std::move(file));
+}
+
+raft::Result<Database> open_database(const std::string& path, Access access) {
+  ASSIGN_OR_RETURN(auto file, open_file(path, access));
+  return Database::open(std::move(file));
+}
 
 raft::Result<Database> Database::open(std::unique_ptr<RandomAccessBytes> file) {
   auto meta = newest_meta(*file);
@@ -154,6 +282,11 @@ raft::Result<void> Cursor::enter(PageId id) {
   ASSIGN_OR_RETURN(Page page, database_.load(id));
   path_.push_back({.page = std::move(page)});
   return {};
+}
+
+raft::Result<void> check_pages(const Database& database) {
+  if (database.meta().pages < 2) return corrupt(database.file().name(), "has no pages");
+  return PageCheck(database).run();
 }
 
 }  // namespace kv::bbolt

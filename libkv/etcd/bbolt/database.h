@@ -1,16 +1,7 @@
 // Reads a bbolt database: the format of etcd's data and snapshots.
 //
-//     ASSIGN_OR_RETURN(auto file, bbolt::open_file(path));
-//     ASSIGN_OR_RETURN(const auto database, bbolt::Database::open(std::move(file)));
-//     ASSIGN_OR_RETURN(const auto bucket, database.find("key"));
-//     if (bucket) {
-//       bbolt::Cursor cursor(database, *bucket);
-//       for (;;) {
-//         ASSIGN_OR_RETURN(const bool found, cursor.next());
-//         if (!found) break;
-//         use(cursor.entry().key, cursor.entry().value);
-//       }
-//     }
+//     ASSIGN_OR_RETURN(const auto database, bbolt::open_database(path));
+//     RETURN_IF_ERROR(for_each(database, "key", [](auto key, auto value) { return use(key, value); }));
 //
 // No byte of the file is trusted: damaged and malicious files lead to errors, which name the page. A page has
 // no checksum, though, so changed keys and values are not detected.
@@ -24,13 +15,34 @@
 #include <string_view>
 #include <vector>
 
-#include "libkv/etcd/bbolt/file.h"
 #include "libkv/etcd/bbolt/format.h"
-#include "libkv/etcd/bbolt/page.h"
 #include "libkv/export.h"
 #include "libraft/base/result.h"
 
 namespace kv::bbolt {
+
+/// Bytes that can be read at any position. The functions are thread-safe.
+class RandomAccessBytes {
+ public:
+  virtual ~RandomAccessBytes() = default;
+
+  [[nodiscard]] virtual std::uint64_t size() const = 0;
+  /// Returns exactly `count` bytes. The caller has to check that they are within size().
+  [[nodiscard]] virtual raft::Result<std::string> read(std::uint64_t offset, std::size_t count) const = 0;
+  /// The name for error messages.
+  [[nodiscard]] virtual const std::string& name() const = 0;
+};
+
+enum class Access : std::uint8_t {
+  kLocked,  ///< while the file is open, bbolt does not open it for writing
+  kBusy,    ///< a process may be writing to the file, so what is read may be inconsistent
+};
+
+/// Opens a regular file for reading. Fails with kNotFound if it does not exist, with kInvalidArgument if it
+/// is not a regular file, with kUnavailable if it cannot be locked because a process like etcd has opened it
+/// for writing, and with kIo for all other errors.
+KV_EXPORT raft::Result<std::unique_ptr<RandomAccessBytes>> open_file(const std::string& path,
+                                                                     Access access = Access::kLocked);
 
 /// The largest page with its overflow pages that is read into memory. bbolt puts entries that together exceed
 /// a page in one such page, if they are few.
@@ -74,6 +86,9 @@ class KV_EXPORT Database {
   Meta meta_;
 };
 
+/// Fails like open_file() and Database::open().
+raft::Result<Database> open_database(const std::string& path, Access access = Access::kLocked);
+
 /// Decodes the value of an entry that is a bucket. `where` is the location for the error.
 raft::Result<Bucket> decode_bucket(std::string_view value, const std::string& where);
 
@@ -106,5 +121,23 @@ class KV_EXPORT Cursor {
   Element entry_;
   std::string last_key_;
 };
+
+/// Calls `visit(key, value)` for all entries of a bucket, until it returns an error.
+raft::Result<void> for_each(const Database& database, Bucket bucket, const auto& visit) {
+  for (Cursor cursor(database, std::move(bucket));;) {
+    ASSIGN_OR_RETURN(const bool more, cursor.next());
+    if (!more) return {};
+    RETURN_IF_ERROR(visit(cursor.entry().key, cursor.entry().value));
+  }
+}
+/// The same for the bucket `name`, if it exists.
+raft::Result<void> for_each(const Database& database, std::string_view name, const auto& visit) {
+  ASSIGN_OR_RETURN(auto bucket, database.find(name));
+  return bucket ? for_each(database, std::move(*bucket), visit) : raft::Result<void>();
+}
+
+/// Reads all pages. Fails with kCorruption if a page is used twice, or is neither used nor free. `bbolt
+/// check` and `etcdutl snapshot status` make the same check. Needs one bit of memory for each page.
+KV_EXPORT raft::Result<void> check_pages(const Database& database);
 
 }  // namespace kv::bbolt

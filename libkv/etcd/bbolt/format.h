@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "libkv/export.h"
 #include "libraft/base/result.h"
@@ -53,6 +54,10 @@ struct Meta {
   bool operator==(const Meta&) const = default;
 };
 
+inline std::unexpected<raft::Error> corrupt(std::string where, std::string what) {
+  return raft::fail(raft::ErrorCode::kCorruption, std::move(where), std::move(what));
+}
+
 void append_page_header(std::string& out, const PageHeader& header);
 /// Requires kPageHeaderBytes bytes. The type may be unknown.
 PageHeader read_page_header(std::string_view bytes);
@@ -62,5 +67,32 @@ std::string encode_meta_page(PageId id, const Meta& meta);
 /// Reads the first kPageHeaderBytes + kMetaBytes bytes of a meta page. Fails with kCorruption if they are not
 /// a meta page or if the checksum is wrong, and with kMismatch if the format has another version.
 KV_EXPORT raft::Result<Meta> decode_meta_page(std::string_view bytes);
+
+/// An entry of a page. The strings are views into the page.
+struct Element {
+  std::string_view key;
+  std::string_view value;  ///< leaf pages only
+  PageId child = 0;        ///< branch pages only: contains the keys from `key` on
+  bool is_bucket = false;  ///< leaf pages only
+};
+
+/// A branch or leaf page that was read and verified.
+class Page {
+ public:
+  /// `bytes` is the page with its overflow pages, or an inline page. Fails with kCorruption if it is neither
+  /// a branch nor a leaf page, or if an entry is not within the page. `where` is the location for the error.
+  static raft::Result<Page> decode(std::string bytes, const std::string& where);
+
+  [[nodiscard]] bool is_leaf() const { return header_.type == PageType::kLeaf; }
+  [[nodiscard]] std::size_t count() const { return header_.count; }
+  /// Requires index < count().
+  [[nodiscard]] Element at(std::size_t index) const;
+
+ private:
+  Page(PageHeader header, std::string bytes) : header_(header), bytes_(std::move(bytes)) {}
+
+  PageHeader header_;
+  std::string bytes_;
+};
 
 }  // namespace kv::bbolt

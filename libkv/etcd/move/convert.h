@@ -2,10 +2,13 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "libkv/etcd/move/etcd_member.h"
+#include "libkv/machine/command.h"
 #include "libkv/machine/member_info.h"
 
 namespace leveldb {
@@ -13,6 +16,14 @@ class Env;
 }
 
 namespace kv::move {
+
+/// The term of the log entries in which the commands must be applied.
+inline constexpr raft::Term kConvertedTerm{1};
+
+/// Translates an etcdserverpb.InternalRaftRequest. Returns nothing if it cannot change keys, leases,
+/// alarms, users or roles. The command has a principal if etcd checks the permissions when it applies the
+/// request. Errors: kCorruption.
+raft::Result<std::optional<Command>> command_of(std::string_view request);
 
 struct Converted {
   std::int64_t stored_revision = 0;  ///< of etcd's database

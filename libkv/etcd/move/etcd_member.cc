@@ -3,15 +3,13 @@
 #include <algorithm>
 #include <boost/json.hpp>
 #include <charconv>
-#include <cinttypes>
-#include <cstdio>
 #include <filesystem>
 #include <set>
-#include <tuple>
 
 #include "libkv/etcd/buckets.h"
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/fields.h"
+#include "libraft/base/units.h"
 #include "libraft/disk/crc32c.h"
 
 namespace kv::move {
@@ -141,11 +139,10 @@ class Membership {
 
 /// A follower that was stopped while it installed a snapshot of the leader has not renamed its file yet.
 raft::Result<std::string> newest_database(const std::string& states, std::uint64_t snapshot) {
-  ASSIGN_OR_RETURN(const bbolt::Database database, open_busy_database(states + "/db"));
+  ASSIGN_OR_RETURN(const bbolt::Database database, open_database(states + "/db", bbolt::Access::kBusy));
   ASSIGN_OR_RETURN(const EtcdPosition position, read_etcd_position(database));
   if (position.index >= snapshot) return states + "/db";
-  char name[32];
-  std::snprintf(name, sizeof name, "/%016" PRIx64 ".snap.db", snapshot);
+  const std::string name = "/" + raft::format_hex(snapshot, 16) + ".snap.db";
   std::error_code ignored;
   if (std::filesystem::exists(states + name, ignored)) return states + name;
   return fail(ErrorCode::kCorruption, states + "/db",
@@ -154,21 +151,11 @@ raft::Result<std::string> newest_database(const std::string& states, std::uint64
 
 }  // namespace
 
-raft::Result<bbolt::Database> open_database(const std::string& path) {
-  ASSIGN_OR_RETURN(auto file, bbolt::open_file(path));
-  return bbolt::Database::open(std::move(file));
-}
-
-raft::Result<bbolt::Database> open_busy_database(const std::string& path) {
-  ASSIGN_OR_RETURN(auto file, bbolt::open_busy_file(path));
-  return bbolt::Database::open(std::move(file));
-}
-
 raft::Result<EtcdMember> read_etcd_member(const std::string& states, const std::string& log) {
   ASSIGN_OR_RETURN(const RaftSnapshot snapshot, read_raft_snapshot(states));
   EtcdMember member;
   ASSIGN_OR_RETURN(member.path, newest_database(states, snapshot.last.index.value()));
-  ASSIGN_OR_RETURN(const bbolt::Database database, open_busy_database(member.path));
+  ASSIGN_OR_RETURN(const bbolt::Database database, open_database(member.path, bbolt::Access::kBusy));
   ASSIGN_OR_RETURN(const EtcdPosition position, read_etcd_position(database));
   // The last entry of the database is read too, because etcd 3.4 stores its term only in the log. A restored
   // member has the URLs only in its first entries, which precede the snapshot.

@@ -33,9 +33,4 @@ struct EtcdMember {
 /// kIo.
 raft::Result<EtcdMember> read_etcd_member(const std::string& states, const std::string& log);
 
-/// As long as the result exists, etcd cannot open the file. Fails with kUnavailable if it has done so.
-raft::Result<bbolt::Database> open_database(const std::string& path);
-/// Does not care about etcd.
-raft::Result<bbolt::Database> open_busy_database(const std::string& path);
-
 }  // namespace kv::move

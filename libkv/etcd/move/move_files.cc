@@ -11,8 +11,6 @@
 #include <filesystem>
 
 #include "libkv/etcd/buckets.h"
-#include "libkv/etcd/database_reader.h"
-#include "libkv/etcd/move/requests.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
@@ -141,7 +139,7 @@ raft::Result<void> check_etcd_has_not_served(const DataDirectory& directory) {
                       "etcd, run kvd move with the same options; to start with that of kvd, move " +
                           directory.etcd_data_renaming().first + " away");
   };
-  const auto database = open_database(directory.root() + "/member/snap/db");
+  const auto database = bbolt::open_database(directory.root() + "/member/snap/db");
   if (!database || read_move_record(directory)) return has_served();
   return for_each(*database, etcd::kKeyBucket,
                   [&](std::string_view, std::string_view) -> raft::Result<void> { return has_served(); });
@@ -170,7 +168,7 @@ raft::Result<std::string> move_back(const std::string& data_dir) {
   const std::string kept = kept_directory(directory);
   if (!directory.has_etcd_database()) {
     const auto database = std::ranges::any_of(std::array{"/snap/db", "/db"}, [&](const char* file) {
-      return !kept.empty() && open_database(kept + file).has_value();
+      return !kept.empty() && bbolt::open_database(kept + file).has_value();
     });
     if (!database) {
       return raft::fail(raft::ErrorCode::kNotFound, kept.empty() ? data_dir : kept,

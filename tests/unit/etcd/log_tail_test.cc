@@ -1,10 +1,9 @@
 // The requests in a log of etcd that a database lacks.
-#include "libkv/etcd/log_tail.h"
-
 #include <filesystem>
 #include <fstream>
 
 #include "libkv/etcd/buckets.h"
+#include "libkv/etcd/log_reader.h"
 #include "libraft/base/bytes.h"
 #include "libraft/disk/crc32c.h"
 #include "tests/support/temporary_directory.h"

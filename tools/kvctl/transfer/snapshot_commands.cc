@@ -4,7 +4,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/snapshot.h"
-#include "libkv/etcd/status.h"
+#include "libkv/etcd/database_reader.h"
 #include "tools/common/cli/error_exit.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/common/output/escape.h"

@@ -1,6 +1,6 @@
 // Damaged and malicious databases lead to errors, never to a crash, an endless loop or reads outside of the
 // file.
-#include "libkv/etcd/bbolt/check.h"
+#include "libkv/etcd/bbolt/database.h"
 #include "libraft/base/bytes.h"
 #include "tests/unit/etcd/bbolt/database_fixture.h"
 

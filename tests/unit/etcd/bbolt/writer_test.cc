@@ -1,7 +1,7 @@
 // What the writer writes can be read, and all pages are in use.
 #include <random>
 
-#include "libkv/etcd/bbolt/check.h"
+#include "libkv/etcd/bbolt/database.h"
 #include "tests/unit/etcd/bbolt/database_fixture.h"
 
 namespace kv::bbolt {

@@ -4,9 +4,13 @@
 #include <set>
 #include <utility>
 
+#include "libkv/auth/auth_rows.h"
 #include "libkv/lease/lease_row.h"
+#include "libkv/mvcc/index/history.h"
+#include "libkv/mvcc/index/key_index.h"
 #include "libkv/mvcc/rows/configuration_row.h"
-#include "libkv/salvage/auth_repair.h"
+#include "libkv/mvcc/rows/record.h"
+#include "libkv/mvcc/rows/recover.h"
 #include "libkv/snapshot/stream_writer.h"
 
 namespace kv {
@@ -22,7 +26,163 @@ bool belongs_to_old_cluster(std::string_view key) {
   return key.starts_with(kSessionPrefix) || key.starts_with(kAlarmPrefix);
 }
 
+/// The rows of all tables except the history, by key.
+using TableRows = std::map<std::string, std::string>;
+
+void put(TableRows& rows, TableRow row) {
+  rows[std::move(row.first)] = std::move(row.second);
+}
+
+/// Returns the users. Removes rows that cannot be decoded.
+std::vector<User> load_users(TableRows& rows) {
+  std::vector<User> users;
+  for (auto row = rows.lower_bound(std::string(kUserPrefix));
+       row != rows.end() && row->first.starts_with(kUserPrefix);) {
+    auto user = decode_user(row->first, row->second);
+    if (user) users.push_back(std::move(*user));
+    row = user ? std::next(row) : rows.erase(row);
+  }
+  return users;
+}
+
+/// Returns how many roles were revoked.
+std::size_t revoke_missing_roles(TableRows& rows, std::vector<User>& users) {
+  std::size_t revoked = 0;
+  for (User& user : users) {
+    const std::size_t missing = std::erase_if(user.roles, [&](const std::string& role) {
+      return role != kRootRole && !rows.contains(role_key(role));
+    });
+    if (missing > 0) put(rows, user_row(user));
+    revoked += missing;
+  }
+  return revoked;
+}
+
+/// Revokes roles that are missing, and changes whether authentication is enabled if nobody could administrate
+/// the cluster otherwise. `may_lack_state` tells that the row with the state of authentication can be
+/// missing. Then authentication is enabled if that is possible, with `revision` as auth revision, which must
+/// be at least the old one. Returns a sentence for each change.
+std::vector<std::string> repair_auth(TableRows& rows, bool may_lack_state, std::uint64_t revision) {
+  std::vector<std::string> changes;
+  std::vector<User> users = load_users(rows);
+  if (const std::size_t revoked = revoke_missing_roles(rows, users); revoked > 0) {
+    changes.push_back("roles are missing: " + std::to_string(revoked) +
+                      " grants of them were removed from the users who had them");
+  }
+  const bool has_root = std::ranges::any_of(users, [](const User& user) {
+    return user.name == kRootUser && std::ranges::find(user.roles, kRootRole) != user.roles.end();
+  });
+  const auto row = rows.find(std::string(kAuthStateKey));
+  const auto found = row == rows.end() ? std::nullopt : std::optional(decode_auth_state(row->second));
+  if (found && *found) {
+    if (!(*found)->enabled || has_root) return changes;
+    put(rows, auth_state_row({.enabled = false, .revision = (*found)->revision}));
+    changes.emplace_back(
+        "authentication is disabled, because the user root is missing: before clients can reach the new "
+        "cluster, create the users again, and run kvctl auth enable");
+  } else if (may_lack_state && has_root) {
+    put(rows, auth_state_row({.enabled = true, .revision = revision}));
+    changes.emplace_back(
+        "authentication is enabled, because there are users, and it is not known whether it was");
+  }
+  return changes;
+}
+
 }  // namespace
+
+/// Reads what is left of a damaged history, and finds out from which revision on it is complete.
+/// A state must have the whole history after its compacted revision. So if changes are missing, all revisions
+/// up to the last inconsistency have to be compacted. Holds the versions of all keys in memory, like a
+/// member. Thread: one.
+class HistorySurvey {
+ public:
+  /// `compacted` is the compacted revision of the damaged state, if it is known.
+  explicit HistorySurvey(std::int64_t compacted) : compacted_(compacted) {}
+
+  /// Adds the next record. `bytes` is the size of its row.
+  void add(const Revision& revision, const Record& record, std::size_t bytes) {
+    // The last revision before the record of which all changes can be there.
+    const std::int64_t whole = revision.sub == 0 ? revision.main - 1 : revision.main;
+    // Other changes of the previous revision can be missing too.
+    if (std::exchange(gap_, false) && (before_.main > 0 || whole > kRevisionOfEmptyStore)) {
+      add_missing(std::max(before_.main, kRevisionOfEmptyStore + 1), whole);
+      compacted_ = std::max(compacted_, before_.main);
+    }
+    const std::int64_t reached = newest();
+    const bool next_change = revision.main == before_.main && revision.sub == before_.sub + 1;
+    const bool next_request = revision.main == reached + 1 && revision.sub == 0;
+    if (revision.main > std::max(compacted_, kRevisionOfEmptyStore) && !next_change && !next_request) {
+      add_missing(reached + 1, whole);
+      compacted_ = whole;
+    }
+    bool continues = true;
+    index_.add_version(record.key, [&](const Entry* before) {
+      continues = revision.main <= compacted_ || follows(revision, record, before);
+      return NewVersion{.revision = revision,
+                        .create = record.create,
+                        .version = record.version,
+                        .lease = record.lease,
+                        .size = static_cast<std::uint32_t>(bytes),
+                        .deleted = record.deleted};
+    });
+    // An earlier version of this key is missing.
+    if (!continues) compacted_ = revision.main;
+    before_ = revision;
+  }
+
+  /// Records may be missing after the previous one.
+  void add_gap() { gap_ = true; }
+  /// Has to be called after the last record. `revision` and `compacted` are those of the damaged state, as
+  /// far as they are known.
+  void finish(std::int64_t revision, std::int64_t compacted) {
+    compacted_ = std::max(compacted_, std::min(compacted, revision));
+    if (newest() < revision) {
+      add_missing(gap_ ? std::max(before_.main, kRevisionOfEmptyStore + 1) : newest() + 1, revision);
+    } else if (gap_) {
+      add_missing(newest(), newest());
+    }
+  }
+
+  /// The revisions up to this one have to be compacted.
+  [[nodiscard]] std::int64_t compacted() const { return compacted_; }
+  /// The newest revision.
+  [[nodiscard]] std::int64_t newest() const {
+    return std::max({before_.main, compacted_, kRevisionOfEmptyStore});
+  }
+
+  /// Whether a record remains when the state is compacted.
+  [[nodiscard]] bool is_retained(const Revision& revision, const Record& record) const {
+    if (revision.main > compacted_) return true;
+    if (record.deleted && revision.main < compacted_) return false;
+    const Entry* const entry = index_.view().find(record.key);
+    const auto last = entry == nullptr ? std::nullopt : version_at(*entry, compacted_);
+    return last && last->revision() == revision;
+  }
+
+  /// The keys at the newest revision.
+  [[nodiscard]] IndexView keys() const { return index_.view(); }
+  /// In ascending order. Contains at most kMissingMax ranges; the last one then covers the rest.
+  [[nodiscard]] const std::vector<MissingRevisions>& missing() const { return missing_; }
+
+  static constexpr std::size_t kMissingMax = 100;
+
+ private:
+  void add_missing(std::int64_t first, std::int64_t last) {
+    last = std::max(first, last);
+    if (!missing_.empty() && (first <= missing_.back().last + 1 || missing_.size() == kMissingMax)) {
+      missing_.back().last = std::max(missing_.back().last, last);
+    } else {
+      missing_.push_back({.first = first, .last = last});
+    }
+  }
+
+  NodePool pool_;
+  KeyIndex index_{pool_};
+  std::int64_t compacted_;
+  Revision before_;
+  bool gap_ = false;
+  std::vector<MissingRevisions> missing_;
+};
 
 StateSalvager::StateSalvager(DamagedState damaged)
     : damaged_(std::move(damaged)),
@@ -34,12 +194,6 @@ StateSalvager::~StateSalvager() = default;
 raft::Result<void> StateSalvager::survey(std::int64_t revision_max) {
   revision_max_ = revision_max;
   history_ = std::make_unique<HistorySurvey>(known_.compacted);
-  mark_.reset();
-  tables_.clear();
-  configuration_ = known_.configuration;
-  history_began_ = at_mark_ = false;
-  damaged_before_history_ = damaged_.tables_damaged;
-  found_ = {.header = {}, .tables_damaged = damaged_.tables_damaged};
   RETURN_IF_ERROR(damaged_.read(
       {.row = [this](std::string_view key, std::string_view value) { return take_row(key, value); },
        .gap = [this] { take_gap(); }}));

@@ -13,12 +13,13 @@
 
 #include "libkv/export.h"
 #include "libkv/mvcc/rows/record.h"
-#include "libkv/salvage/history_survey.h"
 #include "libkv/snapshot/damaged_reader.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/result.h"
 
 namespace kv {
+
+class HistorySurvey;
 
 /// Passes all intact rows of a damaged state to the visitor, the same ones each time.
 using ReadDamagedState = std::function<raft::Result<void>(const DamagedStateVisitor&)>;
@@ -29,6 +30,14 @@ struct DamagedState {
   std::optional<SnapshotHeader> header;  ///< nothing if it is not known
   /// Rows before the history can be missing although `read` does not report a gap there.
   bool tables_damaged = false;
+};
+
+/// Revisions of which some or all changes are missing.
+struct MissingRevisions {
+  std::int64_t first = 0;
+  std::int64_t last = 0;
+
+  bool operator==(const MissingRevisions&) const = default;
 };
 
 /// What a new snapshot contains, and what is missing.
@@ -52,7 +61,7 @@ class KV_EXPORT StateSalvager {
   StateSalvager(const StateSalvager&) = delete;
   StateSalvager& operator=(const StateSalvager&) = delete;
 
-  /// Leaves out all changes after `revision_max`. Returns kCorruption if there is nothing to salvage.
+  /// Called once. Leaves out all changes after `revision_max`. Returns kCorruption if nothing can be read.
   [[nodiscard]] raft::Result<void> survey(
       std::int64_t revision_max = std::numeric_limits<std::int64_t>::max());
   /// Requires survey().
@@ -71,11 +80,11 @@ class KV_EXPORT StateSalvager {
   std::unique_ptr<HistorySurvey> history_;
   std::optional<EndMark> mark_;
   std::map<std::string, std::string> tables_;
-  raft::Configuration configuration_;
+  raft::Configuration configuration_ = known_.configuration;
   bool history_began_ = false;
   bool at_mark_ = false;  // the last row of the history was an end mark
-  bool damaged_before_history_ = false;
-  SalvagedState found_;
+  bool damaged_before_history_ = damaged_.tables_damaged;
+  SalvagedState found_{.header = {}, .tables_damaged = damaged_.tables_damaged};
 };
 
 }  // namespace kv

@@ -45,11 +45,11 @@ std::string without_address(const std::string& fault, const Endpoint& endpoint) 
 /// Returns a hint for common reasons why a server cannot be used: a wrong scheme, a wrong port, or an expired
 /// certificate.
 std::string_view advice(bool tls, std::string_view fault) {
-  const auto is = [fault](std::string_view text) { return fault.find(text) != std::string_view::npos; };
-  if (tls && is("wrong version number")) return " (the server does not use TLS; use http://)";
-  if (tls && is("certificate has expired")) return " (see CERTIFICATES EXPIRED in kvd-recovery(7))";
-  if (tls && is("closed by the peer")) return " (the server may be at its limit of connections)";
-  if (is("closed by the peer"))
+  if (tls && fault.contains("wrong version number")) return " (the server does not use TLS; use http://)";
+  if (tls && fault.contains("certificate has expired"))
+    return " (see CERTIFICATES EXPIRED in kvd-recovery(7))";
+  if (tls && fault.contains("closed by the peer")) return " (the server may be at its limit of connections)";
+  if (fault.contains("closed by the peer"))
     return " (if the server uses TLS, use https://; also check that this is its client port)";
   return {};
 }
@@ -223,9 +223,7 @@ std::optional<Result<std::string>> Client::try_endpoints(CallState& state, std::
         round > 0 || i > 0 ? hooks_.now() >= state.until.deadline : state.began >= state.until.deadline;
     if (is_late || state.until.stop.stop_requested()) return std::unexpected(describe(state));
     const std::size_t index = (first + i) % count;
-    auto attempted = attempt_with_token(state, index, count - i);
-    if (!attempted) return std::unexpected(std::move(attempted.error()));
-    Attempt outcome = std::move(*attempted);
+    ASSIGN_OR_RETURN(Attempt outcome, attempt_with_token(state, index, count - i));
     const Retry retry = outcome.error_class.retry;
     if (outcome.sent && (retry == Retry::kNever || retry == Retry::kLater)) {
       const std::lock_guard lock(mutex_);

@@ -4,7 +4,6 @@
 #include <array>
 #include <optional>
 #include <string_view>
-#include <utility>
 
 namespace kv::client {
 namespace {
@@ -109,10 +108,9 @@ ErrorClass classify_by_code(const Status& status, Idempotency idempotency) {
     case Code::kResourceExhausted:
       if (said_by_server(status.message)) return {kLimit};
       return classify_uncertain(idempotency, {kTemporary});
-    case Code::kUnavailable:
-      return classify_uncertain(idempotency, {kTemporary, Retry::kAnywhere});
     case Code::kDeadlineExceeded:
       return classify_uncertain(idempotency, {kTimeout, Retry::kAnywhere});
+    case Code::kUnavailable:
     case Code::kCancelled:
     case Code::kAborted:
       return classify_uncertain(idempotency, {kTemporary, Retry::kAnywhere});

@@ -30,13 +30,10 @@ Pages::Pages(Client& client, PagesOptions options) : client_(client) {
 
 Result<etcdserverpb::RangeResponse> Pages::next(const Until& until) {
   auto page = client_.call(request_, until);
-  if (!page) {
-    Error failure = std::move(page.error());
-    if (begun_ && failure.code == ErrorCode::kCompacted) {
-      failure.text += " (the history was compacted while it was read; run it again)";
-    }
-    return std::unexpected(std::move(failure));
+  if (!page && begun_ && page.error().code == ErrorCode::kCompacted) {
+    page.error().text += " (the history was compacted while it was read; run it again)";
   }
+  if (!page) return page;
   // All pages are read at the revision of the first response.
   if (request_.revision() == 0) request_.set_revision(page->header().revision());
   if (!begun_) total_ = static_cast<std::uint64_t>(page->count());

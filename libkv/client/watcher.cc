@@ -35,11 +35,11 @@ milliseconds create_timeout(const Settings& settings) {
 /// Returns the error code for the reason with which a server cancelled a watch. The reason is usually the
 /// message of a status.
 ErrorCode code_of_cancel(const std::string& reason) {
-  const auto says = [&reason](const char* words) { return reason.find(words) != std::string::npos; };
-  if (says("permission denied") || says("auth") || says("user name is empty"))
+  if (reason.contains("permission denied") || reason.contains("auth") ||
+      reason.contains("user name is empty"))
     return ErrorCode::kNoPermission;
-  if (says("compacted")) return ErrorCode::kCompacted;
-  return says("range is empty") ? ErrorCode::kInvalidArgument : ErrorCode::kInternal;
+  if (reason.contains("compacted")) return ErrorCode::kCompacted;
+  return reason.contains("range is empty") ? ErrorCode::kInvalidArgument : ErrorCode::kInternal;
 }
 
 }  // namespace

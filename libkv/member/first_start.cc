@@ -17,7 +17,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr milliseconds kResponseTimeout{2000};
 /// The interval between requests to a member: at first, when several members are being started, and later.
 constexpr milliseconds kIntervalAtFirst{100};
 constexpr milliseconds kInterval{1000};
@@ -150,8 +149,6 @@ raft::Result<MemberList> FirstStart::wait(const std::stop_token& stop) {
     RETURN_IF_ERROR(write_founding_file(config_.directory(), file_));
   }
   publish({.report = {.cluster = member_list.cluster, .sender = {}, .founders = file_.state.founders},
-           .token = {},
-           .initial_cluster = {},
            .member_list = encode_member_list(member_list.cluster, member_list.members)});
   const bool founded = member_list.is_initial_member;
   log_event(log_, raft::LogLevel::kInfo, founded ? "cluster-founded" : "member-replaced",
@@ -191,8 +188,7 @@ std::string FirstStart::respond(std::string_view bytes) {
   if (decode_join_request(bytes) && response_.report.cluster)
     return encode_join_response({.cluster = *response_.report.cluster, .is_current = false});
   if (!request) return response_.member_list;
-  if (std::ranges::find(initial_.members, request->sender.member, &kv::MemberInfo::id) !=
-      initial_.members.end()) {
+  if (find_member(initial_.members, request->sender.member) != nullptr) {
     requests_[request->sender.member] = *request;
     client_->wake();
   }
@@ -216,21 +212,19 @@ void FirstStart::ask_peers() {
   }
 }
 
-FoundingRequest FirstStart::request() const {
-  return {.sender = file_.state.self,
-          .ready = ready_for(file_.state.founders),
-          // One of the founders may still find out that this member is one as well.
-          .replaces = cluster_ && std::ranges::all_of(peers_, &Peer::was_asked) ? replaces_ : std::nullopt};
-}
-
 /// One request at a time, so that every response counts, however long it takes.
 void FirstStart::ask(Peer& peer) {
   peer.asked_at = config_.environment.now();
   peer.ask_at = Clock::time_point::max();
   peer.is_pending = true;
+  const FoundingRequest request{
+      .sender = file_.state.self,
+      .ready = ready_for(file_.state.founders),
+      // One of the founders may still find out that this member is one as well.
+      .replaces = cluster_ && std::ranges::all_of(peers_, &Peer::was_asked) ? replaces_ : std::nullopt};
   client_->request(
-      peer.endpoints[++peer.requests % peer.endpoints.size()], encode_founding_request(request()),
-      scaled(config_, kResponseTimeout), [this, &peer](const raft::Result<std::string>& response) {
+      peer.endpoints[++peer.requests % peer.endpoints.size()], encode_founding_request(request),
+      scaled(config_, kRequestTimeout), [this, &peer](const raft::Result<std::string>& response) {
         peer.is_pending = false;
         const auto now = config_.environment.now();
         peer.ask_at = std::min(peer.ask_at, now + (now - started_ < kAtFirst ? kIntervalAtFirst : kInterval));

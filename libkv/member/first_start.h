@@ -86,7 +86,6 @@ class FirstStart {
   std::string respond(std::string_view request);
   void report();
   [[nodiscard]] std::string waits_for() const;
-  [[nodiscard]] FoundingRequest request() const;
   [[nodiscard]] Clock::time_point next_event() const;
 
   const Config& config_;

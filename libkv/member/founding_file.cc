@@ -1,6 +1,5 @@
 #include "libkv/member/founding_file.h"
 
-#include <charconv>
 #include <string_view>
 
 #include "libraft/base/checksum.h"
@@ -26,17 +25,11 @@ std::string padded_hex(std::uint64_t number) {
 }
 
 std::uint64_t number(std::string_view digits) {
-  std::uint64_t value = 0;
-  std::from_chars(digits.data(), digits.data() + digits.size(), value, 16);
-  return value;
+  return raft::parse_number<std::uint64_t>(digits, 16).value_or(0);
 }
 
 void append(std::string& text, std::string_view word, std::uint64_t first, const std::string& second) {
-  text.append(word)
-      .append(" ")
-      .append(padded_hex(first))
-      .append(second.empty() ? "" : " " + second)
-      .append("\n");
+  text += std::string(word) + " " + padded_hex(first) + (second.empty() ? "" : " " + second) + "\n";
 }
 
 std::string render(const FoundingFile& file) {

@@ -1,24 +1,35 @@
 #include "libkv/member/member.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
+#include <limits>
+#include <mutex>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "libkv/api/metrics.h"
-#include "libkv/member/backup_support.h"
+#include "libkv/backup/archive.h"
+#include "libkv/backup/catalog.h"
+#include "libkv/directory/backup_notes.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/client_servers.h"
 #include "libkv/member/embed.h"
 #include "libkv/member/move.h"
 #include "libkv/member/participant.h"
 #include "libkv/member/recovery.h"
+#include "libkv/server/server.h"
 #include "libkv/version/version.h"
 #include "libraft/base/detached.h"
 #include "libraft/base/thread_name.h"
+#include "libraft/base/wall_clock.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/disk_env.h"
+#include "libraft/node/options.h"
 
 namespace kv::member {
 namespace {
@@ -37,9 +48,101 @@ constexpr milliseconds kLastResponses{500};
 /// Interval between checks when certificates expire.
 constexpr std::chrono::seconds kCertificateCheckInterval{10};
 
+constexpr std::chrono::milliseconds kNotesInterval{100};
+/// Reading the time of the newest revision takes several accesses to the disk, so long ones are made rarer.
+constexpr std::chrono::seconds kClockCheckInterval{1};
+constexpr int kPausePerClockCheckTime = 100;
+/// An archiver that has stopped must neither fill the disk nor delay the next start for long.
+constexpr std::uint64_t kRetainedBytesMax = 1U << 30U;
+
 std::chrono::sys_seconds utc_now(const Config& config) {
   return std::chrono::floor<std::chrono::seconds>(config.environment.wall_time());
 }
+
+/// What a member does for backups: it confirms that its data is current, keeps log entries for archivers,
+/// and notes wrong clocks.
+/// Reads and answers the notes of the tools (FORMAT.md#notes-for-backups). It must outlive the server.
+class BackupSupport {
+ public:
+  /// Reads the reports of the archivers, so that the first compaction already respects them.
+  BackupSupport(std::string data_dir, std::uint64_t cluster)
+      : data_dir_(std::move(data_dir)),
+        cluster_(cluster),
+        clock_(cluster),
+        archiver_(slowest_archiver(data_dir_, cluster_)) {}
+
+  /// Called often, by one thread.
+  void poll(KvServer& server, api::Metrics& metrics, std::chrono::steady_clock::time_point now) {
+    if (now < next_poll_) return;
+    next_poll_ = now + kNotesInterval;
+    const auto archiver = slowest_archiver(data_dir_, cluster_);
+    std::optional<Confirmation> answer;
+    {
+      const std::lock_guard lock(mutex_);
+      archiver_ = archiver;
+      answer = std::exchange(answer_, std::nullopt);
+    }
+    if (answer) {
+      answer->index = server.status().applied.value();
+      // If the disk is full, the tool gets no answer, and reports that.
+      [[maybe_unused]] const auto written = write_confirmation(data_dir_ + kConfirmationFile, *answer);
+    }
+    confirm_if_asked(server);
+    if (now >= next_clock_check_) check_clock(server, now);
+    api::BackupMetrics backups;
+    if (archiver) backups = {.archive = archiver->complete_until, .remote = archiver->uploaded_until};
+    metrics.set_backups(backups);
+  }
+
+  /// Called by any thread.
+  void set_disk_space(const raft::DiskSpace& space) {
+    const std::lock_guard lock(mutex_);
+    retained_bytes_max_ = space.is_low() ? 0 : std::min(kRetainedBytesMax, (space.free - space.low) / 2);
+  }
+
+  /// Returns the entries that archivers have not copied yet. Called by any thread.
+  [[nodiscard]] std::optional<raft::RetainedEntries> retained() const {
+    const std::lock_guard lock(mutex_);
+    if (!archiver_) return std::nullopt;
+    return raft::RetainedEntries{.after = raft::Index(archiver_->archived), .bytes_max = retained_bytes_max_};
+  }
+
+ private:
+  void confirm_if_asked(KvServer& server) {
+    if (::unlink((data_dir_ + kConfirmRequestFile).c_str()) != 0) return;
+    {
+      const std::lock_guard lock(mutex_);
+      if (std::exchange(is_reading_, true)) return;
+    }
+    server.read([this, time = raft::wall_clock_now()](const std::expected<ReadView, RequestFailure>& view) {
+      const std::lock_guard lock(mutex_);
+      is_reading_ = false;
+      if (view) answer_ = Confirmation{.cluster = cluster_, .time = time};
+    });
+  }
+
+  /// The archiver may only copy the entries when their times have passed.
+  void check_clock(const KvServer& server, std::chrono::steady_clock::time_point now) {
+    const auto began = std::chrono::steady_clock::now();
+    const auto newest = server.local_view().revisions_around(std::numeric_limits<std::uint64_t>::max());
+    next_clock_check_ =
+        now + kClockCheckInterval + kPausePerClockCheckTime * (std::chrono::steady_clock::now() - began);
+    if (!newest || !newest->before) return;
+    if (const auto fault = clock_.compare(newest->before->time, raft::wall_clock_now()))
+      static_cast<void>(backup::note_clock_fault(data_dir_, *fault));  // the disk may be full
+  }
+
+  const std::string data_dir_;
+  const std::uint64_t cluster_;
+  std::chrono::steady_clock::time_point next_poll_;
+  std::chrono::steady_clock::time_point next_clock_check_;
+  backup::ClockWatch clock_;
+  mutable std::mutex mutex_;  // guards the following fields
+  std::optional<ArchiverReport> archiver_;
+  std::uint64_t retained_bytes_max_ = kRetainedBytesMax;
+  bool is_reading_ = false;
+  std::optional<Confirmation> answer_;  // that still lacks its index, and is not written yet
+};
 
 /// Adds to a participant the ports for clients, certificates, metrics and the monitoring of the disk.
 class RunningNode final : public Member {

@@ -60,8 +60,7 @@ raft::Result<void> check_running_member(const Config& config, const MoveFiles& f
 /// Begins anew until the last step has locked etcd out, because etcd may have run in between.
 raft::Result<move::Converted> convert_member(const Config& config, const MoveFiles& files) {
   const DataDirectory& directory = files.directory;
-  const auto etcd_cannot_start = bbolt::open_database(files.etcd_states + "/db");
-  if (!etcd_cannot_start) return raft::fail(etcd_cannot_start.error());
+  ASSIGN_OR_RETURN(const auto etcd_cannot_start, bbolt::open_database(files.etcd_states + "/db"));
   ASSIGN_OR_RETURN(const move::EtcdMember etcd, move::read_etcd_member(files.etcd_states, files.etcd_log));
   ASSIGN_OR_RETURN(FoundingFile founding, members_of(etcd, config));
   RETURN_IF_ERROR(remove_converted(files));
@@ -113,7 +112,7 @@ raft::Result<void> order_move(const Config& config) {
   ASSIGN_OR_RETURN(const auto lock, move::lock_move(config.data_dir));
   const MoveFiles files(config.directory());
   if (!files.directory.has_etcd_database()) {
-    if (!describe_move(config))
+    if (!move::describe_conversion(files.directory))
       return raft::fail(raft::ErrorCode::kNotFound, config.data_dir,
                         "contains no data of etcd; check --data-dir");
     RETURN_IF_ERROR(files.directory.lock_out_etcd());
@@ -126,10 +125,6 @@ raft::Result<void> order_move(const Config& config) {
   if (converted.error().code != raft::ErrorCode::kUnavailable) return raft::fail(converted.error());
   RETURN_IF_ERROR(check_running_member(config, files));
   return files.directory.write(files.directory.move_file(), "");
-}
-
-std::optional<std::string> describe_move(const Config& config) {
-  return move::describe_conversion(config.directory());
 }
 
 raft::Result<void> finish_move(const Config& config, const raft::LogSink& log, const StartProgress& progress,

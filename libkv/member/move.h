@@ -1,9 +1,7 @@
 // A member takes the place of a member of etcd, in the same data directory (README.md).
 #pragma once
 
-#include <optional>
 #include <stop_token>
-#include <string>
 
 #include "libkv/member/member.h"
 
@@ -14,10 +12,6 @@ namespace kv::member {
 /// error, etcd can continue. Errors: kNotFound (no data of etcd), kMismatch (of another member, or of a
 /// learner), kCorruption, and those of the disk.
 KV_EXPORT raft::Result<void> order_move(const Config& config);
-
-/// Describes the converted data and the way back to etcd, in several lines. Returns nothing before the
-/// conversion.
-KV_EXPORT std::optional<std::string> describe_move(const Config& config);
 
 /// If a move was ordered: converts the data, waits until a majority of etcd's members have done so, and makes
 /// the directory that of a member of their cluster. Continues after an interruption at any point.

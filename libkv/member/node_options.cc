@@ -5,7 +5,6 @@
 #include <limits>
 
 #include "libkv/server/space/space_policy.h"
-#include "libraft/disk/open_files.h"
 
 namespace kv::member {
 namespace {
@@ -95,10 +94,6 @@ DescriptorLimits descriptor_limits(std::size_t open_files_max) {
   return {.clients = static_cast<int>(monitoring - kMonitoringFiles),
           .monitoring = static_cast<int>(monitoring),
           .peers = static_cast<int>(peers)};
-}
-
-DescriptorLimits descriptor_limits() {
-  return descriptor_limits(raft::open_files_limit().now);
 }
 
 raft::Result<raft::PeerAddress> address_of(const kv::MemberInfo& member) {

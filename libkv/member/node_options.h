@@ -8,6 +8,7 @@
 #include "libkv/member/config.h"
 #include "libkv/member/member_list.h"
 #include "libkv/server/replica_server.h"
+#include "libraft/disk/open_files.h"
 #include "libraft/net/asio_transport.h"
 
 namespace kv::member {
@@ -57,9 +58,6 @@ struct DescriptorLimits {
 };
 
 /// Requires open_files_max >= kOpenFilesMin.
-DescriptorLimits descriptor_limits(std::size_t open_files_max);
-
-/// The same for the current limit of this process.
-DescriptorLimits descriptor_limits();
+DescriptorLimits descriptor_limits(std::size_t open_files_max = raft::open_files_limit().now);
 
 }  // namespace kv::member

@@ -129,8 +129,6 @@ std::string Participant::respond_to_member_list_request(std::string_view bytes) 
   if (!request) return members;
   return encode_founding_response(
       {.report = {.cluster = list_.cluster, .sender = {.member = list_.self}, .founders = founders_},
-       .token = {},
-       .initial_cluster = {},
        .member_list = std::move(members),
        .replacement =
            request->replaces ? server_->replace_lost_member(*request->replaces, request->sender.nonce) : ""});

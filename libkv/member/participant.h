@@ -12,7 +12,6 @@
 #include <optional>
 #include <stop_token>
 #include <string>
-#include <vector>
 
 #include "libkv/member/config.h"
 #include "libkv/member/last_start.h"

@@ -160,7 +160,7 @@ raft::Result<void> move_back_command(const Config& config) {
 
 raft::Result<void> move_command(const Config& config, const Manifest& manifest) {
   RETURN_IF_ERROR(as_owner(config, [&] { return kv::member::order_move(config); }));
-  auto description = kv::member::describe_move(config);
+  auto description = kv::move::describe_conversion(config.directory());
   if (manifest.path.empty()) {
     std::fputs(
         description
@@ -177,7 +177,7 @@ raft::Result<void> move_command(const Config& config, const Manifest& manifest) 
   std::printf("%s has the image of kvd.\n", manifest.path.c_str());
   std::fflush(stdout);
   const auto deadline = std::chrono::steady_clock::now() + kKubeletTimeout;
-  for (; !description; description = kv::member::describe_move(config)) {
+  for (; !description; description = kv::move::describe_conversion(config.directory())) {
     if (std::chrono::steady_clock::now() > deadline) {
       return raft::fail(raft::ErrorCode::kTimeout, config.data_dir,
                         "was not converted within 5 minutes; see the logs of the kubelet and of the pod, and "

@@ -18,7 +18,6 @@
 
 #include "libkv/member/config.h"
 #include "libkv/member/founding_file.h"
-#include "libkv/member/founding_message.h"
 #include "libkv/member/member_list.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/result.h"

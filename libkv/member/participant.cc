@@ -5,7 +5,7 @@
 
 #include "libkv/member/first_start.h"
 #include "libkv/member/founding_file.h"
-#include "libkv/member/founding_message.h"
+#include "libkv/member/member_list.h"
 #include "libkv/member/resync.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/units.h"

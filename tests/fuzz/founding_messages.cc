@@ -1,4 +1,3 @@
-#include "libkv/member/founding_message.h"
 #include "libkv/member/member_list.h"
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"

@@ -5,7 +5,7 @@
 #include <iterator>
 
 #include "libkv/member/founding_file.h"
-#include "libkv/member/founding_message.h"
+#include "libkv/member/member_list.h"
 #include "tests/support/temporary_directory.h"
 
 namespace kv::member {

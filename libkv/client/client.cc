@@ -6,7 +6,6 @@
 
 #include "libkv/api/proto/sessions.pb.h"
 #include "libkv/client/error_class.h"
-#include "libkv/client/pause.h"
 #include "libkv/client/token_cache.h"
 #include "libkv/client/write_session.h"
 #include "libraft/base/text.h"

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "libkv/client/settings.h"
 #include "libraft/base/units.h"
 #include "libraft/base/url.h"
 
@@ -71,6 +72,22 @@ Result<std::vector<Endpoint>> parse_endpoints(std::string_view list, std::string
   }
   if (endpoints.empty()) return fail(ErrorCode::kInvalidArgument, std::string(name) + ": the list is empty");
   return endpoints;
+}
+
+rpc::ChannelOptions channel_options(const Settings& settings, const Endpoint& endpoint,
+                                    std::chrono::milliseconds timeout) {
+  rpc::ChannelOptions options{.host = endpoint.host,
+                              .port = endpoint.port,
+                              .unix_path = endpoint.unix_path,
+                              .connect_timeout = timeout,
+                              .keepalive_interval = settings.keepalive_interval,
+                              .keepalive_timeout = settings.keepalive_timeout};
+  if (endpoint.port == 0 && endpoint.unix_path.empty()) options.open_socket = settings.open_socket;
+  if (settings.response_bytes_max != 0) options.receive_message_bytes_max = settings.response_bytes_max;
+  const rpc::ClientTlsOptions& tls = settings.tls;
+  if (endpoint.tls.value_or(!tls.trusted_ca_file.empty() || !tls.cert_file.empty() || tls.skip_verify))
+    options.tls = tls;
+  return options;
 }
 
 }  // namespace kv::client

@@ -161,4 +161,11 @@ bool is_refused_token(std::string_view message, std::string_view token) {
          (token.empty() && message.ends_with("etcdserver: user name is empty"));
 }
 
+bool await_restart(const Settings& settings, SteadyTime began, std::string_view faults, const Until& until) {
+  const bool is_late = settings.timeout.count() != 0 && SteadyTime::clock::now() >= began + settings.timeout;
+  if (is_late || !settings.waits_for_servers || is_tls_mismatch(faults)) return false;
+  pause_for(std::chrono::milliseconds(200), until);
+  return true;
+}
+
 }  // namespace kv::client

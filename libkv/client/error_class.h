@@ -1,10 +1,13 @@
-// Classifies failed calls: whether they can be retried, and which error the caller gets.
+// Classifies failed calls: whether and when they can be retried, and which error the caller gets.
 #pragma once
 
+#include <condition_variable>
+#include <mutex>
 #include <string_view>
 
 #include "libkv/api/proto/methods.pb.h"
 #include "libkv/client/error.h"
+#include "libkv/client/settings.h"
 #include "libkv/rpc/status.h"
 
 namespace kv::client {
@@ -44,5 +47,19 @@ bool is_expired_session(const rpc::Status& status);
 /// message of the status, or the reason why a watch was cancelled. An empty token means that the call was
 /// sent without one, before authentication was enabled.
 KV_EXPORT bool is_refused_token(std::string_view message, std::string_view token);
+
+/// Sleeps for `time`, or as long as `until` permits.
+inline void pause_for(SteadyTime::duration time, const Until& until) {
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  const SteadyTime end = std::min(until.deadline, std::chrono::steady_clock::now() + time);
+  std::condition_variable_any().wait_until(lock, until.stop, end, [] { return false; });
+}
+
+/// For connections that Client does not make. Call it when no endpoint could be reached since `began`, with
+/// the reasons in `faults`. Returns whether to try again (see Settings::waits_for_servers), and then pauses
+/// first.
+KV_EXPORT bool await_restart(const Settings& settings, SteadyTime began, std::string_view faults,
+                             const Until& until = {});
 
 }  // namespace kv::client

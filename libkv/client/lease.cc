@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "libkv/client/error_class.h"
 #include "libkv/client/lease_renewer.h"
-#include "libkv/client/pause.h"
 #include "libraft/base/thread_name.h"
 
 namespace kv::client {

@@ -1,7 +1,6 @@
 #include "libkv/client/snapshot.h"
 
 #include "libkv/client/error_class.h"
-#include "libkv/client/pause.h"
 #include "libkv/client/stream_connection.h"
 #include "libraft/base/units.h"
 

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "libkv/client/error_class.h"
-#include "libkv/client/pause.h"
 #include "libkv/client/stream_connection.h"
 #include "libraft/base/units.h"
 

@@ -4,7 +4,7 @@
 #include <thread>
 #include <utility>
 
-#include "libkv/client/pause.h"
+#include "libkv/client/error_class.h"
 
 namespace tools::kvctl {
 

@@ -5,8 +5,8 @@
 #include <thread>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/error_class.h"
 #include "libkv/client/lease_renewer.h"
-#include "libkv/client/pause.h"
 #include "libraft/base/text.h"
 #include "tools/common/output/escape.h"
 #include "tools/common/output/terminal.h"

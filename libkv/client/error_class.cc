@@ -4,7 +4,6 @@
 #include <array>
 #include <optional>
 #include <string_view>
-#include <utility>
 
 namespace kv::client {
 namespace {
@@ -109,10 +108,9 @@ ErrorClass classify_by_code(const Status& status, Idempotency idempotency) {
     case Code::kResourceExhausted:
       if (said_by_server(status.message)) return {kLimit};
       return classify_uncertain(idempotency, {kTemporary});
-    case Code::kUnavailable:
-      return classify_uncertain(idempotency, {kTemporary, Retry::kAnywhere});
     case Code::kDeadlineExceeded:
       return classify_uncertain(idempotency, {kTimeout, Retry::kAnywhere});
+    case Code::kUnavailable:
     case Code::kCancelled:
     case Code::kAborted:
       return classify_uncertain(idempotency, {kTemporary, Retry::kAnywhere});
@@ -161,6 +159,13 @@ bool is_refused_token(std::string_view message, std::string_view token) {
   return message.ends_with("etcdserver: invalid auth token") ||
          message.ends_with("etcdserver: revision of auth store is old") ||
          (token.empty() && message.ends_with("etcdserver: user name is empty"));
+}
+
+bool await_restart(const Settings& settings, SteadyTime began, std::string_view faults, const Until& until) {
+  const bool is_late = settings.timeout.count() != 0 && SteadyTime::clock::now() >= began + settings.timeout;
+  if (is_late || !settings.waits_for_servers || is_tls_mismatch(faults)) return false;
+  pause_for(std::chrono::milliseconds(200), until);
+  return true;
 }
 
 }  // namespace kv::client

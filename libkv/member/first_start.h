@@ -18,7 +18,6 @@
 
 #include "libkv/member/config.h"
 #include "libkv/member/founding_file.h"
-#include "libkv/member/founding_message.h"
 #include "libkv/member/member_list.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
@@ -86,7 +85,6 @@ class FirstStart {
   std::string respond(std::string_view request);
   void report();
   [[nodiscard]] std::string waits_for() const;
-  [[nodiscard]] FoundingRequest request() const;
   [[nodiscard]] Clock::time_point next_event() const;
 
   const Config& config_;

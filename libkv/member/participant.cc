@@ -5,7 +5,7 @@
 
 #include "libkv/member/first_start.h"
 #include "libkv/member/founding_file.h"
-#include "libkv/member/founding_message.h"
+#include "libkv/member/member_list.h"
 #include "libkv/member/resync.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/units.h"
@@ -129,8 +129,6 @@ std::string Participant::respond_to_member_list_request(std::string_view bytes) 
   if (!request) return members;
   return encode_founding_response(
       {.report = {.cluster = list_.cluster, .sender = {.member = list_.self}, .founders = founders_},
-       .token = {},
-       .initial_cluster = {},
        .member_list = std::move(members),
        .replacement =
            request->replaces ? server_->replace_lost_member(*request->replaces, request->sender.nonce) : ""});

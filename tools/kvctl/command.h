@@ -1,16 +1,31 @@
 // The interface of kvctl's commands, and the table of all commands.
 #pragma once
 
+#include <istream>
 #include <memory>
+#include <ostream>
 #include <span>
+#include <string>
 
 #include "libkv/client/client.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
-#include "tools/kvctl/io.h"
+#include "tools/common/cli/password.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
+
+/// The input and output streams of a command.
+struct Io {
+  std::istream& in;
+  std::ostream& out;  ///< only data
+  std::ostream& err;  ///< messages
+  bool err_is_terminal = false;
+  AskSecret ask_secret;  ///< empty if kvctl cannot prompt
+  bool in_is_terminal = false;
+  bool out_is_terminal = false;
+  bool is_called_etcdctl = false;  ///< the program was started under this name
+};
 
 /// Everything that a command can use. The referenced objects outlive the command.
 struct Context {
@@ -26,12 +41,19 @@ struct Context {
   }
   /// The stream for notices. Null with --quiet.
   [[nodiscard]] std::ostream* notices() const { return settings.quiet ? nullptr : &io.err; }
+  /// Prints a line on standard error, except with --quiet.
+  void notify(const std::string& line) const {
+    if (!settings.quiet) io.err << line << std::endl;
+  }
+  /// Flushes standard output. Fails if it cannot be written.
+  Outcome<void> flush() const {
+    if (!io.out.flush()) return refuse(kExitIo, "cannot write to standard output");
+    return {};
+  }
   /// Standard input, for commands that read it by default. If it is a terminal, a notice tells the user that
   /// input is expected.
   [[nodiscard]] std::istream& input() const {
-    if (io.in_is_terminal && notices() != nullptr) {
-      io.err << "reading from standard input; press Ctrl-D to end the input\n" << std::flush;
-    }
+    if (io.in_is_terminal) notify("reading from standard input; press Ctrl-D to end the input");
     return io.in;
   }
 };

@@ -112,9 +112,7 @@ Outcome<ExitCode> run_version(Context& context) {
 }
 
 Outcome<ExitCode> run_help(Context& context) {
-  TRY_ASSIGN(const std::string page, help_page(context.options.arguments()));
-  context.io.out << page;
-  return kExitOk;
+  return print_help(context.io.out, context.options.arguments());
 }
 
 }  // namespace

@@ -1,8 +1,8 @@
-#include "tools/kvctl/completion.h"
-
+// Shell completion for kvctl, including keys and member names from the cluster.
 #include "libkv/client/pages.h"
 #include "tools/common/cli/option_tables.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/dispatch.h"
 #include "tools/kvctl/saved_settings.h"
 
 namespace tools::kvctl {

@@ -6,12 +6,12 @@
 #include <new>
 #include <span>
 
+#include "libraft/base/text.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cli/suggestion.h"
 #include "tools/common/output/escape.h"
 #include "tools/common/output/terminal.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/completion.h"
 #include "tools/kvctl/saved_settings.h"
 
 namespace tools::kvctl {
@@ -25,11 +25,11 @@ const Command* find_command(std::string_view name) {
   return found == commands().end() ? nullptr : &*found;
 }
 
-std::string verbs_of(std::string_view noun) {
-  std::string verbs;
+/// Returns the second words of the commands that begin with `noun`.
+std::vector<std::string_view> verbs_of(const std::string& noun) {
+  std::vector<std::string_view> verbs;
   for (const Command& command : commands()) {
-    if (!command.spec.name.starts_with(std::string(noun) + " ")) continue;
-    verbs += (verbs.empty() ? "" : ", ") + std::string(command.spec.name);
+    if (command.spec.name.starts_with(noun + " ")) verbs.push_back(command.spec.name.substr(noun.size() + 1));
   }
   return verbs;
 }
@@ -52,33 +52,28 @@ std::string_view guess_command(std::string_view name) {
   return nearest(name, names);
 }
 
-std::unexpected<Failure> no_such_command(std::string_view name) {
-  std::string text = "unknown command \"" + std::string(name) + "\"";
-  const std::string_view near = guess_command(name);
-  if (!near.empty()) text += "; did you mean \"" + std::string(near) + "\"?";
-  return refuse_usage(text + (near.empty() ? "; run \"kvctl help\" for a list of commands" : ""));
-}
-
-std::unexpected<Failure> no_such_subcommand(const std::string& noun, const std::string& verb) {
-  std::vector<std::string_view> verbs;
-  for (const Command& command : commands()) {
-    if (command.spec.name.starts_with(noun + " ")) verbs.push_back(command.spec.name.substr(noun.size() + 1));
-  }
-  const std::string near(nearest(verb, verbs));
-  return refuse_usage("unknown command \"" + noun + " " + verb + "\"; " +
-                      (near.empty() ? "the subcommands are: " + verbs_of(noun)
-                                    : "did you mean \"" + noun + " " + near + "\"?"));
+/// Suggests the command `near` or, if that is empty, gives `advice`.
+std::unexpected<Failure> no_such_command(const std::string& name, std::string_view near,
+                                         const std::string& advice) {
+  return refuse_usage("unknown command \"" + name + "\"; " +
+                      (near.empty() ? advice : "did you mean \"" + std::string(near) + "\"?"));
 }
 
 /// Finds the command that `words` begin with.
 Outcome<const Command*> resolve(const std::vector<std::string>& words) {
-  if (words.empty()) return refuse_usage("no command was given; run \"kvctl help\" for a list of commands");
-  if (const Command* command = find_command(words[0])) return command;
-  if (verbs_of(words[0]).empty()) return no_such_command(words[0]);
-  if (words.size() < 2) return refuse_usage("\"" + words[0] + "\" needs a subcommand: " + verbs_of(words[0]));
-  const Command* command = find_command(words[0] + " " + words[1]);
-  if (command == nullptr) return no_such_subcommand(words[0], words[1]);
-  return command;
+  const std::string see_help = "run \"kvctl help\" for a list of commands";
+  if (words.empty()) return refuse_usage("no command was given; " + see_help);
+  const std::string& noun = words[0];
+  if (const Command* command = find_command(noun)) return command;
+  const auto verbs = verbs_of(noun);
+  if (verbs.empty()) return no_such_command(noun, guess_command(noun), see_help);
+  const auto with_noun = [&noun](std::string_view verb) { return noun + " " + std::string(verb); };
+  const std::string all = raft::joined(verbs, ", ", with_noun);
+  if (words.size() < 2) return refuse_usage("\"" + noun + "\" needs a subcommand: " + all);
+  if (const Command* command = find_command(with_noun(words[1]))) return command;
+  const std::string_view near = nearest(words[1], verbs);
+  return no_such_command(with_noun(words[1]), near.empty() ? "" : with_noun(near),
+                         "the subcommands are: " + all);
 }
 
 /// Returns the only one of `names` that begins with `word`; otherwise `word`.
@@ -97,13 +92,10 @@ void expand_as_etcdctl(std::vector<std::string>& names) {
                                  "lock",      "make-mirror", "member",   "move-leader", "put",    "role",
                                  "snapshot",  "txn",         "user",     "version",     "watch"});
   }
-  std::vector<std::string_view> verbs;
+  std::vector<std::string_view> verbs = verbs_of(names[0]);
   if (names[0] == "snapshot") verbs.emplace_back("restore");
-  for (const Command& command : commands()) {
-    const std::string_view name = command.spec.name;
-    if (name.starts_with(names[0] + " ") && name != "member replace" && name != "lease run")
-      verbs.push_back(name.substr(names[0].size() + 1));
-  }
+  if (names[0] == "member") std::erase(verbs, "replace");
+  if (names[0] == "lease") std::erase(verbs, "run");
   if (names.size() > 1) names[1] = expand(names[1], verbs);
 }
 
@@ -215,11 +207,8 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
     return kExitOk;
   }
   if (words == std::vector<std::string>{"--version"}) words = {"version"};
-  if (asks_for_help(words) && find_arguments(words, common_options(), 1).empty()) {
-    TRY_ASSIGN(const std::string page, help_page({}));
-    io.out << page;
-    return kExitOk;
-  }
+  if (asks_for_help(words) && find_arguments(words, common_options(), 1).empty())
+    return print_help(io.out, {});
   TRY_ASSIGN(const Command* command, take_command(words, io.is_called_etcdctl));
   const std::vector<std::string> to_run = split_off_command(*command, words, io.is_called_etcdctl);
   if (asks_for_help(words)) {
@@ -233,25 +222,25 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
 
 }  // namespace
 
-Outcome<std::string> help_page(const std::vector<std::string>& arguments) {
+Outcome<ExitCode> print_help(std::ostream& out, const std::vector<std::string>& arguments) {
   if (is_restore(arguments)) return restore_with_kvsnap({});
   if (!arguments.empty()) {
     TRY_ASSIGN(const Command* command, resolve(arguments));
-    return command_help("kvctl", command->spec, kHint);
+    out << command_help("kvctl", command->spec, kHint);
+    return kExitOk;
   }
-  std::string page =
-      "kvctl is a command-line client for clusters of kvd and etcd.\n\n"
-      "Usage:\n  kvctl [OPTIONS] COMMAND [ARGUMENTS]\n";
+  out << "kvctl is a command-line client for clusters of kvd and etcd.\n\n"
+         "Usage:\n  kvctl [OPTIONS] COMMAND [ARGUMENTS]\n";
   std::string_view group;
   for (const Command& command : commands()) {
-    if (command.group != group) page += "\n" + std::string(command.group) + ":\n";
+    if (command.group != group) out << "\n" + std::string(command.group) + ":\n";
     group = command.group;
-    page += command_line(command.spec.name, command.spec.summary);
+    out << command_line(command.spec.name, command.spec.summary);
   }
-  page += "\nOptions:\n" + option_list(common_options());
-  return page +
-         "\nOptions can also be set in the environment: KVCTL_ENDPOINTS for --endpoints, and so on.\n"
+  out << "\nOptions:\n" + option_list(common_options());
+  out << "\nOptions can also be set in the environment: KVCTL_ENDPOINTS for --endpoints, and so on.\n"
          "Run \"kvctl help COMMAND\" for help on a command. See also the manual page kvctl(1).\n";
+  return kExitOk;
 }
 
 int run(std::vector<std::string> words, const Environment& environment, Io& io) {

@@ -66,9 +66,7 @@ bool is_for_endpoints(const SavedContext& context, const std::string& endpoints)
   const auto known = parse_endpoints(context.at("endpoints"), "endpoints");
   const auto wanted = parse_endpoints(endpoints, "--endpoints");
   return known && wanted && std::ranges::all_of(*wanted, [&known](const Endpoint& one) {
-           return std::ranges::any_of(*known, [&one](const Endpoint& other) {
-             return one.host == other.host && one.port == other.port && one.unix_path == other.unix_path;
-           });
+           return std::ranges::any_of(*known, std::bind_front(same_address, one));
          });
 }
 

@@ -100,4 +100,8 @@ Outcome<Settings> read_settings(const ParsedOptions& parsed) {
   return settings;
 }
 
+bool same_address(const Endpoint& a, const Endpoint& b) {
+  return a.host == b.host && a.port == b.port && a.unix_path == b.unix_path;
+}
+
 }  // namespace tools::kvctl

@@ -7,7 +7,6 @@
 #include "tools/common/cli/options.h"
 #include "tools/common/cluster/connection.h"
 #include "tools/common/output/format.h"
-#include "tools/kvctl/io.h"
 
 namespace tools::kvctl {
 
@@ -23,6 +22,8 @@ struct Settings : kv::client::Settings {
 };
 
 std::span<const OptionSpec> common_options();
+
+bool same_address(const Endpoint& a, const Endpoint& b);
 
 /// Makes the endpoints that have no scheme use TLS.
 void use_tls_by_default(std::vector<Endpoint>& endpoints);

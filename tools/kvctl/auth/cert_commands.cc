@@ -295,8 +295,7 @@ Outcome<ExitCode> run_create(Context& context) {
   for (const Identity& identity : identities) {
     const bool exists = fs::exists(identity.directory, error);
     if (!exists) TRY(create_identity(identity, endpoints, std::chrono::days(days), authority));
-    if (auto* notices = context.notices())
-      *notices << (exists ? "kept " : "created ") << printable(identity.directory.string()) << '\n';
+    context.notify((exists ? "kept " : "created ") + printable(identity.directory.string()));
   }
   if (!steps.empty()) context.io.out << "To set up the machines, run:\n" << steps;
   if (is_new_cluster) print_client_steps(context.io.out, directory, endpoints);

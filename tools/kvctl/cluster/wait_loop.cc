@@ -39,8 +39,8 @@ Outcome<ExitCode> wait_until(Context& context, const ConditionCheck& check) {
     if (limit.count() != 0 && Clock::now() - began + kCheckInterval >= limit) {
       return refuse(kExitTimeout, "timed out after " + format_duration(limit) + ": " + reason);
     }
-    if (context.notices() != nullptr && Clock::now() - began >= kNoticeDelay && notice != reason) {
-      *context.notices() << "waiting: " << reason << std::endl;
+    if (Clock::now() - began >= kNoticeDelay && notice != reason) {
+      context.notify("waiting: " + reason);
       notice = reason;
     }
     std::this_thread::sleep_for(kCheckInterval);

@@ -45,10 +45,6 @@ EndpointReport read_endpoint(Client& client, const Endpoint& endpoint) {
   return report;
 }
 
-bool same_address(const Endpoint& a, const Endpoint& b) {
-  return a.host == b.host && a.port == b.port && a.unix_path == b.unix_path;
-}
-
 /// Returns `all` and the client URLs of all members, without duplicates. URLs that kvctl cannot use are
 /// left out.
 std::vector<Endpoint> all_endpoints(std::vector<Endpoint> all,

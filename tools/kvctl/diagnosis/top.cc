@@ -100,7 +100,7 @@ Outcome<ExitCode> print_lines(Context& context, std::int64_t count) {
     TRY_ASSIGN(const auto lines, observer.observe());
     if (printed > 0) context.io.out << '\n';
     for (const std::string& line : lines) context.io.out << line << '\n';
-    if (!context.io.out.flush()) return refuse(kExitIo, "cannot write to standard output");
+    TRY(context.flush());
   }
   return kExitOk;
 }

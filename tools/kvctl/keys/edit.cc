@@ -92,7 +92,7 @@ Outcome<ExitCode> run_edit(Context& context) {
   const std::string value = edited_value(text, kv.value());
   const bool changed = value != kv.value();
   if (editor_result && !changed) {
-    if (auto* notices = context.notices()) *notices << "no changes were made\n";
+    context.notify("no changes were made");
     return kExitOk;
   }
   // An empty file is more often the result of a failed save than intended.

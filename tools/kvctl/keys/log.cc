@@ -117,7 +117,7 @@ Outcome<ExitCode> run_log(Context& context) {
     request.set_revision(kv.mod_revision() - 1);
   }
   context.io.out.flush();
-  if (context.notices() != nullptr && !notice.empty()) *context.notices() << notice << '\n';
+  if (!notice.empty()) context.notify(notice);
   return exit;
 }
 

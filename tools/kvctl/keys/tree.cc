@@ -66,9 +66,8 @@ Outcome<ExitCode> run_tree(Context& context) {
   context.io.out << (options.prefix.empty() ? "." : name_for(context.io.out, options.prefix)) << '\n';
   Drawing drawing{context.io.out};
   draw(drawing, root, "", options.delimiter);
-  if (auto* notices = context.notices()) {
-    *notices << drawing.directories << " directories, " << drawing.keys << " keys\n";
-  }
+  context.notify(std::to_string(drawing.directories) + " directories, " + std::to_string(drawing.keys) +
+                 " keys");
   return root.children.empty() ? kExitNo : kExitOk;
 }
 

@@ -20,8 +20,7 @@ Outcome<void> print_leader(Context& context, const etcdserverpb::ResponseHeader&
   *response.mutable_header() = header;
   *response.add_kvs() = kv;
   print(context.io.out, style_of(context.settings), response);
-  if (!context.io.out.flush()) return refuse(kExitIo, "cannot write to standard output");
-  return {};
+  return context.flush();
 }
 
 Outcome<ExitCode> listen(Context& context, const std::string& name) {

@@ -83,10 +83,8 @@ Outcome<ExitCode> run_with_lease(Context& context, Lease& lease,
     if (const auto number = signals.take()) outcome = exit_code_of_signal(*number);
   }
   const auto revoked = lease.revoke();
-  if (!revoked && context.notices() != nullptr) {
-    *context.notices() << "could not revoke the lease, which will expire by itself: " << revoked.error().text
-                       << std::endl;
-  }
+  if (!revoked)
+    context.notify("could not revoke the lease, which will expire by itself: " + revoked.error().text);
   return outcome;
 }
 

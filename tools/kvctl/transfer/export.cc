@@ -34,9 +34,8 @@ class GrantedTtls {
     // A member that is cut off still serves --consistency s, but cannot answer this.
     gave_up_ = !found && found.error().is_temporary() && context.settings.serializable;
     if (!found && !gave_up_) return refuse(found.error());
-    if (gave_up_ && context.notices() != nullptr)
-      *context.notices() << "note: leases are exported without their times to live: " << found.error().text
-                         << '\n';
+    if (gave_up_)
+      context.notify("note: leases are exported without their times to live: " + found.error().text);
     if (ttls_.size() == kLeasesMax) ttls_.clear();
     return ttls_[lease] = found ? found->grantedttl() : 0;
   }

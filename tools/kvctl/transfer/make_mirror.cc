@@ -156,9 +156,7 @@ class Mirror {
                  std::to_string(next_ - 1));
   }
 
-  void print_notice(const std::string& text) {
-    if (context_.notices() != nullptr) *context_.notices() << "make-mirror: " << text << std::endl;
-  }
+  void print_notice(const std::string& text) { context_.notify("make-mirror: " + text); }
 
   Context& context_;
   Notifier& notifier_;

@@ -23,7 +23,7 @@ Outcome<WatchResult> run_watch_loop(Watcher& watcher, std::int64_t limit, const 
 Outcome<int> handle_events(const Context& context, const std::vector<std::string>& command,
                            const etcdserverpb::WatchResponse& response) {
   print(context.io.out, style_of(context.settings), response);
-  if (!context.io.out.flush()) return refuse(kExitIo, "cannot write to standard output");
+  TRY(context.flush());
   if (command.empty()) return 0;
   for (const auto& event : response.events()) {
     TRY_ASSIGN(const int exit, run_handler(command, event_variables(event, response.header().revision()),

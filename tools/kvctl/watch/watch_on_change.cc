@@ -64,8 +64,8 @@ Outcome<ExitCode> run_on_change(const Context& context, const WatchArguments& ar
       if (!error.is_temporary() && error.code != ErrorCode::kCompacted) return refuse(error);
       if (SteadyTime::clock::now() >= deadline)
         return refuse(kExitTimeout, "timed out after " + std::to_string(runs) + " runs: " + error.text);
-      if (context.notices() != nullptr && std::exchange(reported, error.text) != error.text)
-        *context.notices() << "watch: trying again: " << error.text << std::endl;
+      if (std::exchange(reported, error.text) != error.text)
+        context.notify("watch: trying again: " + error.text);
     }
   }
 }

@@ -62,9 +62,7 @@ Outcome<ExitCode> run_lease_revoke(Context& context) {
   etcdserverpb::LeaseRevokeRequest request;
   TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.arguments()[0]));
   request.set_id(id);
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response, "lease " + lease_text(id) + " revoked\n");
-  return kExitOk;
+  return call_and_show(context, request, "lease " + lease_text(id) + " revoked\n");
 }
 
 Outcome<ExitCode> run_lease_time(Context& context) {

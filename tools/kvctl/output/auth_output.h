@@ -10,14 +10,6 @@
 
 namespace tools::kvctl {
 
-/// Sends a request, and prints the response like show_response().
-template <class Request>
-Outcome<ExitCode> call_and_show(Context& context, const Request& request, const std::string& text) {
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response, text);
-  return kExitOk;
-}
-
 /// The permissions of a role in the simple format, to be written to `out`.
 std::string role_text(std::ostream& out, const std::string& role,
                       const etcdserverpb::AuthRoleGetResponse& response);

@@ -34,7 +34,7 @@ const std::vector<std::string> kStatusHeading = {"endpoint",
                                                  "downgrade target version",
                                                  "downgrade enabled"};
 
-std::vector<std::string> status_row(const EndpointStatus& endpoint) {
+std::vector<std::string> row_of(const EndpointStatus& endpoint) {
   const StatusResponse& status = endpoint.status;
   const auto size = [](std::int64_t bytes) { return format_bytes(static_cast<std::uint64_t>(bytes)); };
   return {endpoint.endpoint,
@@ -55,9 +55,7 @@ std::vector<std::string> status_row(const EndpointStatus& endpoint) {
           bool_text(status.downgradeinfo().enabled())};
 }
 
-const std::vector<std::string> kHashHeading = {"endpoint", "hash", "hash revision"};
-
-std::vector<std::string> hash_row(const EndpointHash& endpoint) {
+std::vector<std::string> row_of(const EndpointHash& endpoint) {
   return {endpoint.endpoint, std::to_string(endpoint.hash.hash()),
           std::to_string(endpoint.hash.hash_revision())};
 }
@@ -69,10 +67,9 @@ void print_fields(std::ostream& out, const EndpointHash& endpoint) {
   out << "\"HashRevision\" : " << endpoint.hash.hash_revision() << "\n\n";
 }
 
-void write_hash(JsonWriter& json, const EndpointHash& endpoint) {
-  json.begin_object().key("Endpoint").string(endpoint.endpoint).key("HashKV");
+void write_members(JsonWriter& json, const EndpointHash& endpoint) {
+  json.key("Endpoint").string(endpoint.endpoint).key("HashKV");
   write_json(json, endpoint.hash);
-  json.end_object();
 }
 
 void print_fields(std::ostream& out, const EndpointStatus& endpoint) {
@@ -94,13 +91,12 @@ void print_fields(std::ostream& out, const EndpointStatus& endpoint) {
   out << "\"DowngradeEnabled\" : " << bool_text(status.downgradeinfo().enabled()) << "\n\n";
 }
 
-void write_status(JsonWriter& json, const EndpointStatus& endpoint) {
-  json.begin_object().key("Endpoint").string(endpoint.endpoint).key("Status");
+void write_members(JsonWriter& json, const EndpointStatus& endpoint) {
+  json.key("Endpoint").string(endpoint.endpoint).key("Status");
   write_json(json, endpoint.status);
-  json.end_object();
 }
 
-std::vector<std::string> health_row(const EndpointHealth& health) {
+std::vector<std::string> row_of(const EndpointHealth& health) {
   return {health.endpoint, bool_text(health.healthy), format_duration(health.took), health.error};
 }
 
@@ -109,81 +105,54 @@ void print_fields(std::ostream& out, const EndpointHealth& health) {
       << "\n\"Took\" : " << format_duration(health.took) << "\n\"Error\" : " << health.error << "\n\n";
 }
 
-void write_health(JsonWriter& json, const EndpointHealth& health) {
-  json.begin_object().key("endpoint").string(health.endpoint).key("health").boolean(health.healthy);
+void write_members(JsonWriter& json, const EndpointHealth& health) {
+  json.key("endpoint").string(health.endpoint).key("health").boolean(health.healthy);
   json.key("took").string(format_duration(health.took));
   if (!health.error.empty()) json.key("error").string(health.error);
-  json.end_object();
-}
-
-/// Prints one array for kJson, and one object per line for kJsonl.
-template <class Item>
-void print_json(std::ostream& out, const Style& style, const std::vector<Item>& items,
-                void (*write)(JsonWriter&, const Item&)) {
-  JsonWriter array(JsonEscapes::kGo, style.hex);
-  array.begin_array();
-  for (const Item& item : items) {
-    JsonWriter line(JsonEscapes::kGo, style.hex);
-    const bool lines = style.format == Format::kJsonl;
-    write(lines ? line : array, item);
-    if (lines) out << line.text() << '\n';
-  }
-  if (style.format == Format::kJson) out << array.end_array().text() << '\n';
 }
 
 /// Prints the responses of all endpoints.
 template <class Item>
-void print_endpoint_responses(std::ostream& out, const Style& style, const std::vector<Item>& endpoints,
-                              const std::vector<std::string>& heading,
-                              std::vector<std::string> (*row_of)(const Item&),
-                              void (*write)(JsonWriter&, const Item&)) {
+void print_endpoints(std::ostream& out, const Style& style, const std::vector<Item>& endpoints,
+                     const std::vector<std::string>& heading) {
+  const auto object_of = [&style](const Item& endpoint) {
+    JsonWriter json(JsonEscapes::kGo, style.hex);
+    write_members(json.begin_object(), endpoint);
+    return json.end_object().take();
+  };
   std::vector<std::vector<std::string>> rows;
-  rows.reserve(endpoints.size());
-  for (const Item& endpoint : endpoints) rows.push_back(row_of(endpoint));
-  switch (style.format) {
-    case Format::kSimple:
-      for (const auto& row : rows) print_row(out, row);
-      break;
-    case Format::kTable:
-      out << draw_table(heading, rows);
-      break;
-    case Format::kJson:
-    case Format::kJsonl:
-      print_json(out, style, endpoints, write);
-      break;
-    case Format::kFields:
-      for (const Item& endpoint : endpoints) print_fields(out, endpoint);
-      break;
-    default:
-      break;
+  for (const Item& endpoint : endpoints) {
+    rows.push_back(row_of(endpoint));
+    if (style.format == Format::kSimple) print_row(out, rows.back());
+    if (style.format == Format::kFields) print_fields(out, endpoint);
+    if (style.format == Format::kJsonl) out << object_of(endpoint) << '\n';
   }
-}
-
-void print_simple(std::ostream& out, std::ostream& err, const EndpointHealth& health) {
-  if (health.healthy) {
-    out << health.endpoint
-        << " is healthy: successfully committed proposal: took = " << format_duration(health.took) << '\n';
-  } else {
-    err << health.endpoint << " is unhealthy: failed to commit proposal: " << health.error << '\n';
-  }
+  if (style.format == Format::kTable) out << draw_table(heading, rows);
+  if (style.format == Format::kJson) out << '[' << raft::joined(endpoints, ",", object_of) << "]\n";
 }
 
 }  // namespace
 
 void print(std::ostream& out, const Style& style, const std::vector<EndpointStatus>& endpoints) {
-  print_endpoint_responses(out, style, endpoints, kStatusHeading, status_row, write_status);
+  print_endpoints(out, style, endpoints, kStatusHeading);
 }
 
 void print(std::ostream& out, const Style& style, const std::vector<EndpointHash>& endpoints) {
-  print_endpoint_responses(out, style, endpoints, kHashHeading, hash_row, write_hash);
+  print_endpoints(out, style, endpoints, {"endpoint", "hash", "hash revision"});
 }
 
 void print(std::ostream& out, std::ostream& err, const Style& style,
            const std::vector<EndpointHealth>& endpoints) {
   if (style.format != Format::kSimple)
-    return print_endpoint_responses(out, style, endpoints, {"endpoint", "health", "took", "error"},
-                                    health_row, write_health);
-  for (const EndpointHealth& health : endpoints) print_simple(out, err, health);
+    return print_endpoints(out, style, endpoints, {"endpoint", "health", "took", "error"});
+  for (const EndpointHealth& health : endpoints) {
+    if (health.healthy) {
+      out << health.endpoint
+          << " is healthy: successfully committed proposal: took = " << format_duration(health.took) << '\n';
+    } else {
+      err << health.endpoint << " is unhealthy: failed to commit proposal: " << health.error << '\n';
+    }
+  }
 }
 
 }  // namespace tools::kvctl

@@ -1,6 +1,7 @@
 // Prints responses in the formats of --write-out.
 #pragma once
 
+#include <concepts>
 #include <ostream>
 #include <string>
 #include <string_view>
@@ -26,12 +27,11 @@ struct Style {
 
 Style style_of(const Settings& settings);
 
-/// Here and in the other headers of this folder, the format must be one that commands.cc lists for the
-/// command.
-void print(std::ostream& out, const Style& style, const etcdserverpb::RangeResponse& response);
-void print(std::ostream& out, const Style& style, const etcdserverpb::PutResponse& response);
-void print(std::ostream& out, const Style& style, const etcdserverpb::DeleteRangeResponse& response);
-void print(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse& response);
+/// Prints the response to a Range, Put, DeleteRange, Txn or Watch. That of a watch is a progress notification
+/// if it has no events. Here and in the other headers of this folder, the format must be one that commands.cc
+/// lists for the command.
+template <std::derived_from<google::protobuf::Message> Response>
+void print(std::ostream& out, const Style& style, const Response& response);
 
 /// Converts a message as etcdctl does. `hex_ids`: see JsonWriter.
 std::string to_json(const google::protobuf::Message& message, bool hex_ids);
@@ -44,6 +44,13 @@ void show_response(const Context& context, const google::protobuf::Message& resp
 void show_response(const Context& context, const auto& response, const std::string& text,
                    const std::string& fields = {}) {
   show_response(context, response, response.header(), text, fields);
+}
+
+/// Sends a request, and prints the response like show_response().
+Outcome<ExitCode> call_and_show(Context& context, const auto& request, const std::string& text) {
+  TRY_ASSIGN(const auto response, context.client.call(request));
+  show_response(context, response, text);
+  return kExitOk;
 }
 
 /// Returns a line of the format fields.
@@ -62,8 +69,6 @@ struct KvJsonOptions {
 /// "value_b64" in base64 for data that is not UTF-8.
 std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_options);
 
-/// Prints a response of a watch. A response without events is a progress notification.
-void print(std::ostream& out, const Style& style, const etcdserverpb::WatchResponse& response);
 /// Returns one JSON object without a newline: {"type":"PUT",…} with the members of kv_json, and with the
 /// previous key-value pair as "prev".
 std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode = false);

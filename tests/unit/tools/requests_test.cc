@@ -5,7 +5,6 @@
 
 #include "libkv/client/endpoint.h"
 #include "tools/kvctl/bench/bench_plan.h"
-#include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/settings.h"
 #include "tools/kvctl/transfer/import_line.h"
 

@@ -1,42 +1,18 @@
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/keys/conditions.h"
-#include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
 
-using etcdserverpb::DeleteRangeRequest;
-using etcdserverpb::DeleteRangeResponse;
-using etcdserverpb::TxnResponse;
-
 constexpr auto kDelOptions = concat(kDeleteRequestOptions, kConditionOptions);
 
-Outcome<DeleteRangeResponse> delete_if(Context& context, DeleteRangeRequest request,
-                                       std::vector<etcdserverpb::Compare> compares) {
-  const std::string key = request.key();
-  etcdserverpb::RequestOp write;
-  *write.mutable_request_delete_range() = std::move(request);
-  TRY_ASSIGN(TxnResponse transaction, write_if(context.client, key, std::move(compares), std::move(write)));
-  DeleteRangeResponse response =
-      std::move(*transaction.mutable_responses(0)->mutable_response_delete_range());
-  *response.mutable_header() = std::move(*transaction.mutable_header());
-  return response;
-}
-
 Outcome<ExitCode> run_del(Context& context) {
-  TRY_ASSIGN(DeleteRangeRequest request, delete_request(context.options));
-  const KeyRange range{request.key(), request.range_end()};
-  auto compares = conditions(context.options, range.key);
-  if (!compares.empty() && !range.range_end.empty())
+  TRY_ASSIGN(auto request, delete_request(context.options));
+  auto compares = conditions(context.options, request.key());
+  if (!compares.empty() && !request.range_end().empty())
     return refuse_usage("the --if options can only be used with a single key");
-  DeleteRangeResponse response;
-  if (compares.empty()) {
-    TRY_ASSIGN(response, context.client.call(request));
-  } else {
-    TRY_ASSIGN(response, delete_if(context, std::move(request), std::move(compares)));
-  }
+  TRY_ASSIGN(const auto response, write_if(context.client, std::move(compares), std::move(request)));
   print(context.io.out, style_of(context.settings), response);
   return kExitOk;
 }

@@ -1,9 +1,6 @@
 // edit: opens a value in a text editor, and writes it back if no other client has changed it.
-#include <unistd.h>
 
-#include <cerrno>
 #include <csignal>
-#include <filesystem>
 #include <fstream>
 #include <sstream>
 
@@ -11,37 +8,18 @@
 #include "tools/common/output/escape.h"
 #include "tools/common/process/child.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/keys/conditions.h"
-#include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {
 namespace {
 
-/// A temporary file in a directory of its own. Both are deleted at the end, unless keep() was called.
-class TemporaryFile {
- public:
-  Outcome<void> create(const std::string& value) {
-    TRY(directory_.create("kvctl-edit"));
-    std::ofstream out(path(), std::ios::binary);
-    out << value;
-    out.close();
-    if (!out) return refuse(kExitIo, path() + ": cannot be written");
-    return {};
-  }
-  Outcome<std::string> read() const {
-    std::ifstream in(path(), std::ios::binary);
-    std::ostringstream text;
-    text << in.rdbuf();
-    if (!in) return refuse(kExitNoInput, path() + ": cannot be read");
-    return std::move(text).str();
-  }
-  [[nodiscard]] std::string path() const { return directory_.path() + "/value"; }
-  void keep() { directory_.keep(); }
-
- private:
-  ScratchDirectory directory_;
-};
+Outcome<void> write_draft(const std::string& path, const std::string& value) {
+  std::ofstream out(path, std::ios::binary);
+  out << value;
+  out.close();
+  if (!out) return refuse(kExitIo, path + ": cannot be written");
+  return {};
+}
 
 std::string editor() {
   for (const char* const name : {"KVCTL_EDITOR", "VISUAL", "EDITOR"}) {
@@ -66,16 +44,21 @@ Outcome<void> run_editor(const std::string& path) {
 
 /// Returns the edited value. Text editors end a file with a newline, which is removed if the old value
 /// `before` did not end with one.
-std::string edited_value(std::string text, const std::string& before) {
+Outcome<std::string> read_draft(const std::string& path, const std::string& before) {
+  std::ifstream in(path, std::ios::binary);
+  std::ostringstream content;
+  content << in.rdbuf();
+  if (!in) return refuse(kExitNoInput, path + ": cannot be read");
+  std::string text = std::move(content).str();
   if (text.ends_with('\n') && !before.ends_with('\n')) text.pop_back();
   return text;
 }
 
 Outcome<ExitCode> write_back(Context& context, const std::string& key, std::int64_t mod_revision,
                              std::string value) {
-  auto write = put_op(key, std::move(value));
-  write.mutable_request_put()->set_ignore_lease(mod_revision != 0);
-  TRY(write_if(context.client, key, {mod_revision_of(key) == mod_revision}, std::move(write)));
+  auto write = put_op(key, std::move(value)).request_put();
+  write.set_ignore_lease(mod_revision != 0);
+  TRY(write_if(context.client, {mod_revision_of(key) == mod_revision}, std::move(write)));
   context.io.out << "OK\n";
   return kExitOk;
 }
@@ -85,11 +68,12 @@ Outcome<ExitCode> run_edit(Context& context) {
   TRY_ASSIGN(const std::string key, read_key(context.options, name));
   TRY_ASSIGN(const auto found, context.client.get(key));
   const mvccpb::KeyValue kv = found.value_or(mvccpb::KeyValue());
-  TemporaryFile file;
-  TRY(file.create(kv.value()));
-  const auto editor_result = run_editor(file.path());
-  TRY_ASSIGN(const std::string text, file.read());
-  const std::string value = edited_value(text, kv.value());
+  ScratchDirectory directory;
+  TRY(directory.create("kvctl-edit"));
+  const std::string path = directory.path() + "/value";
+  TRY(write_draft(path, kv.value()));
+  const auto editor_result = run_editor(path);
+  TRY_ASSIGN(const std::string value, read_draft(path, kv.value()));
   const bool changed = value != kv.value();
   if (editor_result && !changed) {
     context.notify("no changes were made");
@@ -105,10 +89,9 @@ Outcome<ExitCode> run_edit(Context& context) {
       editor_result ? write_back(context, key, kv.mod_revision(), value) : refuse(editor_result.error());
   if (written || !changed) return written;
   // The user's changes must not be lost.
-  file.keep();
-  Failure failure = std::move(written.error());
-  failure.text += "; your changes were saved in " + file.path();
-  return refuse(std::move(failure));
+  directory.keep();
+  written.error().text += "; your changes were saved in " + path;
+  return written;
 }
 
 }  // namespace

@@ -1,7 +1,6 @@
 #include "libkv/client/pages.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/past_state.h"
-#include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
 
@@ -37,7 +36,7 @@ Outcome<Style> read_style(const Context& context) {
 }
 
 Result<RangeResponse> read_range(Client& client, RangeRequest request) {
-  if (!counts_with_filter(request)) return client.call(request);
+  if (!request.count_only() || !has_revision_filter(request)) return client.call(request);
   request.set_count_only(false);
   request.set_keys_only(true);
   request.set_limit(0);
@@ -49,9 +48,7 @@ Result<RangeResponse> read_range(Client& client, RangeRequest request) {
 
 /// Returns what Range would, from several requests, which works with all versions of etcd.
 Outcome<RangeResponse> read_in_pages(Client& client, const RangeRequest& request) {
-  const bool is_filtered = request.min_create_revision() != 0 || request.max_create_revision() != 0 ||
-                           request.min_mod_revision() != 0 || request.max_mod_revision() != 0;
-  if (is_filtered || request.sort_target() != RangeRequest::KEY ||
+  if (has_revision_filter(request) || request.sort_target() != RangeRequest::KEY ||
       request.sort_order() == RangeRequest::DESCEND)
     return refuse_usage(
         "--stream cannot be used with filters on revisions, or with another order than by key");

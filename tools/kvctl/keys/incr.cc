@@ -1,11 +1,9 @@
 // incr: atomically adds a number to the integer that a key contains.
-#include <limits>
 #include <optional>
 
 #include "libkv/client/txn.h"
 #include "tools/common/output/units.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {
@@ -19,33 +17,22 @@ std::optional<std::int64_t> parse_integer(std::string_view text) {
   return parse_number<std::int64_t>(text);
 }
 
-struct Counter {
-  std::int64_t value = 0;
-  std::int64_t mod_revision = 0;  ///< the key's mod revision; 0 if it does not exist
-};
-
-Outcome<Counter> read_counter(Client& client, const std::string& key) {
-  const auto found = client.get(key);
-  if (!found) return refuse(mark_not_applied(failure_of(found.error())));
-  if (!*found) return Counter{};
-  const auto number = parse_integer((*found)->value());
-  if (!number) return refuse(kExitData, "the value of \"" + key + "\" is not a 64-bit integer");
-  return Counter{*number, (*found)->mod_revision()};
-}
-
 /// Makes one attempt. Returns nothing if another client has changed the key in the meantime. The key keeps
 /// its lease.
 Outcome<std::optional<std::int64_t>> add_once(Client& client, const std::string& key,
                                               std::int64_t increment) {
-  TRY_ASSIGN(const Counter before, read_counter(client, key));
+  const auto found = client.get(key);
+  if (!found) return refuse(mark_not_applied(failure_of(found.error())));
+  const std::int64_t mod_revision = *found ? (*found)->mod_revision() : 0;
+  const auto before = *found ? parse_integer((*found)->value()) : 0;
+  if (!before) return refuse(kExitData, "the value of \"" + key + "\" is not a 64-bit integer");
   std::int64_t after = 0;
-  if (__builtin_add_overflow(before.value, increment, &after)) {
+  if (__builtin_add_overflow(*before, increment, &after)) {
     return refuse(kExitData, "the new value of \"" + key + "\" would not fit in 64 bits");
   }
   auto write = put_op(key, std::to_string(after));
-  write.mutable_request_put()->set_ignore_lease(before.mod_revision != 0);
-  TRY_ASSIGN(const auto result,
-             Txn().when(mod_revision_of(key) == before.mod_revision).then(write).commit(client));
+  write.mutable_request_put()->set_ignore_lease(mod_revision != 0);
+  TRY_ASSIGN(const auto result, Txn().when(mod_revision_of(key) == mod_revision).then(write).commit(client));
   return result.succeeded ? std::optional(after) : std::nullopt;
 }
 

@@ -8,7 +8,6 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/keys/past_state.h"
-#include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
 

@@ -1,18 +1,51 @@
-#include "tools/kvctl/keys/put.h"
+// put and cas: write a value that is an argument, or comes from a file or from standard input.
+#include <cerrno>
+#include <cstring>
+#include <fstream>
+#include <istream>
+#include <string>
 
+#include "tools/common/cli/outcome.h"
+#include "tools/common/files/line_reader.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/keys/conditions.h"
-#include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
-#include "tools/kvctl/keys/value.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
 
 using etcdserverpb::PutRequest;
-using etcdserverpb::PutResponse;
-using etcdserverpb::TxnResponse;
+
+/// Higher than the limit of any server, so that a value that is too large is normally refused by the server.
+constexpr std::size_t kValueBytesMax = 64U << 20;
+
+Outcome<std::string> read_stream(std::istream& in, const std::string& where) {
+  std::string value;
+  switch (read_all(in, kValueBytesMax, value)) {
+    case ReadAll::kDone:
+      return value;
+    case ReadAll::kTooLong:
+      return refuse(kExitLimit, where + ": more than the limit of " + std::to_string(kValueBytesMax) +
+                                    " bytes for a value");
+    case ReadAll::kFailed:
+      break;
+  }
+  return refuse(kExitIo, where + ": cannot be read");
+}
+
+/// Returns standard input for "-", the content of a file for "@FILE", the text "@X" for "@@X", and otherwise
+/// the argument itself. All bytes are preserved. Fails with kExitNoInput, kExitIo or kExitLimit.
+Outcome<std::string> read_value(const Context& context, const std::string& argument) {
+  if (context.options.is_on("literal")) return argument;
+  if (argument == "-") return read_stream(context.io.in, "standard input");
+  if (argument.starts_with("@@")) return argument.substr(1);
+  if (!argument.starts_with('@')) return argument;
+  const std::string path = argument.substr(1);
+  errno = 0;
+  std::ifstream file(path, std::ios::binary);
+  if (!file) return refuse(kExitNoInput, path + ": " + std::strerror(errno == 0 ? ENOENT : errno));
+  return read_stream(file, path);
+}
 
 constexpr std::array kOwnPutOptions = {
     text_option("ttl", "TIME", "delete the key after this time (seconds, or 1m30s)"),
@@ -21,34 +54,33 @@ constexpr std::array kOwnPutOptions = {
 };
 constexpr auto kPutCommandOptions = concat(kPutRequestOptions, kConditionOptions, kOwnPutOptions);
 
-Outcome<std::string> value_of(const Context& context) {
+Outcome<std::string> value_to_put(const Context& context) {
   const auto& arguments = context.options.arguments();
   if (context.options.is_on("ignore-value")) {
     if (arguments.size() > 1) return refuse_usage("--ignore-value and VALUE cannot be used together");
     return std::string();
   }
-  if (arguments.size() < 2) return read_input(context.input());
-  if (context.options.is_on("literal")) return arguments[1];
-  return read_value(arguments[1], context.io.in);
+  if (arguments.size() < 2) return read_stream(context.input(), "standard input");
+  return read_value(context, arguments[1]);
 }
 
-Outcome<ExitCode> send_put(Context& context, PutRequest request) {
-  const std::string key = request.key();
-  auto compares = conditions(context.options, key);
-  if (compares.empty()) {
-    TRY_ASSIGN(const PutResponse response, context.client.call(request));
-    return print_put(context, response);
+/// Prints only the revision with --print-rev, and otherwise the response in the selected format.
+Outcome<ExitCode> send_put(Context& context, std::vector<etcdserverpb::Compare> compares,
+                           PutRequest request) {
+  TRY_ASSIGN(const auto response, write_if(context.client, std::move(compares), std::move(request)));
+  if (context.options.is_on("print-rev")) {
+    context.io.out << response.header().revision() << '\n';
+  } else {
+    print(context.io.out, style_of(context.settings), response);
   }
-  etcdserverpb::RequestOp write;
-  *write.mutable_request_put() = std::move(request);
-  TRY_ASSIGN(TxnResponse response, write_if(context.client, key, std::move(compares), std::move(write)));
-  return print_put(context, put_response_of(std::move(response)));
+  return kExitOk;
 }
 
 Outcome<ExitCode> run_put(Context& context) {
   TRY_ASSIGN(PutRequest request, put_request(context.options, {}));
-  TRY_ASSIGN(*request.mutable_value(), value_of(context));
-  if (!context.options.is_set("ttl")) return send_put(context, std::move(request));
+  TRY_ASSIGN(*request.mutable_value(), value_to_put(context));
+  const auto compares = conditions(context.options, request.key());
+  if (!context.options.is_set("ttl")) return send_put(context, compares, std::move(request));
   if (context.options.is_set("lease") || request.ignore_lease())
     return refuse_usage("--ttl cannot be used with --lease or --ignore-lease");
   TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
@@ -57,7 +89,7 @@ Outcome<ExitCode> run_put(Context& context) {
   const auto lease = context.client.call(grant, {}, kv::Idempotency::kIdempotent);
   if (!lease) return refuse(mark_not_applied(failure_of(lease.error())));
   request.set_lease(lease->id());
-  auto outcome = send_put(context, std::move(request));
+  auto outcome = send_put(context, compares, std::move(request));
   if (!outcome && outcome.error().exit == kExitConflict) {
     etcdserverpb::LeaseRevokeRequest revoke;
     revoke.set_id(lease->id());
@@ -66,22 +98,28 @@ Outcome<ExitCode> run_put(Context& context) {
   return outcome;
 }
 
-}  // namespace
+constexpr std::array kOwnCasOptions = {
+    text_option("lease", "ID", "attach the key to this lease (hexadecimal)"),
+    OptionSpec{.name = "ignore-lease", .help = "keep the current lease"},
+    OptionSpec{.name = "prev-kv", .help = "also print the previous key and value"},
+    OptionSpec{.name = "literal", .help = "use OLD and NEW as given, even if they are - or start with @"},
+    OptionSpec{.name = "print-rev", .help = "print the revision of the write instead of OK"},
+};
+constexpr auto kCasOptions = concat(kOwnCasOptions, kKeyOptions);
 
-PutResponse put_response_of(TxnResponse transaction) {
-  PutResponse response = std::move(*transaction.mutable_responses(0)->mutable_response_put());
-  *response.mutable_header() = std::move(*transaction.mutable_header());
-  return response;
-}
-
-Outcome<ExitCode> print_put(Context& context, const PutResponse& response) {
-  if (context.options.is_on("print-rev")) {
-    context.io.out << response.header().revision() << '\n';
-  } else {
-    print(context.io.out, style_of(context.settings), response);
+Outcome<ExitCode> run_cas(Context& context) {
+  const auto& arguments = context.options.arguments();
+  if (!context.options.is_on("literal") && arguments[1] == "-" && arguments[2] == "-") {
+    return refuse_usage("only one of OLD and NEW can come from standard input");
   }
-  return kExitOk;
+  TRY_ASSIGN(const std::string old_value, read_value(context, arguments[1]));
+  TRY_ASSIGN(std::string new_value, read_value(context, arguments[2]));
+  TRY_ASSIGN(PutRequest request, put_request(context.options, std::move(new_value)));
+  const auto is_unchanged = value_of(request.key()) == old_value;
+  return send_put(context, {is_unchanged}, std::move(request));
 }
+
+}  // namespace
 
 Command put_command() {
   return {
@@ -101,6 +139,20 @@ Command put_command() {
                            "kvctl put done/report 1 --if-absent --ttl 1h\n"
                            "kvctl put bin/blob @picture.png"},
       .run = run_put};
+}
+
+Command cas_command() {
+  return {
+      .spec = {.name = "cas",
+               .arguments = "KEY OLD NEW",
+               .summary = "Compare and swap: replace a value if it is the expected one",
+               .details = "Writes NEW to KEY if the current value is OLD, in one atomic step. Exits with\n"
+                          "code 2 if KEY has another value or does not exist. As for kvctl put, OLD and NEW\n"
+                          "may also be @FILE or -.",
+               .options = kCasOptions,
+               .examples = "kvctl cas leader node1 node2\n"
+                           "kvctl cas cfg/x @old.json @new.json || [ $? -eq 2 ]"},
+      .run = run_cas};
 }
 
 }  // namespace tools::kvctl

@@ -1,5 +1,7 @@
 #include "tools/kvctl/keys/requests.h"
 
+#include <utility>
+
 #include "libkv/client/txn.h"
 #include "libraft/base/base64.h"
 #include "tools/common/output/escape.h"
@@ -8,9 +10,11 @@
 namespace tools::kvctl {
 namespace {
 
-const std::string kZero(1, '\0');
-
+using etcdserverpb::Compare;
 using etcdserverpb::RangeRequest;
+using etcdserverpb::TxnResponse;
+
+const std::string kZero(1, '\0');
 
 RangeRequest::SortTarget sort_target(std::string_view name) {
   if (name == "CREATE") return RangeRequest::CREATE;
@@ -25,6 +29,33 @@ RangeRequest::SortTarget sort_target(std::string_view name) {
 RangeRequest::SortOrder sort_order(const ParsedOptions& options) {
   if (options.text("order") == "DESCEND") return RangeRequest::DESCEND;
   return options.is_set("order") || options.is_set("sort-by") ? RangeRequest::ASCEND : RangeRequest::NONE;
+}
+
+Failure conflict(const std::string& key, const TxnResponse& response) {
+  std::string text = "conflict: " + quote(key);
+  const bool has_range = response.responses_size() == 1 && response.responses(0).has_response_range();
+  if (!has_range || response.responses(0).response_range().kvs_size() == 0) {
+    return {kExitConflict, text + " does not exist; nothing was changed"};
+  }
+  const mvccpb::KeyValue& kv = response.responses(0).response_range().kvs(0);
+  text += " has version " + std::to_string(kv.version()) + ", mod revision " +
+          std::to_string(kv.mod_revision()) + ", create revision " + std::to_string(kv.create_revision()) +
+          "; nothing was changed";
+  return {kExitConflict, text};
+}
+
+Outcome<TxnResponse> commit_if(Client& client, const std::string& key, std::vector<Compare> compares,
+                               etcdserverpb::RequestOp write) {
+  etcdserverpb::TxnRequest request;
+  for (Compare& condition : compares) *request.add_compare() = std::move(condition);
+  *request.add_success() = std::move(write);
+  auto& read = *request.add_failure()->mutable_request_range();
+  read.set_key(key);
+  read.set_keys_only(true);
+  TRY_ASSIGN(TxnResponse response, client.call(request));
+  if (!response.succeeded()) return refuse(conflict(key, response));
+  if (response.responses_size() != 1) return refuse(kExitProtocol, kInvalidResponse);
+  return response;
 }
 
 }  // namespace
@@ -110,9 +141,9 @@ Outcome<RangeRequest> range_request(const ParsedOptions& options) {
   return request;
 }
 
-bool counts_with_filter(const RangeRequest& request) {
-  return request.count_only() && (request.min_create_revision() != 0 || request.max_create_revision() != 0 ||
-                                  request.min_mod_revision() != 0 || request.max_mod_revision() != 0);
+bool has_revision_filter(const RangeRequest& request) {
+  return request.min_create_revision() != 0 || request.max_create_revision() != 0 ||
+         request.min_mod_revision() != 0 || request.max_mod_revision() != 0;
 }
 
 Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& options) {
@@ -137,6 +168,42 @@ Outcome<etcdserverpb::PutRequest> put_request(const ParsedOptions& options, std:
   request.set_ignore_value(options.exists("ignore-value") && options.is_on("ignore-value"));
   request.set_ignore_lease(options.is_on("ignore-lease"));
   return request;
+}
+
+std::vector<Compare> conditions(const ParsedOptions& options, const std::string& key) {
+  std::vector<Compare> all;
+  if (options.is_on("if-absent")) all.push_back(version_of(key) == 0);
+  if (options.is_on("if-present")) all.push_back(version_of(key) > 0);
+  if (options.is_set("if-version")) all.push_back(version_of(key) == options.number("if-version"));
+  if (options.is_set("if-mod-rev")) all.push_back(mod_revision_of(key) == options.number("if-mod-rev"));
+  if (options.is_set("if-create-rev"))
+    all.push_back(create_revision_of(key) == options.number("if-create-rev"));
+  if (options.is_set("if-value")) all.push_back(value_of(key) == options.text("if-value"));
+  return all;
+}
+
+Outcome<etcdserverpb::PutResponse> write_if(Client& client, std::vector<Compare> compares,
+                                            etcdserverpb::PutRequest request) {
+  if (compares.empty()) return outcome_of(client.call(request));
+  const std::string key = request.key();
+  etcdserverpb::RequestOp write;
+  *write.mutable_request_put() = std::move(request);
+  TRY_ASSIGN(TxnResponse transaction, commit_if(client, key, std::move(compares), std::move(write)));
+  auto response = std::move(*transaction.mutable_responses(0)->mutable_response_put());
+  *response.mutable_header() = transaction.header();
+  return response;
+}
+
+Outcome<etcdserverpb::DeleteRangeResponse> write_if(Client& client, std::vector<Compare> compares,
+                                                    etcdserverpb::DeleteRangeRequest request) {
+  if (compares.empty()) return outcome_of(client.call(request));
+  const std::string key = request.key();
+  etcdserverpb::RequestOp write;
+  *write.mutable_request_delete_range() = std::move(request);
+  TRY_ASSIGN(TxnResponse transaction, commit_if(client, key, std::move(compares), std::move(write)));
+  auto response = std::move(*transaction.mutable_responses(0)->mutable_response_delete_range());
+  *response.mutable_header() = transaction.header();
+  return response;
 }
 
 }  // namespace tools::kvctl

@@ -6,7 +6,6 @@
 #include "tools/common/files/line_reader.h"
 #include "tools/common/output/escape.h"
 #include "tools/common/output/units.h"
-#include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {
@@ -114,7 +113,7 @@ Outcome<RequestOp> make_operation(const std::string& verb, const std::vector<std
   if (verb == "get") {
     TRY_ASSIGN(const ParsedOptions options, parse_line(kGetRequestOptions, words));
     TRY_ASSIGN(*operation.mutable_request_range(), range_request(options));
-    if (counts_with_filter(operation.request_range()))
+    if (operation.request_range().count_only() && has_revision_filter(operation.request_range()))
       return bad_txn("in a transaction, --count-only cannot be used with filters on revisions");
   } else if (verb == "del") {
     TRY_ASSIGN(const ParsedOptions options, parse_line(kDeleteRequestOptions, words));
@@ -132,54 +131,25 @@ Outcome<RequestOp> make_operation(const std::string& verb, const std::vector<std
   return operation;
 }
 
-/// Reads the sections of a transaction, line by line.
-class SectionReader {
- public:
-  explicit SectionReader(std::istream& in) : lines_(in, kInputLineBytesMax) {}
+std::unexpected<Failure> with_line_number(const LineReader& reader, const Failure& failure) {
+  return refuse(failure.exit, "line " + std::to_string(reader.number()) + ": " + failure.text);
+}
 
-  /// Returns the next line, or nothing at the end of the section, which is a blank line or the end of the
-  /// input.
-  Outcome<std::optional<std::string>> next() {
-    std::string line;
-    switch (lines_.next(line)) {
-      case LineReader::Next::kEnd:
-        return std::optional<std::string>();
-      case LineReader::Next::kTooLong:
-        return with_line_number(
-            {kExitLimit, "longer than the limit of " + std::to_string(kInputLineBytesMax) + " bytes"});
-      case LineReader::Next::kFailed:
-        return with_line_number({kExitIo, "standard input cannot be read"});
-      case LineReader::Next::kLine:
-        break;
-    }
-    if (trim(with_plain_spaces(line)).empty()) return std::optional<std::string>();
-    return std::optional<std::string>(trim(line));
-  }
-
-  Outcome<void> expect_end(const std::function<bool()>& has_input) {
-    for (std::string line; has_input() && lines_.next(line) == LineReader::Next::kLine;) {
-      if (trim(with_plain_spaces(line)).empty()) continue;
-      return with_line_number({kExitData, "text after the third section; each empty line ends a section"});
-    }
-    return {};
-  }
-
-  std::unexpected<Failure> with_line_number(const Failure& failure) const {
-    return refuse(failure.exit, "line " + std::to_string(lines_.number()) + ": " + failure.text);
-  }
-
- private:
-  LineReader lines_;
-};
-
+/// Reads a section, which ends with a blank line or with the input.
 template <class Item, class Parse>
-Outcome<void> read_section(SectionReader& reader, google::protobuf::RepeatedPtrField<Item>& items,
-                           Parse parse) {
+Outcome<void> read_section(LineReader& reader, google::protobuf::RepeatedPtrField<Item>& items, Parse parse) {
+  using enum LineReader::Next;
   for (;;) {
-    TRY_ASSIGN(const std::optional<std::string> line, reader.next());
-    if (!line) return {};
-    auto item = parse(*line);
-    if (!item) return reader.with_line_number(item.error());
+    std::string line;
+    const auto next = reader.next(line);
+    if (next == kTooLong) {
+      return with_line_number(
+          reader, {kExitLimit, "longer than the limit of " + std::to_string(kInputLineBytesMax) + " bytes"});
+    }
+    if (next == kFailed) return with_line_number(reader, {kExitIo, "standard input cannot be read"});
+    if (next == kEnd || trim(with_plain_spaces(line)).empty()) return {};
+    auto item = parse(trim(line));
+    if (!item) return with_line_number(reader, item.error());
     *items.Add() = std::move(*item);
   }
 }
@@ -236,14 +206,18 @@ Outcome<RequestOp> parse_operation(std::string_view line) {
 Outcome<TxnRequest> parse_transaction(std::istream& in, const std::function<void(std::string_view)>& prompt,
                                       const std::function<bool()>& has_input) {
   TxnRequest request;
-  SectionReader reader(in);
+  LineReader reader(in, kInputLineBytesMax);
   prompt("compares:");
   TRY(read_section(reader, *request.mutable_compare(), parse_compare));
   prompt("success requests (get, put, del):");
   TRY(read_section(reader, *request.mutable_success(), parse_operation));
   prompt("failure requests (get, put, del):");
   TRY(read_section(reader, *request.mutable_failure(), parse_operation));
-  if (has_input) TRY(reader.expect_end(has_input));
+  for (std::string line; has_input && has_input() && reader.next(line) == LineReader::Next::kLine;) {
+    if (trim(with_plain_spaces(line)).empty()) continue;
+    return with_line_number(reader,
+                            {kExitData, "text after the third section; each empty line ends a section"});
+  }
   return request;
 }
 

@@ -1,7 +1,6 @@
 // wait key: waits until a key exists, does not exist, or has a given value.
 #include "tools/kvctl/cluster/wait_loop.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
 

@@ -8,7 +8,7 @@
 #include "libkv/client/watcher.h"
 #include "tools/common/cli/options.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/keys/request_options.h"
+#include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {
 

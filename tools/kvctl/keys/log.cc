@@ -7,7 +7,6 @@
 #include "tools/common/output/timestamp.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
-#include "tools/kvctl/keys/past_state.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
 

@@ -1,14 +1,80 @@
-// tree: prints the keys below a prefix as a tree of directories.
+// ls, tree and du: the commands that treat keys as paths.
 #include <map>
-#include <memory>
+#include <string>
 
 #include "libkv/client/pages.h"
+#include "tools/common/keys/key_usage.h"
+#include "tools/common/keys/tree_options.h"
+#include "tools/common/output/json_writer.h"
 #include "tools/common/output/terminal.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/keys/tree_options.h"
+#include "tools/kvctl/keys/history.h"
 
 namespace tools::kvctl {
 namespace {
+
+constexpr auto kTreeOptions = concat(kDelimiterOption, kPastStateOptions);
+
+struct TreeOptions {
+  std::string prefix;
+  std::string delimiter;
+  PagesOptions keys;  ///< reads the keys below the prefix, without their values
+};
+
+Outcome<TreeOptions> tree_options(const Context& context) {
+  TreeOptions options{.prefix = {}, .delimiter = context.options.text("delim")};
+  if (!context.options.arguments().empty()) options.prefix = context.options.arguments()[0];
+  if (options.delimiter.empty()) return refuse_usage("--delim must not be empty");
+  TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
+  options.keys = {.range = prefix_range(options.prefix),
+                  .revision = state.revision,
+                  .keys_only = true,
+                  .serializable = context.settings.serializable};
+  return options;
+}
+
+/// Prints a name for ls. In the format json, the first one opens the array.
+void print_name(std::ostream& out, Format format, const std::string& name, bool is_directory, bool is_first) {
+  if (format == Format::kSimple) {
+    out << name_for(out, name) << '\n';
+    return;
+  }
+  JsonWriter json;
+  json.begin_object();
+  json.member("name", name);
+  json.key("directory").boolean(is_directory).end_object();
+  if (format == Format::kJsonl) {
+    out << json.text() << '\n';
+  } else {
+    out << (is_first ? "[" : ",") << json.text();
+  }
+}
+
+Outcome<ExitCode> run_ls(Context& context) {
+  const Format format = context.settings.format;
+  TRY_ASSIGN(const TreeOptions tree, tree_options(context));
+  Pages pages(context.client, tree.keys);
+  std::string directory;  // prefix of the last directory that was printed
+  bool found = false;
+  while (pages.more()) {
+    TRY_ASSIGN(const auto page, pages.next());
+    for (const auto& kv : page.kvs()) {
+      if (!directory.empty() && kv.key().starts_with(directory)) continue;
+      const auto end = kv.key().find(tree.delimiter, tree.prefix.size());
+      const bool is_directory = end != std::string::npos;
+      if (is_directory) directory = kv.key().substr(0, end + tree.delimiter.size());
+      const std::string& path = is_directory ? directory : kv.key();
+      print_name(context.io.out, format, path.substr(tree.prefix.size()), is_directory, !found);
+      found = true;
+    }
+    // The remaining keys of this directory do not have to be read.
+    const bool inside = page.kvs_size() > 0 && !directory.empty() &&
+                        page.kvs(page.kvs_size() - 1).key().starts_with(directory);
+    if (pages.more() && inside) pages.skip_prefix(directory);
+  }
+  if (format == Format::kJson) context.io.out << (found ? "]\n" : "[]\n");
+  return found ? kExitOk : kExitNo;
+}
 
 constexpr auto kTreeCommandOptions = concat(kTreeOptions, kDepthOptions);
 
@@ -57,12 +123,7 @@ Outcome<ExitCode> run_tree(Context& context) {
   const auto visit = [&](const mvccpb::KeyValue& kv) {
     add_path(root, options, std::string_view(kv.key()).substr(options.prefix.size()), depth);
   };
-  TRY(for_each_key(context.client,
-                   {.range = prefix_range(options.prefix),
-                    .revision = options.revision,
-                    .keys_only = true,
-                    .serializable = context.settings.serializable},
-                   visit));
+  TRY(for_each_key(context.client, options.keys, visit));
   context.io.out << (options.prefix.empty() ? "." : name_for(context.io.out, options.prefix)) << '\n';
   Drawing drawing{context.io.out};
   draw(drawing, root, "", options.delimiter);
@@ -71,7 +132,68 @@ Outcome<ExitCode> run_tree(Context& context) {
   return root.children.empty() ? kExitNo : kExitOk;
 }
 
+constexpr std::array kOwnDuOptions = {
+    OptionSpec{.name = "history", .help = "also count older revisions, and keys that were deleted"},
+    count_option("largest", "N", "print the N largest keys instead of directories"),
+};
+constexpr auto kDuOptions = concat(kTreeOptions, kDepthOptions, kOwnDuOptions);
+
+struct KeySize {
+  std::uint64_t bytes = 0;  ///< without the key, which KeyUsage adds
+  std::int64_t changes = 0;
+};
+
+/// Adds all versions of the keys up to `last` (0: the latest revision) that have not been compacted.
+Outcome<void> add_history(Client& client, const KeyRange& range, std::int64_t last, KeyUsage& usage) {
+  Pages latest(client, {.range = {range.key}, .revision = last, .keys_only = true});
+  TRY(latest.next());
+  TRY_ASSIGN(const std::int64_t oldest, oldest_revision(client, range.key, latest.revision()));
+  std::map<std::string, KeySize> sizes;
+  const auto add = [&sizes](const mvccpb::KeyValue& kv) {
+    KeySize& size = sizes[kv.key()];
+    size.bytes += kv.value().size() + (size.changes++ == 0 ? 0 : kv.key().size());
+  };
+  TRY(for_each_key(client, {.range = range, .revision = oldest}, add));
+  TRY(replay_history(client, {.range = range, .revision = oldest + 1}, latest.revision(),
+                     [&add](const mvccpb::Event& event) { add(event.kv()); }));
+  for (const auto& [key, size] : sizes) usage.add(key, size.bytes, size.changes);
+  return {};
+}
+
+Outcome<ExitCode> run_du(Context& context) {
+  TRY_ASSIGN(TreeOptions options, tree_options(context));
+  options.keys.keys_only = false;
+  KeyUsage usage({.prefix = options.prefix,
+                  .delimiter = options.delimiter,
+                  .depth = static_cast<std::uint64_t>(context.options.number("depth")),
+                  .largest = static_cast<std::size_t>(context.options.number("largest"))});
+  const auto visit = [&](const mvccpb::KeyValue& kv) {
+    usage.add(kv.key(), kv.value().size(), kv.version());
+  };
+  if (context.options.is_on("history")) {
+    TRY(add_history(context.client, options.keys.range, options.keys.revision, usage));
+  } else {
+    TRY(for_each_key(context.client, options.keys, visit));
+  }
+  TRY(usage.print(context.io.out, "kvctl du", context.settings.format));
+  if (auto* notices = context.notices()) *notices << usage.notice();
+  return usage.empty() ? kExitNo : kExitOk;
+}
+
 }  // namespace
+
+Command ls_command() {
+  return {.spec = {.name = "ls",
+                   .arguments = "[PREFIX]",
+                   .summary = "List keys like the files in a directory",
+                   .details = "Treats keys as paths and lists the names directly below PREFIX. Names of\n"
+                              "directories end with the delimiter. Exits with code 1 if no key was found.",
+                   .options = kTreeOptions,
+                   .examples = "kvctl ls\n"
+                               "kvctl ls app/cfg/\n"
+                               "kvctl ls a. --delim . -w jsonl"},
+          .run = run_ls};
+}
 
 Command tree_command() {
   return {.spec = {.name = "tree",
@@ -81,6 +203,20 @@ Command tree_command() {
                    .options = kTreeCommandOptions,
                    .examples = "kvctl tree app/ --depth 2"},
           .run = run_tree};
+}
+
+Command du_command() {
+  return {.spec = {.name = "du",
+                   .arguments = "[PREFIX]",
+                   .summary = "Print the size and number of keys, by directory",
+                   .details =
+                       "Prints for each directory the size of its keys and values in bytes, the number of\n"
+                       "keys, and how often these keys have been written since they were created. Only\n"
+                       "--history includes older revisions. Exits with code 1 if no key was found.",
+                   .options = kDuOptions,
+                   .examples = "kvctl du --depth 1 | sort -n\n"
+                               "kvctl du --history --largest 10 -w table"},
+          .run = run_du};
 }
 
 }  // namespace tools::kvctl

@@ -3,7 +3,7 @@
 #include <array>
 
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/keys/past_state.h"
+#include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/transfer/diff_side.h"
 
 namespace tools::kvctl {

@@ -5,7 +5,7 @@
 #include "tools/common/output/progress.h"
 #include "tools/common/output/units.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/keys/past_state.h"
+#include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {

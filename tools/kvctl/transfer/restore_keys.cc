@@ -14,7 +14,7 @@
 #include "tools/common/output/timestamp.h"
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/keys/past_state.h"
+#include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/transfer/key_restorer.h"
 #include "tools/kvctl/transfer/key_selection.h"

@@ -7,7 +7,6 @@
 #include "tools/common/output/progress.h"
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/leases/run_while_held.h"
 #include "tools/kvctl/transfer/mirror_writer.h"
 
 namespace tools::kvctl {

@@ -1,14 +1,239 @@
 // watch: prints the changes of keys as they happen, or from an earlier revision on.
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <cstdlib>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "libkv/client/pages.h"
+#include "libkv/client/watcher.h"
+#include "tools/common/cli/options.h"
+#include "tools/common/files/line_reader.h"
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/keys/txn_parser.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/watch/watch_events.h"
-#include "tools/kvctl/watch/watch_request.h"
 
 namespace tools::kvctl {
 namespace {
 
+using etcdserverpb::WatchCreateRequest;
 using etcdserverpb::WatchResponse;
+
+constexpr std::array kWatchOnlyOptions = {
+    count_option("rev", "N", "start at revision N (0: with the next change)"),
+    OptionSpec{.name = "prev-kv", .help = "also print the key and value before the change"},
+    OptionSpec{.name = "filter",
+               .kind = ValueKind::kChoice,
+               .placeholder = "TYPE",
+               .help = "omit events: noput or nodelete",
+               .choices = "noput|nodelete"},
+    OptionSpec{.name = "progress-notify",
+               .help = "also print regularly which revision the watch has reached"},
+    OptionSpec{.name = "once", .help = "exit after one event"},
+    count_option("count", "N", "exit after N events (0: never)"),
+};
+/// All options of a single watch.
+constexpr auto kWatchOptions = concat(kKeyRangeOptions, kWatchOnlyOptions, kKeyOptions);
+
+struct WatchArguments {
+  WatchOptions watch;
+  std::int64_t limit = 0;  ///< number of events after which the watch ends; 0: no limit
+};
+
+/// If the arguments do not contain a key, it is taken from KVCTL_WATCH_KEY or ETCDCTL_WATCH_KEY in the
+/// environment, as with etcdctl.
+std::vector<std::string> key_arguments(const ParsedOptions& options) {
+  std::vector<std::string> arguments = options.arguments();
+  if (!arguments.empty()) return arguments;
+  for (const char* const prefix : {"KVCTL_", "ETCDCTL_"}) {
+    const char* const key = std::getenv((std::string(prefix) + "WATCH_KEY").c_str());
+    if (key == nullptr) continue;
+    arguments.emplace_back(key);
+    const char* const end = std::getenv((std::string(prefix) + "WATCH_RANGE_END").c_str());
+    if (end != nullptr && *end != '\0') arguments.emplace_back(end);
+    break;
+  }
+  return arguments;
+}
+
+Outcome<WatchArguments> parse_watch(const ParsedOptions& options, std::ostream* notices) {
+  WatchOptions watch{.notices = notices};
+  TRY_ASSIGN(watch.range, key_range(options, key_arguments(options)));
+  const std::string& end = watch.range.range_end;
+  if (!end.empty() && end != std::string(1, '\0') && end <= watch.range.key) {
+    return refuse_usage("the range is empty: RANGE_END must be greater than KEY");
+  }
+  watch.revision = options.number("rev");
+  watch.prev_kv = options.is_on("prev-kv");
+  watch.progress = options.is_on("progress-notify");
+  if (options.is_set("filter")) {
+    watch.filters = {options.text("filter") == "noput" ? WatchCreateRequest::NOPUT
+                                                       : WatchCreateRequest::NODELETE};
+  }
+  const bool once = options.is_on("once");
+  if (once && options.is_set("count")) return refuse_usage("--once and --count cannot be used together");
+  return WatchArguments{.watch = std::move(watch), .limit = once ? 1 : options.number("count")};
+}
+
+/// Runs the requests of watch --interactive. Each watch has a thread of its own.
+class InteractiveSession {
+ public:
+  explicit InteractiveSession(const Context& context) : context_(context) {}
+
+  ExitCode run() {
+    LineReader reader(context_.io.in, kInputLineBytesMax);
+    const ClosedOutput closed;
+    const std::stop_callback on_close(closed.token(), [] { raise(SIGPIPE); });
+    LineReader::Next next{};
+    for (std::string line; (next = reader.next(line)) == LineReader::Next::kLine;) {
+      if (auto done = run_request(line); !done) {
+        print_error("Invalid command " + line + " (" + done.error().text + ")");
+      }
+    }
+    threads_.clear();
+    watchers_.clear();
+    if (next != LineReader::Next::kEnd) {
+      print_error("Error: line " + std::to_string(reader.number()) + " is too long, or cannot be read");
+      return kExitData;
+    }
+    return exit_;
+  }
+
+ private:
+  Outcome<void> run_request(const std::string& line) {
+    TRY_ASSIGN(std::vector<std::string> words, split_words(line));
+    const std::string verb = words.empty() ? "" : words.front();
+    if (verb == "progress") {
+      for (const auto& watcher : watchers_) watcher->request_progress();
+      return {};
+    }
+    if (verb != "watch") return refuse_usage("only watch and progress are supported");
+    words.erase(words.begin());
+    const auto dashes = std::ranges::find(words, "--");
+    std::vector<std::string> command;
+    if (dashes != words.end()) command.assign(dashes + 1, words.end());
+    words.erase(dashes, words.end());
+    const OptionParser parser(kWatchOptions, {});
+    TRY_ASSIGN(const ParsedOptions parsed, parser.parse(words, [](const auto&) { return std::nullopt; }, {}));
+    TRY_ASSIGN(WatchArguments wanted, parse_watch(parsed, context_.notices()));
+    auto watcher = std::make_unique<Watcher>(context_.client, std::move(wanted.watch));
+    TRY(watcher->open());  // all later changes are printed
+    watchers_.push_back(std::move(watcher));
+    threads_.emplace_back(std::bind_front(&InteractiveSession::follow, this), std::ref(*watchers_.back()),
+                          wanted.limit, std::move(command));
+    return {};
+  }
+
+  void follow(const std::stop_token& stop, Watcher& watcher, std::int64_t limit,
+              const std::vector<std::string>& command) {
+    const auto result = run_watch_loop(watcher, limit, {.stop = stop}, [&](const WatchResponse& response) {
+      const std::lock_guard lock(output_mutex_);
+      return handle_events(context_, command, response);
+    });
+    if (!result) {
+      print_error("Error: " + result.error().text);
+      exit_ = result.error().exit;
+    } else if (result->exit != 0) {
+      exit_ = static_cast<ExitCode>(result->exit);
+    }
+  }
+
+  void print_error(const std::string& text) {
+    const std::lock_guard lock(output_mutex_);
+    context_.io.err << text << std::endl;
+  }
+
+  const Context& context_;
+  std::mutex output_mutex_;  // guards standard output and standard error
+  std::atomic<ExitCode> exit_ = kExitOk;
+  std::vector<std::unique_ptr<Watcher>> watchers_;
+  std::vector<std::jthread> threads_;  // last: they use the other members
+};
+
+/// watch --interactive: reads `watch ...` and `progress` requests until the end of standard input, which also
+/// ends all watches. An invalid request or a watch that fails is reported, and the others continue. Returns
+/// 0, or the exit code of the last watch or command that failed.
+Outcome<ExitCode> run_interactive_watch(const Context& context) {
+  if (!context.options.arguments().empty() || !context.command.empty() ||
+      context.options.is_on("on-change")) {
+    return refuse_usage("with --interactive, keys and commands are read from standard input");
+  }
+  for (const OptionSpec& option : kWatchOptions) {
+    if (context.options.is_set(option.name))
+      return refuse_usage("with --interactive, --" + std::string(option.name) + " belongs in the request");
+  }
+  return InteractiveSession(context).run();
+}
+
+/// Changes that never pause delay the command by at most this many times --settle.
+constexpr int kSettlePeriodsMax = 10;
+constexpr std::chrono::milliseconds kRereadPause{200};
+
+struct CurrentKeys {
+  std::int64_t revision = 0;
+  std::string lines;
+};
+
+Result<CurrentKeys> read_current_keys(Client& client, const KeyRange& range) {
+  CurrentKeys keys;
+  const auto add = [&keys](const mvccpb::KeyValue& kv) { keys.lines += kv_json(kv, {}) + '\n'; };
+  ASSIGN_OR_RETURN(keys.revision, for_each_key(client, {.range = range}, add));
+  return keys;
+}
+
+/// Waits for a change after `revision` and for the end of its burst, and reads the keys then.
+Result<CurrentKeys> await_changed_keys(const Context& context, WatchOptions watch, std::int64_t revision,
+                                       SteadyTime deadline) {
+  watch.revision = revision + 1;
+  Watcher watcher(context.client, watch);
+  auto change = watcher.next({deadline});
+  if (change && !*change) return fail(ErrorCode::kTimeout, "no change");
+  const auto settle = context.options.milliseconds("settle");
+  const SteadyTime latest = SteadyTime::clock::now() + settle * kSettlePeriodsMax;
+  while (change && *change && SteadyTime::clock::now() < latest)
+    change = watcher.next({std::min(latest, SteadyTime::clock::now() + settle)});
+  // After a compaction, it is not known whether the keys have changed.
+  if (!change && change.error().code != ErrorCode::kCompacted) return std::unexpected(change.error());
+  return read_current_keys(context.client, watch.range);
+}
+
+/// watch --on-change: ends when the command fails, after `arguments.limit` runs, or at `deadline`. After the
+/// first run, it waits for servers that are not available, and a compaction does it no harm.
+Outcome<ExitCode> run_on_change(const Context& context, const WatchArguments& arguments,
+                                SteadyTime deadline) {
+  if (context.command.empty()) return refuse_usage("--on-change needs a COMMAND after --");
+  for (const std::string name : {"rev", "prev-kv", "progress-notify"}) {
+    if (context.options.is_set(name)) return refuse_usage("--on-change cannot be used with --" + name);
+  }
+  TRY_ASSIGN(CurrentKeys keys, read_current_keys(context.client, arguments.watch.range));
+  for (std::int64_t runs = 1;; ++runs) {
+    TRY_ASSIGN(const int exit,
+               run_handler(context.command, {{"KV_REV", std::to_string(keys.revision)}}, keys.lines));
+    if (exit != 0 || runs == arguments.limit) return static_cast<ExitCode>(exit);
+    for (std::string reported;; std::this_thread::sleep_for(kRereadPause)) {
+      auto changed = await_changed_keys(context, arguments.watch, keys.revision, deadline);
+      if (changed) {
+        keys = std::move(*changed);
+        break;
+      }
+      const Error& error = changed.error();
+      if (!error.is_temporary() && error.code != ErrorCode::kCompacted) return refuse(error);
+      if (SteadyTime::clock::now() >= deadline)
+        return refuse(kExitTimeout, "timed out after " + std::to_string(runs) + " runs: " + error.text);
+      if (std::exchange(reported, error.text) != error.text)
+        context.notify("watch: trying again: " + error.text);
+    }
+  }
+}
 
 constexpr std::array kInteractiveOptions = {
     OptionSpec{.name = "interactive", .letter = 'i', .help = "read requests from standard input"},

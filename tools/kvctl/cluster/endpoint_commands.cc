@@ -8,11 +8,28 @@
 namespace tools::kvctl {
 namespace {
 
-using etcdserverpb::HashKVResponse;
-using etcdserverpb::StatusResponse;
-
-Outcome<StatusResponse> query_status(Client& client, const Endpoint&) {
-  return outcome_of(client.call(etcdserverpb::StatusRequest()));
+/// Sends the request to all endpoints and prints the responses. For each endpoint that fails, prints "Failed
+/// to get the `what` of endpoint ..." to standard error. Returns kExitNo if some of the endpoints fail, and
+/// the exit code of the first failure if all of them do.
+template <class Item, class Request>
+Outcome<ExitCode> query_and_print(Context& context, std::string_view what, const Request& request) {
+  TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
+  const auto query = [&request](Client& client, const Endpoint&) { return outcome_of(client.call(request)); };
+  const auto results = query_all<Outcome<ResponseTo<Request>>>(context.client, endpoints, query);
+  std::vector<Item> successful;
+  ExitCode first_failure = kExitOk;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    if (results[i]) {
+      successful.push_back({endpoints[i].text, *results[i]});
+      continue;
+    }
+    if (first_failure == kExitOk) first_failure = results[i].error().exit;
+    context.io.err << "Failed to get the " << what << " of endpoint " << endpoints[i].text << " ("
+                   << results[i].error().text << ")\n";
+  }
+  print(context.io.out, style_of(context.settings), successful);
+  if (successful.size() == endpoints.size()) return kExitOk;
+  return successful.empty() ? first_failure : kExitNo;
 }
 
 /// Returns why the endpoint is not healthy, or an empty string if it is. As for etcdctl, an endpoint is
@@ -36,7 +53,7 @@ EndpointHealth query_health(Client& client, const Endpoint& endpoint) {
 }
 
 Outcome<ExitCode> print_endpoint_status(Context& context) {
-  return query_and_print<EndpointStatus, StatusResponse>(context, "status", query_status);
+  return query_and_print<EndpointStatus>(context, "status", etcdserverpb::StatusRequest());
 }
 
 /// Prints the status once, or repeatedly with --watch. The last status then determines the exit code.
@@ -67,25 +84,24 @@ Outcome<ExitCode> run_health(Context& context) {
 Outcome<ExitCode> run_hashkv(Context& context) {
   etcdserverpb::HashKVRequest request;
   request.set_revision(context.options.number("rev"));
-  return query_and_print<EndpointHash, HashKVResponse>(
-      context, "hash",
-      [&request](Client& client, const Endpoint&) { return outcome_of(client.call(request)); });
+  return query_and_print<EndpointHash>(context, "hash", request);
 }
 
-constexpr auto kHashOptions =
-    concat(kEndpointOptions, std::array{
-                                 OptionSpec{.name = "rev",
-                                            .kind = ValueKind::kNumber,
-                                            .placeholder = "N",
-                                            .help = "hash the history up to revision N (0: latest)",
-                                            .default_value = "0"},
-                             });
+constexpr std::array kHealthOptions = {kClusterOption};
+constexpr std::array kHashOptions = {
+    kClusterOption,
+    OptionSpec{.name = "rev",
+               .kind = ValueKind::kNumber,
+               .placeholder = "N",
+               .help = "hash the history up to revision N (0: latest)",
+               .default_value = "0"},
+};
 
-constexpr auto kStatusOptions =
-    concat(kEndpointOptions, std::array{
-                                 duration_option("watch", "print the status again every TIME"),
-                                 count_option("times", "N", "with --watch: exit after N times (0: never)"),
-                             });
+constexpr std::array kStatusOptions = {
+    kClusterOption,
+    duration_option("watch", "print the status again every TIME"),
+    count_option("times", "N", "with --watch: exit after N times (0: never)"),
+};
 
 constexpr CommandSpec status_spec(std::string_view name, std::string_view examples) {
   return {.name = name,
@@ -117,7 +133,7 @@ Command endpoint_health_command() {
                .summary = "Check the health of each endpoint",
                .details = "An endpoint is healthy if it serves a linearizable read and no alarm is active.\n"
                           "Exits with code 1 if an endpoint is not healthy.",
-               .options = kEndpointOptions,
+               .options = kHealthOptions,
                .examples = "kvctl endpoint health --cluster"},
       .run = run_health};
 }

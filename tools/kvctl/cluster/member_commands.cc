@@ -1,17 +1,97 @@
-// member list, add, remove, update, promote and replace.
+// The commands that list and change the members: member ..., move-leader and downgrade cancel.
+#include <algorithm>
 #include <array>
+#include <cstdint>
+#include <ostream>
+#include <ranges>
+#include <sstream>
+#include <string>
+#include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libraft/base/text.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/common/cluster/join_token.h"
 #include "tools/common/output/escape.h"
+#include "tools/common/output/table.h"
+#include "tools/common/output/terminal.h"
+#include "tools/kvctl/cluster/endpoint_query.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/output/member_output.h"
+#include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
 
+using etcdserverpb::DowngradeRequest;
+using etcdserverpb::Member;
 using etcdserverpb::MemberAddRequest;
 using etcdserverpb::MemberAddResponse;
+using etcdserverpb::MemberListResponse;
+
+/// Formats an ID like Go's %16x, with leading spaces.
+std::string padded(std::uint64_t id) {
+  const std::string text = id_text(id);
+  return std::string(16 - text.size(), ' ') + text;
+}
+
+std::vector<std::string> member_row(const Member& member) {
+  return {id_text(member.id()),
+          member.name().empty() ? "unstarted" : "started",
+          member.name(),
+          raft::joined(member.peerurls(), ","),
+          raft::joined(member.clienturls(), ","),
+          bool_text(member.islearner())};
+}
+
+void print_fields(std::ostream& out, const Member& member) {
+  out << "\"ID\" : " << member.id() << "\n\"Name\" : " << quote(member.name()) << '\n';
+  for (const std::string& url : member.peerurls()) out << "\"PeerURL\" : " << quote(url) << '\n';
+  for (const std::string& url : member.clienturls()) out << "\"ClientURL\" : " << quote(url) << '\n';
+  out << "\"IsLearner\" : " << bool_text(member.islearner()) << "\n\n";
+}
+
+/// In double quotes, as etcdctl prints it, unless a shell would read that as something else.
+std::string variable_value(const std::string& text) {
+  const bool is_literal = text.find_first_of("$`!\"\\") == std::string::npos && printable(text) == text;
+  return is_literal ? '"' + text + '"' : shell_word(text);
+}
+
+/// Returns "Member … `what` … cluster …", where `what` is for example "removed from".
+std::string change_text(const etcdserverpb::ResponseHeader& header, std::uint64_t member,
+                        const std::string& what) {
+  return "Member " + padded(member) + ' ' + what + " cluster " + padded(header.cluster_id()) + '\n';
+}
+
+/// Returns the settings for starting the new member, as lines for a shell or an environment file. `peer_urls`
+/// is the value that the user gave.
+std::string start_settings(const etcdserverpb::MemberAddResponse& response, const std::string& name,
+                           const std::string& peer_urls) {
+  std::string cluster;
+  for (const Member& member : response.members()) {
+    const std::string& its_name = member.id() == response.member().id() ? name : member.name();
+    for (const std::string& url : member.peerurls()) {
+      cluster += (cluster.empty() ? "" : ",") + its_name + "=" + url;
+    }
+  }
+  return "ETCD_NAME=" + variable_value(name) + "\nETCD_INITIAL_CLUSTER=" + variable_value(cluster) +
+         "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" + variable_value(peer_urls) +
+         "\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\n";
+}
+
+/// Returns the kvd join command for the new member, as a comment that can follow these lines.
+std::string join_command(const etcdserverpb::MemberAddResponse& response, const std::string& name) {
+  JoinToken token{.cluster = response.header().cluster_id(),
+                  .member = response.member().id(),
+                  .name = name,
+                  .peer_urls = {response.member().peerurls().begin(), response.member().peerurls().end()}};
+  std::string peers;
+  for (const Member& member : response.members()) {
+    if (member.id() == token.member || member.name().empty()) continue;
+    peers += (peers.empty() ? "" : ",") + raft::joined(member.peerurls(), ",");
+  }
+  return "# kvd join --peer " + shell_word(peers) + " --token " + encode_join_token(token) + '\n';
+}
 
 constexpr OptionSpec kPeerUrls =
     text_option("peer-urls", "URLS", "peer URLs of the member, separated by commas");
@@ -29,30 +109,24 @@ constexpr std::array kAddOptions = {
     OptionSpec{.name = "promote", .help = "add it as a learner, and promote it once it has caught up"},
 };
 
-Outcome<std::string> peer_urls(const Context& context) {
-  std::string urls = context.options.text("peer-urls");
+template <class Request>
+Outcome<Request> request_with_peer_urls(const Context& context) {
+  const std::string urls = context.options.text("peer-urls");
   if (urls.empty())
     return refuse_usage(
         "--peer-urls is missing: specify the URLs at which the other members reach this member");
-  return urls;
+  Request request;
+  for (const auto url : std::views::split(urls, ','))
+    request.add_peerurls(std::string(url.begin(), url.end()));
+  return request;
 }
 
 /// Returns the ID of the member that the first argument names, for a request that changes this member.
 Outcome<std::uint64_t> member_to_change(Context& context) {
-  const auto member = find_member(context.client, context.options.arguments()[0]);
-  if (!member) return refuse(mark_not_applied(member.error()));
-  return member->id();
-}
-
-template <class Request>
-void add_urls(const std::string& list, Request& request) {
-  std::size_t begin = 0;
-  for (;;) {
-    const std::size_t comma = list.find(',', begin);
-    request.add_peerurls(list.substr(begin, comma - begin));
-    if (comma == std::string::npos) return;
-    begin = comma + 1;
-  }
+  const auto members = current_members(context.client);
+  if (!members) return refuse(mark_not_applied(failure_of(members.error())));
+  TRY_ASSIGN(const Member member, find_member(*members, context.options.arguments()[0]));
+  return member.id();
 }
 
 /// Prints the response and, in the simple format, the settings for starting the new member.
@@ -69,50 +143,51 @@ void print_added(Context& context, const MemberAddResponse& response, const std:
   }
 }
 
-/// etcd does not promote learners automatically. The member was added, but remains a learner there.
-Outcome<ExitCode> check_promotion(const MemberAddResponse& response) {
-  if (response.member().promotewhencaughtup()) return kExitOk;
+Outcome<ExitCode> run_list(Context& context) {
+  etcdserverpb::MemberListRequest request;
+  request.set_linearizable(!context.settings.serializable);
+  TRY_ASSIGN(const auto response, context.client.call(request));
+  const Format format = context.settings.format;
+  std::vector<std::vector<std::string>> rows;
+  std::ostringstream fields;
+  for (const Member& member : response.members()) {
+    rows.push_back(member_row(member));
+    print_fields(fields, member);
+    if (format == Format::kSimple) print_row(context.io.out, rows.back());
+    if (format == Format::kJsonl) context.io.out << to_json(member, context.settings.hex) << '\n';
+  }
+  if (format == Format::kTable)
+    context.io.out << draw_table({"ID", "status", "name", "peer addrs", "client addrs", "is learner"}, rows);
+  if (format == Format::kJson || format == Format::kFields)
+    show_response(context, response, "", fields.str());
+  return kExitOk;
+}
+
+Outcome<ExitCode> run_add(Context& context) {
+  TRY_ASSIGN(auto request, request_with_peer_urls<MemberAddRequest>(context));
+  const bool promote = context.options.is_on("promote");
+  request.set_islearner(promote || context.options.is_on("learner"));
+  request.set_promotewhencaughtup(promote);
+  TRY_ASSIGN(const auto response, context.client.call(request));
+  print_added(context, response, context.options.arguments()[0]);
+  if (!promote || response.member().promotewhencaughtup()) return kExitOk;
+  // etcd does not promote learners automatically. The member was added, but remains a learner there.
   return refuse(kExitProtocol,
                 "the member was added as a learner, but this server does not promote learners automatically; "
                 "once it has caught up, run: kvctl member promote " +
                     id_text(response.member().id()));
 }
 
-Outcome<ExitCode> run_list(Context& context) {
-  etcdserverpb::MemberListRequest request;
-  request.set_linearizable(!context.settings.serializable);
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  print_members(context, response);
-  return kExitOk;
-}
-
-Outcome<ExitCode> run_add(Context& context) {
-  TRY_ASSIGN(const std::string urls, peer_urls(context));
-  const bool promote = context.options.is_on("promote");
-  MemberAddRequest request;
-  add_urls(urls, request);
-  request.set_islearner(promote || context.options.is_on("learner"));
-  request.set_promotewhencaughtup(promote);
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  print_added(context, response, context.options.arguments()[0]);
-  return promote ? check_promotion(response) : kExitOk;
-}
-
 /// Whether the server will remove the member `outgoing` when the new member becomes a voting member, or has
 /// already done so.
 bool is_replaced(const MemberAddResponse& response, std::uint64_t outgoing) {
-  if (response.member().replaces() == outgoing) return true;
-  for (const auto& member : response.members()) {
-    if (member.id() == outgoing) return false;
-  }
-  return true;
+  return response.member().replaces() == outgoing ||
+         std::ranges::count(response.members(), outgoing, &Member::id) == 0;
 }
 
 Outcome<ExitCode> run_replace(Context& context) {
-  TRY_ASSIGN(const std::string urls, peer_urls(context));
+  TRY_ASSIGN(auto request, request_with_peer_urls<MemberAddRequest>(context));
   TRY_ASSIGN(const std::uint64_t outgoing, member_to_change(context));
-  MemberAddRequest request;
-  add_urls(urls, request);
   request.set_islearner(true);
   request.set_promotewhencaughtup(true);
   request.set_replaces(outgoing);
@@ -125,36 +200,78 @@ Outcome<ExitCode> run_replace(Context& context) {
                     id_text(response.member().id()) + " && kvctl member remove " + id_text(outgoing));
 }
 
-/// Sends a request that changes one member, and prints the response.
-template <class Request>
-Outcome<ExitCode> change(Context& context, const Request& request, const std::string& what) {
+/// Sends a request for the member that the first argument names, and prints the response.
+Outcome<ExitCode> change_member(Context& context, auto request, const std::string& what) {
+  TRY_ASSIGN(const std::uint64_t id, member_to_change(context));
+  request.set_id(id);
   TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response, change_text(response.header(), request.id(), what),
-                field_line("ID", request.id()));
+  show_response(context, response, change_text(response.header(), id, what), field_line("ID", id));
   return kExitOk;
 }
 
 Outcome<ExitCode> run_remove(Context& context) {
-  etcdserverpb::MemberRemoveRequest request;
-  TRY_ASSIGN(const std::uint64_t id, member_to_change(context));
-  request.set_id(id);
-  return change(context, request, "removed from");
+  return change_member(context, etcdserverpb::MemberRemoveRequest(), "removed from");
 }
 
 Outcome<ExitCode> run_update(Context& context) {
-  etcdserverpb::MemberUpdateRequest request;
-  TRY_ASSIGN(const std::string urls, peer_urls(context));
-  TRY_ASSIGN(const std::uint64_t id, member_to_change(context));
-  request.set_id(id);
-  add_urls(urls, request);
-  return change(context, request, "updated in");
+  TRY_ASSIGN(const auto request, request_with_peer_urls<etcdserverpb::MemberUpdateRequest>(context));
+  return change_member(context, request, "updated in");
 }
 
 Outcome<ExitCode> run_promote(Context& context) {
-  etcdserverpb::MemberPromoteRequest request;
-  TRY_ASSIGN(const std::uint64_t id, member_to_change(context));
-  request.set_id(id);
-  return change(context, request, "promoted in");
+  return change_member(context, etcdserverpb::MemberPromoteRequest(), "promoted in");
+}
+
+struct Leader {
+  std::uint64_t id = 0;
+  std::vector<Endpoint> endpoints;  ///< possible addresses, the most likely first
+};
+
+/// Asks an endpoint which member is the leader, and gets the client URLs of this member from the member list.
+Outcome<Leader> find_leader(Context& context, const etcdserverpb::MemberListResponse& members) {
+  TRY_ASSIGN(const auto status, context.client.call(etcdserverpb::StatusRequest()));
+  if (status.leader() == 0) return refuse(kExitTemporary, "the cluster has no leader; try again later");
+  Leader leader{.id = status.leader(), .endpoints = {}};
+  for (const auto& member : members.members()) {
+    if (member.id() != leader.id) continue;
+    for (const std::string& url : member.clienturls()) {
+      if (auto endpoint = parse_endpoint(url)) leader.endpoints.push_back(std::move(*endpoint));
+    }
+  }
+  // The leader may have no client URLs, or none that can be reached from here. It may still be one of the
+  // given endpoints.
+  const auto& given = context.settings.endpoints;
+  leader.endpoints.insert(leader.endpoints.end(), given.begin(), given.end());
+  return leader;
+}
+
+/// Finds the leader first, because only the leader can transfer its leadership.
+Outcome<ExitCode> run_move_leader(Context& context) {
+  TRY_ASSIGN(const auto members, context.client.call(etcdserverpb::MemberListRequest()));
+  TRY_ASSIGN(const auto target, find_member(members, context.options.arguments()[0]));
+  TRY_ASSIGN(const Leader leader, find_leader(context, members));
+  for (const Endpoint& endpoint : leader.endpoints) {
+    Client client = without_waiting(context.client).at(endpoint);
+    const auto status = client.call(etcdserverpb::StatusRequest());
+    if (!status || status->header().member_id() != leader.id) continue;
+    etcdserverpb::MoveLeaderRequest request;
+    request.set_targetid(target.id());
+    TRY(client.call(request));
+    context.io.out << "Leadership transferred from " << id_text(leader.id) << " to " << id_text(target.id())
+                   << '\n';
+    return kExitOk;
+  }
+  return refuse(kExitUnavailable,
+                "the leader " + id_text(leader.id) + " could not be reached at any endpoint");
+}
+
+Outcome<ExitCode> run_downgrade_cancel(Context& context) {
+  DowngradeRequest request;
+  request.set_action(DowngradeRequest::CANCEL);
+  TRY_ASSIGN(const auto response, context.client.call(request));
+  show_response(context, response, "Downgrade cancel success, cluster version " + response.version() + "\n",
+                "\"Version\" : " + quote(response.version()) + "\n");
+  return kExitOk;
 }
 
 }  // namespace
@@ -195,7 +312,7 @@ Command member_update_command() {
   return {.spec = {.name = "member update",
                    .arguments = "MEMBER",
                    .summary = "Change the peer URLs of a member",
-                   .details = kMemberHelp,
+                   .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.",
                    .options = kUrlOptions,
                    .examples = "kvctl member update n3 --peer-urls http://10.0.0.9:2380"},
           .run = run_update};
@@ -222,6 +339,27 @@ Command member_replace_command() {
                .options = kReplaceOptions,
                .examples = "kvctl member replace n3 n4 --peer-urls http://10.0.0.4:2380"},
       .run = run_replace};
+}
+
+Command move_leader_command() {
+  return {.spec = {.name = "move-leader",
+                   .arguments = "MEMBER",
+                   .summary = "Transfer leadership to another member",
+                   .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.\n"
+                              "It must be a voting member.",
+                   .examples = "kvctl move-leader n2"},
+          .run = run_move_leader};
+}
+
+Command downgrade_cancel_command() {
+  return {
+      .spec = {.name = "downgrade cancel",
+               .summary = "Confirm an upgrade of the cluster: its members cannot be downgraded any more",
+               .details =
+                   "kvctl endpoint status shows whether members can still be downgraded. If nobody confirms\n"
+                   "the upgrade, it is confirmed automatically after 24 hours.",
+               .examples = "kvctl downgrade cancel"},
+      .run = run_downgrade_cancel};
 }
 
 }  // namespace tools::kvctl

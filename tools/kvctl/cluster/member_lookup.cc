@@ -39,11 +39,10 @@ Outcome<Member> find_member(const etcdserverpb::MemberListResponse& members, con
   return std::move(matches.front());
 }
 
-Outcome<Member> find_member(Client& client, const std::string& text) {
+Result<etcdserverpb::MemberListResponse> current_members(Client& client) {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);
-  TRY_ASSIGN(const auto members, client.call(request));
-  return find_member(members, text);
+  return client.call(request);
 }
 
 }  // namespace tools::kvctl

@@ -18,7 +18,7 @@ constexpr std::array kCompactionOptions = {
 };
 
 constexpr std::array kDefragOptions = {
-    kEndpointOptions[0],
+    kClusterOption,
     OptionSpec{.name = "strict", .help = "fail, instead of warning, if deleted data has to remain for now"},
 };
 

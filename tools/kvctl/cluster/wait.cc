@@ -1,39 +1,83 @@
-// wait quorum, wait leader, wait member: wait for a condition, or until --timeout has passed.
+// wait quorum, leader, member and key: wait for a condition, or until --timeout has passed.
 #include <algorithm>
+#include <chrono>
+#include <functional>
 #include <optional>
+#include <string>
+#include <thread>
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/output/escape.h"
+#include "tools/common/output/units.h"
 #include "tools/kvctl/cluster/member_lookup.h"
-#include "tools/kvctl/cluster/wait_loop.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
 
+using std::chrono::milliseconds;
+
+/// Returns nothing if the condition is met, and otherwise a text that says why it is not. A failure ends the
+/// wait, unless it is temporary.
+using ConditionCheck = std::function<Outcome<std::optional<std::string>>(Client& client)>;
+
+/// The option --timeout of commands that wait. By default, they have no time limit.
+constexpr OptionSpec kWaitTimeout =
+    duration_option("timeout", "exit with code 124 after this time; 0: never", "0s");
+
+using Clock = std::chrono::steady_clock;
+
+constexpr milliseconds kCheckInterval{200};
+/// Time limit for one check, so that the next check can use another endpoint.
+constexpr milliseconds kCheckTimeout{2000};
+/// Time after which the user learns what the command is waiting for.
+constexpr milliseconds kNoticeDelay{5000};
+
+/// Repeats the check until the condition is met, for at most --timeout (0: no limit). Fails with
+/// kExitTimeout; the text says why the condition is not met. After some seconds, a notice says the same, and
+/// again when the reason changes.
+Outcome<ExitCode> wait_until(Context& context, const ConditionCheck& check) {
+  const milliseconds limit = context.settings.timeout;
+  const auto began = Clock::now();
+  std::string notice;
+  for (;;) {
+    const auto waited = std::chrono::duration_cast<milliseconds>(Clock::now() - began);
+    Settings settings = context.settings;
+    settings.timeout =
+        limit.count() == 0 ? kCheckTimeout : std::clamp(limit - waited, milliseconds(1), kCheckTimeout);
+    Client client(context.client, settings);
+    auto missing = check(client);
+    const ExitCode exit = missing ? kExitTemporary : missing.error().exit;
+    if (exit != kExitUnavailable && exit != kExitTemporary && exit != kExitTimeout)
+      return refuse(std::move(missing.error()));
+    if (missing && !*missing) return kExitOk;
+    const std::string& reason = missing ? **missing : missing.error().text;
+    if (limit.count() != 0 && Clock::now() - began + kCheckInterval >= limit) {
+      return refuse(kExitTimeout, "timed out after " + format_duration(limit) + ": " + reason);
+    }
+    if (Clock::now() - began >= kNoticeDelay && notice != reason) {
+      context.notify("waiting: " + reason);
+      notice = reason;
+    }
+    std::this_thread::sleep_for(kCheckInterval);
+  }
+}
+
 constexpr std::array kTimeoutOption = {kWaitTimeout};
-
-Outcome<etcdserverpb::MemberListResponse> members(Client& client) {
-  etcdserverpb::MemberListRequest request;
-  request.set_linearizable(true);
-  return outcome_of(client.call(request));
-}
-
-Outcome<etcdserverpb::StatusResponse> status(Client& client) {
-  return outcome_of(client.call(etcdserverpb::StatusRequest()));
-}
 
 /// A linearizable request succeeds only if there is a quorum.
 Outcome<ExitCode> run_quorum(Context& context) {
   return wait_until(context, [](Client& client) -> Outcome<std::optional<std::string>> {
-    TRY(members(client));
+    TRY(current_members(client));
     return std::nullopt;
   });
 }
 
 Outcome<ExitCode> run_leader(Context& context) {
   return wait_until(context, [](Client& client) -> Outcome<std::optional<std::string>> {
-    TRY_ASSIGN(const auto answer, status(client));
+    TRY_ASSIGN(const auto answer, client.call(etcdserverpb::StatusRequest()));
     if (answer.leader() == 0) return "the cluster has no leader";
     return std::nullopt;
   });
@@ -42,10 +86,10 @@ Outcome<ExitCode> run_leader(Context& context) {
 /// Checks whether the member has applied all entries that were committed when the check started.
 Outcome<std::optional<std::string>> check_synced(Client& client, const etcdserverpb::Member& member) {
   if (member.clienturls().empty()) return "the member has not started";
-  TRY_ASSIGN(const auto cluster_status, status(client));
+  TRY_ASSIGN(const auto cluster_status, client.call(etcdserverpb::StatusRequest()));
   TRY_ASSIGN(const Endpoint endpoint, parse_endpoint(member.clienturls(0)));
   Client member_client = client.at(endpoint);
-  TRY_ASSIGN(const auto member_status, status(member_client));
+  TRY_ASSIGN(const auto member_status, member_client.call(etcdserverpb::StatusRequest()));
   if (member_status.leader() == 0) return "the member has no leader";
   if (member_status.raftappliedindex() < cluster_status.raftindex()) {
     return "the member has applied " + std::to_string(member_status.raftappliedindex()) + " of " +
@@ -64,7 +108,7 @@ bool may_be_named_later(const etcdserverpb::MemberListResponse& members) {
 /// found, because another member may have the same name later.
 Outcome<std::optional<std::string>> check_member(Client& client, std::string& wanted,
                                                  const std::string& condition) {
-  TRY_ASSIGN(const auto all, members(client));
+  TRY_ASSIGN(const auto all, current_members(client));
   const auto found = find_member(all, wanted);
   if (!found) {
     const bool missing = found.error().exit == kExitNo;
@@ -89,6 +133,35 @@ Outcome<ExitCode> run_member(Context& context) {
   return wait_until(context, [&condition, wanted = arguments[0]](Client& client) mutable {
     return check_member(client, wanted, condition);
   });
+}
+
+constexpr std::array kConditionsOfKey = {
+    text_option("value", "VALUE", "wait until the key has this value"),
+    OptionSpec{.name = "absent", .help = "wait until the key does not exist"},
+    kWaitTimeout,
+};
+constexpr auto kWaitKeyOptions = concat(kConditionsOfKey, kKeyOptions);
+
+Outcome<ExitCode> run_wait_key(Context& context) {
+  TRY_ASSIGN(const std::string key, read_key(context.options, context.options.arguments()[0]));
+  const bool absent = context.options.is_on("absent");
+  const bool by_value = context.options.is_set("value");
+  if (absent && by_value) return refuse_usage("--value and --absent cannot be used together");
+  etcdserverpb::RangeResponse found;
+  const auto check_key = [&](Client& client) -> Outcome<std::optional<std::string>> {
+    etcdserverpb::RangeRequest request;
+    request.set_key(key);
+    TRY_ASSIGN(found, client.call(request));
+    if (absent) return found.kvs().empty() ? std::nullopt : std::optional<std::string>("the key exists");
+    if (found.kvs().empty()) return "the key does not exist";
+    if (by_value && found.kvs(0).value() != context.options.text("value")) {
+      return "the key has a different value";
+    }
+    return std::nullopt;
+  };
+  TRY(wait_until(context, check_key));
+  if (!absent) print(context.io.out, style_of(context.settings), found);
+  return kExitOk;
 }
 
 }  // namespace
@@ -123,6 +196,18 @@ Command wait_member_command() {
                    .options = kTimeoutOption,
                    .examples = "kvctl wait member n4 synced --timeout 10m"},
           .run = run_member};
+}
+
+Command wait_key_command() {
+  return {.spec = {.name = "wait key",
+                   .arguments = "KEY",
+                   .summary = "Wait until a key exists, or has a given value",
+                   .details = "Prints the key and its value.",
+                   .options = kWaitKeyOptions,
+                   .examples = "kvctl wait key ready --timeout 60s\n"
+                               "kvctl wait key job/7/state --value done\n"
+                               "kvctl wait key lock/a --absent"},
+          .run = run_wait_key};
 }
 
 }  // namespace tools::kvctl

@@ -1,7 +1,6 @@
 // auth enable, disable and status.
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/output/auth_output.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {

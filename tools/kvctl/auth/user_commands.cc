@@ -1,15 +1,155 @@
-// user add, delete, get, list, passwd, grant-role and revoke-role.
+// The commands for users and their roles, with output in the formats of etcdctl.
 #include <array>
+#include <string>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libraft/base/text.h"
 #include "tools/common/cli/password.h"
 #include "tools/common/files/line_reader.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/terminal.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/output/auth_output.h"
+#include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
+
+constexpr std::string_view kRootRole = "root";
+
+std::string permission_text(std::ostream& out, const authpb::Permission& permission) {
+  const std::string& key = permission.key();
+  const std::string& end = permission.range_end();
+  if (end.empty()) return "\t" + name_for(out, key) + "\n";
+  std::string text = "\t[" + name_for(out, key) + ", ";
+  text += end == std::string(1, '\0') ? "<open ended>" : name_for(out, end) + ")";
+  if (!key.empty() && prefix_range(key).range_end == end) text += " (prefix " + name_for(out, key) + ")";
+  return text + "\n";
+}
+
+bool allows(const authpb::Permission& permission, authpb::Permission::Type type) {
+  return permission.permtype() == type || permission.permtype() == authpb::Permission::READWRITE;
+}
+
+/// The permissions of a role in the simple format, to be written to `out`.
+std::string role_text(std::ostream& out, const std::string& role,
+                      const etcdserverpb::AuthRoleGetResponse& response) {
+  std::string text = "Role " + name_for(out, role) + "\n";
+  // The role root has all permissions, even if none were granted to it.
+  const bool everything = role == kRootRole && response.perm().empty();
+  for (const auto& [title, type] : {std::pair("KV Read:\n", authpb::Permission::READ),
+                                    std::pair("KV Write:\n", authpb::Permission::WRITE)}) {
+    text += title;
+    if (everything) text += "\t[, <open ended>\n";
+    for (const auto& permission : response.perm()) {
+      if (allows(permission, type)) text += permission_text(out, permission);
+    }
+  }
+  return text;
+}
+
+/// Reads a role, and prints it after `separator`.
+Outcome<ExitCode> show_role(Context& context, const std::string& role, std::string_view separator) {
+  etcdserverpb::AuthRoleGetRequest request;
+  request.set_role(role);
+  TRY_ASSIGN(const auto response, context.client.call(request));
+  context.io.out << separator;
+  std::string fields;
+  for (const auto& permission : response.perm()) {
+    fields += "\"PermType\" :  " + authpb::Permission::Type_Name(permission.permtype()) +
+              "\n\"Key\" : " + quote(permission.key()) + "\n\"RangeEnd\" : " + quote(permission.range_end()) +
+              "\n";
+  }
+  show_response(context, response, role_text(context.io.out, role, response), fields);
+  return kExitOk;
+}
+
+/// Returns a line of the format fields with all `names`.
+std::string names_field(const std::string& name,
+                        const google::protobuf::RepeatedPtrField<std::string>& names) {
+  std::string text = "\"" + name + "\" :";
+  for (const std::string& one : names) text += " " + quote(one);
+  return text + "\n";
+}
+
+/// Prints a list of users or roles. In the simple format, each has its own line.
+Outcome<ExitCode> show_names(Context& context, const auto& response, const std::string& field,
+                             const google::protobuf::RepeatedPtrField<std::string>& names) {
+  std::string text;
+  for (const std::string& name : names) text += name_for(context.io.out, name) + "\n";
+  show_response(context, response, text, names_field(field, names));
+  return kExitOk;
+}
+
+constexpr std::array kPermissionOptions = {
+    OptionSpec{.name = "prefix", .help = "all keys that start with KEY"},
+    OptionSpec{.name = "from-key", .help = "all keys greater than or equal to KEY"},
+};
+
+/// Returns the range for the arguments from index `first` on. As with etcdctl, an empty KEY with --prefix or
+/// --from-key means all keys.
+Outcome<KeyRange> permission_range(const ParsedOptions& options, std::ptrdiff_t first) {
+  const std::vector<std::string>& arguments = options.arguments();
+  TRY_ASSIGN(KeyRange range, key_range(options, {arguments.begin() + first, arguments.end()}));
+  if (range.key.empty()) range.key = std::string(1, '\0');
+  return range;
+}
+
+Outcome<authpb::Permission::Type> permission_type(const std::string& word) {
+  authpb::Permission::Type type{};
+  if (authpb::Permission::Type_Parse(raft::upper_case(word), &type)) return type;
+  return refuse_usage("invalid permission type: " + word + "; it must be read, write or readwrite");
+}
+
+Outcome<ExitCode> run_role_add(Context& context) {
+  etcdserverpb::AuthRoleAddRequest request;
+  request.set_name(context.options.arguments()[0]);
+  return call_and_show(context, request, "Role " + request.name() + " created\n");
+}
+
+Outcome<ExitCode> run_role_delete(Context& context) {
+  etcdserverpb::AuthRoleDeleteRequest request;
+  request.set_role(context.options.arguments()[0]);
+  return call_and_show(context, request, "Role " + request.role() + " deleted\n");
+}
+
+Outcome<ExitCode> run_role_get(Context& context) {
+  return show_role(context, context.options.arguments()[0], "");
+}
+
+Outcome<ExitCode> run_role_list(Context& context) {
+  TRY_ASSIGN(const auto response, context.client.call(etcdserverpb::AuthRoleListRequest()));
+  return show_names(context, response, "Roles", response.roles());
+}
+
+Outcome<ExitCode> run_grant_permission(Context& context) {
+  etcdserverpb::AuthRoleGrantPermissionRequest request;
+  request.set_name(context.options.arguments()[0]);
+  TRY_ASSIGN(const auto type, permission_type(context.options.arguments()[1]));
+  TRY_ASSIGN(KeyRange range, permission_range(context.options, 2));
+  request.mutable_perm()->set_permtype(type);
+  request.mutable_perm()->set_key(std::move(range.key));
+  request.mutable_perm()->set_range_end(std::move(range.range_end));
+  return call_and_show(context, request, "Role " + request.name() + " updated\n");
+}
+
+/// `key` is the argument as given. It is empty if the range starts with the first key.
+std::string revoked_text(const std::string& key, const KeyRange& range) {
+  if (range.range_end.empty()) return "key " + key;
+  const bool open = range.range_end == std::string(1, '\0');
+  return "range [" + key + ", " + (open ? "<open ended>" : range.range_end + ")");
+}
+
+Outcome<ExitCode> run_revoke_permission(Context& context) {
+  etcdserverpb::AuthRoleRevokePermissionRequest request;
+  request.set_role(context.options.arguments()[0]);
+  TRY_ASSIGN(const KeyRange range, permission_range(context.options, 1));
+  request.set_key(range.key);
+  request.set_range_end(range.range_end);
+  return call_and_show(context, request,
+                       "Permission of " + revoked_text(context.options.arguments()[1], range) +
+                           " is revoked from role " + request.role() + "\n");
+}
 
 constexpr OptionSpec kInteractive{.name = "interactive",
                                   .help = "prompt for the password; =false reads it from standard input",
@@ -104,25 +244,16 @@ Outcome<ExitCode> run_user_delete(Context& context) {
   return call_and_show(context, request, "User " + request.name() + " deleted\n");
 }
 
-/// Like etcdctl, prints the name, and then each role after an empty line, whatever the output format.
-Outcome<ExitCode> show_details(Context& context, const std::string& user,
-                               const etcdserverpb::AuthUserGetResponse& response) {
-  context.io.out << "User: " << name_for(context.io.out, user) << '\n';
-  for (const std::string& role : response.roles()) {
-    etcdserverpb::AuthRoleGetRequest request;
-    request.set_role(role);
-    TRY_ASSIGN(const auto details, context.client.call(request));
-    context.io.out << '\n';
-    show_role(context, role, details);
-  }
-  return kExitOk;
-}
-
 Outcome<ExitCode> run_user_get(Context& context) {
   etcdserverpb::AuthUserGetRequest request;
   request.set_name(context.options.arguments()[0]);
   TRY_ASSIGN(const auto response, context.client.call(request));
-  if (context.options.is_on("detail")) return show_details(context, request.name(), response);
+  if (context.options.is_on("detail")) {
+    // Like etcdctl, prints the name, and then each role after an empty line, whatever the output format.
+    context.io.out << "User: " << name_for(context.io.out, request.name()) << '\n';
+    for (const std::string& role : response.roles()) TRY(show_role(context, role, "\n"));
+    return kExitOk;
+  }
   std::string roles;
   for (const std::string& role : response.roles()) roles += " " + name_for(context.io.out, role);
   show_response(context, response, "User: " + request.name() + "\nRoles:" + roles + "\n",
@@ -132,9 +263,7 @@ Outcome<ExitCode> run_user_get(Context& context) {
 
 Outcome<ExitCode> run_user_list(Context& context) {
   TRY_ASSIGN(const auto response, context.client.call(etcdserverpb::AuthUserListRequest()));
-  show_response(context, response, names_text(context.io.out, response.users()),
-                names_field("Users", response.users()));
-  return kExitOk;
+  return show_names(context, response, "Users", response.users());
 }
 
 Outcome<ExitCode> run_user_passwd(Context& context) {
@@ -161,6 +290,57 @@ Outcome<ExitCode> run_revoke_role(Context& context) {
 }
 
 }  // namespace
+
+Command role_add_command() {
+  return {.spec = {.name = "role add",
+                   .arguments = "ROLE",
+                   .summary = "Add a role",
+                   .examples = "kvctl role add deploy"},
+          .run = run_role_add};
+}
+
+Command role_delete_command() {
+  return {.spec = {.name = "role delete",
+                   .arguments = "ROLE",
+                   .summary = "Delete a role, and revoke it from all users",
+                   .examples = "kvctl role delete deploy"},
+          .run = run_role_delete};
+}
+
+Command role_get_command() {
+  return {.spec = {.name = "role get",
+                   .arguments = "ROLE",
+                   .summary = "Print the permissions of a role",
+                   .examples = "kvctl role get deploy"},
+          .run = run_role_get};
+}
+
+Command role_list_command() {
+  return {.spec = {.name = "role list", .summary = "List all roles", .examples = "kvctl role list"},
+          .run = run_role_list};
+}
+
+Command role_grant_permission_command() {
+  return {.spec = {.name = "role grant-permission",
+                   .arguments = "ROLE read|write|readwrite KEY [RANGE_END]",
+                   .summary = "Grant permission to a role to read or write keys",
+                   .details =
+                       "With RANGE_END, the permission covers the keys from KEY up to, but not including,\n"
+                       "RANGE_END. It replaces an earlier permission for the same keys.",
+                   .options = kPermissionOptions,
+                   .examples = "kvctl role grant-permission deploy readwrite app/ --prefix"},
+          .run = run_grant_permission};
+}
+
+Command role_revoke_permission_command() {
+  return {.spec = {.name = "role revoke-permission",
+                   .arguments = "ROLE KEY [RANGE_END]",
+                   .summary = "Revoke a permission from a role",
+                   .details = "KEY, RANGE_END and options must be those of the permission that was granted.",
+                   .options = kPermissionOptions,
+                   .examples = "kvctl role revoke-permission deploy app/ --prefix"},
+          .run = run_revoke_permission};
+}
 
 Command user_add_command() {
   return {.spec = {.name = "user add",

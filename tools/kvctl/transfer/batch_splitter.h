@@ -9,6 +9,9 @@
 
 namespace tools::kvctl {
 
+inline constexpr std::size_t kBatchKeysMax = 100;           // etcd accepts 128 operations in a transaction
+inline constexpr std::size_t kBatchBytesMax = 512U << 10U;  // etcd accepts requests of 1.5 MiB
+
 /// Thread-safe.
 class BatchSplitter {
  public:

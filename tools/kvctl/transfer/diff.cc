@@ -1,13 +1,39 @@
 // diff: compares two prefixes, two revisions, two clusters, or a snapshot with a cluster.
 #include <algorithm>
 #include <array>
+#include <fstream>
+#include <memory>
 
+#include "libkv/snapshot/live_keys.h"
+#include "libkv/snapshot/stream_reader.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/transfer/diff_side.h"
 
 namespace tools::kvctl {
 namespace {
+
+constexpr std::size_t kFileChunkBytes = 1U << 20U;
+
+/// The keys below `prefix` in a snapshot file, which is read completely. Fails with kExitNoInput or
+/// kExitData.
+Outcome<std::unique_ptr<KeySequence>> snapshot_side(const std::string& path, const std::string& prefix) {
+  std::ifstream in(path, std::ios::binary);
+  if (!in) return refuse(kExitNoInput, path + ": cannot be read");
+  kv::LiveKeys keys({.prefix = prefix});
+  kv::StreamReader reader(
+      {.header = {},
+       .row = [&](std::string_view key, std::string_view row) { return keys.add_row(key, row); }},
+      kv::FileChecksum::kAllowed);
+  std::string chunk(kFileChunkBytes, '\0');
+  while (in) {
+    in.read(chunk.data(), static_cast<std::streamsize>(chunk.size()));
+    const auto pushed = reader.push(std::string_view(chunk.data(), static_cast<std::size_t>(in.gcount())));
+    if (!pushed) return refuse(kExitData, path + ": " + pushed.error().text());
+  }
+  if (const auto read = reader.finish(); !read) return refuse(kExitData, path + ": " + read.error().text());
+  return std::make_unique<MapSequence<kv::LiveKeyMap>>(keys.take(), prefix.size());
+}
 
 constexpr std::array kDiffOptions = {
     count_option("from-rev", "N", "read the first side as of revision N (0: latest)"),
@@ -21,21 +47,11 @@ constexpr std::array kDiffOptions = {
     OptionSpec{.name = "values", .help = "simple format: also print the values"},
 };
 
-struct DiffPlan {
-  std::string first_prefix;
-  std::string second_prefix;
-};
-
-Outcome<DiffPlan> diff_plan(const Context& context) {
-  const ParsedOptions& options = context.options;
-  DiffPlan plan;
-  const auto& arguments = options.arguments();
-  if (!arguments.empty()) plan.first_prefix = plan.second_prefix = arguments[0];
-  if (arguments.size() > 1) plan.second_prefix = arguments[1];
+Outcome<void> check_sides(const ParsedOptions& options) {
   const auto is_set = [&options](std::string_view name) { return options.is_set(name); };
   constexpr std::array<std::string_view, 6> kOtherSide = {"from-rev", "from-at",      "to-rev",
                                                           "to-at",    "to-endpoints", "snapshot"};
-  if (arguments.size() < 2 && std::ranges::none_of(kOtherSide, is_set)) {
+  if (options.arguments().size() < 2 && std::ranges::none_of(kOtherSide, is_set)) {
     return refuse_usage(
         "specify what to compare with: PREFIX2, --at, --rev, --to-at, --to-rev, --to-endpoints or "
         "--snapshot");
@@ -43,7 +59,7 @@ Outcome<DiffPlan> diff_plan(const Context& context) {
   if (is_set("snapshot") && (is_set("from-rev") || is_set("from-at"))) {
     return refuse_usage("--snapshot cannot be used together with --from-rev or --from-at");
   }
-  return plan;
+  return {};
 }
 
 /// Returns the keys below `prefix` in the cluster of `client`, in the state that the options select.
@@ -51,19 +67,21 @@ Outcome<std::unique_ptr<KeySequence>> side_of(const Context& context, Client& cl
                                               const std::string& prefix, std::string_view revision,
                                               std::string_view time) {
   TRY_ASSIGN(const PastState state, past_state(client, context.options, revision, time));
-  return cluster_side(client, prefix,
-                      {.range = prefix_range(prefix),
-                       .revision = state.revision,
-                       .serializable = context.settings.serializable});
+  return std::make_unique<ClusterSide>(client, prefix,
+                                       PagesOptions{.range = prefix_range(prefix),
+                                                    .revision = state.revision,
+                                                    .serializable = context.settings.serializable});
 }
 
 Outcome<ExitCode> run_diff(Context& context) {
-  TRY_ASSIGN(const DiffPlan plan, diff_plan(context));
+  TRY(check_sides(context.options));
+  std::vector<std::string> prefixes = context.options.arguments();
+  if (prefixes.empty()) prefixes.emplace_back();
   std::unique_ptr<KeySequence> first;
   if (context.options.is_set("snapshot")) {
-    TRY_ASSIGN(first, snapshot_side(context.options.text("snapshot"), plan.first_prefix));
+    TRY_ASSIGN(first, snapshot_side(context.options.text("snapshot"), prefixes.front()));
   } else {
-    TRY_ASSIGN(first, side_of(context, context.client, plan.first_prefix, "from-rev", "from-at"));
+    TRY_ASSIGN(first, side_of(context, context.client, prefixes.front(), "from-rev", "from-at"));
   }
   Settings second_settings = context.settings;
   if (context.options.is_set("to-endpoints")) {
@@ -71,7 +89,7 @@ Outcome<ExitCode> run_diff(Context& context) {
                parse_endpoints(context.options.text("to-endpoints"), "--endpoints"));
   }
   Client other(second_settings);
-  TRY_ASSIGN(const auto second, side_of(context, other, plan.second_prefix, "to-rev", "to-at"));
+  TRY_ASSIGN(const auto second, side_of(context, other, prefixes.back(), "to-rev", "to-at"));
   const KeyDiffOptions options{.format = context.settings.format,
                                .values = context.options.is_on("values"),
                                .decode = context.settings.decode};

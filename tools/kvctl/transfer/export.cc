@@ -1,5 +1,6 @@
 #include <chrono>
 #include <map>
+#include <optional>
 
 #include "libkv/client/pages.h"
 #include "tools/common/output/progress.h"
@@ -16,11 +17,6 @@ constexpr std::array kExportOwnOptions = {
     OptionSpec{.name = "metadata", .help = "include revisions and version; import ignores them"},
 };
 constexpr auto kExportOptions = concat(kExportOwnOptions, kPastStateOptions);
-
-struct Exported {
-  std::uint64_t keys = 0;
-  std::int64_t revision = 0;
-};
 
 /// The times to live with which leases were granted. 0 for those that have ended.
 class GrantedTtls {
@@ -46,15 +42,16 @@ class GrantedTtls {
   bool gave_up_ = false;
 };
 
-Outcome<Exported> export_range(Context& context, KeyRange range) {
+Outcome<ExitCode> run_export(Context& context) {
+  const auto began = std::chrono::steady_clock::now();
   TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
-  Progress progress(context.progress(), "exporting", "keys");
-  Pages pages(
-      context.client,
-      {.range = std::move(range), .revision = state.revision, .serializable = context.settings.serializable});
+  std::optional<Progress> progress(std::in_place, context.progress(), "exporting", "keys");
+  Pages pages(context.client, {.range = prefix_range(context.options.text("prefix")),
+                               .revision = state.revision,
+                               .serializable = context.settings.serializable});
   const KvJsonOptions json_options{.metadata = context.options.is_on("metadata"),
                                    .hex_ids = context.settings.hex};
-  Exported done;
+  std::uint64_t keys = 0;
   GrantedTtls ttls;
   while (pages.more()) {
     TRY_ASSIGN(const auto page, pages.next());
@@ -65,24 +62,13 @@ Outcome<Exported> export_range(Context& context, KeyRange range) {
       context.io.out << line << '\n';
     }
     if (!context.io.out) return refuse(kExitIo, "");
-    done.keys += static_cast<std::uint64_t>(page.kvs_size());
-    progress.update(done.keys, pages.total());
+    keys += static_cast<std::uint64_t>(page.kvs_size());
+    progress->update(keys, pages.total());
   }
-  done.revision = pages.revision();
-  return done;
-}
-
-Outcome<ExitCode> run_export(Context& context) {
-  const std::string prefix = context.options.text("prefix");
-  const KeyRange range = prefix_range(prefix);
-  const auto began = std::chrono::steady_clock::now();
-  TRY_ASSIGN(const Exported done, export_range(context, range));
-  const auto took =
-      std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
-  if (auto* err = context.notices()) {
-    *err << "exported " << done.keys << " keys at revision " << done.revision << " in "
-         << format_duration(took) << '\n';
-  }
+  progress.reset();
+  const auto took = std::chrono::floor<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
+  context.notify("exported " + std::to_string(keys) + " keys at revision " +
+                 std::to_string(pages.revision()) + " in " + format_duration(took));
   return kExitOk;
 }
 

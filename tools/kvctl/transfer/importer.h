@@ -38,8 +38,6 @@ class Importer {
   using Send = std::function<Outcome<etcdserverpb::TxnResponse>(const etcdserverpb::TxnRequest&)>;
   using Grant = std::function<Outcome<void>(const ImportLine&)>;
 
-  static constexpr std::size_t kBatchKeysMax = 100;           // etcd accepts 128 operations in a transaction
-  static constexpr std::size_t kBatchBytesMax = 512U * 1024;  // etcd accepts requests of 1.5 MiB
   static constexpr std::size_t kBatchesInFlightMax = 16;
 
   /// `grant` creates the lease of a line unless it exists. Lines must have no lease without it.

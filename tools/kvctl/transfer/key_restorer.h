@@ -41,9 +41,6 @@ struct LostLeases {
 /// read. Not thread-safe.
 class KeyRestorer {
  public:
-  static constexpr std::size_t kBatchKeysMax = 100;           // etcd accepts 128 operations in a transaction
-  static constexpr std::size_t kBatchBytesMax = 512U * 1024;  // etcd accepts requests of 1.5 MiB
-
   /// `dry_run`: only counts what would be written.
   KeyRestorer(Client& client, bool dry_run, LostLeases lost = {})
       : client_(client), dry_run_(dry_run), lost_(lost) {}

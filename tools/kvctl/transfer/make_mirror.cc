@@ -1,6 +1,5 @@
 // make-mirror: copies all keys to another cluster, and then every change.
 #include <algorithm>
-#include <memory>
 
 #include "libkv/client/pages.h"
 #include "libkv/client/watcher.h"
@@ -88,16 +87,16 @@ class Mirror {
 
   /// Runs until a signal or a failure. Prints the revision from which to resume.
   Outcome<ExitCode> run() {
-    auto outcome = mirror();
+    const auto outcome = mirror();
     if (next_ > 0) print_notice("stopped; to resume, use --rev " + std::to_string(next_));
-    if (outcome) return *outcome;
     const std::lock_guard lock(notifier_.mutex);
     if (const auto number = signals_.take()) return exit_code_of_signal(*number);
     return refuse(outcome.error());
   }
 
  private:
-  Outcome<ExitCode> mirror() {
+  /// Ends only with a failure, also after a signal.
+  Outcome<void> mirror() {
     if (next_ == 0) {
       TRY_ASSIGN(const std::int64_t revision, copy());
       next_ = revision + 1;
@@ -109,13 +108,9 @@ class Mirror {
         {.range = prefix_range(prefix_), .revision = next_, .progress = true, .notices = context_.notices()});
     for (;;) {
       TRY_ASSIGN(const auto response, watcher.next({.stop = signals_.interrupted()}));
-      if (!response) {
-        next_ = watcher.next_revision();
-        const std::lock_guard lock(notifier_.mutex);
-        return exit_code_of_signal(*signals_.take());
-      }
-      TRY(apply_response(*response));
+      if (response) TRY(apply_response(*response));
       next_ = watcher.next_revision();
+      if (!response) return refuse(kExitTemporary, "cancelled");
       report();
     }
   }

@@ -1,13 +1,23 @@
 // restore-keys: brings keys back to an earlier state, from the history or from a backup.
+#include <fnmatch.h>
+
 #include <algorithm>
 #include <csignal>
+#include <cstdint>
 #include <filesystem>
 #include <limits>
+#include <memory>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
 
+#include "libkv/client/client.h"
 #include "tools/backups/backups.h"
 #include "tools/backups/keys.h"
 #include "tools/backups/open_input.h"
 #include "tools/common/files/scratch_directory.h"
+#include "tools/common/keys/key_diff.h"
 #include "tools/common/output/escape.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/terminal.h"
@@ -16,11 +26,116 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/output/output.h"
+#include "tools/kvctl/transfer/diff_side.h"
 #include "tools/kvctl/transfer/key_restorer.h"
-#include "tools/kvctl/transfer/key_selection.h"
 
 namespace tools::kvctl {
 namespace {
+
+bool matches_pattern(const std::string& pattern, std::string key) {
+  // fnmatch() would stop at a NUL byte. A pattern cannot contain one, so only wildcards should match it.
+  char unused = 1;
+  while (pattern.contains(unused) && unused < ' ') ++unused;
+  std::ranges::replace(key, '\0', unused);
+  return ::fnmatch(pattern.c_str(), key.c_str(), 0) == 0;
+}
+
+/// The keys that the arguments select.
+class KeySelection {
+ public:
+  enum class Kind : std::uint8_t {
+    kPrefixes,
+    kKeys,
+    kPatterns,  ///< as in glob(7), but wildcards also match slashes
+  };
+
+  /// `arguments` must not be empty.
+  KeySelection(Kind kind, std::vector<std::string> arguments) : kind_(kind) {
+    for (std::string& text : arguments) {
+      std::string literal = kind == Kind::kPatterns ? text.substr(0, text.find_first_of("*?[\\")) : text;
+      const bool is_exact = kind != Kind::kPrefixes && literal == text;
+      arguments_.push_back({.text = std::move(text), .literal = std::move(literal), .is_exact = is_exact});
+    }
+    // In this order, a prefix comes directly before everything that it covers.
+    std::ranges::sort(arguments_, {},
+                      [](const Argument& one) { return std::tie(one.literal, one.is_exact); });
+    const Argument* last = nullptr;
+    for (const Argument& argument : arguments_) {
+      if (last != nullptr &&
+          (last->is_exact ? argument.literal == last->literal : argument.literal.starts_with(last->literal)))
+        continue;
+      ranges_.push_back(argument.is_exact ? KeyRange{.key = argument.literal, .range_end = ""}
+                                          : prefix_range(argument.literal));
+      last = &argument;
+    }
+  }
+
+  /// Ranges that contain all selected keys, in ascending order and without overlap.
+  [[nodiscard]] const std::vector<KeyRange>& ranges() const { return ranges_; }
+  /// What all selected keys start with.
+  [[nodiscard]] std::string common_prefix() const {
+    const std::string& first = arguments_.front().literal;
+    return {first.begin(), std::ranges::mismatch(first, arguments_.back().literal).in1};
+  }
+
+  /// Returns whether a key is selected, and remembers the arguments that match it.
+  bool match(const std::string& key) {
+    bool any = false;
+    for (Argument& argument : arguments_) {
+      if (argument.is_exact ? key != argument.literal : !key.starts_with(argument.literal)) continue;
+      if (kind_ == Kind::kPatterns && !matches_pattern(argument.text, key)) continue;
+      any = argument.has_matched = true;
+    }
+    return any;
+  }
+
+  /// The arguments that have not matched any key in match().
+  [[nodiscard]] std::vector<std::string> unmatched() const {
+    std::vector<std::string> texts;
+    for (const Argument& argument : arguments_) {
+      if (!argument.has_matched) texts.push_back(argument.text);
+    }
+    return texts;
+  }
+
+  [[nodiscard]] std::size_t size() const { return arguments_.size(); }
+
+ private:
+  struct Argument {
+    std::string text;
+    std::string literal;    // the beginning of all keys that it matches
+    bool is_exact = false;  // it matches only `literal`
+    bool has_matched = false;
+  };
+
+  Kind kind_;
+  std::vector<Argument> arguments_;  // sorted by `literal`
+  std::vector<KeyRange> ranges_;
+};
+
+/// The selected keys of `parts`, one part after the other. `selection` must outlive this object.
+class SelectedKeys final : public KeySequence {
+ public:
+  SelectedKeys(std::vector<std::unique_ptr<KeySequence>> parts, KeySelection& selection)
+      : parts_(std::move(parts)), selection_(selection) {}
+
+  Outcome<MaybeKey> next() override {
+    while (at_ < parts_.size()) {
+      TRY_ASSIGN(MaybeKey found, parts_[at_]->next());
+      if (!found) {
+        parts_[at_++].reset();
+      } else if (selection_.match(found->key)) {
+        return found;
+      }
+    }
+    return std::nullopt;
+  }
+
+ private:
+  std::vector<std::unique_ptr<KeySequence>> parts_;
+  std::size_t at_ = 0;
+  KeySelection& selection_;
+};
 
 constexpr std::array kRestoreOptions = {
     text_option("at", "TIME", "restore the state of TIME, e.g. \"5 minutes ago\""),
@@ -59,8 +174,9 @@ Outcome<LostLeases> read_lost_leases(const ParsedOptions& options) {
 std::unique_ptr<KeySequence> keys_in_cluster(Client& client, KeySelection& selection, std::int64_t revision) {
   std::vector<std::unique_ptr<KeySequence>> parts;
   for (const KeyRange& range : selection.ranges())
-    parts.push_back(cluster_side(client, "", {.range = range, .revision = revision}));
-  return selected_keys(std::move(parts), selection);
+    parts.push_back(
+        std::make_unique<ClusterSide>(client, "", PagesOptions{.range = range, .revision = revision}));
+  return std::make_unique<SelectedKeys>(std::move(parts), selection);
 }
 
 struct RestoreSource {
@@ -119,7 +235,7 @@ Outcome<RestoreSource> backup_source(const ParsedOptions& options, KeySelection&
   TRY_ASSIGN(kv::LiveKeyMap keys, backup_keys(options, target, selection.common_prefix()));
   std::vector<std::unique_ptr<KeySequence>> parts;
   parts.push_back(std::make_unique<MapSequence<kv::LiveKeyMap>>(std::move(keys)));
-  return RestoreSource{selected_keys(std::move(parts), selection), std::move(name)};
+  return RestoreSource{std::make_unique<SelectedKeys>(std::move(parts), selection), std::move(name)};
 }
 
 /// Prints what was done, or what would be done.

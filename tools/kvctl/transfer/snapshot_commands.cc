@@ -1,11 +1,20 @@
 // snapshot save, snapshot status: backups of a cluster. libkv/snapshot/FORMAT.md describes the format.
+#include <cstdint>
 #include <filesystem>
 #include <fstream>
+#include <optional>
+#include <string>
+#include <string_view>
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/snapshot.h"
+#include "libkv/etcd/bbolt/format.h"
 #include "libkv/etcd/status.h"
+#include "libkv/mvcc/rows/recover.h"
+#include "libkv/snapshot/digest.h"
+#include "libkv/snapshot/stream_reader.h"
 #include "tools/common/cli/error_exit.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/common/output/escape.h"
 #include "tools/common/output/json_writer.h"
@@ -13,10 +22,76 @@
 #include "tools/common/output/table.h"
 #include "tools/common/output/units.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/transfer/snapshot_verifier.h"
+#include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
+
+enum class SnapshotFormat : std::uint8_t { kUnknown, kKvd, kEtcd };
+
+/// Recognises the format, and verifies what a restore verifies. Of a snapshot of etcd, only the checksum at
+/// its end is verified. Thread: one.
+class SnapshotVerifier {
+ public:
+  Outcome<void> push(std::string_view bytes) {
+    if (bytes.empty()) return {};
+    if (format_ == SnapshotFormat::kUnknown) {
+      // If it is neither, the error of kvd's reader says so.
+      format_ = kv::bbolt::decode_meta_page(bytes) ? SnapshotFormat::kEtcd : SnapshotFormat::kKvd;
+    }
+    bytes_ += bytes.size();
+    if (format_ == SnapshotFormat::kKvd) return outcome_of(reader_.push(bytes));
+    checksum_ += bytes;
+    if (checksum_.size() > kv::kDigestBytes) {
+      const std::size_t before = checksum_.size() - kv::kDigestBytes;
+      digest_.update(std::string_view(checksum_).substr(0, before));
+      checksum_.erase(0, before);
+    }
+    return {};
+  }
+
+  /// Has to be called after the last byte.
+  Outcome<void> finish() {
+    if (format_ != SnapshotFormat::kEtcd) {
+      TRY(reader_.finish());
+      if (!history_) return refuse(kExitData, "the snapshot is empty");
+      TRY_ASSIGN(const kv::StoreMetadata found, history_->finish());
+      mark_ = found.mark;
+      const kv::SnapshotHeader& header = *reader_.header();
+      if (mark_.applied != header.last || mark_.revision != header.revision ||
+          mark_.compacted != header.compacted)
+        return refuse(kExitData, "the end mark does not match the header");
+      return {};
+    }
+    if (digest_.value() != checksum_)
+      return refuse(kExitData, "the checksum at the end of the snapshot is wrong");
+    return {};
+  }
+
+  /// kUnknown until push() was called.
+  [[nodiscard]] SnapshotFormat format() const { return format_; }
+  /// Describes the state. Only for kvd's format.
+  [[nodiscard]] const kv::EndMark& mark() const { return mark_; }
+  [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+
+ private:
+  raft::Result<void> row(std::string_view key, std::string_view value) {
+    if (!history_) history_.emplace(reader_.header()->revision, reader_.header()->compacted, index_);
+    return history_->add_row(key, value);
+  }
+
+  SnapshotFormat format_ = SnapshotFormat::kUnknown;
+  std::uint64_t bytes_ = 0;
+  kv::EndMark mark_;
+  kv::NodePool pool_;
+  kv::KeyIndex index_{pool_};
+  std::optional<kv::Recovery> history_;
+  kv::StreamReader reader_{
+      {.header = {}, .row = [this](std::string_view key, std::string_view value) { return row(key, value); }},
+      kv::FileChecksum::kAllowed};
+  kv::Digest digest_;     // of all bytes of an etcd snapshot except `checksum_`
+  std::string checksum_;  // the last bytes, which are the checksum if nothing follows
+};
 
 constexpr std::size_t kSnapshotChunkBytes = 1U << 20U;
 
@@ -74,32 +149,21 @@ struct SnapshotStatus {
 };
 
 void print_snapshot_status(Context& context, const SnapshotStatus& status) {
-  const std::string hex = format_hex(status.hash, 8);
+  const std::vector<std::string> row = {format_hex(status.hash, 8), std::to_string(status.revision),
+                                        std::to_string(status.keys), format_bytes(status.bytes)};
   std::ostream& out = context.io.out;
-  switch (context.settings.format) {
-    case Format::kSimple:
-      out << hex << ", " << status.revision << ", " << status.keys << ", " << format_bytes(status.bytes)
-          << '\n';
-      break;
-    case Format::kTable:
-      out << draw_table(
-          {"hash", "revision", "total keys", "total size"},
-          {{hex, std::to_string(status.revision), std::to_string(status.keys), format_bytes(status.bytes)}});
-      break;
-    case Format::kFields:
-      out << "\"Hash\" : " << status.hash << "\n\"Revision\" : " << status.revision
-          << "\n\"Keys\" : " << status.keys << "\n\"Size\" : " << status.bytes << '\n';
-      break;
-    case Format::kJson:
-    case Format::kJsonl: {
-      JsonWriter json;
-      json.begin_object().key("hash").unsigned_number(status.hash).key("revision").number(status.revision);
-      json.key("totalKey").unsigned_number(status.keys).key("totalSize").unsigned_number(status.bytes);
-      out << json.end_object().text() << '\n';
-      break;
-    }
-    case Format::kRaw:
-      break;
+  if (context.settings.format == Format::kSimple) {
+    print_row(out, row);
+  } else if (context.settings.format == Format::kTable) {
+    out << draw_table({"hash", "revision", "total keys", "total size"}, {row});
+  } else if (context.settings.format == Format::kFields) {
+    out << field_line("Hash", status.hash) << field_line("Revision", status.revision)
+        << field_line("Keys", status.keys) << field_line("Size", status.bytes);
+  } else {
+    JsonWriter json;
+    json.begin_object().key("hash").unsigned_number(status.hash).key("revision").number(status.revision);
+    json.key("totalKey").unsigned_number(status.keys).key("totalSize").unsigned_number(status.bytes);
+    out << json.end_object().text() << '\n';
   }
 }
 

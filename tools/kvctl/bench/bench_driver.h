@@ -1,18 +1,76 @@
-// The main thread of a benchmark. It connects the clients, and waits while event loops make their calls.
+// What all benchmarks use: the token for their calls, their connections and their event loops.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
+#include <string>
 #include <vector>
 
+#include "libkv/client/client.h"
 #include "libkv/client/settings.h"
+#include "libkv/rpc/client.h"
+#include "tools/kvctl/bench/bench_plan.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 
+/// One token for all calls. Does nothing if no user is set. Thread-safe, except for renew().
+class BenchToken {
+ public:
+  /// `client` must outlive this object.
+  explicit BenchToken(Client& client) : client_(client) {}
+
+  /// Requests the first token, or a new one if the current token was refused. May block; called by the main
+  /// thread only.
+  Outcome<void> renew();
+  /// Returns call options with the current token.
+  [[nodiscard]] kv::rpc::CallOptions options() const;
+  /// Returns whether a call failed because of its token. It can then be repeated after the next renew().
+  bool mark_if_refused(const kv::rpc::Status& status);
+
+ private:
+  Client& client_;
+  const bool needed_ = !client_.settings().user.empty();
+  std::atomic<bool> stale_{true};
+  mutable std::mutex mutex_;  // guards token_
+  std::string token_;
+};
+
+/// State that all clients of a benchmark share. Constant after start(), except for the token and the atomics.
+struct BenchState {
+  const BenchPlan& plan;
+  BenchToken token;
+  const RequestTemplate requests{plan};
+  SteadyTime measure_from;
+  SteadyTime end;  ///< of a timed run
+  std::atomic<std::int64_t> calls_left{static_cast<std::int64_t>(plan.total)};
+  std::atomic<std::uint64_t> keys_used{0};
+
+  BenchState(const BenchPlan& bench_plan, Client& client) : plan(bench_plan), token(client) {}
+
+  void start() {
+    measure_from = SteadyTime::clock::now() + plan.warm_up;
+    end = measure_from + plan.duration;
+  }
+  [[nodiscard]] bool is_over(SteadyTime now) const { return plan.total == 0 && now >= end; }
+  /// Returns whether a call that is due at this time is to be made, and counts it.
+  bool reserve_call(SteadyTime due) {
+    if (plan.total == 0) return due < end;
+    return due < measure_from || calls_left.fetch_sub(1, std::memory_order_relaxed) > 0;
+  }
+  std::uint64_t next_key() { return keys_used.fetch_add(1, std::memory_order_relaxed) % plan.key_space; }
+};
+
+inline std::string failure_text(const kv::rpc::Status& status) {
+  return std::string(kv::rpc::name(status.code)) + ": " + status.message;
+}
+
+/// The main thread of a benchmark. It connects the clients, and waits while event loops make their calls.
 class BenchDriver {
  public:
   /// `threads` is the number of event loops. `settings` must outlive this object.
@@ -22,8 +80,8 @@ class BenchDriver {
   /// endpoints in turn. `waits`: for a server that is restarting, if the settings say so.
   Outcome<std::shared_ptr<kv::rpc::Channel>> connect(std::size_t number, std::size_t thread,
                                                      bool waits = true);
-  /// Calls `step` every 10 ms until `done` returns true. `step` returns the number of responses so far. Fails
-  /// if `step` fails, or if no response arrives within settings.timeout.
+  /// Calls `step` every 10 ms until `done` returns true. `step` returns a number that changes with each
+  /// response. Fails if `step` fails, or if no response arrives within settings.timeout.
   Outcome<void> wait_until(const std::function<bool()>& done,
                            const std::function<Outcome<std::uint64_t>()>& step) const;
   /// Cancels all calls and ends the event loops.

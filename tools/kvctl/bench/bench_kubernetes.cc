@@ -18,8 +18,6 @@
 #include "tools/common/output/json_writer.h"
 #include "tools/common/output/table.h"
 #include "tools/kvctl/bench/bench_driver.h"
-#include "tools/kvctl/bench/bench_token.h"
-#include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {
 namespace {
@@ -128,8 +126,7 @@ class ControlPlane {
 Outcome<void> ControlPlane::connect() {
   TRY(token_.renew());
   for (std::size_t i = 0; i < plan_.connections; ++i) {
-    TRY_ASSIGN(auto channel, driver_.connect(i, i % plan_.threads));
-    channels_.push_back(std::move(channel));
+    TRY_ASSIGN(channels_.emplace_back(), driver_.connect(i, i % plan_.threads));
   }
   for (const std::string_view resource : kResources) {
     watch(*channels_[watches_.size() % channels_.size()], prefix_of(resource));
@@ -155,17 +152,11 @@ void ControlPlane::watch(kv::rpc::Channel& channel, const std::string& prefix) {
 
 /// Returns whether the calls in progress are answered within the time limit.
 Outcome<void> ControlPlane::await_responses(std::size_t unanswered_max) {
-  std::size_t before = 0;
   const auto unanswered = [this] {
     const std::lock_guard lock(mutex_);
     return unanswered_;
   };
-  std::uint64_t changes = 0;
-  return driver_.wait_until([&] { return unanswered() <= unanswered_max; },
-                            [&]() -> Outcome<std::uint64_t> {
-                              if (std::exchange(before, unanswered()) != before) ++changes;
-                              return changes;
-                            });
+  return driver_.wait_until([&] { return unanswered() <= unanswered_max; }, unanswered);
 }
 
 Outcome<void> ControlPlane::grant_event_lease() {
@@ -339,8 +330,7 @@ void ControlPlane::on_response(const DueCall& due, const kv::rpc::UnaryResult& r
   const std::lock_guard lock(mutex_);
   --unanswered_;
   const std::string failure =
-      result.status.ok() ? parse_response(due, result.response)
-                         : std::string(kv::rpc::name(result.status.code)) + ": " + result.status.message;
+      result.status.ok() ? parse_response(due, result.response) : failure_text(result.status);
   if (!result_) return;  // objects are being created; the run reports what is missing
   record(due.call, due.due, failure);
   schedule_next(due);

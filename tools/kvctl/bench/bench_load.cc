@@ -2,37 +2,152 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstdint>
 #include <deque>
+#include <functional>
+#include <memory>
 #include <mutex>
 #include <random>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "libkv/api/proto/rpc.pb.h"
+#include "libkv/client/client.h"
 #include "libkv/rpc/client.h"
 #include "libraft/base/random.h"
-#include "tools/kvctl/bench/bench_caller.h"
 #include "tools/kvctl/bench/bench_driver.h"
-#include "tools/kvctl/bench/bench_token.h"
+#include "tools/kvctl/bench/bench_plan.h"
 
 namespace tools::kvctl {
 namespace {
 
+using kv::rpc::Channel;
+using kv::rpc::Status;
+
+/// Makes the calls of one stream, one after the other.
+/// call() may be called from any thread while no other call is in progress. `done` is called on the thread of
+/// the channel's loop.
+class BenchCaller {
+ public:
+  using Done = std::function<void(const kv::rpc::Status&)>;
+
+  BenchCaller(const BenchState& state, Done done)
+      : template_(state.requests), token_(state.token), done_(std::move(done)) {}
+  virtual ~BenchCaller() = default;
+  /// `key` is the index of the key in the key space. Calls without a key ignore it.
+  virtual void call(kv::rpc::Channel& channel, std::uint64_t key) {
+    channel.unary(template_.path(), template_.make(key), token_.options(),
+                  [this](const kv::rpc::UnaryResult& result) { done_(result.status); });
+  }
+
+ protected:
+  const RequestTemplate& template_;
+  const BenchToken& token_;
+  const Done done_;
+};
+
+/// Updates one key again and again, as the API server of Kubernetes does: if the key has the revision that
+/// the last response contained.
+class UpdateCaller final : public BenchCaller {
+ public:
+  using BenchCaller::BenchCaller;
+
+  void call(Channel& channel, std::uint64_t key) override {
+    if (request_.compare().empty()) request_.ParseFromString(template_.make(key));
+    channel.unary(template_.path(), request_.SerializeAsString(), token_.options(),
+                  [this](const kv::rpc::UnaryResult& result) { on_response(result); });
+  }
+
+ private:
+  void on_response(const kv::rpc::UnaryResult& result) {
+    if (!result.status.ok()) return done_(result.status);
+    etcdserverpb::TxnResponse response;
+    if (!response.ParseFromString(result.response))
+      return done_({kv::rpc::Code::kInternal, std::string(kInvalidResponse)});
+    std::int64_t revision = response.header().revision();
+    if (!response.succeeded()) {
+      const bool found =
+          !response.responses().empty() && !response.responses(0).response_range().kvs().empty();
+      revision = found ? response.responses(0).response_range().kvs(0).mod_revision() : 0;
+    }
+    request_.mutable_compare(0)->set_mod_revision(revision);
+    done_({});
+  }
+
+  etcdserverpb::TxnRequest request_;
+};
+
+/// Keeps a lease of its own alive on a stream that stays open. The first call also grants the lease and opens
+/// the stream.
+class KeepAliveCaller final : public BenchCaller {
+ public:
+  using BenchCaller::BenchCaller;
+
+  void call(Channel& channel, std::uint64_t) override {
+    if (stream_) return send_keep_alive();
+    channel.unary(template_.path(), template_.make(0), token_.options(),
+                  [this, &channel](const kv::rpc::UnaryResult& result) {
+                    if (!result.status.ok()) return done_(result.status);
+                    on_granted(channel, result.response);
+                  });
+  }
+
+ private:
+  void on_granted(Channel& channel, const std::string& bytes) {
+    etcdserverpb::LeaseGrantResponse response;
+    if (!response.ParseFromString(bytes)) return done_({kv::rpc::Code::kInternal, kInvalidResponse});
+    etcdserverpb::LeaseKeepAliveRequest request;
+    request.set_id(response.id());
+    request_ = request.SerializeAsString();
+    stream_ = channel.stream(etcdserverpb::Lease::LeaseKeepAlive, token_.options(),
+                             {.on_message = [this](const std::string& answer) { on_response(answer); },
+                              .on_done = [this](const Status& status) { on_stream_done(status); }});
+    send_keep_alive();
+  }
+
+  void send_keep_alive() {
+    waiting_ = true;
+    stream_->send(request_);
+  }
+
+  void on_response(const std::string& bytes) {
+    etcdserverpb::LeaseKeepAliveResponse response;
+    // The call fails when the stream ends, and the next call grants another lease.
+    if (!response.ParseFromString(bytes) || response.ttl() <= 0) return stream_->cancel();
+    waiting_ = false;
+    done_({});
+  }
+
+  void on_stream_done(const Status& status) {
+    stream_.reset();
+    if (std::exchange(waiting_, false)) {
+      done_(status.ok() ? Status{kv::rpc::Code::kUnavailable, "the server closed the keep-alive stream"}
+                        : status);
+    }
+  }
+
+  std::string request_;
+  std::shared_ptr<kv::rpc::ClientStream> stream_;  // shared with its channel
+  bool waiting_ = false;
+};
+
+/// Makes a unary call each time or, for the lease-keep-alive benchmark, sends a message on a stream that
+/// stays open. `state` must outlive the caller, and the caller must outlive the loop
+/// of its channel.
+std::unique_ptr<BenchCaller> make_bench_caller(const BenchState& state, BenchCaller::Done done) {
+  if (state.plan.operation == BenchOperation::kLeaseKeepAlives) {
+    return std::make_unique<KeepAliveCaller>(state, std::move(done));
+  }
+  if (state.plan.operation == BenchOperation::kUpdates) {
+    return std::make_unique<UpdateCaller>(state, std::move(done));
+  }
+  return std::make_unique<BenchCaller>(state, std::move(done));
+}
+
 using Clock = std::chrono::steady_clock;
 
 constexpr std::size_t kFailureTextsMax = 32;
-
-/// State that all streams share. Constant after the first call is made, except for the atomics.
-struct BenchState {
-  const BenchPlan& plan;
-  const RequestTemplate& request_template;
-  BenchToken& token;
-  Clock::time_point measure_from;  // set before the first call
-  Clock::time_point end;           // end of a timed run; set before the first call
-  std::atomic<std::int64_t> calls_left;
-  std::atomic<std::uint64_t> next_key{0};
-  std::atomic<bool> stop{false};
-};
 
 /// Results of the streams of one event loop. Written without locks by the loop's thread, and read by others
 /// once the loop has ended.
@@ -54,8 +169,7 @@ class Stream {
         record_(record),
         connection_(connection),
         random_(seed),
-        caller_(make_bench_caller(state.plan, state.request_template, state.token,
-                                  [this](const kv::rpc::Status& status) { finish_call(status); })) {}
+        caller_(make_bench_caller(state, [this](const kv::rpc::Status& status) { finish_call(status); })) {}
 
   void start(const std::shared_ptr<kv::rpc::Channel>& channel);
   /// Makes the next call, which was due at this time.
@@ -63,8 +177,6 @@ class Stream {
   [[nodiscard]] std::size_t connection() const { return connection_; }
 
  private:
-  [[nodiscard]] bool reserve_call(Clock::time_point now);
-  std::uint64_t pick_key();
   void finish_call(const kv::rpc::Status& status);
   void record_failure(const kv::rpc::Status& status);
 
@@ -81,15 +193,9 @@ class Stream {
 /// Owns the connections and streams. Used by the main thread, except for park() and finish_stream().
 class Bench {
  public:
-  Bench(const BenchPlan& plan, Client& client, const RequestTemplate& request_template)
-      : plan_(plan),
-        token_(client),
-        state_{.plan = plan,
-               .request_template = request_template,
-               .token = token_,
-               .calls_left = static_cast<std::int64_t>(plan.total)},
-        driver_(client.settings(), plan.threads) {}
-  ~Bench() { state_.stop = true; }
+  Bench(const BenchPlan& plan, Client& client)
+      : plan_(plan), state_(plan, client), driver_(client.settings(), plan.threads) {}
+  ~Bench() { stop_ = true; }
 
   Outcome<void> connect();
   Outcome<void> run(const std::function<void(std::uint64_t)>& progress);
@@ -98,17 +204,17 @@ class Bench {
   // Called by the streams.
   void park(Stream& stream);
   void issue_next(Stream& stream, Clock::time_point now);
-  void finish_stream();
+  void finish_stream() { running_.fetch_sub(1, std::memory_order_acq_rel); }
+  [[nodiscard]] bool is_stopping() const { return stop_.load(std::memory_order_relaxed); }
 
  private:
   Outcome<void> dial(std::size_t connection, bool waits);
-  [[nodiscard]] std::uint64_t done() const;
   Outcome<void> resume_parked();
   void issue_due_calls(const std::stop_token& stop);
 
   const BenchPlan& plan_;
-  BenchToken token_;
   BenchState state_;
+  std::atomic<bool> stop_{false};
   std::vector<std::unique_ptr<LoopRecord>> records_;  // one per event loop
   std::vector<std::unique_ptr<Stream>> streams_;
   std::atomic<std::size_t> running_{0};  // number of streams that have not finished
@@ -122,33 +228,21 @@ class Bench {
   std::vector<std::shared_ptr<kv::rpc::Channel>> channels_;  // shared with their calls
 };
 
-bool Stream::reserve_call(Clock::time_point now) {
-  if (state_.stop.load(std::memory_order_relaxed)) return false;
-  if (state_.plan.total == 0) return now < state_.end;
-  if (now < state_.measure_from) return true;
-  return state_.calls_left.fetch_sub(1, std::memory_order_relaxed) > 0;
-}
-
-std::uint64_t Stream::pick_key() {
-  if (!state_.plan.sequential) return random_.below(state_.plan.key_space);
-  return state_.next_key.fetch_add(1, std::memory_order_relaxed) % state_.plan.key_space;
-}
-
 void Stream::start(const std::shared_ptr<kv::rpc::Channel>& channel) {
   channel_ = channel.get();
   bench_.issue_next(*this, Clock::now());
 }
 
 void Stream::issue(Clock::time_point due) {
-  if (!reserve_call(due)) return bench_.finish_stream();
+  if (bench_.is_stopping() || !state_.reserve_call(due)) return bench_.finish_stream();
   issued_ = due;
-  caller_->call(*channel_, pick_key());
+  caller_->call(*channel_, state_.plan.sequential ? state_.next_key() : random_.below(state_.plan.key_space));
 }
 
 void Stream::record_failure(const kv::rpc::Status& status) {
   ++record_.result.failures;
   auto& texts = record_.result.failure_texts;
-  const std::string text = std::string(kv::rpc::name(status.code)) + ": " + status.message;
+  const std::string text = failure_text(status);
   if (texts.size() < kFailureTextsMax || texts.contains(text)) ++texts[text];
 }
 
@@ -158,7 +252,7 @@ void Stream::finish_call(const kv::rpc::Status& status) {
   // A call that failed because of its token does not count, and is repeated with a new token.
   const bool again = state_.token.mark_if_refused(status);
   if (again && issued_ >= state_.measure_from) state_.calls_left.fetch_add(1, std::memory_order_relaxed);
-  if (issued_ >= state_.measure_from && !late && !again && !state_.stop.load(std::memory_order_relaxed)) {
+  if (issued_ >= state_.measure_from && !late && !again && !bench_.is_stopping()) {
     record_.last = now;
     if (status.ok()) {
       record_.result.latency_ns.record(static_cast<std::uint64_t>((now - issued_).count()));
@@ -195,7 +289,7 @@ void Bench::issue_due_calls(const std::stop_token& stop) {
     {
       const std::lock_guard lock(mutex_);
       const auto now = Clock::now();
-      const bool over = plan_.total == 0 && now >= state_.end;  // all streams can finish
+      const bool over = state_.is_over(now);  // all streams can finish
       for (; (over || next_due_ <= now) && !idle_.empty(); next_due_ += interval) {
         due.emplace_back(idle_.front(), over ? now : next_due_);
         idle_.pop_front();
@@ -206,17 +300,13 @@ void Bench::issue_due_calls(const std::stop_token& stop) {
   }
 }
 
-void Bench::finish_stream() {
-  running_.fetch_sub(1, std::memory_order_acq_rel);
-}
-
 Outcome<void> Bench::dial(std::size_t connection, bool waits) {
   TRY_ASSIGN(channels_[connection], driver_.connect(connection, connection % plan_.threads, waits));
   return {};
 }
 
 Outcome<void> Bench::connect() {
-  TRY(token_.renew());
+  TRY(state_.token.renew());
   for (std::size_t i = 0; i < plan_.threads; ++i) records_.push_back(std::make_unique<LoopRecord>());
   channels_.resize(plan_.connections);
   // Neither two streams nor two runs may draw the same keys: the server would find them in its caches.
@@ -230,14 +320,8 @@ Outcome<void> Bench::connect() {
   return {};
 }
 
-std::uint64_t Bench::done() const {
-  std::uint64_t sum = 0;
-  for (const auto& record : records_) sum += record->done.load(std::memory_order_relaxed);
-  return sum;
-}
-
 Outcome<void> Bench::resume_parked() {
-  TRY(token_.renew());
+  TRY(state_.token.renew());
   std::vector<Stream*> streams;
   {
     const std::lock_guard lock(mutex_);
@@ -250,7 +334,7 @@ Outcome<void> Bench::resume_parked() {
       tried[i] = true;
       static_cast<void>(dial(i, false));
     }
-    if (channels_[i]->connected() || state_.stop || (plan_.total == 0 && Clock::now() >= state_.end)) {
+    if (channels_[i]->connected() || state_.is_over(Clock::now())) {
       stream->start(channels_[i]);
     } else {
       park(*stream);
@@ -260,8 +344,7 @@ Outcome<void> Bench::resume_parked() {
 }
 
 Outcome<void> Bench::run(const std::function<void(std::uint64_t)>& progress) {
-  state_.measure_from = Clock::now() + plan_.warm_up;
-  state_.end = state_.measure_from + plan_.duration;
+  state_.start();
   running_ = streams_.size();
   next_due_ = Clock::now();
   std::jthread pacer;  // ends after the streams
@@ -270,9 +353,11 @@ Outcome<void> Bench::run(const std::function<void(std::uint64_t)>& progress) {
   return driver_.wait_until([this] { return running_.load(std::memory_order_acquire) == 0; },
                             [&]() -> Outcome<std::uint64_t> {
                               TRY(resume_parked());
-                              const std::uint64_t now_done = done();
-                              progress(now_done);
-                              return now_done;
+                              std::uint64_t done = 0;
+                              for (const auto& record : records_)
+                                done += record->done.load(std::memory_order_relaxed);
+                              progress(done);
+                              return done;
                             });
 }
 
@@ -297,8 +382,7 @@ double BenchResult::per_second() const {
 
 Outcome<std::unique_ptr<BenchResult>> run_bench(const BenchPlan& plan, Client& client,
                                                 const std::function<void(std::uint64_t)>& progress) {
-  const RequestTemplate request_template(plan);
-  Bench bench(plan, client, request_template);
+  Bench bench(plan, client);
   TRY(bench.connect());
   TRY(bench.run(progress));
   return bench.collect();

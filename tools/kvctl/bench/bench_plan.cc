@@ -6,15 +6,28 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/txn.h"
 #include "libraft/base/random.h"
-#include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 namespace {
 
+struct OperationSpec {
+  std::string_view name;
+  std::string_view path;  ///< of the method that RequestTemplate makes requests for
+};
 /// In the order of BenchOperation.
-constexpr auto kOperationNames =
-    std::to_array<std::string_view>({"put", "get", "txn", "create", "update", "range", "lease-grant",
-                                     "lease-keep-alive", "watch", "kubernetes"});
+constexpr auto kOperations = std::to_array<OperationSpec>({
+    {"put", etcdserverpb::KV::Put.path},
+    {"get", etcdserverpb::KV::Range.path},
+    {"txn", etcdserverpb::KV::Txn.path},
+    {"create", etcdserverpb::KV::Txn.path},
+    {"update", etcdserverpb::KV::Txn.path},
+    {"range", etcdserverpb::KV::Range.path},
+    {"lease-grant", etcdserverpb::Lease::LeaseGrant.path},
+    {"lease-keep-alive", etcdserverpb::Lease::LeaseGrant.path},
+    {"watch", etcdserverpb::KV::Put.path},
+    {"kubernetes", {}},
+});
 
 constexpr std::array kBenchPlanOptions = {
     count_option("connections", "N", "number of connections", "8"),
@@ -66,15 +79,11 @@ Outcome<void> check_limits(const ParsedOptions& options) {
 }
 
 Outcome<BenchOperation> parse_operation_name(const std::string& text) {
-  const auto* const found = std::ranges::find(kOperationNames, text);
-  if (found != kOperationNames.end()) return static_cast<BenchOperation>(found - kOperationNames.begin());
+  const auto* const found = std::ranges::find(kOperations, text, &OperationSpec::name);
+  if (found != kOperations.end()) return static_cast<BenchOperation>(found - kOperations.begin());
   return refuse_usage(
       "unknown benchmark \"" + text +
       "\"; must be put, get, txn, create, update, range, lease-grant, lease-keep-alive, watch or kubernetes");
-}
-
-std::size_t digits_of(std::uint64_t number) {
-  return std::to_string(number).size();
 }
 
 /// Returns data that cannot be compressed and is the same in every run.
@@ -123,31 +132,10 @@ std::string serialize(const BenchPlan& plan, const std::string& key) {
   return request.SerializeAsString();
 }
 
-std::string_view path_of(BenchOperation operation) {
-  switch (operation) {
-    case BenchOperation::kPuts:
-    case BenchOperation::kWatches:
-      return etcdserverpb::KV::Put.path;
-    case BenchOperation::kTxns:
-    case BenchOperation::kCreates:
-    case BenchOperation::kUpdates:
-      return etcdserverpb::KV::Txn.path;
-    case BenchOperation::kGets:
-    case BenchOperation::kRanges:
-      return etcdserverpb::KV::Range.path;
-    case BenchOperation::kLeaseGrants:
-    case BenchOperation::kLeaseKeepAlives:
-      return etcdserverpb::Lease::LeaseGrant.path;
-    case BenchOperation::kKubernetes:
-      break;
-  }
-  return {};
-}
-
 }  // namespace
 
 std::string_view name(BenchOperation operation) {
-  return kOperationNames[static_cast<std::size_t>(operation)];
+  return kOperations[static_cast<std::size_t>(operation)].name;
 }
 
 std::string_view unit_name(BenchOperation operation) {
@@ -188,16 +176,17 @@ Outcome<BenchPlan> read_bench_plan(const ParsedOptions& options) {
   plan.warm_up = options.duration("warm-up");
   if (plan.total > 0 && options.is_set("duration"))
     return refuse_usage("--total and --duration cannot be used together");
-  if (plan.prefix.size() + digits_of(plan.key_space - 1) > plan.key_bytes) {
+  const std::size_t digits = std::to_string(plan.key_space - 1).size();
+  if (plan.prefix.size() + digits > plan.key_bytes) {
     return refuse_usage("--key-size " + std::to_string(plan.key_bytes) +
-                        " is too small for the prefix and the " +
-                        std::to_string(digits_of(plan.key_space - 1)) + " digits of --key-space");
+                        " is too small for the prefix and the " + std::to_string(digits) +
+                        " digits of --key-space");
   }
   return plan;
 }
 
 RequestTemplate::RequestTemplate(const BenchPlan& plan)
-    : path_(path_of(plan.operation)),
+    : path_(kOperations[static_cast<std::size_t>(plan.operation)].path),
       prefix_(plan.prefix),
       digits_(plan.key_bytes - plan.prefix.size()),
       serialized_(serialize(plan, key(0))) {

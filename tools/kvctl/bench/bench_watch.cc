@@ -1,5 +1,4 @@
-#include "tools/kvctl/bench/bench_watch.h"
-
+// The watch benchmark: many watchers of the same keys, and a few writers.
 #include <atomic>
 #include <cstring>
 #include <mutex>
@@ -12,8 +11,7 @@
 #include "libkv/client/client.h"
 #include "libkv/rpc/client.h"
 #include "tools/kvctl/bench/bench_driver.h"
-#include "tools/kvctl/bench/bench_token.h"
-#include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/bench/bench_load.h"
 
 namespace tools::kvctl {
 namespace {
@@ -55,15 +53,10 @@ class FirstError {
 
 /// State that all watchers and writers share. Constant while calls are in progress, except for the atomics
 /// and the error.
-struct WatchBenchState {
-  const BenchPlan& plan;
-  const RequestTemplate& request_template;
-  BenchToken& token;
-  std::uint64_t run;
-  WatchClock::time_point measure_from;
-  WatchClock::time_point end;
-  std::atomic<std::int64_t> puts_left;
-  std::atomic<std::uint64_t> next_key{0};
+struct WatchBenchState : BenchState {
+  using BenchState::BenchState;
+
+  const std::uint64_t run = std::random_device()() | 1U;
   std::atomic<std::uint64_t> acknowledged_puts{0};  // number of acknowledged puts
   std::atomic<std::size_t> active_writers{0};       // number of writers that have not finished
   FirstError first_error;
@@ -103,8 +96,7 @@ class BenchWatcher {
  private:
   void on_done(const kv::rpc::Status& status) {
     if (shared_.token.mark_if_refused(status)) return parked_.store(true);
-    shared_.first_error.set("a watch ended: " + std::string(kv::rpc::name(status.code)) + ": " +
-                            status.message);
+    shared_.first_error.set("a watch ended: " + failure_text(status));
   }
 
   void on_message(const std::string& bytes) {
@@ -168,14 +160,13 @@ class BenchWriter {
   }
 
   void put(WatchClock::time_point due) {
-    if (!should_continue(due)) {
+    if (!shared_.first_error.text().empty() || !shared_.reserve_call(due)) {
       shared_.active_writers.fetch_sub(1, std::memory_order_release);
       return;
     }
     const Stamp stamp{.run = shared_.run, .sent = due.time_since_epoch().count()};
     etcdserverpb::PutRequest request;
-    request.set_key(shared_.request_template.key(shared_.next_key.fetch_add(1, std::memory_order_relaxed) %
-                                                 shared_.plan.key_space));
+    request.set_key(shared_.requests.key(shared_.next_key()));
     request.mutable_value()->resize(shared_.plan.value_bytes);
     std::memcpy(request.mutable_value()->data(), &stamp, sizeof(stamp));
     channel_.unary(etcdserverpb::KV::Put.path, request.SerializeAsString(), shared_.token.options(),
@@ -189,18 +180,11 @@ class BenchWriter {
     }
     if (shared_.token.mark_if_refused(status)) {
       if (WatchClock::now() >= shared_.measure_from)
-        shared_.puts_left.fetch_add(1, std::memory_order_relaxed);
+        shared_.calls_left.fetch_add(1, std::memory_order_relaxed);
       return parked_.store(true, std::memory_order_release);
     }
-    shared_.first_error.set("a put failed: " + std::string(kv::rpc::name(status.code)) + ": " +
-                            status.message);
+    shared_.first_error.set("a put failed: " + failure_text(status));
     shared_.active_writers.fetch_sub(1, std::memory_order_release);
-  }
-
-  bool should_continue(WatchClock::time_point due) {
-    if (!shared_.first_error.text().empty()) return false;
-    if (shared_.plan.total == 0) return due < shared_.end;
-    return due < shared_.measure_from || shared_.puts_left.fetch_sub(1, std::memory_order_relaxed) > 0;
   }
 
   WatchBenchState& shared_;
@@ -212,15 +196,8 @@ class BenchWriter {
 /// Runs the watch benchmark. Used by the main thread only.
 class WatchBench {
  public:
-  WatchBench(const BenchPlan& plan, Client& client, const RequestTemplate& request_template)
-      : plan_(plan),
-        token_(client),
-        shared_{.plan = plan,
-                .request_template = request_template,
-                .token = token_,
-                .run = std::random_device()() | 1U,
-                .puts_left = static_cast<std::int64_t>(plan.total)},
-        driver_(client.settings(), plan.threads + 1) {}
+  WatchBench(const BenchPlan& plan, Client& client)
+      : plan_(plan), shared_(plan, client), driver_(client.settings(), plan.threads + 1) {}
 
   Outcome<void> connect();
   Outcome<void> run(const std::function<void(std::uint64_t)>& progress);
@@ -235,7 +212,6 @@ class WatchBench {
   [[nodiscard]] std::uint64_t watchers() const { return plan_.connections * plan_.streams; }
 
   const BenchPlan& plan_;
-  BenchToken token_;
   WatchBenchState shared_;
   std::vector<std::unique_ptr<ReceivedEvents>> received_;  // one per event loop of the watchers
   std::vector<std::unique_ptr<BenchWatcher>> watchers_;
@@ -245,11 +221,10 @@ class WatchBench {
 };
 
 Outcome<void> WatchBench::connect() {
-  TRY(token_.renew());
+  TRY(shared_.token.renew());
   for (std::size_t i = 0; i < plan_.threads; ++i) received_.push_back(std::make_unique<ReceivedEvents>());
   for (std::size_t i = 0; i < plan_.connections; ++i) {
-    TRY_ASSIGN(auto channel, driver_.connect(i, i % plan_.threads));
-    channels_.push_back(std::move(channel));
+    TRY_ASSIGN(channels_.emplace_back(), driver_.connect(i, i % plan_.threads));
     for (std::size_t j = 0; j < plan_.streams; ++j) {
       watchers_.push_back(std::make_unique<BenchWatcher>(shared_, *received_[i % plan_.threads]));
       watchers_.back()->open(*channels_[i]);
@@ -257,8 +232,7 @@ Outcome<void> WatchBench::connect() {
   }
   TRY(await([this] { return sum(&ReceivedEvents::created) == watchers(); },
             [this] { return sum(&ReceivedEvents::created); }));
-  TRY_ASSIGN(auto channel, driver_.connect(0, plan_.threads));
-  channels_.push_back(std::move(channel));
+  TRY_ASSIGN(channels_.emplace_back(), driver_.connect(0, plan_.threads));
   for (std::size_t i = 0; i < plan_.writers; ++i) {
     writers_.push_back(std::make_unique<BenchWriter>(shared_, *channels_.back()));
   }
@@ -275,7 +249,7 @@ Outcome<void> WatchBench::await(const std::function<bool()>& done,
                                 const std::function<std::uint64_t()>& progress_count) {
   return driver_.wait_until(done, [&]() -> Outcome<std::uint64_t> {
     if (std::string text = shared_.first_error.text(); !text.empty()) return refuse(kExitNo, std::move(text));
-    TRY(token_.renew());
+    TRY(shared_.token.renew());
     for (const auto& watcher : watchers_) watcher->resume();
     for (const auto& writer : writers_) writer->resume();
     return progress_count();
@@ -289,7 +263,7 @@ void WatchBench::begin_due_puts(const std::stop_token& stop) {
   auto due = WatchClock::now();
   while (!stop.stop_requested()) {
     const auto now = WatchClock::now();
-    const bool over = plan_.total == 0 && now >= shared_.end;  // all writers can finish
+    const bool over = shared_.is_over(now);  // all writers can finish
     for (const auto& writer : writers_) {
       if ((over || due <= now) && writer->put_if_idle(over ? now : due)) due += interval;
     }
@@ -298,8 +272,7 @@ void WatchBench::begin_due_puts(const std::stop_token& stop) {
 }
 
 Outcome<void> WatchBench::run(const std::function<void(std::uint64_t)>& progress) {
-  shared_.measure_from = WatchClock::now() + plan_.warm_up;
-  shared_.end = shared_.measure_from + plan_.duration;
+  shared_.start();
   shared_.active_writers = writers_.size();
   for (const auto& writer : writers_) writer->start();
   std::jthread pacer;
@@ -345,8 +318,7 @@ Outcome<std::unique_ptr<BenchResult>> run_watch_bench(const BenchPlan& plan, Cli
                         " for --val-size: must be at least " + std::to_string(sizeof(Stamp)) +
                         " for the watch benchmark");
   }
-  const RequestTemplate request_template(plan);
-  WatchBench bench(plan, client, request_template);
+  WatchBench bench(plan, client);
   TRY(bench.connect());
   TRY(bench.run(progress));
   return bench.collect();

@@ -1,8 +1,10 @@
 // doctor: reports what is wrong in the cluster, or soon will be.
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <thread>
 
+#include "libraft/base/text.h"
 #include "tools/common/output/escape.h"
 #include "tools/common/output/table.h"
 #include "tools/kvctl/command.h"
@@ -15,15 +17,8 @@ namespace {
 constexpr std::chrono::seconds kTimeToCatchUp{1};
 
 std::string severity_name(Severity severity) {
-  switch (severity) {
-    case Severity::kNote:
-      return "note";
-    case Severity::kWarning:
-      return "warning";
-    case Severity::kError:
-      return "error";
-  }
-  return "";
+  constexpr std::array kNames = {"note", "warning", "error"};  // in the order of Severity
+  return kNames[static_cast<std::size_t>(severity)];
 }
 
 /// Reads the report again after a second if there are members that have not applied all committed entries. It
@@ -42,10 +37,12 @@ Outcome<std::vector<Finding>> examine(const Context& context, ClusterReport repo
   return find_problems(report, later, now);
 }
 
-void write_finding(JsonWriter& json, const Finding& finding) {
+std::string finding_json(const Finding& finding) {
+  JsonWriter json;
   json.begin_object().key("severity").string(severity_name(finding.severity));
   if (!finding.member.empty()) json.key("member").string(finding.member);
   json.key("text").string(finding.text).key("next").string(finding.next).end_object();
+  return json.take();
 }
 
 std::string count_text(const std::vector<Finding>& findings, Severity severity) {
@@ -67,31 +64,18 @@ void print_text(std::ostream& out, const std::vector<Finding>& findings, std::si
 
 void print_findings(const Context& context, const std::vector<Finding>& findings, std::size_t members) {
   std::ostream& out = context.io.out;
-  JsonWriter json;
-  std::vector<std::vector<std::string>> rows;
-  switch (context.settings.format) {
-    case Format::kSimple:
-      print_text(out, findings, members);
-      break;
-    case Format::kTable:
-      for (const auto& [severity, member, text, next] : findings)
-        rows.push_back({severity_name(severity), member, text, next});
-      out << draw_table({"severity", "member", "finding", "next"}, rows);
-      break;
-    case Format::kJson:
-      json.begin_object().key("members").unsigned_number(members).key("findings").begin_array();
-      for (const Finding& finding : findings) write_finding(json, finding);
-      out << json.end_array().end_object().text() << '\n';
-      break;
-    case Format::kJsonl:
-      for (const Finding& finding : findings) {
-        JsonWriter line;
-        write_finding(line, finding);
-        out << line.text() << '\n';
-      }
-      break;
-    default:
-      break;
+  if (context.settings.format == Format::kSimple) {
+    print_text(out, findings, members);
+  } else if (context.settings.format == Format::kTable) {
+    std::vector<std::vector<std::string>> rows;
+    for (const auto& [severity, member, text, next] : findings)
+      rows.push_back({severity_name(severity), member, text, next});
+    out << draw_table({"severity", "member", "finding", "next"}, rows);
+  } else if (context.settings.format == Format::kJson) {
+    out << R"({"members":)" << members << R"(,"findings":[)" << raft::joined(findings, ",", finding_json)
+        << "]}\n";
+  } else {
+    for (const Finding& finding : findings) out << finding_json(finding) << '\n';
   }
 }
 

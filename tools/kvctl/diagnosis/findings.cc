@@ -190,7 +190,6 @@ class Examination {
   }
 
   void check_alarms() {
-    std::set<std::string> names;
     for (const auto& alarm : cluster_.alarms) {
       const auto member = std::ranges::find(cluster_.members, alarm.memberid(),
                                             [](const MemberReport& one) { return one.member.id(); });
@@ -230,10 +229,7 @@ class Examination {
 
   /// Reports settings that should be the same on all members, but are not.
   void check_settings() {
-    struct Setting {
-      std::string_view metric;
-      std::string_view option;
-    };
+    using Setting = std::pair<std::string_view, std::string_view>;
     for (const auto& [metric, option] : {Setting{"etcd_server_quota_backend_bytes", "--quota-backend-bytes"},
                                          Setting{"kvd_election_timeout_seconds", "--election-timeout"}}) {
       compare_members("the members have different values of " + std::string(option),

@@ -72,8 +72,8 @@ struct Command {
   bool offline = false;  ///< does not need a server, and therefore no user and password
   /// The command that it runs can also begin without --, after the most arguments that it accepts.
   bool command_follows = false;
-  std::string_view group = {};       ///< heading in `kvctl help`, set by commands()
-  std::vector<Format> formats = {};  ///< the output formats that it accepts, set by commands()
+  std::string_view group = {};           ///< heading in `kvctl help`, set by commands()
+  std::span<const Format> formats = {};  ///< the output formats that it accepts, set by commands()
 };
 
 /// All commands, in the order of `kvctl help`. They are listed in commands.cc.

@@ -5,90 +5,90 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/dispatch.h"
 
-/// All commands in the order of `kvctl help`, with their output formats. The functions are defined in the
+/// All commands in the order of `kvctl help`, with their output formats. The constants are defined in the
 /// source files of the commands.
-#define KVCTL_COMMANDS(GROUP, COMMAND)                    \
-  GROUP("Keys and values")                                \
-  COMMAND(get_command, kKeyFormats)                       \
-  COMMAND(put_command, kKeyFormats)                       \
-  COMMAND(del_command, kKeyFormats)                       \
-  COMMAND(cas_command, kKeyFormats)                       \
-  COMMAND(incr_command, kNumberFormats)                   \
-  COMMAND(edit_command, kTextFormat)                      \
-  COMMAND(txn_command, kKeyFormats)                       \
-  GROUP("Browsing and history")                           \
-  COMMAND(ls_command, kJsonFormats)                       \
-  COMMAND(tree_command, kTextFormat)                      \
-  COMMAND(du_command, kTableFormats)                      \
-  COMMAND(log_command, kJsonFormats)                      \
-  COMMAND(diff_command, kLineFormats)                     \
-  COMMAND(restore_keys_command, kJsonFormats)             \
-  COMMAND(compaction_command, kAnyFormat)                 \
-  GROUP("Import and export")                              \
-  COMMAND(export_command, kJsonFormats)                   \
-  COMMAND(import_command, kJsonFormats)                   \
-  COMMAND(make_mirror_command, kAnyFormat)                \
-  GROUP("Watching and waiting")                           \
-  COMMAND(watch_command, kKeyFormats)                     \
-  COMMAND(wait_key_command, kKeyFormats)                  \
-  GROUP("Locks and elections")                            \
-  COMMAND(lock_command, kAnyFormat)                       \
-  COMMAND(elect_command, kKeyFormats)                     \
-  GROUP("Leases")                                         \
-  COMMAND(lease_grant_command, kChangeFormats)            \
-  COMMAND(lease_revoke_command, kChangeFormats)           \
-  COMMAND(lease_timetolive_command, kChangeFormats)       \
-  COMMAND(lease_list_command, kChangeFormats)             \
-  COMMAND(lease_keep_alive_command, kChangeFormats)       \
-  COMMAND(lease_run_command, kAnyFormat)                  \
-  GROUP("Cluster")                                        \
-  COMMAND(cluster_status_command, kTextFormat)            \
-  COMMAND(status_command, kListFormats)                   \
-  COMMAND(endpoint_status_command, kListFormats)          \
-  COMMAND(endpoint_health_command, kListFormats)          \
-  COMMAND(endpoint_hashkv_command, kListFormats)          \
-  COMMAND(doctor_command, kTableFormats)                  \
-  COMMAND(top_command, kTextFormat)                       \
-  COMMAND(member_list_command, kListFormats)              \
-  COMMAND(member_add_command, kChangeFormats)             \
-  COMMAND(member_remove_command, kChangeFormats)          \
-  COMMAND(member_update_command, kChangeFormats)          \
-  COMMAND(member_promote_command, kChangeFormats)         \
-  COMMAND(member_replace_command, kChangeFormats)         \
-  COMMAND(move_leader_command, kAnyFormat)                \
-  COMMAND(downgrade_cancel_command, kAnyFormat)           \
-  COMMAND(wait_quorum_command, kAnyFormat)                \
-  COMMAND(wait_leader_command, kAnyFormat)                \
-  COMMAND(wait_member_command, kAnyFormat)                \
-  COMMAND(cert_create_command, kTextFormat)               \
-  GROUP("Backup and maintenance")                         \
-  COMMAND(snapshot_save_command, kAnyFormat)              \
-  COMMAND(snapshot_status_command, kListFormats)          \
-  COMMAND(alarm_list_command, kChangeFormats)             \
-  COMMAND(alarm_disarm_command, kChangeFormats)           \
-  COMMAND(defrag_command, kAnyFormat)                     \
-  COMMAND(bench_command, kTableFormats)                   \
-  GROUP("Users and permissions")                          \
-  COMMAND(auth_enable_command, kAnyFormat)                \
-  COMMAND(auth_disable_command, kAnyFormat)               \
-  COMMAND(auth_status_command, kChangeFormats)            \
-  COMMAND(user_add_command, kChangeFormats)               \
-  COMMAND(user_delete_command, kChangeFormats)            \
-  COMMAND(user_get_command, kChangeFormats)               \
-  COMMAND(user_list_command, kChangeFormats)              \
-  COMMAND(user_passwd_command, kChangeFormats)            \
-  COMMAND(user_grant_role_command, kChangeFormats)        \
-  COMMAND(user_revoke_role_command, kChangeFormats)       \
-  COMMAND(role_add_command, kChangeFormats)               \
-  COMMAND(role_delete_command, kChangeFormats)            \
-  COMMAND(role_get_command, kChangeFormats)               \
-  COMMAND(role_list_command, kChangeFormats)              \
-  COMMAND(role_grant_permission_command, kChangeFormats)  \
-  COMMAND(role_revoke_permission_command, kChangeFormats) \
-  GROUP("Other")                                          \
-  COMMAND(completion_command, kTextFormat)                \
-  COMMAND(version_command, kAnyFormat)                    \
-  COMMAND(help_command, kAnyFormat)
+#define KVCTL_COMMANDS(GROUP, COMMAND)                  \
+  GROUP("Keys and values")                              \
+  COMMAND(kGetCommand, kKeyFormats)                     \
+  COMMAND(kPutCommand, kKeyFormats)                     \
+  COMMAND(kDelCommand, kKeyFormats)                     \
+  COMMAND(kCasCommand, kKeyFormats)                     \
+  COMMAND(kIncrCommand, kNumberFormats)                 \
+  COMMAND(kEditCommand, kTextFormat)                    \
+  COMMAND(kTxnCommand, kKeyFormats)                     \
+  GROUP("Browsing and history")                         \
+  COMMAND(kLsCommand, kJsonFormats)                     \
+  COMMAND(kTreeCommand, kTextFormat)                    \
+  COMMAND(kDuCommand, kTableFormats)                    \
+  COMMAND(kLogCommand, kJsonFormats)                    \
+  COMMAND(kDiffCommand, kLineFormats)                   \
+  COMMAND(kRestoreKeysCommand, kJsonFormats)            \
+  COMMAND(kCompactionCommand, kAnyFormat)               \
+  GROUP("Import and export")                            \
+  COMMAND(kExportCommand, kJsonFormats)                 \
+  COMMAND(kImportCommand, kJsonFormats)                 \
+  COMMAND(kMakeMirrorCommand, kAnyFormat)               \
+  GROUP("Watching and waiting")                         \
+  COMMAND(kWatchCommand, kKeyFormats)                   \
+  COMMAND(kWaitKeyCommand, kKeyFormats)                 \
+  GROUP("Locks and elections")                          \
+  COMMAND(kLockCommand, kAnyFormat)                     \
+  COMMAND(kElectCommand, kKeyFormats)                   \
+  GROUP("Leases")                                       \
+  COMMAND(kLeaseGrantCommand, kChangeFormats)           \
+  COMMAND(kLeaseRevokeCommand, kChangeFormats)          \
+  COMMAND(kLeaseTimetoliveCommand, kChangeFormats)      \
+  COMMAND(kLeaseListCommand, kChangeFormats)            \
+  COMMAND(kLeaseKeepAliveCommand, kChangeFormats)       \
+  COMMAND(kLeaseRunCommand, kAnyFormat)                 \
+  GROUP("Cluster")                                      \
+  COMMAND(kClusterStatusCommand, kTextFormat)           \
+  COMMAND(kStatusCommand, kListFormats)                 \
+  COMMAND(kEndpointStatusCommand, kListFormats)         \
+  COMMAND(kEndpointHealthCommand, kListFormats)         \
+  COMMAND(kEndpointHashkvCommand, kListFormats)         \
+  COMMAND(kDoctorCommand, kTableFormats)                \
+  COMMAND(kTopCommand, kTextFormat)                     \
+  COMMAND(kMemberListCommand, kListFormats)             \
+  COMMAND(kMemberAddCommand, kChangeFormats)            \
+  COMMAND(kMemberRemoveCommand, kChangeFormats)         \
+  COMMAND(kMemberUpdateCommand, kChangeFormats)         \
+  COMMAND(kMemberPromoteCommand, kChangeFormats)        \
+  COMMAND(kMemberReplaceCommand, kChangeFormats)        \
+  COMMAND(kMoveLeaderCommand, kAnyFormat)               \
+  COMMAND(kDowngradeCancelCommand, kAnyFormat)          \
+  COMMAND(kWaitQuorumCommand, kAnyFormat)               \
+  COMMAND(kWaitLeaderCommand, kAnyFormat)               \
+  COMMAND(kWaitMemberCommand, kAnyFormat)               \
+  COMMAND(kCertCreateCommand, kTextFormat)              \
+  GROUP("Backup and maintenance")                       \
+  COMMAND(kSnapshotSaveCommand, kAnyFormat)             \
+  COMMAND(kSnapshotStatusCommand, kListFormats)         \
+  COMMAND(kAlarmListCommand, kChangeFormats)            \
+  COMMAND(kAlarmDisarmCommand, kChangeFormats)          \
+  COMMAND(kDefragCommand, kAnyFormat)                   \
+  COMMAND(kBenchCommand, kTableFormats)                 \
+  GROUP("Users and permissions")                        \
+  COMMAND(kAuthEnableCommand, kAnyFormat)               \
+  COMMAND(kAuthDisableCommand, kAnyFormat)              \
+  COMMAND(kAuthStatusCommand, kChangeFormats)           \
+  COMMAND(kUserAddCommand, kChangeFormats)              \
+  COMMAND(kUserDeleteCommand, kChangeFormats)           \
+  COMMAND(kUserGetCommand, kChangeFormats)              \
+  COMMAND(kUserListCommand, kChangeFormats)             \
+  COMMAND(kUserPasswdCommand, kChangeFormats)           \
+  COMMAND(kUserGrantRoleCommand, kChangeFormats)        \
+  COMMAND(kUserRevokeRoleCommand, kChangeFormats)       \
+  COMMAND(kRoleAddCommand, kChangeFormats)              \
+  COMMAND(kRoleDeleteCommand, kChangeFormats)           \
+  COMMAND(kRoleGetCommand, kChangeFormats)              \
+  COMMAND(kRoleListCommand, kChangeFormats)             \
+  COMMAND(kRoleGrantPermissionCommand, kChangeFormats)  \
+  COMMAND(kRoleRevokePermissionCommand, kChangeFormats) \
+  GROUP("Other")                                        \
+  COMMAND(kCompletionCommand, kTextFormat)              \
+  COMMAND(kVersionCommand, kAnyFormat)                  \
+  COMMAND(kHelpCommand, kAnyFormat)
 
 namespace tools::kvctl {
 namespace {
@@ -117,23 +117,20 @@ Outcome<ExitCode> run_help(Context& context) {
 
 }  // namespace
 
-Command version_command() {
-  return {.spec = {.name = "version", .summary = "Print the version of kvctl and of the API"},
-          .run = run_version,
-          .offline = true};
-}
+extern const Command kVersionCommand = {
+    .spec = {.name = "version", .summary = "Print the version of kvctl and of the API"},
+    .run = run_version,
+    .offline = true};
 
-Command help_command() {
-  return {.spec = {.name = "help",
-                   .arguments = "[COMMAND]",
-                   .summary = "Print help for kvctl or for a command",
-                   .argument_count = ArgumentCount{.min = 0, .max = 2}},
-          .run = run_help,
-          .offline = true};
-}
+extern const Command kHelpCommand = {.spec = {.name = "help",
+                                              .arguments = "[COMMAND]",
+                                              .summary = "Print help for kvctl or for a command",
+                                              .argument_count = ArgumentCount{.min = 0, .max = 2}},
+                                     .run = run_help,
+                                     .offline = true};
 
 #define NO_GROUP(title)
-#define DECLARE_COMMAND(function, formats) Command function();
+#define DECLARE_COMMAND(command, formats) extern const Command command;
 KVCTL_COMMANDS(NO_GROUP, DECLARE_COMMAND)
 
 std::span<const Command> commands() {
@@ -141,9 +138,9 @@ std::span<const Command> commands() {
     std::vector<Command> list;
     std::string_view group;
 #define START_GROUP(title) group = title;
-#define ADD_COMMAND(function, accepted)        \
-  list.emplace_back(function()).group = group; \
-  list.back().formats = std::vector((accepted).begin(), (accepted).end());
+#define ADD_COMMAND(command, accepted)      \
+  list.emplace_back(command).group = group; \
+  list.back().formats = accepted;
     KVCTL_COMMANDS(START_GROUP, ADD_COMMAND)
     return list;
   }();

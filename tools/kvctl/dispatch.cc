@@ -187,7 +187,8 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   if (std::ranges::count(command.formats, settings.format) == 0 &&
       parsed.origin("write-out") != "--write-out")
     settings.format = Format::kSimple;
-  TRY(require_format("kvctl " + std::string(command.spec.name), settings.format, command.formats));
+  TRY(require_format("kvctl " + std::string(command.spec.name), settings.format,
+                     std::vector(command.formats.begin(), command.formats.end())));
   if (!command.offline) TRY(read_credentials(parsed, "user", "password", io.ask_secret, settings));
   Client client(settings, settings.debug ? &io.err : nullptr);
   Context context{.settings = settings, .options = parsed, .command = to_run, .client = client, .io = io};

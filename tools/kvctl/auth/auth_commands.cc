@@ -55,32 +55,27 @@ Outcome<ExitCode> run_auth_status(Context& context) {
 
 }  // namespace
 
-Command auth_enable_command() {
-  return {.spec = {.name = "auth enable",
-                   .summary = "Enable authentication",
-                   .details =
-                       "From then on, requests need a user, and users need permissions. The user root must\n"
-                       "exist: create it with kvctl user add root. It is granted the role root, which has\n"
-                       "all permissions, if it does not have it.",
-                   .examples = "kvctl user add root && kvctl auth enable"},
-          .run = run_enable};
-}
+extern const Command kAuthEnableCommand = {
+    .spec = {.name = "auth enable",
+             .summary = "Enable authentication",
+             .details = "From then on, requests need a user, and users need permissions. The user root must\n"
+                        "exist: create it with kvctl user add root. It is granted the role root, which has\n"
+                        "all permissions, if it does not have it.",
+             .examples = "kvctl user add root && kvctl auth enable"},
+    .run = run_enable};
 
-Command auth_disable_command() {
-  return {.spec = {.name = "auth disable",
-                   .summary = "Disable authentication",
-                   .details = "From then on, all clients have access to all data.",
-                   .examples = "kvctl auth disable --user root"},
-          .run = run_disable};
-}
+extern const Command kAuthDisableCommand = {
+    .spec = {.name = "auth disable",
+             .summary = "Disable authentication",
+             .details = "From then on, all clients have access to all data.",
+             .examples = "kvctl auth disable --user root"},
+    .run = run_disable};
 
-Command auth_status_command() {
-  return {.spec = {.name = "auth status",
-                   .summary = "Print whether authentication is enabled",
-                   .details =
-                       "Also prints the revision of the users and roles, which increases with every change.",
-                   .examples = "kvctl auth status"},
-          .run = run_auth_status};
-}
+extern const Command kAuthStatusCommand = {
+    .spec = {.name = "auth status",
+             .summary = "Print whether authentication is enabled",
+             .details = "Also prints the revision of the users and roles, which increases with every change.",
+             .examples = "kvctl auth status"},
+    .run = run_auth_status};
 
 }  // namespace tools::kvctl

@@ -291,116 +291,93 @@ Outcome<ExitCode> run_revoke_role(Context& context) {
 
 }  // namespace
 
-Command role_add_command() {
-  return {.spec = {.name = "role add",
-                   .arguments = "ROLE",
-                   .summary = "Add a role",
-                   .examples = "kvctl role add deploy"},
-          .run = run_role_add};
-}
+extern const Command kRoleAddCommand = {.spec = {.name = "role add",
+                                                 .arguments = "ROLE",
+                                                 .summary = "Add a role",
+                                                 .examples = "kvctl role add deploy"},
+                                        .run = run_role_add};
 
-Command role_delete_command() {
-  return {.spec = {.name = "role delete",
-                   .arguments = "ROLE",
-                   .summary = "Delete a role, and revoke it from all users",
-                   .examples = "kvctl role delete deploy"},
-          .run = run_role_delete};
-}
+extern const Command kRoleDeleteCommand = {.spec = {.name = "role delete",
+                                                    .arguments = "ROLE",
+                                                    .summary = "Delete a role, and revoke it from all users",
+                                                    .examples = "kvctl role delete deploy"},
+                                           .run = run_role_delete};
 
-Command role_get_command() {
-  return {.spec = {.name = "role get",
-                   .arguments = "ROLE",
-                   .summary = "Print the permissions of a role",
-                   .examples = "kvctl role get deploy"},
-          .run = run_role_get};
-}
+extern const Command kRoleGetCommand = {.spec = {.name = "role get",
+                                                 .arguments = "ROLE",
+                                                 .summary = "Print the permissions of a role",
+                                                 .examples = "kvctl role get deploy"},
+                                        .run = run_role_get};
 
-Command role_list_command() {
-  return {.spec = {.name = "role list", .summary = "List all roles", .examples = "kvctl role list"},
-          .run = run_role_list};
-}
+extern const Command kRoleListCommand = {
+    .spec = {.name = "role list", .summary = "List all roles", .examples = "kvctl role list"},
+    .run = run_role_list};
 
-Command role_grant_permission_command() {
-  return {.spec = {.name = "role grant-permission",
-                   .arguments = "ROLE read|write|readwrite KEY [RANGE_END]",
-                   .summary = "Grant permission to a role to read or write keys",
-                   .details =
-                       "With RANGE_END, the permission covers the keys from KEY up to, but not including,\n"
-                       "RANGE_END. It replaces an earlier permission for the same keys.",
-                   .options = kPermissionOptions,
-                   .examples = "kvctl role grant-permission deploy readwrite app/ --prefix"},
-          .run = run_grant_permission};
-}
+extern const Command kRoleGrantPermissionCommand = {
+    .spec = {.name = "role grant-permission",
+             .arguments = "ROLE read|write|readwrite KEY [RANGE_END]",
+             .summary = "Grant permission to a role to read or write keys",
+             .details = "With RANGE_END, the permission covers the keys from KEY up to, but not including,\n"
+                        "RANGE_END. It replaces an earlier permission for the same keys.",
+             .options = kPermissionOptions,
+             .examples = "kvctl role grant-permission deploy readwrite app/ --prefix"},
+    .run = run_grant_permission};
 
-Command role_revoke_permission_command() {
-  return {.spec = {.name = "role revoke-permission",
-                   .arguments = "ROLE KEY [RANGE_END]",
-                   .summary = "Revoke a permission from a role",
-                   .details = "KEY, RANGE_END and options must be those of the permission that was granted.",
-                   .options = kPermissionOptions,
-                   .examples = "kvctl role revoke-permission deploy app/ --prefix"},
-          .run = run_revoke_permission};
-}
+extern const Command kRoleRevokePermissionCommand = {
+    .spec = {.name = "role revoke-permission",
+             .arguments = "ROLE KEY [RANGE_END]",
+             .summary = "Revoke a permission from a role",
+             .details = "KEY, RANGE_END and options must be those of the permission that was granted.",
+             .options = kPermissionOptions,
+             .examples = "kvctl role revoke-permission deploy app/ --prefix"},
+    .run = run_revoke_permission};
 
-Command user_add_command() {
-  return {.spec = {.name = "user add",
-                   .arguments = "NAME[:PASSWORD]",
-                   .summary = "Add a user",
-                   .details =
-                       "Prompts for the password, unless it is given. A new user has no permissions until\n"
-                       "it is granted a role.",
-                   .options = kUserAddOptions,
-                   .examples = "kvctl user add alice\n"
-                               "kvctl user add alice --interactive=false < password\n"
-                               "kvctl user add machine --no-password"},
-          .run = run_user_add};
-}
+extern const Command kUserAddCommand = {
+    .spec = {.name = "user add",
+             .arguments = "NAME[:PASSWORD]",
+             .summary = "Add a user",
+             .details = "Prompts for the password, unless it is given. A new user has no permissions until\n"
+                        "it is granted a role.",
+             .options = kUserAddOptions,
+             .examples = "kvctl user add alice\n"
+                         "kvctl user add alice --interactive=false < password\n"
+                         "kvctl user add machine --no-password"},
+    .run = run_user_add};
 
-Command user_delete_command() {
-  return {.spec = {.name = "user delete",
-                   .arguments = "NAME",
-                   .summary = "Delete a user",
-                   .examples = "kvctl user delete alice"},
-          .run = run_user_delete};
-}
+extern const Command kUserDeleteCommand = {.spec = {.name = "user delete",
+                                                    .arguments = "NAME",
+                                                    .summary = "Delete a user",
+                                                    .examples = "kvctl user delete alice"},
+                                           .run = run_user_delete};
 
-Command user_get_command() {
-  return {.spec = {.name = "user get",
-                   .arguments = "NAME",
-                   .summary = "Print the roles of a user",
-                   .options = kUserGetOptions,
-                   .examples = "kvctl user get alice --detail"},
-          .run = run_user_get};
-}
+extern const Command kUserGetCommand = {.spec = {.name = "user get",
+                                                 .arguments = "NAME",
+                                                 .summary = "Print the roles of a user",
+                                                 .options = kUserGetOptions,
+                                                 .examples = "kvctl user get alice --detail"},
+                                        .run = run_user_get};
 
-Command user_list_command() {
-  return {.spec = {.name = "user list", .summary = "List all users", .examples = "kvctl user list"},
-          .run = run_user_list};
-}
+extern const Command kUserListCommand = {
+    .spec = {.name = "user list", .summary = "List all users", .examples = "kvctl user list"},
+    .run = run_user_list};
 
-Command user_passwd_command() {
-  return {.spec = {.name = "user passwd",
-                   .arguments = "NAME",
-                   .summary = "Change the password of a user",
-                   .options = kPasswdOptions,
-                   .examples = "kvctl user passwd alice"},
-          .run = run_user_passwd};
-}
+extern const Command kUserPasswdCommand = {.spec = {.name = "user passwd",
+                                                    .arguments = "NAME",
+                                                    .summary = "Change the password of a user",
+                                                    .options = kPasswdOptions,
+                                                    .examples = "kvctl user passwd alice"},
+                                           .run = run_user_passwd};
 
-Command user_grant_role_command() {
-  return {.spec = {.name = "user grant-role",
-                   .arguments = "NAME ROLE",
-                   .summary = "Grant a role to a user",
-                   .examples = "kvctl user grant-role alice deploy"},
-          .run = run_grant_role};
-}
+extern const Command kUserGrantRoleCommand = {.spec = {.name = "user grant-role",
+                                                       .arguments = "NAME ROLE",
+                                                       .summary = "Grant a role to a user",
+                                                       .examples = "kvctl user grant-role alice deploy"},
+                                              .run = run_grant_role};
 
-Command user_revoke_role_command() {
-  return {.spec = {.name = "user revoke-role",
-                   .arguments = "NAME ROLE",
-                   .summary = "Revoke a role from a user",
-                   .examples = "kvctl user revoke-role alice deploy"},
-          .run = run_revoke_role};
-}
+extern const Command kUserRevokeRoleCommand = {.spec = {.name = "user revoke-role",
+                                                        .arguments = "NAME ROLE",
+                                                        .summary = "Revoke a role from a user",
+                                                        .examples = "kvctl user revoke-role alice deploy"},
+                                               .run = run_revoke_role};
 
 }  // namespace tools::kvctl

@@ -166,48 +166,41 @@ Outcome<ExitCode> run_wait_key(Context& context) {
 
 }  // namespace
 
-Command wait_quorum_command() {
-  return {.spec = {.name = "wait quorum",
-                   .summary = "Wait until the cluster has a quorum",
-                   .options = kTimeoutOption,
-                   .examples = "kvctl wait quorum --timeout 60s"},
-          .run = run_quorum};
-}
+extern const Command kWaitQuorumCommand = {.spec = {.name = "wait quorum",
+                                                    .summary = "Wait until the cluster has a quorum",
+                                                    .options = kTimeoutOption,
+                                                    .examples = "kvctl wait quorum --timeout 60s"},
+                                           .run = run_quorum};
 
-Command wait_leader_command() {
-  return {.spec = {.name = "wait leader",
-                   .summary = "Wait until the cluster has a leader",
-                   .options = kTimeoutOption,
-                   .examples = "kvctl wait leader --timeout 60s"},
-          .run = run_leader};
-}
+extern const Command kWaitLeaderCommand = {.spec = {.name = "wait leader",
+                                                    .summary = "Wait until the cluster has a leader",
+                                                    .options = kTimeoutOption,
+                                                    .examples = "kvctl wait leader --timeout 60s"},
+                                           .run = run_leader};
 
-Command wait_member_command() {
-  return {.spec = {.name = "wait member",
-                   .arguments = "MEMBER [synced|voter|gone]",
-                   .summary = "Wait until a member has caught up, votes, or is removed",
-                   .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.\n"
-                              "\n"
-                              "  synced   wait until it has applied all committed entries (default)\n"
-                              "  voter    wait until it is a voting member\n"
-                              "  gone     wait until it is no longer a member\n"
-                              "\n"
-                              "Exits with code 1 if there is no such member.",
-                   .options = kTimeoutOption,
-                   .examples = "kvctl wait member n4 synced --timeout 10m"},
-          .run = run_member};
-}
+extern const Command kWaitMemberCommand = {
+    .spec = {.name = "wait member",
+             .arguments = "MEMBER [synced|voter|gone]",
+             .summary = "Wait until a member has caught up, votes, or is removed",
+             .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.\n"
+                        "\n"
+                        "  synced   wait until it has applied all committed entries (default)\n"
+                        "  voter    wait until it is a voting member\n"
+                        "  gone     wait until it is no longer a member\n"
+                        "\n"
+                        "Exits with code 1 if there is no such member.",
+             .options = kTimeoutOption,
+             .examples = "kvctl wait member n4 synced --timeout 10m"},
+    .run = run_member};
 
-Command wait_key_command() {
-  return {.spec = {.name = "wait key",
-                   .arguments = "KEY",
-                   .summary = "Wait until a key exists, or has a given value",
-                   .details = "Prints the key and its value.",
-                   .options = kWaitKeyOptions,
-                   .examples = "kvctl wait key ready --timeout 60s\n"
-                               "kvctl wait key job/7/state --value done\n"
-                               "kvctl wait key lock/a --absent"},
-          .run = run_wait_key};
-}
+extern const Command kWaitKeyCommand = {.spec = {.name = "wait key",
+                                                 .arguments = "KEY",
+                                                 .summary = "Wait until a key exists, or has a given value",
+                                                 .details = "Prints the key and its value.",
+                                                 .options = kWaitKeyOptions,
+                                                 .examples = "kvctl wait key ready --timeout 60s\n"
+                                                             "kvctl wait key job/7/state --value done\n"
+                                                             "kvctl wait key lock/a --absent"},
+                                        .run = run_wait_key};
 
 }  // namespace tools::kvctl

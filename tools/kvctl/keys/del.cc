@@ -19,22 +19,20 @@ Outcome<ExitCode> run_del(Context& context) {
 
 }  // namespace
 
-Command del_command() {
-  return {.spec = {.name = "del",
-                   .arguments = "KEY [RANGE_END]",
-                   .summary = "Delete a key, or the keys in a range",
-                   .details =
-                       "Prints the number of deleted keys. It is not an error if that number is 0.\n"
-                       "With RANGE_END, all keys from KEY up to, but not including, RANGE_END are deleted.\n"
-                       "\n"
-                       "With one of the --if options, the command is an atomic compare-and-swap: if a\n"
-                       "condition does not hold, nothing is deleted, the key's current version and\n"
-                       "revisions are printed to standard error, and the exit code is 2.",
-                   .options = kDelOptions,
-                   .examples = "kvctl del cfg/x\n"
-                               "kvctl del app/ --prefix\n"
-                               "kvctl del lock/a --if-value \"$me\""},
-          .run = run_del};
-}
+extern const Command kDelCommand = {
+    .spec = {.name = "del",
+             .arguments = "KEY [RANGE_END]",
+             .summary = "Delete a key, or the keys in a range",
+             .details = "Prints the number of deleted keys. It is not an error if that number is 0.\n"
+                        "With RANGE_END, all keys from KEY up to, but not including, RANGE_END are deleted.\n"
+                        "\n"
+                        "With one of the --if options, the command is an atomic compare-and-swap: if a\n"
+                        "condition does not hold, nothing is deleted, the key's current version and\n"
+                        "revisions are printed to standard error, and the exit code is 2.",
+             .options = kDelOptions,
+             .examples = "kvctl del cfg/x\n"
+                         "kvctl del app/ --prefix\n"
+                         "kvctl del lock/a --if-value \"$me\""},
+    .run = run_del};
 
 }  // namespace tools::kvctl

@@ -96,21 +96,19 @@ Outcome<ExitCode> run_edit(Context& context) {
 
 }  // namespace
 
-Command edit_command() {
-  return {.spec = {.name = "edit",
-                   .arguments = "KEY",
-                   .summary = "Edit the value of a key in a text editor",
-                   .details =
-                       "Opens the value in $KVCTL_EDITOR, $VISUAL, $EDITOR or vi, and writes it back when\n"
-                       "the editor exits. Nothing is written if the editor fails, if the value was not\n"
-                       "changed, or if the file is empty. If another client has changed the key in the\n"
-                       "meantime, kvctl exits with code 2 and keeps the edited file.\n"
-                       "\n"
-                       "Text editors end a file with a newline. It is removed if the original value did\n"
-                       "not end with one.",
-                   .options = kKeyOptions,
-                   .examples = "EDITOR=nano kvctl edit cfg/x"},
-          .run = run_edit};
-}
+extern const Command kEditCommand = {
+    .spec = {.name = "edit",
+             .arguments = "KEY",
+             .summary = "Edit the value of a key in a text editor",
+             .details = "Opens the value in $KVCTL_EDITOR, $VISUAL, $EDITOR or vi, and writes it back when\n"
+                        "the editor exits. Nothing is written if the editor fails, if the value was not\n"
+                        "changed, or if the file is empty. If another client has changed the key in the\n"
+                        "meantime, kvctl exits with code 2 and keeps the edited file.\n"
+                        "\n"
+                        "Text editors end a file with a newline. It is removed if the original value did\n"
+                        "not end with one.",
+             .options = kKeyOptions,
+             .examples = "EDITOR=nano kvctl edit cfg/x"},
+    .run = run_edit};
 
 }  // namespace tools::kvctl

@@ -53,18 +53,16 @@ Outcome<ExitCode> run_incr(Context& context) {
 
 }  // namespace
 
-Command incr_command() {
-  return {
-      .spec = {.name = "incr",
-               .arguments = "KEY [N]",
-               .summary = "Increment an integer and print the result",
-               .details = "Adds N (default: 1) to the integer stored in KEY, in one atomic step. A key that\n"
-                          "does not exist counts as 0. Write -- before a negative N.\n"
-                          "Exits with code 65 if the value is not an integer.",
-               .options = kKeyOptions,
-               .examples = "id=$(kvctl incr next-id)\n"
-                           "kvctl incr stock -- -3"},
-      .run = run_incr};
-}
+extern const Command kIncrCommand = {
+    .spec = {.name = "incr",
+             .arguments = "KEY [N]",
+             .summary = "Increment an integer and print the result",
+             .details = "Adds N (default: 1) to the integer stored in KEY, in one atomic step. A key that\n"
+                        "does not exist counts as 0. Write -- before a negative N.\n"
+                        "Exits with code 65 if the value is not an integer.",
+             .options = kKeyOptions,
+             .examples = "id=$(kvctl incr next-id)\n"
+                         "kvctl incr stock -- -3"},
+    .run = run_incr};
 
 }  // namespace tools::kvctl

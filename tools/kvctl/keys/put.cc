@@ -121,38 +121,34 @@ Outcome<ExitCode> run_cas(Context& context) {
 
 }  // namespace
 
-Command put_command() {
-  return {
-      .spec = {.name = "put",
-               .arguments = "KEY [VALUE|-|@FILE]",
-               .summary = "Write a value to a key",
-               .details = "VALUE is stored as given. @FILE stands for the content of FILE, and - for\n"
-                          "standard input, which is also read if VALUE is omitted. Write @@text for a value\n"
-                          "that starts with @, or use --literal.\n"
-                          "\n"
-                          "With one of the --if options, the command is an atomic compare-and-swap: if a\n"
-                          "condition does not hold, nothing is written, the key's current version and\n"
-                          "revisions are printed to standard error, and the exit code is 2.",
-               .options = kPutCommandOptions,
-               .examples = "kvctl put cfg/x v1 --if-absent\n"
-                           "rev=$(kvctl put cfg/x v2 --if-version 1 --print-rev)\n"
-                           "kvctl put done/report 1 --if-absent --ttl 1h\n"
-                           "kvctl put bin/blob @picture.png"},
-      .run = run_put};
-}
+extern const Command kPutCommand = {
+    .spec = {.name = "put",
+             .arguments = "KEY [VALUE|-|@FILE]",
+             .summary = "Write a value to a key",
+             .details = "VALUE is stored as given. @FILE stands for the content of FILE, and - for\n"
+                        "standard input, which is also read if VALUE is omitted. Write @@text for a value\n"
+                        "that starts with @, or use --literal.\n"
+                        "\n"
+                        "With one of the --if options, the command is an atomic compare-and-swap: if a\n"
+                        "condition does not hold, nothing is written, the key's current version and\n"
+                        "revisions are printed to standard error, and the exit code is 2.",
+             .options = kPutCommandOptions,
+             .examples = "kvctl put cfg/x v1 --if-absent\n"
+                         "rev=$(kvctl put cfg/x v2 --if-version 1 --print-rev)\n"
+                         "kvctl put done/report 1 --if-absent --ttl 1h\n"
+                         "kvctl put bin/blob @picture.png"},
+    .run = run_put};
 
-Command cas_command() {
-  return {
-      .spec = {.name = "cas",
-               .arguments = "KEY OLD NEW",
-               .summary = "Compare and swap: replace a value if it is the expected one",
-               .details = "Writes NEW to KEY if the current value is OLD, in one atomic step. Exits with\n"
-                          "code 2 if KEY has another value or does not exist. As for kvctl put, OLD and NEW\n"
-                          "may also be @FILE or -.",
-               .options = kCasOptions,
-               .examples = "kvctl cas leader node1 node2\n"
-                           "kvctl cas cfg/x @old.json @new.json || [ $? -eq 2 ]"},
-      .run = run_cas};
-}
+extern const Command kCasCommand = {
+    .spec = {.name = "cas",
+             .arguments = "KEY OLD NEW",
+             .summary = "Compare and swap: replace a value if it is the expected one",
+             .details = "Writes NEW to KEY if the current value is OLD, in one atomic step. Exits with\n"
+                        "code 2 if KEY has another value or does not exist. As for kvctl put, OLD and NEW\n"
+                        "may also be @FILE or -.",
+             .options = kCasOptions,
+             .examples = "kvctl cas leader node1 node2\n"
+                         "kvctl cas cfg/x @old.json @new.json || [ $? -eq 2 ]"},
+    .run = run_cas};
 
 }  // namespace tools::kvctl

@@ -182,41 +182,36 @@ Outcome<ExitCode> run_du(Context& context) {
 
 }  // namespace
 
-Command ls_command() {
-  return {.spec = {.name = "ls",
-                   .arguments = "[PREFIX]",
-                   .summary = "List keys like the files in a directory",
-                   .details = "Treats keys as paths and lists the names directly below PREFIX. Names of\n"
-                              "directories end with the delimiter. Exits with code 1 if no key was found.",
-                   .options = kTreeOptions,
-                   .examples = "kvctl ls\n"
-                               "kvctl ls app/cfg/\n"
-                               "kvctl ls a. --delim . -w jsonl"},
-          .run = run_ls};
-}
+extern const Command kLsCommand = {
+    .spec = {.name = "ls",
+             .arguments = "[PREFIX]",
+             .summary = "List keys like the files in a directory",
+             .details = "Treats keys as paths and lists the names directly below PREFIX. Names of\n"
+                        "directories end with the delimiter. Exits with code 1 if no key was found.",
+             .options = kTreeOptions,
+             .examples = "kvctl ls\n"
+                         "kvctl ls app/cfg/\n"
+                         "kvctl ls a. --delim . -w jsonl"},
+    .run = run_ls};
 
-Command tree_command() {
-  return {.spec = {.name = "tree",
-                   .arguments = "[PREFIX]",
-                   .summary = "Print keys as a tree of directories",
-                   .details = "Exits with code 1 if no key was found.",
-                   .options = kTreeCommandOptions,
-                   .examples = "kvctl tree app/ --depth 2"},
-          .run = run_tree};
-}
+extern const Command kTreeCommand = {.spec = {.name = "tree",
+                                              .arguments = "[PREFIX]",
+                                              .summary = "Print keys as a tree of directories",
+                                              .details = "Exits with code 1 if no key was found.",
+                                              .options = kTreeCommandOptions,
+                                              .examples = "kvctl tree app/ --depth 2"},
+                                     .run = run_tree};
 
-Command du_command() {
-  return {.spec = {.name = "du",
-                   .arguments = "[PREFIX]",
-                   .summary = "Print the size and number of keys, by directory",
-                   .details =
-                       "Prints for each directory the size of its keys and values in bytes, the number of\n"
-                       "keys, and how often these keys have been written since they were created. Only\n"
-                       "--history includes older revisions. Exits with code 1 if no key was found.",
-                   .options = kDuOptions,
-                   .examples = "kvctl du --depth 1 | sort -n\n"
-                               "kvctl du --history --largest 10 -w table"},
-          .run = run_du};
-}
+extern const Command kDuCommand = {
+    .spec = {.name = "du",
+             .arguments = "[PREFIX]",
+             .summary = "Print the size and number of keys, by directory",
+             .details = "Prints for each directory the size of its keys and values in bytes, the number of\n"
+                        "keys, and how often these keys have been written since they were created. Only\n"
+                        "--history includes older revisions. Exits with code 1 if no key was found.",
+             .options = kDuOptions,
+             .examples = "kvctl du --depth 1 | sort -n\n"
+                         "kvctl du --history --largest 10 -w table"},
+    .run = run_du};
 
 }  // namespace tools::kvctl

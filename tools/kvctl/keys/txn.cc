@@ -49,26 +49,22 @@ Outcome<ExitCode> run_txn(Context& context) {
 
 }  // namespace
 
-Command txn_command() {
-  return {
-      .spec = {.name = "txn",
-               .arguments = "",
-               .summary = "Run a transaction",
-               .details =
-                   "Reads a transaction from standard input and runs it atomically. It has three\n"
-                   "sections, each of which ends with an empty line:\n"
-                   "\n"
-                   "  1. Comparisons, such as version(\"KEY\") = \"3\". The target is version, create,\n"
-                   "     mod, value or lease, and the operator =, !=, < or >.\n"
-                   "  2. Requests to run if all comparisons are true: get, put and del, with their\n"
-                   "     options.\n"
-                   "  3. Requests to run otherwise.\n"
-                   "\n"
-                   "Text in double quotes may contain escapes such as \\n; text in single quotes may\n"
-                   "not.",
-               .options = kTxnOptions,
-               .examples = "printf '%s\\n' 'version(\"a\") = \"0\"' '' 'put a 1' '' 'get a' '' | kvctl txn"},
-      .run = run_txn};
-}
+extern const Command kTxnCommand = {
+    .spec = {.name = "txn",
+             .summary = "Run a transaction",
+             .details = "Reads a transaction from standard input and runs it atomically. It has three\n"
+                        "sections, each of which ends with an empty line:\n"
+                        "\n"
+                        "  1. Comparisons, such as version(\"KEY\") = \"3\". The target is version, create,\n"
+                        "     mod, value or lease, and the operator =, !=, < or >.\n"
+                        "  2. Requests to run if all comparisons are true: get, put and del, with their\n"
+                        "     options.\n"
+                        "  3. Requests to run otherwise.\n"
+                        "\n"
+                        "Text in double quotes may contain escapes such as \\n; text in single quotes may\n"
+                        "not.",
+             .options = kTxnOptions,
+             .examples = "printf '%s\\n' 'version(\"a\") = \"0\"' '' 'put a 1' '' 'get a' '' | kvctl txn"},
+    .run = run_txn};
 
 }  // namespace tools::kvctl

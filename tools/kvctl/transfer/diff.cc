@@ -99,27 +99,25 @@ Outcome<ExitCode> run_diff(Context& context) {
 
 }  // namespace
 
-Command diff_command() {
-  return {.spec = {.name = "diff",
-                   .arguments = "[PREFIX [PREFIX2]]",
-                   .summary = "Compare prefixes, revisions or clusters",
-                   .details =
-                       "Compares the keys below PREFIX with those below PREFIX2, or with the same keys at\n"
-                       "another revision, in another cluster or in a snapshot. Keys are printed without\n"
-                       "the prefix:\n"
-                       "\n"
-                       "  - KEY   exists only on the first side\n"
-                       "  + KEY   exists only on the second side\n"
-                       "  ~ KEY   has different values\n"
-                       "\n"
-                       "Exits with code 1 if there are differences.",
-                   .options = kDiffOptions,
-                   .examples = "kvctl diff app/ --at '5 minutes ago'\n"
-                               "kvctl diff app/ --from-rev 1200 --to-rev 1300\n"
-                               "kvctl diff staging/ production/ --values\n"
-                               "kvctl diff --to-endpoints 10.0.0.9:2379 -w jsonl\n"
-                               "kvctl diff --snapshot backup.kvsnap"},
-          .run = run_diff};
-}
+extern const Command kDiffCommand = {
+    .spec = {.name = "diff",
+             .arguments = "[PREFIX [PREFIX2]]",
+             .summary = "Compare prefixes, revisions or clusters",
+             .details = "Compares the keys below PREFIX with those below PREFIX2, or with the same keys at\n"
+                        "another revision, in another cluster or in a snapshot. Keys are printed without\n"
+                        "the prefix:\n"
+                        "\n"
+                        "  - KEY   exists only on the first side\n"
+                        "  + KEY   exists only on the second side\n"
+                        "  ~ KEY   has different values\n"
+                        "\n"
+                        "Exits with code 1 if there are differences.",
+             .options = kDiffOptions,
+             .examples = "kvctl diff app/ --at '5 minutes ago'\n"
+                         "kvctl diff app/ --from-rev 1200 --to-rev 1300\n"
+                         "kvctl diff staging/ production/ --values\n"
+                         "kvctl diff --to-endpoints 10.0.0.9:2379 -w jsonl\n"
+                         "kvctl diff --snapshot backup.kvsnap"},
+    .run = run_diff};
 
 }  // namespace tools::kvctl

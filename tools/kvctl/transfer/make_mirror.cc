@@ -180,22 +180,20 @@ Outcome<ExitCode> run_make_mirror(Context& context) {
 
 }  // namespace
 
-Command make_mirror_command() {
-  return {.spec = {.name = "make-mirror",
-                   .arguments = "DEST",
-                   .summary = "Copy keys to another cluster and keep them up to date",
-                   .details =
-                       "DEST is a list of endpoints of the other cluster, separated by commas. First copies\n"
-                       "all keys, and then every change, until it is interrupted. Changes of one revision\n"
-                       "are written in one transaction if --max-txn-ops allows it. Leases are not copied,\n"
-                       "and keys that exist only in DEST are not deleted.\n"
-                       "\n"
-                       "At the end, prints the revision from which to resume with --rev.",
-                   .options = kMirrorOptions,
-                   .examples =
-                       "kvctl make-mirror 10.0.0.9:2379\n"
-                       "kvctl make-mirror 10.0.0.9:2379 --prefix cfg/ --dest-prefix copy/cfg/ --rev 1234"},
-          .run = run_make_mirror};
-}
+extern const Command kMakeMirrorCommand = {
+    .spec = {.name = "make-mirror",
+             .arguments = "DEST",
+             .summary = "Copy keys to another cluster and keep them up to date",
+             .details =
+                 "DEST is a list of endpoints of the other cluster, separated by commas. First copies\n"
+                 "all keys, and then every change, until it is interrupted. Changes of one revision\n"
+                 "are written in one transaction if --max-txn-ops allows it. Leases are not copied,\n"
+                 "and keys that exist only in DEST are not deleted.\n"
+                 "\n"
+                 "At the end, prints the revision from which to resume with --rev.",
+             .options = kMirrorOptions,
+             .examples = "kvctl make-mirror 10.0.0.9:2379\n"
+                         "kvctl make-mirror 10.0.0.9:2379 --prefix cfg/ --dest-prefix copy/cfg/ --rev 1234"},
+    .run = run_make_mirror};
 
 }  // namespace tools::kvctl

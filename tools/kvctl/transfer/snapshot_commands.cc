@@ -211,33 +211,30 @@ Outcome<ExitCode> run_snapshot_status(Context& context) {
 
 }  // namespace
 
-Command snapshot_save_command() {
-  return {.spec = {.name = "snapshot save",
-                   .arguments = "FILE",
-                   .summary = "Save a backup of the cluster to a file",
-                   .details =
-                       "The snapshot is consistent, and writes continue while it is taken. It is verified\n"
-                       "while it is received, and FILE is created or replaced only when it is complete.\n"
-                       "If FILE is -, the snapshot is written to standard output.\n"
-                       "\n"
-                       "Use kvsnap to read a snapshot and to restore a cluster from it. Snapshots with\n"
-                       "--format etcd can also be restored with etcd's tools.",
-                   .options = kSaveOptions,
-                   .examples = "kvctl snapshot save backup.snap\n"
-                               "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"
-                               "kvctl snapshot save - | kvsnap verify -"},
-          .run = run_save};
-}
+extern const Command kSnapshotSaveCommand = {
+    .spec = {.name = "snapshot save",
+             .arguments = "FILE",
+             .summary = "Save a backup of the cluster to a file",
+             .details = "The snapshot is consistent, and writes continue while it is taken. It is verified\n"
+                        "while it is received, and FILE is created or replaced only when it is complete.\n"
+                        "If FILE is -, the snapshot is written to standard output.\n"
+                        "\n"
+                        "Use kvsnap to read a snapshot and to restore a cluster from it. Snapshots with\n"
+                        "--format etcd can also be restored with etcd's tools.",
+             .options = kSaveOptions,
+             .examples = "kvctl snapshot save backup.snap\n"
+                         "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"
+                         "kvctl snapshot save - | kvsnap verify -"},
+    .run = run_save};
 
-Command snapshot_status_command() {
-  return {.spec = {.name = "snapshot status",
-                   .arguments = "FILE",
-                   .summary = "Verify a snapshot and print its status",
-                   .details = "Prints its hash, revision, number of keys and size.",
-                   .examples = "kvctl snapshot status backup.snap -w table\n"
-                               "kvsnap restore backup.snap --data-dir /var/lib/kvd"},
-          .run = run_snapshot_status,
-          .offline = true};
-}
+extern const Command kSnapshotStatusCommand = {
+    .spec = {.name = "snapshot status",
+             .arguments = "FILE",
+             .summary = "Verify a snapshot and print its status",
+             .details = "Prints its hash, revision, number of keys and size.",
+             .examples = "kvctl snapshot status backup.snap -w table\n"
+                         "kvsnap restore backup.snap --data-dir /var/lib/kvd"},
+    .run = run_snapshot_status,
+    .offline = true};
 
 }  // namespace tools::kvctl

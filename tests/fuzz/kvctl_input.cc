@@ -4,7 +4,7 @@
 #include "tests/fuzz/target.h"
 #include "tools/kvctl/keys/txn_parser.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/saved_settings.h"
+#include "tools/kvctl/settings.h"
 #include "tools/kvctl/transfer/import_line.h"
 
 namespace fuzz {

@@ -1,4 +1,4 @@
-// The interface of kvctl's commands, and the table of all commands.
+// The interface of kvctl's commands, the table of all commands, and how a command line selects one.
 #pragma once
 
 #include <istream>
@@ -6,8 +6,10 @@
 #include <ostream>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "libkv/client/client.h"
+#include "tools/common/cli/completion.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/cli/password.h"
@@ -78,5 +80,16 @@ struct Command {
 
 /// All commands, in the order of `kvctl help`. They are listed in commands.cc.
 std::span<const Command> commands();
+
+/// Runs the command line `words`, without the name of the program, and returns the exit code.
+int run(std::vector<std::string> words, const Environment& environment, Io& io);
+
+/// Prints the output of `kvctl help` with these arguments: the overview, or the help for a command. Fails
+/// with kExitUsage if there is no such command.
+Outcome<ExitCode> print_help(std::ostream& out, const std::vector<std::string>& arguments);
+
+/// `words` is the command line to complete. Its options and the environment say how to connect to the
+/// cluster.
+CompletionTables completion_tables(std::vector<std::string> words, const Environment& environment);
 
 }  // namespace tools::kvctl

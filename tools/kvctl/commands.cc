@@ -3,7 +3,6 @@
 
 #include "libkv/version/version.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/dispatch.h"
 
 /// All commands in the order of `kvctl help`, with their output formats. The constants are defined in the
 /// source files of the commands.

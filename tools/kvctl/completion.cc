@@ -2,8 +2,7 @@
 #include "libkv/client/pages.h"
 #include "tools/common/cli/option_tables.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/dispatch.h"
-#include "tools/kvctl/saved_settings.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/kvctl/dispatch.h"
+// Finds and runs the command that a command line names.
 
 #include <algorithm>
 #include <array>
@@ -12,7 +12,7 @@
 #include "tools/common/output/escape.h"
 #include "tools/common/output/terminal.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/saved_settings.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 namespace {

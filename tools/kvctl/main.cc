@@ -10,7 +10,7 @@
 #include "tools/common/cli/password.h"
 #include "tools/common/process/signals.h"
 #include "tools/common/process/supervisor.h"
-#include "tools/kvctl/dispatch.h"
+#include "tools/kvctl/command.h"
 
 int main(int argc, char** argv) {
   tools::record_inheritance({argv, argv + argc});

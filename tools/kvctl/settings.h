@@ -1,7 +1,11 @@
-// The options that all commands have: connection, time limits and output.
+// The options that all commands have: connection, time limits and output. Those for the connection can be
+// saved in files, as named contexts; see FILES in kvctl(1).
 #pragma once
 
+#include <istream>
+#include <map>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "tools/common/cli/options.h"
@@ -30,5 +34,20 @@ void use_tls_by_default(std::vector<Endpoint>& endpoints);
 
 /// Reads all settings except for the user name and password.
 Outcome<Settings> read_settings(const ParsedOptions& parsed);
+
+struct SavedSettings {
+  std::string current = "default";  ///< the context to use without --context
+  /// The values of options, by the names of the contexts and of the options.
+  std::map<std::string, std::map<std::string, std::string>> contexts;
+};
+
+/// Parses the content of the file `path`. Relative paths in it start at its directory. Fails with
+/// kExitConfig.
+Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string& path);
+
+/// Parses a command line. Common options that are neither there nor in the environment come from a context.
+Outcome<ParsedOptions> parse_with_saved_settings(std::span<const OptionSpec> own,
+                                                 std::vector<std::string> words,
+                                                 const Environment& environment);
 
 }  // namespace tools::kvctl

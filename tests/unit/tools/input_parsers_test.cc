@@ -10,7 +10,7 @@
 #include "libraft/base/base64.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/saved_settings.h"
+#include "tools/kvctl/settings.h"
 #include "tools/kvctl/transfer/import_line.h"
 
 namespace tools::kvctl {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "tests/unit/tools/fake_etcd.h"
-#include "tools/kvctl/dispatch.h"
+#include "tools/kvctl/command.h"
 
 namespace tools::kvctl {
 

@@ -1,7 +1,7 @@
 // status, endpoint status, endpoint health, endpoint hashkv: the request is sent to each endpoint separately.
 #include <thread>
 
-#include "tools/kvctl/cluster/endpoint_query.h"
+#include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/endpoint_output.h"
 

@@ -1,10 +1,14 @@
-// Finds a member by the name or the ID that is given on the command line.
+// Finds the members and the endpoints that a command line names, and sends a request to each of them.
 #pragma once
 
+#include <functional>
+#include <future>
 #include <string>
+#include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/client.h"
+#include "tools/kvctl/command.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
@@ -18,5 +22,33 @@ Outcome<etcdserverpb::Member> find_member(const etcdserverpb::MemberListResponse
 
 /// Reads the list of members with a linearizable request.
 Result<etcdserverpb::MemberListResponse> current_members(Client& client);
+
+inline constexpr OptionSpec kClusterOption{.name = "cluster",
+                                           .help = "use all members of the cluster instead of --endpoints"};
+
+/// Returns the endpoints of --endpoints or, with --cluster, the client URLs of all members.
+Outcome<std::vector<Endpoint>> endpoints_to_query(Context& context);
+
+/// Returns a client that does not wait for servers that are restarting, to find out which ones respond now.
+Client without_waiting(const Client& client);
+
+/// Sends the request to all endpoints at the same time, so that the timeouts of unresponsive endpoints do not
+/// add up.
+template <class Result>
+std::vector<Result> query_all(const Client& cluster, const std::vector<Endpoint>& endpoints,
+                              std::function<Result(Client&, const Endpoint&)> query) {
+  std::vector<std::future<Result>> pending;
+  pending.reserve(endpoints.size());
+  for (const Endpoint& endpoint : endpoints) {
+    pending.push_back(std::async(std::launch::async, [&cluster, &endpoint, query] {
+      Client client = cluster.at(endpoint);
+      return query(client, endpoint);
+    }));
+  }
+  std::vector<Result> results;
+  results.reserve(endpoints.size());
+  for (auto& result : pending) results.push_back(result.get());
+  return results;
+}
 
 }  // namespace tools::kvctl

@@ -4,7 +4,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/output/units.h"
-#include "tools/kvctl/cluster/endpoint_query.h"
+#include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/output.h"
 

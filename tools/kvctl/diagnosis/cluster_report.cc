@@ -6,7 +6,7 @@
 
 #include "libkv/rpc/http/http_get.h"
 #include "tools/common/output/escape.h"
-#include "tools/kvctl/cluster/endpoint_query.h"
+#include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/keys/history.h"
 
 namespace tools::kvctl {

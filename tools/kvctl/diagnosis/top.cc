@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "tools/kvctl/cluster/endpoint_query.h"
+#include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/top_view.h"
 #include "tools/kvctl/keys/history.h"

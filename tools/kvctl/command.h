@@ -2,7 +2,6 @@
 #pragma once
 
 #include <istream>
-#include <memory>
 #include <ostream>
 #include <span>
 #include <string>

@@ -5,7 +5,6 @@
 #include <iostream>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "tools/common/cli/password.h"
 #include "tools/common/process/signals.h"

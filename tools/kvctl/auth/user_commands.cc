@@ -207,20 +207,16 @@ Outcome<std::string> new_password(Context& context, const std::string& user) {
 Outcome<etcdserverpb::AuthUserAddRequest> new_user_request(Context& context) {
   etcdserverpb::AuthUserAddRequest request;
   const std::string& argument = context.options.arguments()[0];
-  if (context.options.is_on("no-password")) {
+  request.set_name(argument);
+  request.mutable_options()->set_no_password(context.options.is_on("no-password"));
+  if (request.options().no_password()) {
     if (context.options.is_set("new-user-password")) {
       return refuse_usage("--no-password and --new-user-password cannot be used together");
     }
-    request.set_name(argument);
-    request.mutable_options()->set_no_password(true);
     return request;
   }
-  request.mutable_options();
-  if (const std::string given = context.options.text("new-user-password"); !given.empty()) {
-    request.set_name(argument);
-    request.set_password(given);
-    return request;
-  }
+  request.set_password(context.options.text("new-user-password"));
+  if (!request.password().empty()) return request;
   const auto colon = argument.find(':');
   request.set_name(argument.substr(0, colon));
   if (request.name().empty()) return refuse_usage("the name of the user is empty");

@@ -14,7 +14,6 @@
 #include "tools/common/cluster/join_token.h"
 #include "tools/common/output/escape.h"
 #include "tools/common/output/table.h"
-#include "tools/common/output/terminal.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/output.h"

@@ -68,11 +68,10 @@ Outcome<ExitCode> run_defrag(Context& context) {
     Client client = context.client.at(endpoint);
     const auto answer = client.call(etcdserverpb::DefragmentRequest());
     if (answer && !answer->warning().empty()) {
-      const std::string text =
-          "etcd member[" + endpoint.text + "] is only partly defragmented: " + answer->warning();
       if (!first && context.options.is_on("strict"))
         first = Failure{kExitTemporary, "deleted data remains; try again later"};
-      context.io.err << "Warning: " << text << '\n';
+      context.io.err << "Warning: etcd member[" << endpoint.text
+                     << "] is only partly defragmented: " << answer->warning() << '\n';
     } else if (answer) {
       context.io.out << "Finished defragmenting etcd member[" << endpoint.text << "]\n";
     } else {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <utility>
 
 #include "libkv/rpc/http/http_get.h"
 #include "tools/common/output/escape.h"

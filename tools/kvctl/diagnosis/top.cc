@@ -160,8 +160,7 @@ class Observer {
     const ClusterReport before = std::exchange(last_, now).value_or(now);
     std::vector<std::string> lines = top_lines(before, now);
     if (context_.options.is_on("prefixes")) {
-      const auto more = prefix_lines(prefixes(before, now));
-      lines.insert(lines.end(), more.begin(), more.end());
+      std::ranges::copy(prefix_lines(prefixes(before, now)), std::back_inserter(lines));
     }
     if (context_.options.is_set("clients") ? context_.options.is_on("clients") : context_.io.out_is_terminal)
       std::ranges::copy(clients(now), std::back_inserter(lines));

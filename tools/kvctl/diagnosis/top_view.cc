@@ -50,7 +50,10 @@ std::string quantile_text(const DurationCounts& durations, double fraction) {
 }
 
 /// Aligns the first `left` columns to the left and the others to the right. Short rows end early.
-void append_table(std::vector<std::string>& lines, const std::vector<Row>& rows, std::size_t left) {
+/// Returns `lines`, followed by an empty line and the table.
+std::vector<std::string> with_table(std::vector<std::string> lines, const std::vector<Row>& rows,
+                                    std::size_t left) {
+  lines.emplace_back();
   std::vector<std::size_t> widths;
   for (const Row& row : rows) {
     widths.resize(std::max(widths.size(), row.size()));
@@ -66,6 +69,7 @@ void append_table(std::vector<std::string>& lines, const std::vector<Row>& rows,
     }
     line.erase(line.find_last_not_of(' ') + 1);
   }
+  return lines;
 }
 
 /// The values of one member in both reports.
@@ -213,23 +217,18 @@ std::vector<std::string> top_lines(const ClusterReport& before, const ClusterRep
     const std::string text = ", alarm " + etcdserverpb::AlarmType_Name(alarm.alarm());
     if (!summary.contains(text)) summary += text;
   }
-  std::vector<std::string> lines{summary, ""};
   std::vector<Row> members{
       {"MEMBER", "ROLE", "LAG", "REQ/S", "MEAN", "P99", "FSYNC", "SIZE", "CLIENTS", "WATCHES"}};
   for (const MemberReport& member : now.members) members.push_back(member_row(before, member, seconds));
-  append_table(lines, members, 2);
+  const auto lines = with_table({summary}, members, 2);
   std::vector<Row> requests{{"REQUEST", "REQ/S", "ERRORS/S", "MEAN", "P99"}};
   for (const MethodRate& method : method_rates(before, now, seconds)) {
     if (requests.size() <= kRequestsShown) requests.push_back(method_row(before, now, seconds, method));
   }
-  if (requests.size() == 1) return lines;
-  lines.emplace_back();
-  append_table(lines, requests, 1);
-  return lines;
+  return requests.size() == 1 ? lines : with_table(lines, requests, 1);
 }
 
 std::vector<std::string> overview_lines(const ClusterReport& before, const ClusterReport& now) {
-  std::vector<std::string> lines{top_lines(now, now).front(), ""};
   std::vector<Row> rows{{"MEMBER", "ID", "ROLE", "VERSION", "LAG", "SIZE"}};
   for (const MemberReport& member : now.members) {
     Row& row = rows.emplace_back(Row{shortened(member.name(), 23), id_text(member.member.id())});
@@ -246,8 +245,7 @@ std::vector<std::string> overview_lines(const ClusterReport& before, const Clust
         {role_of(member), shortened(version, 18), std::to_string(missing_entries(before, member)),
          format_bytes(static_cast<std::uint64_t>(std::max<std::int64_t>(0, member.status->dbsize())))});
   }
-  append_table(lines, rows, 4);
-  return lines;
+  return with_table({top_lines(now, now).front()}, rows, 4);
 }
 
 std::vector<std::string> client_lines(const std::vector<kvd::RecentLoadResponse>& members) {
@@ -278,22 +276,15 @@ std::vector<std::string> client_lines(const std::vector<kvd::RecentLoadResponse>
                            duration_text(rates.busy / rates.requests)});
     rows.push_back(std::move(row));
   }
-  std::vector<std::string> lines{""};
-  append_table(lines, rows, 4);
-  return lines;
+  return with_table({}, rows, 4);
 }
 
 std::vector<std::string> prefix_lines(const Outcome<std::vector<PrefixShare>>& prefixes) {
-  std::vector<std::string> lines{""};
-  if (!prefixes) {
-    lines.push_back("PREFIX: " + prefixes.error().text);
-    return lines;
-  }
+  if (!prefixes) return {"", "PREFIX: " + prefixes.error().text};
   std::vector<Row> rows{{"PREFIX", "WRITES"}};
   for (const auto& [prefix, share] : *prefixes)
     rows.push_back({quote(prefix), format_fixed(share * 100, 0) + "%"});
-  append_table(lines, rows, 1);
-  return lines;
+  return with_table({}, rows, 1);
 }
 
 }  // namespace tools::kvctl

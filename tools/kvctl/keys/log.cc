@@ -2,7 +2,6 @@
 #include "libraft/base/utf8.h"
 #include "tools/common/keys/kubernetes.h"
 #include "tools/common/output/escape.h"
-#include "tools/common/output/json_writer.h"
 #include "tools/common/output/terminal.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvctl/command.h"

@@ -3,7 +3,6 @@
 #include "libraft/base/text.h"
 #include "tools/common/output/escape.h"
 #include "tools/common/output/table.h"
-#include "tools/common/output/terminal.h"
 #include "tools/common/output/units.h"
 #include "tools/kvctl/output/output.h"
 

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "tools/common/cli/outcome.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {

@@ -22,13 +22,6 @@ TxnRequest create_request(const std::vector<const ImportLine*>& lines) {
   return std::move(txn.request);
 }
 
-void add_counts(ImportCounts& sum, const ImportCounts& more) {
-  sum.written += more.written;
-  sum.unchanged += more.unchanged;
-  sum.skipped += more.skipped;
-  if (sum.first_skipped.empty()) sum.first_skipped = more.first_skipped;
-}
-
 /// Counts the lines whose keys exist, and removes them from `lines`.
 void remove_existing(const TxnResponse& response, std::vector<const ImportLine*>& lines,
                      ImportCounts& counts) {
@@ -139,7 +132,10 @@ Outcome<void> Importer::send(std::span<const ImportLine> part) {
   }
   TRY_ASSIGN(const ImportCounts more, std::move(written));
   const std::lock_guard lock(mutex_);
-  add_counts(counts_, more);
+  counts_.written += more.written;
+  counts_.unchanged += more.unchanged;
+  counts_.skipped += more.skipped;
+  if (counts_.first_skipped.empty()) counts_.first_skipped = more.first_skipped;
   return {};
 }
 

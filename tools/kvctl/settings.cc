@@ -5,6 +5,7 @@
 #include <boost/algorithm/string/trim.hpp>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 
 #include "libraft/base/text.h"
 #include "tools/common/cli/option_tables.h"

@@ -34,7 +34,7 @@ Outcome<PastState> find_state(Client& client, const std::string& text, bool seri
     return refuse(kExitProtocol, "only kvd can find the state of a certain time; with this server, " +
                                      advice + " (" + found.error().text + ")");
   }
-  if (!found) return refuse(std::move(found.error()));
+  if (!found) return refuse(found.error());
   const std::string wanted = "the state of " + format_timestamp(time);
   const std::string next = format_timestamp(static_cast<std::uint64_t>(found->next_time()));
   if (found->next_time() > static_cast<std::int64_t>(now) + kNormalClockDifference) {

@@ -33,8 +33,9 @@ Outcome<std::string> read_stream(std::istream& in, const std::string& where) {
   return refuse(kExitIo, where + ": cannot be read");
 }
 
-/// Returns standard input for "-", the content of a file for "@FILE", the text "@X" for "@@X", and otherwise
-/// the argument itself. All bytes are preserved. Fails with kExitNoInput, kExitIo or kExitLimit.
+/// Returns standard input for "-", the content of a file for "@FILE", the text "@X" for "@@X", and otherwise,
+/// or with --literal, the argument itself. All bytes are preserved. Fails with kExitNoInput, kExitIo or
+/// kExitLimit.
 Outcome<std::string> read_value(const Context& context, const std::string& argument) {
   if (context.options.is_on("literal")) return argument;
   if (argument == "-") return read_stream(context.io.in, "standard input");

@@ -1,9 +1,8 @@
-#include "tools/kvctl/completion.h"
-
+// Shell completion for kvctl, including keys and member names from the cluster.
 #include "libkv/client/pages.h"
 #include "tools/common/cli/option_tables.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/saved_settings.h"
+#include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
 namespace {
@@ -77,16 +76,15 @@ Outcome<ExitCode> run_completion(Context& context) {
 
 }  // namespace
 
-Command completion_command() {
-  return {.spec = {.name = "completion",
-                   .arguments = "bash|zsh|fish",
-                   .summary = "Print the script that completes kvctl's command lines in a shell.",
-                   .details = "The Debian package installs it. Keys and members come from the cluster.",
-                   .examples = "source <(kvctl completion bash)\n"
-                               "kvctl completion fish | source"},
-          .run = run_completion,
-          .offline = true};
-}
+extern const Command kCompletionCommand = {
+    .spec = {.name = "completion",
+             .arguments = "bash|zsh|fish",
+             .summary = "Print the script that completes kvctl's command lines in a shell.",
+             .details = "The Debian package installs it. Keys and members come from the cluster.",
+             .examples = "source <(kvctl completion bash)\n"
+                         "kvctl completion fish | source"},
+    .run = run_completion,
+    .offline = true};
 
 CompletionTables completion_tables(std::vector<std::string> words, const Environment& environment) {
   CompletionTables tables{.commands = {}, .common = common_options()};

@@ -5,12 +5,11 @@
 #include <iostream>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "tools/common/cli/password.h"
 #include "tools/common/process/signals.h"
 #include "tools/common/process/supervisor.h"
-#include "tools/kvctl/dispatch.h"
+#include "tools/kvctl/command.h"
 
 int main(int argc, char** argv) {
   tools::record_inheritance({argv, argv + argc});

@@ -295,8 +295,7 @@ Outcome<ExitCode> run_create(Context& context) {
   for (const Identity& identity : identities) {
     const bool exists = fs::exists(identity.directory, error);
     if (!exists) TRY(create_identity(identity, endpoints, std::chrono::days(days), authority));
-    if (auto* notices = context.notices())
-      *notices << (exists ? "kept " : "created ") << printable(identity.directory.string()) << '\n';
+    context.notify((exists ? "kept " : "created ") + printable(identity.directory.string()));
   }
   if (!steps.empty()) context.io.out << "To set up the machines, run:\n" << steps;
   if (is_new_cluster) print_client_steps(context.io.out, directory, endpoints);
@@ -305,21 +304,20 @@ Outcome<ExitCode> run_create(Context& context) {
 
 }  // namespace
 
-Command cert_create_command() {
-  return {.spec = {.name = "cert create",
-                   .summary = "Create certificates for the members and the clients of a cluster",
-                   .details =
-                       "Creates an authority, and for each member a directory with its certificate, its key\n"
-                       "and a configuration file for kvd. The directory client is for kvctl. Prints the\n"
-                       "commands that set up the machines.\n"
-                       "\n"
-                       "If DIR has an authority already, only what is missing is created: for members that\n"
-                       "join, for users, or for a member whose directory was moved away to renew it.",
-                   .options = kCreateOptions,
-                   .examples = "kvctl cert create \\\n"
-                               "  --initial-cluster n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"},
-          .run = run_create,
-          .offline = true};
-}
+extern const Command kCertCreateCommand = {
+    .spec = {.name = "cert create",
+             .summary = "Create certificates for the members and the clients of a cluster",
+             .details =
+                 "Creates an authority, and for each member a directory with its certificate, its key\n"
+                 "and a configuration file for kvd. The directory client is for kvctl. Prints the\n"
+                 "commands that set up the machines.\n"
+                 "\n"
+                 "If DIR has an authority already, only what is missing is created: for members that\n"
+                 "join, for users, or for a member whose directory was moved away to renew it.",
+             .options = kCreateOptions,
+             .examples = "kvctl cert create \\\n"
+                         "  --initial-cluster n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"},
+    .run = run_create,
+    .offline = true};
 
 }  // namespace tools::kvctl

@@ -1,15 +1,155 @@
-// user add, delete, get, list, passwd, grant-role and revoke-role.
+// The commands for users and their roles, with output in the formats of etcdctl.
 #include <array>
+#include <string>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "libraft/base/text.h"
 #include "tools/common/cli/password.h"
 #include "tools/common/files/line_reader.h"
+#include "tools/common/output/escape.h"
+#include "tools/common/output/terminal.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/output/auth_output.h"
+#include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
+
+constexpr std::string_view kRootRole = "root";
+
+std::string permission_text(std::ostream& out, const authpb::Permission& permission) {
+  const std::string& key = permission.key();
+  const std::string& end = permission.range_end();
+  if (end.empty()) return "\t" + name_for(out, key) + "\n";
+  std::string text = "\t[" + name_for(out, key) + ", ";
+  text += end == std::string(1, '\0') ? "<open ended>" : name_for(out, end) + ")";
+  if (!key.empty() && prefix_range(key).range_end == end) text += " (prefix " + name_for(out, key) + ")";
+  return text + "\n";
+}
+
+bool allows(const authpb::Permission& permission, authpb::Permission::Type type) {
+  return permission.permtype() == type || permission.permtype() == authpb::Permission::READWRITE;
+}
+
+/// The permissions of a role in the simple format, to be written to `out`.
+std::string role_text(std::ostream& out, const std::string& role,
+                      const etcdserverpb::AuthRoleGetResponse& response) {
+  std::string text = "Role " + name_for(out, role) + "\n";
+  // The role root has all permissions, even if none were granted to it.
+  const bool everything = role == kRootRole && response.perm().empty();
+  for (const auto& [title, type] : {std::pair("KV Read:\n", authpb::Permission::READ),
+                                    std::pair("KV Write:\n", authpb::Permission::WRITE)}) {
+    text += title;
+    if (everything) text += "\t[, <open ended>\n";
+    for (const auto& permission : response.perm()) {
+      if (allows(permission, type)) text += permission_text(out, permission);
+    }
+  }
+  return text;
+}
+
+/// Reads a role, and prints it after `separator`.
+Outcome<ExitCode> show_role(Context& context, const std::string& role, std::string_view separator) {
+  etcdserverpb::AuthRoleGetRequest request;
+  request.set_role(role);
+  TRY_ASSIGN(const auto response, context.client.call(request));
+  context.io.out << separator;
+  std::string fields;
+  for (const auto& permission : response.perm()) {
+    fields += "\"PermType\" :  " + authpb::Permission::Type_Name(permission.permtype()) +
+              "\n\"Key\" : " + quote(permission.key()) + "\n\"RangeEnd\" : " + quote(permission.range_end()) +
+              "\n";
+  }
+  show_response(context, response, role_text(context.io.out, role, response), fields);
+  return kExitOk;
+}
+
+/// Returns a line of the format fields with all `names`.
+std::string names_field(const std::string& name,
+                        const google::protobuf::RepeatedPtrField<std::string>& names) {
+  std::string text = "\"" + name + "\" :";
+  for (const std::string& one : names) text += " " + quote(one);
+  return text + "\n";
+}
+
+/// Prints a list of users or roles. In the simple format, each has its own line.
+Outcome<ExitCode> show_names(Context& context, const auto& response, const std::string& field,
+                             const google::protobuf::RepeatedPtrField<std::string>& names) {
+  std::string text;
+  for (const std::string& name : names) text += name_for(context.io.out, name) + "\n";
+  show_response(context, response, text, names_field(field, names));
+  return kExitOk;
+}
+
+constexpr std::array kPermissionOptions = {
+    OptionSpec{.name = "prefix", .help = "all keys that start with KEY"},
+    OptionSpec{.name = "from-key", .help = "all keys greater than or equal to KEY"},
+};
+
+/// Returns the range for the arguments from index `first` on. As with etcdctl, an empty KEY with --prefix or
+/// --from-key means all keys.
+Outcome<KeyRange> permission_range(const ParsedOptions& options, std::ptrdiff_t first) {
+  const std::vector<std::string>& arguments = options.arguments();
+  TRY_ASSIGN(KeyRange range, key_range(options, {arguments.begin() + first, arguments.end()}));
+  if (range.key.empty()) range.key = std::string(1, '\0');
+  return range;
+}
+
+Outcome<authpb::Permission::Type> permission_type(const std::string& word) {
+  authpb::Permission::Type type{};
+  if (authpb::Permission::Type_Parse(raft::upper_case(word), &type)) return type;
+  return refuse_usage("invalid permission type: " + word + "; it must be read, write or readwrite");
+}
+
+Outcome<ExitCode> run_role_add(Context& context) {
+  etcdserverpb::AuthRoleAddRequest request;
+  request.set_name(context.options.arguments()[0]);
+  return call_and_show(context, request, "Role " + request.name() + " created\n");
+}
+
+Outcome<ExitCode> run_role_delete(Context& context) {
+  etcdserverpb::AuthRoleDeleteRequest request;
+  request.set_role(context.options.arguments()[0]);
+  return call_and_show(context, request, "Role " + request.role() + " deleted\n");
+}
+
+Outcome<ExitCode> run_role_get(Context& context) {
+  return show_role(context, context.options.arguments()[0], "");
+}
+
+Outcome<ExitCode> run_role_list(Context& context) {
+  TRY_ASSIGN(const auto response, context.client.call(etcdserverpb::AuthRoleListRequest()));
+  return show_names(context, response, "Roles", response.roles());
+}
+
+Outcome<ExitCode> run_grant_permission(Context& context) {
+  etcdserverpb::AuthRoleGrantPermissionRequest request;
+  request.set_name(context.options.arguments()[0]);
+  TRY_ASSIGN(const auto type, permission_type(context.options.arguments()[1]));
+  TRY_ASSIGN(KeyRange range, permission_range(context.options, 2));
+  request.mutable_perm()->set_permtype(type);
+  request.mutable_perm()->set_key(std::move(range.key));
+  request.mutable_perm()->set_range_end(std::move(range.range_end));
+  return call_and_show(context, request, "Role " + request.name() + " updated\n");
+}
+
+/// `key` is the argument as given. It is empty if the range starts with the first key.
+std::string revoked_text(const std::string& key, const KeyRange& range) {
+  if (range.range_end.empty()) return "key " + key;
+  const bool open = range.range_end == std::string(1, '\0');
+  return "range [" + key + ", " + (open ? "<open ended>" : range.range_end + ")");
+}
+
+Outcome<ExitCode> run_revoke_permission(Context& context) {
+  etcdserverpb::AuthRoleRevokePermissionRequest request;
+  request.set_role(context.options.arguments()[0]);
+  TRY_ASSIGN(const KeyRange range, permission_range(context.options, 1));
+  request.set_key(range.key);
+  request.set_range_end(range.range_end);
+  return call_and_show(context, request,
+                       "Permission of " + revoked_text(context.options.arguments()[1], range) +
+                           " is revoked from role " + request.role() + "\n");
+}
 
 constexpr OptionSpec kInteractive{.name = "interactive",
                                   .help = "prompt for the password; =false reads it from standard input",
@@ -67,20 +207,16 @@ Outcome<std::string> new_password(Context& context, const std::string& user) {
 Outcome<etcdserverpb::AuthUserAddRequest> new_user_request(Context& context) {
   etcdserverpb::AuthUserAddRequest request;
   const std::string& argument = context.options.arguments()[0];
-  if (context.options.is_on("no-password")) {
+  request.set_name(argument);
+  request.mutable_options()->set_no_password(context.options.is_on("no-password"));
+  if (request.options().no_password()) {
     if (context.options.is_set("new-user-password")) {
       return refuse_usage("--no-password and --new-user-password cannot be used together");
     }
-    request.set_name(argument);
-    request.mutable_options()->set_no_password(true);
     return request;
   }
-  request.mutable_options();
-  if (const std::string given = context.options.text("new-user-password"); !given.empty()) {
-    request.set_name(argument);
-    request.set_password(given);
-    return request;
-  }
+  request.set_password(context.options.text("new-user-password"));
+  if (!request.password().empty()) return request;
   const auto colon = argument.find(':');
   request.set_name(argument.substr(0, colon));
   if (request.name().empty()) return refuse_usage("the name of the user is empty");
@@ -104,25 +240,16 @@ Outcome<ExitCode> run_user_delete(Context& context) {
   return call_and_show(context, request, "User " + request.name() + " deleted\n");
 }
 
-/// Like etcdctl, prints the name, and then each role after an empty line, whatever the output format.
-Outcome<ExitCode> show_details(Context& context, const std::string& user,
-                               const etcdserverpb::AuthUserGetResponse& response) {
-  context.io.out << "User: " << name_for(context.io.out, user) << '\n';
-  for (const std::string& role : response.roles()) {
-    etcdserverpb::AuthRoleGetRequest request;
-    request.set_role(role);
-    TRY_ASSIGN(const auto details, context.client.call(request));
-    context.io.out << '\n';
-    show_role(context, role, details);
-  }
-  return kExitOk;
-}
-
 Outcome<ExitCode> run_user_get(Context& context) {
   etcdserverpb::AuthUserGetRequest request;
   request.set_name(context.options.arguments()[0]);
   TRY_ASSIGN(const auto response, context.client.call(request));
-  if (context.options.is_on("detail")) return show_details(context, request.name(), response);
+  if (context.options.is_on("detail")) {
+    // Like etcdctl, prints the name, and then each role after an empty line, whatever the output format.
+    context.io.out << "User: " << name_for(context.io.out, request.name()) << '\n';
+    for (const std::string& role : response.roles()) TRY(show_role(context, role, "\n"));
+    return kExitOk;
+  }
   std::string roles;
   for (const std::string& role : response.roles()) roles += " " + name_for(context.io.out, role);
   show_response(context, response, "User: " + request.name() + "\nRoles:" + roles + "\n",
@@ -132,9 +259,7 @@ Outcome<ExitCode> run_user_get(Context& context) {
 
 Outcome<ExitCode> run_user_list(Context& context) {
   TRY_ASSIGN(const auto response, context.client.call(etcdserverpb::AuthUserListRequest()));
-  show_response(context, response, names_text(context.io.out, response.users()),
-                names_field("Users", response.users()));
-  return kExitOk;
+  return show_names(context, response, "Users", response.users());
 }
 
 Outcome<ExitCode> run_user_passwd(Context& context) {
@@ -162,65 +287,93 @@ Outcome<ExitCode> run_revoke_role(Context& context) {
 
 }  // namespace
 
-Command user_add_command() {
-  return {.spec = {.name = "user add",
-                   .arguments = "NAME[:PASSWORD]",
-                   .summary = "Add a user",
-                   .details =
-                       "Prompts for the password, unless it is given. A new user has no permissions until\n"
-                       "it is granted a role.",
-                   .options = kUserAddOptions,
-                   .examples = "kvctl user add alice\n"
-                               "kvctl user add alice --interactive=false < password\n"
-                               "kvctl user add machine --no-password"},
-          .run = run_user_add};
-}
+extern const Command kRoleAddCommand = {.spec = {.name = "role add",
+                                                 .arguments = "ROLE",
+                                                 .summary = "Add a role",
+                                                 .examples = "kvctl role add deploy"},
+                                        .run = run_role_add};
 
-Command user_delete_command() {
-  return {.spec = {.name = "user delete",
-                   .arguments = "NAME",
-                   .summary = "Delete a user",
-                   .examples = "kvctl user delete alice"},
-          .run = run_user_delete};
-}
+extern const Command kRoleDeleteCommand = {.spec = {.name = "role delete",
+                                                    .arguments = "ROLE",
+                                                    .summary = "Delete a role, and revoke it from all users",
+                                                    .examples = "kvctl role delete deploy"},
+                                           .run = run_role_delete};
 
-Command user_get_command() {
-  return {.spec = {.name = "user get",
-                   .arguments = "NAME",
-                   .summary = "Print the roles of a user",
-                   .options = kUserGetOptions,
-                   .examples = "kvctl user get alice --detail"},
-          .run = run_user_get};
-}
+extern const Command kRoleGetCommand = {.spec = {.name = "role get",
+                                                 .arguments = "ROLE",
+                                                 .summary = "Print the permissions of a role",
+                                                 .examples = "kvctl role get deploy"},
+                                        .run = run_role_get};
 
-Command user_list_command() {
-  return {.spec = {.name = "user list", .summary = "List all users", .examples = "kvctl user list"},
-          .run = run_user_list};
-}
+extern const Command kRoleListCommand = {
+    .spec = {.name = "role list", .summary = "List all roles", .examples = "kvctl role list"},
+    .run = run_role_list};
 
-Command user_passwd_command() {
-  return {.spec = {.name = "user passwd",
-                   .arguments = "NAME",
-                   .summary = "Change the password of a user",
-                   .options = kPasswdOptions,
-                   .examples = "kvctl user passwd alice"},
-          .run = run_user_passwd};
-}
+extern const Command kRoleGrantPermissionCommand = {
+    .spec = {.name = "role grant-permission",
+             .arguments = "ROLE read|write|readwrite KEY [RANGE_END]",
+             .summary = "Grant permission to a role to read or write keys",
+             .details = "With RANGE_END, the permission covers the keys from KEY up to, but not including,\n"
+                        "RANGE_END. It replaces an earlier permission for the same keys.",
+             .options = kPermissionOptions,
+             .examples = "kvctl role grant-permission deploy readwrite app/ --prefix"},
+    .run = run_grant_permission};
 
-Command user_grant_role_command() {
-  return {.spec = {.name = "user grant-role",
-                   .arguments = "NAME ROLE",
-                   .summary = "Grant a role to a user",
-                   .examples = "kvctl user grant-role alice deploy"},
-          .run = run_grant_role};
-}
+extern const Command kRoleRevokePermissionCommand = {
+    .spec = {.name = "role revoke-permission",
+             .arguments = "ROLE KEY [RANGE_END]",
+             .summary = "Revoke a permission from a role",
+             .details = "KEY, RANGE_END and options must be those of the permission that was granted.",
+             .options = kPermissionOptions,
+             .examples = "kvctl role revoke-permission deploy app/ --prefix"},
+    .run = run_revoke_permission};
 
-Command user_revoke_role_command() {
-  return {.spec = {.name = "user revoke-role",
-                   .arguments = "NAME ROLE",
-                   .summary = "Revoke a role from a user",
-                   .examples = "kvctl user revoke-role alice deploy"},
-          .run = run_revoke_role};
-}
+extern const Command kUserAddCommand = {
+    .spec = {.name = "user add",
+             .arguments = "NAME[:PASSWORD]",
+             .summary = "Add a user",
+             .details = "Prompts for the password, unless it is given. A new user has no permissions until\n"
+                        "it is granted a role.",
+             .options = kUserAddOptions,
+             .examples = "kvctl user add alice\n"
+                         "kvctl user add alice --interactive=false < password\n"
+                         "kvctl user add machine --no-password"},
+    .run = run_user_add};
+
+extern const Command kUserDeleteCommand = {.spec = {.name = "user delete",
+                                                    .arguments = "NAME",
+                                                    .summary = "Delete a user",
+                                                    .examples = "kvctl user delete alice"},
+                                           .run = run_user_delete};
+
+extern const Command kUserGetCommand = {.spec = {.name = "user get",
+                                                 .arguments = "NAME",
+                                                 .summary = "Print the roles of a user",
+                                                 .options = kUserGetOptions,
+                                                 .examples = "kvctl user get alice --detail"},
+                                        .run = run_user_get};
+
+extern const Command kUserListCommand = {
+    .spec = {.name = "user list", .summary = "List all users", .examples = "kvctl user list"},
+    .run = run_user_list};
+
+extern const Command kUserPasswdCommand = {.spec = {.name = "user passwd",
+                                                    .arguments = "NAME",
+                                                    .summary = "Change the password of a user",
+                                                    .options = kPasswdOptions,
+                                                    .examples = "kvctl user passwd alice"},
+                                           .run = run_user_passwd};
+
+extern const Command kUserGrantRoleCommand = {.spec = {.name = "user grant-role",
+                                                       .arguments = "NAME ROLE",
+                                                       .summary = "Grant a role to a user",
+                                                       .examples = "kvctl user grant-role alice deploy"},
+                                              .run = run_grant_role};
+
+extern const Command kUserRevokeRoleCommand = {.spec = {.name = "user revoke-role",
+                                                        .arguments = "NAME ROLE",
+                                                        .summary = "Revoke a role from a user",
+                                                        .examples = "kvctl user revoke-role alice deploy"},
+                                               .run = run_revoke_role};
 
 }  // namespace tools::kvctl

@@ -1,18 +1,35 @@
 // status, endpoint status, endpoint health, endpoint hashkv: the request is sent to each endpoint separately.
 #include <thread>
 
-#include "tools/kvctl/cluster/endpoint_query.h"
+#include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/endpoint_output.h"
 
 namespace tools::kvctl {
 namespace {
 
-using etcdserverpb::HashKVResponse;
-using etcdserverpb::StatusResponse;
-
-Outcome<StatusResponse> query_status(Client& client, const Endpoint&) {
-  return outcome_of(client.call(etcdserverpb::StatusRequest()));
+/// Sends the request to all endpoints and prints the responses. For each endpoint that fails, prints "Failed
+/// to get the `what` of endpoint ..." to standard error. Returns kExitNo if some of the endpoints fail, and
+/// the exit code of the first failure if all of them do.
+template <class Item, class Request>
+Outcome<ExitCode> query_and_print(Context& context, std::string_view what, const Request& request) {
+  TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
+  const auto query = [&request](Client& client, const Endpoint&) { return outcome_of(client.call(request)); };
+  const auto results = query_all<Outcome<ResponseTo<Request>>>(context.client, endpoints, query);
+  std::vector<Item> successful;
+  ExitCode first_failure = kExitOk;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    if (results[i]) {
+      successful.push_back({endpoints[i].text, *results[i]});
+      continue;
+    }
+    if (first_failure == kExitOk) first_failure = results[i].error().exit;
+    context.io.err << "Failed to get the " << what << " of endpoint " << endpoints[i].text << " ("
+                   << results[i].error().text << ")\n";
+  }
+  print(context.io.out, style_of(context.settings), successful);
+  if (successful.size() == endpoints.size()) return kExitOk;
+  return successful.empty() ? first_failure : kExitNo;
 }
 
 /// Returns why the endpoint is not healthy, or an empty string if it is. As for etcdctl, an endpoint is
@@ -36,7 +53,7 @@ EndpointHealth query_health(Client& client, const Endpoint& endpoint) {
 }
 
 Outcome<ExitCode> print_endpoint_status(Context& context) {
-  return query_and_print<EndpointStatus, StatusResponse>(context, "status", query_status);
+  return query_and_print<EndpointStatus>(context, "status", etcdserverpb::StatusRequest());
 }
 
 /// Prints the status once, or repeatedly with --watch. The last status then determines the exit code.
@@ -67,25 +84,24 @@ Outcome<ExitCode> run_health(Context& context) {
 Outcome<ExitCode> run_hashkv(Context& context) {
   etcdserverpb::HashKVRequest request;
   request.set_revision(context.options.number("rev"));
-  return query_and_print<EndpointHash, HashKVResponse>(
-      context, "hash",
-      [&request](Client& client, const Endpoint&) { return outcome_of(client.call(request)); });
+  return query_and_print<EndpointHash>(context, "hash", request);
 }
 
-constexpr auto kHashOptions =
-    concat(kEndpointOptions, std::array{
-                                 OptionSpec{.name = "rev",
-                                            .kind = ValueKind::kNumber,
-                                            .placeholder = "N",
-                                            .help = "hash the history up to revision N (0: latest)",
-                                            .default_value = "0"},
-                             });
+constexpr std::array kHealthOptions = {kClusterOption};
+constexpr std::array kHashOptions = {
+    kClusterOption,
+    OptionSpec{.name = "rev",
+               .kind = ValueKind::kNumber,
+               .placeholder = "N",
+               .help = "hash the history up to revision N (0: latest)",
+               .default_value = "0"},
+};
 
-constexpr auto kStatusOptions =
-    concat(kEndpointOptions, std::array{
-                                 duration_option("watch", "print the status again every TIME"),
-                                 count_option("times", "N", "with --watch: exit after N times (0: never)"),
-                             });
+constexpr std::array kStatusOptions = {
+    kClusterOption,
+    duration_option("watch", "print the status again every TIME"),
+    count_option("times", "N", "with --watch: exit after N times (0: never)"),
+};
 
 constexpr CommandSpec status_spec(std::string_view name, std::string_view examples) {
   return {.name = name,
@@ -102,37 +118,31 @@ constexpr CommandSpec status_spec(std::string_view name, std::string_view exampl
 
 }  // namespace
 
-Command status_command() {
-  return {.spec = status_spec("status", "kvctl status -w table --cluster"), .run = run_endpoint_status};
-}
+extern const Command kStatusCommand = {.spec = status_spec("status", "kvctl status -w table --cluster"),
+                                       .run = run_endpoint_status};
 
-Command endpoint_status_command() {
-  return {.spec = status_spec("endpoint status", "kvctl endpoint status --endpoints a:2379,b:2379 -w table"),
-          .run = run_endpoint_status};
-}
+extern const Command kEndpointStatusCommand = {
+    .spec = status_spec("endpoint status", "kvctl endpoint status --endpoints a:2379,b:2379 -w table"),
+    .run = run_endpoint_status};
 
-Command endpoint_health_command() {
-  return {
-      .spec = {.name = "endpoint health",
-               .summary = "Check the health of each endpoint",
-               .details = "An endpoint is healthy if it serves a linearizable read and no alarm is active.\n"
-                          "Exits with code 1 if an endpoint is not healthy.",
-               .options = kEndpointOptions,
-               .examples = "kvctl endpoint health --cluster"},
-      .run = run_health};
-}
+extern const Command kEndpointHealthCommand = {
+    .spec = {.name = "endpoint health",
+             .summary = "Check the health of each endpoint",
+             .details = "An endpoint is healthy if it serves a linearizable read and no alarm is active.\n"
+                        "Exits with code 1 if an endpoint is not healthy.",
+             .options = kHealthOptions,
+             .examples = "kvctl endpoint health --cluster"},
+    .run = run_health};
 
-Command endpoint_hashkv_command() {
-  return {.spec = {.name = "endpoint hashkv",
-                   .summary = "Print a hash of the data of each endpoint",
-                   .details =
-                       "Members that have the same data print the same hash for the same revision.\n"
-                       "\n"
-                       "Exits with code 1 if some endpoints do not respond. If none does, the exit code is\n"
-                       "that of the failed request, such as 69.",
-                   .options = kHashOptions,
-                   .examples = "kvctl endpoint hashkv --cluster --rev 1000"},
-          .run = run_hashkv};
-}
+extern const Command kEndpointHashkvCommand = {
+    .spec = {.name = "endpoint hashkv",
+             .summary = "Print a hash of the data of each endpoint",
+             .details = "Members that have the same data print the same hash for the same revision.\n"
+                        "\n"
+                        "Exits with code 1 if some endpoints do not respond. If none does, the exit code is\n"
+                        "that of the failed request, such as 69.",
+             .options = kHashOptions,
+             .examples = "kvctl endpoint hashkv --cluster --rev 1000"},
+    .run = run_hashkv};
 
 }  // namespace tools::kvctl

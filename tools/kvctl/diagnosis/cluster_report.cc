@@ -2,11 +2,10 @@
 
 #include <algorithm>
 #include <map>
-#include <utility>
 
 #include "libkv/rpc/http/http_get.h"
 #include "tools/common/output/escape.h"
-#include "tools/kvctl/cluster/endpoint_query.h"
+#include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/keys/history.h"
 
 namespace tools::kvctl {
@@ -43,10 +42,6 @@ EndpointReport read_endpoint(Client& client, const Endpoint& endpoint) {
     report.clock = ClockOffset{.min = (date - received).count(), .max = (date - sent).count() + 1};
   }
   return report;
-}
-
-bool same_address(const Endpoint& a, const Endpoint& b) {
-  return a.host == b.host && a.port == b.port && a.unix_path == b.unix_path;
 }
 
 /// Returns `all` and the client URLs of all members, without duplicates. URLs that kvctl cannot use are

@@ -2,13 +2,10 @@
 #include "libraft/base/utf8.h"
 #include "tools/common/keys/kubernetes.h"
 #include "tools/common/output/escape.h"
-#include "tools/common/output/json_writer.h"
 #include "tools/common/output/terminal.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
-#include "tools/kvctl/keys/past_state.h"
-#include "tools/kvctl/keys/request_options.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
 
@@ -117,24 +114,23 @@ Outcome<ExitCode> run_log(Context& context) {
     request.set_revision(kv.mod_revision() - 1);
   }
   context.io.out.flush();
-  if (context.notices() != nullptr && !notice.empty()) *context.notices() << notice << '\n';
+  if (!notice.empty()) context.notify(notice);
   return exit;
 }
 
 }  // namespace
 
-Command log_command() {
-  return {.spec = {.name = "log",
-                   .arguments = "KEY",
-                   .summary = "Print the history of a key",
-                   .details =
-                       "Prints all versions of KEY since it was created, newest first, as far back as the\n"
-                       "history has not been compacted. --all is the default on a terminal, and if KEY does\n"
-                       "not exist. The exit code is 1 in that case. kvwal grep shows who has made a change.",
-                   .options = kLogOptions,
-                   .examples = "kvctl log cfg/x --limit 5\n"
-                               "kvctl log cfg/x -w jsonl | jq -r .value"},
-          .run = run_log};
-}
+extern const Command kLogCommand = {
+    .spec = {.name = "log",
+             .arguments = "KEY",
+             .summary = "Print the history of a key",
+             .details =
+                 "Prints all versions of KEY since it was created, newest first, as far back as the\n"
+                 "history has not been compacted. --all is the default on a terminal, and if KEY does\n"
+                 "not exist. The exit code is 1 in that case. kvwal grep shows who has made a change.",
+             .options = kLogOptions,
+             .examples = "kvctl log cfg/x --limit 5\n"
+                         "kvctl log cfg/x -w jsonl | jq -r .value"},
+    .run = run_log};
 
 }  // namespace tools::kvctl

@@ -1,13 +1,11 @@
 // make-mirror: copies all keys to another cluster, and then every change.
 #include <algorithm>
-#include <memory>
 
 #include "libkv/client/pages.h"
 #include "libkv/client/watcher.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/leases/run_while_held.h"
 #include "tools/kvctl/transfer/mirror_writer.h"
 
 namespace tools::kvctl {
@@ -89,16 +87,16 @@ class Mirror {
 
   /// Runs until a signal or a failure. Prints the revision from which to resume.
   Outcome<ExitCode> run() {
-    auto outcome = mirror();
+    const auto outcome = mirror();
     if (next_ > 0) print_notice("stopped; to resume, use --rev " + std::to_string(next_));
-    if (outcome) return *outcome;
     const std::lock_guard lock(notifier_.mutex);
     if (const auto number = signals_.take()) return exit_code_of_signal(*number);
     return refuse(outcome.error());
   }
 
  private:
-  Outcome<ExitCode> mirror() {
+  /// Ends only with a failure, also after a signal.
+  Outcome<void> mirror() {
     if (next_ == 0) {
       TRY_ASSIGN(const std::int64_t revision, copy());
       next_ = revision + 1;
@@ -110,13 +108,9 @@ class Mirror {
         {.range = prefix_range(prefix_), .revision = next_, .progress = true, .notices = context_.notices()});
     for (;;) {
       TRY_ASSIGN(const auto response, watcher.next({.stop = signals_.interrupted()}));
-      if (!response) {
-        next_ = watcher.next_revision();
-        const std::lock_guard lock(notifier_.mutex);
-        return exit_code_of_signal(*signals_.take());
-      }
-      TRY(apply_response(*response));
+      if (response) TRY(apply_response(*response));
       next_ = watcher.next_revision();
+      if (!response) return refuse(kExitTemporary, "cancelled");
       report();
     }
   }
@@ -156,9 +150,7 @@ class Mirror {
                  std::to_string(next_ - 1));
   }
 
-  void print_notice(const std::string& text) {
-    if (context_.notices() != nullptr) *context_.notices() << "make-mirror: " << text << std::endl;
-  }
+  void print_notice(const std::string& text) { context_.notify("make-mirror: " + text); }
 
   Context& context_;
   Notifier& notifier_;
@@ -188,22 +180,20 @@ Outcome<ExitCode> run_make_mirror(Context& context) {
 
 }  // namespace
 
-Command make_mirror_command() {
-  return {.spec = {.name = "make-mirror",
-                   .arguments = "DEST",
-                   .summary = "Copy keys to another cluster and keep them up to date",
-                   .details =
-                       "DEST is a list of endpoints of the other cluster, separated by commas. First copies\n"
-                       "all keys, and then every change, until it is interrupted. Changes of one revision\n"
-                       "are written in one transaction if --max-txn-ops allows it. Leases are not copied,\n"
-                       "and keys that exist only in DEST are not deleted.\n"
-                       "\n"
-                       "At the end, prints the revision from which to resume with --rev.",
-                   .options = kMirrorOptions,
-                   .examples =
-                       "kvctl make-mirror 10.0.0.9:2379\n"
-                       "kvctl make-mirror 10.0.0.9:2379 --prefix cfg/ --dest-prefix copy/cfg/ --rev 1234"},
-          .run = run_make_mirror};
-}
+extern const Command kMakeMirrorCommand = {
+    .spec = {.name = "make-mirror",
+             .arguments = "DEST",
+             .summary = "Copy keys to another cluster and keep them up to date",
+             .details =
+                 "DEST is a list of endpoints of the other cluster, separated by commas. First copies\n"
+                 "all keys, and then every change, until it is interrupted. Changes of one revision\n"
+                 "are written in one transaction if --max-txn-ops allows it. Leases are not copied,\n"
+                 "and keys that exist only in DEST are not deleted.\n"
+                 "\n"
+                 "At the end, prints the revision from which to resume with --rev.",
+             .options = kMirrorOptions,
+             .examples = "kvctl make-mirror 10.0.0.9:2379\n"
+                         "kvctl make-mirror 10.0.0.9:2379 --prefix cfg/ --dest-prefix copy/cfg/ --rev 1234"},
+    .run = run_make_mirror};
 
 }  // namespace tools::kvctl

@@ -3,7 +3,7 @@
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"
 #include "tools/common/files/line_reader.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
 
 namespace fuzz {

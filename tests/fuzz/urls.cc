@@ -1,8 +1,8 @@
 #include "libraft/base/check.h"
 #include "libraft/base/url.h"
 #include "tests/fuzz/target.h"
-#include "tools/common/cluster/initial_cluster.h"
 #include "tools/common/cluster/join_token.h"
+#include "tools/common/cluster/url.h"
 
 namespace fuzz {
 

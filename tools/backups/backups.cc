@@ -12,8 +12,8 @@
 #include "libraft/base/durable_file.h"
 #include "tools/backups/open_input.h"
 #include "tools/backups/verify.h"
-#include "tools/common/cli/error_exit.h"
-#include "tools/common/output/units.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/common/output/text.h"
 
 namespace tools {
 

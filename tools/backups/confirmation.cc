@@ -10,7 +10,7 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libraft/base/wall_clock.h"
-#include "tools/common/cli/error_exit.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 namespace {

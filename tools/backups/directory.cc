@@ -16,7 +16,7 @@
 #include "libraft/disk/read_only.h"
 #include "libraft/log/inspect.h"
 #include "tools/backups/new_directory.h"
-#include "tools/common/cli/error_exit.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 namespace {

@@ -8,7 +8,7 @@
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/log_tail.h"
 #include "libkv/snapshot/format.h"
-#include "tools/common/cli/error_exit.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 namespace {

@@ -9,8 +9,8 @@
 
 #include "libraft/base/error.h"
 #include "libraft/node/snapshot.h"
-#include "tools/common/cli/error_exit.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/common/output/text.h"
 
 namespace tools {
 

@@ -2,7 +2,7 @@
 
 #include "tools/backups/summary.h"
 #include "tools/common/keys/kubernetes.h"
-#include "tools/common/output/json_writer.h"
+#include "tools/common/output/format.h"
 
 namespace tools {
 

@@ -14,7 +14,7 @@
 
 #include "libkv/directory/backup_notes.h"
 #include "libraft/base/durable_file.h"
-#include "tools/common/cli/error_exit.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 namespace {

@@ -15,9 +15,9 @@
 #include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
-#include "tools/backups/subprocess.h"
-#include "tools/common/cli/error_exit.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
+#include "tools/common/process/child.h"
 
 namespace tools {
 

@@ -14,11 +14,9 @@
 #include "tools/backups/open_input.h"
 #include "tools/backups/verify.h"
 #include "tools/common/files/scratch_directory.h"
-#include "tools/common/output/escape.h"
 #include "tools/common/output/format.h"
-#include "tools/common/output/json_writer.h"
+#include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
-#include "tools/common/output/units.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/restore_options.h"
 

@@ -7,10 +7,8 @@
 #include "tools/backups/summary.h"
 #include "tools/backups/target_state.h"
 #include "tools/common/cluster/url.h"
-#include "tools/common/output/escape.h"
 #include "tools/common/output/format.h"
-#include "tools/common/output/json_writer.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {

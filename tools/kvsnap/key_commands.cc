@@ -7,8 +7,8 @@
 #include "tools/common/keys/key_diff.h"
 #include "tools/common/keys/key_usage.h"
 #include "tools/common/keys/kubernetes.h"
-#include "tools/common/output/table.h"
-#include "tools/common/output/terminal.h"
+#include "tools/common/output/format.h"
+#include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {

@@ -6,8 +6,8 @@
 
 #include "libraft/disk/open_files.h"
 #include "tools/common/cli/program.h"
+#include "tools/common/keys/key_usage.h"
 #include "tools/common/keys/kubernetes.h"
-#include "tools/common/keys/tree_options.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/restore_options.h"
 

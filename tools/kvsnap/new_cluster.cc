@@ -7,8 +7,7 @@
 #include "libkv/directory/data_directory.h"
 #include "libkv/machine/tables/ids.h"
 #include "tools/common/cluster/url.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 
 namespace tools::kvsnap {
 namespace {

@@ -11,7 +11,7 @@
 #include "libraft/core/membership.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
-#include "tools/common/cluster/initial_cluster.h"
+#include "tools/common/cluster/url.h"
 
 namespace tools::kvsnap {
 

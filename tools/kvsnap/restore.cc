@@ -21,9 +21,9 @@
 #include "tools/backups/new_directory.h"
 #include "tools/backups/open_input.h"
 #include "tools/backups/target_state.h"
-#include "tools/common/cli/error_exit.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/common/output/progress.h"
+#include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/new_cluster.h"
 

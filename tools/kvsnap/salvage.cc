@@ -15,9 +15,8 @@
 #include "tools/backups/open_input.h"
 #include "tools/backups/verify.h"
 #include "tools/common/files/atomic_file.h"
-#include "tools/common/output/escape.h"
 #include "tools/common/output/progress.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {

@@ -11,8 +11,8 @@
 #include <thread>
 
 #include "libraft/base/checksum.h"
-#include "tools/common/cli/error_exit.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/uploader.h"
 

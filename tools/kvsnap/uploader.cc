@@ -12,8 +12,8 @@
 #include "libkv/backup/remote_plan.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/backups.h"
-#include "tools/common/cli/error_exit.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/common/output/text.h"
 
 namespace tools::kvsnap {
 

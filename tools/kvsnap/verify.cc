@@ -10,8 +10,6 @@
 #include "tools/backups/open_input.h"
 #include "tools/backups/target_state.h"
 #include "tools/common/output/format.h"
-#include "tools/common/output/json_writer.h"
-#include "tools/common/output/table.h"
 #include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {

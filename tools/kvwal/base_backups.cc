@@ -5,7 +5,7 @@
 #include <filesystem>
 
 #include "libkv/backup/backup_directory.h"
-#include "tools/backups/subprocess.h"
+#include "tools/common/process/child.h"
 
 namespace tools::kvwal {
 

@@ -7,7 +7,7 @@
 
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/follower.h"
-#include "tools/common/cli/error_exit.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/deletions.h"
 #include "tools/kvwal/entry_printer.h"

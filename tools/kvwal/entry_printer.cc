@@ -7,10 +7,9 @@
 
 #include "libraft/core/describe.h"
 #include "libraft/core/membership.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/json_writer.h"
+#include "tools/common/output/format.h"
+#include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
-#include "tools/common/output/units.h"
 #include "tools/kvwal/operations.h"
 #include "tools/kvwal/source.h"
 

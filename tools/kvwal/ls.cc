@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "libkv/backup/archive.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/json_writer.h"
+#include "tools/common/output/format.h"
+#include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/source.h"

@@ -22,8 +22,8 @@
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/log/log_store.h"
-#include "tools/common/cli/error_exit.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/common/output/text.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/source.h"
 

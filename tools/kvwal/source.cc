@@ -7,8 +7,8 @@
 
 #include "libkv/backup/archive.h"
 #include "libraft/disk/disk_env.h"
-#include "tools/common/cli/error_exit.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/common/output/text.h"
 
 namespace tools::kvwal {
 

@@ -5,10 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "tools/common/output/escape.h"
-#include "tools/common/output/json_writer.h"
+#include "tools/common/output/format.h"
+#include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
-#include "tools/common/output/units.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/selection.h"
 #include "tools/kvwal/source.h"

@@ -6,7 +6,7 @@
 
 #include "tests/support/certificates.h"
 #include "tests/support/temporary_directory.h"
-#include "tools/common/cli/exit_codes.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/kvd/preflight.h"
 
 namespace tools::kvd {

@@ -1,6 +1,6 @@
-#include "tools/common/output/escape.h"
-
 #include <gtest/gtest.h>
+
+#include "tools/common/output/text.h"
 
 namespace tools {
 namespace {

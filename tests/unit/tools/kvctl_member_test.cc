@@ -1,6 +1,6 @@
 // The commands for members: those of etcdctl, and those that only kvctl has.
 #include "tests/unit/tools/kvctl_fixture.h"
-#include "tools/common/cli/exit_codes.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/common/cluster/join_token.h"
 
 namespace tools::kvctl {

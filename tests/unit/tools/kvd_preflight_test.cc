@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "tools/common/cli/exit_codes.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/kvd/preflight.h"
 
 namespace tools::kvd {

@@ -1,4 +1,6 @@
 // Text utilities: units, suggestions, JSON, tables, lines and progress.
+#include "tools/common/output/text.h"
+
 #include <gtest/gtest.h>
 
 #include <array>
@@ -6,13 +8,11 @@
 #include <ctime>
 #include <sstream>
 
-#include "tools/common/cli/suggestion.h"
+#include "tools/common/cli/help.h"
 #include "tools/common/files/line_reader.h"
-#include "tools/common/output/json_writer.h"
+#include "tools/common/output/format.h"
 #include "tools/common/output/progress.h"
-#include "tools/common/output/table.h"
 #include "tools/common/output/timestamp.h"
-#include "tools/common/output/units.h"
 
 namespace tools {
 namespace {

@@ -1,4 +1,4 @@
-// Writes --help from the tables of options and commands.
+// Writes --help from the tables of options and commands, and suggests their names for misspelled words.
 #pragma once
 
 #include <span>
@@ -17,5 +17,9 @@ std::string command_line(std::string_view name, std::string_view summary);
 
 /// Formats options as an aligned list of two columns, indented by two spaces.
 std::string option_list(std::span<const OptionSpec> options);
+
+/// Returns the element of `known` that `word` is most likely a misspelling of, or an empty string if none is
+/// similar.
+std::string_view nearest(std::string_view word, std::span<const std::string_view> known);
 
 }  // namespace tools

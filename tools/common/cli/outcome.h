@@ -5,9 +5,35 @@
 #include <string>
 #include <utility>
 
-#include "tools/common/cli/exit_codes.h"
+#include "libraft/base/result.h"
 
 namespace tools {
+
+/// Exit codes of all programs of this project (EXIT STATUS in kvctl(1)). Codes from 64 to 78 are those of
+/// sysexits.h.
+enum ExitCode : int {
+  kExitOk = 0,
+  kExitNo = 1,            ///< the answer is no: nothing found, not healthy, or different
+  kExitConflict = 2,      ///< a condition of a write was not met
+  kExitUnknown = 3,       ///< a write was sent, and it is not known whether it was applied
+  kExitUsage = 64,        ///< invalid options or arguments
+  kExitData = 65,         ///< malformed input, or a damaged log or database
+  kExitNoInput = 66,      ///< a file or directory does not exist
+  kExitUnavailable = 69,  ///< no server could be reached; for a server: its address is in use
+  kExitSoftware = 70,     ///< an internal error of this program
+  kExitOs = 71,
+  kExitCantCreate = 73,
+  kExitIo = 74,
+  kExitTemporary = 75,  ///< a temporary failure; a write was certainly not applied
+  kExitProtocol = 76,   ///< the server does not support the API
+  kExitNoPermission = 77,
+  kExitConfig = 78,  ///< an invalid setting
+  kExitLimit = 79,   ///< too large, out of space, or a compacted or future revision
+  kExitLost = 122,   ///< a lock or a lease was lost, and the command that ran under it was killed
+  kExitTimeout = 124,
+  kExitCannotRun = 126,  ///< a command exists, but cannot be run
+  kExitNotFound = 127,   ///< a command does not exist
+};
 
 /// An error that ends a command: its exit code, and a message of one line, which is empty if the exit code
 /// says enough.
@@ -36,11 +62,31 @@ inline std::unexpected<Failure> refuse_usage(std::string text) {
   return refuse(kExitUsage, std::move(text));
 }
 
+/// Returns the exit code and the message with which a tool ends because of `error`.
+Failure failure_of(const raft::Error& error);
+
+/// Lets TRY and TRY_ASSIGN take the results of the libraries.
+inline std::unexpected<Failure> refuse(const raft::Error& error) {
+  return refuse(failure_of(error));
+}
+
+template <class T>
+Outcome<T> outcome_of(raft::Result<T> result) {
+  if (!result) return refuse(result.error());
+  return std::move(*result);
+}
+
+inline Outcome<void> outcome_of(const raft::Result<void>& result) {
+  return result ? Outcome<void>() : refuse(result.error());
+}
+
+/// Fails if this user cannot list the files in `directory`: with 77 without permission, 66 if it does not
+/// exist, else 74.
+Outcome<void> check_readable(const std::string& directory);
+
 }  // namespace tools
 
 // NOLINTBEGIN(bugprone-macro-parentheses): a declaration cannot be in parentheses
-#define TOOLS_CONCAT_INNER(a, b) a##b
-#define TOOLS_CONCAT(a, b) TOOLS_CONCAT_INNER(a, b)
 #define TOOLS_TRY_INNER(outcome, target, expression)    \
   auto outcome = (expression);                          \
   if (!outcome) [[unlikely]]                            \
@@ -48,7 +94,7 @@ inline std::unexpected<Failure> refuse_usage(std::string text) {
   target = std::move(*outcome)
 
 /// Assigns the value of `expression` (an Outcome<T>) to `target`, or returns its failure to the caller.
-#define TRY_ASSIGN(target, expression) TOOLS_TRY_INNER(TOOLS_CONCAT(outcome_, __LINE__), target, expression)
+#define TRY_ASSIGN(target, expression) TOOLS_TRY_INNER(RAFT_CONCAT(outcome_, __LINE__), target, expression)
 
 /// Returns the failure of `expression` (an Outcome<void>) to the caller.
 #define TRY(expression)                                         \

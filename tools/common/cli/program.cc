@@ -14,9 +14,7 @@
 #include "libkv/version/version.h"
 #include "tools/common/cli/completion.h"
 #include "tools/common/cli/help.h"
-#include "tools/common/cli/suggestion.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/terminal.h"
+#include "tools/common/output/text.h"
 
 namespace tools {
 namespace {

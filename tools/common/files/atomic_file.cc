@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "libraft/base/durable_file.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 
 namespace tools {
 namespace {

@@ -6,7 +6,7 @@
 #include <cstdio>
 #include <utility>
 
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 
 namespace tools {
 namespace {

@@ -1,8 +1,8 @@
 #include "tools/common/keys/key_diff.h"
 
 #include "tools/common/keys/kubernetes.h"
-#include "tools/common/output/json_writer.h"
-#include "tools/common/output/terminal.h"
+#include "tools/common/output/format.h"
+#include "tools/common/output/text.h"
 
 namespace tools {
 namespace {

@@ -2,10 +2,8 @@
 
 #include <vector>
 
-#include "tools/common/keys/tree_options.h"
-#include "tools/common/output/json_writer.h"
-#include "tools/common/output/table.h"
-#include "tools/common/output/terminal.h"
+#include "tools/common/output/format.h"
+#include "tools/common/output/text.h"
 
 namespace tools {
 namespace {

@@ -1,16 +1,29 @@
-// Counts keys and their sizes by directory, for kvctl du and kvsnap du.
+// Treats keys as paths: the options of kvctl ls, tree and du and of kvsnap du, and the sizes by directory.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <ostream>
 #include <string>
 #include <string_view>
 
+#include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/format.h"
 
 namespace tools {
+
+/// tree and du show no directories below this level. Their output grows with the square of the depth.
+inline constexpr std::uint64_t kLevelsMax = 256;
+
+inline constexpr std::array kDelimiterOption = {
+    text_option("delim", "TEXT", "delimiter between the parts of a key", "/"),
+};
+
+inline constexpr std::array kDepthOptions = {
+    count_option("depth", "N", "show at most N levels of directories (0: all)"),
+};
 
 struct KeyUsageOptions {
   std::string prefix;       ///< that all keys have
@@ -19,7 +32,7 @@ struct KeyUsageOptions {
   std::size_t largest = 0;  ///< if not 0, this many keys are listed instead of directories, the largest first
 };
 
-/// Not thread-safe.
+/// Counts keys and their sizes by directory. Not thread-safe.
 class KeyUsage {
  public:
   explicit KeyUsage(KeyUsageOptions options) : options_(std::move(options)) {}

@@ -10,7 +10,7 @@
 
 #include "libraft/base/base64.h"
 #include "libraft/base/text.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
 
 namespace tools {

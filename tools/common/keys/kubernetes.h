@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "tools/common/cli/options.h"
-#include "tools/common/output/json_writer.h"
+#include "tools/common/output/format.h"
 
 namespace tools {
 

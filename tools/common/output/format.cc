@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <string>
 #include <utility>
+
+#include "libraft/base/text.h"
+#include "libraft/base/utf8.h"
+#include "tools/common/output/text.h"
 
 namespace tools {
 namespace {
@@ -16,6 +19,22 @@ constexpr auto kFormatNames = std::to_array<std::pair<Format, std::string_view>>
     {Format::kRaw, "raw"},
     {Format::kFields, "fields"},
 });
+
+/// A wider cell does not widen its column, so that one very long key does not inflate all rows.
+constexpr std::size_t kColumnWidthMax = 1000;
+
+/// Returns the number of characters. Bytes that are not valid UTF-8 count as one character each.
+std::size_t width_of(std::string_view text) {
+  std::size_t width = 0;
+  for (; !text.empty(); ++width) text.remove_prefix(std::max<std::size_t>(raft::utf8_length(text), 1));
+  return width;
+}
+
+std::string rule(const std::vector<std::size_t>& widths) {
+  std::string out = "+";
+  for (const std::size_t width : widths) out += std::string(width + 2, '-') + '+';
+  return out + '\n';
+}
 
 }  // namespace
 
@@ -37,6 +56,33 @@ Outcome<void> require_format(std::string_view command, Format format, const std:
       std::string(command) +
       (supported.size() == 1 ? " supports only the output format " : " supports the output formats ") +
       names);
+}
+
+std::string draw_table(const std::vector<std::string>& heading,
+                       const std::vector<std::vector<std::string>>& rows) {
+  std::vector<std::size_t> widths;
+  widths.reserve(heading.size());
+  for (const std::string& name : heading) widths.push_back(width_of(name));
+  for (const auto& row : rows) {
+    for (std::size_t i = 0; i < widths.size(); ++i)
+      widths[i] = std::max(widths[i], std::min(width_of(printable(row[i])), kColumnWidthMax));
+  }
+  std::string out = rule(widths) + '|';
+  for (std::size_t i = 0; i < widths.size(); ++i) {
+    const std::size_t space = widths[i] - width_of(heading[i]);
+    out += ' ' + std::string(space / 2, ' ') + raft::upper_case(heading[i]) +
+           std::string(space - space / 2, ' ') + " |";
+  }
+  out += '\n' + rule(widths);
+  for (const auto& row : rows) {
+    out += '|';
+    for (std::size_t i = 0; i < widths.size(); ++i) {
+      const std::string cell = printable(row[i]);
+      out += ' ' + std::string(widths[i] - std::min(widths[i], width_of(cell)), ' ') + cell + " |";
+    }
+    out += '\n';
+  }
+  return out + rule(widths);
 }
 
 }  // namespace tools

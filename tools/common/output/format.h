@@ -2,12 +2,17 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <vector>
 
+#include "libkv/json/writer.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
+
+using kv::JsonEscapes;
+using kv::JsonWriter;
 
 enum class Format : std::uint8_t { kSimple, kJson, kJsonl, kRaw, kFields, kTable };
 
@@ -17,5 +22,10 @@ Format parse_format(std::string_view name);
 /// Fails with kExitUsage unless `format` is one of `supported`. `command` is named in the message, e.g.
 /// "kvctl du".
 Outcome<void> require_format(std::string_view command, Format format, const std::vector<Format>& supported);
+
+/// Formats a table in ASCII, as etcdctl does. Column titles are centred and in upper case, cells are escaped
+/// and aligned to the right. Every row must have as many cells as `heading`.
+std::string draw_table(const std::vector<std::string>& heading,
+                       const std::vector<std::vector<std::string>>& rows);
 
 }  // namespace tools

@@ -107,4 +107,15 @@ int pass_signals(Notifier& notifier, SignalCatcher& signals, const Child& child,
 /// Runs a command to its end and returns its exit code. Fails like Child::start.
 Outcome<int> run_child(const ChildOptions& options);
 
+struct FinishedProgram {
+  int exit_code = 0;  ///< 127 if the program cannot be run; 128 + N after signal N
+  std::string output;
+  std::string error;  ///< the end of its standard error, in one line
+};
+
+/// Like run_child(), but collects the output. The program is killed with its descendants if this process ends
+/// first. Unless `input` is empty, that is its standard input. Fails with kExitOs if no process can be
+/// created. Thread: any.
+Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words, std::string_view input = {});
+
 }  // namespace tools

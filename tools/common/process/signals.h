@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "tools/common/cli/exit_codes.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 

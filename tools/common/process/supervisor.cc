@@ -21,7 +21,7 @@
 #include <string_view>
 #include <vector>
 
-#include "tools/common/cli/exit_codes.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
 namespace {

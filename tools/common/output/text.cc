@@ -1,8 +1,6 @@
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 
-#include <cstdint>
-
-#include "tools/common/output/units.h"
+#include "libraft/base/utf8.h"
 
 namespace tools {
 namespace {
@@ -51,6 +49,11 @@ bool append_escape(std::string& out, std::string_view& text) {
   if (c == 'u') return append_rune_escape(out, text, 4);
   if (c == 'U') return append_rune_escape(out, text, 8);
   return false;
+}
+
+long& terminal_flag(std::ostream& out) {
+  static const int index = std::ios_base::xalloc();
+  return out.iword(index);
 }
 
 }  // namespace
@@ -115,6 +118,22 @@ std::optional<std::string> unquote(std::string_view& text) {
     }
   }
   return std::nullopt;
+}
+
+void set_terminal(std::ostream& out, bool is_terminal) {
+  terminal_flag(out) = is_terminal ? 1 : 0;
+}
+
+std::string name_for(std::ostream& out, std::string_view bytes) {
+  return terminal_flag(out) != 0 ? printable(bytes) : std::string(bytes);
+}
+
+std::string utf8_name_for(std::ostream& out, std::string_view bytes) {
+  return terminal_flag(out) != 0 || raft::is_utf8(bytes) ? name_for(out, bytes) : hex_escape(bytes);
+}
+
+std::string value_for(std::ostream& out, std::string_view bytes) {
+  return terminal_flag(out) != 0 ? printable_text(bytes) : std::string(bytes);
 }
 
 }  // namespace tools

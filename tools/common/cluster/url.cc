@@ -1,4 +1,3 @@
-#include "tools/common/cluster/initial_cluster.h"
 
 #include "tools/common/cluster/url.h"
 

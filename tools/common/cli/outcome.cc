@@ -1,4 +1,4 @@
-#include "tools/common/cli/error_exit.h"
+#include "tools/common/cli/outcome.h"
 
 #include <filesystem>
 #include <system_error>

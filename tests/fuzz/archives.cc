@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "libkv/backup/remote_names.h"
+#include "libkv/backup/remote_plan.h"
 #include "libkv/backup/segment.h"
 #include "libraft/base/checksum.h"
 #include "tests/fuzz/target.h"

@@ -1,15 +1,36 @@
-// The backups that an argument names: those in a directory, or on a remote.
+// The backups that an argument names, in a directory or on a remote, and the state that the options choose.
 #pragma once
 
+#include <array>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
 #include "libkv/backup/backup_directory.h"
+#include "libkv/backup/restore.h"
+#include "tools/backups/input.h"
 #include "tools/backups/remote.h"
-#include "tools/backups/target_state.h"
+#include "tools/common/cli/options.h"
+#include "tools/common/cli/outcome.h"
 
 namespace tools {
+
+inline constexpr OptionSpec kArchiveOption = text_option(
+    "archive", "DIR", "continue with the log that kvwal archive has written to DIR, or DIR1,DIR2");
+inline constexpr std::array kTargetOptions = {
+    kArchiveOption,
+    text_option("at", "TIME", "restore the state at this time: \"2026-12-17T14:00Z\" or \"5 minutes ago\""),
+    count_option("rev", "N", "restore the state at revision N"),
+};
+
+/// Reads kTargetOptions. Exit code of failures: 64.
+Outcome<kv::backup::Target> read_target(const ParsedOptions& parsed);
+
+/// Returns the state of the target as a snapshot. It is built in the directory `work`, which must not exist,
+/// and has to be removed when the result is not used any more. Fails like kv::backup::Restore.
+Outcome<std::unique_ptr<PeekedInput>> open_target(PeekedInput& snapshot, kv::backup::Target target,
+                                                  const std::string& work);
 
 inline constexpr OptionSpec kIdentityOption =
     text_option("identity", "FILE", "private key of age, for encrypted backups on a remote");

@@ -1,4 +1,4 @@
-// The interface of all sources of snapshots.
+// Reads snapshots of kvd and etcd from a file, a pipe, the data directory of a member, or a running member.
 #pragma once
 
 #include <cerrno>
@@ -6,10 +6,13 @@
 #include <cstdio>
 #include <memory>
 #include <string>
+#include <utility>
 
+#include "libkv/snapshot/stream_reader.h"
 #include "libraft/base/error.h"
 #include "libraft/node/snapshot.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/common/files/atomic_file.h"
 #include "tools/common/output/text.h"
 
 namespace tools {
@@ -60,5 +63,70 @@ inline Failure failure_in(const Input& input, const raft::Error& error) {
   failure.text = input.name() + ": " + failure.text;
   return failure;
 }
+
+/// Opens a file, standard input if `path` is "-", a data directory, or a running member if `path` is its URL.
+/// Snapshots and data directories of etcd are converted to snapshots of kvd while they are read. Exit codes
+/// of failures: 65 if the state is damaged, 66 if there is nothing, 69 if a member of etcd is running, 74 or
+/// 77 if the file cannot be opened.
+Outcome<std::unique_ptr<Input>> open_input(const std::string& path);
+
+/// Whether `path` is a data directory of etcd, or a file with a database of etcd.
+bool is_from_etcd(const std::string& path);
+
+/// Whether `path` is a database of etcd without a checksum and without its log, so that it may be incomplete.
+bool is_copied_etcd_database(const std::string& path);
+
+/// An input whose header can be looked at before it is read, even if it is a pipe.
+class PeekedInput final : public Input {
+ public:
+  static Outcome<std::unique_ptr<PeekedInput>> open(std::unique_ptr<Input> input) {
+    kv::StreamReader reader({}, kv::FileChecksum::kAllowed);
+    std::string peeked;
+    while (!reader.header()) {
+      TRY_ASSIGN(const std::string bytes, input->read(kReadBytes));
+      if (bytes.empty()) return refuse(failure_in(*input, reader.finish().error()));
+      if (auto pushed = reader.push(bytes); !pushed) return refuse(failure_in(*input, pushed.error()));
+      peeked += bytes;
+    }
+    return std::make_unique<PeekedInput>(std::move(input), std::move(peeked), *reader.header());
+  }
+  /// Only for open().
+  PeekedInput(std::unique_ptr<Input> input, std::string peeked, kv::SnapshotHeader header)
+      : Input(input->name()),
+        input_(std::move(input)),
+        peeked_(std::move(peeked)),
+        header_(std::move(header)) {}
+
+  [[nodiscard]] const kv::SnapshotHeader& header() const { return header_; }
+  Outcome<std::string> read(std::size_t bytes_max) override {
+    if (peeked_.empty()) return input_->read(bytes_max);
+    std::string bytes = peeked_.substr(0, bytes_max);
+    peeked_.erase(0, bytes_max);
+    return bytes;
+  }
+  [[nodiscard]] std::uint64_t bytes_total() const override { return input_->bytes_total(); }
+
+ private:
+  std::unique_ptr<Input> input_;
+  std::string peeked_;
+  kv::SnapshotHeader header_;
+};
+
+/// Writes everything that is read from another input to a file.
+class CopiedInput final : public Input {
+ public:
+  CopiedInput(Input& input, AtomicFile& copy) : Input(input.name()), input_(input), copy_(copy) {}
+
+  Outcome<std::string> read(std::size_t bytes_max) override {
+    TRY_ASSIGN(std::string bytes, input_.read(bytes_max));
+    TRY(copy_.write(bytes));
+    return bytes;
+  }
+  [[nodiscard]] std::uint64_t bytes_total() const override { return input_.bytes_total(); }
+
+ private:
+  Input& input_;
+  AtomicFile& copy_;
+};
 
 }  // namespace tools

@@ -11,7 +11,7 @@
 #include <sstream>
 
 #include "libkv/backup/archive.h"
-#include "libkv/backup/remote_names.h"
+#include "libkv/backup/remote_plan.h"
 #include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"

@@ -55,4 +55,56 @@ Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit) {
   return found;
 }
 
+Outcome<SnapshotSummary> HistoryVerifier::verify(Input& input) {
+  const RowVisitor visit{.header = [this](const kv::SnapshotHeader& header) -> raft::Result<void> {
+                           recovery_.emplace(header.revision, header.compacted, index_);
+                           return {};
+                         },
+                         .row =
+                             [this](std::string_view key, std::string_view value) {
+                               return key.starts_with(kv::kRecordPrefix) ? recovery_->add_row(key, value)
+                                                                         : raft::Result<void>();
+                             },
+                         .activity = "verifying"};
+  TRY_ASSIGN(SnapshotSummary found, read_summary(input, visit));
+  if (const auto whole = finish(found); !whole) return refuse(failure_in(input, whole.error()));
+  TRY(input.verify_rest());
+  return found;
+}
+
+raft::Result<void> HistoryVerifier::finish(const SnapshotSummary& found) {
+  ASSIGN_OR_RETURN(const kv::StoreMetadata metadata, recovery_->finish());
+  if (metadata.mark.applied != found.header.last || metadata.mark.revision != found.header.revision ||
+      metadata.mark.compacted != found.header.compacted) {
+    return raft::fail(raft::ErrorCode::kCorruption, "the end mark", "does not match the header");
+  }
+  newest_time_ = metadata.newest_time;
+  return {};
+}
+
+raft::Result<void> check_revision(const kv::SnapshotHeader& header, std::int64_t revision) {
+  const auto refusal = [&](const std::string& why) {
+    return raft::fail(raft::ErrorCode::kLimit, "revision " + std::to_string(revision), why);
+  };
+  if (revision > header.revision)
+    return refusal("does not exist yet; the newest one is " + std::to_string(header.revision));
+  if (revision < header.compacted)
+    return refusal("has been compacted; the oldest one is " + std::to_string(header.compacted));
+  return {};
+}
+
+Outcome<kv::LiveKeyMap> read_keys(Input& input, const ParsedOptions& parsed, kv::LiveKeyOptions options) {
+  const std::int64_t revision = parsed.number("rev");
+  if (revision != 0) options.revision = revision;
+  kv::LiveKeys keys(std::move(options));
+  const RowVisitor visit{
+      .header =
+          [&](const kv::SnapshotHeader& header) {
+            return revision == 0 ? raft::Result<void>() : check_revision(header, revision);
+          },
+      .row = [&](std::string_view key, std::string_view value) { return keys.add_row(key, value); }};
+  TRY_ASSIGN([[maybe_unused]] const SnapshotSummary read, read_summary(input, visit));
+  return keys.take();
+}
+
 }  // namespace tools

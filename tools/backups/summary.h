@@ -1,7 +1,9 @@
-// Reads a complete snapshot and returns a summary.
+// Reads a complete snapshot: for its summary, to verify its history, or for its keys.
 #pragma once
 
+#include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -9,9 +11,12 @@
 #include "libkv/auth/auth_rows.h"
 #include "libkv/machine/member_info.h"
 #include "libkv/mvcc/rows/record.h"
+#include "libkv/mvcc/rows/recover.h"
 #include "libkv/snapshot/format.h"
+#include "libkv/snapshot/live_keys.h"
 #include "libraft/base/result.h"
 #include "tools/backups/input.h"
+#include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
@@ -37,5 +42,33 @@ struct RowVisitor {
 /// Reads the whole snapshot and verifies all checksums. `visit` receives the rows while they are read, before
 /// it is known whether the snapshot is complete. Shows the progress if standard error is a terminal.
 Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit = {});
+
+/// Verifies the records of a snapshot as a member does when it opens its state.
+class HistoryVerifier {
+ public:
+  /// Reads all of `input`. Fails with kExitData at the first damage, which the message names.
+  Outcome<SnapshotSummary> verify(Input& input);
+
+  /// The versions of all keys, after verify().
+  [[nodiscard]] kv::IndexView keys() const { return index_.view(); }
+  /// The time of the newest revision, after verify(); 0 if it has none.
+  [[nodiscard]] std::uint64_t newest_time() const { return newest_time_; }
+
+ private:
+  raft::Result<void> finish(const SnapshotSummary& found);
+
+  kv::NodePool pool_;
+  kv::KeyIndex index_{pool_};
+  std::optional<kv::Recovery> recovery_;
+  std::uint64_t newest_time_ = 0;
+};
+
+/// Reads all of `input`, and returns the keys at the revision in --rev, or the current ones. As a snapshot is
+/// ordered by revision, the keys are held in memory until its end. Fails with kExitLimit if the history does
+/// not contain the revision. If this succeeds, the snapshot is complete.
+Outcome<kv::LiveKeyMap> read_keys(Input& input, const ParsedOptions& parsed, kv::LiveKeyOptions options);
+
+/// Fails with kLimit if `revision` cannot be read from a snapshot with this header.
+raft::Result<void> check_revision(const kv::SnapshotHeader& header, std::int64_t revision);
 
 }  // namespace tools

@@ -5,8 +5,7 @@
 
 #include "libkv/etcd/database_writer.h"
 #include "libkv/snapshot/digest.h"
-#include "tools/backups/input_adapters.h"
-#include "tools/backups/open_input.h"
+#include "tools/backups/input.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/kvsnap/commands.h"

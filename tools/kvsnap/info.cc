@@ -3,9 +3,9 @@
 
 #include "libraft/base/text.h"
 #include "libraft/core/describe.h"
-#include "tools/backups/open_input.h"
+#include "tools/backups/backups.h"
+#include "tools/backups/input.h"
 #include "tools/backups/summary.h"
-#include "tools/backups/target_state.h"
 #include "tools/common/cluster/url.h"
 #include "tools/common/output/format.h"
 #include "tools/common/output/text.h"

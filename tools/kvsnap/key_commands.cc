@@ -2,8 +2,8 @@
 #include <iostream>
 #include <limits>
 
-#include "tools/backups/keys.h"
-#include "tools/backups/open_input.h"
+#include "tools/backups/input.h"
+#include "tools/backups/summary.h"
 #include "tools/common/keys/key_diff.h"
 #include "tools/common/keys/key_usage.h"
 #include "tools/common/keys/kubernetes.h"
@@ -16,6 +16,20 @@ namespace {
 
 Format format_of(const ParsedOptions& parsed) {
   return parse_format(parsed.text("write-out"));
+}
+
+/// Formats a key as one line of JSON, {"key":…,"value":…,"create_revision":…}, like kvctl export. kvctl
+/// import can read it. `decode`: see write_decoded().
+std::string json_line(std::string_view key, const kv::LiveKey& live, bool with_value, bool decode) {
+  JsonWriter json;
+  json.begin_object();
+  json.member("key", key);
+  if (with_value) json.member("value", live.value);
+  if (decode) write_decoded(json, live.value);
+  json.key("create_revision").number(live.create).key("mod_revision").number(live.modified);
+  json.key("version").number(live.version);
+  if (live.lease != 0) json.key("lease").string(std::to_string(live.lease));
+  return json.end_object().take();
 }
 
 /// Prints keys in the format of --write-out.

@@ -11,9 +11,8 @@
 
 #include "libkv/salvage/state_salvager.h"
 #include "tools/backups/directory.h"
-#include "tools/backups/etcd_input.h"
-#include "tools/backups/open_input.h"
-#include "tools/backups/verify.h"
+#include "tools/backups/input.h"
+#include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"

@@ -8,7 +8,6 @@
 #include <fstream>
 #include <mutex>
 
-#include "libkv/backup/remote_names.h"
 #include "libkv/backup/remote_plan.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/backups.h"

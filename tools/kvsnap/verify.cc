@@ -1,14 +1,12 @@
 // kvsnap verify and hash: read the whole history of a snapshot.
-#include "tools/backups/verify.h"
-
 #include <cinttypes>
 #include <cstdio>
 #include <iostream>
 
 #include "libkv/mvcc/read/history_hasher.h"
-#include "tools/backups/keys.h"
-#include "tools/backups/open_input.h"
-#include "tools/backups/target_state.h"
+#include "tools/backups/backups.h"
+#include "tools/backups/input.h"
+#include "tools/backups/summary.h"
 #include "tools/common/output/format.h"
 #include "tools/kvsnap/commands.h"
 

@@ -7,7 +7,6 @@
 #include <random>
 #include <set>
 
-#include "libkv/backup/remote_names.h"
 #include "libkv/backup/remote_plan.h"
 
 namespace kv::backup {

@@ -15,8 +15,8 @@
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "tests/support/temporary_directory.h"
-#include "tools/backups/keys.h"
-#include "tools/backups/open_input.h"
+#include "tools/backups/input.h"
+#include "tools/backups/summary.h"
 
 namespace tools::kvsnap {
 

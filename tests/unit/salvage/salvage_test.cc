@@ -10,8 +10,8 @@
 #include "libkv/snapshot/format.h"
 #include "libraft/base/bytes.h"
 #include "tests/unit/salvage/kvsnap_fixture.h"
-#include "tools/backups/open_input.h"
-#include "tools/backups/verify.h"
+#include "tools/backups/input.h"
+#include "tools/backups/summary.h"
 
 namespace tools::kvsnap {
 namespace {

@@ -1,0 +1,208 @@
+#include "tools/backups/input.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cstring>
+#include <filesystem>
+
+#include "libkv/client/snapshot.h"
+#include "libkv/directory/data_directory.h"
+#include "libkv/etcd/bbolt/check.h"
+#include "libkv/etcd/bbolt/database.h"
+#include "libkv/etcd/bbolt/format.h"
+#include "libkv/etcd/database_reader.h"
+#include "libkv/etcd/log_tail.h"
+#include "libkv/snapshot/format.h"
+#include "tools/backups/directory.h"
+#include "tools/common/cluster/connection.h"
+
+namespace tools {
+namespace {
+
+class FileInput final : public Input {
+ public:
+  FileInput(int fd, std::string name) : Input(std::move(name)), fd_(fd) {
+    struct stat found{};
+    if (::fstat(fd_, &found) == 0 && S_ISREG(found.st_mode)) {
+      is_file_ = true;
+      total_ = static_cast<std::uint64_t>(found.st_size);
+    }
+  }
+  ~FileInput() override {
+    if (fd_ != STDIN_FILENO) ::close(fd_);
+  }
+  FileInput(const FileInput&) = delete;
+  FileInput& operator=(const FileInput&) = delete;
+
+  Outcome<std::string> read(std::size_t bytes_max) override {
+    std::string bytes(bytes_max, '\0');
+    for (;;) {
+      const ssize_t count = ::read(fd_, bytes.data(), bytes.size());
+      if (count < 0 && errno == EINTR) continue;
+      if (count < 0) return refuse(kExitIo, name() + ": " + std::strerror(errno));
+      bytes.resize(static_cast<std::size_t>(count));
+      // A file of etcd was recognised before, unless it is damaged.
+      const bool is_pipe = !is_file_ || fd_ == STDIN_FILENO;
+      if (!std::exchange(started_, true) && is_pipe && kv::bbolt::decode_meta_page(bytes)) {
+        return refuse(kExitUsage, name() + ": a snapshot of etcd cannot be read from a pipe; specify a file");
+      }
+      return bytes;
+    }
+  }
+  Outcome<void> rewind() override {
+    if (!is_file_) return Input::rewind();
+    if (::lseek(fd_, 0, SEEK_SET) < 0) return refuse(kExitIo, name() + ": " + std::strerror(errno));
+    return {};
+  }
+  [[nodiscard]] std::uint64_t bytes_total() const override { return total_; }
+
+ private:
+  const int fd_;
+  std::uint64_t total_ = 0;
+  bool is_file_ = false;
+  bool started_ = false;
+};
+
+constexpr auto kMemberOptions = concat(kServerOptions, kSecurityOptions);
+
+class MemberInput final : public Input {
+ public:
+  MemberInput(kv::client::Settings settings, std::string url)
+      : Input(std::move(url)), client_(std::move(settings)) {}
+
+  Outcome<std::string> read(std::size_t bytes_max) override {
+    while (unread_.empty()) {
+      auto part = outcome_of(download_.next());
+      if (!part) return refuse(part.error().exit, name() + ": " + part.error().text);
+      if (!*part) break;
+      unread_ = std::move(*(*part)->mutable_blob());
+    }
+    std::string bytes = unread_.substr(0, bytes_max);
+    unread_.erase(0, bytes_max);
+    return bytes;
+  }
+
+ private:
+  kv::client::Client client_;
+  kv::client::SnapshotDownload download_{client_};
+  std::string unread_;
+};
+
+/// Downloads a snapshot. The options of the connection are read from the environment variables of kvctl.
+Outcome<std::unique_ptr<Input>> open_member(const std::string& url) {
+  TRY_ASSIGN(
+      const auto parsed,
+      OptionParser({}, kMemberOptions).parse({"--endpoints", url}, process_environment, kClientPrefixes));
+  kv::client::Settings settings;
+  TRY(read_connection(parsed, settings));
+  TRY(read_credentials(parsed, "user", "password", read_password_from_terminal, settings));
+  return std::make_unique<MemberInput>(std::move(settings), url);
+}
+
+namespace fs = std::filesystem;
+
+constexpr const char* kEtcdDatabase = "/member/snap/db";
+constexpr const char* kEtcdLog = "/member/wal";
+
+/// Returns the data directory that `path` is, or whose database it is; empty if there is none.
+std::string etcd_directory_of(const std::string& path) {
+  std::error_code ignored;
+  if (fs::is_directory(path, ignored)) return path;
+  const std::string file = fs::canonical(path, ignored).string();
+  if (!file.ends_with(kEtcdDatabase)) return "";
+  std::string directory = file.substr(0, file.size() - std::string_view(kEtcdDatabase).size());
+  if (directory.empty()) directory = "/";
+  return fs::is_directory(directory + kEtcdLog, ignored) ? directory : "";
+}
+
+/// A member that was not stopped properly applies the rest of its log when it starts again.
+Outcome<void> check_etcd_log(const std::string& directory, const kv::bbolt::Database& database) {
+  TRY_ASSIGN(const auto missing, kv::missing_requests(directory + kEtcdLog, database));
+  if (!missing) return {};
+  const std::string first = std::to_string(missing->first);
+  const std::string last = std::to_string(missing->last);
+  return refuse(kExitData,
+                directory + ": the log of this member contains requests that its database may lack (" +
+                    (first == last ? "entry " + first : "entries " + first + " to " + last) +
+                    "); start etcd again, and use the file that this creates: etcdctl snapshot save FILE");
+}
+
+/// Opens the database and verifies it.
+Outcome<std::unique_ptr<raft::SnapshotSource>> open_etcd_source(const std::string& path) {
+  std::error_code ignored;
+  const bool is_directory = fs::is_directory(path, ignored);
+  auto file = kv::bbolt::open_file(is_directory ? path + kEtcdDatabase : path);
+  if (!file && file.error().code == raft::ErrorCode::kUnavailable) {
+    return refuse(
+        kExitUnavailable,
+        path + ": etcd is running; stop it, or use the file that this creates: etcdctl snapshot save FILE");
+  }
+  if (!file) return refuse(failure_of(file.error()));
+  const bool has_checksum = (*file)->size() % kv::kFileChecksumAlignment == kv::kDigestBytes;
+  TRY(kv::verify_etcd_checksum(**file));
+  TRY_ASSIGN(auto database, kv::bbolt::Database::open(std::move(*file)));
+  if (const std::string directory = etcd_directory_of(path); !directory.empty())
+    TRY(check_etcd_log(directory, database));
+  if (!has_checksum) TRY(kv::bbolt::check_pages(database));
+  return outcome_of(kv::open_etcd_database(std::move(database)));
+}
+
+class EtcdInput final : public Input {
+ public:
+  EtcdInput(std::unique_ptr<raft::SnapshotSource> source, std::string path)
+      : Input(std::move(path)), source_(std::move(source)) {}
+
+  Outcome<std::string> read(std::size_t bytes_max) override { return outcome_of(source_->read(bytes_max)); }
+  Outcome<void> rewind() override {
+    TRY_ASSIGN(source_, open_etcd_source(name()));
+    return {};
+  }
+
+ private:
+  std::unique_ptr<raft::SnapshotSource> source_;
+};
+
+/// Changes no file. Exit codes of failures: 65 if it is damaged or if the log of the
+/// member has requests that its database may lack, 69 if etcd is running.
+Outcome<std::unique_ptr<Input>> open_etcd(const std::string& path) {
+  TRY_ASSIGN(auto source, open_etcd_source(path));
+  if (is_copied_etcd_database(path))
+    print_warning(
+        path + ": has no checksum, so it is not a snapshot; if etcd was killed, it may lack the last writes");
+  return std::make_unique<EtcdInput>(std::move(source), path);
+}
+
+}  // namespace
+
+Outcome<std::unique_ptr<Input>> open_input(const std::string& path) {
+  if (path == "-") return std::make_unique<FileInput>(STDIN_FILENO, "standard input");
+  if (path.starts_with("http://") || path.starts_with("https://")) return open_member(path);
+  if (is_from_etcd(path)) return open_etcd(path);
+  std::error_code ignored;
+  if (std::filesystem::is_directory(path, ignored)) return open_directory(path);
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) {
+    const ExitCode code = errno == ENOENT ? kExitNoInput : errno == EACCES ? kExitNoPermission : kExitIo;
+    return refuse(code, path + ": " + std::strerror(errno));
+  }
+  return std::make_unique<FileInput>(fd, path);
+}
+
+bool is_from_etcd(const std::string& path) {
+  std::error_code ignored;
+  if (fs::is_directory(path, ignored)) return kv::DataDirectory(path).has_etcd_database();
+  auto file = kv::bbolt::open_file(path);
+  if (!file) return file.error().code == raft::ErrorCode::kUnavailable;
+  return kv::bbolt::Database::open(std::move(*file)).has_value();
+}
+
+bool is_copied_etcd_database(const std::string& path) {
+  std::error_code ignored;
+  return fs::is_regular_file(path, ignored) &&
+         fs::file_size(path, ignored) % kv::kFileChecksumAlignment == 0 && is_from_etcd(path) &&
+         etcd_directory_of(path).empty();
+}
+
+}  // namespace tools

@@ -9,7 +9,6 @@
 #include "tools/common/keys/key_usage.h"
 #include "tools/common/keys/kubernetes.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/restore_options.h"
 
 namespace tools::kvsnap {
 namespace {

@@ -1,5 +1,4 @@
-#include "tools/kvsnap/salvage.h"
-
+// kvsnap salvage: saves what is readable of a damaged snapshot or data directory.
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>

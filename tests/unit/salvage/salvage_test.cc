@@ -1,7 +1,5 @@
 // Damages snapshots and data directories in many places: verify names each damage, and salvage saves the
 // rest.
-#include "tools/kvsnap/salvage.h"
-
 #include <random>
 #include <sstream>
 
@@ -12,6 +10,7 @@
 #include "tests/unit/salvage/kvsnap_fixture.h"
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
+#include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {
 namespace {

@@ -1,14 +1,14 @@
 #include "tools/common/cli/completion.h"
 
 #include <algorithm>
+#include <boost/algorithm/string/replace.hpp>
+#include <set>
 
 #include "tools/common/cluster/url.h"
 #include "tools/common/output/text.h"
 
 namespace tools {
 namespace {
-
-using Kind = Suggestions::Kind;
 
 /// The names of the arguments, e.g. KEY and RANGE_END for "KEY [RANGE_END]".
 std::vector<std::string_view> argument_names(std::string_view arguments) {
@@ -24,6 +24,8 @@ bool is_placeholder(std::string_view name) {
   return std::ranges::any_of(name, [](char c) { return c >= 'A' && c <= 'Z'; });
 }
 
+/// Completes the last of `words`, the command line without the program's name. An invalid command line has no
+/// completions.
 class Completer {
  public:
   Completer(const std::vector<std::string>& words, const CompletionTables& tables)
@@ -33,11 +35,13 @@ class Completer {
     previous_words_.pop_back();
   }
 
-  Suggestions run() {
+  /// Returns what the shells' scripts read: the kind, then one word per line, followed by a tab and its
+  /// description.
+  std::string run() {
     const auto positions = find_arguments(previous_words_, tables_.common, 2);
     find_command(positions);
     if (std::ranges::find(previous_words_, "--") != previous_words_.end()) {
-      suggestions_.kind = Kind::kFiles;  // for the command after --
+      add_paths("files", 0);  // for the command after --
     } else if (const OptionSpec* option = option_without_value()) {
       suggest_value(*option, 0);
     } else if (word_.starts_with('-')) {
@@ -47,7 +51,7 @@ class Completer {
     } else {
       suggest_argument();
     }
-    return std::move(suggestions_);
+    return paths_.empty() ? "words\n" + lines_ : paths_;
   }
 
  private:
@@ -79,15 +83,13 @@ class Completer {
 
   void add(std::string_view text, std::string_view help = {}, std::size_t skip = 0) {
     if (!text.starts_with(std::string_view(word_).substr(skip))) return;
-    std::string whole = word_.substr(0, skip) + std::string(text);
-    if (std::ranges::find(suggestions_.words, whole, &Suggestions::Word::text) != suggestions_.words.end())
-      return;
-    suggestions_.words.push_back({std::move(whole), std::string(help)});
+    const std::string whole = word_.substr(0, skip) + std::string(text);
+    if (suggested_.insert(whole).second) lines_ += whole + "\t" + std::string(help) + "\n";
   }
 
-  void add_files(Kind kind, std::size_t skip) {
-    suggestions_.kind = kind;
-    suggestions_.skip = skip;
+  /// `skip` is the number of bytes before the path, as in --data-dir=PATH.
+  void add_paths(const std::string& kind, std::size_t skip) {
+    paths_ = kind + " " + std::to_string(skip) + "\n";
   }
 
   void suggest_option() {
@@ -135,11 +137,11 @@ class Completer {
   void suggest(std::string_view names, std::size_t skip) {
     for (const std::string_view name : split_list(names, '|')) {
       if (name == "FILE" || name == "SNAPSHOT") {
-        add_files(Kind::kFiles, skip);
+        add_paths("files", skip);
       } else if (name == "DIR") {
-        add_files(Kind::kDirectories, skip);
+        add_paths("directories", skip);
       } else if (name == "@FILE") {
-        if (word_.substr(skip).starts_with('@')) add_files(Kind::kFiles, skip + 1);
+        if (word_.substr(skip).starts_with('@')) add_paths("files", skip + 1);
       } else if (name == "COMMAND") {
         suggest_command("");
       } else if (!is_placeholder(name)) {
@@ -157,18 +159,10 @@ class Completer {
   std::string word_;
   const CommandSpec* command_ = nullptr;
   std::size_t command_words_ = 0;
-  Suggestions suggestions_;
+  std::set<std::string> suggested_;
+  std::string lines_;  // for these words
+  std::string paths_;  // the output instead, if the shell is to complete a path
 };
-
-/// The output that the shells' scripts read: the kind, then one word per line, followed by a tab and its
-/// description.
-std::string print(const Suggestions& suggestions) {
-  if (suggestions.kind == Kind::kFiles) return "files " + std::to_string(suggestions.skip) + "\n";
-  if (suggestions.kind == Kind::kDirectories) return "directories " + std::to_string(suggestions.skip) + "\n";
-  std::string text = "words\n";
-  for (const auto& [word, help] : suggestions.words) text += word + "\t" + help + "\n";
-  return text;
-}
 
 // The scripts that connect the shells' completion with the program. PROGRAM stands for the program's name.
 constexpr std::string_view kBash =
@@ -260,29 +254,17 @@ complete -c PROGRAM -f -a '(__PROGRAM_complete)'
 
 }  // namespace
 
-Suggestions complete(const std::vector<std::string>& words, const CompletionTables& tables) {
-  return Completer(words, tables).run();
-}
-
 std::optional<std::string> completion_output(std::string_view program, const std::vector<std::string>& words,
                                              const CompletionTables& tables) {
   if (words.size() == 2 && words[0] == "completion") return completion_script(program, words[1]);
   if (words.empty() || words[0] != "__complete") return std::nullopt;
-  return print(complete({words.begin() + 1, words.end()}, tables));
+  return Completer({words.begin() + 1, words.end()}, tables).run();
 }
 
 std::optional<std::string> completion_script(std::string_view program, std::string_view shell) {
-  const std::string_view template_text = shell == "bash"   ? kBash
-                                         : shell == "zsh"  ? kZsh
-                                         : shell == "fish" ? kFish
-                                                           : "";
-  if (template_text.empty()) return std::nullopt;
-  constexpr std::string_view kName = "PROGRAM";
-  std::string script(template_text);
-  for (auto at = script.find(kName); at != std::string::npos; at = script.find(kName, at + program.size())) {
-    script.replace(at, kName.size(), program);
-  }
-  return script;
+  if (shell != "bash" && shell != "zsh" && shell != "fish") return std::nullopt;
+  const std::string script(shell == "bash" ? kBash : shell == "zsh" ? kZsh : kFish);
+  return boost::replace_all_copy(script, "PROGRAM", program);
 }
 
 }  // namespace tools

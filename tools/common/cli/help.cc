@@ -15,9 +15,7 @@ std::string section(std::string_view title, std::string_view lines) {
   std::string out = "\n" + std::string(title) + ":\n";
   while (!lines.empty()) {
     const auto end = std::min(lines.find('\n'), lines.size());
-    out += "  ";
-    out += lines.substr(0, end);
-    out += '\n';
+    out += "  " + std::string(lines.substr(0, end)) + '\n';
     lines.remove_prefix(std::min(end + 1, lines.size()));
   }
   return out;

@@ -289,18 +289,6 @@ const Setting& ParsedOptions::find(std::string_view name) const {
   return settings_.find(name)->second;
 }
 
-bool ParsedOptions::is_set(std::string_view name) const {
-  return !find(name).origin.empty();
-}
-
-bool ParsedOptions::is_on(std::string_view name) const {
-  return text(name) == "true";
-}
-
-std::string ParsedOptions::text(std::string_view name) const {
-  return find(name).value;
-}
-
 std::int64_t ParsedOptions::number(std::string_view name) const {
   return parse_integer(text(name)).value_or(0);
 }
@@ -312,26 +300,25 @@ std::chrono::nanoseconds ParsedOptions::duration(std::string_view name) const {
 Outcome<ParsedOptions> OptionParser::parse(const std::vector<std::string>& words,
                                            const Environment& environment,
                                            std::span<const std::string_view> prefixes) const {
-  const OptionTables tables(own_, common_);
-  auto items = read_command_line(words, tables);
-  if (!items) return refuse(describe(items.error(), tables));
+  auto items = read_command_line(words, tables_);
+  if (!items) return refuse(describe(items.error(), tables_));
   Settings settings;
   std::vector<std::string> arguments;
   for (CommandLineItem& item : *items) {
     if (item.option == nullptr) {
       arguments.push_back(std::move(item.value));
     } else {
-      TRY(set(*item.option, {std::move(item.value), "--" + item.name}, tables, settings));
+      TRY(set(*item.option, {std::move(item.value), "--" + item.name}, tables_, settings));
     }
   }
-  for (const OptionSpec& spec : common_) {
-    if (settings.contains(tables.resolve(spec).name)) continue;
+  for (const OptionSpec& spec : tables_.common()) {
+    if (settings.contains(tables_.resolve(spec).name)) continue;
     const auto variable = find_variable(environment, prefixes, spec.name);
     if (!variable) continue;
-    if (auto outcome = set(spec, *variable, tables, settings); !outcome)
+    if (auto outcome = set(spec, *variable, tables_, settings); !outcome)
       return refuse_usage("environment variable " + variable->origin + ": " + outcome.error().text);
   }
-  return ParsedOptions(std::move(settings), tables, std::move(arguments));
+  return ParsedOptions(std::move(settings), tables_, std::move(arguments));
 }
 
 }  // namespace tools

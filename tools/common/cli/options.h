@@ -195,11 +195,11 @@ class ParsedOptions {
   /// Returns whether the command has this option, for code that several commands share.
   [[nodiscard]] bool exists(std::string_view name) const { return settings_.contains(name); }
   /// Returns whether the option was set, and does not just have its default.
-  [[nodiscard]] bool is_set(std::string_view name) const;
+  [[nodiscard]] bool is_set(std::string_view name) const { return !find(name).origin.empty(); }
   /// See Setting.
   [[nodiscard]] const std::string& origin(std::string_view name) const { return find(name).origin; }
-  [[nodiscard]] bool is_on(std::string_view name) const;
-  [[nodiscard]] std::string text(std::string_view name) const;
+  [[nodiscard]] bool is_on(std::string_view name) const { return text(name) == "true"; }
+  [[nodiscard]] std::string text(std::string_view name) const { return find(name).value; }
   [[nodiscard]] std::int64_t number(std::string_view name) const;
   [[nodiscard]] std::chrono::nanoseconds duration(std::string_view name) const;
   [[nodiscard]] std::chrono::milliseconds milliseconds(std::string_view name) const {
@@ -217,8 +217,7 @@ class ParsedOptions {
 /// Parses command lines with two tables: the options of the command, and those that all commands have.
 class OptionParser {
  public:
-  OptionParser(std::span<const OptionSpec> own, std::span<const OptionSpec> common)
-      : own_(own), common_(common) {}
+  OptionParser(std::span<const OptionSpec> own, std::span<const OptionSpec> common) : tables_(own, common) {}
 
   /// Parses `words`. Common options that are not on the command line are looked up in `environment` as PREFIX
   /// + NAME, with each of `prefixes` in turn. Errors have the exit code kExitUsage and name the option; for
@@ -228,8 +227,7 @@ class OptionParser {
                                              std::span<const std::string_view> prefixes) const;
 
  private:
-  std::span<const OptionSpec> own_;
-  std::span<const OptionSpec> common_;
+  OptionTables tables_;
 };
 
 /// Returns the positions of the first `count_max` words that are neither options nor values of the options in

@@ -11,6 +11,8 @@
 #include <cerrno>
 #include <string_view>
 
+#include "libraft/base/durable_file.h"
+
 namespace tools {
 namespace {
 
@@ -44,13 +46,7 @@ class TerminalWithoutEcho {
 
   [[nodiscard]] bool is_ready() const { return echo_is_off_; }
 
-  void print(std::string_view text) const {
-    while (!text.empty()) {
-      const ssize_t written = write(terminal_, text.data(), text.size());
-      if (written <= 0) return;
-      text.remove_prefix(static_cast<std::size_t>(written));
-    }
-  }
+  void print(std::string_view text) const { static_cast<void>(raft::write_all(terminal_, text)); }
 
   /// Reads the next line. Returns false if a signal arrived or the terminal was closed.
   bool read_line(std::string& line) const {

@@ -2,7 +2,6 @@
 
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
@@ -19,98 +18,79 @@
 namespace tools {
 namespace {
 
-class ProgramRunner {
- public:
-  explicit ProgramRunner(const Program& program) : program_(program), name_(program.name) {}
+Failure unknown_command(const Program& program, const std::string& word) {
+  std::vector<std::string_view> names;
+  for (const Command& command : program.commands) names.push_back(command.spec.name);
+  const std::string near(nearest(word, names));
+  return {kExitUsage,
+          "unknown command \"" + word + "\"; " +
+              (near.empty() ? "run \"" + std::string(program.name) + " --help\" for a list of commands"
+                            : "did you mean \"" + near + "\"?")};
+}
 
-  int operator()(std::vector<std::string> words) const {
-    if (const auto text = completion_output(program_.name, words, completion_tables())) {
-      std::fputs(text->c_str(), stdout);
-      return kExitOk;
-    }
-    const auto positions = find_arguments(words, program_.common, 1);
-    if (positions.empty()) return run_without_command(words);
-    const std::string word = words[positions.front()];
-    if (word == "help") return print_help();
-    const auto command = std::find_if(program_.commands.begin(), program_.commands.end(),
-                                      [&](const Command& v) { return v.spec.name == word; });
-    if (command == program_.commands.end()) {
-      return print_error(unknown_command(word));
-    }
-    words.erase(words.begin() + static_cast<std::ptrdiff_t>(positions.front()));
-    return run(*command, words);
+std::string program_help(const Program& program) {
+  std::string text = std::string(program.usage) + "\nCommands:\n";
+  for (const Command& command : program.commands)
+    text += command_line(command.spec.name, command.spec.summary);
+  return text + "\nOptions:\n" + option_list(program.common) + "\nRun \"" + std::string(program.name) +
+         " COMMAND --help\" for the options of a command.\n";
+}
+
+/// For command lines whose whole result is a text.
+Outcome<void> answer(const std::string& text) {
+  std::fputs(text.c_str(), stdout);
+  return {};
+}
+
+Outcome<void> run_without_command(const Program& program, const std::vector<std::string>& words) {
+  TRY_ASSIGN(const ParsedOptions parsed, OptionParser({}, program.common).parse(words, {}, {}));
+  if (parsed.is_on("version"))
+    return answer(std::string(program.name) + " " + kv::build_version() + " (" + kv::build_commit() + ")\n");
+  TRY(answer(program_help(program)));
+  return parsed.is_on("help") ? Outcome<void>() : refuse_usage("");
+}
+
+Outcome<void> run_command(const Program& program, const Command& command,
+                          const std::vector<std::string>& words) try {
+  TRY_ASSIGN(const ParsedOptions parsed,
+             OptionParser(command.spec.options, program.common).parse(words, {}, {}));
+  const std::string name(program.name);
+  const std::string hint = "Run \"" + name + " --help\" for the options that every command has.";
+  if (parsed.is_on("help")) return answer(command_help(name, command.spec, hint));
+  TRY(check_arguments(name, command.spec, parsed.arguments().size()));
+  return command.run(parsed);
+} catch (const std::bad_alloc&) {
+  return refuse(kExitOs, "out of memory");
+}
+
+Outcome<void> dispatch(const Program& program, std::vector<std::string> words) {
+  CompletionTables tables{.commands = {}, .common = program.common};
+  for (const Command& command : program.commands) tables.commands.push_back(command.spec);
+  if (const auto text = completion_output(program.name, words, tables)) return answer(*text);
+  const auto positions = find_arguments(words, program.common, 1);
+  if (positions.empty()) return run_without_command(program, words);
+  const std::string word = words[positions.front()];
+  if (word == "help") return answer(program_help(program));
+  words.erase(words.begin() + static_cast<std::ptrdiff_t>(positions.front()));
+  for (const Command& command : program.commands) {
+    if (command.spec.name == word) return run_command(program, command, words);
   }
-
- private:
-  [[nodiscard]] CompletionTables completion_tables() const {
-    CompletionTables tables{.commands = {}, .common = program_.common};
-    for (const Command& command : program_.commands) tables.commands.push_back(command.spec);
-    return tables;
-  }
-
-  [[nodiscard]] int print_error(const Failure& failure) const {
-    std::fflush(stdout);
-    if (!failure.text.empty())
-      std::fprintf(stderr, "%s: %s\n", name_.c_str(), printable_text(failure.text).c_str());
-    return failure.exit;
-  }
-
-  [[nodiscard]] Failure unknown_command(const std::string& word) const {
-    std::vector<std::string_view> names;
-    for (const Command& command : program_.commands) names.push_back(command.spec.name);
-    const std::string near(nearest(word, names));
-    return {kExitUsage, "unknown command \"" + word + "\"; " +
-                            (near.empty() ? "run \"" + name_ + " --help\" for a list of commands"
-                                          : "did you mean \"" + near + "\"?")};
-  }
-
-  [[nodiscard]] int print_help() const {
-    std::string text = std::string(program_.usage) + "\nCommands:\n";
-    for (const Command& command : program_.commands)
-      text += command_line(command.spec.name, command.spec.summary);
-    text += "\nOptions:\n" + option_list(program_.common) + "\nRun \"" + name_ +
-            " COMMAND --help\" for the options of a command.\n";
-    std::fputs(text.c_str(), stdout);
-    return kExitOk;
-  }
-
-  [[nodiscard]] int run_without_command(const std::vector<std::string>& words) const {
-    const auto parsed = OptionParser({}, program_.common).parse(words, {}, {});
-    if (!parsed) return print_error(parsed.error());
-    if (parsed->is_on("version")) {
-      std::printf("%s %s (%s)\n", name_.c_str(), kv::build_version(), kv::build_commit());
-      return kExitOk;
-    }
-    const int shown = print_help();
-    return parsed->is_on("help") ? shown : kExitUsage;
-  }
-
-  [[nodiscard]] int run(const Command& command, const std::vector<std::string>& words) const try {
-    const auto parsed = OptionParser(command.spec.options, program_.common).parse(words, {}, {});
-    if (!parsed) return print_error(parsed.error());
-    if (parsed->is_on("help")) {
-      const std::string hint = "Run \"" + name_ + " --help\" for the options that every command has.";
-      std::fputs(command_help(name_, command.spec, hint).c_str(), stdout);
-      return kExitOk;
-    }
-    auto done = check_arguments(name_, command.spec, parsed->arguments().size());
-    if (done) done = command.run(*parsed);
-    return done ? kExitOk : print_error(done.error());
-  } catch (const std::bad_alloc&) {
-    return print_error({kExitOs, "out of memory"});
-  }
-
-  const Program& program_;
-  const std::string name_;
-};
+  return refuse(unknown_command(program, word));
+}
 
 }  // namespace
 
 int run_program(const Program& program, int argc, char** argv) {
   set_terminal(std::cout, ::isatty(STDOUT_FILENO) == 1);
-  const int code = ProgramRunner(program)(std::vector<std::string>(argv + 1, argv + argc));
+  const std::string name(program.name);
+  const Outcome<void> done = dispatch(program, {argv + 1, argv + argc});
+  if (!done && !done.error().text.empty()) {
+    std::fflush(stdout);
+    std::fprintf(stderr, "%s: %s\n", name.c_str(), printable_text(done.error().text).c_str());
+  }
+  const int code = done ? kExitOk : done.error().exit;
   if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) return code;
-  std::fprintf(stderr, "%s: standard output: %s\n", std::string(program.name).c_str(), std::strerror(errno));
+  std::fprintf(stderr, "%s: standard output: %s\n", name.c_str(), std::strerror(errno));
   return code == kExitOk ? kExitIo : code;
 }
 

@@ -110,19 +110,12 @@ Outcome<void> AtomicFile::finish() {
   // Pipes and terminals do not support fsync.
   const bool synced = ::fsync(fd_) == 0 || (is_stream() && (errno == EINVAL || errno == EROFS));
   if (!synced) return refuse(failure(kExitIo));
-  return is_stream() ? Outcome<void>() : rename_partial();
-}
-
-Outcome<void> AtomicFile::rename_partial() {
+  if (is_stream()) return {};
   if (std::rename(partial_.c_str(), target_.c_str()) != 0) return refuse(failure(kExitIo));
   ::close(std::exchange(fd_, -1));
   const std::string parent = fs::path(target_).parent_path().string();
-  const int directory = ::open(parent.empty() ? "." : parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (directory < 0) return refuse(failure(kExitIo));
-  const bool synced = ::fsync(directory) == 0;
-  ::close(directory);
-  if (!synced) return refuse(failure(kExitIo));
-  return {};
+  const auto durable = raft::sync_path(parent.empty() ? "." : parent);
+  return durable ? Outcome<void>() : refuse(kExitIo, path_ + ": " + durable.error().what);
 }
 
 }  // namespace tools

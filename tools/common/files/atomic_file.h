@@ -34,7 +34,6 @@ class AtomicFile {
  private:
   [[nodiscard]] Failure failure(ExitCode code) const;
   Outcome<void> open_partial();
-  Outcome<void> rename_partial();
 
   const std::string path_;
   std::string target_;   // path_ after following symbolic links

@@ -32,7 +32,6 @@ class LineReader {
 
   /// Returns the number of the line that next() read last, starting from 1.
   [[nodiscard]] std::size_t number() const { return number_; }
-  [[nodiscard]] std::size_t bytes_max() const { return bytes_max_; }
 
  private:
   enum class Encoding { kUnknown, kUtf8, kUtf16Little, kUtf16Big };

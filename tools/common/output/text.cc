@@ -1,5 +1,7 @@
 #include "tools/common/output/text.h"
 
+#include <array>
+
 #include "libraft/base/utf8.h"
 
 namespace tools {
@@ -27,22 +29,16 @@ bool append_rune_escape(std::string& out, std::string_view& text, std::size_t co
   return true;
 }
 
-/// Returns the character that a simple escape such as \n stands for, or 0 if there is no such escape.
-char simple_escape(char c) {
-  constexpr std::string_view kNames = "abfnrtv\\\"";
-  constexpr std::string_view kValues = "\a\b\f\n\r\t\v\\\"";
-  const auto at = kNames.find(c);
-  return at == std::string_view::npos ? '\0' : kValues[at];
-}
-
 /// Reads an escape. `text` begins after the backslash.
 bool append_escape(std::string& out, std::string_view& text) {
   if (text.empty()) return false;
   const char c = text.front();
   if (c >= '0' && c <= '7') return append_byte_escape(out, text, 3, 8);
   text.remove_prefix(1);
-  if (const char simple = simple_escape(c); simple != '\0') {
-    out += simple;
+  constexpr std::string_view kNames = "abfnrtv\\\"";
+  constexpr std::string_view kValues = "\a\b\f\n\r\t\v\\\"";
+  if (const auto at = kNames.find(c); at != std::string_view::npos) {
+    out += kValues[at];
     return true;
   }
   if (c == 'x') return append_byte_escape(out, text, 2, 16);
@@ -67,21 +63,10 @@ std::string hex_escape(std::string_view bytes) {
 }
 
 void append_utf8(std::string& out, std::uint32_t point) {
-  if (point < 0x80) {
-    out += static_cast<char>(point);
-  } else if (point < 0x800) {
-    out += static_cast<char>(0xc0 | (point >> 6));
-    out += static_cast<char>(0x80 | (point & 63));
-  } else if (point < 0x10000) {
-    out += static_cast<char>(0xe0 | (point >> 12));
-    out += static_cast<char>(0x80 | ((point >> 6) & 63));
-    out += static_cast<char>(0x80 | (point & 63));
-  } else {
-    out += static_cast<char>(0xf0 | (point >> 18));
-    out += static_cast<char>(0x80 | ((point >> 12) & 63));
-    out += static_cast<char>(0x80 | ((point >> 6) & 63));
-    out += static_cast<char>(0x80 | (point & 63));
-  }
+  constexpr std::array<std::uint32_t, 4> kLeadingBits = {0, 0xc0, 0xe0, 0xf0};
+  std::size_t following = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
+  out += static_cast<char>(kLeadingBits[following] | (point >> (6 * following)));
+  while (following-- > 0) out += static_cast<char>(0x80 | ((point >> (6 * following)) & 63));
 }
 
 std::string id_text(std::uint64_t id) {

@@ -29,15 +29,14 @@ class StateInput final : public Input {
       : Input(snapshot.name()), restore_(snapshot.header(), work) {}
 
   Outcome<void> open(Input& snapshot, const Target& target) {
-    std::ostream* const terminal = ::isatty(STDERR_FILENO) == 1 ? &std::cerr : nullptr;
-    std::optional<Progress> progress(std::in_place, terminal, "reading", "bytes");
+    std::optional<Progress> progress(std::in_place, "reading", "bytes");
     for (std::uint64_t done = 0;;) {
       TRY_ASSIGN(const std::string bytes, snapshot.read(kReadBytes));
       if (auto loaded = restore_.load(bytes); !loaded) return refuse(failure_in(snapshot, loaded.error()));
       if (bytes.empty()) break;
       progress->update(done += bytes.size(), snapshot.bytes_total());
     }
-    progress.emplace(terminal, "applying the archive", "entries");
+    progress.emplace("applying the archive", "entries");
     const Observer observer{.warning = print_warning,
                             .notice = [](const std::string& text) { std::cerr << text << '\n'; },
                             .progress = [&](std::uint64_t entries) { progress->update(entries, 0); }};

@@ -25,8 +25,7 @@ Outcome<void> ask_for_confirmation(const std::string& data_dir) {
   const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
   if (fd >= 0) ::close(fd);
   if (fd >= 0 || errno == EEXIST) return {};
-  return refuse(errno == EACCES || errno == EROFS ? kExitNoPermission : kExitIo,
-                path + ": " + std::strerror(errno));
+  return refuse_errno(errno == EACCES || errno == EROFS ? kExitNoPermission : kExitIo, path);
 }
 
 Outcome<kv::Confirmation> confirm(const std::string& data_dir, std::chrono::milliseconds start_limit,

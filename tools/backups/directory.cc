@@ -15,6 +15,7 @@
 #include "libraft/disk/overlay_env.h"
 #include "libraft/disk/read_only.h"
 #include "libraft/log/inspect.h"
+#include "libraft/node/snapshot.h"
 #include "tools/backups/new_directory.h"
 #include "tools/common/cli/outcome.h"
 

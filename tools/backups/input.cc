@@ -15,11 +15,14 @@
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/log_tail.h"
 #include "libkv/snapshot/format.h"
+#include "libraft/node/snapshot.h"
 #include "tools/backups/directory.h"
 #include "tools/common/cluster/connection.h"
 
 namespace tools {
 namespace {
+
+namespace fs = std::filesystem;
 
 class FileInput final : public Input {
  public:
@@ -41,7 +44,7 @@ class FileInput final : public Input {
     for (;;) {
       const ssize_t count = ::read(fd_, bytes.data(), bytes.size());
       if (count < 0 && errno == EINTR) continue;
-      if (count < 0) return refuse(kExitIo, name() + ": " + std::strerror(errno));
+      if (count < 0) return refuse_errno(kExitIo, name());
       bytes.resize(static_cast<std::size_t>(count));
       // A file of etcd was recognised before, unless it is damaged.
       const bool is_pipe = !is_file_ || fd_ == STDIN_FILENO;
@@ -53,7 +56,7 @@ class FileInput final : public Input {
   }
   Outcome<void> rewind() override {
     if (!is_file_) return Input::rewind();
-    if (::lseek(fd_, 0, SEEK_SET) < 0) return refuse(kExitIo, name() + ": " + std::strerror(errno));
+    if (::lseek(fd_, 0, SEEK_SET) < 0) return refuse_errno(kExitIo, name());
     return {};
   }
   [[nodiscard]] std::uint64_t bytes_total() const override { return total_; }
@@ -101,8 +104,6 @@ Outcome<std::unique_ptr<Input>> open_member(const std::string& url) {
   return std::make_unique<MemberInput>(std::move(settings), url);
 }
 
-namespace fs = std::filesystem;
-
 constexpr const char* kEtcdDatabase = "/member/snap/db";
 constexpr const char* kEtcdLog = "/member/wal";
 
@@ -139,7 +140,7 @@ Outcome<std::unique_ptr<raft::SnapshotSource>> open_etcd_source(const std::strin
         kExitUnavailable,
         path + ": etcd is running; stop it, or use the file that this creates: etcdctl snapshot save FILE");
   }
-  if (!file) return refuse(failure_of(file.error()));
+  if (!file) return refuse(file.error());
   const bool has_checksum = (*file)->size() % kv::kFileChecksumAlignment == kv::kDigestBytes;
   TRY(kv::verify_etcd_checksum(**file));
   TRY_ASSIGN(auto database, kv::bbolt::Database::open(std::move(*file)));
@@ -176,17 +177,19 @@ Outcome<std::unique_ptr<Input>> open_etcd(const std::string& path) {
 
 }  // namespace
 
+Outcome<int> open_for_reading(const std::string& path) {
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd >= 0) return fd;
+  return refuse_errno(errno == ENOENT ? kExitNoInput : errno == EACCES ? kExitNoPermission : kExitIo, path);
+}
+
 Outcome<std::unique_ptr<Input>> open_input(const std::string& path) {
   if (path == "-") return std::make_unique<FileInput>(STDIN_FILENO, "standard input");
   if (path.starts_with("http://") || path.starts_with("https://")) return open_member(path);
   if (is_from_etcd(path)) return open_etcd(path);
   std::error_code ignored;
   if (std::filesystem::is_directory(path, ignored)) return open_directory(path);
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) {
-    const ExitCode code = errno == ENOENT ? kExitNoInput : errno == EACCES ? kExitNoPermission : kExitIo;
-    return refuse(code, path + ": " + std::strerror(errno));
-  }
+  TRY_ASSIGN(const int fd, open_for_reading(path));
   return std::make_unique<FileInput>(fd, path);
 }
 

@@ -10,7 +10,6 @@
 
 #include "libkv/snapshot/stream_reader.h"
 #include "libraft/base/error.h"
-#include "libraft/node/snapshot.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/common/output/text.h"
@@ -63,6 +62,9 @@ inline Failure failure_in(const Input& input, const raft::Error& error) {
   failure.text = input.name() + ": " + failure.text;
   return failure;
 }
+
+/// Returns a file descriptor, which the caller closes. Exit codes of failures: 66, 74 and 77.
+Outcome<int> open_for_reading(const std::string& path);
 
 /// Opens a file, standard input if `path` is "-", a data directory, or a running member if `path` is its URL.
 /// Snapshots and data directories of etcd are converted to snapshots of kvd while they are read. Exit codes

@@ -30,10 +30,10 @@ constexpr std::string_view kIdentityName = "identity";
 Outcome<void> create_private_directory(const std::string& path) {
   if (auto created = raft::create_directories_durably(fs::path(path).parent_path().string()); !created)
     return refuse(kExitCantCreate, created.error().text());
-  if (::mkdir(path.c_str(), S_IRWXU) != 0) return refuse(kExitCantCreate, path + ": " + std::strerror(errno));
+  if (::mkdir(path.c_str(), S_IRWXU) != 0) return refuse_errno(kExitCantCreate, path);
   const std::string marker = path + kUnfinished;
   const int fd = ::open(marker.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd < 0) return refuse(kExitIo, marker + ": " + std::strerror(errno));
+  if (fd < 0) return refuse_errno(kExitIo, marker);
   ::close(fd);
   return {};
 }
@@ -77,7 +77,7 @@ Outcome<void> give_to_owner_of(const std::string& path, const std::string& parti
   for (fs::recursive_directory_iterator file(partial, error), end; !error && file != end;
        file.increment(error)) {
     if (::lchown(file->path().c_str(), owner.st_uid, owner.st_gid) != 0)
-      return refuse(kExitIo, file->path().string() + ": " + std::strerror(errno));
+      return refuse_errno(kExitIo, file->path().string());
   }
   if (error) return refuse(kExitIo, partial + ": " + error.message());
   return {};
@@ -137,10 +137,10 @@ Outcome<void> NewDirectory::move_up() {
 Outcome<void> NewDirectory::finish() {
   if (partial_ != path_ + ".partial") return move_up();
   const std::string marker = partial_ + kUnfinished;
-  if (::unlink(marker.c_str()) != 0) return refuse(kExitIo, marker + ": " + std::strerror(errno));
+  if (::unlink(marker.c_str()) != 0) return refuse_errno(kExitIo, marker);
   TRY(raft::sync_path(partial_));
   if (std::rename(partial_.c_str(), path_.c_str()) != 0) {
-    return refuse(kExitCantCreate, path_ + ": " + std::strerror(errno));
+    return refuse_errno(kExitCantCreate, path_);
   }
   partial_.clear();
   const std::string parent = fs::path(path_).parent_path().string();

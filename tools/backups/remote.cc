@@ -39,7 +39,7 @@ Outcome<FinishedProgram> run_installed(const std::vector<std::string>& words, st
 
 Outcome<std::string> read_small_file(const std::string& path, ExitCode exit) {
   std::ifstream file(path == "-" ? "/dev/stdin" : path, std::ios::binary);
-  if (!file) return refuse(exit, path + ": " + std::strerror(errno));
+  if (!file) return refuse_errno(exit, path);
   std::string text;
   if (read_all(file, kSmallFileBytesMax, text) == ReadAll::kTooLong)
     return refuse(exit, path + ": is too large");

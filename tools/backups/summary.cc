@@ -1,8 +1,7 @@
 #include "tools/backups/summary.h"
 
-#include <unistd.h>
-
 #include <iostream>
+#include <optional>
 
 #include "libkv/machine/tables/member_rows.h"
 #include "libkv/snapshot/stream_reader.h"
@@ -40,7 +39,7 @@ Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit) {
                              return visit.row ? visit.row(key, value) : raft::Result<void>();
                            }},
                           kv::FileChecksum::kAllowed);
-  Progress progress(::isatty(STDERR_FILENO) == 1 ? &std::cerr : nullptr, visit.activity, "bytes");
+  Progress progress(visit.activity, "bytes");
   for (;;) {
     TRY_ASSIGN(const std::string bytes, input.read(kReadBytes));
     if (bytes.empty()) break;
@@ -56,30 +55,26 @@ Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit) {
 }
 
 Outcome<SnapshotSummary> HistoryVerifier::verify(Input& input) {
-  const RowVisitor visit{.header = [this](const kv::SnapshotHeader& header) -> raft::Result<void> {
-                           recovery_.emplace(header.revision, header.compacted, index_);
-                           return {};
-                         },
-                         .row =
-                             [this](std::string_view key, std::string_view value) {
-                               return key.starts_with(kv::kRecordPrefix) ? recovery_->add_row(key, value)
-                                                                         : raft::Result<void>();
-                             },
-                         .activity = "verifying"};
-  TRY_ASSIGN(SnapshotSummary found, read_summary(input, visit));
-  if (const auto whole = finish(found); !whole) return refuse(failure_in(input, whole.error()));
+  std::optional<kv::Recovery> recovery;
+  const auto begin = [&](const kv::SnapshotHeader& header) -> raft::Result<void> {
+    recovery.emplace(header.revision, header.compacted, index_);
+    return {};
+  };
+  const auto row = [&](std::string_view key, std::string_view value) {
+    return key.starts_with(kv::kRecordPrefix) ? recovery->add_row(key, value) : raft::Result<void>();
+  };
+  TRY_ASSIGN(SnapshotSummary found,
+             read_summary(input, {.header = begin, .row = row, .activity = "verifying"}));
+  const auto metadata = recovery->finish();
+  if (!metadata) return refuse(failure_in(input, metadata.error()));
+  if (metadata->mark.applied != found.header.last || metadata->mark.revision != found.header.revision ||
+      metadata->mark.compacted != found.header.compacted) {
+    return refuse(
+        failure_in(input, {raft::ErrorCode::kCorruption, "the end mark", "does not match the header"}));
+  }
+  newest_time_ = metadata->newest_time;
   TRY(input.verify_rest());
   return found;
-}
-
-raft::Result<void> HistoryVerifier::finish(const SnapshotSummary& found) {
-  ASSIGN_OR_RETURN(const kv::StoreMetadata metadata, recovery_->finish());
-  if (metadata.mark.applied != found.header.last || metadata.mark.revision != found.header.revision ||
-      metadata.mark.compacted != found.header.compacted) {
-    return raft::fail(raft::ErrorCode::kCorruption, "the end mark", "does not match the header");
-  }
-  newest_time_ = metadata.newest_time;
-  return {};
 }
 
 raft::Result<void> check_revision(const kv::SnapshotHeader& header, std::int64_t revision) {
@@ -103,7 +98,7 @@ Outcome<kv::LiveKeyMap> read_keys(Input& input, const ParsedOptions& parsed, kv:
             return revision == 0 ? raft::Result<void>() : check_revision(header, revision);
           },
       .row = [&](std::string_view key, std::string_view value) { return keys.add_row(key, value); }};
-  TRY_ASSIGN([[maybe_unused]] const SnapshotSummary read, read_summary(input, visit));
+  TRY(read_summary(input, visit));
   return keys.take();
 }
 

@@ -3,7 +3,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -55,11 +54,8 @@ class HistoryVerifier {
   [[nodiscard]] std::uint64_t newest_time() const { return newest_time_; }
 
  private:
-  raft::Result<void> finish(const SnapshotSummary& found);
-
   kv::NodePool pool_;
   kv::KeyIndex index_{pool_};
-  std::optional<kv::Recovery> recovery_;
   std::uint64_t newest_time_ = 0;
 };
 

@@ -69,8 +69,7 @@ Outcome<void> prune_directory(const std::string& directory, std::int64_t keep_da
   const std::uint64_t cutoff = expiry_cutoff(own_files(), static_cast<std::uint64_t>(keep_days));
   Outcome<void> intact = backups.leave_out_damaged(cutoff);
   for (const std::string& path : expired_files(own_files(), cutoff)) {
-    if (::unlink(path.c_str()) != 0 && errno != ENOENT)
-      return refuse(kExitIo, path + ": " + std::strerror(errno));
+    if (::unlink(path.c_str()) != 0 && errno != ENOENT) return refuse_errno(kExitIo, path);
     std::cout << path << ": deleted\n";
   }
   return intact;
@@ -254,7 +253,7 @@ class WorkDirectory {
     if (fd_ >= 0) ::close(fd_);
     ::mkdir(path_.c_str(), S_IRWXU);
     fd_ = ::open(lock.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
-    if (fd_ < 0) return refuse(kExitCantCreate, lock + ": " + std::strerror(errno));
+    if (fd_ < 0) return refuse_errno(kExitCantCreate, lock);
     if (::flock(fd_, waits ? LOCK_EX : LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return {};
     return refuse(kExitTemporary, path_ + ": another process is uploading to this remote");
   }

@@ -32,7 +32,7 @@ Outcome<std::string> write_pages(Input& input, const Write& write) {
   };
   const auto read = read_summary(input, {.header = begin, .row = row, .activity = "converting"});
   TRY(written);
-  if (!read) return refuse(read.error());
+  TRY(read);
   writer->finish();
   TRY(write(writer->pages().take()));
   return writer->pages().meta_pages();
@@ -67,7 +67,7 @@ Outcome<void> convert(const ParsedOptions& parsed) {
     TRY(write_for_etcd(*input, file));
   } else {
     CopiedInput copied(*input, file);
-    TRY_ASSIGN([[maybe_unused]] const SnapshotSummary read, read_summary(copied, {.activity = "converting"}));
+    TRY(read_summary(copied, {.activity = "converting"}));
   }
   TRY(file.finish());
   if (!file.is_stream()) std::cout << to << ": saved\n";

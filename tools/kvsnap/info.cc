@@ -145,8 +145,7 @@ Outcome<void> hash(const ParsedOptions& parsed) {
     hasher.add(place.revision, decoded.record);
     return {};
   };
-  TRY_ASSIGN([[maybe_unused]] const SnapshotSummary again,
-             read_summary(*input, {.header = {}, .row = row, .activity = "hashing"}));
+  TRY(read_summary(*input, {.header = {}, .row = row, .activity = "hashing"}));
   const std::string text = std::to_string(hasher.hash());
   if (format == Format::kTable) {
     std::cout << draw_table({"snapshot", "hash", "hash revision"},

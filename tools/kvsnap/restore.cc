@@ -1,6 +1,5 @@
 // kvsnap restore: creates the data directories of a new cluster from a snapshot.
 #include <leveldb/env.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cinttypes>
@@ -208,7 +207,7 @@ Outcome<kv::SnapshotHeader> write_state(Input& input, const kv::StateSinkOptions
     return refuse(error.where.starts_with(options.path) ? failure_of(error) : failure_in(input, error));
   };
   kv::StateSink sink(options);
-  Progress progress(::isatty(STDERR_FILENO) == 1 ? &std::cerr : nullptr, "restoring", "bytes");
+  Progress progress("restoring", "bytes");
   std::uint64_t done = 0;
   for (;;) {
     TRY_ASSIGN(const std::string bytes, input.read(kReadBytes));
@@ -249,7 +248,7 @@ Outcome<kv::SnapshotHeader> write_databases(PeekedInput& input, const ParsedOpti
       {.env = env.get(), .path = directory.log(), .first_base = kBootstrapEntry, .may_use_segments = [] {
          return false;
        }});
-  if (!log) return refuse(failure_of(log.error()));
+  if (!log) return refuse(log.error());
   return header;
 }
 

@@ -1,6 +1,4 @@
 // kvsnap salvage: saves what is readable of a damaged snapshot or data directory.
-#include <fcntl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -8,6 +6,7 @@
 #include <filesystem>
 #include <iostream>
 
+#include "libkv/backup/archive.h"
 #include "libkv/salvage/state_salvager.h"
 #include "tools/backups/directory.h"
 #include "tools/backups/input.h"
@@ -23,25 +22,10 @@ namespace {
 /// A file that can be read at any position, and shows how far it has been read.
 class DamagedFile {
  public:
-  explicit DamagedFile(std::string path)
-      : path_(std::move(path)),
-        progress_(::isatty(STDERR_FILENO) == 1 ? &std::cerr : nullptr, "salvaging", "bytes") {}
-  ~DamagedFile() {
-    if (fd_ >= 0) ::close(fd_);
-  }
+  DamagedFile(int fd, std::string path) : fd_(fd), path_(std::move(path)) {}
+  ~DamagedFile() { ::close(fd_); }
   DamagedFile(const DamagedFile&) = delete;
   DamagedFile& operator=(const DamagedFile&) = delete;
-
-  Outcome<void> open() {
-    fd_ = ::open(path_.c_str(), O_RDONLY | O_CLOEXEC);
-    struct stat found{};
-    if (fd_ >= 0 && ::fstat(fd_, &found) == 0) {
-      bytes_ = static_cast<std::uint64_t>(found.st_size);
-      return {};
-    }
-    const ExitCode code = errno == ENOENT ? kExitNoInput : errno == EACCES ? kExitNoPermission : kExitIo;
-    return refuse(code, path_ + ": " + std::strerror(errno));
-  }
 
   raft::Result<std::string> read(std::uint64_t offset, std::size_t bytes_max) {
     std::string bytes(bytes_max, '\0');
@@ -60,10 +44,10 @@ class DamagedFile {
   }
 
  private:
+  const int fd_;
   const std::string path_;
-  Progress progress_;
-  int fd_ = -1;
-  std::uint64_t bytes_ = 0;
+  const std::uint64_t bytes_ = kv::backup::file_state(path_).bytes;
+  Progress progress_{"salvaging", "bytes"};
 };
 
 std::string describe(const kv::MissingRevisions& missing) {
@@ -95,8 +79,8 @@ void print_losses(std::ostream& report, const kv::SalvagedState& state) {
 }
 
 Outcome<void> salvage_file(const std::string& path, AtomicFile& output, std::ostream& report) {
-  DamagedFile file(path);
-  TRY(file.open());
+  TRY_ASSIGN(const int fd, open_for_reading(path));
+  DamagedFile file(fd, path);
   const kv::ReadFileAt read = [&](std::uint64_t offset, std::size_t bytes) {
     return file.read(offset, bytes);
   };
@@ -116,7 +100,7 @@ Outcome<void> salvage_file(const std::string& path, AtomicFile& output, std::ost
     return raft::fail(raft::ErrorCode::kCancelled, path, "the output cannot be written");
   });
   TRY(written);
-  if (!state) return refuse(failure_of(state.error()));
+  if (!state) return refuse(state.error());
   report << path << ": " << found.blocks << " blocks are intact";
   if (found.damaged_places > 0) {
     report << ", and " << format_bytes(found.damaged_bytes) << " in " << found.damaged_places

@@ -72,7 +72,7 @@ Outcome<Mark> write_piece(const Archive& archive, const SegmentId& id, const Ind
     bytes += size;
     return entry.index.value() < range.second && bytes < bytes_max;
   });
-  if (!read) return refuse(failure_of(read.error()));
+  if (!read) return refuse(read.error());
   if (run.empty())
     return refuse(kExitData, "entry " + std::to_string(range.first) + " cannot be read from the archive");
   file << encode_run(id, run);
@@ -112,7 +112,7 @@ Outcome<Catalog> Sender::send(const IndexSet::Range& range, const std::string& n
   TRY_ASSIGN(piece.last, write_piece(archive, id, range, clock_faults_of(local), bytes_max, file));
   id.member = piece.last.index;
   file.seekp(0) << encode_segment_header(id);
-  if (!file.flush()) return refuse(kExitIo, path + ": " + std::strerror(errno));
+  if (!file.flush()) return refuse_errno(kExitIo, path);
   if (directory.current(own.cluster) != own)
     return refuse(kExitTemporary, directory.root() + ": a new history has begun");
   if (is_whole && piece.last.index != range.second) return Catalog();

@@ -81,7 +81,7 @@ class Archiver {
     if (archive) {
       TRY(find_first_missing(*archive, base));
     } else if (archive.error().code != raft::ErrorCode::kNotFound) {
-      return refuse(failure_of(archive.error()));
+      return refuse(archive.error());
     }
     const Catalog backups = directory_.read_backups();
     const Backup* const newest = newest_backup(backups, history_);

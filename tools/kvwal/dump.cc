@@ -67,8 +67,7 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const std::st
 
 Outcome<void> dump(const ParsedOptions& parsed) {
   TRY_ASSIGN(const Selection selection, Selection::make(parsed));
-  TRY_ASSIGN([[maybe_unused]] const std::uint64_t count,
-             print_selected(parsed, parsed.arguments().front(), selection));
+  TRY(print_selected(parsed, parsed.arguments().front(), selection));
   return {};
 }
 

@@ -69,12 +69,10 @@ Outcome<StoredPosition> read_database(const std::string& data_dir, const kv::Ide
                               .initial_members = kv::member::members_of_first_state(data_dir, identity)},
                              log_base);
   if (!machine) {
-    Failure failure = failure_of(machine.error());
-    failure.text +=
-        "; without its database, the log cannot be repaired; replace this member with kvctl member replace, "
-        "or "
-        "restore a backup with kvsnap restore";
-    return refuse(std::move(failure));
+    return refuse(failure_of(machine.error()).exit,
+                  machine.error().text() +
+                      "; without its database, the log cannot be repaired; replace this member with "
+                      "kvctl member replace, or restore a backup with kvsnap restore");
   }
   return StoredPosition{.applied = (*machine)->applied(), .members = (*machine)->configuration().members};
 }
@@ -164,7 +162,7 @@ Outcome<void> write_log(const std::string& from, const std::string& to, const Re
                                          .first_base = plan.base,
                                          .may_store_commit = [&] { return plan.stores_commit; },
                                          .may_use_segments = [] { return false; }});
-  if (!log) return refuse(failure_of(log.error()));
+  if (!log) return refuse(log.error());
   // The only voter needs no vote of another member, so it does not matter for whom it has voted.
   raft::LogBatch batch{.hard_state = raft::HardState{.term = plan.term, .voted_for = std::nullopt},
                        .entries = {},
@@ -176,12 +174,12 @@ Outcome<void> write_log(const std::string& from, const std::string& to, const Re
     batch.entries.clear();
     bytes = 0;
   };
-  TRY_ASSIGN([[maybe_unused]] const raft::InspectedLog read, inspect(from, [&](const raft::Entry& entry) {
-               if (entry.index <= plan.base.index || entry.index > plan.last) return;
-               bytes += entry.bytes().size();
-               batch.entries.push_back(entry);
-               if (bytes >= kCopiedBytes) flush();
-             }));
+  TRY(inspect(from, [&](const raft::Entry& entry) {
+    if (entry.index <= plan.base.index || entry.index > plan.last) return;
+    bytes += entry.bytes().size();
+    batch.entries.push_back(entry);
+    if (bytes >= kCopiedBytes) flush();
+  }));
   flush();
   return outcome_of(written);
 }
@@ -194,8 +192,7 @@ Outcome<void> take_owner(const std::string& from, const std::string& to) {
   std::error_code error;
   for (const auto& file : fs::directory_iterator(to, error)) paths.push_back(file.path().string());
   for (const std::string& path : paths) {
-    if (::lchown(path.c_str(), owner.st_uid, owner.st_gid) != 0)
-      return refuse(kExitIo, path + ": " + std::strerror(errno));
+    if (::lchown(path.c_str(), owner.st_uid, owner.st_gid) != 0) return refuse_errno(kExitIo, path);
   }
   return {};
 }
@@ -215,7 +212,7 @@ Outcome<void> swap_logs(const std::string& wal, const std::string& repaired, con
   const bool renamed = exchanged ? std::rename(repaired.c_str(), copy.c_str()) == 0
                                  : std::rename(wal.c_str(), copy.c_str()) == 0 &&
                                        std::rename(repaired.c_str(), wal.c_str()) == 0;
-  if (!renamed) return refuse(kExitIo, wal + ": " + std::strerror(errno));
+  if (!renamed) return refuse_errno(kExitIo, wal);
   return outcome_of(raft::sync_path(fs::path(wal).parent_path().string()));
 }
 

@@ -26,7 +26,7 @@ Outcome<void> read_archive(const Archive& archive, raft::Index from, const raft:
       visit(entry);
       return true;
     });
-    if (!read) return refuse(failure_of(read.error()));
+    if (!read) return refuse(read.error());
     for (const std::string& text : read->damage) {
       if (problems.find(text) == std::string::npos) add(text);
     }

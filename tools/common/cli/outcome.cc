@@ -1,5 +1,6 @@
 #include "tools/common/cli/outcome.h"
 
+#include <cerrno>
 #include <filesystem>
 #include <system_error>
 
@@ -31,6 +32,11 @@ ExitCode exit_for(raft::ErrorCode code) {
 }
 
 }  // namespace
+
+std::unexpected<Failure> refuse_errno(ExitCode exit, const std::string& path) {
+  const int error = errno;
+  return refuse(exit, path + ": " + std::generic_category().message(error));
+}
 
 Failure failure_of(const raft::Error& error) {
   return {exit_for(error.code), error.text()};

@@ -62,6 +62,9 @@ inline std::unexpected<Failure> refuse_usage(std::string text) {
   return refuse(kExitUsage, std::move(text));
 }
 
+/// For a system call on `path` that has just failed: the message has the reason in errno.
+std::unexpected<Failure> refuse_errno(ExitCode exit, const std::string& path);
+
 /// Returns the exit code and the message with which a tool ends because of `error`.
 Failure failure_of(const raft::Error& error);
 

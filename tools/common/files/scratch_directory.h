@@ -29,8 +29,7 @@ class ScratchDirectory {
   }
   Outcome<void> create_in(const std::string& parent, const std::string& prefix) {
     std::string pattern = parent + "/" + prefix + "-XXXXXX";
-    if (::mkdtemp(pattern.data()) == nullptr)
-      return refuse(kExitCantCreate, pattern + ": " + std::generic_category().message(errno));
+    if (::mkdtemp(pattern.data()) == nullptr) return refuse_errno(kExitCantCreate, pattern);
     path_ = pattern;
     return {};
   }

@@ -1,6 +1,9 @@
 #include "tools/common/output/progress.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <iostream>
 #include <utility>
 
 namespace tools {
@@ -18,6 +21,9 @@ std::string bar(double fraction) {
 
 Progress::Progress(std::ostream* out, std::string activity, std::string unit)
     : out_(out), activity_(std::move(activity)), unit_(std::move(unit)), started_at_(Clock::now()) {}
+
+Progress::Progress(std::string activity, std::string unit)
+    : Progress(::isatty(STDERR_FILENO) == 1 ? &std::cerr : nullptr, std::move(activity), std::move(unit)) {}
 
 Progress::~Progress() {
   if (visible_) *out_ << "\r\033[K" << std::flush;

@@ -15,6 +15,8 @@ class Progress {
   /// `out` is null if nothing is to be drawn, because there is no terminal or because of --quiet. `activity`
   /// says what the command is doing, e.g. "exporting", and `unit` what is counted, e.g. "keys".
   Progress(std::ostream* out, std::string activity, std::string unit);
+  /// Draws on standard error if that is a terminal.
+  Progress(std::string activity, std::string unit);
   ~Progress();
   Progress(const Progress&) = delete;
   Progress& operator=(const Progress&) = delete;

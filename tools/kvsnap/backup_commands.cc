@@ -218,7 +218,7 @@ Outcome<void> report_status(const ParsedOptions& parsed, Format format, std::str
                                  format_duration(risk.loss_max) +
                                  "; run: systemctl status kvd-archive kvd-backup kvd-upload");
   }
-  if (format != Format::kSimple) {
+  if (format != kSimple) {
     print_status_json(catalog, risk, result.has_value());
     return result;
   }
@@ -317,17 +317,17 @@ Outcome<void> prune(const ParsedOptions& parsed) {
 }
 
 Outcome<void> status(const ParsedOptions& parsed) {
-  const Format format = parse_format(parsed.text("write-out"));
-  TRY(require_format("kvsnap status", format, {Format::kSimple, Format::kJson, Format::kJsonl}));
+  const Format format = format_of(parsed);
+  TRY(require_format("kvsnap status", format, {kSimple, kJson, kJsonl}));
   std::string history;
   return report_status(parsed, format, history);
 }
 
 Outcome<void> test_restore(const ParsedOptions& parsed) {
-  TRY(require_format("kvsnap test", parse_format(parsed.text("write-out")), {Format::kSimple}));
+  TRY(require_format("kvsnap test", format_of(parsed), {kSimple}));
   const std::string& location = parsed.arguments().front();
   std::string history;
-  Outcome<void> current = report_status(parsed, Format::kSimple, history);
+  Outcome<void> current = report_status(parsed, kSimple, history);
   if (!names_backups(location)) return current;
   TRY(restore_and_verify(location, history, parsed.text("identity")));
   return current;

@@ -8,6 +8,7 @@
 #include "tools/backups/backups.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/common/output/format.h"
 
 namespace tools::kvsnap {
 
@@ -31,6 +32,13 @@ inline constexpr auto kNewClusterOptions = std::to_array<OptionSpec>({
     {.name = "mark-compacted", .help = "mark older revisions as compacted, even with --bump-revision 0"},
 });
 inline constexpr auto kRestoreOptions = concat(kTargetOptions, kSourceOptions, kNewClusterOptions);
+
+using enum Format;
+
+/// Reads --write-out.
+inline Format format_of(const ParsedOptions& parsed) {
+  return parse_format(parsed.text("write-out"));
+}
 
 /// Prints a summary of a snapshot.
 Outcome<void> info(const ParsedOptions& parsed);

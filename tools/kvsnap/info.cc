@@ -32,7 +32,7 @@ void print_text(const std::string& name, const SnapshotSummary& found) {
   line("snapshot", name + ", " + format_bytes(found.bytes) + ", " + format_bytes(found.totals.row_bytes) +
                        " uncompressed");
   line("format", count(kv::kSnapshotFormat));
-  line("cluster", raft::describe(raft::NodeId(header.cluster_id)));
+  line("cluster", id_text(header.cluster_id));
   line("entry", count(header.last.index.value()) + " of term " + count(header.last.term.value()));
   line("revision",
        std::to_string(header.revision) +
@@ -51,20 +51,11 @@ void print_text(const std::string& name, const SnapshotSummary& found) {
   }
 }
 
-void json_members(JsonWriter& json, const SnapshotSummary& found) {
-  json.key("members").begin_array();
-  for (const kv::MemberInfo& member : found.members) {
-    json.begin_object().key("id").string(raft::describe(member.id)).key("name").string(member.name);
-    json.strings("peer_urls", member.peer_urls).end_object();
-  }
-  json.end_array();
-}
-
 void print_json(const SnapshotSummary& found) {
   const kv::SnapshotHeader& header = found.header;
   JsonWriter json;
   json.begin_object().key("format").unsigned_number(kv::kSnapshotFormat);
-  json.key("cluster").string(raft::describe(raft::NodeId(header.cluster_id)));
+  json.key("cluster").string(id_text(header.cluster_id));
   json.key("index").unsigned_number(header.last.index.value());
   json.key("term").unsigned_number(header.last.term.value());
   json.key("revision").number(header.revision).key("compacted").number(header.compacted);
@@ -78,18 +69,23 @@ void print_json(const SnapshotSummary& found) {
   json.strings("voters", header.configuration.members.voters, kNodeText);
   json.strings("outgoing", header.configuration.members.outgoing, kNodeText);
   json.strings("learners", header.configuration.members.learners, kNodeText);
-  json_members(json, found);
+  json.key("members").begin_array();
+  for (const kv::MemberInfo& member : found.members) {
+    json.begin_object().key("id").string(raft::describe(member.id)).key("name").string(member.name);
+    json.strings("peer_urls", member.peer_urls).end_object();
+  }
+  json.end_array();
   std::printf("%s\n", json.end_object().text().c_str());
 }
 
 }  // namespace
 
 Outcome<void> info(const ParsedOptions& parsed) {
-  const Format format = parse_format(parsed.text("write-out"));
-  TRY(require_format("kvsnap info", format, {Format::kSimple, Format::kJson, Format::kJsonl}));
+  const Format format = format_of(parsed);
+  TRY(require_format("kvsnap info", format, {kSimple, kJson, kJsonl}));
   TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
   TRY_ASSIGN(const SnapshotSummary found, read_summary(*input));
-  if (format == Format::kSimple) {
+  if (format == kSimple) {
     print_text(input->name(), found);
   } else {
     print_json(found);
@@ -98,8 +94,8 @@ Outcome<void> info(const ParsedOptions& parsed) {
 }
 
 Outcome<void> verify(const ParsedOptions& parsed) {
-  const Format format = parse_format(parsed.text("write-out"));
-  TRY(require_format("kvsnap verify", format, {Format::kSimple, Format::kJson, Format::kJsonl}));
+  const Format format = format_of(parsed);
+  TRY(require_format("kvsnap verify", format, {kSimple, kJson, kJsonl}));
   TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
   HistoryVerifier verifier;
   TRY_ASSIGN(const SnapshotSummary found, verifier.verify(*input));
@@ -109,7 +105,7 @@ Outcome<void> verify(const ParsedOptions& parsed) {
   if (!archive.empty())
     continuation = outcome_of(kv::backup::check_archive(archive, found.header.cluster_id, found.header.last,
                                                         {.warning = print_warning}));
-  if (format != Format::kSimple) {
+  if (format != kSimple) {
     JsonWriter json;
     json.begin_object().key("ok").boolean(continuation.has_value());
     json.key("revision").number(found.header.revision);
@@ -126,9 +122,8 @@ Outcome<void> verify(const ParsedOptions& parsed) {
 }
 
 Outcome<void> hash(const ParsedOptions& parsed) {
-  const Format format = parse_format(parsed.text("write-out"));
-  TRY(require_format("kvsnap hash", format,
-                     {Format::kSimple, Format::kTable, Format::kJson, Format::kJsonl}));
+  const Format format = format_of(parsed);
+  TRY(require_format("kvsnap hash", format, {kSimple, kTable, kJson, kJsonl}));
   TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
   HistoryVerifier verifier;
   TRY_ASSIGN(const SnapshotSummary found, verifier.verify(*input));
@@ -147,10 +142,10 @@ Outcome<void> hash(const ParsedOptions& parsed) {
   };
   TRY(read_summary(*input, {.header = {}, .row = row, .activity = "hashing"}));
   const std::string text = std::to_string(hasher.hash());
-  if (format == Format::kTable) {
+  if (format == kTable) {
     std::cout << draw_table({"snapshot", "hash", "hash revision"},
                             {{input->name(), text, std::to_string(revision)}});
-  } else if (format == Format::kSimple) {
+  } else if (format == kSimple) {
     std::cout << input->name() << ", " << text << ", " << revision << '\n';
   } else {
     JsonWriter json;

@@ -1,6 +1,6 @@
 // kvsnap ls, get, dump, du and diff: print and compare the keys of snapshots.
 #include <iostream>
-#include <limits>
+#include <utility>
 
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
@@ -13,10 +13,6 @@
 
 namespace tools::kvsnap {
 namespace {
-
-Format format_of(const ParsedOptions& parsed) {
-  return parse_format(parsed.text("write-out"));
-}
 
 /// Formats a key as one line of JSON, {"key":…,"value":…,"create_revision":…}, like kvctl export. kvctl
 /// import can read it. `decode`: see write_decoded().
@@ -33,95 +29,63 @@ std::string json_line(std::string_view key, const kv::LiveKey& live, bool with_v
 }
 
 /// Prints keys in the format of --write-out.
-class KeyPrinter {
- public:
-  KeyPrinter(const ParsedOptions& parsed, bool with_value)
-      : format_(format_of(parsed)),
-        with_value_(with_value),
-        only_value_(with_value && parsed.is_on("print-value-only")),
-        decode_(with_value && parsed.is_on("decode")) {}
-
-  void print(const std::string& key, const kv::LiveKey& live) {
-    switch (format_) {
-      case Format::kJson:
-        std::cout << (std::exchange(any_, true) ? ",\n" : "[") << json_line(key, live, with_value_, decode_);
-        return;
-      case Format::kJsonl:
-        std::cout << json_line(key, live, with_value_, decode_) << '\n';
-        return;
-      case Format::kTable:
-        rows_.push_back({utf8_name_for(std::cout, key), std::to_string(live.version),
-                         std::to_string(live.modified), std::to_string(live.value_bytes)});
-        return;
-      case Format::kRaw:
-        std::cout << live.value;
-        return;
-      case Format::kSimple:
-      case Format::kFields:
-        if (!only_value_) std::cout << name_for(std::cout, key) << '\n';
-        if (!with_value_) return;
-        const auto decoded = decode_ ? kubernetes_yaml(live.value) : std::nullopt;
-        std::cout << value_for(std::cout, decoded ? *decoded : live.value) << '\n';
+void print_keys(const ParsedOptions& parsed, const kv::LiveKeyMap& keys, bool with_value) {
+  const Format format = format_of(parsed);
+  const bool only_value = with_value && parsed.is_on("print-value-only");
+  const bool decode = with_value && parsed.is_on("decode");
+  const char* separator = "[";
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& [key, live] : keys) {
+    if (format == kJson) {
+      std::cout << std::exchange(separator, ",\n") << json_line(key, live, with_value, decode);
+    } else if (format == kJsonl) {
+      std::cout << json_line(key, live, with_value, decode) << '\n';
+    } else if (format == kTable) {
+      rows.push_back({utf8_name_for(std::cout, key), std::to_string(live.version),
+                      std::to_string(live.modified), std::to_string(live.value_bytes)});
+    } else if (format == kRaw) {
+      std::cout << live.value;
+    } else {
+      if (!only_value) std::cout << name_for(std::cout, key) << '\n';
+      const auto decoded = decode ? kubernetes_yaml(live.value) : std::nullopt;
+      if (with_value) std::cout << value_for(std::cout, decoded ? *decoded : live.value) << '\n';
     }
   }
-  void finish() const {
-    if (format_ == Format::kJson) std::cout << (any_ ? "]\n" : "[]\n");
-    if (format_ == Format::kTable)
-      std::cout << draw_table({"key", "version", "mod revision", "value size"}, rows_);
-  }
+  if (format == kJson) std::cout << (keys.empty() ? "[]\n" : "]\n");
+  if (format == kTable) std::cout << draw_table({"key", "version", "mod revision", "value size"}, rows);
+}
 
- private:
-  const Format format_;
-  const bool with_value_;
-  const bool only_value_;
-  const bool decode_;
-  bool any_ = false;
-  std::vector<std::vector<std::string>> rows_;
-};
-
-Outcome<kv::LiveKeyMap> keys_in(const ParsedOptions& parsed, kv::LiveKeyOptions options) {
-  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
+Outcome<kv::LiveKeyMap> keys_in(const ParsedOptions& parsed, kv::LiveKeyOptions options,
+                                std::size_t argument = 0) {
+  TRY_ASSIGN(const auto input, open_input(parsed.arguments()[argument]));
   return read_keys(*input, parsed, std::move(options));
 }
 
 }  // namespace
 
 Outcome<void> list(const ParsedOptions& parsed) {
-  TRY(require_format("kvsnap ls", format_of(parsed),
-                     {Format::kSimple, Format::kTable, Format::kJson, Format::kJsonl}));
-  TRY_ASSIGN(const kv::LiveKeyMap keys,
+  TRY(require_format("kvsnap ls", format_of(parsed), {kSimple, kTable, kJson, kJsonl}));
+  TRY_ASSIGN(kv::LiveKeyMap keys,
              keys_in(parsed, {.prefix = parsed.text("prefix"), .values = kv::LiveKeyValues::kDiscard}));
-  const auto limit = static_cast<std::uint64_t>(parsed.number("limit"));
-  std::uint64_t left = limit == 0 ? std::numeric_limits<std::uint64_t>::max() : limit;
-  KeyPrinter printer(parsed, false);
-  for (const auto& [key, live] : keys) {
-    if (left-- == 0) break;
-    printer.print(key, live);
-  }
-  printer.finish();
+  const std::int64_t limit = parsed.number("limit");
+  if (limit != 0) keys.erase(std::ranges::next(keys.begin(), limit, keys.end()), keys.end());
+  print_keys(parsed, keys, false);
   return {};
 }
 
 Outcome<void> get(const ParsedOptions& parsed) {
-  TRY(require_format("kvsnap get", format_of(parsed),
-                     {Format::kSimple, Format::kJson, Format::kJsonl, Format::kRaw}));
+  TRY(require_format("kvsnap get", format_of(parsed), {kSimple, kJson, kJsonl, kRaw}));
   const std::string& wanted = parsed.arguments()[1];
   TRY_ASSIGN(const kv::LiveKeyMap keys, keys_in(parsed, {.prefix = wanted, .exact = true}));
-  const auto found = keys.find(wanted);
-  if (found == keys.end()) return refuse(kExitNo, "");
-  KeyPrinter printer(parsed, true);
-  printer.print(wanted, found->second);
-  printer.finish();
+  if (keys.empty()) return refuse(kExitNo, "");
+  print_keys(parsed, keys, true);
   return {};
 }
 
 Outcome<void> dump(const ParsedOptions& parsed) {
-  TRY(require_format("kvsnap dump", format_of(parsed),
-                     {Format::kSimple, Format::kJson, Format::kJsonl, Format::kRaw}));
+  TRY(require_format("kvsnap dump", format_of(parsed), {kSimple, kJson, kJsonl, kRaw}));
   TRY_ASSIGN(const kv::LiveKeyMap keys, keys_in(parsed, {.prefix = parsed.text("prefix")}));
-  KeyPrinter printer(parsed, true);
-  for (const auto& [key, live] : keys) printer.print(key, live);
-  printer.finish();
+  print_keys(parsed, keys, true);
   return {};
 }
 
@@ -143,18 +107,14 @@ Outcome<void> disk_usage(const ParsedOptions& parsed) {
 Outcome<void> diff(const ParsedOptions& parsed) {
   const KeyDiffOptions options{
       .format = format_of(parsed), .values = parsed.is_on("values"), .decode = parsed.is_on("decode")};
-  TRY(require_format("kvsnap diff", options.format, {Format::kSimple, Format::kJsonl}));
-  const bool keep = options.values || options.format == Format::kJsonl;
-  const auto side = [&](const std::string& snapshot) -> Outcome<MapSequence<kv::LiveKeyMap>> {
-    TRY_ASSIGN(const auto input, open_input(snapshot));
-    TRY_ASSIGN(kv::LiveKeyMap keys,
-               read_keys(*input, parsed,
-                         {.prefix = parsed.text("prefix"),
-                          .values = keep ? kv::LiveKeyValues::kKeep : kv::LiveKeyValues::kDigest}));
-    return MapSequence<kv::LiveKeyMap>(std::move(keys));
-  };
-  TRY_ASSIGN(auto first, side(parsed.arguments()[0]));
-  TRY_ASSIGN(auto second, side(parsed.arguments()[1]));
+  TRY(require_format("kvsnap diff", options.format, {kSimple, kJsonl}));
+  const bool keep = options.values || options.format == kJsonl;
+  const kv::LiveKeyOptions wanted{.prefix = parsed.text("prefix"),
+                                  .values = keep ? kv::LiveKeyValues::kKeep : kv::LiveKeyValues::kDigest};
+  TRY_ASSIGN(kv::LiveKeyMap before, keys_in(parsed, wanted, 0));
+  TRY_ASSIGN(kv::LiveKeyMap after, keys_in(parsed, wanted, 1));
+  MapSequence first(std::move(before));
+  MapSequence second(std::move(after));
   TRY_ASSIGN(const bool differs, print_key_diff(std::cout, options, first, second));
   if (differs) return refuse(kExitNo, "");
   return {};

@@ -186,14 +186,11 @@ std::string start_command(const NewCluster& cluster, const std::string& name, co
          urls + " --initial-advertise-peer-urls " + urls;
 }
 
-/// The first entry of a new cluster, which its members agree on without a log (libkv/machine/FORMAT.md).
-constexpr raft::EntryId kBootstrapEntry{raft::Index(1), raft::Term(1)};
-
 kv::SnapshotRewriter rewriter_for(const ParsedOptions& parsed, const NewCluster& cluster,
                                   std::int64_t revision) {
   kv::SnapshotRewriter rewriter{
-      .first = kBootstrapEntry,
-      .configuration = {.index = kBootstrapEntry.index, .members = cluster.membership},
+      .first = kv::kBootstrapEntry,
+      .configuration = {.index = kv::kBootstrapEntry.index, .members = cluster.membership},
       .members = {},
       .bump = revision_increase(parsed, cluster, revision, raft::wall_clock_now()),
       .mark_compacted = parsed.is_on("mark-compacted")};
@@ -238,17 +235,17 @@ Outcome<kv::SnapshotHeader> write_databases(PeekedInput& input, const ParsedOpti
   const std::string snap = directory.states();
   env->CreateDir(snap);  // if it fails, creating the state in it fails as well
   const kv::StateSinkOptions state{.env = env.get(),
-                                   .path = kv::state_path(snap, kBootstrapEntry.index),
+                                   .path = kv::state_path(snap, kv::kBootstrapEntry.index),
                                    .cluster_id = cluster.id,
                                    .file_checksum = kv::FileChecksum::kAllowed,
                                    .rewriter = rewriter_for(parsed, cluster, input.header().revision)};
   TRY_ASSIGN(kv::SnapshotHeader header, write_state(input, state));
   // The member begins segments itself, if the command version of the state allows it.
-  const auto log = raft::open_log_store(
-      {.env = env.get(), .path = directory.log(), .first_base = kBootstrapEntry, .may_use_segments = [] {
-         return false;
-       }});
-  if (!log) return refuse(log.error());
+  const auto no_segments = [] { return false; };
+  TRY(raft::open_log_store({.env = env.get(),
+                            .path = directory.log(),
+                            .first_base = kv::kBootstrapEntry,
+                            .may_use_segments = no_segments}));
   return header;
 }
 
@@ -277,7 +274,7 @@ Outcome<kv::SnapshotHeader> create_members(PeekedInput& input, const ParsedOptio
 /// Returns the directory of each member that is restored.
 std::vector<std::string> directories_in(const std::string& parent, const ParsedOptions& parsed,
                                         const NewCluster& cluster) {
-  if (parsed.text("output-dir").empty()) return {parent};
+  if (!restores_all(parsed)) return {parent};
   std::vector<std::string> directories;
   for (const std::string& name : cluster.restored) directories.push_back(parent + "/" + name);
   return directories;
@@ -329,17 +326,6 @@ Outcome<std::optional<NewDirectory>> make_log_directory(const ParsedOptions& par
   return std::optional<NewDirectory>(std::move(directory));
 }
 
-/// The log comes first, because the data directory counts as complete once it is there.
-Outcome<void> finish_directories(const ParsedOptions& parsed, NewDirectory& data,
-                                 std::optional<NewDirectory>& log) {
-  if (log) {
-    TRY(log->finish());
-    const kv::DataDirectory restored(data.partial());
-    TRY(restored.record_log_place(parsed.text("data-dir"), parsed.text("wal-dir")));
-  }
-  return data.finish();
-}
-
 }  // namespace
 
 Outcome<void> restore(const ParsedOptions& parsed) {
@@ -382,7 +368,13 @@ Outcome<void> restore(const ParsedOptions& parsed) {
   state.reset();
   std::error_code ignored;
   std::filesystem::remove_all(work, ignored);
-  TRY(finish_directories(parsed, directory, log));
+  // The log comes first, because the data directory counts as complete once it is there.
+  if (log) {
+    TRY(log->finish());
+    const kv::DataDirectory restored(directory.partial());
+    TRY(restored.record_log_place(parsed.text("data-dir"), parsed.text("wal-dir")));
+  }
+  TRY(directory.finish());
   print_result(parsed, cluster, header);
   return {};
 }

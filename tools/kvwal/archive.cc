@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cinttypes>
 #include <cstdio>
 #include <filesystem>
 #include <optional>
@@ -102,9 +103,8 @@ class Archiver {
       std::this_thread::sleep_for(std::chrono::milliseconds(kArchiveInterval) / 4);
       TRY(copy());
     }
-    std::printf("%s: %llu new entries of cluster %s, up to entry %llu\n", places_.archive.c_str(),
-                static_cast<unsigned long long>(count_), id_text(identity_.cluster).c_str(),
-                static_cast<unsigned long long>(last_));
+    std::printf("%s: %" PRIu64 " new entries of cluster %s, up to entry %" PRIu64 "\n",
+                places_.archive.c_str(), count_, id_text(identity_.cluster).c_str(), last_);
     if (gaps_.empty() && histories_in(places_.archive).size() < 2 && history_.branch == 1) return {};
     const auto base = ensure_base_backup(places_, last_);
     if (!base) std::fprintf(stderr, "kvwal: warning: %s\n", base.error().text.c_str());

@@ -1,22 +1,259 @@
-// kvwal dump and grep: print the entries of a log.
+// kvwal dump and grep: print the entries of a log, with the revisions and deletions that they have caused.
+#include <leveldb/env.h>
+
+#include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <cstdio>
 #include <filesystem>
+#include <map>
 #include <memory>
+#include <optional>
+#include <set>
+#include <string>
 #include <thread>
+#include <utility>
+#include <vector>
 
+#include "libkv/machine/states/complete_state.h"
+#include "libkv/mvcc/database_snapshot.h"
+#include "libkv/mvcc/rows/record.h"
+#include "libkv/mvcc/storage/database.h"
+#include "libkv/snapshot/state_source.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/follower.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/kvwal/commands.h"
-#include "tools/kvwal/deletions.h"
 #include "tools/kvwal/entry_printer.h"
-#include "tools/kvwal/revisions.h"
 #include "tools/kvwal/selection.h"
 #include "tools/kvwal/source.h"
 
 namespace tools::kvwal {
 namespace {
+
+struct Change {
+  std::string key;
+  std::string value;
+  bool deleted = false;
+};
+
+/// Whether an operation, or one in a transaction, can have made a change.
+bool can_make(const auto& operation, const Change& change) {
+  if (const auto* put = std::get_if<kv::PutOp>(&operation))
+    return !change.deleted && change.key == put->key && (put->ignore_value || change.value == put->value);
+  if (const auto* deletion = std::get_if<kv::DeleteRangeOp>(&operation))
+    return change.deleted && kv::key_range(deletion->key, deletion->range_end).contains(change.key);
+  const auto makes = [&](const kv::Op& op) { return can_make(op.value, change); };
+  const auto* txn = std::get_if<kv::TxnOp>(&operation);
+  return txn != nullptr &&
+         (std::ranges::any_of(txn->success, makes) || std::ranges::any_of(txn->failure, makes));
+}
+
+bool can_make_all(const std::vector<kv::Op>& branch, const std::vector<Change>& changes) {
+  return std::ranges::all_of(changes, [&](const Change& change) {
+    return std::ranges::any_of(branch, [&](const kv::Op& op) { return can_make(op.value, change); });
+  });
+}
+
+/// Whether a command can have made the changes of a revision.
+bool can_make_all(const kv::Operation& operation, const std::vector<Change>& changes) {
+  if (const auto* txn = std::get_if<kv::TxnOp>(&operation))
+    return can_make_all(txn->success, changes) || can_make_all(txn->failure, changes);
+  if (ended_lease(operation)) return std::ranges::all_of(changes, &Change::deleted);
+  if (std::holds_alternative<kv::PutOp>(operation) && changes.size() != 1) return false;
+  return std::ranges::all_of(changes, [&](const Change& change) { return can_make(operation, change); });
+}
+
+/// Whether the command is one of those that change keys.
+bool writes_keys(const kv::Operation& operation) {
+  return std::holds_alternative<kv::PutOp>(operation) ||
+         std::holds_alternative<kv::DeleteRangeOp>(operation) ||
+         std::holds_alternative<kv::TxnOp>(operation) || ended_lease(operation);
+}
+
+/// The database of a member contains the history of the keys, and the time of the entry that made each
+/// change. So a command has created the next revision with its time, unless this one consists of other
+/// changes. Nothing is known of entries that the member has not applied yet, and of compacted revisions.
+class RevisionFinder {
+ public:
+  /// Opens the newest database in `states`, which belongs to a log that begins after `log_base`. Returns null
+  /// if there is none, or if it cannot be read.
+  static std::unique_ptr<RevisionFinder> open(const std::string& states, raft::Index log_base) {
+    auto env = raft::make_posix_env({});
+    const auto stored = kv::stored_states(*env, states);
+    if (!stored) return nullptr;
+    const auto usable =
+        std::ranges::find_if(stored->rbegin(), stored->rend(), [&](const kv::StoredState& state) {
+          return state.installed_at <= log_base && state.applied.index >= log_base;
+        });
+    if (usable == stored->rend()) return nullptr;
+    auto database = kv::Database::open(env.get(), usable->path, kv::Database::Access::kRead);
+    if (!database) return nullptr;
+    const auto last = (*database)->snapshot()->last(kv::kRecordPrefix);
+    if (!last || !*last) return nullptr;
+    const auto mark = kv::decode_mark((*last)->second);
+    if (!mark) return nullptr;
+    return std::make_unique<RevisionFinder>(std::move(env), std::move(*database), *mark);
+  }
+  RevisionFinder(std::unique_ptr<leveldb::Env> env, std::unique_ptr<kv::Database> database,
+                 const kv::EndMark& mark)
+      : env_(std::move(env)), database_(std::move(database)), mark_(mark), rows_(database_->snapshot()) {}
+
+  /// Has to be called for every entry of the log, in order.
+  Effect find(const LogEntry& entry) {
+    const std::uint64_t time = entry.entry.time;
+    if (time == 0 || !entry.command || !writes_keys(entry.command->operation) ||
+        entry.entry.index > mark_.applied.index) {
+      return {};
+    }
+    if (!std::exchange(began_, true)) seek(time);
+    while (next_ && next_->time < time) read_next();
+    const kv::Operation& operation = entry.command->operation;
+    if (!next_ || next_->time > time || !can_make_all(operation, next_->changes)) {
+      // Of a time before the oldest revision that was not compacted, nothing is known.
+      const std::int64_t oldest = std::max(mark_.compacted, kv::kRevisionOfEmptyStore) + 1;
+      const bool compacted = mark_.compacted != kv::kNeverCompacted &&
+                             (next_ ? next_->revision == oldest : mark_.revision < oldest);
+      return {.nothing = !compacted};
+    }
+    Effect effect{.revision = next_->revision};
+    if (const auto* const txn = std::get_if<kv::TxnOp>(&operation))
+      effect.succeeded = can_make_all(txn->success, next_->changes);
+    for (Change& change : next_->changes) {
+      if (change.deleted) effect.deleted.push_back(std::move(change.key));
+    }
+    read_next();
+    return effect;
+  }
+
+ private:
+  /// All changes of one revision.
+  struct Group {
+    std::int64_t revision = 0;
+    std::uint64_t time = 0;
+    std::vector<Change> changes;
+  };
+
+  /// Moves to the first revision that was not created before `time`.
+  void seek(std::uint64_t time) {
+    std::int64_t first = std::max(mark_.compacted, kv::kRevisionOfEmptyStore) + 1;
+    std::int64_t end = mark_.revision + 1;
+    while (first < end) {
+      const std::int64_t middle = first + (end - first) / 2;
+      if (time_of(middle) < time) {
+        first = middle + 1;
+      } else {
+        end = middle;
+      }
+    }
+    rows_->seek(kv::record_key({.main = first, .sub = 0}));
+    read_next();
+  }
+
+  std::uint64_t time_of(std::int64_t revision) {
+    const kv::Revision first{.main = revision, .sub = 0};
+    const auto bytes = rows_->get(kv::record_key(first));
+    if (!bytes || !*bytes) return 0;
+    const auto decoded = kv::decode_record(first, **bytes);
+    return decoded ? decoded->record.time : 0;
+  }
+
+  void read_next() {
+    next_.reset();
+    for (; rows_->valid() && rows_->key().starts_with(kv::kRecordPrefix); rows_->next()) {
+      const auto parsed = kv::parse_key(rows_->key());
+      if (!parsed) return next_.reset();
+      if (parsed->is_mark) continue;
+      if (next_ && next_->revision != parsed->revision.main) return;
+      const auto decoded = kv::decode_record(parsed->revision, rows_->value());
+      if (!decoded) return next_.reset();
+      const kv::Record& record = decoded->record;
+      if (!next_) next_ = Group{.revision = parsed->revision.main, .time = record.time, .changes = {}};
+      next_->changes.push_back(
+          {.key = std::string(record.key), .value = std::string(record.value), .deleted = record.deleted});
+    }
+  }
+
+  const std::unique_ptr<leveldb::Env> env_;
+  const std::unique_ptr<kv::Database> database_;
+  const kv::EndMark mark_;
+  const std::unique_ptr<kv::DatabaseSnapshot> rows_;
+  std::optional<Group> next_;  // the oldest revision that belongs to no entry yet; empty at the end
+  bool began_ = false;
+};
+
+/// Further keys are not remembered.
+constexpr std::size_t kRememberedKeysMax = 200'000;
+
+/// Finds the entries that delete keys without naming them: transactions, ranges, and leases that end.
+/// What the database does not know, such as the effect of an archived entry, is concluded from the earlier
+/// entries. Both branches of a transaction count then.
+class DeletionFinder {
+ public:
+  explicit DeletionFinder(const Selection& selection) : selection_(selection) {}
+
+  /// Returns the selected keys that an entry deletes. Has to be called for every entry, in order.
+  std::vector<std::string> find(const LogEntry& entry, const Effect& effect) {
+    if (!entry.command || effect.nothing) return {};
+    const kv::Operation& operation = entry.command->operation;
+    std::vector<std::string> deleted;
+    replay(operation, effect.succeeded, deleted);
+    if (const auto lease = ended_lease(operation)) {
+      for (auto one = leased_.lower_bound({*lease, ""}); one != leased_.end() && one->first == *lease; ++one)
+        deleted.push_back(one->second);
+    }
+    if (effect.revision) deleted = effect.deleted;
+    // A transaction may not have taken the branch with the deletion.
+    if (effect.revision || !std::holds_alternative<kv::TxnOp>(operation)) {
+      for (const std::string& key : deleted) forget(key);
+    }
+    if (effect.revision) std::erase_if(deleted, [this](const std::string& key) { return !is_selected(key); });
+    return deleted;
+  }
+
+ private:
+  [[nodiscard]] bool is_selected(std::string_view key) const {
+    return selection_.matches(kv::key_range(key, ""));
+  }
+
+  /// Remembers the keys that an operation writes, and adds those that it deletes to `deleted`.
+  void replay(const auto& operation, std::optional<bool> succeeded, std::vector<std::string>& deleted) {
+    if (const auto* put = std::get_if<kv::PutOp>(&operation)) {
+      remember(*put);
+    } else if (const auto* deletion = std::get_if<kv::DeleteRangeOp>(&operation)) {
+      const kv::KeyRange range = kv::key_range(deletion->key, deletion->range_end);
+      const std::size_t before = deleted.size();
+      for (auto key = keys_.lower_bound(range.begin); key != keys_.end() && range.contains(key->first); ++key)
+        deleted.push_back(key->first);
+      if (deleted.size() == before && selection_.matches(range)) deleted.emplace_back(deletion->key);
+    } else if (const auto* txn = std::get_if<kv::TxnOp>(&operation)) {
+      for (const auto* branch : {&txn->failure, &txn->success}) {
+        if (succeeded && *succeeded != (branch == &txn->success)) continue;
+        for (const kv::Op& op : *branch) replay(op.value, std::nullopt, deleted);
+      }
+    }
+  }
+
+  void remember(const kv::PutOp& op) {
+    if (!is_selected(op.key) || (op.ignore_lease && keys_.contains(op.key))) return;
+    forget(op.key);
+    if (keys_.size() == kRememberedKeysMax) return;
+    keys_.emplace(op.key, op.lease);
+    if (op.lease != 0) leased_.emplace(op.lease, op.key);
+  }
+
+  void forget(const std::string& key) {
+    const auto known = keys_.find(key);
+    if (known == keys_.end()) return;
+    leased_.erase({known->second, key});
+    keys_.erase(known);
+  }
+
+  const Selection& selection_;
+  std::map<std::string, std::int64_t, std::less<>>
+      keys_;  // the selected ones that were written, with their leases
+  std::set<std::pair<std::int64_t, std::string>> leased_;  // those that have a lease
+};
 
 constexpr std::chrono::milliseconds kPollInterval{200};
 

@@ -1,5 +1,6 @@
 #include "tools/kvwal/entry_printer.h"
 
+#include <cinttypes>
 #include <cstdio>
 #include <optional>
 #include <span>
@@ -10,7 +11,6 @@
 #include "tools/common/output/format.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
-#include "tools/kvwal/operations.h"
 #include "tools/kvwal/source.h"
 
 namespace tools::kvwal {
@@ -31,31 +31,24 @@ constexpr auto kCompareTargets =
     std::to_array<std::string_view>({"version", "create", "mod", "value", "lease"});
 constexpr auto kCompareOperators = std::to_array<std::string_view>({"=", ">", "<", "!="});
 
+/// In the order of the alternatives of kv::Op.
+constexpr auto kBranchOperations = std::to_array<std::string_view>({"range", "put", "delete", "txn"});
+static_assert(kBranchOperations.size() == std::variant_size_v<decltype(kv::Op::value)>);
+
 /// The log keeps unknown values that clients have sent. These are written as numbers.
 std::string name_in(std::span<const std::string_view> names, auto value) {
   const auto index = static_cast<std::size_t>(value);
   return index < names.size() ? std::string(names[index]) : std::to_string(index);
 }
 
-/// Writes operations as JSON objects. Bytes that are valid UTF-8 are written as text, others in base64 with
+/// Writes the fields of operations. Bytes that are valid UTF-8 are written as text, others in base64 with
 /// the suffix _b64 after their name.
 class JsonOperations {
  public:
   JsonOperations(JsonWriter& json, Values values) : json_(json), values_(values) {}
 
-  /// Writes the name of the operation, and its fields.
-  template <class Operation>
-  void write(const Operation& operation) {
-    std::visit(
-        [this](const auto& op) {
-          json_.key("op").string(OperationName()(op));
-          (*this)(op);
-        },
-        operation);
-  }
-
   void operator()(const kv::PutOp& op) {
-    bytes("key", op.key);
+    json_.member("key", op.key);
     value(op.value);
     if (op.lease != 0) json_.key("lease").number(op.lease);
   }
@@ -128,41 +121,40 @@ class JsonOperations {
   void operator()(const kv::AuthEnableOp&) {}
   void operator()(const kv::AuthDisableOp&) {}
   void operator()(const kv::UserAddOp& op) {
-    bytes("user", op.name);
+    json_.member("user", op.name);
     if (op.no_password) json_.key("no_password").boolean(true);
   }
-  void operator()(const kv::UserDeleteOp& op) { bytes("user", op.name); }
-  void operator()(const kv::UserChangePasswordOp& op) { bytes("user", op.name); }
+  void operator()(const kv::UserDeleteOp& op) { json_.member("user", op.name); }
+  void operator()(const kv::UserChangePasswordOp& op) { json_.member("user", op.name); }
   void operator()(const kv::UserGrantRoleOp& op) {
-    bytes("user", op.user);
-    bytes("role", op.role);
+    json_.member("user", op.user);
+    json_.member("role", op.role);
   }
   void operator()(const kv::UserRevokeRoleOp& op) {
-    bytes("user", op.user);
-    bytes("role", op.role);
+    json_.member("user", op.user);
+    json_.member("role", op.role);
   }
-  void operator()(const kv::RoleAddOp& op) { bytes("role", op.name); }
-  void operator()(const kv::RoleDeleteOp& op) { bytes("role", op.name); }
+  void operator()(const kv::RoleAddOp& op) { json_.member("role", op.name); }
+  void operator()(const kv::RoleDeleteOp& op) { json_.member("role", op.name); }
   void operator()(const kv::RoleGrantPermissionOp& op) {
-    bytes("role", op.role);
+    json_.member("role", op.role);
     json_.key("permission").string(kv::describe(op.permission.type));
     key_range(op.permission);
   }
   void operator()(const kv::RoleRevokePermissionOp& op) {
-    bytes("role", op.role);
+    json_.member("role", op.role);
     key_range(op);
   }
-  void operator()(const kv::AuthenticateOp& op) { bytes("user", op.user); }
+  void operator()(const kv::AuthenticateOp& op) { json_.member("user", op.user); }
 
  private:
-  void bytes(const std::string& name, std::string_view value) { json_.member(name, value); }
   void key_range(const auto& range) {
-    bytes("key", range.key);
-    if (!range.range_end.empty()) bytes("range_end", range.range_end);
+    json_.member("key", range.key);
+    if (!range.range_end.empty()) json_.member("range_end", range.range_end);
   }
 
   void value(std::string_view value) {
-    if (values_ == Values::kEscaped || values_ == Values::kDecoded) bytes("value", value);
+    if (values_ == Values::kEscaped || values_ == Values::kDecoded) json_.member("value", value);
     if (values_ == Values::kDecoded) write_decoded(json_, value);
     if (values_ == Values::kHex) json_.key("value_hex").string(plain_hex(value));
     json_.key("value_bytes").unsigned_number(value.size());
@@ -170,8 +162,8 @@ class JsonOperations {
   void branch(std::string_view name, const std::vector<kv::Op>& ops) {
     json_.key(name).begin_array();
     for (const kv::Op& op : ops) {
-      json_.begin_object();
-      write(op.value);
+      json_.begin_object().key("op").string(kBranchOperations[op.value.index()]);
+      std::visit(*this, op.value);
       json_.end_object();
     }
     json_.end_array();
@@ -202,9 +194,8 @@ std::string reason_without_effect(const LogEntry& entry) {
 /// The first keys that the end of a lease has deleted. Other commands name their keys.
 std::span<const std::string> leased_keys(const kv::Operation& operation, const Effect& effect) {
   constexpr std::size_t kShownMax = 8;
-  const bool ends_lease = std::holds_alternative<kv::LeaseRevokeOp>(operation) ||
-                          std::holds_alternative<kv::LeaseExpireOp>(operation);
-  return std::span(effect.deleted).first(ends_lease ? std::min(effect.deleted.size(), kShownMax) : 0);
+  return std::span(effect.deleted)
+      .first(ended_lease(operation) ? std::min(effect.deleted.size(), kShownMax) : 0);
 }
 
 std::string json_line(const LogEntry& entry, const Effect& effect, Values values) {
@@ -234,7 +225,8 @@ std::string json_line(const LogEntry& entry, const Effect& effect, Values values
     if (effect.succeeded) json.key("succeeded").boolean(*effect.succeeded);
     if (const auto keys = leased_keys(command.operation, effect); !keys.empty())
       json.strings("deleted", keys);
-    JsonOperations(json, values).write(command.operation);
+    json.key("op").string(type_of(entry));
+    std::visit(JsonOperations(json, values), command.operation);
   } else if (raw.type == raft::EntryType::kCommand) {
     json.key("op").string("unknown");
   } else if (const auto membership = membership_of(raw)) {
@@ -284,10 +276,8 @@ std::string decoded_values(const kv::TxnOp& txn) {
 std::string table_line(const LogEntry& entry, const Effect& effect, Values values) {
   const raft::Entry& raw = entry.entry;
   char head[96];
-  std::snprintf(head, sizeof(head), "%10llu %6llu  %-24s  ",
-                static_cast<unsigned long long>(raw.index.value()),
-                static_cast<unsigned long long>(raw.term.value()),
-                raw.time == 0 ? "-" : format_timestamp(raw.time).c_str());
+  std::snprintf(head, sizeof(head), "%10" PRIu64 " %6" PRIu64 "  %-24s  ", raw.index.value(),
+                raw.term.value(), raw.time == 0 ? "-" : format_timestamp(raw.time).c_str());
   std::string line = head;
   if (!entry.command) {
     line += name_of(raw.type);

@@ -5,7 +5,6 @@
 
 #include "tools/common/cli/options.h"
 #include "tools/common/keys/kubernetes.h"
-#include "tools/kvwal/revisions.h"
 #include "tools/kvwal/selection.h"
 
 namespace tools::kvwal {
@@ -17,6 +16,14 @@ inline constexpr std::array kPrinterOptions = {OptionSpec{.name = "values",
                                                           .default_value = "escaped",
                                                           .choices = "none|escaped|hex"},
                                                kDecodeOption[0]};
+
+/// What a command has done, as far as it is known.
+struct Effect {
+  std::optional<std::int64_t> revision;  ///< that it has created
+  bool nothing = false;                  ///< it has changed no key
+  std::optional<bool> succeeded;         ///< of a transaction: whether its comparisons succeeded
+  std::vector<std::string> deleted;      ///< the keys that it has deleted in `revision`
+};
 
 class EntryPrinter {
  public:

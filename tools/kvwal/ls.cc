@@ -1,7 +1,8 @@
 // kvwal ls: lists the files of a log or of an archive, and the entries of each term.
-#include <algorithm>
+#include <cinttypes>
 #include <cstdio>
 #include <filesystem>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,24 +17,21 @@
 namespace tools::kvwal {
 namespace {
 
-struct File {
-  std::string name;
-  std::uint64_t bytes = 0;
-};
+/// The sizes of files by their names.
+using Files = std::map<std::string, std::uint64_t>;
 
-std::vector<File> files_of(const std::string& directory) {
-  std::vector<File> files;
+Files files_of(const std::string& directory) {
+  Files files;
   std::error_code error;
   const auto add = [&](const std::filesystem::directory_entry& entry) {
     const std::uint64_t bytes = entry.file_size(error);
-    if (!error) files.push_back({entry.path().lexically_relative(directory).string(), bytes});
+    if (!error) files.emplace(entry.path().lexically_relative(directory).string(), bytes);
   };
   for (const auto& entry : std::filesystem::directory_iterator(directory, error)) {
     add(entry);
     if (!entry.path().filename().string().starts_with("segment-")) continue;
     for (const auto& inner : std::filesystem::directory_iterator(entry.path(), error)) add(inner);
   }
-  std::sort(files.begin(), files.end(), [](const File& a, const File& b) { return a.name < b.name; });
   return files;
 }
 
@@ -54,10 +52,10 @@ void add_entry(std::vector<Run>& runs, const raft::Entry& entry, std::uint64_t c
   if (runs.back().time == 0) runs.back().time = entry.time;
 }
 
-void print_json(const std::vector<File>& files, const std::vector<Run>& runs) {
-  for (const File& file : files) {
+void print_json(const Files& files, const std::vector<Run>& runs) {
+  for (const auto& [name, bytes] : files) {
     JsonWriter json;
-    json.begin_object().key("file").string(file.name).key("bytes").unsigned_number(file.bytes).end_object();
+    json.begin_object().key("file").string(name).key("bytes").unsigned_number(bytes).end_object();
     std::printf("%s\n", json.text().c_str());
   }
   for (const Run& run : runs) {
@@ -70,16 +68,14 @@ void print_json(const std::vector<File>& files, const std::vector<Run>& runs) {
   }
 }
 
-void print_table(const std::vector<File>& files, const std::vector<Run>& runs) {
-  for (const File& file : files)
-    std::printf("%-30s %12llu bytes\n", file.name.c_str(), static_cast<unsigned long long>(file.bytes));
+void print_table(const Files& files, const std::vector<Run>& runs) {
+  for (const auto& [name, bytes] : files) std::printf("%-30s %12" PRIu64 " bytes\n", name.c_str(), bytes);
   std::uint64_t cluster = 0;
   for (const Run& run : runs) {
     if (std::exchange(cluster, run.cluster) != run.cluster)
       std::printf("cluster %s\n", id_text(cluster).c_str());
-    std::printf("term %-8llu entries %llu to %llu%s\n", static_cast<unsigned long long>(run.term.value()),
-                static_cast<unsigned long long>(run.first.value()),
-                static_cast<unsigned long long>(run.last.value()),
+    std::printf("term %-8" PRIu64 " entries %" PRIu64 " to %" PRIu64 "%s\n", run.term.value(),
+                run.first.value(), run.last.value(),
                 run.time == 0 ? "" : (", from " + format_timestamp(run.time)).c_str());
   }
 }

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cinttypes>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
@@ -125,8 +126,8 @@ Outcome<RepairPlan> make_plan(const std::string& data_dir, const std::string& wa
 
 void print_plan(const RepairPlan& plan) {
   std::printf("%s\n", plan.problem.c_str());
-  std::printf("The database contains everything up to entry %llu, so older entries are not needed.\n",
-              static_cast<unsigned long long>(plan.base.index.value()));
+  std::printf("The database contains everything up to entry %" PRIu64 ", so older entries are not needed.\n",
+              plan.base.index.value());
   if (plan.last > plan.base.index)
     std::printf("Kept: %s.\n", describe({{plan.base.index.next(), plan.last}}).c_str());
   if (plan.end_is_known) {
@@ -134,11 +135,10 @@ void print_plan(const RepairPlan& plan) {
     return;
   }
   const raft::Index known = plan.lost.empty() ? plan.last : plan.lost.back().last;
-  std::printf(
-      "Lost: %spossibly an unknown number of entries after entry %llu, because the end of the log cannot be "
-      "verified. They may include acknowledged writes.\n",
-      plan.lost.empty() ? "" : (describe(plan.lost) + ", and ").c_str(),
-      static_cast<unsigned long long>(known.value()));
+  std::printf("Lost: %spossibly an unknown number of entries after entry %" PRIu64
+              ", because the end of the log cannot be "
+              "verified. They may include acknowledged writes.\n",
+              plan.lost.empty() ? "" : (describe(plan.lost) + ", and ").c_str(), known.value());
 }
 
 /// A member must not forget what it has confirmed to others, and a damaged log may have lost more than is

@@ -3,35 +3,38 @@
 #include <algorithm>
 #include <utility>
 
+#include "libkv/machine/command_table.h"
+#include "libraft/base/text.h"
 #include "tools/common/output/timestamp.h"
-#include "tools/kvwal/operations.h"
 #include "tools/kvwal/source.h"
 
 namespace tools::kvwal {
 namespace {
 
-template <std::size_t... kIndexes>
-std::vector<std::string_view> names_of_operations(std::index_sequence<kIndexes...> /*all*/) {
-  return {OperationName()(std::variant_alternative_t<kIndexes, kv::Operation>())...};
-}
-
-std::vector<std::string_view> all_types() {
-  auto names = names_of_operations(std::make_index_sequence<std::variant_size_v<kv::Operation>>());
-  names.insert(names.end(), {"disarm", "noop", "configuration", "unknown"});
-  return names;
+/// The names of the operations in options and output, in the order of kv::Operation, and then the other
+/// types.
+const std::vector<std::string>& all_types() {
+  static const std::vector<std::string> types = [] {
+    std::vector<std::string> names;
+    for (const kv::CommandInfo& command : kv::kCommands) {
+      names.emplace_back(command.kind == kv::DeleteRangeOp::kKind ? "delete" : command.name);
+      std::ranges::replace(names.back(), '_', '-');
+    }
+    names.insert(names.end(), {"disarm", "noop", "configuration", "unknown"});
+    return names;
+  }();
+  return types;
 }
 
 Outcome<std::vector<std::string>> read_types(const std::string& list) {
-  const auto known = all_types();
   std::vector<std::string> types;
   for (std::size_t begin = 0; begin < list.size();) {
     const std::size_t end = std::min(list.find(',', begin), list.size());
     types.push_back(list.substr(begin, end - begin));
     begin = end + 1;
-    if (std::ranges::count(known, types.back()) != 0) continue;
-    std::string text = "--type: '" + types.back() + "' is not a type of entries; the types are";
-    for (const std::string_view name : known) text += " " + std::string(name);
-    return refuse_usage(text);
+    if (std::ranges::count(all_types(), types.back()) != 0) continue;
+    return refuse_usage("--type: '" + types.back() + "' is not a type of entries; the types are " +
+                        raft::joined(all_types(), " "));
   }
   return types;
 }
@@ -42,25 +45,20 @@ Outcome<std::uint64_t> read_time(const ParsedOptions& parsed, const std::string&
   return parse_timestamp(parsed.text(option));
 }
 
-/// Calls `visit` for each key or range that an operation compares, writes or deletes, until it returns true.
-template <class Visit>
-struct KeyFinder {
-  const Visit& visit;
-
-  bool operator()(const kv::PutOp& op) const { return visit(kv::key_range(op.key, "")); }
-  bool operator()(const kv::DeleteRangeOp& op) const { return visit(kv::key_range(op.key, op.range_end)); }
-  bool operator()(const kv::TxnOp& op) const {
-    const auto finds = [this](const kv::Op& each) { return std::visit(*this, each.value); };
-    return std::ranges::any_of(
-               op.compares,
-               [this](const kv::Compare& each) { return visit(kv::key_range(each.key, each.range_end)); }) ||
-           std::ranges::any_of(op.success, finds) || std::ranges::any_of(op.failure, finds);
-  }
-  template <class Other>
-  bool operator()(const Other& /*op*/) const {
-    return false;
-  }
-};
+/// Whether an operation, or one in a transaction, compares, writes or deletes a selected key.
+bool names_key(const Selection& selection, const auto& operation) {
+  const auto in_range = [&](const auto& op) {
+    return selection.matches(kv::key_range(op.key, op.range_end));
+  };
+  const auto in_op = [&](const kv::Op& op) { return names_key(selection, op.value); };
+  if (const auto* put = std::get_if<kv::PutOp>(&operation))
+    return selection.matches(kv::key_range(put->key, ""));
+  if (const auto* deletion = std::get_if<kv::DeleteRangeOp>(&operation)) return in_range(*deletion);
+  const auto* txn = std::get_if<kv::TxnOp>(&operation);
+  return txn != nullptr &&
+         (std::ranges::any_of(txn->compares, in_range) || std::ranges::any_of(txn->success, in_op) ||
+          std::ranges::any_of(txn->failure, in_op));
+}
 
 bool has_prefix(const kv::KeyRange& range, std::string_view prefix) {
   if (range.begin.starts_with(prefix)) return true;
@@ -76,7 +74,16 @@ LogEntry::LogEntry(const raft::Entry& of) : entry(of) {
 
 std::string_view type_of(const LogEntry& entry) {
   if (entry.entry.type != raft::EntryType::kCommand) return name_of(entry.entry.type);
-  return entry.command ? name_of(entry.command->operation) : "unknown";
+  if (!entry.command) return "unknown";
+  const auto* const alarm = std::get_if<kv::AlarmOp>(&entry.command->operation);
+  if (alarm != nullptr && alarm->deactivate) return "disarm";
+  return all_types()[entry.command->operation.index()];
+}
+
+std::optional<std::int64_t> ended_lease(const kv::Operation& operation) {
+  if (const auto* revoke = std::get_if<kv::LeaseRevokeOp>(&operation)) return revoke->lease;
+  if (const auto* expire = std::get_if<kv::LeaseExpireOp>(&operation)) return expire->lease;
+  return std::nullopt;
 }
 
 Outcome<Selection> Selection::make(const ParsedOptions& parsed, std::optional<std::string> text) {
@@ -102,12 +109,7 @@ bool Selection::contains(const LogEntry& entry, bool deletes) const {
   if (!types_.empty() && std::ranges::count(types_, type_of(entry)) == 0) return false;
   if (deletes) return true;
   if (!key_ && !prefix_ && !text_) return true;
-  return entry.command && names_key(*entry.command);
-}
-
-bool Selection::names_key(const kv::Command& command) const {
-  const auto visit = [this](const kv::KeyRange& range) { return matches(range); };
-  return std::visit(KeyFinder<decltype(visit)>{visit}, command.operation);
+  return entry.command && names_key(*this, entry.command->operation);
 }
 
 bool Selection::matches(const kv::KeyRange& range) const {

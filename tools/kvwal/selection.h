@@ -39,6 +39,9 @@ struct LogEntry {
 /// Returns "noop", "configuration", the name of the operation, or "unknown" for a command of a newer version.
 std::string_view type_of(const LogEntry& entry);
 
+/// Returns the lease that an operation revokes or lets expire.
+std::optional<std::int64_t> ended_lease(const kv::Operation& operation);
+
 class Selection {
  public:
   /// Reads kSelectionOptions. `text` is the argument of grep: a part of a key. Exit code of failures: 64.
@@ -52,8 +55,6 @@ class Selection {
   [[nodiscard]] raft::Index from() const { return from_; }
 
  private:
-  [[nodiscard]] bool names_key(const kv::Command& command) const;
-
   raft::Index from_;
   raft::Index to_{std::numeric_limits<std::uint64_t>::max()};
   std::uint64_t since_ = 0;

@@ -14,10 +14,9 @@ namespace tools::kvwal {
 
 using namespace kv::backup;
 
-namespace {
-
-/// Passes the entries of an archive to `visit`, also those after gaps.
-Outcome<void> read_archive(const Archive& archive, raft::Index from, const raft::EntryVisitor& visit) {
+Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, raft::Index from,
+                           const raft::EntryVisitor& visit) {
+  TRY_ASSIGN(const auto archive, Archive::open(directory, cluster));
   std::string problems;
   const auto add = [&](const std::string& text) { problems += (problems.empty() ? "" : "; ") + text; };
   raft::Index after = std::max(from, archive.segments().front().id.first).previous();
@@ -35,14 +34,6 @@ Outcome<void> read_archive(const Archive& archive, raft::Index from, const raft:
     add("missing: " + describe({{read->last.next(), after}}));
   }
   return problems.empty() ? Outcome<void>() : refuse(kExitData, problems);
-}
-
-}  // namespace
-
-Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, raft::Index from,
-                           const raft::EntryVisitor& visit) {
-  TRY_ASSIGN(const auto archive, Archive::open(directory, cluster));
-  return read_archive(archive, from, visit);
 }
 
 Outcome<std::string> wal_directory(const std::string& given) {

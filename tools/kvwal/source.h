@@ -25,7 +25,7 @@ Failure damage_failure(const std::string& given, const raft::InspectedLog& log);
 /// log, or an archive. If something is damaged or missing, passes on the rest, and then fails with 65.
 Outcome<void> read_entries(const std::string& given, raft::Index from, const raft::EntryVisitor& visit);
 
-/// The same for one of the histories in an archive.
+/// The same for one of the histories in an archive, also with the entries after gaps.
 Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, raft::Index from,
                            const raft::EntryVisitor& visit);
 

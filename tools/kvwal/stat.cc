@@ -1,5 +1,6 @@
 // kvwal stat: shows what the entries of a log consist of, and which keys are written most.
 #include <algorithm>
+#include <cinttypes>
 #include <cstdio>
 #include <map>
 #include <string>
@@ -42,7 +43,7 @@ class Statistics {
     all_.add(raw.bytes().size());
     largest_ = std::max<std::uint64_t>(largest_, raw.bytes().size());
     types_[std::string(type_of(entry))].add(raw.bytes().size());
-    if (entry.command) std::visit(PutCounter{*this}, entry.command->operation);
+    if (entry.command) count_puts(entry.command->operation);
   }
 
   void print_text() const {
@@ -50,8 +51,8 @@ class Statistics {
       std::printf("no entries\n");
       return;
     }
-    std::printf("entries   %llu (%llu to %llu)\n", number(all_.count), number(first_.value()),
-                number(last_.value()));
+    std::printf("entries   %" PRIu64 " (%" PRIu64 " to %" PRIu64 ")\n", all_.count, first_.value(),
+                last_.value());
     std::printf("payload   %s, largest %s, average %s\n", format_bytes(all_.bytes).c_str(),
                 format_bytes(largest_).c_str(), format_bytes(all_.bytes / all_.count).c_str());
     if (begin_ != 0)
@@ -82,22 +83,14 @@ class Statistics {
 
  private:
   /// Counts the keys that are written, also those in both branches of transactions.
-  struct PutCounter {
-    Statistics& statistics;
-
-    void operator()(const kv::PutOp& op) const {
-      statistics.keys_[op.key].add(op.key.size() + op.value.size());
+  void count_puts(const auto& operation) {
+    if (const auto* put = std::get_if<kv::PutOp>(&operation))
+      keys_[put->key].add(put->key.size() + put->value.size());
+    if (const auto* txn = std::get_if<kv::TxnOp>(&operation)) {
+      for (const kv::Op& op : txn->success) count_puts(op.value);
+      for (const kv::Op& op : txn->failure) count_puts(op.value);
     }
-    void operator()(const kv::TxnOp& op) const {
-      for (const auto* const branch : {&op.success, &op.failure}) {
-        for (const kv::Op& each : *branch) std::visit(*this, each.value);
-      }
-    }
-    template <class Other>
-    void operator()(const Other& /*op*/) const {}
-  };
-
-  static unsigned long long number(std::uint64_t value) { return value; }
+  }
 
   [[nodiscard]] double seconds() const { return static_cast<double>(end_ - begin_) / 1000; }
 
@@ -124,7 +117,7 @@ class Statistics {
     if (rows.empty()) return;
     std::printf("\n%10s %10s  %s\n", "entries", "size", title);
     for (const auto& [name, total] : rows) {
-      std::printf("%10llu %10s  %s\n", number(total.count), format_bytes(total.bytes).c_str(),
+      std::printf("%10" PRIu64 " %10s  %s\n", total.count, format_bytes(total.bytes).c_str(),
                   std::string_view(title) == "type" ? name.c_str() : quote(name).c_str());
     }
   }

@@ -2,6 +2,7 @@
 // the end of the log, also against the state beside it.
 #include <leveldb/env.h>
 
+#include <cinttypes>
 #include <cstdio>
 #include <filesystem>
 
@@ -57,10 +58,10 @@ Outcome<void> verify_history(const std::string& directory, std::uint64_t cluster
     if (first == raft::Index()) first = entry.index;
     last = entry;
   }));
-  std::printf(
-      "%s: OK, entries %llu to %llu, until %s, cluster %s\n", directory.c_str(),
-      static_cast<unsigned long long>(first.value()), static_cast<unsigned long long>(last.index.value()),
-      last.time == 0 ? "an unknown time" : format_timestamp(last.time).c_str(), id_text(cluster).c_str());
+  std::printf("%s: OK, entries %" PRIu64 " to %" PRIu64 ", until %s, cluster %s\n", directory.c_str(),
+              first.value(), last.index.value(),
+              last.time == 0 ? "an unknown time" : format_timestamp(last.time).c_str(),
+              id_text(cluster).c_str());
   return {};
 }
 
@@ -83,22 +84,21 @@ Outcome<void> verify(const ParsedOptions& parsed) {
   if (inspected.damage) return refuse(damage_failure(given, inspected));
   TRY(verify_files(*env, directory));
   const raft::RecoveredLog& log = inspected.log;
-  const auto number = [](std::uint64_t value) { return static_cast<unsigned long long>(value); };
   std::printf("%s: OK\n", directory.c_str());
   const raft::Index base = log.state.base.index;
   std::printf("entries   %s\n", log.entries == 0
                                     ? ("none after entry " + std::to_string(base.value())).c_str()
                                     : describe({{base.next(), log.state.last}}).c_str());
-  std::printf("committed %llu\n", number(log.state.commit.value()));
-  std::printf("payload   %llu bytes\n", number(log.state.payload_bytes));
-  std::printf("term      %llu\n", number(log.state.hard_state.term.value()));
+  std::printf("committed %" PRIu64 "\n", log.state.commit.value());
+  std::printf("payload   %" PRIu64 " bytes\n", log.state.payload_bytes);
+  std::printf("term      %" PRIu64 "\n", log.state.hard_state.term.value());
   const auto& voted_for = log.state.hard_state.voted_for;
   std::printf("voted for %s\n", voted_for ? raft::describe(*voted_for).c_str() : "none");
   if (inspected.torn_bytes > 0) {
-    std::printf(
-        "torn tail %llu bytes of an incomplete write, which was never acknowledged; removed at the next "
-        "start\n",
-        number(inspected.torn_bytes));
+    std::printf("torn tail %" PRIu64
+                " bytes of an incomplete write, which was never acknowledged; removed at the next "
+                "start\n",
+                inspected.torn_bytes);
   }
   return {};
 }

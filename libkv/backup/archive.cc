@@ -35,25 +35,23 @@ class SegmentReader {
     if (header.size() < kSegmentHeaderBytes) return {};
     auto checked = check_segment_header(id_, header);
     if (!checked && checked.error().code == raft::ErrorCode::kCorruption) {
-      report(0, raft::Index());
+      report(raft::Index());
       return {};
     }
     return checked;
   }
 
-  /// Returns the head of the next run, or nothing at the end.
+  /// Returns the head of the next run, or nothing at the end or at a damaged head, after which the next run
+  /// cannot be found. Must not be called again then.
   std::optional<RunHead> next() {
-    while (in_ && !damaged_head_) {
-      at_ = offset_;
-      const std::string bytes = take(kRunHeadBytes);
-      if (bytes.size() < kRunHeadBytes) return std::nullopt;
-      const raft::Index expected = head_ ? head_->last().next() : id_.first;
-      head_ = decode_run_head(id_, bytes);
-      if (head_) return head_;
-      report(at_, expected);
-      damaged_head_ = true;  // the next run cannot be found
-    }
-    return std::nullopt;
+    if (!in_) return std::nullopt;
+    at_ = offset_;
+    const std::string bytes = take(kRunHeadBytes);
+    if (bytes.size() < kRunHeadBytes) return std::nullopt;
+    const raft::Index expected = head_ ? head_->last().next() : id_.first;
+    head_ = decode_run_head(id_, bytes);
+    if (!head_) report(expected);
+    return head_;
   }
 
   void skip() {
@@ -66,7 +64,7 @@ class SegmentReader {
     const std::string data = take(head_->compressed);
     if (data.size() < head_->compressed) return std::nullopt;
     auto entries = decode_run(*head_, data);
-    if (!entries) report(at_, head_->last());
+    if (!entries) report(head_->last());
     return entries;
   }
 
@@ -75,7 +73,7 @@ class SegmentReader {
     std::string data = take(head_->compressed);
     if (data.size() < head_->compressed) return std::nullopt;
     if (raft::checksum(data) == head_->data_checksum) return data;
-    report(at_, head_->last());
+    report(head_->last());
     return std::nullopt;
   }
 
@@ -91,9 +89,9 @@ class SegmentReader {
     return buffer;
   }
 
-  void report(std::uint64_t offset, raft::Index last) {
+  void report(raft::Index last) {
     damaged_until_ = std::max(damaged_until_, last);
-    damage_.push_back(path_ + ": damaged at byte " + std::to_string(offset));
+    damage_.push_back(path_ + ": damaged at byte " + std::to_string(at_));
   }
 
   const SegmentId id_;
@@ -102,7 +100,6 @@ class SegmentReader {
   std::uint64_t offset_ = 0;
   std::uint64_t at_ = 0;  // of the current run
   std::optional<RunHead> head_;
-  bool damaged_head_ = false;
   raft::Index damaged_until_;
   std::vector<std::string> damage_;
 };

@@ -48,7 +48,8 @@ class RollForward {
 
   /// Returns false when the target is reached, or the entry cannot be applied.
   bool add(const raft::Entry& entry) {
-    if (target_.time && entry.time > *target_.time) return stop();
+    reached_ = target_.time && entry.time > *target_.time;
+    if (reached_) return false;
     time_ = entry.time;
     bytes_ += entry.bytes().size();
     batch_.push_back(entry);
@@ -56,8 +57,8 @@ class RollForward {
     const bool full = bytes_ >= kBatchBytes || batch_.size() >= kBatchEntries;
     const bool close = target_.revision && missing_revisions() <= static_cast<std::int64_t>(batch_.size());
     if (full || close) apply();
-    if (fault_ || (target_.revision && missing_revisions() <= 0)) return stop();
-    return true;
+    reached_ = fault_ || (target_.revision && missing_revisions() <= 0);
+    return !reached_;
   }
 
   raft::Result<void> finish() {
@@ -71,10 +72,6 @@ class RollForward {
   [[nodiscard]] std::uint64_t time() const { return time_; }
 
  private:
-  bool stop() {
-    reached_ = true;
-    return false;
-  }
   [[nodiscard]] std::int64_t missing_revisions() const {
     return *target_.revision - machine_.view().revision();
   }

@@ -1,6 +1,5 @@
 #include "tools/backups/summary.h"
 
-#include <iostream>
 #include <optional>
 
 #include "libkv/machine/tables/member_rows.h"

@@ -1,12 +1,10 @@
 # Code that the programs have in common.
 kvd_module(tools_common
   SOURCES
-    cli/completion.cc cli/outcome.cc cli/help.cc cli/options.cc
-    cli/password.cc cli/program.cc
-    cluster/connection.cc cluster/url.cc cluster/join_token.cc
+    cli/completion.cc cli/help.cc cli/options.cc cli/outcome.cc cli/password.cc cli/program.cc
+    cluster/connection.cc cluster/join_token.cc cluster/url.cc
     files/atomic_file.cc files/line_reader.cc
     keys/key_diff.cc keys/key_usage.cc keys/kubernetes.cc
-    output/text.cc output/format.cc output/histogram.cc output/progress.cc
-    output/timestamp.cc
+    output/format.cc output/histogram.cc output/progress.cc output/text.cc output/timestamp.cc
     process/child.cc process/signals.cc process/supervisor.cc
   LINKS raft_base kv_client kv_json kv_version Boost::program_options OpenSSL::Crypto)

@@ -3,10 +3,10 @@
 #include <cstdio>
 #include <iostream>
 
+#include "libkv/backup/restore.h"
 #include "libkv/mvcc/read/history_hasher.h"
 #include "libraft/base/text.h"
 #include "libraft/core/describe.h"
-#include "tools/backups/backups.h"
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
 #include "tools/common/cluster/url.h"

@@ -19,7 +19,6 @@
 #include "libkv/mvcc/database_snapshot.h"
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/database.h"
-#include "libkv/snapshot/state_source.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/follower.h"
 #include "tools/common/cli/outcome.h"

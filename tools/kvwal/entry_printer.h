@@ -2,6 +2,10 @@
 #pragma once
 
 #include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
 
 #include "tools/common/cli/options.h"
 #include "tools/common/keys/kubernetes.h"

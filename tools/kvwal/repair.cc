@@ -5,13 +5,9 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <cinttypes>
 #include <cstdio>
-#include <cstring>
 #include <filesystem>
-#include <memory>
-#include <utility>
 
 #include "libkv/directory/data_directory.h"
 #include "libkv/directory/link_tree.h"
@@ -136,8 +132,7 @@ void print_plan(const RepairPlan& plan) {
   }
   const raft::Index known = plan.lost.empty() ? plan.last : plan.lost.back().last;
   std::printf("Lost: %spossibly an unknown number of entries after entry %" PRIu64
-              ", because the end of the log cannot be "
-              "verified. They may include acknowledged writes.\n",
+              ", because the end of the log cannot be verified. They may include acknowledged writes.\n",
               plan.lost.empty() ? "" : (describe(plan.lost) + ", and ").c_str(), known.value());
 }
 

@@ -96,8 +96,7 @@ Outcome<void> verify(const ParsedOptions& parsed) {
   std::printf("voted for %s\n", voted_for ? raft::describe(*voted_for).c_str() : "none");
   if (inspected.torn_bytes > 0) {
     std::printf("torn tail %" PRIu64
-                " bytes of an incomplete write, which was never acknowledged; removed at the next "
-                "start\n",
+                " bytes of an incomplete write, which was never acknowledged; removed at the next start\n",
                 inspected.torn_bytes);
   }
   return {};

@@ -1,7 +1,6 @@
 // A temporary directory.
 #pragma once
 
-#include <cerrno>
 #include <cstdlib>
 #include <filesystem>
 #include <string>

@@ -4,20 +4,19 @@
 
 #include <cerrno>
 #include <cstdlib>
-#include <cstring>
 #include <fstream>
 #include <random>
 #include <set>
 #include <sstream>
 
 #include "libkv/backup/archive.h"
-#include "libkv/backup/remote_names.h"
+#include "libkv/backup/remote_plan.h"
 #include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
-#include "tools/backups/subprocess.h"
-#include "tools/common/cli/error_exit.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
+#include "tools/common/process/child.h"
 
 namespace tools {
 
@@ -39,7 +38,7 @@ Outcome<FinishedProgram> run_installed(const std::vector<std::string>& words, st
 
 Outcome<std::string> read_small_file(const std::string& path, ExitCode exit) {
   std::ifstream file(path == "-" ? "/dev/stdin" : path, std::ios::binary);
-  if (!file) return refuse(exit, path + ": " + std::strerror(errno));
+  if (!file) return refuse_errno(exit, path);
   std::string text;
   if (read_all(file, kSmallFileBytesMax, text) == ReadAll::kTooLong)
     return refuse(exit, path + ": is too large");

@@ -1,8 +1,6 @@
 #include "tools/backups/summary.h"
 
-#include <unistd.h>
-
-#include <iostream>
+#include <optional>
 
 #include "libkv/machine/tables/member_table.h"
 #include "libkv/snapshot/stream_reader.h"
@@ -40,7 +38,7 @@ Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit) {
                              return visit.row ? visit.row(key, value) : raft::Result<void>();
                            }},
                           kv::FileChecksum::kAllowed);
-  Progress progress(::isatty(STDERR_FILENO) == 1 ? &std::cerr : nullptr, visit.activity, "bytes");
+  Progress progress(visit.activity, "bytes");
   for (;;) {
     TRY_ASSIGN(const std::string bytes, input.read(kReadBytes));
     if (bytes.empty()) break;
@@ -53,6 +51,54 @@ Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit) {
   found.totals = *totals;
   found.bytes = reader.bytes();
   return found;
+}
+
+Outcome<SnapshotSummary> HistoryVerifier::verify(Input& input) {
+  std::optional<kv::Recovery> recovery;
+  const auto begin = [&](const kv::SnapshotHeader& header) -> raft::Result<void> {
+    recovery.emplace(header.revision, header.compacted, index_);
+    return {};
+  };
+  const auto row = [&](std::string_view key, std::string_view value) {
+    return key.starts_with(kv::kRecordPrefix) ? recovery->add_row(key, value) : raft::Result<void>();
+  };
+  TRY_ASSIGN(SnapshotSummary found,
+             read_summary(input, {.header = begin, .row = row, .activity = "verifying"}));
+  const auto metadata = recovery->finish();
+  if (!metadata) return refuse(failure_in(input, metadata.error()));
+  if (metadata->mark.applied != found.header.last || metadata->mark.revision != found.header.revision ||
+      metadata->mark.compacted != found.header.compacted) {
+    return refuse(
+        failure_in(input, {raft::ErrorCode::kCorruption, "the end mark", "does not match the header"}));
+  }
+  newest_time_ = metadata->newest_time;
+  TRY(input.verify_rest());
+  return found;
+}
+
+raft::Result<void> check_revision(const kv::SnapshotHeader& header, std::int64_t revision) {
+  const auto refusal = [&](const std::string& why) {
+    return raft::fail(raft::ErrorCode::kLimit, "revision " + std::to_string(revision), why);
+  };
+  if (revision > header.revision)
+    return refusal("does not exist yet; the newest one is " + std::to_string(header.revision));
+  if (revision < header.compacted)
+    return refusal("has been compacted; the oldest one is " + std::to_string(header.compacted));
+  return {};
+}
+
+Outcome<kv::LiveKeyMap> read_keys(Input& input, const ParsedOptions& parsed, kv::LiveKeyOptions options) {
+  const std::int64_t revision = parsed.number("rev");
+  if (revision != 0) options.revision = revision;
+  kv::LiveKeys keys(std::move(options));
+  const RowVisitor visit{
+      .header =
+          [&](const kv::SnapshotHeader& header) {
+            return revision == 0 ? raft::Result<void>() : check_revision(header, revision);
+          },
+      .row = [&](std::string_view key, std::string_view value) { return keys.add_row(key, value); }};
+  TRY(read_summary(input, visit));
+  return keys.take();
 }
 
 }  // namespace tools

@@ -5,8 +5,7 @@
 
 #include "libkv/etcd/database_writer.h"
 #include "libkv/snapshot/digest.h"
-#include "tools/backups/input_adapters.h"
-#include "tools/backups/open_input.h"
+#include "tools/backups/input.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/kvsnap/commands.h"
@@ -33,7 +32,7 @@ Outcome<std::string> write_pages(Input& input, const Write& write) {
   };
   const auto read = read_summary(input, {.header = begin, .row = row, .activity = "converting"});
   TRY(written);
-  if (!read) return refuse(read.error());
+  TRY(read);
   writer->finish();
   TRY(write(writer->pages().take()));
   return writer->pages().meta_pages();
@@ -68,7 +67,7 @@ Outcome<void> convert(const ParsedOptions& parsed) {
     TRY(write_for_etcd(*input, file));
   } else {
     CopiedInput copied(*input, file);
-    TRY_ASSIGN([[maybe_unused]] const SnapshotSummary read, read_summary(copied, {.activity = "converting"}));
+    TRY(read_summary(copied, {.activity = "converting"}));
   }
   TRY(file.finish());
   if (!file.is_stream()) std::cout << to << ": saved\n";

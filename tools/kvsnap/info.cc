@@ -1,16 +1,17 @@
-// kvsnap info: prints a summary of a snapshot.
+// kvsnap info, verify and hash: read a whole snapshot, and report on it.
+#include <cinttypes>
 #include <cstdio>
+#include <iostream>
 
+#include "libkv/backup/restore.h"
+#include "libkv/mvcc/read/history_hasher.h"
 #include "libraft/base/text.h"
 #include "libraft/core/describe.h"
-#include "tools/backups/open_input.h"
+#include "tools/backups/input.h"
 #include "tools/backups/summary.h"
-#include "tools/backups/target_state.h"
 #include "tools/common/cluster/url.h"
-#include "tools/common/output/escape.h"
 #include "tools/common/output/format.h"
-#include "tools/common/output/json_writer.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {
@@ -31,7 +32,7 @@ void print_text(const std::string& name, const SnapshotSummary& found) {
   line("snapshot", name + ", " + format_bytes(found.bytes) + ", " + format_bytes(found.totals.row_bytes) +
                        " uncompressed");
   line("format", count(kv::kSnapshotFormat));
-  line("cluster", raft::describe(raft::NodeId(header.cluster_id)));
+  line("cluster", id_text(header.cluster_id));
   line("entry", count(header.last.index.value()) + " of term " + count(header.last.term.value()));
   line("revision",
        std::to_string(header.revision) +
@@ -50,20 +51,11 @@ void print_text(const std::string& name, const SnapshotSummary& found) {
   }
 }
 
-void json_members(JsonWriter& json, const SnapshotSummary& found) {
-  json.key("members").begin_array();
-  for (const kv::MemberInfo& member : found.members) {
-    json.begin_object().key("id").string(raft::describe(member.id)).key("name").string(member.name);
-    json.strings("peer_urls", member.peer_urls).end_object();
-  }
-  json.end_array();
-}
-
 void print_json(const SnapshotSummary& found) {
   const kv::SnapshotHeader& header = found.header;
   JsonWriter json;
   json.begin_object().key("format").unsigned_number(kv::kSnapshotFormat);
-  json.key("cluster").string(raft::describe(raft::NodeId(header.cluster_id)));
+  json.key("cluster").string(id_text(header.cluster_id));
   json.key("index").unsigned_number(header.last.index.value());
   json.key("term").unsigned_number(header.last.term.value());
   json.key("revision").number(header.revision).key("compacted").number(header.compacted);
@@ -77,21 +69,88 @@ void print_json(const SnapshotSummary& found) {
   json.strings("voters", header.configuration.members.voters, kNodeText);
   json.strings("outgoing", header.configuration.members.outgoing, kNodeText);
   json.strings("learners", header.configuration.members.learners, kNodeText);
-  json_members(json, found);
+  json.key("members").begin_array();
+  for (const kv::MemberInfo& member : found.members) {
+    json.begin_object().key("id").string(raft::describe(member.id)).key("name").string(member.name);
+    json.strings("peer_urls", member.peer_urls).end_object();
+  }
+  json.end_array();
   std::printf("%s\n", json.end_object().text().c_str());
 }
 
 }  // namespace
 
 Outcome<void> info(const ParsedOptions& parsed) {
-  const Format format = parse_format(parsed.text("write-out"));
-  TRY(require_format("kvsnap info", format, {Format::kSimple, Format::kJson, Format::kJsonl}));
+  const Format format = format_of(parsed);
+  TRY(require_format("kvsnap info", format, {kSimple, kJson, kJsonl}));
   TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
   TRY_ASSIGN(const SnapshotSummary found, read_summary(*input));
-  if (format == Format::kSimple) {
+  if (format == kSimple) {
     print_text(input->name(), found);
   } else {
     print_json(found);
+  }
+  return {};
+}
+
+Outcome<void> verify(const ParsedOptions& parsed) {
+  const Format format = format_of(parsed);
+  TRY(require_format("kvsnap verify", format, {kSimple, kJson, kJsonl}));
+  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
+  HistoryVerifier verifier;
+  TRY_ASSIGN(const SnapshotSummary found, verifier.verify(*input));
+  const std::uint64_t entry = found.header.last.index.value();
+  const std::string archive = parsed.text("archive");
+  Outcome<std::string> continuation;
+  if (!archive.empty())
+    continuation = outcome_of(kv::backup::check_archive(archive, found.header.cluster_id, found.header.last,
+                                                        {.warning = print_warning}));
+  if (format != kSimple) {
+    JsonWriter json;
+    json.begin_object().key("ok").boolean(continuation.has_value());
+    json.key("revision").number(found.header.revision);
+    json.key("keys").unsigned_number(found.mark.live_keys).key("records").unsigned_number(found.mark.records);
+    std::cout << json.key("index").unsigned_number(entry).end_object().text() << '\n';
+  } else {
+    std::printf("%s: OK, revision %" PRId64 ", %" PRIu64 " keys, %" PRIu64 " records, entry %" PRIu64 "\n",
+                input->name().c_str(), found.header.revision, found.mark.live_keys, found.mark.records,
+                entry);
+    if (continuation && !continuation->empty()) std::printf("%s\n", continuation->c_str());
+  }
+  if (!continuation) return refuse(continuation.error());
+  return {};
+}
+
+Outcome<void> hash(const ParsedOptions& parsed) {
+  const Format format = format_of(parsed);
+  TRY(require_format("kvsnap hash", format, {kSimple, kTable, kJson, kJsonl}));
+  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
+  HistoryVerifier verifier;
+  TRY_ASSIGN(const SnapshotSummary found, verifier.verify(*input));
+  const std::int64_t revision = parsed.number("rev") == 0 ? found.header.revision : parsed.number("rev");
+  if (const auto known = check_revision(found.header, revision); !known)
+    return refuse(failure_in(*input, known.error()));
+  TRY(input->rewind());
+  kv::HistoryHasher hasher(verifier.keys(), found.header.compacted, revision);
+  const auto row = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
+    if (!key.starts_with(kv::kRecordPrefix)) return {};
+    ASSIGN_OR_RETURN(const kv::ParsedKey place, kv::parse_key(key));
+    if (place.is_mark) return {};
+    ASSIGN_OR_RETURN(const kv::DecodedRecord decoded, kv::decode_record(place.revision, value));
+    hasher.add(place.revision, decoded.record);
+    return {};
+  };
+  TRY(read_summary(*input, {.header = {}, .row = row, .activity = "hashing"}));
+  const std::string text = std::to_string(hasher.hash());
+  if (format == kTable) {
+    std::cout << draw_table({"snapshot", "hash", "hash revision"},
+                            {{input->name(), text, std::to_string(revision)}});
+  } else if (format == kSimple) {
+    std::cout << input->name() << ", " << text << ", " << revision << '\n';
+  } else {
+    JsonWriter json;
+    json.begin_object().key("hash").unsigned_number(hasher.hash()).key("hash_revision").number(revision);
+    std::cout << json.key("compact_revision").number(found.header.compacted).end_object().text() << '\n';
   }
   return {};
 }

@@ -3,17 +3,14 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <fstream>
 #include <mutex>
 
-#include "libkv/backup/remote_names.h"
 #include "libkv/backup/remote_plan.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/backups.h"
-#include "tools/common/cli/error_exit.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/common/output/text.h"
 
 namespace tools::kvsnap {
 
@@ -73,7 +70,7 @@ Outcome<Mark> write_piece(const Archive& archive, const SegmentId& id, const Ind
     bytes += size;
     return entry.index.value() < range.second && bytes < bytes_max;
   });
-  if (!read) return refuse(failure_of(read.error()));
+  if (!read) return refuse(read.error());
   if (run.empty())
     return refuse(kExitData, "entry " + std::to_string(range.first) + " cannot be read from the archive");
   file << encode_run(id, run);
@@ -113,7 +110,7 @@ Outcome<Catalog> Sender::send(const IndexSet::Range& range, const std::string& n
   TRY_ASSIGN(piece.last, write_piece(archive, id, range, clock_faults_of(local), bytes_max, file));
   id.member = piece.last.index;
   file.seekp(0) << encode_segment_header(id);
-  if (!file.flush()) return refuse(kExitIo, path + ": " + std::strerror(errno));
+  if (!file.flush()) return refuse_errno(kExitIo, path);
   if (directory.current(own.cluster) != own)
     return refuse(kExitTemporary, directory.root() + ": a new history has begun");
   if (is_whole && piece.last.index != range.second) return Catalog();

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cinttypes>
 #include <cstdio>
 #include <filesystem>
 #include <optional>
@@ -19,8 +20,8 @@
 #include "libraft/log/follower.h"
 #include "tools/backups/confirmation.h"
 #include "tools/backups/input.h"
-#include "tools/common/cli/error_exit.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvwal/base_backups.h"
 #include "tools/kvwal/commands.h"
@@ -81,7 +82,7 @@ class Archiver {
     if (archive) {
       TRY(find_first_missing(*archive, base));
     } else if (archive.error().code != raft::ErrorCode::kNotFound) {
-      return refuse(failure_of(archive.error()));
+      return refuse(archive.error());
     }
     const Catalog backups = directory_.read_backups();
     const Backup* const newest = newest_backup(backups, history_);
@@ -102,9 +103,8 @@ class Archiver {
       std::this_thread::sleep_for(std::chrono::milliseconds(kArchiveInterval) / 4);
       TRY(copy());
     }
-    std::printf("%s: %llu new entries of cluster %s, up to entry %llu\n", places_.archive.c_str(),
-                static_cast<unsigned long long>(count_), id_text(identity_.cluster).c_str(),
-                static_cast<unsigned long long>(last_));
+    std::printf("%s: %" PRIu64 " new entries of cluster %s, up to entry %" PRIu64 "\n",
+                places_.archive.c_str(), count_, id_text(identity_.cluster).c_str(), last_);
     if (gaps_.empty() && histories_in(places_.archive).size() < 2 && history_.branch == 1) return {};
     const auto base = ensure_base_backup(places_, last_);
     if (!base) std::fprintf(stderr, "kvwal: warning: %s\n", base.error().text.c_str());

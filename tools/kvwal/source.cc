@@ -7,17 +7,16 @@
 
 #include "libkv/backup/archive.h"
 #include "libraft/disk/disk_env.h"
-#include "tools/common/cli/error_exit.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/common/output/text.h"
 
 namespace tools::kvwal {
 
 using namespace kv::backup;
 
-namespace {
-
-/// Passes the entries of an archive to `visit`, also those after gaps.
-Outcome<void> read_archive(const Archive& archive, raft::Index from, const raft::EntryVisitor& visit) {
+Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, raft::Index from,
+                           const raft::EntryVisitor& visit) {
+  TRY_ASSIGN(const auto archive, Archive::open(directory, cluster));
   std::string problems;
   const auto add = [&](const std::string& text) { problems += (problems.empty() ? "" : "; ") + text; };
   raft::Index after = std::max(from, archive.segments().front().id.first).previous();
@@ -26,7 +25,7 @@ Outcome<void> read_archive(const Archive& archive, raft::Index from, const raft:
       visit(entry);
       return true;
     });
-    if (!read) return refuse(failure_of(read.error()));
+    if (!read) return refuse(read.error());
     for (const std::string& text : read->damage) {
       if (problems.find(text) == std::string::npos) add(text);
     }
@@ -35,14 +34,6 @@ Outcome<void> read_archive(const Archive& archive, raft::Index from, const raft:
     add("missing: " + describe({{read->last.next(), after}}));
   }
   return problems.empty() ? Outcome<void>() : refuse(kExitData, problems);
-}
-
-}  // namespace
-
-Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, raft::Index from,
-                           const raft::EntryVisitor& visit) {
-  TRY_ASSIGN(const auto archive, Archive::open(directory, cluster));
-  return read_archive(archive, from, visit);
 }
 
 Outcome<std::string> wal_directory(const std::string& given) {

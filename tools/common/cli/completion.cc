@@ -1,15 +1,14 @@
 #include "tools/common/cli/completion.h"
 
 #include <algorithm>
+#include <boost/algorithm/string/replace.hpp>
+#include <set>
 
-#include "tools/common/cli/option_tables.h"
 #include "tools/common/cluster/url.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 
 namespace tools {
 namespace {
-
-using Kind = Suggestions::Kind;
 
 /// The names of the arguments, e.g. KEY and RANGE_END for "KEY [RANGE_END]".
 std::vector<std::string_view> argument_names(std::string_view arguments) {
@@ -25,6 +24,8 @@ bool is_placeholder(std::string_view name) {
   return std::ranges::any_of(name, [](char c) { return c >= 'A' && c <= 'Z'; });
 }
 
+/// Completes the last of `words`, the command line without the program's name. An invalid command line has no
+/// completions.
 class Completer {
  public:
   Completer(const std::vector<std::string>& words, const CompletionTables& tables)
@@ -34,11 +35,13 @@ class Completer {
     previous_words_.pop_back();
   }
 
-  Suggestions run() {
+  /// Returns what the shells' scripts read: the kind, then one word per line, followed by a tab and its
+  /// description.
+  std::string run() {
     const auto positions = find_arguments(previous_words_, tables_.common, 2);
     find_command(positions);
     if (std::ranges::find(previous_words_, "--") != previous_words_.end()) {
-      suggestions_.kind = Kind::kFiles;  // for the command after --
+      add_paths("files", 0);  // for the command after --
     } else if (const OptionSpec* option = option_without_value()) {
       suggest_value(*option, 0);
     } else if (word_.starts_with('-')) {
@@ -48,7 +51,7 @@ class Completer {
     } else {
       suggest_argument();
     }
-    return std::move(suggestions_);
+    return paths_.empty() ? "words\n" + lines_ : paths_;
   }
 
  private:
@@ -80,15 +83,13 @@ class Completer {
 
   void add(std::string_view text, std::string_view help = {}, std::size_t skip = 0) {
     if (!text.starts_with(std::string_view(word_).substr(skip))) return;
-    std::string whole = word_.substr(0, skip) + std::string(text);
-    if (std::ranges::find(suggestions_.words, whole, &Suggestions::Word::text) != suggestions_.words.end())
-      return;
-    suggestions_.words.push_back({std::move(whole), std::string(help)});
+    const std::string whole = word_.substr(0, skip) + std::string(text);
+    if (suggested_.insert(whole).second) lines_ += whole + "\t" + std::string(help) + "\n";
   }
 
-  void add_files(Kind kind, std::size_t skip) {
-    suggestions_.kind = kind;
-    suggestions_.skip = skip;
+  /// `skip` is the number of bytes before the path, as in --data-dir=PATH.
+  void add_paths(const std::string& kind, std::size_t skip) {
+    paths_ = kind + " " + std::to_string(skip) + "\n";
   }
 
   void suggest_option() {
@@ -136,11 +137,11 @@ class Completer {
   void suggest(std::string_view names, std::size_t skip) {
     for (const std::string_view name : split_list(names, '|')) {
       if (name == "FILE" || name == "SNAPSHOT") {
-        add_files(Kind::kFiles, skip);
+        add_paths("files", skip);
       } else if (name == "DIR") {
-        add_files(Kind::kDirectories, skip);
+        add_paths("directories", skip);
       } else if (name == "@FILE") {
-        if (word_.substr(skip).starts_with('@')) add_files(Kind::kFiles, skip + 1);
+        if (word_.substr(skip).starts_with('@')) add_paths("files", skip + 1);
       } else if (name == "COMMAND") {
         suggest_command("");
       } else if (!is_placeholder(name)) {
@@ -158,30 +159,112 @@ class Completer {
   std::string word_;
   const CommandSpec* command_ = nullptr;
   std::size_t command_words_ = 0;
-  Suggestions suggestions_;
+  std::set<std::string> suggested_;
+  std::string lines_;  // for these words
+  std::string paths_;  // the output instead, if the shell is to complete a path
 };
 
-/// The output that the shells' scripts read: the kind, then one word per line, followed by a tab and its
-/// description.
-std::string print(const Suggestions& suggestions) {
-  if (suggestions.kind == Kind::kFiles) return "files " + std::to_string(suggestions.skip) + "\n";
-  if (suggestions.kind == Kind::kDirectories) return "directories " + std::to_string(suggestions.skip) + "\n";
-  std::string text = "words\n";
-  for (const auto& [word, help] : suggestions.words) text += word + "\t" + help + "\n";
-  return text;
+// The scripts that connect the shells' completion with the program. PROGRAM stands for the program's name.
+constexpr std::string_view kBash =
+    R"(# bash completion for PROGRAM. To load it: source <(PROGRAM completion bash)
+_PROGRAM() {
+  local line=${COMP_LINE:0:COMP_POINT} rest word typed kind i
+  local -a words=() lines=()
+  # readline also splits words at = : and @. Parts without a space between them are joined again.
+  for ((i = 0; i <= COMP_CWORD; i++)); do
+    rest=${line#"${line%%[![:space:]]*}"}
+    word=${COMP_WORDS[i]}
+    ((i < COMP_CWORD)) || word=$rest
+    if ((i > 0)) && [[ $rest == "$line" ]]; then
+      words[-1]+=$word
+    else
+      words+=("$word")
+    fi
+    line=${rest:${#word}}
+  done
+  words=("${words[@]//[\"\'\\]/}")
+  typed=${word//[\"\'\\]/}
+  [[ -n ${typed//[=:@]/} ]] || typed=
+  word=${words[-1]}
+  [[ ${word%"$typed"} != *@ ]] || typed=@$typed
+  mapfile -t lines < <("$1" __complete "${words[@]:1}" 2>/dev/null)
+  kind=${lines[0]-words}
+  lines=("${lines[@]:1}")
+  lines=("${lines[@]%%$'\t'*}")
+  if [[ $kind != words ]]; then
+    [[ $kind == files* ]] && kind="-f ${kind#* }" || kind="-d ${kind#* }"
+    mapfile -t lines < <(compgen "${kind% *}" -- "${word:${kind#* }}")
+    lines=("${lines[@]/#/"${word:0:${kind#* }}"}")
+    compopt -o filenames
+  elif [[ ${#lines[@]} -eq 1 && ${lines[0]} == */ ]]; then
+    compopt -o nospace
+  fi
+  # readline replaces only the text after the last = or :, or from the last @ on.
+  COMPREPLY=("${lines[@]#"${word%"$typed"}"}")
 }
+complete -F _PROGRAM PROGRAM
+)";
+
+constexpr std::string_view kZsh = R"(#compdef PROGRAM
+# zsh completion for PROGRAM. To load it: source <(PROGRAM completion zsh)
+_PROGRAM() {
+  local line
+  local -a lines names directories
+  lines=("${(@f)$("${(Q)words[1]}" __complete "${(@Q)words[2,CURRENT-1]}" "${(Q)PREFIX}" 2>/dev/null)}")
+  case $lines[1] in
+    files*) compset -p ${lines[1]#* }; _files ;;
+    directories*) compset -p ${lines[1]#* }; _files -/ ;;
+    words)
+      for line in "${(@)lines[2,-1]}"; do
+        line=${${line//:/\\:}/$'\t'/:}
+        if [[ ${line%%:} == */ ]]; then directories+=("$line"); else names+=("$line"); fi
+      done
+      _describe -t words PROGRAM names -- directories -S ''
+      ;;
+  esac
+}
+if [[ $funcstack[1] == _PROGRAM ]]; then _PROGRAM "$@"; else compdef _PROGRAM PROGRAM; fi
+)";
+
+constexpr std::string_view kFish =
+    R"(# fish completion for PROGRAM. To load it: PROGRAM completion fish | source
+function __PROGRAM_complete
+    set -l words (commandline -opc)
+    set -l word (commandline -ct)
+    set -l program $words[1]
+    set -e words[1]
+    set -l lines ($program __complete $words "$word" 2>/dev/null)
+    set -l kind (string split ' ' -- $lines[1])
+    set -e lines[1]
+    switch "$kind[1]"
+        case files directories
+            set -l begin (string sub -l $kind[2] -- "$word")
+            set -l name (string sub -s (math $kind[2] + 1) -- "$word")
+            if test $kind[1] = files
+                string replace -r '^' -- "$begin" (__fish_complete_path "$name")
+            else
+                string replace -r '^' -- "$begin" (__fish_complete_directories "$name" '')
+            end
+        case words
+            string join \n -- $lines
+    end
+end
+complete -c PROGRAM -f -a '(__PROGRAM_complete)'
+)";
 
 }  // namespace
-
-Suggestions complete(const std::vector<std::string>& words, const CompletionTables& tables) {
-  return Completer(words, tables).run();
-}
 
 std::optional<std::string> completion_output(std::string_view program, const std::vector<std::string>& words,
                                              const CompletionTables& tables) {
   if (words.size() == 2 && words[0] == "completion") return completion_script(program, words[1]);
   if (words.empty() || words[0] != "__complete") return std::nullopt;
-  return print(complete({words.begin() + 1, words.end()}, tables));
+  return Completer({words.begin() + 1, words.end()}, tables).run();
+}
+
+std::optional<std::string> completion_script(std::string_view program, std::string_view shell) {
+  if (shell != "bash" && shell != "zsh" && shell != "fish") return std::nullopt;
+  const std::string script(shell == "bash" ? kBash : shell == "zsh" ? kZsh : kFish);
+  return boost::replace_all_copy(script, "PROGRAM", program);
 }
 
 }  // namespace tools

@@ -5,6 +5,7 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <limits>
 #include <map>
@@ -137,7 +138,50 @@ using Settings = std::map<std::string, Setting, std::less<>>;
 std::optional<Setting> find_variable(const Environment& environment,
                                      std::span<const std::string_view> prefixes, std::string_view option);
 
-class OptionTables;
+/// The options of a command and those that all commands have, as one table. An option of the command replaces
+/// a common option with the same name.
+class OptionTables {
+ public:
+  OptionTables(std::span<const OptionSpec> own, std::span<const OptionSpec> common)
+      : own_(own), common_(common) {}
+
+  [[nodiscard]] const OptionSpec* find(std::string_view name) const;
+  [[nodiscard]] const OptionSpec* find(char letter) const;
+  [[nodiscard]] bool has_letters() const;
+  /// Returns the option that `spec` is an alias of, or `spec` itself if it is not an alias.
+  [[nodiscard]] const OptionSpec& resolve(const OptionSpec& spec) const;
+  /// Returns whether the option must have a value.
+  [[nodiscard]] bool takes_value(const OptionSpec& spec) const {
+    const ValueKind kind = resolve(spec).kind;
+    return kind != ValueKind::kSwitch && kind != ValueKind::kUnknown;
+  }
+  [[nodiscard]] std::vector<std::string_view> names() const;
+
+  [[nodiscard]] std::span<const OptionSpec> own() const { return own_; }
+  [[nodiscard]] std::span<const OptionSpec> common() const { return common_; }
+
+ private:
+  std::span<const OptionSpec> own_;
+  std::span<const OptionSpec> common_;
+};
+
+/// An option of a command line with its value, or an argument.
+struct CommandLineItem {
+  const OptionSpec* option = nullptr;  ///< null: an argument
+  std::string name;                    ///< of the option, without dashes; an alias is not resolved
+  std::string value;                   ///< "true" for a switch without a value; not checked
+};
+
+struct CommandLineError {
+  std::string option;        ///< as it was written, with its dashes
+  bool lacks_value = false;  ///< if false, there is no such option
+};
+
+/// Reads options in all their forms: --name VALUE, --name=VALUE, -n VALUE, -nVALUE, -n=VALUE, and several
+/// switches as -abc. If no option has a one-letter form, -name means --name, as in etcd. Words after -- are
+/// arguments.
+std::expected<std::vector<CommandLineItem>, CommandLineError> read_command_line(
+    const std::vector<std::string>& words, const OptionTables& tables);
 
 /// The options and arguments of one command line. Values have been checked against the kind of their option.
 /// Options that were not set and have no default are read as false, an empty string or 0. Asking for an
@@ -151,11 +195,11 @@ class ParsedOptions {
   /// Returns whether the command has this option, for code that several commands share.
   [[nodiscard]] bool exists(std::string_view name) const { return settings_.contains(name); }
   /// Returns whether the option was set, and does not just have its default.
-  [[nodiscard]] bool is_set(std::string_view name) const;
+  [[nodiscard]] bool is_set(std::string_view name) const { return !find(name).origin.empty(); }
   /// See Setting.
   [[nodiscard]] const std::string& origin(std::string_view name) const { return find(name).origin; }
-  [[nodiscard]] bool is_on(std::string_view name) const;
-  [[nodiscard]] std::string text(std::string_view name) const;
+  [[nodiscard]] bool is_on(std::string_view name) const { return text(name) == "true"; }
+  [[nodiscard]] std::string text(std::string_view name) const { return find(name).value; }
   [[nodiscard]] std::int64_t number(std::string_view name) const;
   [[nodiscard]] std::chrono::nanoseconds duration(std::string_view name) const;
   [[nodiscard]] std::chrono::milliseconds milliseconds(std::string_view name) const {
@@ -173,8 +217,7 @@ class ParsedOptions {
 /// Parses command lines with two tables: the options of the command, and those that all commands have.
 class OptionParser {
  public:
-  OptionParser(std::span<const OptionSpec> own, std::span<const OptionSpec> common)
-      : own_(own), common_(common) {}
+  OptionParser(std::span<const OptionSpec> own, std::span<const OptionSpec> common) : tables_(own, common) {}
 
   /// Parses `words`. Common options that are not on the command line are looked up in `environment` as PREFIX
   /// + NAME, with each of `prefixes` in turn. Errors have the exit code kExitUsage and name the option; for
@@ -184,8 +227,7 @@ class OptionParser {
                                              std::span<const std::string_view> prefixes) const;
 
  private:
-  std::span<const OptionSpec> own_;
-  std::span<const OptionSpec> common_;
+  OptionTables tables_;
 };
 
 /// Returns the positions of the first `count_max` words that are neither options nor values of the options in

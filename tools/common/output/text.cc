@@ -1,8 +1,8 @@
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 
-#include <cstdint>
+#include <array>
 
-#include "tools/common/output/units.h"
+#include "libraft/base/utf8.h"
 
 namespace tools {
 namespace {
@@ -29,28 +29,27 @@ bool append_rune_escape(std::string& out, std::string_view& text, std::size_t co
   return true;
 }
 
-/// Returns the character that a simple escape such as \n stands for, or 0 if there is no such escape.
-char simple_escape(char c) {
-  constexpr std::string_view kNames = "abfnrtv\\\"";
-  constexpr std::string_view kValues = "\a\b\f\n\r\t\v\\\"";
-  const auto at = kNames.find(c);
-  return at == std::string_view::npos ? '\0' : kValues[at];
-}
-
 /// Reads an escape. `text` begins after the backslash.
 bool append_escape(std::string& out, std::string_view& text) {
   if (text.empty()) return false;
   const char c = text.front();
   if (c >= '0' && c <= '7') return append_byte_escape(out, text, 3, 8);
   text.remove_prefix(1);
-  if (const char simple = simple_escape(c); simple != '\0') {
-    out += simple;
+  constexpr std::string_view kNames = "abfnrtv\\\"";
+  constexpr std::string_view kValues = "\a\b\f\n\r\t\v\\\"";
+  if (const auto at = kNames.find(c); at != std::string_view::npos) {
+    out += kValues[at];
     return true;
   }
   if (c == 'x') return append_byte_escape(out, text, 2, 16);
   if (c == 'u') return append_rune_escape(out, text, 4);
   if (c == 'U') return append_rune_escape(out, text, 8);
   return false;
+}
+
+long& terminal_flag(std::ostream& out) {
+  static const int index = std::ios_base::xalloc();
+  return out.iword(index);
 }
 
 }  // namespace
@@ -64,21 +63,10 @@ std::string hex_escape(std::string_view bytes) {
 }
 
 void append_utf8(std::string& out, std::uint32_t point) {
-  if (point < 0x80) {
-    out += static_cast<char>(point);
-  } else if (point < 0x800) {
-    out += static_cast<char>(0xc0 | (point >> 6));
-    out += static_cast<char>(0x80 | (point & 63));
-  } else if (point < 0x10000) {
-    out += static_cast<char>(0xe0 | (point >> 12));
-    out += static_cast<char>(0x80 | ((point >> 6) & 63));
-    out += static_cast<char>(0x80 | (point & 63));
-  } else {
-    out += static_cast<char>(0xf0 | (point >> 18));
-    out += static_cast<char>(0x80 | ((point >> 12) & 63));
-    out += static_cast<char>(0x80 | ((point >> 6) & 63));
-    out += static_cast<char>(0x80 | (point & 63));
-  }
+  constexpr std::array<std::uint32_t, 4> kLeadingBits = {0, 0xc0, 0xe0, 0xf0};
+  std::size_t following = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
+  out += static_cast<char>(kLeadingBits[following] | (point >> (6 * following)));
+  while (following-- > 0) out += static_cast<char>(0x80 | ((point >> (6 * following)) & 63));
 }
 
 std::string id_text(std::uint64_t id) {
@@ -115,6 +103,22 @@ std::optional<std::string> unquote(std::string_view& text) {
     }
   }
   return std::nullopt;
+}
+
+void set_terminal(std::ostream& out, bool is_terminal) {
+  terminal_flag(out) = is_terminal ? 1 : 0;
+}
+
+std::string name_for(std::ostream& out, std::string_view bytes) {
+  return terminal_flag(out) != 0 ? printable(bytes) : std::string(bytes);
+}
+
+std::string utf8_name_for(std::ostream& out, std::string_view bytes) {
+  return terminal_flag(out) != 0 || raft::is_utf8(bytes) ? name_for(out, bytes) : hex_escape(bytes);
+}
+
+std::string value_for(std::ostream& out, std::string_view bytes) {
+  return terminal_flag(out) != 0 ? printable_text(bytes) : std::string(bytes);
 }
 
 }  // namespace tools

@@ -8,11 +8,10 @@
 
 #include "libkv/client/snapshot.h"
 #include "libkv/directory/data_directory.h"
-#include "libkv/etcd/bbolt/check.h"
 #include "libkv/etcd/bbolt/database.h"
 #include "libkv/etcd/bbolt/format.h"
 #include "libkv/etcd/database_reader.h"
-#include "libkv/etcd/log_tail.h"
+#include "libkv/etcd/log_reader.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/node/snapshot.h"
 #include "tools/backups/directory.h"

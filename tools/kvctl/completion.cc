@@ -1,6 +1,6 @@
 // Shell completion for kvctl, including keys and member names from the cluster.
 #include "libkv/client/pages.h"
-#include "tools/common/cli/option_tables.h"
+#include "tools/common/cli/options.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/settings.h"
 

@@ -8,9 +8,7 @@
 
 #include "libraft/base/text.h"
 #include "tools/common/cli/help.h"
-#include "tools/common/cli/suggestion.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/terminal.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/settings.h"
 

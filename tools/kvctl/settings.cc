@@ -8,11 +8,11 @@
 #include <functional>
 
 #include "libraft/base/text.h"
-#include "tools/common/cli/option_tables.h"
+#include "tools/common/cli/options.h"
 #include "tools/common/cluster/connection.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/common/keys/kubernetes.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 
 namespace tools::kvctl {
 namespace {

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "libraft/base/text.h"
-#include "tools/common/cluster/initial_cluster.h"
-#include "tools/common/output/units.h"
+#include "tools/common/cluster/url.h"
+#include "tools/common/output/text.h"
 #include "tools/kvd/join.h"
 #include "tools/kvd/options.h"
 #include "tools/kvd/settings.h"

@@ -8,7 +8,7 @@
 
 #include "tools/common/cluster/url.h"
 #include "tools/common/files/line_reader.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 #include "tools/kvd/options.h"
 #include "tools/kvd/settings.h"
 

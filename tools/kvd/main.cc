@@ -25,7 +25,7 @@
 #include "libraft/base/text.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/listen.h"
-#include "tools/common/cli/error_exit.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/join.h"

@@ -2,7 +2,7 @@
 // shell completion and the check of the values are derived from it, and a test compares it with the man page.
 #pragma once
 
-#include "tools/common/cli/option_tables.h"
+#include "tools/common/cli/options.h"
 #include "tools/kvd/config.h"
 
 namespace tools::kvd {

@@ -14,7 +14,7 @@
 #include "libkv/member/node_options.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/tls_context.h"
-#include "tools/common/cluster/initial_cluster.h"
+#include "tools/common/cluster/url.h"
 #include "tools/kvd/settings.h"
 
 namespace tools::kvd {

@@ -11,7 +11,7 @@
 
 #include "libraft/base/text.h"
 #include "tools/common/cluster/url.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 #include "tools/kvd/options.h"
 
 namespace tools::kvd {

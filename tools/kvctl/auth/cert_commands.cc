@@ -15,10 +15,9 @@
 
 #include "libraft/base/text.h"
 #include "libraft/socket/new_certificate.h"
-#include "tools/common/cli/error_exit.h"
-#include "tools/common/cluster/initial_cluster.h"
+#include "tools/common/cli/outcome.h"
 #include "tools/common/cluster/url.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 
 namespace tools::kvctl {

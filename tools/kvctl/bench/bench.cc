@@ -2,9 +2,9 @@
 #include <array>
 #include <ostream>
 
-#include "tools/common/output/json_writer.h"
+#include "tools/common/output/format.h"
 #include "tools/common/output/progress.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/bench/bench_kubernetes.h"
 #include "tools/kvctl/bench/bench_load.h"
 #include "tools/kvctl/bench/bench_plan.h"

@@ -16,8 +16,7 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/txn.h"
 #include "libkv/rpc/client.h"
-#include "tools/common/output/json_writer.h"
-#include "tools/common/output/table.h"
+#include "tools/common/output/format.h"
 #include "tools/kvctl/bench/bench_driver.h"
 
 namespace tools::kvctl {

@@ -3,8 +3,7 @@
 #include <vector>
 
 #include "libraft/base/text.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 
 namespace tools::kvctl {
 namespace {

@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/output.h"

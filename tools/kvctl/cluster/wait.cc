@@ -7,8 +7,7 @@
 #include <thread>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "libkv/rpc/http/http_get.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/keys/history.h"
 

@@ -5,8 +5,8 @@
 #include <thread>
 
 #include "libraft/base/text.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/table.h"
+#include "tools/common/output/format.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/findings.h"
 #include "tools/kvctl/output/output.h"

@@ -7,8 +7,7 @@
 #include <utility>
 
 #include "libraft/disk/disk_env.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 
 namespace tools::kvctl {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <limits>
 
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 
 namespace tools::kvctl {
 namespace {

@@ -6,8 +6,7 @@
 #include <map>
 #include <utility>
 
-#include "tools/common/output/escape.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/diagnosis/findings.h"
 
 namespace tools::kvctl {

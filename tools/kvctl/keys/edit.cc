@@ -5,7 +5,7 @@
 #include <sstream>
 
 #include "tools/common/files/scratch_directory.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 #include "tools/common/process/child.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"

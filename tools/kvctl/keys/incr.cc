@@ -2,7 +2,7 @@
 #include <optional>
 
 #include "libkv/client/txn.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
 

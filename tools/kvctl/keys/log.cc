@@ -1,8 +1,7 @@
 // log: prints the history of a key, newest version first.
 #include "libraft/base/utf8.h"
 #include "tools/common/keys/kubernetes.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/terminal.h"
+#include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"

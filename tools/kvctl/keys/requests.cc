@@ -4,8 +4,7 @@
 
 #include "libkv/client/txn.h"
 #include "libraft/base/base64.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 
 namespace tools::kvctl {
 namespace {

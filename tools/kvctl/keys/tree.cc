@@ -4,9 +4,8 @@
 
 #include "libkv/client/pages.h"
 #include "tools/common/keys/key_usage.h"
-#include "tools/common/keys/tree_options.h"
-#include "tools/common/output/json_writer.h"
-#include "tools/common/output/terminal.h"
+#include "tools/common/output/format.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
 

@@ -4,8 +4,7 @@
 #include <optional>
 
 #include "tools/common/files/line_reader.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {

@@ -7,7 +7,7 @@
 #include <functional>
 #include <string>
 
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 #include "tools/common/process/child.h"
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"

@@ -1,9 +1,8 @@
 #include "tools/kvctl/output/endpoint_output.h"
 
 #include "libraft/base/text.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/table.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/format.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {

@@ -1,8 +1,7 @@
 #include "tools/kvctl/output/output.h"
 
 #include "tools/common/keys/kubernetes.h"
-#include "tools/common/output/escape.h"
-#include "tools/common/output/terminal.h"
+#include "tools/common/output/text.h"
 
 namespace tools::kvctl {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/json/message.h"
-#include "tools/common/output/json_writer.h"
+#include "tools/common/output/format.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/settings.h"
 

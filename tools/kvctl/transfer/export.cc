@@ -4,7 +4,7 @@
 
 #include "libkv/client/pages.h"
 #include "tools/common/output/progress.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/output/output.h"

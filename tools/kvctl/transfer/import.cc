@@ -2,9 +2,8 @@
 #include <fstream>
 #include <random>
 
-#include "tools/common/output/escape.h"
 #include "tools/common/output/progress.h"
-#include "tools/common/output/units.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"

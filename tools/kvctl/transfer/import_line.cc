@@ -7,7 +7,7 @@
 #include "libraft/base/base64.h"
 #include "libraft/base/units.h"
 #include "tools/common/files/line_reader.h"
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/keys/requests.h"
 
 namespace tools::kvctl {

@@ -1,6 +1,6 @@
 #include "tools/kvctl/watch/watch_events.h"
 
-#include "tools/common/output/escape.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {

@@ -145,7 +145,7 @@ void Sender::flush() {
 }
 
 void Sender::fill_frame() {
-  if (frame_.capacity() > kFrameBytesKept) frame_ = {};
+  if (frame_.capacity() > kFrameBytesKept) std::string().swap(frame_);
   frame_.clear();
   begin_frame(frame_);
   const std::size_t first = batch_next_;

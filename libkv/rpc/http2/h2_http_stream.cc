@@ -34,6 +34,7 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
 
   void open(RequestHead& head) override {
     request_.method = head.method();
+    is_head_ = request_.method == "HEAD";
     request_.target = head.path();
     request_.headers = std::move(head.metadata());
     // First, because it has precedence over a header of this name (RFC 9113 section 8.3.1).
@@ -114,7 +115,7 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
     std::vector<std::string> texts;
     std::vector<Header> headers = header_list(response, status, texts);
     headers.push_back({"content-length", length});
-    if (request_.method == "HEAD" || response.body.empty()) {
+    if (is_head_ || response.body.empty()) {
       server_->session().respond_without_body(id, headers);
     } else {
       server_->output_queued(*this, response.body.size());
@@ -181,7 +182,8 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   }
 
   H2Server* server_;  // null after the stream was closed
-  HttpRequest request_;
+  HttpRequest request_;  // until it is moved to the handler
+  bool is_head_ = false;
   std::shared_ptr<HttpExchangeImpl>
       exchange_;  // shared with the handler; null unless the handler is answering
   bool has_streamed_body_ = false;

@@ -107,6 +107,19 @@ TEST(Http, ServesPlainRequestsOverHttp2) {
   EXPECT_TRUE(socket.read_until("GET "));
 }
 
+TEST(Http, HeadGetsNoBodyOverHttp2) {
+  TestServer server;
+  RawSocket socket(server.port);
+  const auto request = [](std::uint32_t stream, std::string_view method) {
+    return h2_frame(kHeaders, kEndStream | kEndHeaders, stream,
+                    hpack(":method", method) + hpack(":scheme", "http") + hpack(":path", "/echo") +
+                        hpack(":authority", "test"));
+  };
+  socket.send(h2_preface() + request(1, "HEAD") + request(3, "GET"));
+  ASSERT_TRUE(socket.read_until("GET "));
+  EXPECT_FALSE(socket.received.contains("HEAD "));
+}
+
 TEST(Http, FormatsAndParsesDates) {
   const std::chrono::sys_seconds leap_day(std::chrono::seconds(1835440799));
   EXPECT_EQ(format_http_date(leap_day), "Tue, 29 Feb 2028 12:39:59 GMT");

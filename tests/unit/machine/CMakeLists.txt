@@ -3,6 +3,7 @@ kvd_test(machine_test
     alarm_table_test.cc
     auth_test.cc
     authorize_test.cc
+    command_compression_test.cc
     command_test.cc
     command_version_test.cc
     complete_state_test.cc

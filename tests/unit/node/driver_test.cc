@@ -351,6 +351,26 @@ TEST_F(DriverTest, ReadsAreReadyOnEveryMember) {
   }
 }
 
+TEST_F(DriverTest, ASoleVoterMayReadAtOnceUntilItStops) {
+  start(1);
+  Node& only = leader();
+  ASSERT_TRUE(only.driver->propose(bytes("x")));
+  ASSERT_TRUE(applied_everywhere("x"));
+  const auto deadline = std::chrono::steady_clock::now() + testing::kWaitLimit;
+  while (!only.driver->may_read_at_once() && std::chrono::steady_clock::now() < deadline)
+    std::this_thread::yield();
+  EXPECT_TRUE(only.driver->may_read_at_once());
+  only.driver->stop();
+  EXPECT_FALSE(only.driver->may_read_at_once());
+}
+
+TEST_F(DriverTest, NoneOfThreeVotersMayReadAtOnce) {
+  start(3);
+  ASSERT_TRUE(leader().driver->propose(bytes("x")));
+  ASSERT_TRUE(applied_everywhere("x"));
+  for (auto& node : nodes_) EXPECT_FALSE(node->driver->may_read_at_once());
+}
+
 TEST_F(DriverTest, LeadershipIsTransferredOnRequest) {
   start(3);
   Node& first = leader();

@@ -7,7 +7,7 @@
 namespace raft {
 namespace {
 
-constexpr std::uint64_t kLast = std::numeric_limits<std::uint64_t>::max();
+constexpr std::uint64_t kLargest = std::numeric_limits<std::uint64_t>::max();
 constexpr Term kLastTerm(kCountMax - 1);
 
 std::string escaped(std::string_view bytes) {
@@ -18,8 +18,10 @@ std::string escaped(std::string_view bytes) {
 
 void add_appends(std::vector<Message>& out) {
   out.push_back(AppendEntries{.term = Term(9), .previous = {Index(4), Term(8)}, .commit = Index(3)});
-  out.push_back(AppendEntries{
-      .term = kLastTerm, .previous = {Index(kLast), Term(kLast)}, .commit = Index(kLast), .round = kLast});
+  out.push_back(AppendEntries{.term = kLastTerm,
+                              .previous = {Index(kLargest), Term(kLargest)},
+                              .commit = Index(kLargest),
+                              .round = kLargest});
   AppendEntries full{.term = Term(9), .previous = {Index(4), Term(8)}, .commit = Index(3), .round = 2};
   full.entries = entries_from(5, 9,
                               {"", "a", std::string(127, 'x'), std::string(128, 'y'),
@@ -29,8 +31,8 @@ void add_appends(std::vector<Message>& out) {
   full.entries[1].time = 1;
   full.entries[2].time = kEntryTimeMax;
   out.emplace_back(full);
-  AppendEntries last{.term = Term(9), .previous = {Index(kLast - 1), Term(8)}};
-  last.entries = entries_from(kLast, kLast, {"the last index"});
+  AppendEntries last{.term = Term(9), .previous = {Index(kLargest - 1), Term(8)}};
+  last.entries = entries_from(kLargest, kLargest, {"the last index"});
   out.emplace_back(last);
 }
 
@@ -56,24 +58,24 @@ std::vector<Message> sample_messages() {
     all.push_back(RequestVote{Term(1), flag, !flag, {Index(2), Term(3)}});
     all.push_back(VoteReply{Term(1), flag, !flag});
   }
-  all.push_back(RequestVote{kLastTerm, true, true, {Index(kLast), Term(kLast)}});
+  all.push_back(RequestVote{kLastTerm, true, true, {Index(kLargest), Term(kLargest)}});
   all.push_back(RequestVote{});
   all.push_back(VoteReply{kLastTerm, true, true});
   all.push_back(AppendReply{Term(1), false, Index(2), {Index(3), Term(4)}, 5});
   all.push_back(AppendReply{Term(1), true, Index(2), {}, 5, 6, 7});
-  all.push_back(AppendReply{kLastTerm, false, Index(kLast), {Index(kLast), Term(kLast)}, kLast});
-  all.push_back(AppendReply{kLastTerm, true, Index(kLast), {}, kLast, kLast, kLast});
+  all.push_back(AppendReply{kLastTerm, false, Index(kLargest), {Index(kLargest), Term(kLargest)}, kLargest});
+  all.push_back(AppendReply{kLastTerm, true, Index(kLargest), {}, kLargest, kLargest, kLargest});
   add_appends(all);
   all.push_back(TimeoutNow{Term(7)});
   all.push_back(ForwardProposals{Term(7), {}});
   all.push_back(ForwardProposals{Term(7), {shared("a"), shared(""), shared(std::string(300, 'p'))}});
-  all.push_back(ReadIndexRequest{Term(7), kLast});
-  all.push_back(ReadIndexReply{Term(7), kLast, Index(kLast)});
+  all.push_back(ReadIndexRequest{Term(7), kLargest});
+  all.push_back(ReadIndexReply{Term(7), kLargest, Index(kLargest)});
   all.push_back(SnapshotChunk{Term(7), 3, {Index(9), Term(6)}, 4, shared(std::string("\0x", 2))});
-  all.push_back(SnapshotChunk{Term(7), kLast, {Index(kLast), Term(7)}, kLast, nullptr});
+  all.push_back(SnapshotChunk{Term(7), kLargest, {Index(kLargest), Term(7)}, kLargest, nullptr});
   for (const auto verdict :
        {SnapshotAck::Verdict::kContinue, SnapshotAck::Verdict::kInstalled, SnapshotAck::Verdict::kRefused}) {
-    all.push_back(SnapshotAck{Term(7), 3, kLast, verdict});
+    all.push_back(SnapshotAck{Term(7), 3, kLargest, verdict});
   }
   all.push_back(PeerMessage{Term(7), shared(std::string("\0n", 2))});
   all.push_back(ElectionPriority{Term(7), 255});

@@ -61,14 +61,18 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
     if (!counted) return refuse(call_, status_of(counted.error()));
     count_ = counted->count;
     if (op_.count_only) return finish({}, *counted);
+    op_.limit = next_limit();
     next(view);
   }
 
  private:
   using Parts = std::vector<std::shared_ptr<const std::string>>;  // of an encoded RangeResponse
 
+  [[nodiscard]] std::int64_t next_limit() const {
+    return limit_ > 0 ? std::min(chunk_keys_, limit_ - sent_keys_) : chunk_keys_;
+  }
+
   void next(const ReadView& view) {
-    op_.limit = limit_ > 0 ? std::min(chunk_keys_, limit_ - sent_keys_) : chunk_keys_;
     RangeReader reader(view.context(), op_);
     if (auto opened = reader.open(Counting::kNone); !opened) return refuse(call_, status_of(opened.error()));
     Parts chunk;
@@ -87,11 +91,13 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
     if (!more || sent_keys_ == limit_) return finish(std::move(chunk), {.more = more, .count = count_});
     op_.key = last_key + '\0';
     if (!send(std::move(chunk))) return;
-    call_->post_slow([self = shared_from_this()] {
+    const auto task = [self = shared_from_this()] {
       if (self->call_->cancelled()) return;
       if (self->context_.server.has_diverged()) return refuse(self->call_, status_of(ServerError::kCorrupt));
       self->next(self->context_.server.local_view());
-    });
+    };
+    op_.limit = next_limit();
+    is_fast(view, op_) ? call_->post(task) : call_->post_slow(task);
   }
 
   /// Only the last chunk has the header, `more` and `count`.

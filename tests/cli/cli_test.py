@@ -411,7 +411,7 @@ class Log(unittest.TestCase):
         with Api(self.server.endpoint) as api:
             wait_until(lambda: api.put(b"k", b"v") and (self.server.data_dir / "wal" / "SEGMENTS").exists(), "it has segments")
             for n in range(10):
-                api.put(b"large/%d" % n, b"x" * 30_000)
+                api.put(b"large/%d" % n, os.urandom(30_000))
         self.server.terminate()
         log = max((self.server.data_dir / "wal").rglob("*.log"))
         os.truncate(log, log.stat().st_size // 2)
@@ -437,7 +437,7 @@ class Log(unittest.TestCase):
             wait_until(lambda: api.put(b"k", b"v") and "segment-000001" in self.kvwal("ls", str(self.server.data_dir / "wal")),
                        "it has segments")
             for key in (b"first-of-three", b"second", b"third"):
-                api.put(key, b"x" * 40_000)
+                api.put(key, os.urandom(40_000))
         self.server.terminate()
         log = max((self.server.data_dir / "wal").glob("segment-*/*.log"))
         whole = log.read_bytes()

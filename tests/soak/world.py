@@ -252,7 +252,9 @@ class World:
     def value(self, numbers: random.Random) -> bytes:
         """Returns a value that has not been used, of a size that the seed has chosen."""
         least, most = self.settings.value_bytes
-        return b"%d|%s" % (next(self._serials), numbers.randbytes(least + int(numbers.random() * (most - least))))
+        size = least + int(numbers.random() * (most - least))
+        random_bytes = size // numbers.choice((1, 1, 2, 10))  # so that some commands are compressed, and some of these padded
+        return b"%d|%s" % (next(self._serials), numbers.randbytes(random_bytes).ljust(size, b"."))
 
     def catch_up(self, revision: int) -> None:
         self.until(lambda: self.history.revision >= revision, f"a watch of all keys reaches revision {revision}", pause=0.02)

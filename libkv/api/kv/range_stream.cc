@@ -97,7 +97,7 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
       self->next(self->context_.server.local_view());
     };
     op_.limit = next_limit();
-    is_fast(view, op_) ? call_->post(task) : call_->post_slow(task);
+    api::is_fast(view, op_) ? call_->post(task) : call_->post_slow(task);
   }
 
   /// Only the last chunk has the header, `more` and `count`.

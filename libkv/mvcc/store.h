@@ -64,10 +64,6 @@ class Store {
   /// Like open(), for a database that is already open.
   static raft::Result<std::unique_ptr<Store>> open_in(std::unique_ptr<Database> database,
                                                       const StoreOptions& options);
-  /// Like open(), for a state whose rows were verified and added to the index of `core` while they were
-  /// written.
-  static raft::Result<std::unique_ptr<Store>> open_indexed(std::shared_ptr<StoreCore> core,
-                                                           StoreMetadata metadata);
   /// Only for open().
   Store(std::shared_ptr<StoreCore> core, StoreMetadata metadata, RowHashes row_hashes,
         std::optional<RecordCheck> unverified);

@@ -35,7 +35,6 @@ StateSink::StateSink(StateSinkOptions options)
 
 StateSink::~StateSink() {
   store_.reset();
-  core_.reset();
   database_.reset();
   // If this fails, the remaining files have no format version. They do not count as a state, and are removed
   // at the next start.
@@ -57,8 +56,6 @@ raft::Result<void> StateSink::begin(const SnapshotHeader& header) {
                           raft::format_hex(options_.cluster_id));
   }
   began_ = true;
-  core_ = std::make_shared<StoreCore>(nullptr, options_.value_cache_bytes);
-  check_.emplace(header_.revision, header_.compacted, core_->index);
   RETURN_IF_ERROR(remove_database(*options_.env, options_.path));
   ASSIGN_OR_RETURN(database_, Database::open(env_.get(), options_.path, options_.write_buffer_bytes));
   return {};
@@ -83,14 +80,10 @@ raft::Result<void> StateSink::add_row(std::string_view key, std::string_view val
     }
     if (marked_ && options_.rewriter) {
       ASSIGN_OR_RETURN(mark_, options_.rewriter->rewrite(mark_));
-      return put(mark_key(mark_.revision, 1), encode_mark(mark_));
+      rows_->put(mark_key(mark_.revision, 1), encode_mark(mark_));
+      return {};
     }
   }
-  return put(key, value);
-}
-
-raft::Result<void> StateSink::put(std::string_view key, std::string_view value) {
-  RETURN_IF_ERROR(check_->add_row(key, value));
   rows_->put(key, value);
   return rows_->bytes() < kBatchBytes ? raft::Result<void>() : write_rows();
 }
@@ -116,7 +109,6 @@ raft::Result<SnapshotHeader> StateSink::finish() {
 }
 
 raft::Result<void> StateSink::close_state() {
-  ASSIGN_OR_RETURN(StoreMetadata metadata, check_->finish());
   if (header_.configuration.index.value() > 0) {
     const auto [key, value] = configuration_row(header_.configuration);
     rows_->put(key, value);
@@ -129,11 +121,12 @@ raft::Result<void> StateSink::close_state() {
   if (database_->format() == kStateFormat)
     RETURN_IF_ERROR(raft::flush_database(*env_, options_.path, database_->root()));
   database_.reset();
-  ASSIGN_OR_RETURN(core_->database, Database::open(options_.env, options_.path, options_.write_buffer_bytes));
-  const EndMarkPosition end = metadata.marks.back();
-  ASSIGN_OR_RETURN(const auto stored_mark, core_->database->get(mark_key(end.revision, end.batch)));
-  if (!stored_mark) return raft::fail(ErrorCode::kCorruption, options_.path, "was not completely written");
-  ASSIGN_OR_RETURN(store_, Store::open_indexed(std::move(core_), std::move(metadata)));
+  ASSIGN_OR_RETURN(store_, Store::open({.env = options_.env,
+                                        .path = options_.path,
+                                        .value_cache_bytes = options_.value_cache_bytes,
+                                        .write_buffer_bytes = options_.write_buffer_bytes,
+                                        .initial_rows = {},
+                                        .first = {}}));
   return {};
 }
 

@@ -6,7 +6,6 @@
 #include <string>
 
 #include "libkv/export.h"
-#include "libkv/mvcc/rows/recover.h"
 #include "libkv/mvcc/store.h"
 #include "libkv/snapshot/snapshot_rewriter.h"
 #include "libkv/snapshot/stream_reader.h"
@@ -27,7 +26,7 @@ struct StateSinkOptions {
   std::optional<SnapshotRewriter> rewriter = std::nullopt;
 };
 
-/// Verifies, indexes and writes the state row by row. If the state is not taken, the
+/// Writes the state row by row, and reads and verifies it at the end. If the state is not taken, the
 /// destructor removes it. Thread: one at a time.
 class KV_EXPORT StateSink {
  public:
@@ -49,7 +48,6 @@ class KV_EXPORT StateSink {
  private:
   [[nodiscard]] raft::Result<void> begin(const SnapshotHeader& header);
   [[nodiscard]] raft::Result<void> add_row(std::string_view key, std::string_view value);
-  [[nodiscard]] raft::Result<void> put(std::string_view key, std::string_view value);
   [[nodiscard]] raft::Result<void> write_rows();
   [[nodiscard]] raft::Result<void> close_state();
 
@@ -57,8 +55,6 @@ class KV_EXPORT StateSink {
   StreamReader reader_;
   const std::unique_ptr<leveldb::Env> env_;  // without log files, as an incomplete state is useless
   std::unique_ptr<Database> database_;
-  std::shared_ptr<StoreCore> core_;  // has the index; gets the database when that is complete
-  std::optional<Recovery> check_;
   std::unique_ptr<RowBatch> rows_;
   std::uint64_t written_bytes_ = 0;
   bool wants_generations_ = false;

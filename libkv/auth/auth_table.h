@@ -101,7 +101,7 @@ class KV_EXPORT AuthTable {
   [[nodiscard]] ChangeResult fits(std::size_t before, std::size_t after) const;
   /// Stores a user or role in place of one of `before` bytes if it fits, and increases the auth revision.
   template <class UserOrRole>
-  ChangeResult change(std::size_t before, UserOrRole changed);
+  [[gnu::visibility("hidden")]] ChangeResult change(std::size_t before, UserOrRole changed);
   void set(User user);
   void set(Role role);
   void remove_user(std::string_view name);

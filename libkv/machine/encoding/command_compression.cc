@@ -21,9 +21,10 @@ constexpr std::size_t kCompressionRatioMax = 4;
 
 std::optional<std::string> compress_body(std::string_view plain) {
   if (plain.size() < kPlainBytesMin || plain.size() > kPlainBytesMax) return std::nullopt;
-  const auto size = static_cast<int>(plain.size());
+  const auto block_bytes_max = static_cast<int>(plain.size() - plain.size() / 8);
   std::array<char, kPlainBytesMax> block;
-  const int block_bytes = LZ4_compress_default(plain.data(), block.data(), size, size - size / 8);
+  const int block_bytes =
+      LZ4_compress_default(plain.data(), block.data(), static_cast<int>(plain.size()), block_bytes_max);
   if (block_bytes == 0) return std::nullopt;  // it saves less than an eighth
   std::string body;
   raft::ByteWriter writer(body);

@@ -548,11 +548,14 @@ class Log(unittest.TestCase):
         self.assertEqual({p: p.read_bytes() for p in self.server.data_dir.rglob("*") if p.is_file()}, before)
 
     def test_flipped_byte(self):
+        with Api(self.server.endpoint) as api:
+            for value in (b"too short to be compressed", b"a later entry"):
+                api.put(b"k", value)
         self.server.terminate()
         wal = self.server.data_dir / "wal"
-        victim = next(p for p in sorted(wal.rglob("*")) if p.suffix in (".log", ".ldb") and b"value 150" in p.read_bytes())
+        victim = next(p for p in sorted(wal.rglob("*")) if p.suffix in (".log", ".ldb") and b"too short" in p.read_bytes())
         data = bytearray(victim.read_bytes())
-        data[data.index(b"value 150")] ^= 0x40
+        data[data.index(b"too short")] ^= 0x40
         victim.write_bytes(data)
         self.kvwal("verify", str(self.server.data_dir), code=DATA)
         self.assertRegex(self.stderr, r"(entry|byte) \d+", "it does not name the place")

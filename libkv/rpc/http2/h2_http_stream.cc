@@ -181,7 +181,7 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
     server_->session().reset(id, H2Error::kInternal);
   }
 
-  H2Server* server_;  // null after the stream was closed
+  H2Server* server_;     // null after the stream was closed
   HttpRequest request_;  // until it is moved to the handler
   bool is_head_ = false;
   std::shared_ptr<HttpExchangeImpl>

@@ -8,10 +8,12 @@
 #include <algorithm>
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include "libraft/base/bytes.h"
 #include "libraft/disk/crc32c.h"
 #include "libraft/disk/file_names.h"
+#include "libraft/disk/log_format.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/disk/tables.h"
 
@@ -97,6 +99,27 @@ Result<std::string> read_file(leveldb::Env& env, const std::string& path) {
   std::string bytes;
   RETURN_IF_ERROR(to_result(leveldb::ReadFileToString(&env, path, &bytes), path));
   return bytes;
+}
+
+leveldb::Status read_log_file(leveldb::Env& env, const std::string& path, std::string& bytes) {
+  bytes.clear();
+  leveldb::SequentialFile* opened = nullptr;
+  leveldb::Status status = env.NewSequentialFile(path, &opened);
+  const std::unique_ptr<leveldb::SequentialFile> file(opened);
+  const std::string zero_block(kLogBlockBytes, '\0');
+  std::string scratch = zero_block;
+  std::uint64_t zeros = 0;  // that were read, but not appended
+  for (leveldb::Slice block; status.ok();) {
+    status = file->Read(scratch.size(), &block, scratch.data());
+    if (!status.ok() || block.empty()) break;
+    if (zero_block.starts_with(as_view(block))) {
+      zeros += block.size();
+    } else {
+      bytes.append(std::exchange(zeros, 0), '\0').append(as_view(block));
+    }
+  }
+  bytes.append(std::min(zeros, kLogBlockBytes), '\0');
+  return status;
 }
 
 Result<std::vector<std::string>> names_in(leveldb::Env& env, const std::string& directory) {

@@ -37,6 +37,8 @@ inline std::string_view as_view(const leveldb::Slice& slice) {
 }
 
 Result<std::string> read_file(leveldb::Env& env, const std::string& path);
+/// Reads a log file, but only one block of the zeros at its end: it may have megabytes of preallocated space.
+leveldb::Status read_log_file(leveldb::Env& env, const std::string& path, std::string& bytes);
 Result<std::vector<std::string>> names_in(leveldb::Env& env, const std::string& directory);
 /// Returns the file_number() of all names in `directory` that have one, in ascending order.
 Result<std::vector<std::uint64_t>> numbers_in(leveldb::Env& env, const std::string& directory,

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/files.h"
 #include "libraft/disk/log_format.h"
@@ -103,7 +104,7 @@ Status read_log(leveldb::Env& env, const std::string& path, std::string& bytes) 
   if (std::uint64_t size = 0; env.GetFileSize(path, &size).ok()) bytes.reserve(size);
   std::optional<std::uint64_t> damaged_before;
   for (;;) {
-    const Status status = leveldb::ReadFileToString(&env, path, &bytes);
+    const Status status = read_log_file(env, path, bytes);
     if (!status.ok()) return status;
     const LogTail tail = read_log_tail(bytes, RecordEnd::kNeverZero);
     if (!tail.damaged_at || tail.torn || tail.damaged_at == damaged_before) return status;

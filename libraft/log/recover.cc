@@ -234,10 +234,9 @@ class LogLoader {
     ASSIGN_OR_RETURN(const std::string file, segment_log_file(env_, path_, number));
     ASSIGN_OR_RETURN(LogFiles::Content content, open_log_file(env_, file));
     log_.files->begin_file(number, std::move(content));
-    bytes_.clear();
     if (std::uint64_t size = 0; env_.GetFileSize(file, &size).ok() && size > bytes_.capacity())
       bytes_.reserve(2 * std::min(size, Segment::kBytesMax));  // also for a larger one that may follow
-    RETURN_IF_ERROR(to_result(leveldb::ReadFileToString(&env_, file, &bytes_), file));
+    RETURN_IF_ERROR(to_result(read_log_file(env_, file, bytes_), file));
     if (bytes_.size() > LogFiles::kFileBytesMax)
       return fail(ErrorCode::kCorruption, file, "is larger than 4 GiB, the maximum size of a log file");
     RecordReader reader(log_.files.get());

@@ -8,6 +8,7 @@
 
 #include "libraft/base/random.h"
 #include "libraft/disk/crc32c.h"
+#include "libraft/disk/database.h"
 #include "libraft/disk/log_format.h"
 #include "tests/support/fault_env.h"
 
@@ -53,6 +54,24 @@ TestLog small_log() {
 
 LogTail read(const std::string& file) {
   return read_log_tail(file, RecordEnd::kNeverZero);
+}
+
+TEST(LogTail, IsTheSameWithoutThePreallocatedSpace) {
+  const std::string log = make_log({random_bytes(100, 1), random_bytes(100'000, 2)}).file;
+  const std::string zeros(10 * kLogBlockBytes + 5, '\0');
+  testing::FaultEnv env;
+  for (const std::string& used : {std::string(), log, log.substr(0, kLogBlockBytes), log.substr(0, 50'000),
+                                  log + zeros + "x", log + zeros + log}) {
+    ASSERT_TRUE(leveldb::WriteStringToFile(&env, used + zeros, "/000003.log").ok());
+    std::string bytes = "old";
+    ASSERT_TRUE(read_log_file(env, "/000003.log", bytes).ok());
+    EXPECT_TRUE(bytes.starts_with(used));
+    EXPECT_LE(bytes.size(), used.size() + 2 * kLogBlockBytes);
+    const auto fields = [](const LogTail& tail) {
+      return std::tuple(tail.valid_bytes, tail.used_bytes, tail.damaged_at, tail.torn, tail.unwritten);
+    };
+    EXPECT_EQ(fields(read(bytes)), fields(read(used + zeros)));
+  }
 }
 
 TEST(LogTail, ReadsWhatLevelDbWrote) {

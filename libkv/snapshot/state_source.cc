@@ -1,5 +1,6 @@
 #include "libkv/snapshot/state_source.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -17,6 +18,8 @@ using raft::ErrorCode;
 /// The end mark in a snapshot always has the batch number 1, because the state does not depend on how a
 /// member has divided the log into batches.
 constexpr std::uint64_t kOnlyBatch = 1;
+/// Smaller remainders of a block wait for the next one, as each chunk takes a place in the window.
+constexpr std::size_t kChunkBytesMin = 4U << 10U;
 
 class StateSource final : public raft::SnapshotSource {
  public:
@@ -33,7 +36,7 @@ class StateSource final : public raft::SnapshotSource {
 
   [[nodiscard]] raft::Result<std::string> read(std::size_t bytes_max) override {
     RAFT_CHECK(bytes_max > 0);
-    while (writer_.ready() == 0 && !finished_) RETURN_IF_ERROR(step());
+    while (writer_.ready() < std::min(bytes_max, kChunkBytesMin) && !finished_) RETURN_IF_ERROR(step());
     return writer_.take(bytes_max);
   }
 

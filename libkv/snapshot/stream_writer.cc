@@ -3,6 +3,7 @@
 #include <zstd.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
@@ -12,15 +13,26 @@ namespace {
 
 /// The fastest level. It already compresses rows well, and uses little CPU time of the leader.
 constexpr int kLevel = 1;
+/// Compressed and encrypted values do not shrink again. After each block that shrinks by less than an eighth,
+/// twice as many are hardly searched, up to this number.
+constexpr int kSkippedBlocksMax = 15;
 
 }  // namespace
 
 class StreamWriter::Compressor {
  public:
   std::string_view compress(std::string_view rows) {
-    const std::size_t size = ZSTD_compressCCtx(context_.get(), compressed_.data(), compressed_.size(),
-                                               rows.data(), rows.size(), kLevel);
+    const std::size_t size =
+        ZSTD_compressCCtx(context_.get(), compressed_.data(), compressed_.size(), rows.data(), rows.size(),
+                          to_skip_ > 0 ? ZSTD_minCLevel() : kLevel);
     RAFT_CHECK(ZSTD_isError(size) == 0);
+    if (to_skip_ > 0) {
+      --to_skip_;
+    } else if (size <= rows.size() - rows.size() / 8) {
+      next_skip_ = 0;
+    } else {
+      to_skip_ = std::exchange(next_skip_, std::min(2 * next_skip_ + 1, kSkippedBlocksMax));
+    }
     return std::string_view(compressed_).substr(0, size);
   }
 
@@ -30,6 +42,8 @@ class StreamWriter::Compressor {
   };
   const std::unique_ptr<ZSTD_CCtx, Free> context_{ZSTD_createCCtx()};
   std::string compressed_ = std::string(ZSTD_compressBound(kBlockBytesMax), '\0');
+  int to_skip_ = 0;
+  int next_skip_ = 0;
 };
 
 StreamWriter::StreamWriter(const SnapshotHeader& header) : compressor_(std::make_unique<Compressor>()) {
@@ -81,6 +95,7 @@ void StreamWriter::write_block(std::string_view rows) {
 
 void StreamWriter::emit(std::string_view bytes) {
   digest_.update(bytes);
+  out_.erase(0, std::exchange(taken_, 0));
   out_ += bytes;
 }
 
@@ -88,10 +103,6 @@ std::string StreamWriter::take(std::size_t bytes_max) {
   const std::size_t count = std::min(bytes_max, ready());
   std::string bytes = out_.substr(taken_, count);
   taken_ += count;
-  if (taken_ == out_.size()) {
-    out_.clear();
-    taken_ = 0;
-  }
   return bytes;
 }
 

@@ -338,13 +338,14 @@ bool Driver::Impl::dispatch(ReplicaWork& work) {
   // Queue committed entries first, because clients are waiting for their results.
   if (work.install) queued = apply_items.push(InstallState{*work.install}) && queued;
   if (!work.apply.empty()) queued = apply_items.push(std::move(work.apply)) && queued;
+  // The next chunk of a snapshot is prepared while this one is sent.
+  for (SnapshotJob& job : work.jobs) queued = snapshot_jobs.push(std::move(job)) && queued;
   // Send messages before the disk write is queued, so that the followers receive the entries while the leader
   // writes them (thesis 10.2.1).
   for (auto& [to, messages] : work.outgoing) parts.transport->send(to, std::move(messages));
   for (const LogReadRequest& read : work.log_reads) queued = log_jobs.push(read) && queued;
   if (work.persist) queued = log_jobs.push(std::move(*work.persist)) && queued;
   if (work.sync) queued = apply_items.push(SyncState{}) && queued;
-  for (SnapshotJob& job : work.jobs) queued = snapshot_jobs.push(std::move(job)) && queued;
   for (ReadyReads& reads : work.reads) {
     if (reads.index <= applier.applied()) {
       events.reads_ready(reads.tickets);

@@ -55,6 +55,26 @@ Read read(std::string_view bytes, std::size_t piece) {
   return found;
 }
 
+TEST(StreamCompression, ResumesAfterBlocksThatDoNotShrink) {
+  raft::Random random(1);
+  const auto blocks_for = [&](std::string_view pattern) {
+    Rows rows;
+    for (const char kind : pattern) {
+      std::string value;
+      while (value.size() < kBlockBytesMax) {
+        const std::uint64_t noise = random.next();
+        value += static_cast<char>(kind == 'r' ? noise : noise % 2);
+      }
+      rows.emplace_back(std::to_string(100 + rows.size()), value);
+    }
+    const std::string bytes = stream_of(rows);
+    EXPECT_TRUE(read(bytes, bytes.size()).rows == rows);
+    return static_cast<double>(bytes.size()) / kBlockBytesMax;
+  };
+  EXPECT_LT(blocks_for("rttttttrtttttt"), 2 + 12 * 0.25) << "single blocks change nothing";
+  EXPECT_LT(blocks_for(std::string(12, 'r') + std::string(40, 't')), 12 + 15 + 25 * 0.25);
+}
+
 Rows random_rows(std::size_t count, std::size_t value_bytes_max) {
   raft::Random random(1);
   Rows rows;

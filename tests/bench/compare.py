@@ -105,7 +105,7 @@ def main() -> int:
     parser.add_argument("--keys", type=int, default=Settings.keys,
                         help="of the tables large and keys, up to 10000000 (default: %(default)s)")
     parser.add_argument("--objects", type=int, default=Settings.objects, help="of the table objects (default: %(default)s)")
-    parser.add_argument("--gigabytes", type=float, default=Settings.gigabytes, help="of size and size3 (default: %(default)s)")
+    parser.add_argument("--gigabytes", type=float, default=Settings.gigabytes, help="of size, size3 and pods (default: %(default)s)")
     parser.add_argument("--minutes", type=float, default=Settings.minutes, help="of the table long (default: %(default)s)")
     parser.add_argument("--alone", action="store_true", help="measure only kvd")
     parser.add_argument("--members", type=int, nargs="+", default=Settings.sizes, help="in the table requests (default: 1 3)")

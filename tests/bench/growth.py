@@ -1,6 +1,9 @@
 """The tables of `tools/dev bench` for large stores and long runs, with the load of objects.py."""
 
+import base64
+import json
 import shutil
+import statistics
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -8,6 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import objects
+import real_pods
 import testenv
 from api import Api, grpc, rpc_pb2
 from cluster import Cluster
@@ -121,6 +125,27 @@ def large_store(members: int, kind: str, settings) -> Iterator[Figure]:
         for server in cluster.servers:
             destroy(server)
         yield timed("restore", lambda: restore(kind, backup, settings))
+
+
+def many_pods(kind: str, settings) -> Iterator[Figure]:
+    """One member is filled with real pods in three steps. The figures are by the GB of their values."""
+    samples = real_pods.samples()
+    size = statistics.mean(len(base64.b64decode(value)) for value in json.loads(samples.read_text()))
+    with objects.cluster_of(kind, 1, settings) as cluster:
+        server, existing = cluster.servers[0], 0
+        for percent in (10, 30, 100):
+            gigabytes = settings.gigabytes * percent / 100
+            count = int(gigabytes * 1e9 / size)
+            filled = objects.run(cluster, "fill", objects=count, existing=existing, samples=samples)
+            yield Figure("pods", count, "", gigabytes)
+            yield Figure("processor time for a new pod", 1e6 * filled["cpu"] / (count - existing), "us", gigabytes)
+            listed = objects.run(cluster, "namespace", objects=count)
+            yield Figure("list of a namespace, for each pod", 1e6 * listed["seconds"] / listed["objects"], "us", gigabytes)
+            yield Figure("peak memory", objects.peak_mib([server]), "MiB", gigabytes)
+            yield Figure("size on disk", megabytes_on_disk(server), "MB", gigabytes)
+            server.kill()
+            yield Figure("start after kill -9", objects.seconds_to_start(server), "s", gigabytes)
+            existing = count
 
 
 def long_run(kind: str, settings) -> Iterator[Figure]:

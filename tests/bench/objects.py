@@ -159,6 +159,16 @@ def floor(cluster: Cluster, name: str, **load) -> Figure:
     return Figure(f"{name}: floor of that time", 1e6 * len(cluster.servers) * found["own_cpu"] / found["updates"], "us")
 
 
+def full_load(kind: str, settings) -> Iterator[Figure]:
+    """Only the first rows of pods(), so that there is time for several rounds."""
+    for kib in (4, 16):
+        with cluster_of(kind, 3, settings) as cluster:
+            name, load = f"{kib} KiB", {"objects": settings.objects, "size": kib << 10}
+            run(cluster, "create", **load)
+            yield from updates(cluster, name, duration=f"{5 * settings.seconds}s", **load)
+            yield floor(cluster, f"{name}, an update", **load)
+
+
 def pods(kind: str, settings) -> Iterator[Figure]:
     for kib in (4, 16):
         with cluster_of(kind, 3, settings) as cluster:

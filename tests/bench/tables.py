@@ -38,7 +38,7 @@ class Settings:
     seconds: float = 5  # of each load
     keys: int = 1_000_000  # of the table "large"
     objects: int = objects.OBJECTS  # of the table "objects"
-    gigabytes: float = 5  # of the tables "size" and "size3"
+    gigabytes: float = 5  # of the tables "size", "size3" and "pods"
     minutes: float = 30  # of the table "long"
     sizes: tuple = (1, 3)  # members of the clusters in the table "requests"
     etcd: str = ""  # path of another etcd than Debian's
@@ -263,13 +263,14 @@ def faster(factor: float, *names: str) -> dict:
     return {name: factor for name in names}
 
 
+OBJECTS_TARGETS = {f"{kib} KiB{name}": factors[at] for at, kib in enumerate((4, 16)) for name, factors in (
+    (": updates", (3, 3)), (": processor time of an update", (3.5, 3)), (": list of all", (1.5, 1.2)),
+    (": a member's disk, for an update", (1.8, 2)), (": peak memory of a member", (4, 6)),
+    (", 1,000/s: list of all", (2, 2)), (", 1,000/s: processor time", (3, 3)))}
+
 TABLES = {
     "objects": Table("Objects that 128 writers update at random; three members, mutual TLS, etcd's Go client", objects.pods,
-                     {f"{kib} KiB{name}": factors[at] for at, kib in enumerate((4, 16)) for name, factors in (
-                         (": updates", (3, 3)), (": processor time of an update", (3.5, 3)), (": list of all", (1.5, 1.2)),
-                         (": a member's disk, for an update", (1.8, 2)), (": peak memory of a member", (4, 6)),
-                         (", 1,000/s: list of all", (2, 2)), (", 1,000/s: processor time", (3, 3)))}
-                     | {"random: a member's disk, for an update": 1.1, "pods, steady: the same, defragmented": 1.7}
+                     OBJECTS_TARGETS | {"random: a member's disk, for an update": 1.1, "pods, steady: the same, defragmented": 1.7}
                      | {"300 watchers of 6 x 500 kB: peak memory": 4}),
     "requests": Table("Puts and gets of 256-byte values; load: connections x concurrent requests on each", requests),
     "kubernetes": Table("The storage layer of the API server of Kubernetes, three members, 1,000-byte objects", kubernetes,
@@ -284,6 +285,8 @@ TABLES = {
     "size": Table("One member with many objects", partial(growth.large_store, 1),
                   {"start after kill -9": 10, "a new member": 1.2, "restore": 1.1}, is_long=True),
     "size3": Table("Three members with many objects", partial(growth.large_store, 3), is_long=True),
+    "pods": Table("One member with real pods, by their size in GB", growth.many_pods, is_long=True),
+    "updates": Table("The rows of the table objects at the highest rate", objects.full_load, OBJECTS_TARGETS, is_long=True),
     "long": Table("Three members at 200 updates of 16 KiB per second with compaction, by period", growth.long_run, is_long=True),
     "nodes": Table("The largest cluster of Kubernetes that three members serve", nodes, is_long=True),
     "floods": Table("A client while others flood the server", flooded, is_long=True),

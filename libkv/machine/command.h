@@ -37,6 +37,8 @@ struct PutOp {
   bool prev_kv = false;
   bool ignore_value = false;
   bool ignore_lease = false;
+  /// The same value as it is replicated and stored, if not empty. Set by the member (FORMAT.md#compression).
+  std::string compressed = {};
 
   bool operator==(const PutOp&) const = default;
 };
@@ -233,6 +235,9 @@ KV_EXPORT std::string encode_command(raft::NodeId origin, std::uint64_t sequence
                                      const std::optional<SessionTag>& session = std::nullopt,
                                      const std::optional<Principal>& principal = std::nullopt,
                                      const std::optional<raft::Term>& term = std::nullopt);
+/// Sets PutOp::compressed where it pays, if the cluster has a `command_version` that allows it. Returns how
+/// many bytes that saves.
+std::size_t compress_values(Operation& operation, std::uint32_t command_version);
 /// Replaces the term of an encoded command, which must have one.
 KV_EXPORT void set_term(std::string& command, raft::Term term);
 

@@ -36,6 +36,8 @@ inline constexpr std::uint32_t kSegmentsVersion = 6;
 /// The version from which on a compaction also discards the results of sessions that contain compacted
 /// values.
 inline constexpr std::uint32_t kCompactedResultsVersion = 7;
+/// The version from which on commands and records can have compressed values.
+inline constexpr std::uint32_t kCompressionVersion = 7;
 /// The version from which on the values that a Txn keeps with ignore_value are limited.
 inline constexpr std::uint32_t kKeptValuesVersion = 7;
 /// The version from which on a new member can take the place of a learner that replaces a voter, at the peer

@@ -5,9 +5,9 @@ kvd_module(kv_mvcc
     index/packed_keys.cc index/saved_index.cc
     read/history_changes.cc read/history_hash.cc read/history_hasher.cc read/history_times.cc read/range_reader.cc
     read/range_wire.cc read/record_reader.cc read/value_cache.cc
-    rows/configuration_row.cc rows/etcd_row.cc rows/record.cc rows/record_check.cc rows/recover.cc
+    rows/compressed_value.cc rows/configuration_row.cc rows/etcd_row.cc rows/record.cc rows/record_check.cc rows/recover.cc
     storage/catalog.cc storage/copy_plan.cc storage/database.cc storage/database_reclaim.cc storage/generations.cc
     storage/generations_copy.cc storage/generations_open.cc storage/state_iterator.cc
   NO_UNITY_BUILD database_snapshot.cc
-  LINKS raft_base raft_core raft_disk Boost::headers leveldb::leveldb)
+  LINKS raft_base raft_core raft_disk Boost::headers leveldb::leveldb PkgConfig::LZ4)
 kvd_optimise(thread kv_mvcc)

@@ -83,12 +83,12 @@ void Store::end_request() {
   changes_ = 0;
 }
 
-void Store::put(std::string_view key, std::string value, std::int64_t lease) {
+void Store::put(std::string_view key, std::string value, std::int64_t lease, std::string_view compressed) {
   RAFT_CHECK(in_request_);
   ++writes_;
   ++counts_.puts;
   counts_.put_bytes += key.size() + value.size();
-  write_change(key, std::move(value), {.lease = lease, .deleted = false});
+  write_change(key, std::move(value), {.lease = lease, .deleted = false, .compressed = compressed});
 }
 
 std::int64_t Store::delete_range(std::string_view key, std::string_view range_end) {
@@ -131,7 +131,8 @@ void Store::write_change(std::string_view key, std::string value, const Write& w
                         .version = version.version,
                         .lease = version.lease,
                         .deleted = version.deleted,
-                        .time = metadata_.newest_time};
+                        .time = metadata_.newest_time,
+                        .compressed = write.compressed};
     if (collected_.how != Collect::kNothing) collect_change(record, revision, before);
     append_record(record, version);
     return version;
@@ -147,7 +148,7 @@ void Store::write_change(std::string_view key, std::string value, const Write& w
 void Store::append_record(const Record& record, NewVersion& version) {
   scratch_.clear();
   const std::uint64_t sum = encode_record(version.revision, record, scratch_);
-  version.size = static_cast<std::uint32_t>(scratch_.size());
+  version.size = static_cast<std::uint32_t>(plain_row_bytes(scratch_));
   batch_->put(RecordKey(version.revision), scratch_);
   metadata_.mark.chain = extend_chain(metadata_.mark.chain, sum);
   ++metadata_.mark.records;

@@ -76,7 +76,8 @@ class Store {
   void set_time(std::uint64_t time) { time_ = time; }
   void begin_request();
   /// Requires a request. The store sets the create revision, the version and the history of the key.
-  void put(std::string_view key, std::string value, std::int64_t lease);
+  /// `compressed` is empty, or the same value as compress_value() returns it.
+  void put(std::string_view key, std::string value, std::int64_t lease, std::string_view compressed = {});
   /// Requires a request. Returns the number of deleted keys. Each one is a change of its own, in key order.
   std::int64_t delete_range(std::string_view key, std::string_view range_end);
   /// Ends the request. If it changed something, the revision increases by one.
@@ -156,6 +157,7 @@ class Store {
   struct Write {
     std::int64_t lease = 0;
     bool deleted = false;
+    std::string_view compressed = {};
   };
 
   /// Adds the next change of the current request to the batch, the index and the cache.

@@ -20,7 +20,7 @@ bool is_intact_record(std::string_view key, std::string_view value) {
   const auto parsed = parse_key(key);
   if (!parsed) return false;
   return parsed->is_mark ? decode_mark(value).has_value()
-                         : decode_record(parsed->revision, value).has_value();
+                         : verify_record(parsed->revision, value).has_value();
 }
 
 std::optional<std::uint64_t> seed_of(std::string_view key) {

@@ -237,7 +237,7 @@ raft::Result<void> StateSalvager::take_row(std::string_view key, std::string_vie
     return {};
   }
   ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(parsed.revision, value));
-  history_->add(parsed.revision, decoded.record, value.size());
+  history_->add(parsed.revision, decoded.record, plain_row_bytes(value));
   return {};
 }
 

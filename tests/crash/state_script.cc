@@ -27,9 +27,11 @@ class StateScriptWriter {
     for (int i = 0; i < steps; ++i) {
       script_.steps.push_back(i == steps / 3 || i == 2 * steps / 3 ? install() : next());
       if (layout == StateLayout::kOneDatabase || i < steps / 6) continue;
-      if (i == steps / 6)
+      if (i == steps / 6) {
+        version_ = kv::kSupportedVersion;
         script_.steps.emplace_back(
-            Apply{entry(kv::RaiseVersionOp{.version = kv::kSupportedVersion, .members = {kProposer}})});
+            Apply{entry(kv::RaiseVersionOp{.version = version_, .members = {kProposer}})});
+      }
       if (i % 5 == 0) script_.steps.insert(script_.steps.end(), {CompactSome{}, CollectGarbage{}});
       if (i == steps * 5 / 6) script_.steps.emplace_back(Defragment{});
     }
@@ -59,7 +61,8 @@ class StateScriptWriter {
     return batch;
   }
 
-  raft::Entry entry(const kv::Operation& operation) {
+  raft::Entry entry(kv::Operation operation) {
+    if (last_.value() % 2 == 0) kv::compress_values(operation, version_);
     last_ = last_.next();
     script_.keys[last_] = keys_;
     script_.entries.push_back({.index = last_,
@@ -159,6 +162,7 @@ class StateScriptWriter {
   std::int64_t revision_ = 1;
   std::int64_t leases_ = 0;
   std::uint64_t users_ = 0;
+  std::uint32_t version_ = kv::kBaseVersion;
 };
 
 }  // namespace

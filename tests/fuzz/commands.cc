@@ -1,5 +1,5 @@
 #include "libkv/machine/command.h"
-#include "libkv/machine/encoding/command_compression.h"
+#include "libkv/machine/command_version.h"
 #include "libkv/machine/encoding/outcome_codec.h"
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"
@@ -32,12 +32,10 @@ const Target kCommands{
           const kv::SessionTag session{
               .session = {.opened_index = 5, .nonce = 6}, .sequence = 3, .acknowledged = 2};
           const kv::MemberInfo member{.id = origin, .name = "a", .peer_urls = {"http://a:1", "http://b:1"}};
-          std::string compressed =
-              kv::encode_command(origin, 2, kv::PutOp{.key = "key", .value = std::string(1100, 'v')}, session,
-                                 {}, raft::Term(4));
-          kv::compress_command(compressed);
+          kv::Operation compressed = kv::PutOp{.key = "key", .value = std::string(1100, 'v')};
+          kv::compress_values(compressed, kv::kCompressionVersion);
           return std::vector<std::string>{
-              compressed,
+              kv::encode_command(origin, 2, compressed, session, {}, raft::Term(4)),
               kv::encode_command(origin, 2, put),
               kv::encode_command(origin, 2, txn, session, kv::Principal{.user = "alice", .revision = 3},
                                  raft::Term(7)),

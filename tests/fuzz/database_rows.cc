@@ -2,6 +2,7 @@
 #include "libkv/lease/lease_row.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/tables/member_table.h"
+#include "libkv/mvcc/rows/compressed_value.h"
 #include "libkv/mvcc/rows/configuration_row.h"
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/catalog.h"
@@ -50,6 +51,9 @@ const Target kDatabaseRows{
           static_cast<void>(kv::decode_configuration(key, value));
           read_generation_rows(value);
           static_cast<void>(kv::decode_mark(value));
+          static_cast<void>(kv::plain_row_bytes(value));
+          std::string plain(kv::decompressed_size(value), '\0');
+          static_cast<void>(kv::decompress_value(value, plain));
           if (const auto parsed = kv::parse_key(key))
             static_cast<void>(kv::decode_record(parsed->revision, value));
         },
@@ -58,6 +62,10 @@ const Target kDatabaseRows{
           const kv::Revision revision{.main = 5, .sub = 1};
           std::string record;
           kv::encode_record(revision, {.key = "key", .value = "value"}, record);
+          const std::string compressed = kv::compress_value(std::string(1100, 'v'));
+          std::string compressed_record;
+          kv::encode_record(revision, {.key = "key", .value = {}, .compressed = compressed},
+                            compressed_record);
           kv::RowBatch batch;
           batch.put("l/1", "lease");
           batch.remove(kv::record_key(revision), 10);
@@ -68,6 +76,8 @@ const Target kDatabaseRows{
               joined_row(*generation.usage->take_changed_row(1)),
               joined_row(kv::journal_row(kv::mark_key(5, 1), batch.changes)),
               joined_row({kv::record_key(revision), record}),
+              joined_row({kv::record_key(revision), compressed_record}),
+              joined_row({"", compressed}),
               joined_row({kv::mark_key(5, 1), kv::encode_mark({})}),
               joined_row(
                   kv::user_row({.name = "alice", .password_hash = "hash", .roles = {"admin", "reader"}})),

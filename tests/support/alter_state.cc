@@ -93,6 +93,7 @@ raft::Result<void> alter(const std::string& path, std::string_view key, std::str
   const std::string before = row;
   ASSIGN_OR_RETURN(kv::DecodedRecord decoded, kv::decode_record(parsed.revision, before));
   decoded.record.value = text;
+  decoded.record.compressed = {};
   row.clear();
   kv::encode_record(parsed.revision, decoded.record, row);
   RETURN_IF_ERROR(write_chain(rows));

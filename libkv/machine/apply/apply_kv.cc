@@ -183,7 +183,7 @@ std::expected<PutResult, ReadFault> put_step(Store& store, PutOp&& op, ResultRea
     if (op.ignore_lease) op.lease = (*before)->lease;
     if (op.ignore_value) op.value = std::move((*before)->value);
   }
-  store.put(op.key, std::move(op.value), op.lease);
+  store.put(op.key, std::move(op.value), op.lease, op.ignore_value ? std::string_view() : op.compressed);
   return result;
 }
 

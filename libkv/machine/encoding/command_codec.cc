@@ -4,8 +4,9 @@
 
 #include "libkv/machine/command.h"
 #include "libkv/machine/command_table.h"
-#include "libkv/machine/encoding/command_compression.h"
+#include "libkv/machine/command_version.h"
 #include "libkv/machine/encoding/fields.h"
+#include "libkv/mvcc/rows/compressed_value.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
 
@@ -17,8 +18,9 @@ void fields(auto& f, Is<RangeOp> auto& op) {
   f(op.min_mod_revision, op.max_mod_revision, op.min_create_revision, op.max_create_revision);
 }
 void fields(auto& f, Is<PutOp> auto& op) {
-  f.flags(op.prev_kv, op.ignore_value, op.ignore_lease);
-  f(op.lease, op.key, op.value);
+  bool is_compressed = !op.compressed.empty();
+  f.flags(op.prev_kv, op.ignore_value, op.ignore_lease, is_compressed);
+  f(op.lease, op.key, is_compressed ? op.compressed : op.value);
 }
 void fields(auto& f, Is<DeleteRangeOp> auto& op) {
   f.flags(op.prev_kv);
@@ -124,7 +126,6 @@ constexpr std::uint8_t kCommandFormat = 1;
 constexpr std::uint8_t kInSession = 40;
 constexpr std::uint8_t kAsUser = 41;
 constexpr std::uint8_t kInTerm = 42;
-constexpr std::uint8_t kCompressed = 43;
 
 /// The position of the term in a command of kind kInTerm: after the version, the kind, the origin and the
 /// sequence.
@@ -161,6 +162,15 @@ std::unexpected<raft::Error> explain(Fault fault) {
   return raft::fail(ErrorCode::kCorruption, kPlace, "truncated, or trailing bytes");
 }
 
+/// `operation` is an Operation, or the value of an Op.
+void for_each_put(auto& operation, const auto& visit) {
+  if (auto* const put = std::get_if<PutOp>(&operation)) visit(*put);
+  auto* const txn = std::get_if<TxnOp>(&operation);
+  if (txn == nullptr) return;
+  for (Op& op : txn->success) for_each_put(op.value, visit);
+  for (Op& op : txn->failure) for_each_put(op.value, visit);
+}
+
 raft::Result<Operation> decode_operation(std::uint8_t kind, std::string_view body) {
   Operation operation;
   if (!emplace_alternative(operation, [kind]<class Type>(std::size_t) { return Type::kKind == kind; })) {
@@ -170,6 +180,13 @@ raft::Result<Operation> decode_operation(std::uint8_t kind, std::string_view bod
   FieldReader reader(body);
   reader(operation);
   if (const Fault fault = reader.finish(); fault != Fault::kNone) return explain(fault);
+  bool is_valid = true;
+  for_each_put(operation, [&is_valid](PutOp& put) {
+    if (put.compressed.empty()) return;
+    put.value.resize(decompressed_size(put.compressed));
+    is_valid = is_valid && decompress_value(put.compressed, put.value);
+  });
+  if (!is_valid) return raft::fail(ErrorCode::kCorruption, kPlace, "a value cannot be decompressed");
   return operation;
 }
 
@@ -236,11 +253,13 @@ void set_term(std::string& command, raft::Term term) {
   command.replace(kTermPosition, encoded.size(), encoded);
 }
 
-void compress_command(std::string& command) {
-  constexpr std::size_t kAfterTerm = kTermPosition + sizeof(std::uint64_t);
-  RAFT_CHECK(command.size() > kAfterTerm && command[1] == static_cast<char>(kInTerm));
-  if (const auto body = compress_body(std::string_view(command).substr(kAfterTerm)))
-    command = command.substr(0, kAfterTerm) + static_cast<char>(kCompressed) + *body;
+std::size_t compress_values(Operation& operation, std::uint32_t command_version) {
+  std::size_t saved = 0;
+  for_each_put(operation, [&](PutOp& put) {
+    put.compressed = command_version >= kCompressionVersion ? compress_value(put.value) : "";
+    if (!put.compressed.empty()) saved += put.value.size() - put.compressed.size();
+  });
+  return saved;
 }
 
 std::optional<CommandHeader> peek_header(std::string_view payload) {
@@ -258,12 +277,6 @@ raft::Result<Command> decode_command(std::string_view payload) {
     command.term = raft::Term(reader.u64());
     kind = reader.u8();
     if (!reader.ok()) return raft::fail(ErrorCode::kCorruption, kPlace, "malformed term");
-  }
-  std::string decompressed;
-  if (command.term && kind == kCompressed) {
-    ASSIGN_OR_RETURN(decompressed, decompress_body(reader.rest()));
-    reader = ByteReader(decompressed);
-    kind = reader.u8();
   }
   if (kind == kAsUser) {
     command.principal = Principal{.user = std::string(reader.bytes()), .revision = reader.varint()};

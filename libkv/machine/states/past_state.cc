@@ -28,7 +28,7 @@ bool is_left_out(std::string_view key) {
 class HistoryPrefix {
  public:
   raft::Result<void> add(const Revision& revision, std::string_view value) {
-    auto decoded = decode_record(revision, value);
+    auto decoded = verify_record(revision, value);
     if (!decoded) return raft::fail(std::move(decoded.error()));
     ++mark_.records;
     mark_.chain = extend_chain(mark_.chain, decoded->checksum);

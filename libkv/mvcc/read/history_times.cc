@@ -16,7 +16,7 @@ raft::Result<std::uint64_t> time_of(const Database& database, std::int64_t revis
     const Database::Step stop{.stop = true, .seek = {}};
     ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
     if (parsed.is_mark || parsed.revision.main != revision) return stop;
-    ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(parsed.revision, bytes));
+    ASSIGN_OR_RETURN(const DecodedRecord decoded, verify_record(parsed.revision, bytes));
     time = decoded.record.time;
     return stop;
   };

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "libkv/mvcc/rows/record.h"
+#include "libkv/mvcc/rows/compressed_value.h"
 #include "libraft/disk/read_ahead.h"
 
 namespace kv {
@@ -32,9 +32,9 @@ void copy_numbers(const AnyRecord& record, const WantedRecord& wanted) {
   wanted.out->lease = record.lease;
 }
 
-/// Decodes a record, and checks that it is the wanted one.
+/// Decodes a record except for a compressed value, and checks that it is the wanted one.
 raft::Result<Record> decode(const WantedRecord& wanted, std::string_view bytes) {
-  ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(wanted.revision, bytes));
+  ASSIGN_OR_RETURN(const DecodedRecord decoded, verify_record(wanted.revision, bytes));
   if (decoded.record.key != wanted.key || decoded.record.deleted) {
     return raft::fail(ErrorCode::kCorruption, location_of(wanted.revision),
                       "contains the record of another change");
@@ -52,11 +52,17 @@ std::string_view RecordMemory::keep(std::string row) {
   return rows_.emplace_front(std::move(row));
 }
 
-std::string_view RecordMemory::copy(std::string_view value) {
-  if (value.empty()) return {};
-  auto* const bytes = static_cast<char*>(copies_.allocate(value.size(), 1));
-  std::memcpy(bytes, value.data(), value.size());
-  return {bytes, value.size()};
+raft::Result<std::string_view> RecordMemory::copy(const Revision& revision, const Record& record) {
+  const bool is_plain = record.compressed.empty();
+  const std::size_t size = is_plain ? record.value.size() : decompressed_size(record.compressed);
+  if (size == 0) return {};
+  auto* const bytes = static_cast<char*>(copies_.allocate(size, 1));
+  if (is_plain) {
+    std::memcpy(bytes, record.value.data(), size);
+  } else {
+    RETURN_IF_ERROR(decompress_record(revision, record, {bytes, size}));
+  }
+  return std::string_view(bytes, size);
 }
 
 raft::Result<void> RecordReader::read(std::span<const WantedRecord> wanted, RecordMemory& memory) const {
@@ -120,10 +126,15 @@ raft::Result<void> RecordReader::read_one(const WantedRecord& wanted, RecordMemo
   if (!bytes) return missing(wanted.revision);
   ASSIGN_OR_RETURN(const Record record, decode(wanted, *bytes));
   copy_numbers(record, wanted);
+  std::string value(record.value);
+  if (!record.compressed.empty()) {
+    value.resize(decompressed_size(record.compressed));
+    RETURN_IF_ERROR(decompress_record(wanted.revision, record, value));
+  }
   wanted.out->value = memory.keep(cache_.insert(wanted.revision, {.create = record.create,
                                                                   .version = record.version,
                                                                   .lease = record.lease,
-                                                                  .value = std::string(record.value)}));
+                                                                  .value = std::move(value)}));
   return {};
 }
 
@@ -131,10 +142,14 @@ raft::Result<void> RecordReader::read_one(const WantedRecord& wanted, RecordMemo
 bool RecordReader::find_stored(const WantedRecord& wanted, RecordMemory& memory) const {
   auto row = database_.get_unverified(RecordKey(wanted.revision));
   if (!row) return false;
-  const auto record = decode(wanted, memory.keep(std::move(*row)));
+  // A row with a plain value is kept, which saves a copy.
+  const bool is_plain = plain_row_bytes(*row) == row->size();
+  const auto record = decode(wanted, is_plain ? memory.keep(std::move(*row)) : *row);
   if (!record) return false;
+  const auto value = is_plain ? record->value : memory.copy(wanted.revision, *record);
+  if (!value) return false;
   copy_numbers(*record, wanted);
-  wanted.out->value = record->value;
+  wanted.out->value = *value;
   return true;
 }
 
@@ -170,8 +185,8 @@ raft::Result<void> RecordReader::read_in_order(std::vector<WantedRecord>& wanted
           return Database::Step{.stop = false,
                                 .seek = ++steps > kStepsMax ? std::string(next_key.view()) : ""};
         ASSIGN_OR_RETURN(const Record record, decode(wanted[next], value));
-        const std::string_view copied = memory.copy(record.value);
         const Revision revision = wanted[next].revision;
+        ASSIGN_OR_RETURN(const std::string_view copied, memory.copy(revision, record));
         // The same record may be wanted more than once.
         for (; next < wanted.size() && wanted[next].revision == revision; ++next) {
           copy_numbers(record, wanted[next]);

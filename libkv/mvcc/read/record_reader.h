@@ -12,6 +12,7 @@
 #include "libkv/mvcc/key_value.h"
 #include "libkv/mvcc/read/value_cache.h"
 #include "libkv/mvcc/revision.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/database.h"
 #include "libraft/base/result.h"
 
@@ -29,7 +30,8 @@ class RecordMemory {
  public:
   std::string_view keep(ValueCache::Handle handle);
   std::string_view keep(std::string row);
-  std::string_view copy(std::string_view value);
+  /// Copies the value of a record, or decompresses it.
+  raft::Result<std::string_view> copy(const Revision& revision, const Record& record);
 
  private:
   static constexpr std::size_t kFirstBytes = 64U << 10U;  // allocated with the first copy

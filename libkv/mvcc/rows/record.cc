@@ -2,6 +2,7 @@
 
 #include <cstring>
 
+#include "libkv/mvcc/rows/compressed_value.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
 
@@ -12,6 +13,7 @@ using raft::ErrorCode;
 
 constexpr std::uint8_t kRecordVersion = 1;
 constexpr std::uint8_t kRecordVersionWithTime = 2;
+constexpr std::uint8_t kRecordVersionCompressed = 3;
 constexpr std::uint8_t kMarkVersion = 1;
 constexpr std::uint8_t kDeleted = 1U << 0U;
 constexpr std::uint64_t kMarkSub = ~0ULL;
@@ -40,6 +42,19 @@ raft::Result<std::string_view> verified_body(std::string_view bytes, std::uint64
   if (tail.u64() != raft::checksum(body, seed))
     return raft::fail(ErrorCode::kCorruption, "", "checksum mismatch");
   return body;
+}
+
+/// Reads what follows the version.
+Record read_record(std::uint8_t version, raft::ByteReader& reader) {
+  Record record;
+  record.deleted = (reader.u8() & kDeleted) != 0;
+  record.create = static_cast<std::int64_t>(reader.varint());
+  record.version = static_cast<std::int64_t>(reader.varint());
+  record.lease = static_cast<std::int64_t>(reader.varint());
+  if (version >= kRecordVersionWithTime) record.time = reader.varint();
+  record.key = reader.bytes();
+  (version == kRecordVersionCompressed ? record.compressed : record.value) = reader.bytes();
+  return record;
 }
 
 }  // namespace
@@ -87,39 +102,57 @@ raft::Result<ParsedKey> parse_key(std::string_view key) {
 std::uint64_t encode_record(const Revision& revision, const Record& record, std::string& out) {
   const std::size_t start = out.size();
   raft::ByteWriter writer(out);
-  writer.u8(record.time == 0 ? kRecordVersion : kRecordVersionWithTime);
+  const std::uint8_t plain_version = record.time == 0 ? kRecordVersion : kRecordVersionWithTime;
+  const std::uint8_t version = record.compressed.empty() ? plain_version : kRecordVersionCompressed;
+  writer.u8(version);
   writer.u8(record.deleted ? kDeleted : 0);
   writer.varint(static_cast<std::uint64_t>(record.create));
   writer.varint(static_cast<std::uint64_t>(record.version));
   writer.varint(static_cast<std::uint64_t>(record.lease));
-  if (record.time != 0) writer.varint(record.time);
+  if (version >= kRecordVersionWithTime) writer.varint(record.time);
   writer.bytes(record.key);
-  writer.bytes(record.value);
+  writer.bytes(record.compressed.empty() ? record.value : record.compressed);
   const std::uint64_t sum = raft::checksum(std::string_view(out).substr(start), seed_of(revision));
   writer.u64(sum);
   return sum;
 }
 
-raft::Result<DecodedRecord> decode_record(const Revision& revision, std::string_view bytes) {
+raft::Result<DecodedRecord> verify_record(const Revision& revision, std::string_view bytes) {
   auto body = verified_body(bytes, seed_of(revision));
   if (!body) return raft::fail(ErrorCode::kCorruption, location_of(revision), body.error().what);
   raft::ByteReader reader(*body);
-  DecodedRecord decoded;
   const std::uint8_t version = reader.u8();
-  if (reader.ok() && version != kRecordVersion && version != kRecordVersionWithTime) {
+  if (reader.ok() && (version < kRecordVersion || version > kRecordVersionCompressed)) {
     return raft::fail(ErrorCode::kMismatch, location_of(revision),
                       "record version " + std::to_string(version) + " is not known");
   }
-  decoded.record.deleted = (reader.u8() & kDeleted) != 0;
-  decoded.record.create = static_cast<std::int64_t>(reader.varint());
-  decoded.record.version = static_cast<std::int64_t>(reader.varint());
-  decoded.record.lease = static_cast<std::int64_t>(reader.varint());
-  if (version == kRecordVersionWithTime) decoded.record.time = reader.varint();
-  decoded.record.key = reader.bytes();
-  decoded.record.value = reader.bytes();
-  if (!reader.done()) return raft::fail(ErrorCode::kCorruption, location_of(revision), "malformed record");
-  decoded.checksum = raft::ByteReader(bytes.substr(body->size())).u64();
+  const Record record = read_record(version, reader);
+  if (!reader.done() || (version == kRecordVersionCompressed && decompressed_size(record.compressed) == 0))
+    return raft::fail(ErrorCode::kCorruption, location_of(revision), "malformed record");
+  return DecodedRecord{record, raft::ByteReader(bytes.substr(body->size())).u64(), nullptr};
+}
+
+raft::Result<void> decompress_record(const Revision& revision, const Record& record, std::span<char> value) {
+  if (decompress_value(record.compressed, value)) return {};
+  return raft::fail(ErrorCode::kCorruption, location_of(revision), "its value cannot be decompressed");
+}
+
+raft::Result<DecodedRecord> decode_record(const Revision& revision, std::string_view bytes) {
+  auto decoded = verify_record(revision, bytes);
+  if (!decoded || decoded->record.compressed.empty()) return decoded;
+  const std::size_t size = decompressed_size(decoded->record.compressed);
+  decoded->decompressed = std::make_unique_for_overwrite<char[]>(size);
+  RETURN_IF_ERROR(decompress_record(revision, decoded->record, {decoded->decompressed.get(), size}));
+  decoded->record.value = {decoded->decompressed.get(), size};
   return decoded;
+}
+
+/// End marks and journal rows begin with the version 1.
+std::size_t plain_row_bytes(std::string_view bytes) {
+  raft::ByteReader reader(bytes);
+  if (reader.u8() != kRecordVersionCompressed) return bytes.size();
+  const std::string_view compressed = read_record(kRecordVersionCompressed, reader).compressed;
+  return bytes.size() - compressed.size() + decompressed_size(compressed);
 }
 
 std::uint64_t extend_chain(std::uint64_t chain, std::uint64_t record_checksum) {

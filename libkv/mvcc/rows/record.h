@@ -4,6 +4,8 @@
 
 #include <array>
 #include <cstdint>
+#include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -48,7 +50,8 @@ struct Record {
   std::int64_t version = 0;
   std::int64_t lease = 0;
   bool deleted = false;
-  std::uint64_t time = 0;  ///< when the change was made, as in raft::Entry; 0: unknown
+  std::uint64_t time = 0;            ///< when the change was made, as in raft::Entry; 0: unknown
+  std::string_view compressed = {};  ///< if not empty, it is stored instead of the value (compressed_value.h)
 
   bool operator==(const Record&) const = default;
 };
@@ -97,10 +100,19 @@ std::uint64_t encode_record(const Revision& revision, const Record& record, std:
 struct DecodedRecord {
   Record record;
   std::uint64_t checksum = 0;
+  std::unique_ptr<char[]> decompressed;  ///< the value, if it was compressed
 };
 /// Returns kCorruption if the bytes are not a valid record of that revision, and kMismatch if their version
 /// is unknown.
 KV_EXPORT raft::Result<DecodedRecord> decode_record(const Revision& revision, std::string_view bytes);
+/// The same, but faster: a value that is compressed stays empty.
+raft::Result<DecodedRecord> verify_record(const Revision& revision, std::string_view bytes);
+/// Writes the compressed value of such a record to `value`, which must have decompressed_size().
+raft::Result<void> decompress_record(const Revision& revision, const Record& record, std::span<char> value);
+
+/// The size of a row of the history, with a compressed value counted in full. All sizes of a state count
+/// this.
+std::size_t plain_row_bytes(std::string_view bytes);
 
 /// Returns the hash chain after one more record.
 std::uint64_t extend_chain(std::uint64_t chain, std::uint64_t record_checksum);

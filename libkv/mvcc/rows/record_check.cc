@@ -38,12 +38,13 @@ raft::Result<bool> RecordCheck::step(const Database& database, std::int64_t comp
 raft::Result<void> RecordCheck::verify(const ParsedKey& key, std::string_view bytes, IndexView index,
                                        Returned& returned) {
   if (!key.is_mark) {
-    ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(key.revision, bytes));
+    ASSIGN_OR_RETURN(const DecodedRecord decoded, verify_record(key.revision, bytes));
     chain_ = extend_chain(chain_, decoded.checksum);
     if (key.revision.main >= compacted_) return {};
     const Entry* const entry = index.find(decoded.record.key);
     const auto known = entry == nullptr ? std::nullopt : version_at(*entry, key.revision.main);
-    if (!known || known->main != key.revision.main) returned.emplace_back(key.revision, bytes.size());
+    if (!known || known->main != key.revision.main)
+      returned.emplace_back(key.revision, plain_row_bytes(bytes));
     return {};
   }
   ASSIGN_OR_RETURN(const EndMark mark, decode_mark(bytes));

@@ -91,10 +91,11 @@ void Recovery::drop_compacted() {
 }
 
 raft::Result<void> Recovery::add_record(const Revision& revision, std::string_view bytes) {
-  auto decoded = decode_record(revision, bytes);
+  auto decoded = verify_record(revision, bytes);
   if (!decoded) return raft::fail(std::move(decoded.error()));
   RETURN_IF_ERROR(check_sequence(revision));
   const Record& record = decoded->record;
+  const auto size = static_cast<std::uint32_t>(plain_row_bytes(bytes));
   bool continues = true;
   const auto make_version = [&](const Entry* before) {
     // The previous version of a key above the compacted revision must still exist.
@@ -103,14 +104,14 @@ raft::Result<void> Recovery::add_record(const Revision& revision, std::string_vi
                       .create = record.create,
                       .version = record.version,
                       .lease = record.lease,
-                      .size = static_cast<std::uint32_t>(bytes.size()),
+                      .size = size,
                       .deleted = record.deleted};
   };
   if (index_ != nullptr) index_->add_version(record.key, make_version);
   if (!continues)
     return corrupt(location_of(revision), "its version does not follow the previous version of the key");
   ++records_;
-  metadata_.bytes_in_use += bytes.size();
+  metadata_.bytes_in_use += size;
   metadata_.newest_time = record.time;
   chain_ = extend_chain(chain_, decoded->checksum);
   before_ = revision;

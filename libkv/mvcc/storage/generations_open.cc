@@ -171,7 +171,7 @@ raft::Result<void> Generations::replay(Access access) {
     for (rows->Seek(std::max(from, one.first)); rows->Valid() && is_history(view(rows->key()));
          rows->Next()) {
       const std::string_view key = view(rows->key());
-      const std::uint64_t bytes = key.size() + rows->value().size();
+      const std::uint64_t bytes = key.size() + plain_row_bytes(view(rows->value()));
       one.usage->add({.bytes = bytes, .dead = is_journal(key) ? bytes : 0});
       if (!is_journal(key)) {
         last_key_ = key;

@@ -62,7 +62,7 @@ struct RowBatch {
   void put(std::string_view key, std::string_view value) {
     if (!is_history(key)) return RowChange{.key = key, .value = value}.append_to(changes);
     history.Put(slice(key), slice(value));
-    history_bytes += key.size() + value.size();
+    history_bytes += key.size() + plain_row_bytes(value);
     last_key = key;
   }
   /// A row of the history must exist, and `value_bytes` must be exact, as every copy checks the totals.

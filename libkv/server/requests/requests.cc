@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "libkv/machine/apply/unread_results.h"
-#include "libkv/machine/encoding/command_compression.h"
 #include "libkv/machine/tables/alarm_table.h"
 
 namespace kv {
@@ -38,7 +37,7 @@ void Requests::write(Operation operation, WriteDone done, const WriteOptions& op
   if (needed > kBaseVersion && needed > parts_.machine.command_version()) {
     return refuse_for_version(needed, done);
   }
-  propose(operation, std::move(done), options);
+  propose(std::move(operation), std::move(done), options);
 }
 
 /// A write that exceeds the quota is not rejected here: an earlier attempt may have been applied, and then
@@ -52,10 +51,12 @@ void Requests::write_in_session(Operation operation, WriteDone done, const Write
   }
   if (parts_.machine.command_version() < kSessionsVersion) return refuse_for_version(kSessionsVersion, done);
   if (parts_.space.admits(operation) || parts_.space.alarm()) {
-    return propose(operation, std::move(done), options);
+    return propose(std::move(operation), std::move(done), options);
   }
-  parts_.space.raise_alarm([this, options, operation = std::move(operation), done = std::move(done)](
-                               const auto&) mutable { propose(operation, std::move(done), options); });
+  parts_.space.raise_alarm(
+      [this, options, operation = std::move(operation), done = std::move(done)](const auto&) mutable {
+        propose(std::move(operation), std::move(done), options);
+      });
 }
 
 void Requests::refuse_for_version(std::uint32_t needed, const WriteDone& done) const {
@@ -70,7 +71,7 @@ void Requests::refuse_for_version(std::uint32_t needed, const WriteDone& done) c
 
 // Writes: proposed, and from then on waiting.
 
-void Requests::propose(const Operation& operation, WriteDone done, const WriteOptions& options) {
+void Requests::propose(Operation operation, WriteDone done, const WriteOptions& options) {
   if (driver_->backlog() > options_.backlog_entries_max) {
     return done(std::unexpected(RequestFailure{ServerError::kTooManyRequests, Stage::kQueued}));
   }
@@ -78,11 +79,12 @@ void Requests::propose(const Operation& operation, WriteDone done, const WriteOp
   if (!ticket) return;
   const std::uint32_t version = command_version_.load(std::memory_order_relaxed);
   const bool has_terms = version >= kTermVersion;  // lost writes are then proposed again
+  const std::size_t saved_bytes = compress_values(operation, version);
   std::string command =
       encode_command(options_.replica.self, *ticket, operation, options.session, options.principal,
                      has_terms ? std::optional<raft::Term>(0) : std::nullopt);
-  if (command.size() > options_.request_bytes_max) return writes_.refuse(*ticket, ServerError::kTooLarge);
-  if (version >= kCompressionVersion) compress_command(command);
+  if (command.size() + saved_bytes > options_.request_bytes_max)
+    return writes_.refuse(*ticket, ServerError::kTooLarge);
   raft::SharedBytes payload;
   if (has_terms) {
     const auto deadline = Clock::now() + options_.request_timeout;

@@ -64,7 +64,7 @@ class Requests final : public MemberComponent {
   void write(Operation operation, WriteDone done, const WriteOptions& options);
   void read(ReadDone done);
   /// Proposes a write that is admitted already, or that the member itself needs (MemberContext::propose).
-  void propose(const Operation& operation, WriteDone done, const WriteOptions& options = {});
+  void propose(Operation operation, WriteDone done, const WriteOptions& options = {});
 
   /// See IsAwaited.
   [[nodiscard]] bool is_awaited(raft::NodeId origin, std::uint64_t sequence) const {

@@ -107,7 +107,8 @@ class SnapshotMap {
     if (!row.key.starts_with(kv::kRecordPrefix)) return;
     const kv::ParsedKey parsed = *kv::parse_key(row.key);
     if (parsed.is_mark) return;
-    const kv::Record record = kv::decode_record(parsed.revision, row.value)->record;
+    const auto decoded = kv::decode_record(parsed.revision, row.value);
+    const kv::Record& record = decoded->record;
     changes.push_back({.begin = begin,
                        .end = begin + row.bytes,
                        .key = std::string(record.key),

@@ -1,0 +1,20 @@
+// The compressed form of a value, which is the same in a command and in a record
+// (libkv/mvcc/FORMAT.md#compressed-values).
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace kv {
+
+/// Returns an empty string unless it pays.
+std::string compress_value(std::string_view value);
+
+/// Returns the size of the value, which is at most 64 KiB. 0 if `compressed` is malformed.
+std::size_t decompressed_size(std::string_view compressed);
+/// `value` must have that size. Returns false if `compressed` is malformed.
+[[nodiscard]] bool decompress_value(std::string_view compressed, std::span<char> value);
+
+}  // namespace kv

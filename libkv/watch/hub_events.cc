@@ -18,6 +18,13 @@ std::shared_ptr<const RevisionEvents> share(RevisionEvents part) {
   return shared;
 }
 
+/// Keeps the memory of only a few events, because a revision or a slice of history may contain very many.
+void clear_matched(Watcher& watcher) {
+  constexpr std::size_t kKeptMax = 16;
+  watcher.matched.clear();
+  if (watcher.matched.capacity() > kKeptMax) std::vector<const Event*>().swap(watcher.matched);
+}
+
 }  // namespace
 
 void Hub::applied(AppliedChanges batch) {
@@ -84,7 +91,7 @@ void Hub::add_revision(RevisionEvents added, bool with_previous) {
     } else {
       send_events(*watcher, current_);
     }
-    watcher->matched.clear();
+    clear_matched(*watcher);
   }
   matched_watchers_.clear();
   recent_.trim();
@@ -258,11 +265,11 @@ void Hub::serve(const Slice& slice) {
 void Hub::serve_one(Watcher& watcher, const Slice& slice) {
   if (!watcher.matched.empty() && !has_room(*watcher.stream)) {
     watcher.next = watcher.matched.front()->revision.main;
-    watcher.matched = {};
+    clear_matched(watcher);
     return groups_.move(watcher, WatcherState::kBlocked);
   }
   if (!watcher.matched.empty()) send_events(watcher, slice.to);
-  watcher.matched = {};  // frees the memory, because a slice of history may contain many events
+  clear_matched(watcher);
   watcher.next = slice.to + 1;
   groups_.move(watcher, watcher.next > current_ ? WatcherState::kSynced : WatcherState::kUnsynced);
 }

@@ -8,6 +8,7 @@
 
 #include "libkv/watch/hub.h"
 #include "libraft/base/random.h"
+#include "tests/support/heap.h"
 #include "tests/unit/watch/hub_fixture.h"
 
 namespace kv {
@@ -39,6 +40,25 @@ TEST_F(HubTest, OlderEventsAreReadFromDiskInSlices) {
   put("a");
   EXPECT_EQ(sink->calls, (Calls{"created 0 at 6", "events 0 at 3: +a@2 +a@3", "events 0 at 5: +a@4 +a@5",
                                 "events 0 at 6: +a@6", "events 0 at 7: +a@7"}));
+}
+
+TEST_F(HubTest, WatchersKeepNoMemoryForTheEventsThatTheyHaveReceived) {
+  constexpr std::size_t kWatchers = 100;
+  constexpr std::size_t kEvents = 1000;
+  options_.limits.stream_bytes_max = options_.limits.streams_bytes_max;
+  const auto sink = open(1);
+  hub().create(1, {.key = "x"});  // so that changes are collected
+  std::vector<Change> changes(kEvents, put_at(2, "a"));
+  for (std::size_t i = 0; i < kEvents; ++i) changes[i].revision.sub = static_cast<std::int64_t>(i);
+  for (std::size_t i = 0; i < kWatchers; ++i) hub().create(1, {.key = "a"});
+  apply(changes);
+  for (std::size_t i = 0; i < kWatchers; ++i) hub().create(1, {.key = "a", .start_revision = 2});
+  settle();
+  EXPECT_EQ(hub().counts().events, 2 * kWatchers * kEvents);
+  sink->calls.clear();
+  const std::size_t with_watchers = raft::testing::heap_bytes();
+  hub().close(1);
+  EXPECT_LT(with_watchers - raft::testing::heap_bytes(), kWatchers * kEvents * sizeof(Event*) / 2);
 }
 
 class HubWithLargeRevision : public HubTest {

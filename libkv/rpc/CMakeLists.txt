@@ -8,6 +8,6 @@ kvd_module(kv_rpc
     http/http1_server.cc http/http_exchange.cc http/http_get.cc http/http_text.cc http/request_head.cc
     http2/h2_http_stream.cc http2/h2_server.cc
     http2/h2_session.cc http2/send_queue.cc
-    loop/loop.cc loop/timer_wheel.cc loop/transport.cc
+    loop/loop.cc loop/transport.cc
     server/server_connection.cc server/server_worker.cc
   LINKS raft_base raft_socket Boost::headers PkgConfig::NGHTTP2 ZLIB::ZLIB)

@@ -120,7 +120,12 @@ ServerImpl::ServerImpl(ServerOptions options, ServerObserver observer, raft::Log
               {},
               {},
               std::make_unique<raft::RefusalLog>(log, "client-refused"),
-              std::make_unique<SlowTasks>(slow_threads(), [this] { return has_memory(); }),
+              std::make_unique<raft::Worker>(
+                  raft::Worker::Options{.name = "kv-slow",
+                                        .threads_max = slow_threads(),
+                                        .has_low_priority = true,
+                                        .is_gate_open = [this] { return has_memory(); },
+                                        .poll_interval = kMemoryCheckInterval}),
               std::make_unique<raft::RefusalLog>(log, "client-limited")} {
   const std::size_t count = thread_count(options.io_threads);
   for (std::size_t i = 0; i < count; ++i) {

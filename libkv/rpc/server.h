@@ -193,6 +193,9 @@ class HttpExchange {
   /// complete.
   virtual void read_body(const BodyReader& /*reader*/) {}
   virtual void pause_body(bool /*paused*/) {}
+
+  /// Sent after the headers that begin() gets. A handler can set them before it passes the request on.
+  Metadata added_headers;
 };
 
 struct HttpRequest {

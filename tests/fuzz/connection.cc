@@ -32,7 +32,8 @@ class SingleThreadServer {
  public:
   SingleThreadServer() {
     shared_.refusals = std::make_unique<raft::RefusalLog>(raft::LogSink(), "refused");
-    shared_.slow_tasks = std::make_unique<SlowTasks>(1, [] { return true; });
+    shared_.slow_tasks = std::make_unique<raft::Worker>(
+        raft::Worker::Options{.name = "slow", .is_gate_open = [] { return true; }});
     shared_.limits = std::make_unique<raft::RefusalLog>(raft::LogSink(), "limited");
     shared_.registry.add(
         {.path = "/etcdserverpb.KV/Range",

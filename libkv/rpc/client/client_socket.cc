@@ -14,19 +14,6 @@ using boost::system::error_code;
 
 constexpr std::chrono::milliseconds kUnacknowledgedMax{20000};
 
-error_code connect_until(boost::asio::io_context& context, raft::StreamSocket& socket,
-                         const ServerAddress& address, SteadyClock::time_point limit) {
-  error_code outcome = boost::asio::error::timed_out;
-  socket.async_connect(address, [&outcome](const error_code& error) { outcome = error; });
-  context.run_until(limit);
-  if (context.stopped()) return outcome;
-  error_code ignored;
-  socket.close(ignored);
-  context.restart();
-  context.run();  // runs the cancelled handler
-  return boost::asio::error::timed_out;
-}
-
 raft::Result<ServerAddress> unix_address(const ChannelOptions& options) {
   if (options.unix_path.size() < sizeof(sockaddr_un::sun_path))
     return boost::asio::local::stream_protocol::endpoint(options.unix_path);
@@ -52,7 +39,9 @@ raft::Result<raft::StreamSocket> connect_socket(boost::asio::io_context& context
                                                 SteadyClock::time_point limit) {
   boost::asio::io_context connecting;
   raft::StreamSocket socket(connecting);
-  error_code error = connect_until(connecting, socket, address, limit);
+  error_code error;
+  socket.async_connect(address, [&error](const error_code& outcome) { error = outcome; });
+  if (!await_operation(connecting, socket, limit)) error = boost::asio::error::timed_out;
   if (error) return raft::fail(raft::ErrorCode::kUnavailable, where, error.message());
   raft::set_tcp_options(socket, {.unacknowledged = kUnacknowledgedMax});
   const auto handle = socket.release(error);

@@ -20,6 +20,17 @@ using ServerAddress = raft::StreamSocket::endpoint_type;
 /// ALPN negotiates, in its format; null: none.
 raft::Result<std::optional<raft::TlsContext>> load_tls(const ChannelOptions& options, const char* protocols);
 
+/// Runs `context` until its only operation has ended. At `limit`, closes the socket and returns false.
+template <class Socket>
+bool await_operation(boost::asio::io_context& context, Socket& socket, SteadyClock::time_point limit) {
+  context.restart();
+  context.run_until(limit);
+  if (context.stopped()) return true;
+  socket.close();
+  context.run();  // runs the cancelled handler
+  return false;
+}
+
 /// Connects on the calling thread until `limit`. Afterwards, the socket belongs to `context`.
 raft::Result<raft::StreamSocket> connect_socket(boost::asio::io_context& context,
                                                 const ServerAddress& address, const std::string& where,

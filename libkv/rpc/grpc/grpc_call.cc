@@ -317,13 +317,12 @@ void GrpcCall::begin_pieces(std::shared_ptr<ResponsePieces> pieces) {
 
 void GrpcCall::make_next_piece() {
   if (!pieces_ || output.size() >= kPieceBytes / 2) return;
-  server_->worker().shared().slow_tasks->add(
-      [self = shared_from_this(), pieces = std::move(pieces_)] {
-        // Shared because a task must be copyable.
-        const auto piece = std::make_shared<std::expected<std::string, Status>>(pieces->next(kPieceBytes));
-        self->on_loop([call = self.get(), pieces, piece] { call->on_piece(pieces, std::move(*piece)); });
-      },
-      SlowTasks::Kind::kContinues);
+  auto make = [self = shared_from_this(), pieces = std::move(pieces_)](const std::stop_token&) {
+    // Shared because a task must be copyable.
+    const auto piece = std::make_shared<std::expected<std::string, Status>>(pieces->next(kPieceBytes));
+    self->on_loop([call = self.get(), pieces, piece] { call->on_piece(pieces, std::move(*piece)); });
+  };
+  server_->worker().shared().slow_tasks->add({.run = std::move(make)});
 }
 
 void GrpcCall::on_piece(std::shared_ptr<ResponsePieces> pieces, std::expected<std::string, Status> piece) {

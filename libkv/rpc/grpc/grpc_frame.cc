@@ -58,7 +58,7 @@ bool FrameReader::fill_message(std::string_view& input, std::size_t size) {
 
 FrameReader::Frame FrameReader::next(std::string_view& input) {
   if (std::exchange(delivered_, false)) {
-    partial_.clear();
+    std::string().swap(partial_);  // a stream may be open for long, and held_bytes() counts no capacity
     prefix_size_ = 0;
   }
   if (prefix_size_ == 0 && input.size() >= kFramePrefixBytes) {

@@ -50,7 +50,9 @@ class Http1Server final : public Protocol, private HttpResponseWriter {
   void stream(std::string_view piece) override;
   void finish_stream() override;
   void run(Work&& task) override { task(); }
-  void run_slow(Work&& task) override { worker_.shared().slow_tasks->add(std::move(task)); }
+  void run_slow(Work&& task) override {
+    worker_.shared().slow_tasks->add({.run = [task = std::move(task)](auto&) { task(); }, .is_gated = true});
+  }
   void run_urgent(Work&& task) override { task(); }
   [[nodiscard]] bool congested() const override { return false; }
   void report_limit(std::string_view limit) override {

@@ -25,6 +25,7 @@ void HttpExchangeImpl::answer(HttpResponse response) {
 }
 
 void HttpExchangeImpl::begin(HttpResponse head) {
+  head.headers.insert(head.headers.end(), added_headers.begin(), added_headers.end());
   with_writer([head = std::move(head)](HttpResponseWriter& writer) { writer.begin(head); });
 }
 
@@ -61,7 +62,7 @@ void HttpExchangeImpl::on_sent(std::size_t bytes) {
 
 void HttpExchangeImpl::make_next_piece() {
   if (next_piece_ && queued_bytes_ < kPieceBytes / 2)
-    slow_tasks_.add(std::exchange(next_piece_, nullptr), SlowTasks::Kind::kContinues);
+    slow_tasks_.add({.run = [task = std::exchange(next_piece_, nullptr)](auto&) { task(); }});
 }
 
 void HttpExchangeImpl::read_body(const BodyReader& reader) {

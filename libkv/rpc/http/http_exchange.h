@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "libkv/rpc/loop/loop.h"
-#include "libkv/rpc/loop/slow_tasks.h"
 #include "libkv/rpc/server.h"
+#include "libraft/base/worker.h"
 
 namespace kv::rpc {
 
@@ -45,7 +45,7 @@ class HttpExchangeImpl final : public InboxReceiver,
                                public HttpExchange,
                                public std::enable_shared_from_this<HttpExchangeImpl> {
  public:
-  HttpExchangeImpl(HttpResponseWriter& writer, std::shared_ptr<Inbox> inbox, SlowTasks& slow_tasks)
+  HttpExchangeImpl(HttpResponseWriter& writer, std::shared_ptr<Inbox> inbox, raft::Worker& slow_tasks)
       : writer_(&writer), inbox_(std::move(inbox)), slow_tasks_(slow_tasks) {}
 
   void answer(HttpResponse response);
@@ -84,7 +84,7 @@ class HttpExchangeImpl final : public InboxReceiver,
   HttpResponseWriter*
       writer_;  // null after the response is complete or the connection was closed; event loop's thread only
   std::shared_ptr<Inbox> inbox_;
-  SlowTasks& slow_tasks_;
+  raft::Worker& slow_tasks_;
   std::atomic<std::size_t> queued_bytes_ = 0;
   // Used on the event loop's thread only.
   std::function<void()> closed_;

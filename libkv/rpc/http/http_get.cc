@@ -19,68 +19,50 @@ using boost::system::error_code;
 
 constexpr std::uint64_t kPageBytesMax = 64U << 20U;
 
-/// One request on a connected stream. Its handlers refer to it, so it must exist until they have run.
-class PageRequest {
- public:
-  PageRequest(raft::Stream& stream, std::string request) : stream_(stream), request_(std::move(request)) {
-    parser_.eager(true);
-    parser_.body_limit(kPageBytesMax);
+/// Sends one request on a connected stream of `context`. Returns the page, or why there is none.
+std::expected<HttpPage, std::string> request_page(boost::asio::io_context& context, raft::Stream& stream,
+                                                  std::string_view request, SteadyClock::time_point limit) {
+  error_code error;
+  std::size_t count = 0;
+  const auto done = [&](const error_code& outcome, std::size_t bytes = 0) {
+    error = outcome;
+    count = bytes;
+  };
+  const std::unexpected<std::string> late("the server did not respond in time");
+
+  stream.async_handshake(done);
+  if (!await_operation(context, stream, limit)) return late;
+  if (error) return std::unexpected(stream.describe_handshake_error(error));
+
+  for (; !request.empty(); request.remove_prefix(count)) {
+    stream.async_write_some(request, done);
+    if (!await_operation(context, stream, limit)) return late;
+    if (error) return std::unexpected(error.message());
   }
 
-  void start() {
-    stream_.async_handshake([this](const error_code& error) {
-      if (error) return end(stream_.describe_handshake_error(error));
-      write(request_);
-    });
+  http::response_parser<http::string_body> parser;
+  parser.eager(true);
+  parser.body_limit(kPageBytesMax);
+  std::array<char, std::size_t{64} << 10U> buffer{};
+  for (std::string unparsed; !parser.is_done();) {
+    stream.async_read_some(buffer, done);
+    if (!await_operation(context, stream, limit)) return late;
+    if (raft::closed_by_peer(error)) {
+      if (parser.got_some()) parser.put_eof(error);
+      if (!parser.is_done())
+        return std::unexpected("the server closed the connection before the response was complete");
+    } else if (!error) {
+      unparsed.append(buffer.data(), count);
+      unparsed.erase(0, parser.put(boost::asio::buffer(unparsed), error));
+    }
+    if (error && error != http::error::need_more && !parser.is_done())
+      return std::unexpected(error.message());
   }
-
-  /// Why there is no page; nothing if it is complete.
-  [[nodiscard]] const std::optional<std::string>& problem() const { return problem_; }
-
-  [[nodiscard]] HttpPage take_page() {
-    auto message = parser_.release();
-    const auto date = message[http::field::date];
-    return {.status = static_cast<int>(message.result_int()),
-            .body = std::move(message.body()),
-            .date = parse_http_date({date.data(), date.size()})};
-  }
-
- private:
-  void write(std::string_view rest) {
-    if (rest.empty()) return read();
-    stream_.async_write_some(rest, [this, rest](const error_code& error, std::size_t count) {
-      if (error) return end(error.message());
-      write(rest.substr(count));
-    });
-  }
-
-  void read() {
-    stream_.async_read_some(buffer_, [this](error_code error, std::size_t count) {
-      const bool is_end = raft::closed_by_peer(error);
-      if (is_end) {
-        error_code incomplete;
-        if (parser_.got_some()) parser_.put_eof(incomplete);
-      } else if (!error) {
-        unparsed_.append(buffer_.data(), count);
-        unparsed_.erase(0, parser_.put(boost::asio::buffer(unparsed_), error));
-        if (error == http::error::need_more) error = {};
-      }
-      if (parser_.is_done()) return end(std::nullopt);
-      if (is_end) return end("the server closed the connection before the response was complete");
-      if (error) return end(error.message());
-      read();
-    });
-  }
-
-  void end(std::optional<std::string> problem) { problem_ = std::move(problem); }
-
-  raft::Stream& stream_;
-  const std::string request_;
-  http::response_parser<http::string_body> parser_;
-  std::array<char, std::size_t{64} << 10U> buffer_{};
-  std::string unparsed_;
-  std::optional<std::string> problem_ = "the server did not respond in time";
-};
+  const auto date = parser.get()[http::field::date];
+  return HttpPage{.status = static_cast<int>(parser.get().result_int()),
+                  .body = std::move(parser.get().body()),
+                  .date = parse_http_date({date.data(), date.size()})};
+}
 
 }  // namespace
 
@@ -99,15 +81,10 @@ raft::Result<HttpPage> http_get(const ChannelOptions& server, const std::string&
     ASSIGN_OR_RETURN(raft::StreamSocket socket, connect_socket(context, address, where, attempt_limit));
     raft::Stream stream(std::move(socket));
     if (tls) stream.use_tls(*tls, host_of(server));
-    PageRequest exchange(stream, request);
-    exchange.start();
-    context.run_until(attempt_limit);
-    const auto problem = exchange.problem();
+    auto response = request_page(context, stream, request, attempt_limit);
     stream.close();
-    context.restart();
-    context.run();  // runs the cancelled handler
-    if (problem) return raft::fail(raft::ErrorCode::kUnavailable, where, *problem);
-    page = exchange.take_page();
+    if (!response) return raft::fail(raft::ErrorCode::kUnavailable, where, response.error());
+    page = std::move(*response);
     return {};
   };
   RETURN_IF_ERROR(try_addresses(server, limit, attempt));

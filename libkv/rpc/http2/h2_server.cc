@@ -282,18 +282,17 @@ void H2Server::run_slow(ServerStream& stream, Work&& task) {
 }
 
 void H2Server::start_slow_task() {
-  if (slow_.size() > 0 && !slow_task_owner_ && !budget_.delays_slow_tasks(is_short())) {
-    slow_task_owner_ = std::make_shared<H2Server*>(this);
-    worker_.shared().slow_tasks->add(
-        [task = slow_.pop().second, owner = slow_task_owner_, inbox = connection_info_->inbox] {
-          task();
-          inbox->post([owner] {
-            if (*owner == nullptr) return;  // the connection was closed
-            (*owner)->slow_task_owner_ = nullptr;
-            (*owner)->start_slow_task();
-          });
-        });
-  }
+  if (slow_.size() == 0 || slow_task_owner_ || budget_.delays_slow_tasks(is_short())) return;
+  slow_task_owner_ = std::make_shared<H2Server*>(this);
+  auto run = [task = slow_.pop().second, owner = slow_task_owner_, inbox = connection_info_->inbox](auto&) {
+    task();
+    inbox->post([owner] {
+      if (*owner == nullptr) return;  // the connection was closed
+      (*owner)->slow_task_owner_ = nullptr;
+      (*owner)->start_slow_task();
+    });
+  };
+  worker_.shared().slow_tasks->add({.run = std::move(run), .is_gated = true});
 }
 
 void H2Server::watch_for_stalls() {

@@ -3,7 +3,7 @@
 #include <nghttp2/nghttp2.h>
 
 #include <algorithm>
-#include <array>
+#include <boost/container/small_vector.hpp>
 #include <memory>
 #include <string>
 #include <utility>
@@ -62,26 +62,16 @@ std::uint8_t* octets(std::string_view text) {
 }
 
 /// Converts headers to nghttp2's format, without heap allocation if there are only a few.
-class Fields {
- public:
-  explicit Fields(std::span<const Header> headers) : size_(headers.size()) {
-    if (size_ > kInlineHeadersMax) many_.resize(size_);
-    nghttp2_nv* field = data();
-    for (const Header& header : headers) {
-      const int flags = (header.name_outlives_stream ? NGHTTP2_NV_FLAG_NO_COPY_NAME : NGHTTP2_NV_FLAG_NONE) |
-                        (header.value_outlives_stream ? NGHTTP2_NV_FLAG_NO_COPY_VALUE : NGHTTP2_NV_FLAG_NONE);
-      *field++ = {octets(header.name), octets(header.value), header.name.size(), header.value.size(),
-                  static_cast<std::uint8_t>(flags)};
-    }
+auto fields_of(std::span<const Header> headers) {
+  boost::container::small_vector<nghttp2_nv, kInlineHeadersMax> fields;
+  for (const Header& header : headers) {
+    const int flags = (header.name_outlives_stream ? NGHTTP2_NV_FLAG_NO_COPY_NAME : NGHTTP2_NV_FLAG_NONE) |
+                      (header.value_outlives_stream ? NGHTTP2_NV_FLAG_NO_COPY_VALUE : NGHTTP2_NV_FLAG_NONE);
+    fields.push_back({octets(header.name), octets(header.value), header.name.size(), header.value.size(),
+                      static_cast<std::uint8_t>(flags)});
   }
-  nghttp2_nv* data() { return many_.empty() ? few_.data() : many_.data(); }
-  [[nodiscard]] std::size_t size() const { return size_; }
-
- private:
-  std::size_t size_;
-  std::array<nghttp2_nv, kInlineHeadersMax> few_;
-  std::vector<nghttp2_nv> many_;
-};
+  return fields;
+}
 
 H2Session& session_of(void* user) {
   return *static_cast<H2Session*>(user);
@@ -352,7 +342,7 @@ H2Stream* H2Session::find(std::int32_t id) {
 
 bool H2Session::request(H2Stream& stream, std::span<const Header> headers) {
   if (nghttp2_session_check_request_allowed(session_) == 0) return false;
-  Fields fields(headers);
+  const auto fields = fields_of(headers);
   const nghttp2_data_provider body = h2_body(stream);
   const std::int32_t id =
       nghttp2_submit_request(session_, nullptr, fields.data(), fields.size(), &body, &stream);
@@ -362,18 +352,18 @@ bool H2Session::request(H2Stream& stream, std::span<const Header> headers) {
 }
 
 void H2Session::respond(H2Stream& stream, std::span<const Header> headers) {
-  Fields fields(headers);
+  const auto fields = fields_of(headers);
   const nghttp2_data_provider body = h2_body(stream);
   nghttp2_submit_response(session_, stream.id, fields.data(), fields.size(), &body);
 }
 
 void H2Session::respond_without_body(std::int32_t id, std::span<const Header> headers) {
-  Fields fields(headers);
+  const auto fields = fields_of(headers);
   nghttp2_submit_response(session_, id, fields.data(), fields.size(), nullptr);
 }
 
 void H2Session::trailers(std::int32_t id, std::span<const Header> headers) {
-  Fields fields(headers);
+  const auto fields = fields_of(headers);
   nghttp2_submit_trailer(session_, id, fields.data(), fields.size());
 }
 

@@ -13,53 +13,42 @@ constexpr std::size_t kTakenItemsMax = 64;  // sent items are erased when there 
 
 }  // namespace
 
+void SendQueue::push_prefix(std::size_t message_bytes) {
+  const auto prefix = frame_prefix(message_bytes);
+  push_raw({prefix.data(), prefix.size()});
+}
+
 void SendQueue::push_message(std::string message) {
-  size_ += kFramePrefixBytes + message.size();
-  items_.push_back({std::move(message), true});
+  push_prefix(message.size());
+  push_raw(std::move(message));
 }
 
 void SendQueue::push_message(std::vector<std::shared_ptr<const std::string>> parts) {
   std::size_t bytes = 0;
   for (const auto& part : parts) bytes += part->size();
-  const auto prefix = frame_prefix(bytes);
-  push_raw({prefix.data(), prefix.size()});
+  push_prefix(bytes);
   size_ += bytes;
-  for (auto& part : parts) items_.push_back({{}, false, std::move(part)});
+  for (auto& part : parts) items_.push_back({{}, std::move(part)});
 }
 
 void SendQueue::push_raw(std::string bytes) {
   size_ += bytes.size();
-  items_.push_back({std::move(bytes), false});
-}
-
-std::size_t SendQueue::take_prefix(const Item& item, std::size_t count, std::string& out) {
-  if (!item.prefixed || offset_ >= kFramePrefixBytes) return 0;
-  const auto prefix = frame_prefix(item.bytes.size());
-  const std::size_t taken = std::min(count, kFramePrefixBytes - offset_);
-  out.append(prefix.data() + offset_, taken);
-  offset_ += taken;
-  return taken;
+  items_.push_back({std::move(bytes), nullptr});
 }
 
 void SendQueue::take(std::size_t count, std::string& out) {
   RAFT_CHECK(count <= size_);
   size_ -= count;
-  while (count > 0) {
+  for (; first_ < items_.size(); ++first_, offset_ = 0) {
     Item& item = items_[first_];
-    count -= take_prefix(item, count, out);
-    const std::size_t prefix = item.prefixed ? kFramePrefixBytes : 0;
-    if (offset_ < prefix) return;
     const std::string& bytes = item.shared ? *item.shared : item.bytes;
-    const std::size_t taken = std::min(count, bytes.size() - (offset_ - prefix));
-    out.append(bytes, offset_ - prefix, taken);
+    const std::size_t taken = std::min(count, bytes.size() - offset_);
+    out.append(bytes, offset_, taken);
     offset_ += taken;
     count -= taken;
-    if (offset_ == prefix + bytes.size()) {
-      std::string().swap(item.bytes);
-      item.shared.reset();
-      offset_ = 0;
-      ++first_;
-    }
+    if (offset_ < bytes.size()) break;
+    std::string().swap(item.bytes);
+    item.shared.reset();
   }
   drop_taken();
 }

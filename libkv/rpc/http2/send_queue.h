@@ -1,6 +1,7 @@
 // The queued body of a stream: messages are added, and removed in pieces that fit into DATA frames.
 #pragma once
 
+#include <boost/container/small_vector.hpp>
 #include <cstddef>
 #include <memory>
 #include <string>
@@ -28,15 +29,14 @@ class SendQueue {
  private:
   struct Item {
     std::string bytes;
-    bool prefixed;
-    std::shared_ptr<const std::string> shared = nullptr;  // instead of `bytes`; never prefixed
+    std::shared_ptr<const std::string> shared;  // instead of `bytes`
   };
-  std::size_t take_prefix(const Item& item, std::size_t count, std::string& out);
+  void push_prefix(std::size_t message_bytes);
   void drop_taken();
 
-  std::vector<Item> items_;
-  std::size_t first_ = 0;   // index of the first item that is not completely sent
-  std::size_t offset_ = 0;  // number of its bytes that were sent, including the prefix
+  boost::container::small_vector<Item, 2> items_;  // one message and its prefix need no allocation
+  std::size_t first_ = 0;                          // index of the first item that is not completely sent
+  std::size_t offset_ = 0;                         // number of its bytes that were sent
   std::size_t size_ = 0;
 };
 

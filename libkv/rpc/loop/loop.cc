@@ -115,13 +115,13 @@ boost::asio::io_context& Loop::context() {
 }
 
 void Loop::arm(Timer& timer, Clock::time_point when) {
-  wheel_.arm(timer, when);
+  timers_.arm(timer, when);
   // Waking up too early costs little, so the timer is never moved to a later time.
   if (when < wake_at_) set_wake();
 }
 
 void Loop::set_wake() {
-  const auto when = wheel_.next_wake();
+  const auto when = timers_.next_wake();
   wake_at_ = when.value_or(Clock::time_point::max());
   if (!when) return;
   parts_->timer.expires_at(*when);
@@ -133,7 +133,7 @@ void Loop::set_wake() {
 void Loop::on_wake() {
   Turn turn(*this);
   wake_at_ = Clock::time_point::min();  // prevents arm() from setting the timer; that happens once, below
-  wheel_.expire(now_);
+  timers_.expire(now_);
   set_wake();
 }
 

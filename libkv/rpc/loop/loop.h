@@ -13,7 +13,7 @@
 #include <variant>
 #include <vector>
 
-#include "libkv/rpc/loop/timer_wheel.h"
+#include "libkv/rpc/loop/timers.h"
 #include "libkv/rpc/status.h"
 #include "libraft/base/delayed_wakeups.h"
 
@@ -169,7 +169,7 @@ class Loop {
   const std::string name_;
   std::unique_ptr<Parts> parts_;
   std::shared_ptr<Inbox> inbox_;  // shared with calls, which may outlive the event loop
-  TimerWheel wheel_;
+  Timers timers_;
   Clock::time_point now_;
   Clock::time_point wake_at_ = Clock::time_point::max();
   int depth_ = 0;

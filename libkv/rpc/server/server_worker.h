@@ -12,12 +12,12 @@
 #include <vector>
 
 #include "libkv/rpc/loop/loop.h"
-#include "libkv/rpc/loop/slow_tasks.h"
 #include "libkv/rpc/loop/transport.h"
 #include "libkv/rpc/server.h"
 #include "libkv/rpc/status.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/log_sink.h"
+#include "libraft/base/worker.h"
 #include "libraft/socket/refusal_log.h"
 
 namespace kv::rpc {
@@ -49,7 +49,10 @@ struct ServerShared {
   Registry registry;
   HttpHandler http;
   std::unique_ptr<raft::RefusalLog> refusals;  ///< thread-safe
-  std::unique_ptr<SlowTasks> slow_tasks;
+  /// Runs tasks that would delay the other connections of an I/O thread, with a low priority, because those
+  /// threads serve many clients. Gated tasks wait for memory; that of the next piece of a response is counted
+  /// already. Each connection adds one task at a time, and one for each response that it sends in pieces.
+  std::unique_ptr<raft::Worker> slow_tasks;
   std::unique_ptr<raft::RefusalLog> limits;  ///< thread-safe
 
   /// Counts and logs that a call or a connection of `client` is ended because of a limit.

@@ -35,6 +35,13 @@ TEST(Http, ServesGetAndPostOnThePortOfGrpc) {
   EXPECT_EQ(client.call("Unary", "grpc").response, "grpc");
 }
 
+TEST(Http, ResponsesInPiecesHaveTheAddedHeaders) {
+  TestServer server;
+  const std::string answer =
+      answer_to(server.port, "GET /pieces HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+  EXPECT_TRUE(answer.contains("\r\nX-Test: yes\r\nX-Added: yes\r\n")) << answer;
+}
+
 TEST(Http, SupportsPersistentConnectionsAndPipelining) {
   TestServer server;
   RawSocket socket(server.port);

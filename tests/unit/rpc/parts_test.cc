@@ -8,10 +8,11 @@
 #include "libkv/rpc/grpc/gzip.h"
 #include "libkv/rpc/http2/keepalive.h"
 #include "libkv/rpc/http2/send_queue.h"
-#include "libkv/rpc/loop/timer_wheel.h"
+#include "libkv/rpc/loop/timers.h"
 #include "libkv/rpc/rate_limiter.h"
 #include "libkv/rpc/server/server_connection.h"
 #include "libkv/rpc/server/server_worker.h"
+#include "tests/support/heap.h"
 
 namespace kv::rpc {
 namespace {
@@ -77,6 +78,18 @@ TEST(FrameReader, ReadsMessagesFromInputsOfAnySize) {
     EXPECT_EQ(found, messages) << piece;
     EXPECT_TRUE(reader.at_boundary());
   }
+}
+
+TEST(FrameReader, FreesAMessageThatHasArrivedInPieces) {
+  const std::string stream = framed(std::string(1U << 20U, 'x'));
+  FrameReader reader(stream.size());
+  const std::size_t before = raft::testing::heap_bytes();
+  std::string_view first = std::string_view(stream).substr(0, 100);
+  std::string_view rest = std::string_view(stream).substr(100);
+  EXPECT_EQ(reader.next(first).kind, FrameReader::Kind::kNeedMore);
+  EXPECT_EQ(reader.next(rest).kind, FrameReader::Kind::kMessage);
+  EXPECT_EQ(reader.next(rest).kind, FrameReader::Kind::kNeedMore);
+  EXPECT_LT(raft::testing::heap_bytes(), before + stream.size() / 2);
 }
 
 TEST(FrameReader, RefusesInvalidPrefixes) {
@@ -146,47 +159,60 @@ TEST(SendQueue, ReleasesSentDataWithoutBeingEmpty) {
   EXPECT_EQ(out.size(), 2000U);
 }
 
-TEST(TimerWheel, OnlyFiresExpiredTimers) {
-  TimerWheel wheel;
-  const auto start = TimerWheel::Clock::now();
+TEST(Timers, OnlyFiresExpiredTimers) {
+  Timers timers;
+  const auto start = Timers::Clock::now();
   std::vector<int> fired;
   CallbackTimer soon([&] { fired.push_back(1); });
   CallbackTimer later([&] { fired.push_back(2); });
   CallbackTimer never([&] { fired.push_back(3); });
-  EXPECT_FALSE(wheel.next_wake());
-  wheel.arm(soon, start + milliseconds(10));
-  wheel.arm(later, start + TimerWheel::kTick * static_cast<int>(TimerWheel::kSlots) +
-                       milliseconds(10));  // the same slot
-  wheel.arm(never, start + milliseconds(10));
+  EXPECT_FALSE(timers.next_wake());
+  timers.arm(soon, start + milliseconds(10));
+  timers.arm(later, start + seconds(4));
+  timers.arm(never, start + milliseconds(10));
   never.disarm();
-  wheel.expire(start + milliseconds(9));
+  timers.expire(start + milliseconds(9));
   EXPECT_TRUE(fired.empty());
-  ASSERT_TRUE(wheel.next_wake());
-  EXPECT_LE(*wheel.next_wake(), start + milliseconds(10) + TimerWheel::kTick);
-  wheel.expire(start + milliseconds(14));
+  ASSERT_TRUE(timers.next_wake());
+  EXPECT_LE(*timers.next_wake(), start + milliseconds(10) + Timers::Ticks(1));
+  timers.expire(start + milliseconds(14));
   EXPECT_EQ(fired, std::vector<int>{1});
-  wheel.expire(start + seconds(60));
+  timers.expire(start + seconds(60));
   EXPECT_EQ(fired, (std::vector<int>{1, 2}));
-  EXPECT_FALSE(wheel.next_wake());
+  EXPECT_FALSE(timers.next_wake());
 }
 
-TEST(TimerWheel, LetsTimersRearmThemselvesAndDisarmOthers) {
-  TimerWheel wheel;
-  const auto start = TimerWheel::Clock::now();
+TEST(Timers, LetsTimersRearmThemselvesAndDisarmOthers) {
+  Timers timers;
+  const auto start = Timers::Clock::now();
   int fired = 0;
   CallbackTimer other([&] { ADD_FAILURE(); });
   CallbackTimer self([&] {
     ++fired;
     other.disarm();
-    wheel.arm(self, start + seconds(fired == 1 ? 1 : 100));
+    timers.arm(self, start + seconds(fired == 1 ? 1 : 100));
   });
-  wheel.arm(self, start + milliseconds(5));
-  wheel.arm(other, start + milliseconds(5));
-  wheel.expire(start + milliseconds(20));
+  timers.arm(self, start + milliseconds(5));
+  timers.arm(other, start + milliseconds(5));
+  timers.expire(start + milliseconds(20));
   EXPECT_EQ(fired, 1);
   EXPECT_TRUE(self.armed());
-  wheel.expire(start + seconds(2));
+  timers.expire(start + seconds(2));
   EXPECT_EQ(fired, 2);
+}
+
+TEST(Timers, ATimerThatIsArmedForThePastWaitsForTheNextTick) {
+  Timers timers;
+  const auto start = Timers::Clock::now();
+  int fired = 0;
+  CallbackTimer self([&] {
+    ++fired;
+    timers.arm(self, start);
+  });
+  timers.arm(self, start);
+  timers.expire(start);
+  EXPECT_EQ(fired, 1);
+  EXPECT_GT(timers.next_wake(), start);
 }
 
 TEST(PingGuard, DisconnectsAtTheThirdStrikeUnlessResponsesAreSent) {

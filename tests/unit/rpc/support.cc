@@ -217,6 +217,10 @@ void TestServer::add_http() {
     response.headers.emplace_back("X-Test", "yes");
     if (request.target == "/echo") {
       response.body = request.method + " " + request.body;
+    } else if (request.target == "/pieces") {
+      request.exchange->added_headers = {{"X-Added", "yes"}};
+      request.exchange->begin(response);
+      return request.exchange->end();
     } else if (request.target == "/large") {
       response.body.assign(1 << 20, 'z');
     } else {

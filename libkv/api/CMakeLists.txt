@@ -3,8 +3,8 @@ kvd_module(kv_api
     audit_log.cc http_pages.cc metrics.cc
     auth/auth_service.cc auth/http_access.cc
     call/caller.cc call/election_gate.cc call/errors.cc call/methods.cc call/request_log.cc
-    kv/convert.cc kv/encode.cc kv/history_service.cc kv/key_spans.cc kv/kv_service.cc kv/large_response.cc
-    kv/range_stream.cc kv/session_service.cc kv/sessions.cc kv/validate.cc
+    kv/convert.cc kv/encode.cc kv/history_service.cc kv/kv_service.cc kv/large_response.cc
+    kv/range_stream.cc kv/sessions.cc kv/validate.cc
     leases/keep_alive_stream.cc leases/lease_service.cc
     locks/election_service.cc locks/queue_waiter.cc locks/recipe.cc
     maintenance/cluster_service.cc maintenance/maintenance_service.cc maintenance/snapshot_service.cc

@@ -7,7 +7,6 @@
 #include "libkv/api/context.h"
 #include "libkv/api/monitoring/call_counters.h"
 #include "libkv/api/monitoring/metrics_page.h"
-#include "libkv/api/monitoring/process_stats.h"
 #include "libkv/auth/auth_table.h"
 #include "libkv/version/version.h"
 #include "libraft/core/describe.h"
@@ -18,86 +17,65 @@ namespace {
 /// The threshold of etcd_server_slow_apply_total: etcd's default.
 constexpr std::chrono::milliseconds kSlowApply{100};
 
-MetricsPage::Labels labels_of(const MethodCounters& method) {
-  return {{"grpc_method", method.method()},
-          {"grpc_service", method.service()},
-          {"grpc_type", std::string(method.type())}};
+void add_calls(MetricsPage& page, const MethodCounters& method) {
+  const MetricsPage::Labels labels = {{"grpc_method", method.method()},
+                                      {"grpc_service", method.service()},
+                                      {"grpc_type", std::string(method.type())}};
+  page.counter("grpc_server_started_total", "Number of gRPC calls started on the server.",
+               method.calls_started.load(), labels);
+  page.counter("grpc_server_msg_received_total", "Number of gRPC messages received from clients.",
+               method.messages_received.load(), labels);
+  page.counter("grpc_server_msg_sent_total", "Number of gRPC messages sent to clients.",
+               method.messages_sent.load(), labels);
+  for (std::size_t i = 0; i < MethodCounters::kCodes; ++i) {
+    const auto code = static_cast<rpc::Code>(i);
+    auto with_code = labels;
+    with_code.emplace(with_code.begin(), "grpc_code", name(code));
+    page.counter("grpc_server_handled_total", "Number of gRPC calls completed, by status code.",
+                 method.calls_handled(code), std::move(with_code));
+  }
+  page.histogram("grpc_server_handling_seconds", "Duration of gRPC calls, in seconds.", method.took(),
+                 labels);
 }
 
-void add_calls(MetricsPage& page, const CallCounters& calls) {
-  const auto add = [&](std::string_view name, std::string_view help, auto count) {
-    for (const auto& method : calls.methods())
-      page.counter(name, help, (*method.*count).load(), labels_of(*method));
-  };
-  add("grpc_server_started_total", "Number of gRPC calls started on the server.",
-      &MethodCounters::calls_started);
-  add("grpc_server_msg_received_total", "Number of gRPC messages received from clients.",
-      &MethodCounters::messages_received);
-  add("grpc_server_msg_sent_total", "Number of gRPC messages sent to clients.",
-      &MethodCounters::messages_sent);
-  for (const auto& method : calls.methods()) {
-    for (std::size_t i = 0; i < MethodCounters::kCodes; ++i) {
-      const auto code = static_cast<rpc::Code>(i);
-      auto with_code = labels_of(*method);
-      with_code.emplace(with_code.begin(), "grpc_code", name(code));
-      page.counter("grpc_server_handled_total", "Number of gRPC calls completed, by status code.",
-                   method->calls_handled(code), std::move(with_code));
-    }
+void add_requests(MetricsPage& page, const MethodCounters& method, bool success) {
+  const LatencyHistogram& took = method.requests(success);
+  const std::string outcome = success ? "true" : "false";
+  // As in etcd, a series begins with its first request.
+  const bool has_begun = took.read().sample_count != 0;
+  if (has_begun && !method.request_type().empty()) {
+    page.histogram("etcd_server_request_duration_seconds", "Duration of requests, in seconds.", took,
+                   {{"success", outcome}, {"type", method.request_type()}});
   }
-  for (const auto& method : calls.methods()) {
-    page.histogram("grpc_server_handling_seconds", "Duration of gRPC calls, in seconds.", method->took(),
-                   labels_of(*method));
-  }
-  page.counter("etcd_network_client_grpc_received_bytes_total", "Number of bytes received from gRPC clients.",
-               calls.bytes_received.load());
-  page.counter("etcd_network_client_grpc_sent_bytes_total", "Number of bytes sent to gRPC clients.",
-               calls.bytes_sent.load());
-}
-
-/// As in etcd, a series begins with its first request.
-void add_requests(MetricsPage& page, const CallCounters& calls) {
-  for (const auto& method : calls.methods()) {
-    for (const bool success : {false, true}) {
-      const LatencyHistogram& took = method->requests(success);
-      if (method->request_type().empty() || took.read().sum.count() == 0) continue;
-      page.histogram("etcd_server_request_duration_seconds", "Duration of requests, in seconds.", took,
-                     {{"success", success ? "true" : "false"}, {"type", method->request_type()}});
-    }
+  // etcd measures only the reading, whereas this includes the wait for the leader.
+  if ((has_begun || success) && method.request_type() == "Range") {
+    page.histogram("etcd_server_range_duration_seconds", "Duration of calls of Range, in seconds.", took,
+                   {{"success", outcome}});
   }
 }
 
-/// etcd measures only the reading, whereas this includes the wait for the leader.
-void add_ranges(MetricsPage& page, const CallCounters& calls) {
-  for (const auto& method : calls.methods()) {
-    for (const bool success : {false, true}) {
-      const LatencyHistogram& took = method->requests(success);
-      if (method->request_type() != "Range" || (!success && took.read().sum.count() == 0)) continue;
-      page.histogram("etcd_server_range_duration_seconds", "Duration of calls of Range, in seconds.", took,
-                     {{"success", success ? "true" : "false"}});
-    }
-  }
-}
-
-void add_maintenance(MetricsPage& page, const CallCounters& calls) {
-  for (const auto& method : calls.methods()) {
-    const std::string& name = method->method();
-    const LatencyHistogram& took = method->requests(true);
-    if (name == "Hash") {
-      page.histogram("etcd_mvcc_hash_duration_seconds", "Duration of calls of Hash, in seconds.", took);
-    } else if (name == "HashKV") {
-      page.histogram("etcd_mvcc_hash_rev_duration_seconds", "Duration of calls of HashKV, in seconds.", took);
-    } else if (name == "Snapshot" && method->service() == "etcdserverpb.Maintenance") {
-      page.histogram("etcd_disk_backend_snapshot_duration_seconds",
-                     "Duration of sending a snapshot to a client, in seconds.", took);
-    } else if (name == "MemberPromote") {
-      page.counter("etcd_server_learner_promote_successes",
-                   "Number of learners that clients promoted through this member.",
-                   method->calls_handled(rpc::Code::kOk));
-    }
+void add_maintenance(MetricsPage& page, const MethodCounters& method) {
+  const std::string& name = method.method();
+  const LatencyHistogram& took = method.requests(true);
+  if (name == "Hash") {
+    page.histogram("etcd_mvcc_hash_duration_seconds", "Duration of calls of Hash, in seconds.", took);
+  } else if (name == "HashKV") {
+    page.histogram("etcd_mvcc_hash_rev_duration_seconds", "Duration of calls of HashKV, in seconds.", took);
+  } else if (name == "Snapshot" && method.service() == "etcdserverpb.Maintenance") {
+    page.histogram("etcd_disk_backend_snapshot_duration_seconds",
+                   "Duration of sending a snapshot to a client, in seconds.", took);
+  } else if (name == "MemberPromote") {
+    page.counter("etcd_server_learner_promote_successes",
+                 "Number of learners that clients promoted through this member.",
+                 method.calls_handled(rpc::Code::kOk));
   }
 }
 
 void add_connections(MetricsPage& page, const CallCounters& calls, std::size_t connections_max) {
+  page.counter("etcd_network_client_grpc_received_bytes_total", "Number of bytes received from gRPC clients.",
+               calls.bytes_received.load());
+  page.counter("etcd_network_client_grpc_sent_bytes_total", "Number of bytes sent to gRPC clients.",
+               calls.bytes_sent.load());
   page.gauge("kvd_client_connections", "Number of open connections of clients.", calls.connections_open());
   page.gauge("kvd_client_connections_max", "Maximum number of connections of clients.", connections_max);
   page.counter("kvd_client_connections_refused_total",
@@ -253,10 +231,6 @@ void add_auth(MetricsPage& page, const KvServer& server) {
                counts.failures);
 }
 
-MetricsPage::Labels labels_of_certificate(const CertificateMetrics& certificate) {
-  return {{"option", certificate.option}, {"file", certificate.file}};
-}
-
 void add_versions(MetricsPage& page, const ServerStatus& status, const ApiOptions& options) {
   page.gauge("kvd_build_info", "Version of kvd that this member runs.", 1,
              {{"version", options.version}, {"commit", build_commit()}});
@@ -271,47 +245,22 @@ void add_versions(MetricsPage& page, const ServerStatus& status, const ApiOption
 }
 
 void add_peers(MetricsPage& page, const std::string& self, const std::vector<PeerMetrics>& peers) {
-  std::vector<std::string> members{self};
-  for (const PeerMetrics& peer : peers) members.push_back(peer.peer);
-  for (const std::string& member : members) {
+  const auto add_known = [&](const std::string& member) {
     page.gauge("etcd_network_known_peers", "Members of the cluster, including this one: 1 for each.", 1,
                {{"Local", self}, {"Remote", member}});
-  }
+  };
+  add_known(self);
   for (const PeerMetrics& peer : peers) {
+    add_known(peer.peer);
     page.gauge("etcd_network_active_peers", "Whether this member is connected to the peer: 1 or 0.",
                peer.connected, {{"Local", self}, {"Remote", peer.peer}});
-  }
-  for (const PeerMetrics& peer : peers) {
     page.counter("etcd_network_peer_sent_bytes_total", "Number of bytes sent to the peer.", peer.bytes_sent,
                  {{"To", peer.peer}});
-  }
-  for (const PeerMetrics& peer : peers) {
     page.counter("etcd_network_peer_sent_failures_total", "Number of messages to the peer that were dropped.",
                  peer.send_failures, {{"To", peer.peer}});
-  }
-  for (const PeerMetrics& peer : peers) {
     page.counter("etcd_network_peer_received_bytes_total", "Number of bytes received from the peer.",
                  peer.bytes_received, {{"From", peer.peer}});
   }
-}
-
-void add_process(MetricsPage& page) {
-  const ProcessStats stats = process_stats();
-  page.gauge("process_resident_memory_bytes", "Resident memory size, in bytes.", stats.resident_bytes);
-  page.gauge("process_virtual_memory_bytes", "Virtual memory size, in bytes.", stats.virtual_bytes);
-  page.gauge("process_virtual_memory_max_bytes", "Limit of the virtual memory size, in bytes.",
-             stats.virtual_bytes_max);
-  for (const std::string_view name : {"process_open_fds", "os_fd_used"})
-    page.gauge(name, "Number of open file descriptors.", stats.open_files);
-  for (const std::string_view name : {"process_max_fds", "os_fd_limit"})
-    page.gauge(name, "Limit of open file descriptors.", stats.open_files_max);
-  page.gauge("process_start_time_seconds",
-             "Start time of the process, in seconds since 1970-01-01 00:00 UTC.", stats.start_time_seconds);
-  page.counter("process_cpu_seconds_total", "CPU time used, in seconds.", stats.cpu_seconds);
-  page.counter("process_network_receive_bytes_total",
-               "Number of bytes received in the network namespace of the process.", stats.received_bytes);
-  page.counter("process_network_transmit_bytes_total",
-               "Number of bytes sent in the network namespace of the process.", stats.sent_bytes);
 }
 
 class PrometheusMetrics final : public Metrics {
@@ -324,7 +273,7 @@ class PrometheusMetrics final : public Metrics {
   }
 
   void count_check(const std::string& page, const std::string& check, bool passed) override {
-    std::lock_guard lock(checks_mutex_);
+    std::lock_guard lock(mutex_);
     CheckResults& results = checks_[{page, check}];
     ++(passed ? results.passed : results.failed);
     results.last_passed = passed;
@@ -346,22 +295,22 @@ class PrometheusMetrics final : public Metrics {
   }
 
   void observe_round_trip(const std::string& peer, std::chrono::nanoseconds took) override {
-    std::lock_guard lock(round_trips_mutex_);
+    std::lock_guard lock(mutex_);
     round_trips_.try_emplace(peer, LatencyHistogram::doubling(0.0001, 16)).first->second.observe(took);
   }
 
   void set_certificates(std::vector<CertificateMetrics> certificates) override {
-    std::lock_guard lock(certificates_mutex_);
+    std::lock_guard lock(mutex_);
     certificates_ = std::move(certificates);
   }
 
   void set_disk_space(const raft::DiskSpace& space) override {
-    std::lock_guard lock(disk_space_mutex_);
+    std::lock_guard lock(mutex_);
     disk_space_ = space;
   }
 
   void set_backups(const BackupMetrics& backups) override {
-    std::lock_guard lock(backups_mutex_);
+    std::lock_guard lock(mutex_);
     backups_ = backups;
   }
 
@@ -377,20 +326,22 @@ class PrometheusMetrics final : public Metrics {
     add_leases(page, server.lease_counts());
     add_auth(page, server);
     add_disk(page);
-    add_disk_space(page);
-    add_backups(page);
     add_peers(page, raft::describe(status.member), peers);
-    add_round_trips(page);
-    add_certificates(page);
-    add_calls(page, calls_);
-    add_requests(page, calls_);
-    add_ranges(page, calls_);
-    add_maintenance(page, calls_);
+    for (const auto& method : calls_.methods()) {
+      add_calls(page, *method);
+      for (const bool success : {false, true}) add_requests(page, *method, success);
+      add_maintenance(page, *method);
+    }
     add_connections(page, calls_, options.connections_max);
     add_clients(page);
-    add_checks(page);
     add_versions(page, status, options);
     add_process(page);
+    const std::lock_guard lock(mutex_);
+    add_disk_space(page);
+    add_backups(page);
+    add_round_trips(page);
+    add_certificates(page);
+    add_checks(page);
     return page.text();
   }
 
@@ -415,57 +366,6 @@ class PrometheusMetrics final : public Metrics {
                    "Duration of defragmentations of the database, in seconds.", defragment_);
   }
 
-  void add_disk_space(MetricsPage& page) {
-    std::lock_guard lock(disk_space_mutex_);
-    if (!disk_space_) return;
-    page.gauge("kvd_disk_free_bytes",
-               "Free space on the disk of the data or that of the log, whichever is fuller, in bytes.",
-               disk_space_->free);
-    page.gauge("kvd_disk_low_bytes", "Free space below which this member warns that the disk will be full.",
-               disk_space_->low);
-    page.gauge("kvd_disk_required_bytes",
-               "Free space below which clients cannot add data, in bytes; a majority must have more.",
-               disk_space_->required);
-    if (!disk_space_->free_inodes) return;
-    page.gauge("kvd_disk_free_inodes",
-               "Free inodes on the disk of the data or that of the log, whichever has fewer.",
-               *disk_space_->free_inodes);
-  }
-
-  void add_backups(MetricsPage& page) {
-    std::lock_guard lock(backups_mutex_);
-    for (const auto& [place, time] :
-         {std::pair("archive", backups_.archive), std::pair("remote", backups_.remote)}) {
-      if (!time) continue;
-      page.gauge("kvd_backup_complete_timestamp_seconds",
-                 "Time up to which all writes can be restored, in seconds since 1970-01-01 00:00 UTC.",
-                 static_cast<double>(*time) / 1000, {{"place", place}});
-    }
-  }
-
-  void add_round_trips(MetricsPage& page) {
-    std::lock_guard lock(round_trips_mutex_);
-    for (const auto& [peer, latency] : round_trips_) {
-      page.histogram("etcd_network_peer_round_trip_time_seconds", "Round-trip time to the peer, in seconds.",
-                     latency, {{"To", peer}});
-    }
-  }
-
-  void add_certificates(MetricsPage& page) {
-    std::lock_guard lock(certificates_mutex_);
-    for (const CertificateMetrics& certificate : certificates_) {
-      page.gauge("kvd_certificate_expiry_timestamp_seconds",
-                 "Time at which the certificates in a file expire, in seconds since 1970-01-01 00:00 UTC.",
-                 certificate.expires, labels_of_certificate(certificate));
-    }
-    for (const CertificateMetrics& certificate : certificates_) {
-      page.gauge("kvd_certificate_renewal_timestamp_seconds",
-                 "Time from which the certificates in a file should be renewed, in seconds since 1970-01-01 "
-                 "00:00 UTC.",
-                 certificate.renewal, labels_of_certificate(certificate));
-    }
-  }
-
   void add_clients(MetricsPage& page) const {
     for (const auto& [type, clients] :
          {std::pair("unary", &clients_), std::pair("stream", &stream_clients_)}) {
@@ -481,14 +381,59 @@ class PrometheusMetrics final : public Metrics {
                  health_failures_.load());
   }
 
-  void add_checks(MetricsPage& page) {
-    std::lock_guard lock(checks_mutex_);
+  // The following functions require the lock.
+
+  void add_disk_space(MetricsPage& page) const {
+    if (!disk_space_) return;
+    page.gauge("kvd_disk_free_bytes",
+               "Free space on the disk of the data or that of the log, whichever is fuller, in bytes.",
+               disk_space_->free);
+    page.gauge("kvd_disk_low_bytes", "Free space below which this member warns that the disk will be full.",
+               disk_space_->low);
+    page.gauge("kvd_disk_required_bytes",
+               "Free space below which clients cannot add data, in bytes; a majority must have more.",
+               disk_space_->required);
+    if (!disk_space_->free_inodes) return;
+    page.gauge("kvd_disk_free_inodes",
+               "Free inodes on the disk of the data or that of the log, whichever has fewer.",
+               *disk_space_->free_inodes);
+  }
+
+  void add_backups(MetricsPage& page) const {
+    for (const auto& [place, time] :
+         {std::pair("archive", backups_.archive), std::pair("remote", backups_.remote)}) {
+      if (!time) continue;
+      page.gauge("kvd_backup_complete_timestamp_seconds",
+                 "Time up to which all writes can be restored, in seconds since 1970-01-01 00:00 UTC.",
+                 static_cast<double>(*time) / 1000, {{"place", place}});
+    }
+  }
+
+  void add_round_trips(MetricsPage& page) const {
+    for (const auto& [peer, latency] : round_trips_) {
+      page.histogram("etcd_network_peer_round_trip_time_seconds", "Round-trip time to the peer, in seconds.",
+                     latency, {{"To", peer}});
+    }
+  }
+
+  void add_certificates(MetricsPage& page) const {
+    for (const CertificateMetrics& certificate : certificates_) {
+      const MetricsPage::Labels labels = {{"option", certificate.option}, {"file", certificate.file}};
+      page.gauge("kvd_certificate_expiry_timestamp_seconds",
+                 "Time at which the certificates in a file expire, in seconds since 1970-01-01 00:00 UTC.",
+                 certificate.expires, labels);
+      page.gauge("kvd_certificate_renewal_timestamp_seconds",
+                 "Time from which the certificates in a file should be renewed, in seconds since 1970-01-01 "
+                 "00:00 UTC.",
+                 certificate.renewal, labels);
+    }
+  }
+
+  void add_checks(MetricsPage& page) const {
     for (const auto& [check, results] : checks_) {
       page.gauge("etcd_server_healthcheck",
                  "Whether a check of /livez or /readyz passed the last time: 1 or 0.", results.last_passed,
                  {{"name", check.second}, {"type", check.first}});
-    }
-    for (const auto& [check, results] : checks_) {
       for (const bool passed : {false, true}) {
         page.counter(
             "etcd_server_healthchecks_total", "Number of checks of /livez and /readyz, by result.",
@@ -504,8 +449,6 @@ class PrometheusMetrics final : public Metrics {
     bool last_passed = false;
   };
 
-  std::mutex checks_mutex_;  // guards checks_, which has one entry for each page and check
-  std::map<std::pair<std::string, std::string>, CheckResults> checks_;
   CallCounters calls_;
   ClientVersions clients_;
   ClientVersions stream_clients_;
@@ -518,13 +461,11 @@ class PrometheusMetrics final : public Metrics {
       0.0001, 20)};  // the same durations as commit_, with the buckets of another metric
   LatencyHistogram state_sync_{LatencyHistogram::doubling(0.001, 14)};
   LatencyHistogram defragment_{LatencyHistogram::doubling(0.1, 13)};
-  std::mutex round_trips_mutex_;  // guards round_trips_, which has one entry for each peer
-  std::map<std::string, LatencyHistogram> round_trips_;
-  std::mutex disk_space_mutex_;  // guards disk_space_
+  std::mutex mutex_;                                                    // guards the following members
+  std::map<std::pair<std::string, std::string>, CheckResults> checks_;  // by page and check
+  std::map<std::string, LatencyHistogram> round_trips_;                 // by peer
   std::optional<raft::DiskSpace> disk_space_;
-  std::mutex backups_mutex_;  // guards backups_
   BackupMetrics backups_;
-  std::mutex certificates_mutex_;  // guards certificates_
   std::vector<CertificateMetrics> certificates_;
 };
 

@@ -1,7 +1,6 @@
 #include "libkv/api/auth/http_access.h"
 
 #include <algorithm>
-#include <memory>
 #include <string_view>
 #include <utility>
 
@@ -42,38 +41,6 @@ rpc::Metadata cors_headers(const HttpAccess& access, const HttpRequest& request)
   return headers;
 }
 
-void add(HttpResponse& response, const rpc::Metadata& headers) {
-  response.headers.insert(response.headers.end(), headers.begin(), headers.end());
-}
-
-/// Adds headers to a response that is sent in pieces.
-class ExchangeWithHeaders final : public rpc::HttpExchange {
- public:
-  ExchangeWithHeaders(std::shared_ptr<rpc::HttpExchange> next, rpc::Metadata headers)
-      : next_(std::move(next)), headers_(std::move(headers)) {}
-
-  void begin(HttpResponse head) override {
-    add(head, headers_);
-    next_->begin(std::move(head));
-  }
-  void write(std::string piece) override { next_->write(std::move(piece)); }
-  void end() override { next_->end(); }
-  [[nodiscard]] std::size_t queued_bytes() const override { return next_->queued_bytes(); }
-  void post(std::function<void()> work) override { next_->post(std::move(work)); }
-  void post_slow(std::function<void()> work) override { next_->post_slow(std::move(work)); }
-  void on_closed(std::function<void()> closed) override { next_->on_closed(std::move(closed)); }
-  void post_urgent(std::function<void()> work) override { next_->post_urgent(std::move(work)); }
-  [[nodiscard]] bool congested() const override { return next_->congested(); }
-  void report_limit(std::string_view limit) override { next_->report_limit(limit); }
-  void post_next_piece(std::function<void()> work) override { next_->post_next_piece(std::move(work)); }
-  void read_body(const BodyReader& reader) override { next_->read_body(reader); }
-  void pause_body(bool paused) override { next_->pause_body(paused); }
-
- private:
-  const std::shared_ptr<rpc::HttpExchange> next_;  // shared with the connection
-  const rpc::Metadata headers_;
-};
-
 }  // namespace
 
 rpc::HttpHandler with_http_access(HttpAccess access, rpc::HttpHandler next) {
@@ -93,9 +60,9 @@ rpc::HttpHandler with_http_access(HttpAccess access, rpc::HttpHandler next) {
       return answer({.content_type = {}, .body = {}, .headers = std::move(headers)});
     }
     if (headers.empty()) return next(std::move(request), std::move(answer));
-    request.exchange = std::make_shared<ExchangeWithHeaders>(std::move(request.exchange), headers);
+    if (request.exchange) request.exchange->added_headers = headers;
     next(std::move(request), [answer = std::move(answer), headers](HttpResponse response) {
-      add(response, headers);
+      response.headers.insert(response.headers.end(), headers.begin(), headers.end());
       answer(std::move(response));
     });
   };

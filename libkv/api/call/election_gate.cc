@@ -63,7 +63,7 @@ class HeldStream final : public rpc::StreamHandler {
 LeaderWatch end_without_leader(const Context& context, const rpc::CallPtr& call) {
   if (!requires_leader(*call)) return nullptr;
   auto watch =
-      std::make_shared<const std::function<void()>>([call] { call->finish(status_of(ApiError::kNoLeader)); });
+      std::make_shared<const std::function<void()>>([call] { call->finish(status_of(errors::kNoLeader)); });
   context.server.on_leader_lost(watch);
   if (!context.server.has_leader()) (*watch)();
   return watch;

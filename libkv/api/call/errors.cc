@@ -6,46 +6,7 @@ using rpc::Code;
 using rpc::Status;
 
 Status status_of(ApiError error) {
-  switch (error) {
-    case ApiError::kEmptyKey:
-      return {Code::kInvalidArgument, "etcdserver: key is not provided"};
-    case ApiError::kKeyNotFound:
-      return {Code::kInvalidArgument, "etcdserver: key not found"};
-    case ApiError::kValueProvided:
-      return {Code::kInvalidArgument, "etcdserver: value is provided"};
-    case ApiError::kLeaseProvided:
-      return {Code::kInvalidArgument, "etcdserver: lease is provided"};
-    case ApiError::kTooManyOps:
-      return {Code::kInvalidArgument, "etcdserver: too many operations in txn request"};
-    case ApiError::kDuplicateKey:
-      return {Code::kInvalidArgument, "etcdserver: duplicate key given in txn request"};
-    case ApiError::kInvalidSortOption:
-      return {Code::kInvalidArgument, "etcdserver: invalid sort option"};
-    case ApiError::kInvalidClientVersion:
-      return {Code::kInvalidArgument, "etcdserver: invalid client api version"};
-    case ApiError::kNotSupportedForLearner:
-      return {Code::kFailedPrecondition, "etcdserver: rpc not supported for learner"};
-    case ApiError::kNoLeader:
-      return {Code::kUnavailable, "etcdserver: no leader"};
-    case ApiError::kBadMessage:
-      return {Code::kInternal, "grpc: error unmarshalling request: the message is not valid protobuf"};
-    case ApiError::kNestedTooDeeply:
-      return {Code::kInternal, "grpc: error unmarshalling request: transactions are nested more than " +
-                                   std::to_string(kTxnDepthMax) + " levels deep"};
-    case ApiError::kResponseTooLarge:
-      return {Code::kResourceExhausted, "grpc: trying to send message larger than max 2147483647"};
-    case ApiError::kLeaseTtlTooLarge:
-      return {Code::kOutOfRange, "etcdserver: too large lease TTL"};
-    case ApiError::kBadUrls:
-      return {Code::kInvalidArgument, "etcdserver: given member URLs are invalid"};
-    case ApiError::kDowngradeFormat:
-      return {Code::kInvalidArgument, "etcdserver: wrong downgrade target version format"};
-    case ApiError::kDowngradeTarget:
-      return {Code::kInvalidArgument, "etcdserver: invalid downgrade target version"};
-    case ApiError::kNoDowngrade:
-      return {Code::kFailedPrecondition, "etcdserver: no inflight downgrade job"};
-  }
-  return {Code::kUnknown, "unknown error"};
+  return {error.code, std::string(error.text)};
 }
 
 Status status_of(KvError error) {

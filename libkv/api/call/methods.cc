@@ -59,6 +59,8 @@ void prepare(const Context& context, const CallPtr& call, std::string_view bytes
 
 template <class Request>
 concept UsesState = requires { static_cast<ServeWithState<Request>*>(serve); };
+template <class Request>
+concept UsesCaller = requires { static_cast<ServeCaller<Request>*>(serve); };
 
 template <Steps kSteps, class Request>
 void add_unary(const Method& method, rpc::Server& server, const Context& context, const StatePtr& state) {
@@ -67,6 +69,10 @@ void add_unary(const Method& method, rpc::Server& server, const Context& context
     prepare<kSteps, Request>(context, call, bytes, learners, [&](Request& request) {
       if constexpr (UsesState<Request>) {
         serve(context, call, request, *state);
+      } else if constexpr (UsesCaller<Request>) {
+        with_caller(context, call, [&context, call, request](const Caller& caller) {
+          serve(context, call, request, caller);
+        });
       } else {
         serve(context, call, request);
       }
@@ -89,7 +95,7 @@ class ServerStream final : public rpc::StreamHandler {
         [this](Request& request) { serve_stream(context_, call_, request, state_); }, true);
   }
   void on_half_close() override {
-    if (!asked_) refuse(call_, status_of(ApiError::kBadMessage));
+    if (!asked_) refuse(call_, status_of(errors::kBadMessage));
   }
   void on_done() override {}
 
@@ -269,15 +275,15 @@ std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCa
   if (!context.server.has_state())
     return status_of(RequestFailure{ServerError::kNoLeader, Stage::kQueued, std::string(kWaitsForState)});
   if (learners == LearnerPolicy::kRefuse && context.server.is_learner())
-    return status_of(ApiError::kNotSupportedForLearner);
+    return status_of(errors::kNotSupportedForLearner);
   const rpc::Metadata& metadata = call.metadata();
   const auto version = rpc::find(metadata, "client-api-version");
-  if (version && !raft::is_utf8(*version)) return status_of(ApiError::kInvalidClientVersion);
+  if (version && !raft::is_utf8(*version)) return status_of(errors::kInvalidClientVersion);
   if (Metrics* const metrics = context.metrics)
     is_stream ? metrics->count_stream_client(version.value_or(""))
               : metrics->count_client(version.value_or(""));
   const auto has_leader = rpc::find(metadata, "hasleader");
-  if (has_leader == "true" && !context.server.has_leader()) return status_of(ApiError::kNoLeader);
+  if (has_leader == "true" && !context.server.has_leader()) return status_of(errors::kNoLeader);
   return std::nullopt;
 }
 
@@ -287,7 +293,7 @@ std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCa
 }
 
 ApiError parse_error(const etcdserverpb::TxnRequest& partial) {
-  return depth_of(partial) > kTxnDepthMax ? ApiError::kNestedTooDeeply : ApiError::kBadMessage;
+  return depth_of(partial) > kTxnDepthMax ? errors::kNestedTooDeeply : errors::kBadMessage;
 }
 
 }  // namespace kv::api

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/api/call/caller.h"
 #include "libkv/api/context.h"
-#include "libkv/api/kv/long_reads.h"
 #include "libkv/api/maintenance/snapshot_streams.h"
 #include "libkv/api/proto/election.pb.h"
 #include "libkv/api/proto/health.pb.h"
@@ -20,12 +20,15 @@
 #include "libkv/api/proto/lock.pb.h"
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/api/proto/sessions.pb.h"
+#include "libraft/base/worker.h"
 
 namespace kv::api {
 
 /// What the calls of a server share. Exists until the server is destroyed.
 struct SharedState {
-  LongReads long_reads;
+  /// Runs reads of the whole history, one at a time, so that they do not delay other calls on the same
+  /// connection. The number of waiting reads is limited by that of open calls.
+  raft::Worker long_reads{{.name = "long-reads", .has_low_priority = true}};
   SnapshotStreams snapshots;
   /// Shared with renewals that wait for the leader, which may outlive the server.
   std::shared_ptr<std::atomic<std::size_t>> waiting_renewals = std::make_shared<std::atomic<std::size_t>>(0);
@@ -44,11 +47,8 @@ Serve<etcdserverpb::TxnRequest> serve;
 Serve<etcdserverpb::CompactionRequest> serve;
 Serve<etcdserverpb::LeaseGrantRequest> serve;
 Serve<etcdserverpb::LeaseRevokeRequest> serve;
-Serve<etcdserverpb::LeaseTimeToLiveRequest> serve;
 Serve<etcdserverpb::LeaseLeasesRequest> serve;
-Serve<kvd::OpenSessionRequest> serve;
 Serve<kvd::RevisionAtRequest> serve;
-Serve<kvd::RecentLoadRequest> serve;
 Serve<etcdserverpb::AuthEnableRequest> serve;
 Serve<etcdserverpb::AuthDisableRequest> serve;
 Serve<etcdserverpb::AuthStatusRequest> serve;
@@ -67,21 +67,30 @@ Serve<etcdserverpb::AuthRoleDeleteRequest> serve;
 Serve<etcdserverpb::AuthRoleGrantPermissionRequest> serve;
 Serve<etcdserverpb::AuthRoleRevokePermissionRequest> serve;
 Serve<v3lockpb::UnlockRequest> serve;
-Serve<v3electionpb::ProclaimRequest> serve;
-Serve<v3electionpb::ResignRequest> serve;
-Serve<v3electionpb::LeaderRequest> serve;
 Serve<etcdserverpb::MemberAddRequest> serve;
 Serve<etcdserverpb::MemberRemoveRequest> serve;
 Serve<etcdserverpb::MemberUpdateRequest> serve;
 Serve<etcdserverpb::MemberListRequest> serve;
 Serve<etcdserverpb::MemberPromoteRequest> serve;
-Serve<etcdserverpb::StatusRequest> serve;
-Serve<etcdserverpb::MoveLeaderRequest> serve;
-Serve<etcdserverpb::AlarmRequest> serve;
-Serve<etcdserverpb::DefragmentRequest> serve;
-Serve<etcdserverpb::DowngradeRequest> serve;
 Serve<grpc::health::v1::HealthCheckRequest> serve;
 Serve<grpc::health::v1::HealthListRequest> serve;
+
+/// The same for methods that identify the caller (with_caller()) before they look at the request.
+template <class Request>
+using ServeCaller = void(const Context& context, const rpc::CallPtr& call, const Request& request,
+                         const Caller& caller);
+
+ServeCaller<etcdserverpb::LeaseTimeToLiveRequest> serve;
+ServeCaller<kvd::OpenSessionRequest> serve;
+ServeCaller<kvd::RecentLoadRequest> serve;
+ServeCaller<v3electionpb::ProclaimRequest> serve;
+ServeCaller<v3electionpb::ResignRequest> serve;
+ServeCaller<v3electionpb::LeaderRequest> serve;
+ServeCaller<etcdserverpb::StatusRequest> serve;
+ServeCaller<etcdserverpb::MoveLeaderRequest> serve;
+ServeCaller<etcdserverpb::AlarmRequest> serve;
+ServeCaller<etcdserverpb::DefragmentRequest> serve;
+ServeCaller<etcdserverpb::DowngradeRequest> serve;
 
 /// The same for methods that use the shared state, and for those with several responses.
 template <class Request>

@@ -53,7 +53,7 @@ inline constexpr int kMessageDepthMax = static_cast<int>(2 * kTxnDepthMax);
 /// Why a request could not be parsed, given the part of it that was.
 ApiError parse_error(const etcdserverpb::TxnRequest& partial);
 inline ApiError parse_error(const google::protobuf::Message& /*partial*/) {
-  return ApiError::kBadMessage;
+  return errors::kBadMessage;
 }
 
 /// Parses `bytes` into `request`. If they are not a valid message, answers the call with an error and returns
@@ -76,7 +76,12 @@ inline void reply(const rpc::CallPtr& call, const google::protobuf::Message& res
 template <class Response>
 Response response_at(const Context& context, std::int64_t revision) {
   Response response;
-  fill_header(context.server.origin(), revision, *response.mutable_header());
+  const Origin origin = context.server.origin();
+  auto& header = *response.mutable_header();
+  header.set_cluster_id(origin.cluster_id);
+  header.set_member_id(origin.member.value());
+  header.set_revision(revision);
+  header.set_raft_term(origin.term.value());
   return response;
 }
 

@@ -97,11 +97,4 @@ TxnOp to_op(etcdserverpb::TxnRequest& request) {
   return txn;
 }
 
-void fill_header(const Origin& origin, std::int64_t revision, etcdserverpb::ResponseHeader& header) {
-  header.set_cluster_id(origin.cluster_id);
-  header.set_member_id(origin.member.value());
-  header.set_revision(revision);
-  header.set_raft_term(origin.term.value());
-}
-
 }  // namespace kv::api

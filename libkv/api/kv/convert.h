@@ -16,7 +16,4 @@ PutOp to_op(etcdserverpb::PutRequest& request);
 DeleteRangeOp to_op(etcdserverpb::DeleteRangeRequest& request);
 TxnOp to_op(etcdserverpb::TxnRequest& request);
 
-/// Fills the header of responses that encode.h does not cover.
-void fill_header(const Origin& origin, std::int64_t revision, etcdserverpb::ResponseHeader& header);
-
 }  // namespace kv::api

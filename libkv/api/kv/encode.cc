@@ -51,41 +51,21 @@ void describe_body(const DeleteRangeResult& result, Sink& sink) {
 }
 
 template <class Sink>
-void describe_body(const CompactResult&, Sink&) {}
-
-template <class Sink>
-void describe_body(const PublishMemberResult&, Sink&) {}
-
-/// The Cluster service builds its own responses.
-template <class Sink>
-void describe_body(const MembersResult&, Sink&) {}
-
-/// The Maintenance service builds its own responses.
-template <class Sink>
-void describe_body(const AlarmResult&, Sink&) {}
-
-template <class Sink>
 void describe_body(const LeaseGrantResult& result, Sink& sink) {
   sink.template number<2>(bits(result.lease));
   sink.template number<3>(bits(result.ttl));
 }
 
-template <class Sink>
-void describe_body(const LeaseRevokeResult&, Sink&) {}
+template <class Result, class... Results>
+concept OneOf = (std::is_same_v<Result, Results> || ...);
 
-/// Clients cannot request lease checkpoints and changes of the command version.
-template <class Sink>
-void describe_body(const LeaseCheckpointResult&, Sink&) {}
-
-template <class Sink>
-void describe_body(const RaiseVersionResult&, Sink&) {}
-
-/// The Auth service builds its own responses.
-template <class Sink>
-void describe_body(const AuthResult&, Sink&) {}
-
-template <class Sink>
-void describe_body(const AuthenticateResult&, Sink&) {}
+/// The responses to the first two have only a header. The services Cluster, Maintenance and Auth build their
+/// own responses, and clients cannot request the other operations.
+template <OneOf<CompactResult, LeaseRevokeResult, MembersResult, AlarmResult, AuthResult, AuthenticateResult,
+                PublishMemberResult, LeaseCheckpointResult, RaiseVersionResult>
+              Result,
+          class Sink>
+void describe_body(const Result&, Sink&) {}
 
 template <class Sink>
 void describe_body(const TxnResult& result, Sink& sink) {

@@ -20,7 +20,7 @@ using rpc::CallPtr;
 
 /// Sends an encoded response. It is empty if it would exceed gRPC's message size.
 void send(const CallPtr& call, std::string bytes) {
-  if (bytes.empty()) return refuse(call, status_of(ApiError::kResponseTooLarge));
+  if (bytes.empty()) return refuse(call, status_of(errors::kResponseTooLarge));
   call->reply(std::move(bytes));
 }
 

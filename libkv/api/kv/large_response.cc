@@ -181,7 +181,7 @@ void reply_with_unread(const rpc::CallPtr& call, const Header& header, const OpR
   const auto response = std::make_shared<LargeResponse>(std::move(unread));
   const auto size = response->plan(header, result);
   if (!size) return call->finish(status_of(size.error()));
-  if (*size > kMessageBytesMax) return call->finish(status_of(ApiError::kResponseTooLarge));
+  if (*size > kMessageBytesMax) return call->finish(status_of(errors::kResponseTooLarge));
   if (!response->is_whole()) return call->reply_in_pieces(response);
   call->reply(*response->next(*size));
 }

@@ -113,7 +113,7 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
                  std::make_shared<const std::string>(nested_prefix(kRangeResponseField, bytes)));
     bytes += chunk.front()->size();
     if (bytes > kMessageBytesMax) {
-      refuse(call_, status_of(ApiError::kResponseTooLarge));
+      refuse(call_, status_of(errors::kResponseTooLarge));
       return false;
     }
     if (bytes < kChunkBytesSmall) chunk_keys_ = std::min(2 * chunk_keys_, kChunkKeysMax);

@@ -1,11 +1,15 @@
 #include "libkv/api/kv/sessions.h"
 
+#include <openssl/rand.h>
+
+#include <cstring>
 #include <string_view>
 #include <utility>
 
 #include "libkv/api/audit_log.h"
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
 #include "libraft/base/units.h"
 
@@ -76,6 +80,24 @@ std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Meta
   }
   if (parsed->cluster != cluster) return std::unexpected(status_of(KvError::kSessionExpired));
   return SessionTag{.session = parsed->session, .sequence = *sequence, .acknowledged = *acknowledged};
+}
+
+/// The service kvd.Sessions, an extension of the etcd API.
+void serve(const Context& context, const rpc::CallPtr& call, const kvd::OpenSessionRequest&, const Caller&) {
+  const ServerStatus status = context.server.status();
+  // etcd returns the same code. Clients then send each write only once.
+  if (status.command_version < kSessionsVersion) {
+    return refuse(call,
+                  {rpc::Code::kUnimplemented, "kvd: not every member of this cluster supports sessions"});
+  }
+  SessionId session{.opened_index = status.applied.value()};
+  unsigned char random_bytes[sizeof(session.nonce)];
+  if (RAND_bytes(random_bytes, sizeof(random_bytes)) != 1)
+    return refuse(call, status_of(ServerError::kNoRandomNumbers));
+  std::memcpy(&session.nonce, random_bytes, sizeof(random_bytes));
+  kvd::OpenSessionResponse response;
+  response.set_session(session_text(context.server.origin().cluster_id, session));
+  reply(call, response);
 }
 
 void write(const Context& context, const rpc::CallPtr& call, Operation operation, WriteDone done) {

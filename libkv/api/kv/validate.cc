@@ -1,16 +1,18 @@
 #include "libkv/api/kv/validate.h"
 
 #include <algorithm>
+#include <boost/icl/interval_set.hpp>
 #include <set>
 #include <string_view>
-
-#include "libkv/api/kv/key_spans.h"
 
 namespace kv::api {
 namespace {
 
 using Ops = google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>;
 using etcdserverpb::RequestOp;
+/// Merges ranges, so that adding n of them costs O(n log n), even if a client sends many overlapping ones.
+using KeySpans = boost::icl::interval_set<std::string_view>;
+using KeySpan = KeySpans::interval_type;
 
 std::optional<ApiError> validate_ops(const etcdserverpb::TxnRequest& txn, std::size_t ops_max);
 
@@ -27,15 +29,15 @@ std::optional<ApiError> validate_op(const RequestOp& op, std::size_t nested_ops_
     case RequestOp::REQUEST_NOT_SET:
       break;
   }
-  return ApiError::kKeyNotFound;
+  return errors::kKeyNotFound;
 }
 
 std::optional<ApiError> validate_ops(const etcdserverpb::TxnRequest& txn, std::size_t ops_max) {
   const auto most =
       static_cast<std::size_t>(std::max({txn.compare_size(), txn.success_size(), txn.failure_size()}));
-  if (most > ops_max) return ApiError::kTooManyOps;
+  if (most > ops_max) return errors::kTooManyOps;
   for (const auto& compare : txn.compare()) {
-    if (compare.key().empty()) return ApiError::kEmptyKey;
+    if (compare.key().empty()) return errors::kEmptyKey;
   }
   for (const Ops* branch : {&txn.success(), &txn.failure()}) {
     for (const RequestOp& op : *branch) {
@@ -56,13 +58,13 @@ struct WrittenKeys {
 /// Returns whether no put of `inner` conflicts with a write of its siblings or of the enclosing operations.
 bool has_no_conflict(const WrittenKeys& inner, const WrittenKeys& outer) {
   return std::none_of(inner.puts.begin(), inner.puts.end(), [&](std::string_view key) {
-    return outer.puts.contains(key) || outer.deletes.contains(key);
+    return outer.puts.contains(key) || boost::icl::contains(outer.deletes, key);
   });
 }
 
 void add(WrittenKeys& all, const WrittenKeys& more) {
   all.puts.insert(more.puts.begin(), more.puts.end());
-  all.deletes.add(more.deletes);
+  all.deletes += more.deletes;
 }
 
 /// Collects the writes of one level: first its deletions, then its nested transactions, then its puts. Both
@@ -71,8 +73,10 @@ void add(WrittenKeys& all, const WrittenKeys& more) {
 std::optional<WrittenKeys> collect_writes(const Ops& ops) {
   WrittenKeys writes;
   for (const RequestOp& op : ops) {
-    if (op.request_case() == RequestOp::kRequestDeleteRange)
-      writes.deletes.add(op.request_delete_range().key(), op.request_delete_range().range_end());
+    if (op.request_case() != RequestOp::kRequestDeleteRange) continue;
+    const std::string_view key = op.request_delete_range().key();
+    const std::string_view end = op.request_delete_range().range_end();
+    writes.deletes += end.empty() ? KeySpan::closed(key, key) : KeySpan::right_open(key, end);
   }
   for (const RequestOp& op : ops) {
     if (op.request_case() != RequestOp::kRequestTxn) continue;
@@ -86,7 +90,7 @@ std::optional<WrittenKeys> collect_writes(const Ops& ops) {
   for (const RequestOp& op : ops) {
     if (op.request_case() != RequestOp::kRequestPut) continue;
     const std::string_view key = op.request_put().key();
-    if (writes.deletes.contains(key) || !writes.puts.insert(key).second) return std::nullopt;
+    if (boost::icl::contains(writes.deletes, key) || !writes.puts.insert(key).second) return std::nullopt;
   }
   return writes;
 }
@@ -100,30 +104,30 @@ bool writes_a_key_twice(const Ops& ops) {
 }  // namespace
 
 std::optional<ApiError> validate(const etcdserverpb::RangeRequest& request) {
-  if (request.key().empty()) return ApiError::kEmptyKey;
+  if (request.key().empty()) return errors::kEmptyKey;
   if (!etcdserverpb::RangeRequest::SortOrder_IsValid(request.sort_order()) ||
       !etcdserverpb::RangeRequest::SortTarget_IsValid(request.sort_target())) {
-    return ApiError::kInvalidSortOption;
+    return errors::kInvalidSortOption;
   }
   return std::nullopt;
 }
 
 std::optional<ApiError> validate(const etcdserverpb::PutRequest& request) {
-  if (request.key().empty()) return ApiError::kEmptyKey;
-  if (request.ignore_value() && !request.value().empty()) return ApiError::kValueProvided;
-  if (request.ignore_lease() && request.lease() != 0) return ApiError::kLeaseProvided;
+  if (request.key().empty()) return errors::kEmptyKey;
+  if (request.ignore_value() && !request.value().empty()) return errors::kValueProvided;
+  if (request.ignore_lease() && request.lease() != 0) return errors::kLeaseProvided;
   return std::nullopt;
 }
 
 std::optional<ApiError> validate(const etcdserverpb::DeleteRangeRequest& request) {
-  if (request.key().empty()) return ApiError::kEmptyKey;
+  if (request.key().empty()) return errors::kEmptyKey;
   return std::nullopt;
 }
 
 std::optional<ApiError> validate(const etcdserverpb::TxnRequest& request, std::size_t ops_max) {
   if (const auto error = validate_ops(request, ops_max)) return error;
   if (writes_a_key_twice(request.success()) || writes_a_key_twice(request.failure()))
-    return ApiError::kDuplicateKey;
+    return errors::kDuplicateKey;
   return std::nullopt;
 }
 

@@ -63,7 +63,7 @@ std::int64_t new_lease_id() {
 }
 
 void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseGrantRequest& request) {
-  if (request.ttl() > kLeaseTtlMax) return refuse(call, status_of(ApiError::kLeaseTtlTooLarge));
+  if (request.ttl() > kLeaseTtlMax) return refuse(call, status_of(errors::kLeaseTtlTooLarge));
   LeaseGrantOp op{.lease = request.id(), .ttl = std::max(request.ttl(), context.server.lease_ttl_min())};
   if (op.lease == 0) op.lease = new_lease_id();
   propose_lease(context, call, op);
@@ -73,23 +73,20 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseRevok
   propose_lease(context, call, LeaseRevokeOp{request.id()});
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseTimeToLiveRequest& request) {
-  with_caller(context, call,
-              [&context, call, id = request.id(), keys = request.keys()](const Caller& caller) {
-                if (auto status = access_error(context, caller, Access::kUser))
-                  return refuse(call, std::move(*status));
-                context.server.time_to_live(id, [&context, call, caller, id, keys](const auto& answer) {
-                  if (!answer) return refuse(call, status_of(answer.error()));
-                  auto response = response_at<etcdserverpb::LeaseTimeToLiveResponse>(
-                      context, context.server.local_view().revision());
-                  response.set_id(id);
-                  response.set_ttl(answer->ttl);
-                  response.set_grantedttl(answer->granted);
-                  if (keys && answer->ttl >= 0)
-                    return reply_with_keys(context, call, caller, std::move(response));
-                  reply(call, response);
-                });
-              });
+void serve(const Context& context, const CallPtr& call, const etcdserverpb::LeaseTimeToLiveRequest& request,
+           const Caller& caller) {
+  if (auto status = access_error(context, caller, Access::kUser)) return refuse(call, std::move(*status));
+  const std::int64_t id = request.id();
+  context.server.time_to_live(id, [&context, call, caller, id, keys = request.keys()](const auto& answer) {
+    if (!answer) return refuse(call, status_of(answer.error()));
+    auto response =
+        response_at<etcdserverpb::LeaseTimeToLiveResponse>(context, context.server.local_view().revision());
+    response.set_id(id);
+    response.set_ttl(answer->ttl);
+    response.set_grantedttl(answer->granted);
+    if (keys && answer->ttl >= 0) return reply_with_keys(context, call, caller, std::move(response));
+    reply(call, response);
+  });
 }
 
 void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseLeasesRequest&) {

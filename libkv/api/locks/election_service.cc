@@ -42,7 +42,7 @@ v3electionpb::LeaderResponse leader_response(const Context& context, std::int64_
 template <class Request>
 std::optional<rpc::Status> leader_key_error(const Request& request) {
   if (!request.has_leader()) return rpc::Status{rpc::Code::kUnknown, "\"leader\" field must be provided"};
-  if (request.leader().key().empty()) return recipe_error(status_of(ApiError::kEmptyKey));
+  if (request.leader().key().empty()) return recipe_error(status_of(errors::kEmptyKey));
   return std::nullopt;
 }
 
@@ -198,36 +198,33 @@ std::unique_ptr<rpc::StreamHandler> open_observe(const Context& context, const C
   return std::make_unique<SharedHandler>(std::make_shared<ElectionObserver>(context, call));
 }
 
-void serve(const Context& context, const CallPtr& call, v3electionpb::ProclaimRequest& request) {
-  with_caller(context, call, [&context, call, request](const Caller& caller) {
-    if (auto fault = leader_key_error(request)) return refuse(call, std::move(*fault));
-    const auto put = [&context, call, caller, request](std::int64_t lease) {
-      const v3electionpb::LeaderKey& leader = request.leader();
-      write_if_leader<v3electionpb::ProclaimResponse>(
-          context, call, caller, leader,
-          Op{PutOp{.key = leader.key(), .value = request.value(), .lease = lease}},
-          rpc::Status{rpc::Code::kUnknown, "election: not leader"});
-    };
-    with_lease(context, call, caller, request.leader().lease(), put);
-  });
-}
-
-void serve(const Context& context, const CallPtr& call, v3electionpb::ResignRequest& request) {
-  with_caller(context, call, [&context, call, request](const Caller& caller) {
-    if (auto fault = leader_key_error(request)) return refuse(call, std::move(*fault));
+void serve(const Context& context, const CallPtr& call, const v3electionpb::ProclaimRequest& request,
+           const Caller& caller) {
+  if (auto fault = leader_key_error(request)) return refuse(call, std::move(*fault));
+  const auto put = [&context, call, caller, request](std::int64_t lease) {
     const v3electionpb::LeaderKey& leader = request.leader();
-    write_if_leader<v3electionpb::ResignResponse>(
-        context, call, caller, leader, Op{DeleteRangeOp{.key = leader.key(), .range_end = {}}}, std::nullopt);
-  });
+    write_if_leader<v3electionpb::ProclaimResponse>(
+        context, call, caller, leader,
+        Op{PutOp{.key = leader.key(), .value = request.value(), .lease = lease}},
+        rpc::Status{rpc::Code::kUnknown, "election: not leader"});
+  };
+  with_lease(context, call, caller, request.leader().lease(), put);
 }
 
-void serve(const Context& context, const CallPtr& call, v3electionpb::LeaderRequest& request) {
-  with_caller(context, call, [&context, call, name = request.name()](const Caller& caller) {
-    context.server.read([&context, call, caller, name](const auto& view) {
-      if (!view) return refuse(call, recipe_error(status_of(view.error().error)));
-      call->post_urgent(
-          [&context, call, caller, name] { answer_leader(context, call, caller, name, call->congested()); });
-    });
+void serve(const Context& context, const CallPtr& call, const v3electionpb::ResignRequest& request,
+           const Caller& caller) {
+  if (auto fault = leader_key_error(request)) return refuse(call, std::move(*fault));
+  const v3electionpb::LeaderKey& leader = request.leader();
+  write_if_leader<v3electionpb::ResignResponse>(
+      context, call, caller, leader, Op{DeleteRangeOp{.key = leader.key(), .range_end = {}}}, std::nullopt);
+}
+
+void serve(const Context& context, const CallPtr& call, const v3electionpb::LeaderRequest& request,
+           const Caller& caller) {
+  context.server.read([&context, call, caller, name = request.name()](const auto& view) {
+    if (!view) return refuse(call, recipe_error(status_of(view.error().error)));
+    call->post_urgent(
+        [&context, call, caller, name] { answer_leader(context, call, caller, name, call->congested()); });
   });
 }
 

@@ -299,7 +299,7 @@ std::unique_ptr<rpc::StreamHandler> open_campaign(const Context& context, const 
 }
 
 void serve(const Context& context, const rpc::CallPtr& call, v3lockpb::UnlockRequest& request) {
-  if (request.key().empty()) return refuse(call, recipe_error(status_of(ApiError::kEmptyKey)));
+  if (request.key().empty()) return refuse(call, recipe_error(status_of(errors::kEmptyKey)));
   const auto answer = [&context, call](const Outcome& outcome) {
     reply(call, response_at<v3lockpb::UnlockResponse>(context, outcome.revision));
   };

@@ -69,7 +69,7 @@ std::optional<std::vector<std::string>> read_peer_urls(const std::vector<std::st
 
 void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberAddRequest& request) {
   auto urls = read_peer_urls({request.peerurls().begin(), request.peerurls().end()});
-  if (!urls) return refuse(call, status_of(ApiError::kBadUrls));
+  if (!urls) return refuse(call, status_of(errors::kBadUrls));
   std::sort(urls->begin(), urls->end());
   AddMemberOp op{.member = {}, .learners_max = context.options.learners_max};
   op.member.id =
@@ -87,7 +87,7 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberRemo
 
 void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberUpdateRequest& request) {
   auto urls = read_peer_urls({request.peerurls().begin(), request.peerurls().end()});
-  if (!urls) return refuse(call, status_of(ApiError::kBadUrls));
+  if (!urls) return refuse(call, status_of(errors::kBadUrls));
   change<etcdserverpb::MemberUpdateResponse>(context, call,
                                              UpdateMemberOp{raft::NodeId(request.id()), std::move(*urls)});
 }

@@ -17,28 +17,6 @@ using etcdserverpb::AlarmResponse;
 using etcdserverpb::HashKVResponse;
 using etcdserverpb::HashResponse;
 
-void answer_status(const Context& context, const rpc::CallPtr& call) {
-  const ServerStatus now = context.server.status();
-  auto response = response_at<etcdserverpb::StatusResponse>(context, context.server.local_view().revision());
-  response.set_version(std::string(kEtcdVersion));
-  response.set_storageversion(std::string(kClusterVersion));
-  response.set_dbsize(static_cast<std::int64_t>(context.server.bytes_on_disk()));
-  response.set_dbsizeinuse(static_cast<std::int64_t>(context.server.bytes_in_use()));
-  response.set_dbsizequota(context.options.quota_bytes);
-  response.set_leader(now.leader ? now.leader->value() : 0);
-  response.set_raftindex(now.commit.value());
-  response.set_raftterm(now.term.value());
-  response.set_raftappliedindex(now.applied.value());
-  response.set_islearner(now.learner);
-  response.mutable_downgradeinfo()->set_enabled(context.server.unconfirmed_upgrade().has_value());
-  if (!now.leader) response.add_errors("etcdserver: no leader");
-  for (const Alarm& alarm : context.server.alarms()) {
-    response.add_errors("memberID:" + std::to_string(alarm.member.value()) +
-                        " alarm:" + std::string(name_of(alarm.type)) + " ");
-  }
-  reply(call, response);
-}
-
 void add_alarm(const Alarm& alarm, AlarmResponse& response) {
   auto& added = *response.add_alarms();
   added.set_memberid(alarm.member.value());
@@ -58,35 +36,6 @@ void list_alarms(const Context& context, const rpc::CallPtr& call, etcdserverpb:
     }
     reply(call, response);
   });
-}
-
-void change_alarm(const Context& context, const rpc::CallPtr& call, const AlarmOp& op, Caller caller) {
-  const auto answer = on_success(call, [&context, call](const Outcome& outcome) {
-    auto response = response_at<AlarmResponse>(context, outcome.revision);
-    const auto& result = std::get<AlarmResult>(*outcome.result);
-    if (result.alarm) add_alarm(*result.alarm, response);
-    reply(call, response);
-  });
-  write_for(context, *call, op, answer, client_write_options(context, std::move(caller)));
-}
-
-bool is_raisable(etcdserverpb::AlarmType type) {
-  return type == etcdserverpb::AlarmType::NOSPACE || type == etcdserverpb::AlarmType::CORRUPT;
-}
-
-void serve_alarm(const Context& context, const rpc::CallPtr& call, const AlarmRequest& request,
-                 Caller caller) {
-  if (request.action() == AlarmRequest::GET) return list_alarms(context, call, request.alarm(), caller);
-  if (auto status = access_error(context, caller, Access::kAdmin)) return refuse(call, std::move(*status));
-  // Alarms of type NONE cannot be raised, and there are none to clear.
-  if (!is_raisable(request.alarm())) {
-    return reply(call, response_at<AlarmResponse>(context, context.server.local_view().revision()));
-  }
-  change_alarm(context, call,
-               {.deactivate = request.action() == AlarmRequest::DEACTIVATE,
-                .alarm = {.member = raft::NodeId(request.memberid()),
-                          .type = static_cast<AlarmType>(request.alarm())}},
-               std::move(caller));
 }
 
 void defragment(const Context& context, const rpc::CallPtr& call, bool is_up_to_date) {
@@ -124,11 +73,14 @@ void hash(const Context& context, const rpc::CallPtr& call, std::int64_t revisio
 }
 
 template <class Response>
-void hash_later(const Context& context, const rpc::CallPtr& call, std::int64_t revision, LongReads& reads) {
+void hash_later(const Context& context, const rpc::CallPtr& call, std::int64_t revision,
+                raft::Worker& reads) {
   const auto read = [&context, call, revision](const std::stop_token& stop) {
     hash<Response>(context, call, revision, stop);
   };
-  with_caller(context, call, [call, &reads, read](const Caller&) { reads.add(read, call); });
+  with_caller(context, call, [call, &reads, read](const Caller&) {
+    reads.add({.run = read, .is_abandoned = [call] { return call->cancelled(); }});
+  });
 }
 
 /// Whether the text has the form "3.5" or "3.5.0".
@@ -139,46 +91,67 @@ bool is_version(std::string_view text) {
          text.find_first_not_of("0123456789.") == std::string_view::npos;
 }
 
-void confirm_upgrade(const Context& context, const rpc::CallPtr& call, Caller caller) {
-  const auto confirmation = context.server.unconfirmed_upgrade();
-  if (!confirmation) return refuse(call, status_of(ApiError::kNoDowngrade));
-  const auto answer = on_success(call, [&context, call](const Outcome& outcome) {
-    auto response = response_at<etcdserverpb::DowngradeResponse>(context, outcome.revision);
-    response.set_version(std::string(kClusterVersion));
-    reply(call, response);
-  });
-  write_for(context, *call, *confirmation, answer, client_write_options(context, std::move(caller)));
-}
-
 }  // namespace
 
-void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::StatusRequest& /*request*/) {
-  with_caller(context, call, [&context, call](const Caller&) { answer_status(context, call); });
+void serve(const Context& context, const rpc::CallPtr& call, const etcdserverpb::StatusRequest&,
+           const Caller&) {
+  const ServerStatus now = context.server.status();
+  auto response = response_at<etcdserverpb::StatusResponse>(context, context.server.local_view().revision());
+  response.set_version(std::string(kEtcdVersion));
+  response.set_storageversion(std::string(kClusterVersion));
+  response.set_dbsize(static_cast<std::int64_t>(context.server.bytes_on_disk()));
+  response.set_dbsizeinuse(static_cast<std::int64_t>(context.server.bytes_in_use()));
+  response.set_dbsizequota(context.options.quota_bytes);
+  response.set_leader(now.leader ? now.leader->value() : 0);
+  response.set_raftindex(now.commit.value());
+  response.set_raftterm(now.term.value());
+  response.set_raftappliedindex(now.applied.value());
+  response.set_islearner(now.learner);
+  response.mutable_downgradeinfo()->set_enabled(context.server.unconfirmed_upgrade().has_value());
+  if (!now.leader) response.add_errors("etcdserver: no leader");
+  for (const Alarm& alarm : context.server.alarms()) {
+    response.add_errors("memberID:" + std::to_string(alarm.member.value()) +
+                        " alarm:" + std::string(name_of(alarm.type)) + " ");
+  }
+  reply(call, response);
 }
 
-void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::MoveLeaderRequest& request) {
-  with_caller(context, call, [&context, call, target = raft::NodeId(request.targetid())](const Caller&) {
-    context.server.move_leader(target, [call](const std::expected<void, ServerError>& moved) {
-      if (!moved) return refuse(call, status_of(moved.error()));
-      reply(call, etcdserverpb::MoveLeaderResponse());  // etcd sends no header either
-    });
-  });
+void serve(const Context& context, const rpc::CallPtr& call, const etcdserverpb::MoveLeaderRequest& request,
+           const Caller&) {
+  context.server.move_leader(
+      raft::NodeId(request.targetid()), [call](const std::expected<void, ServerError>& moved) {
+        if (!moved) return refuse(call, status_of(moved.error()));
+        reply(call, etcdserverpb::MoveLeaderResponse());  // etcd sends no header either
+      });
 }
 
-void serve(const Context& context, const rpc::CallPtr& call, AlarmRequest& request) {
-  with_caller(context, call, [&context, call, request](Caller caller) {
-    serve_alarm(context, call, request, std::move(caller));
+void serve(const Context& context, const rpc::CallPtr& call, const AlarmRequest& request,
+           const Caller& caller) {
+  if (request.action() == AlarmRequest::GET) return list_alarms(context, call, request.alarm(), caller);
+  if (auto status = access_error(context, caller, Access::kAdmin)) return refuse(call, std::move(*status));
+  // Alarms of type NONE cannot be raised, and there are none to clear.
+  if (request.alarm() != etcdserverpb::NOSPACE && request.alarm() != etcdserverpb::CORRUPT) {
+    return reply(call, response_at<AlarmResponse>(context, context.server.local_view().revision()));
+  }
+  const AlarmOp op{
+      .deactivate = request.action() == AlarmRequest::DEACTIVATE,
+      .alarm = {.member = raft::NodeId(request.memberid()), .type = static_cast<AlarmType>(request.alarm())}};
+  const auto answer = on_success(call, [&context, call](const Outcome& outcome) {
+    auto response = response_at<AlarmResponse>(context, outcome.revision);
+    const auto& result = std::get<AlarmResult>(*outcome.result);
+    if (result.alarm) add_alarm(*result.alarm, response);
+    reply(call, response);
   });
+  write_for(context, *call, op, answer, client_write_options(context, caller));
 }
 
 /// The disk space of deleted data is released continuously. This method releases it at once, without blocking
 /// other requests. The read makes it wait for a compaction that another member has already acknowledged.
-void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::DefragmentRequest& /*request*/) {
-  with_caller(context, call, [&context, call](const Caller&) {
-    if (!context.server.has_leader()) return defragment(context, call, false);
-    context.server.read([&context, call](const std::expected<ReadView, RequestFailure>& view) {
-      defragment(context, call, view.has_value());
-    });
+void serve(const Context& context, const rpc::CallPtr& call, const etcdserverpb::DefragmentRequest&,
+           const Caller&) {
+  if (!context.server.has_leader()) return defragment(context, call, false);
+  context.server.read([&context, call](const std::expected<ReadView, RequestFailure>& view) {
+    defragment(context, call, view.has_value());
   });
 }
 
@@ -198,13 +171,20 @@ void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::HashK
 /// (libkv/server/membership/version_monitor.h). No request is needed to permit that. Until then, Status
 /// reports a downgrade as enabled, and the action CANCEL confirms the upgrade. A confirmed upgrade cannot be
 /// undone, so ENABLE and VALIDATE refuse every version.
-void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::DowngradeRequest& request) {
-  with_caller(context, call, [&context, call, request](Caller caller) {
-    if (request.action() == etcdserverpb::DowngradeRequest::CANCEL)
-      return confirm_upgrade(context, call, std::move(caller));
+void serve(const Context& context, const rpc::CallPtr& call, const etcdserverpb::DowngradeRequest& request,
+           const Caller& caller) {
+  if (request.action() != etcdserverpb::DowngradeRequest::CANCEL) {
     const bool readable = is_version(request.version());
-    refuse(call, status_of(readable ? ApiError::kDowngradeTarget : ApiError::kDowngradeFormat));
+    return refuse(call, status_of(readable ? errors::kDowngradeTarget : errors::kDowngradeFormat));
+  }
+  const auto confirmation = context.server.unconfirmed_upgrade();
+  if (!confirmation) return refuse(call, status_of(errors::kNoDowngrade));
+  const auto answer = on_success(call, [&context, call](const Outcome& outcome) {
+    auto response = response_at<etcdserverpb::DowngradeResponse>(context, outcome.revision);
+    response.set_version(std::string(kClusterVersion));
+    reply(call, response);
   });
+  write_for(context, *call, *confirmation, answer, client_write_options(context, caller));
 }
 
 }  // namespace kv::api

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <thread>
 #include <utility>
-#include <vector>
 
 #include "libkv/api/audit_log.h"
 #include "libkv/api/call/caller.h"
@@ -18,7 +17,6 @@
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/format.h"
 #include "libkv/snapshot/state_source.h"
-#include "libraft/base/thread_name.h"
 
 namespace kv::api {
 namespace {
@@ -32,52 +30,6 @@ constexpr std::chrono::milliseconds kPollInterval{5};
 
 constexpr std::string_view kFormatMetadata = "snapshot-format";
 
-class EtcdSnapshot final : public SnapshotContent {
- public:
-  explicit EtcdSnapshot(std::unique_ptr<EtcdSnapshotStream> stream) : stream_(std::move(stream)) {}
-
-  raft::Result<std::string> read(std::size_t bytes_max) override { return stream_->read(bytes_max); }
-  [[nodiscard]] std::optional<std::uint64_t> bytes_left() const override { return stream_->bytes_left(); }
-
- private:
-  const std::unique_ptr<EtcdSnapshotStream> stream_;
-};
-
-/// kvd's format, padded for the checksum that follows.
-class KvdSnapshot final : public SnapshotContent {
- public:
-  KvdSnapshot(std::unique_ptr<raft::SnapshotSource> source, std::uint64_t bytes_expected)
-      : source_(std::move(source)), expected_(bytes_expected) {}
-
-  raft::Result<std::string> read(std::size_t bytes_max) override {
-    auto bytes = source_->read(bytes_max);
-    if (bytes && bytes->empty()) {
-      bytes->resize(file_checksum_padding(returned_));
-      at_end_ = true;
-    }
-    if (bytes) returned_ += bytes->size();
-    return bytes;
-  }
-  [[nodiscard]] std::optional<std::uint64_t> bytes_left() const override {
-    return at_end_ ? 0 : std::max(expected_, returned_ + 1) - returned_;
-  }
-
- private:
-  const std::unique_ptr<raft::SnapshotSource> source_;
-  const std::uint64_t expected_;
-  std::uint64_t returned_ = 0;
-  bool at_end_ = false;
-};
-
-raft::Result<std::unique_ptr<SnapshotContent>> open_content(const KvServer& server, std::string_view format) {
-  if (format == "etcd") {
-    ASSIGN_OR_RETURN(auto stream, EtcdSnapshotStream::open(server.open_rows()));
-    return std::make_unique<EtcdSnapshot>(std::move(stream));
-  }
-  ASSIGN_OR_RETURN(auto source, open_state_source(server.open_rows(), server.origin().cluster_id));
-  return std::make_unique<KvdSnapshot>(std::move(source), server.bytes_in_use());
-}
-
 /// Clients can ask for a format. By default, kvd's own programs get kvd's, as some of them are older than
 /// this choice, and all others get etcd's.
 std::string_view format_of(const rpc::ServerCall& call) {
@@ -85,23 +37,31 @@ std::string_view format_of(const rpc::ServerCall& call) {
   return rpc::find(call.metadata(), "user-agent") ? "kvd" : "etcd";
 }
 
-}  // namespace
-
 /// The snapshot for one client. Used on the sending thread only.
-class SnapshotStreams::Stream {
+class SnapshotSender : private SnapshotCall {
  public:
-  Stream(rpc::CallPtr call, Check check, std::unique_ptr<SnapshotContent> content)
-      : call_(std::move(call)), check_(std::move(check)), content_(std::move(content)) {}
+  explicit SnapshotSender(SnapshotCall of) : SnapshotCall(std::move(of)) {
+    if (context.server.has_diverged()) {
+      finish(status_of(ServerError::kCorrupt));
+      return;
+    }
+    const auto opened = open();
+    const auto status = opened ? rpc::Status{} : rpc::Status{rpc::Code::kDataLoss, opened.error().text()};
+    if (context.audit != nullptr) context.audit->record_snapshot(*call, caller, status);
+    if (!opened) finish(status);
+  }
 
   /// Whether nothing more is to be sent.
-  [[nodiscard]] bool is_over() const { return finished_ || call_->cancelled(); }
-  [[nodiscard]] bool may_send() const { return call_->queued_bytes() < kQueuedBytesMax; }
+  [[nodiscard]] bool is_over() const { return finished_ || call->cancelled(); }
+  [[nodiscard]] bool may_send() const { return call->queued_bytes() < kQueuedBytesMax; }
 
   void send_next() {
-    if (auto refusal = check_()) return finish(std::move(*refusal));
-    auto bytes = content_->read(kBlobBytes);
+    // The user may have lost the permission.
+    if (auto refusal = access_error(context, with_current_auth_revision(context, caller), Access::kAdmin))
+      return finish(std::move(*refusal));
+    auto bytes = etcd_ ? etcd_->read(kBlobBytes) : read_padded();
     if (!bytes) return finish({rpc::Code::kDataLoss, bytes.error().text()});
-    const std::optional<std::uint64_t> left = content_->bytes_left();
+    const std::optional<std::uint64_t> left = etcd_ ? etcd_->bytes_left() : own_bytes_left_;
     if (!bytes->empty()) send(std::move(*bytes), left.value_or(0));
     if (left != 0) return;
     send(digest_.value(), 0);
@@ -109,54 +69,78 @@ class SnapshotStreams::Stream {
   }
 
  private:
+  raft::Result<void> open() {
+    const KvServer& server = context.server;
+    if (has_etcd_format) {
+      ASSIGN_OR_RETURN(etcd_, EtcdSnapshotStream::open(server.open_rows()));
+    } else {
+      ASSIGN_OR_RETURN(own_, open_state_source(server.open_rows(), server.origin().cluster_id));
+      own_bytes_left_ = std::max<std::uint64_t>(server.bytes_in_use(), 1);
+    }
+    return {};
+  }
+
+  /// kvd's format, padded for the checksum that follows.
+  raft::Result<std::string> read_padded() {
+    ASSIGN_OR_RETURN(std::string bytes, own_->read(kBlobBytes));
+    own_bytes_left_ -=
+        bytes.empty() ? own_bytes_left_ : std::min<std::uint64_t>(bytes.size(), own_bytes_left_ - 1);
+    if (bytes.empty()) bytes.resize(file_checksum_padding(sent_bytes_));
+    return bytes;
+  }
+
   void send(std::string blob, std::uint64_t remaining) {
+    sent_bytes_ += blob.size();
     digest_.update(blob);
     etcdserverpb::SnapshotResponse response;
     response.set_remaining_bytes(remaining);
     response.set_blob(std::move(blob));
     response.set_version(std::string(kClusterVersion));
-    call_->send(response.SerializeAsString());
+    call->send(response.SerializeAsString());
   }
+
   void finish(rpc::Status status) {
-    call_->finish(std::move(status));
+    call->finish(std::move(status));
     finished_ = true;
   }
 
-  const rpc::CallPtr call_;
-  const Check check_;
-  const std::unique_ptr<SnapshotContent> content_;
+  std::unique_ptr<EtcdSnapshotStream> etcd_;  // only one of the two is set
+  std::unique_ptr<raft::SnapshotSource> own_;
+  std::uint64_t own_bytes_left_ = 0;  // an estimate, which is 0 only at the end
+  std::uint64_t sent_bytes_ = 0;
   Digest digest_;
   bool finished_ = false;
 };
 
-void SnapshotStreams::add(rpc::CallPtr call, Check check, Open open) {
+}  // namespace
+
+void SnapshotStreams::add(SnapshotCall call) {
   const std::lock_guard lock(mutex_);
-  waiting_.emplace_back(std::move(call), std::move(check), std::move(open));
-  if (!std::exchange(is_running_, true)) thread_.add([this](const std::stop_token& stop) { run(stop); });
+  waiting_.push_back(std::move(call));
+  if (!std::exchange(is_running_, true))
+    thread_.add({.run = [this](const std::stop_token& stop) { run(stop); }});
 }
 
 void SnapshotStreams::run(const std::stop_token& stop) {
-  raft::set_thread_name("snapshot-save");
-  std::vector<std::unique_ptr<Stream>> streams;
+  std::list<SnapshotSender> senders;
   while (!stop.stop_requested()) {
-    std::erase_if(streams, [](const auto& stream) { return stream->is_over(); });
+    senders.remove_if([](const SnapshotSender& sender) { return sender.is_over(); });
     {
       std::unique_lock lock(mutex_);
-      std::erase_if(waiting_, [](const auto& one) { return std::get<rpc::CallPtr>(one)->cancelled(); });
-      is_running_ = !streams.empty() || !waiting_.empty();
+      waiting_.remove_if([](const SnapshotCall& one) { return one.call->cancelled(); });
+      is_running_ = !senders.empty() || !waiting_.empty();
       if (!is_running_) return;
-      if (!waiting_.empty() && streams.size() < kSnapshotStreamsMax) {
-        const auto [call, check, open] = std::move(waiting_.front());
+      if (!waiting_.empty() && senders.size() < kSnapshotStreamsMax) {
+        SnapshotCall next = std::move(waiting_.front());
         waiting_.pop_front();
         lock.unlock();
-        if (auto content = open())
-          streams.push_back(std::make_unique<Stream>(call, check, std::move(content)));
+        senders.emplace_back(std::move(next));
       }
     }
     bool progressed = false;
-    for (const auto& stream : streams) {
-      if (stream->is_over() || !stream->may_send()) continue;
-      stream->send_next();
+    for (SnapshotSender& sender : senders) {
+      if (sender.is_over() || !sender.may_send()) continue;
+      sender.send_next();
       progressed = true;
     }
     if (!progressed) std::this_thread::sleep_for(kPollInterval);
@@ -171,21 +155,7 @@ void serve_stream(const Context& context, const rpc::CallPtr& call,
                   {rpc::Code::kInvalidArgument, "kvd: the metadata snapshot-format must be etcd or kvd"});
   }
   with_caller(context, call, [&context, &streams = state.snapshots, call, format](const Caller& caller) {
-    const auto check = [&context, caller] {
-      return access_error(context, with_current_auth_revision(context, caller), Access::kAdmin);
-    };
-    streams.add(call, check, [&context, call, format, caller]() -> std::unique_ptr<SnapshotContent> {
-      if (context.server.has_diverged()) {
-        refuse(call, status_of(ServerError::kCorrupt));
-        return nullptr;
-      }
-      auto content = open_content(context.server, format);
-      const auto status = content ? rpc::Status{} : rpc::Status{rpc::Code::kDataLoss, content.error().text()};
-      if (context.audit != nullptr) context.audit->record_snapshot(*call, caller, status);
-      if (content) return std::move(*content);
-      refuse(call, status);
-      return nullptr;
-    });
+    streams.add({context, call, caller, format == "etcd"});
   });
 }
 

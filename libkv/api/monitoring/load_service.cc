@@ -43,11 +43,9 @@ void track_request(const Context& context, rpc::ServerCall& call, std::size_t by
   track(request.compare().empty() ? etcdserverpb::Compare::default_instance() : request.compare(0));
 }
 
-void serve(const Context& context, const rpc::CallPtr& call, kvd::RecentLoadRequest& /*request*/) {
-  with_caller(context, call, [&context, call](const Caller&) {
-    reply(call, context.requests == nullptr ? kvd::RecentLoadResponse()
-                                            : context.requests->take_load(RequestLog::Clock::now()));
-  });
+void serve(const Context& context, const rpc::CallPtr& call, const kvd::RecentLoadRequest&, const Caller&) {
+  reply(call, context.requests == nullptr ? kvd::RecentLoadResponse()
+                                          : context.requests->take_load(RequestLog::Clock::now()));
 }
 
 }  // namespace kv::api

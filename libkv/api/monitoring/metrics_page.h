@@ -41,16 +41,15 @@ class LatencyHistogram {
   }
 
   /// A snapshot of the counters. Observations that are made meanwhile may be included in part.
-  struct Reading {
-    std::vector<std::uint64_t> counts;  ///< one for each bound, not cumulative, and one for larger values
-    std::chrono::nanoseconds sum{0};
-  };
-
-  [[nodiscard]] Reading read() const {
-    Reading reading;
-    for (const auto& count : counts_) reading.counts.push_back(count.load(std::memory_order_relaxed));
-    reading.sum = std::chrono::nanoseconds(sum_ns_.load(std::memory_order_relaxed));
-    return reading;
+  [[nodiscard]] prometheus::ClientMetric::Histogram read() const {
+    prometheus::ClientMetric::Histogram histogram;
+    for (std::size_t i = 0; i < counts_.size(); ++i) {
+      histogram.sample_count += counts_[i].load(std::memory_order_relaxed);
+      if (i < bounds_.size())
+        histogram.bucket.push_back({.cumulative_count = histogram.sample_count, .upper_bound = bounds_[i]});
+    }
+    histogram.sample_sum = static_cast<double>(sum_ns_.load(std::memory_order_relaxed)) / 1e9;
+    return histogram;
   }
 
   [[nodiscard]] const std::vector<double>& bounds() const { return bounds_; }
@@ -61,7 +60,7 @@ class LatencyHistogram {
   std::atomic<std::int64_t> sum_ns_ = 0;
 };
 
-/// Series of the same name must be added consecutively. Labels must be sorted by name.
+/// Series are grouped by name, in any order of the calls. Labels must be sorted by name.
 class MetricsPage {
  public:
   using Labels = std::vector<std::pair<std::string, std::string>>;
@@ -77,16 +76,7 @@ class MetricsPage {
 
   void histogram(std::string_view name, std::string_view help, const LatencyHistogram& latency,
                  Labels labels = {}) {
-    const LatencyHistogram::Reading reading = latency.read();
-    auto& histogram = series(name, help, prometheus::MetricType::Histogram, std::move(labels)).histogram;
-    std::uint64_t count = 0;
-    for (std::size_t i = 0; i < reading.counts.size(); ++i) {
-      count += reading.counts[i];
-      if (i < latency.bounds().size())
-        histogram.bucket.push_back({.cumulative_count = count, .upper_bound = latency.bounds()[i]});
-    }
-    histogram.sample_count = count;
-    histogram.sample_sum = std::chrono::duration<double>(reading.sum).count();
+    series(name, help, prometheus::MetricType::Histogram, std::move(labels)).histogram = latency.read();
   }
 
   [[nodiscard]] std::string text() const { return prometheus::TextSerializer().Serialize(families_); }
@@ -94,15 +84,18 @@ class MetricsPage {
  private:
   prometheus::ClientMetric& series(std::string_view name, std::string_view help, prometheus::MetricType type,
                                    Labels labels) {
-    if (families_.empty() || families_.back().name != name) {
-      families_.push_back({.name = std::string(name), .help = std::string(help), .type = type, .metric = {}});
-    }
-    auto& metric = families_.back().metric.emplace_back();
+    auto family = std::ranges::find(families_, name, &prometheus::MetricFamily::name);
+    if (family == families_.end())
+      family = families_.insert(family, {std::string(name), std::string(help), type, {}});
+    auto& metric = family->metric.emplace_back();
     for (auto& [label, value] : labels) metric.label.push_back({std::move(label), std::move(value)});
     return metric;
   }
 
   std::vector<prometheus::MetricFamily> families_;
 };
+
+/// Adds the resource usage of this process (process_stats.cc).
+void add_process(MetricsPage& page);
 
 }  // namespace kv::api

@@ -9,6 +9,7 @@
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
 #include "libkv/api/context.h"
+#include "libkv/api/kv/encode.h"
 #include "libkv/mvcc/read/wire_sink.h"
 #include "libkv/watch/watches.h"
 
@@ -17,8 +18,7 @@ namespace {
 
 using rpc::CallPtr;
 
-/// WatchResponse.events: field 11, length-delimited.
-constexpr char kEventTag = 11 << 3 | 2;
+constexpr std::size_t kEventsField = 11;  // of a WatchResponse
 /// All watchers share one copy of an event of this size.
 constexpr std::size_t kSharedBytesMin = 4096;
 
@@ -42,12 +42,6 @@ std::size_t size_of(std::string_view event) {
   return 1 + varint_size(event.size()) + event.size();
 }
 
-void append_length(std::uint64_t size, std::string& out) {
-  out += kEventTag;
-  for (; size >= 0x80; size >>= 7U) out += static_cast<char>(size | 0x80U);
-  out += static_cast<char>(size);
-}
-
 /// Appends the encoded events to the other fields. Protobuf accepts fields in any order.
 void send_response(etcdserverpb::WatchResponse& head, bool fragment, std::span<const Event* const> events,
                    bool with_previous, rpc::ServerCall& call) {
@@ -65,7 +59,7 @@ void send_response(etcdserverpb::WatchResponse& head, bool fragment, std::span<c
   };
   for (const Event* event : events) {
     const std::string_view message = event->message(with_previous);
-    append_length(message.size(), bytes);
+    bytes += nested_prefix(kEventsField, message.size());
     if (message.size() < kSharedBytesMin) {
       bytes += message;
     } else {

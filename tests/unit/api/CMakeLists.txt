@@ -12,7 +12,6 @@ kvd_test(api_test
     http_pages_test.cc
     metrics_renderer_test.cc
     keep_alive_stream_test.cc
-    key_spans_test.cc
     large_response_test.cc
     lease_service_test.cc
     lock_election_test.cc

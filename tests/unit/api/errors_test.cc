@@ -25,26 +25,25 @@ void expect_rows(const Row<Error> (&rows)[kCount]) {
 
 TEST(Errors, OfTheApiItself) {
   expect_rows<ApiError>({
-      {ApiError::kEmptyKey, Code::kInvalidArgument, "etcdserver: key is not provided"},
-      {ApiError::kKeyNotFound, Code::kInvalidArgument, "etcdserver: key not found"},
-      {ApiError::kValueProvided, Code::kInvalidArgument, "etcdserver: value is provided"},
-      {ApiError::kLeaseProvided, Code::kInvalidArgument, "etcdserver: lease is provided"},
-      {ApiError::kTooManyOps, Code::kInvalidArgument, "etcdserver: too many operations in txn request"},
-      {ApiError::kDuplicateKey, Code::kInvalidArgument, "etcdserver: duplicate key given in txn request"},
-      {ApiError::kInvalidSortOption, Code::kInvalidArgument, "etcdserver: invalid sort option"},
-      {ApiError::kInvalidClientVersion, Code::kInvalidArgument, "etcdserver: invalid client api version"},
-      {ApiError::kNotSupportedForLearner, Code::kFailedPrecondition,
+      {errors::kEmptyKey, Code::kInvalidArgument, "etcdserver: key is not provided"},
+      {errors::kKeyNotFound, Code::kInvalidArgument, "etcdserver: key not found"},
+      {errors::kValueProvided, Code::kInvalidArgument, "etcdserver: value is provided"},
+      {errors::kLeaseProvided, Code::kInvalidArgument, "etcdserver: lease is provided"},
+      {errors::kTooManyOps, Code::kInvalidArgument, "etcdserver: too many operations in txn request"},
+      {errors::kDuplicateKey, Code::kInvalidArgument, "etcdserver: duplicate key given in txn request"},
+      {errors::kInvalidSortOption, Code::kInvalidArgument, "etcdserver: invalid sort option"},
+      {errors::kInvalidClientVersion, Code::kInvalidArgument, "etcdserver: invalid client api version"},
+      {errors::kNotSupportedForLearner, Code::kFailedPrecondition,
        "etcdserver: rpc not supported for learner"},
-      {ApiError::kNoLeader, Code::kUnavailable, "etcdserver: no leader"},
-      {ApiError::kResponseTooLarge, Code::kResourceExhausted,
+      {errors::kNoLeader, Code::kUnavailable, "etcdserver: no leader"},
+      {errors::kResponseTooLarge, Code::kResourceExhausted,
        "grpc: trying to send message larger than max 2147483647"},
-      {ApiError::kBadUrls, Code::kInvalidArgument, "etcdserver: given member URLs are invalid"},
-      {ApiError::kDowngradeFormat, Code::kInvalidArgument,
-       "etcdserver: wrong downgrade target version format"},
-      {ApiError::kDowngradeTarget, Code::kInvalidArgument, "etcdserver: invalid downgrade target version"},
-      {ApiError::kNoDowngrade, Code::kFailedPrecondition, "etcdserver: no inflight downgrade job"},
+      {errors::kBadUrls, Code::kInvalidArgument, "etcdserver: given member URLs are invalid"},
+      {errors::kDowngradeFormat, Code::kInvalidArgument, "etcdserver: wrong downgrade target version format"},
+      {errors::kDowngradeTarget, Code::kInvalidArgument, "etcdserver: invalid downgrade target version"},
+      {errors::kNoDowngrade, Code::kFailedPrecondition, "etcdserver: no inflight downgrade job"},
   });
-  const Status bad = status_of(ApiError::kBadMessage);
+  const Status bad = status_of(errors::kBadMessage);
   EXPECT_EQ(bad.code, Code::kInternal);
   EXPECT_TRUE(bad.message.starts_with("grpc: error unmarshalling request: "));
 }

@@ -2,7 +2,7 @@
 #include <atomic>
 #include <latch>
 
-#include "libkv/api/kv/long_reads.h"
+#include "libkv/api/call/services.h"
 #include "tests/unit/api/services_fixture.h"
 
 namespace kv::api {
@@ -69,14 +69,14 @@ TEST(LongReads, StopInTheDestructor) {
   std::latch running(1);
   std::atomic<int> ran = 0;
   {
-    LongReads reads;
+    SharedState state;
     const auto read = [&](const std::stop_token& stop) {
       if (ran++ == 0) running.count_down();
       while (!stop.stop_requested()) std::this_thread::yield();
     };
-    reads.add(read);
+    state.long_reads.add({.run = read});
     running.wait();
-    reads.add(read);
+    state.long_reads.add({.run = read});
   }
   EXPECT_EQ(ran, 1);
 }

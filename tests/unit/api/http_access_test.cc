@@ -51,7 +51,7 @@ TEST(HttpAccess, ResponsesInPiecesHaveCorsHeaders) {
   rpc::HttpRequest request = request_from("https://a.example");
   request.exchange = exchange;
   handler(std::move(request), [](const rpc::HttpResponse&) {});
-  EXPECT_EQ(allowed_origin(exchange->headers), "*");
+  EXPECT_EQ(allowed_origin(exchange->added_headers), "*");
 }
 
 TEST(HttpAccess, WithoutTlsTheHostMustBePermitted) {

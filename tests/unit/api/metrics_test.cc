@@ -167,8 +167,12 @@ TEST(ClientVersions, TheNumberOfVersionsIsLimited) {
 TEST(LatencyHistogram, BoundsAreInclusive) {
   LatencyHistogram latency({0.001, 0.01});
   for (int ms : {1, 2, 10, 11}) latency.observe(milliseconds(ms));
-  EXPECT_EQ(latency.read().counts, (std::vector<std::uint64_t>{1, 2, 1}));
-  EXPECT_EQ(latency.read().sum, milliseconds(24));
+  const auto read = latency.read();
+  ASSERT_EQ(read.bucket.size(), 2U);
+  EXPECT_EQ(read.bucket[0].cumulative_count, 1U);
+  EXPECT_EQ(read.bucket[1].cumulative_count, 3U);
+  EXPECT_EQ(read.sample_count, 4U);
+  EXPECT_EQ(read.sample_sum, 0.024);
 }
 
 }  // namespace

@@ -249,7 +249,7 @@ TEST_F(WatchServiceTest, RefusesStreamsOnLearnersAndWithoutARequiredLeader) {
   member_.learner = true;
   Stream learner = open();
   learner.create("a");
-  EXPECT_EQ(learner.got->status(), status_of(ApiError::kNotSupportedForLearner));
+  EXPECT_EQ(learner.got->status(), status_of(errors::kNotSupportedForLearner));
 }
 
 TEST_F(WatchServiceTest, StreamsThatRequireALeaderEndWhenThereIsNone) {

@@ -12,7 +12,7 @@
 namespace raft {
 
 /// A queue with any number of producers and one consumer. push() never blocks: it returns false if the queue
-/// is full. Thread: all methods may be called from any thread, but the pop methods from only one.
+/// is full. Thread: all methods may be called from any thread, but only one may wait in a pop.
 template <class T>
 class BatchQueue {
  public:

@@ -6,12 +6,14 @@
 #include <utility>
 
 #include "libkv/machine/tables/alarm_table.h"
+#include "libraft/base/thread_name.h"
 #include "libraft/base/units.h"
 #include "libraft/base/wall_clock.h"
 
 namespace kv {
 namespace {
 
+constexpr std::chrono::milliseconds kMaintenanceInterval{500};
 /// The maximum time for which a rewrite waits until compacted records are deleted, because old views may
 /// still use them, and the interval at which it checks this.
 constexpr std::chrono::milliseconds kCompactionWaitMax{60000};
@@ -32,6 +34,10 @@ constexpr std::chrono::seconds kCollectionTime{1};
 /// The minimum time between two warnings that there is little space left.
 constexpr std::chrono::hours kWarningInterval{1};
 
+std::unexpected<raft::Error> stopped() {
+  return raft::fail(raft::ErrorCode::kCancelled, "this member", "is stopping");
+}
+
 }  // namespace
 
 SpaceMonitor::SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& context,
@@ -42,11 +48,7 @@ SpaceMonitor::SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& co
       context_(context),
       machine_(machine),
       compactor_(options.auto_compaction, context, machine, Clock::now()),
-      policy_(options.quota_bytes),
-      maintenance_thread_(
-          {.maintain = [this](const ShouldContinue& should_continue) { maintain(should_continue); },
-           .defragment =
-               [this](const ShouldContinue& should_continue) { return defragment_now(should_continue); }}) {
+      policy_(options.quota_bytes) {
   measure();
 }
 
@@ -87,8 +89,45 @@ void SpaceMonitor::measure() {
 /// Adds the request before it checks whether a compaction is running. Otherwise it could miss the end of the
 /// compaction.
 void SpaceMonitor::await_compaction(CompactionDone done) {
-  compaction_waiters_.add(std::move(done));
-  if (!machine_.compacting()) compaction_waiters_.release();
+  if (!compactions_.push(CompactionDone(done))) return done(std::unexpected(ServerError::kStopped));
+  if (!machine_.compacting()) all_deleted();
+}
+
+void SpaceMonitor::answer_compactions(const std::expected<void, ServerError>& result) {
+  std::vector<CompactionDone> waiting;
+  compactions_.pop_all_until(waiting, {});
+  for (const CompactionDone& done : waiting) done(result);
+}
+
+void SpaceMonitor::fail_requests() {
+  compactions_.close();
+  answer_compactions(std::unexpected(ServerError::kStopped));
+}
+
+void SpaceMonitor::defragment(const DefragmentDone& done) {
+  if (!defragmentations_.push(DefragmentDone(done))) done(stopped());
+}
+
+void SpaceMonitor::run(const std::stop_token& stop) {
+  raft::set_thread_name("maintenance");
+  const auto should_continue = [&stop] { return !stop.stop_requested(); };
+  while (should_continue()) {
+    maintain(should_continue);
+    std::vector<DefragmentDone> served;
+    defragmentations_.pop_all_until(served, Clock::now() + kMaintenanceInterval);
+    if (served.empty()) continue;
+    const auto result = defragment_now(should_continue);
+    for (const auto& done : served) done(result || should_continue() ? result : stopped());
+  }
+}
+
+void SpaceMonitor::stop_threads() {
+  thread_.request_stop();
+  defragmentations_.close();
+  if (thread_.joinable()) thread_.join();
+  std::vector<DefragmentDone> unserved;
+  defragmentations_.pop_all(unserved);
+  for (const auto& done : unserved) done(stopped());
 }
 
 void SpaceMonitor::on_message(raft::NodeId from, const ComponentMessage& message) {

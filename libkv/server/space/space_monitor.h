@@ -8,14 +8,14 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <thread>
 
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/member_component.h"
 #include "libkv/server/member_context.h"
-#include "libkv/server/space/compaction_waiters.h"
 #include "libkv/server/space/history_compactor.h"
-#include "libkv/server/space/maintenance_thread.h"
 #include "libkv/server/space/space_policy.h"
+#include "libraft/base/queue.h"
 #include "libraft/disk/disk_env.h"
 
 namespace kv {
@@ -32,9 +32,10 @@ class SpaceMonitor final : public MemberComponent {
  public:
   /// Does not own its arguments.
   SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& context, KvStateMachine& machine);
+  ~SpaceMonitor() override { SpaceMonitor::stop_threads(); }
 
   /// Starts the background thread. Called when the member has started.
-  void start() { maintenance_thread_.start(); }
+  void start() { thread_ = std::jthread(std::bind_front(&SpaceMonitor::run, this)); }
 
   [[nodiscard]] bool admits(const Operation& operation) const;
   /// Whether the disks of so many voters are nearly full that the others are not a majority. Clients must
@@ -54,11 +55,12 @@ class SpaceMonitor final : public MemberComponent {
   /// An estimate of the size of the live data, in bytes: between 1 and bytes_on_disk().
   [[nodiscard]] std::uint64_t bytes_in_use() const;
   void await_compaction(CompactionDone done);
-  void defragment(const DefragmentDone& done) { maintenance_thread_.defragment(done); }
+  /// Calls `done` on the background thread. Callers that wait at the same time share one run.
+  void defragment(const DefragmentDone& done);
   /// Whether the files are being rewritten. Readers that can wait should not keep the old ones meanwhile.
   [[nodiscard]] bool is_rewriting() const { return is_rewriting_.load(std::memory_order_relaxed); }
   /// All compacted records have been deleted.
-  void all_deleted() { compaction_waiters_.release(); }
+  void all_deleted() { answer_compactions({}); }
 
   // MemberComponent
   void on_message(raft::NodeId from, const ComponentMessage& message) override;
@@ -66,14 +68,17 @@ class SpaceMonitor final : public MemberComponent {
     measure();
     compactor_.on_snapshot_installed();
   }
-  void fail_requests() override { compaction_waiters_.stop(); }
-  void stop_threads() override { maintenance_thread_.stop(); }
+  void fail_requests() override;
+  void stop_threads() override;
 
  private:
   [[nodiscard]] AlarmOp own_alarm() const;
   void measure();
+  void answer_compactions(const std::expected<void, ServerError>& result);
   // Called on the background thread.
-  using ShouldContinue = MaintenanceThread::ShouldContinue;
+  /// Long work should end when this returns false, because the thread is being stopped.
+  using ShouldContinue = std::function<bool()>;
+  void run(const std::stop_token& stop);
   void maintain(const ShouldContinue& should_continue);
   SpacePolicy::Advice check_disk_space(Clock::time_point now);
   void check_disks(bool is_own_full, Clock::time_point now);
@@ -102,8 +107,10 @@ class SpaceMonitor final : public MemberComponent {
   HistoryCompactor compactor_;
   SpacePolicy policy_;              // only for the background thread
   Clock::time_point next_warning_;  // no warning is logged before this time; only for the background thread
-  CompactionWaiters compaction_waiters_;
-  MaintenanceThread maintenance_thread_;  // last, because its thread uses all other members
+  // Limited by the number of open calls.
+  raft::BatchQueue<CompactionDone> compactions_{SIZE_MAX};
+  raft::BatchQueue<DefragmentDone> defragmentations_{SIZE_MAX};
+  std::jthread thread_;  // last, because it uses all other members
 };
 
 }  // namespace kv

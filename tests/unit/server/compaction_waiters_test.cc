@@ -1,5 +1,3 @@
-#include "libkv/server/space/compaction_waiters.h"
-
 #include <gtest/gtest.h>
 
 #include "tests/support/wait_limit.h"
@@ -49,11 +47,12 @@ TEST_F(CompactionWaitersTest, WaitWhileAViewUsesTheRecordsAndFailWhenTheMemberSt
   reader.reset();
 }
 
-TEST(CompactionWaiters, FailImmediatelyAfterStop) {
-  CompactionWaiters waiters;
-  waiters.stop();
+TEST_F(CompactionWaitersTest, FailImmediatelyAfterStop) {
+  start(1);
+  ReplicaServer& server = *leader().server;
+  server.stop();
   std::optional<Deleted> got;
-  waiters.add([&](const Deleted& deleted) { got = deleted; });
+  server.await_compaction([&](const Deleted& deleted) { got = deleted; });
   EXPECT_EQ(got, Deleted(std::unexpected(ServerError::kStopped)));
 }
 

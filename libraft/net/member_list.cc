@@ -10,7 +10,7 @@
 #include "libraft/base/check.h"
 #include "libraft/base/detached.h"
 #include "libraft/net/frame.h"
-#include "libraft/socket/listen.h"
+#include "libraft/socket/lookup.h"
 #include "libraft/socket/stream.h"
 
 namespace raft {
@@ -44,7 +44,6 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
     explicit Attempt(asio::io_context& io) : stream(StreamSocket(io)) {}
     Stream stream;
     FrameReader reader{kMemberListBytesMax};
-    std::size_t written = 0;
   };
   using AttemptPtr = std::shared_ptr<Attempt>;
 
@@ -97,11 +96,8 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
   }
 
   void write() {
-    attempt_->stream.async_write_some(std::string_view(request_).substr(attempt_->written),
-                                      unless_failed(attempt_, "write failed: ", [this](std::size_t count) {
-                                        attempt_->written += count;
-                                        attempt_->written < request_.size() ? write() : read();
-                                      }));
+    attempt_->stream.async_write(request_,
+                                 unless_failed(attempt_, "write failed: ", [this](std::size_t) { read(); }));
   }
 
   void read() {

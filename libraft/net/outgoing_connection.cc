@@ -30,10 +30,10 @@ void set_tcp_option(StreamSocket& socket, int option, int value) {
 }  // namespace
 
 OutgoingConnection::OutgoingConnection(asio::io_context& io, NetContext& context, Target target,
-                                       OutgoingConnectionEvents& events)
+                                       Events events)
     : context_(context),
       target_(std::move(target)),
-      events_(&events),
+      events_(std::move(events)),
       stats_(context.stats.for_peer(target_.peer)),
       timer_(io),
       stream_(StreamSocket(io)) {}
@@ -44,16 +44,15 @@ void OutgoingConnection::start() {
 }
 
 void OutgoingConnection::close() {
-  events_ = nullptr;
+  closed_ = true;
   timer_.cancel();
   stream_.close();
 }
 
 void OutgoingConnection::close_with_error(const std::string& reason) {
-  if (events_ == nullptr) return;
-  OutgoingConnectionEvents& events = *events_;
+  if (closed_) return;
   close();
-  events.on_lost(reason);
+  events_.lost(reason);
 }
 
 void OutgoingConnection::start_timer(Clock::duration after) {
@@ -65,7 +64,7 @@ void OutgoingConnection::start_timer(Clock::duration after) {
 }
 
 void OutgoingConnection::on_timer() {
-  if (events_ == nullptr) return;
+  if (closed_) return;
   if (!connected_) return connect_next("no response");
   if (!established_)
     return close_with_error("no response within " + describe(context_.limits.connect_timeout));
@@ -118,7 +117,7 @@ void OutgoingConnection::connect_next(const std::string& why) {
 }
 
 void OutgoingConnection::on_connected(std::size_t tried, const error_code& error) {
-  if (events_ == nullptr || tried != addresses_tried_) return;  // this attempt has already been given up
+  if (closed_ || tried != addresses_tried_) return;  // this attempt has already been given up
   if (error) return connect_next(error.message());
   connected_ = true;
   start_timer(connect_deadline_ - Clock::now());
@@ -129,7 +128,7 @@ void OutgoingConnection::on_connected(std::size_t tried, const error_code& error
 }
 
 void OutgoingConnection::on_tls_handshake(const error_code& error) {
-  if (events_ == nullptr) return;
+  if (closed_) return;
   if (error) return close_with_error(stream_.describe_handshake_error(error));
   output_ = hello_frame({.cluster_id = context_.cluster_id,
                          .sender = context_.self,
@@ -162,7 +161,7 @@ void OutgoingConnection::write_more() {
 }
 
 void OutgoingConnection::on_written(const error_code& error, std::size_t count) {
-  if (events_ == nullptr) return;
+  if (closed_) return;
   if (error) return close_with_error("write failed: " + error.message());
   stalled_ = {};
   stats_->bytes_sent += count;
@@ -173,7 +172,7 @@ void OutgoingConnection::on_written(const error_code& error, std::size_t count) 
   writing_ = false;
   if (ping_waits_) ping();
   if (writing_) return;
-  if (established_) return events_->on_written();
+  if (established_) return events_.written();
   if (hello_received_) establish();
 }
 
@@ -185,17 +184,17 @@ void OutgoingConnection::read() {
 }
 
 void OutgoingConnection::on_read(const error_code& error, std::size_t count) {
-  if (events_ == nullptr) return;
+  if (closed_) return;
   if (closed_by_peer(error)) return close_with_error("connection closed by the peer");
   if (error) return close_with_error("read failed: " + error.message());
   reader_.commit(count);
-  while (events_ != nullptr) {
+  while (!closed_) {
     auto frame = reader_.next();
     if (!frame) return close_with_error("invalid response: " + frame.error().text());
     if (!*frame) break;
     on_frame(**frame);
   }
-  if (events_ != nullptr) read();
+  if (!closed_) read();
 }
 
 /// On this connection, a peer only responds. For its messages, it opens connections of its own.
@@ -238,7 +237,7 @@ void OutgoingConnection::establish() {
     set_tcp_option(stream_.socket(), TCP_USER_TIMEOUT, 0);
   }
   check_connection();
-  events_->on_established();
+  events_.established();
 }
 
 void OutgoingConnection::on_refusal(std::string_view body) {

@@ -6,6 +6,7 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -13,7 +14,7 @@
 #include "libraft/net/frame.h"
 #include "libraft/net/handshake.h"
 #include "libraft/net/net_context.h"
-#include "libraft/socket/listen.h"
+#include "libraft/socket/lookup.h"
 #include "libraft/socket/stream.h"
 
 namespace raft {
@@ -67,19 +68,6 @@ class Liveness {
   std::optional<Clock::time_point> ping_since_;  // of the ping that has not been answered
 };
 
-/// The owner of an OutgoingConnection implements this interface. Called on the I/O thread, but never during a
-/// call of one of its methods.
-class OutgoingConnectionEvents {
- public:
-  virtual ~OutgoingConnectionEvents() = default;
-  /// The handshake is complete, and write() may be called.
-  virtual void on_established() = 0;
-  /// write() may be called again: the last frame, or a ping, has been passed to the socket.
-  virtual void on_written() = 0;
-  /// The attempt failed, or the connection was lost. This is the last call.
-  virtual void on_lost(const std::string& reason) = 0;
-};
-
 /// Connects, and performs the handshakes of TLS and of the peer protocol. Afterwards, sends frames and
 /// detects when the peer closes the connection or no longer responds. Owned by its Sender and by its own
 /// pending operations. Used only on the I/O thread.
@@ -93,9 +81,16 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
     std::chrono::milliseconds silence_timeout{};  ///< see TransportLimits
   };
 
-  /// `events` must remain valid until close() is called.
-  OutgoingConnection(boost::asio::io_context& io, NetContext& context, Target target,
-                     OutgoingConnectionEvents& events);
+  /// Called on the I/O thread, but never during a call of one of the methods, or after close().
+  struct Events {
+    std::function<void()> established;  ///< the handshake is complete, and write() may be called
+    /// write() may be called again: the last frame, or a ping, has been passed to the socket.
+    std::function<void()> written;
+    /// The attempt failed, or the connection was lost. This is the last call.
+    std::function<void(const std::string& reason)> lost;
+  };
+
+  OutgoingConnection(boost::asio::io_context& io, NetContext& context, Target target, Events events);
 
   void start();
   /// Sends a frame. Returns true if the whole frame was passed to the socket; `frame` is then unchanged.
@@ -137,7 +132,8 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
 
   NetContext& context_;
   const Target target_;
-  OutgoingConnectionEvents* events_;
+  const Events events_;
+  bool closed_ = false;
   // Shared with the other connections to this peer, and with threads that read the counters.
   const std::shared_ptr<PeerCounters> stats_;
   boost::asio::steady_timer timer_;

@@ -17,19 +17,12 @@ Peer::Peer(boost::asio::io_context& io, NetContext& context, PeerAddress address
       kind_(kind),
       stats_(kind == ConnectionKind::kMessages ? context.stats.for_peer(address.id)
                                                : std::make_shared<PeerCounters>()),
-      main_(make_sender(&Peer::on_main_established)),
-      entries_(make_sender(&Peer::on_established)),
+      main_(std::make_shared<Sender>(io, context, stats_)),
+      entries_(std::make_shared<Sender>(io, context, stats_)),
       address_(std::move(address)),
       backoff_(context.limits.reconnect_delay_min, context.limits.reconnect_delay_max, random),
       silence_timeout_(context.limits.silence_timeout),
       timer_(io) {}
-
-std::shared_ptr<Sender> Peer::make_sender(void (Peer::*established)()) {
-  return std::make_shared<Sender>(
-      io_, context_, stats_,
-      Sender::Events{.established = [this, established] { (this->*established)(); },
-                     .lost = [this](const std::string& why) { on_lost(why); }});
-}
 
 void Peer::send(ConnectionKind kind, std::vector<Message>&& messages) {
   const bool is_data = kind == ConnectionKind::kEntries && separates_entries_ && !bypass_.admits(messages);
@@ -97,15 +90,16 @@ void Peer::await_lookup(Clock::duration waited) {
   Addresses addresses = host.addresses;
   const std::size_t first = attempts_ / address_.endpoints.size() % addresses.size();
   std::ranges::rotate(addresses, addresses.begin() + static_cast<std::ptrdiff_t>(first));
-  main_->connect(target(kind_, std::move(addresses)));
+  open(*main_, kind_, std::move(addresses), [this] { on_main_established(); });
 }
 
-OutgoingConnection::Target Peer::target(ConnectionKind kind, Addresses addresses) const {
-  return {.peer = id_,
-          .host = endpoint().host,
-          .addresses = std::move(addresses),
-          .kind = kind,
-          .silence_timeout = silence_timeout_};
+void Peer::open(Sender& sender, ConnectionKind kind, Addresses addresses, std::function<void()> established) {
+  sender.connect({.peer = id_,
+                  .host = endpoint().host,
+                  .addresses = std::move(addresses),
+                  .kind = kind,
+                  .silence_timeout = silence_timeout_},
+                 std::move(established), [this](const std::string& why) { on_lost(why); });
 }
 
 void Peer::on_main_established() {
@@ -116,7 +110,7 @@ void Peer::on_main_established() {
   separates_entries_ = separates;
   main_->accept_messages();
   if (!separates) return on_established();
-  entries_->connect(target(ConnectionKind::kEntries, {connection.address()}));
+  open(*entries_, ConnectionKind::kEntries, {connection.address()}, [this] { on_established(); });
 }
 
 void Peer::on_established() {

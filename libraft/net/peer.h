@@ -110,11 +110,10 @@ class Peer : public std::enable_shared_from_this<Peer> {
     Addresses addresses;  // the last answer
   };
 
-  std::shared_ptr<Sender> make_sender(void (Peer::*established)());
   void after(Clock::duration delay, std::function<void()> then);
   void connect();
   void await_lookup(Clock::duration waited);
-  [[nodiscard]] OutgoingConnection::Target target(ConnectionKind kind, Addresses addresses) const;
+  void open(Sender& sender, ConnectionKind kind, Addresses addresses, std::function<void()> established);
   void on_main_established();
   void on_established();
   void on_lost(const std::string& reason);

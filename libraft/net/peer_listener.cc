@@ -35,11 +35,26 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   /// `listener` must remain valid until close() is called or on_closed was called. `remote` is the address of
   /// the other side, for the log.
   IncomingConnection(std::unique_ptr<Stream> stream, NetContext& context, std::string remote,
-                     PeerListener& listener);
+                     PeerListener& listener)
+      : context_(context),
+        remote_(std::move(remote)),
+        listener_(&listener),
+        stream_(std::move(stream)),
+        timer_(stream_->socket().get_executor()) {}
 
-  void start();
+  void start() {
+    start_timer(context_.limits.handshake_timeout);
+    stream_->async_handshake(
+        [self = shared_from_this()](const error_code& error) { self->on_tls_handshake(error); });
+  }
+
   /// Closes the connection. Afterwards, no events are reported and no messages are delivered.
-  void close();
+  void close() {
+    listener_ = nullptr;
+    timer_.cancel();
+    stream_->close();
+  }
+
   /// The ID of the peer, after the handshake.
   [[nodiscard]] std::optional<NodeId> peer() const { return peer_; }
   [[nodiscard]] ConnectionKind kind() const { return kind_; }
@@ -48,27 +63,209 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
  private:
   using error_code = boost::system::error_code;
 
-  void start_timer(std::chrono::milliseconds after);
-  void on_timer();
-  void on_tls_handshake(const error_code& error);
-  void read();
-  void on_read(const error_code& error, std::size_t count);
-  void on_frames();
-  void on_frame(const Frame& frame);
-  void on_hello(const Frame& frame);
-  [[nodiscard]] std::string describe_foreign_certificate() const;
-  void on_member_list_request(std::string_view request);
-  void on_messages(std::string_view body);
-  void on_ping(std::string_view body);
-  void deliver();
-  void respond();
-  void refuse_second_process(const Hello& hello);
-  void refuse(const Hello& hello, const Refusal& refusal);
-  void write(std::string frame);
-  void write_more();
-  void on_written(const error_code& error, std::size_t count);
-  void close_and_report();
-  void close_with_error(const std::string& fault);
+  void start_timer(std::chrono::milliseconds after) {
+    timer_.expires_after(after);
+    timer_.async_wait([self = shared_from_this()](const error_code& error) {
+      if (!error) self->on_timer();
+    });
+  }
+
+  void on_timer() {
+    if (listener_ == nullptr) return;
+    if (closing_after_write_) return close_and_report();
+    if (!peer_) return close_with_error("no handshake within " + describe(context_.limits.handshake_timeout));
+    if (reader_.has_partial_frame() && reads_ == reads_at_last_check_) {
+      return close_with_error("incomplete frame: no data for " + describe(context_.limits.stall_timeout));
+    }
+    reads_at_last_check_ = reads_;
+    start_timer(context_.limits.stall_timeout);
+  }
+
+  void on_tls_handshake(const error_code& error) {
+    if (listener_ == nullptr) return;
+    if (error) return close_with_error(stream_->describe_handshake_error(error));
+    read();
+  }
+
+  void read() {
+    stream_->async_read_some(
+        reader_.prepare(),
+        [self = shared_from_this()](const error_code& error, std::size_t n) { self->on_read(error, n); });
+  }
+
+  void on_read(const error_code& error, std::size_t count) {
+    if (listener_ == nullptr) return;
+    if (error) return close_and_report();  // the member that opened the connection logs the reason
+    // It has connected while the member was down, which is back now.
+    if (stats_ && stats_->is_other_process(process_)) return close_and_report();
+    ++reads_;
+    if (stats_) stats_->bytes_received += count;
+    reader_.commit(count);
+    on_frames();
+    if (listener_ == nullptr || closing_after_write_) return;
+    respond();
+    read();
+  }
+
+  void on_frames() {
+    while (listener_ != nullptr && !closing_after_write_) {
+      auto frame = reader_.next();
+      if (!frame) {
+        deliver();
+        return close_with_error(frame.error().text());
+      }
+      if (!*frame) break;
+      on_frame(**frame);
+    }
+    deliver();
+  }
+
+  void on_frame(const Frame& frame) {
+    if (!peer_) return on_hello(frame);
+    if (frame.type == FrameType::kMessages) return on_messages(frame.body);
+    if (frame.type == FrameType::kPing) return on_ping(frame.body);
+    close_with_error("unexpected type of frame");
+  }
+
+  void on_hello(const Frame& frame) {
+    if (frame.type == FrameType::kMemberListRequest) return on_member_list_request(frame.body);
+    if (frame.type != FrameType::kHello) return close_with_error("the first frame is not a handshake");
+    auto hello = decode_hello(frame.body);
+    if (!hello) return close_with_error(hello.error().text());
+    const ExpectedHello expected{.cluster_id = context_.cluster_id, .self = context_.self};
+    if (const auto refusal = check_hello(*hello, expected)) return refuse(*hello, *refusal);
+    if (context_.is_removed && context_.is_removed(hello->sender)) {
+      return refuse(*hello, {RefusalCode::kRemoved,
+                             "member " + describe(hello->sender) + " was removed from the cluster"});
+    }
+    if (!context_.is_member_certificate(*stream_))
+      return refuse(*hello, {RefusalCode::kSender, describe_foreign_certificate()});
+    if (context_.stats.for_peer(hello->sender)->is_other_process(hello->process))
+      return refuse_second_process(*hello);
+    peer_ = hello->sender;
+    process_ = hello->process;
+    kind_ = hello->kind;
+    stats_ = context_.stats.for_peer(*peer_);
+    reader_.set_body_bytes_max(kFrameBodyBytesMax);
+    start_timer(context_.limits.stall_timeout);
+    write(hello_frame({.cluster_id = context_.cluster_id,
+                       .sender = context_.self,
+                       .receiver = *peer_,
+                       .process = context_.process}));
+    listener_->on_accepted(*this, *peer_);
+  }
+
+  [[nodiscard]] std::string describe_foreign_certificate() const {
+    return "the certificate of " + stream_->certificate_subject() +
+           " is not valid for the host of any member's peer URL";
+  }
+
+  void on_member_list_request(std::string_view request) {
+    if (!context_.is_member_certificate(*stream_)) return close_with_error(describe_foreign_certificate());
+    const std::string response = context_.member_list ? context_.member_list(request) : "";
+    if (response.empty()) return close_with_error("it requested the list of members, which is not available");
+    closing_after_write_ = true;
+    write(make_frame(FrameType::kMemberList, response));
+  }
+
+  void on_messages(std::string_view body) {
+    const std::size_t before = received_.size();
+    auto decoded = decode_messages(body, received_);
+    stats_->messages_received += received_.size() - before;
+    if (decoded) return;
+    deliver();
+    close_with_error(decoded.error().text());
+  }
+
+  void on_ping(std::string_view body) {
+    const auto interval = decode_ping(body);
+    if (!interval) return close_with_error(interval.error().text());
+    progress_interval_ = *interval;
+    pong_due_ = true;
+  }
+
+  /// Delivers all messages that one read has received in a single call.
+  void deliver() {
+    if (listener_ == nullptr || received_.empty()) return;
+    context_.receive(*peer_, std::exchange(received_, {}));
+  }
+
+  /// Tells the peer that its data arrives.
+  void respond() {
+    if (!progress_interval_ || !output_.empty()) return;
+    const auto now = std::chrono::steady_clock::now();
+    if (!pong_due_ && now - responded_ < *progress_interval_) return;
+    responded_ = now;
+    write(make_frame(std::exchange(pong_due_, false) ? FrameType::kPong : FrameType::kProgress));
+  }
+
+  /// A member that has restarted also has another number, while the connection to its old process may still
+  /// seem to be open. So a process is only reported when the peer has responded since it was first refused.
+  void refuse_second_process(const Hello& hello) {
+    const std::shared_ptr<PeerCounters> peer = context_.stats.for_peer(hello.sender);
+    auto& [process, pongs] = context_.refused_processes[hello.sender];
+    if (std::exchange(process, hello.process) != hello.process) pongs = peer->pongs;
+    const Refusal refusal{RefusalCode::kSecondProcess,
+                          "another process runs as member " + describe(hello.sender) +
+                              "; stop the one that was started with a copy of its data directory"};
+    if (peer->pongs > pongs + 1) {
+      peer->second_processes += 1;
+      return refuse(hello, refusal);
+    }
+    closing_after_write_ = true;
+    write(refusal_frame(
+        {refusal.code, "still connected to another process of member " + describe(hello.sender)}));
+  }
+
+  void refuse(const Hello& hello, const Refusal& refusal) {
+    closing_after_write_ = true;
+    context_.stats.handshakes_refused += 1;
+    // Members of other clusters can have any ID, so they are not counted for a peer.
+    if (hello.cluster_id == context_.cluster_id) context_.stats.for_peer(hello.sender)->refusals += 1;
+    if (refusal.code == RefusalCode::kCluster && context_.on_other_cluster)
+      context_.on_other_cluster(hello.cluster_id, hello.receiver);
+    if (refusal.code == RefusalCode::kCluster && hello.is_leader && context_.on_other_leader)
+      context_.on_other_leader(hello.cluster_id, hello.receiver);
+    if (context_.cluster_id == 0)
+      return write(refusal_frame(refusal));  // this member has nothing to report yet
+    context_.event_log.report(LogLevel::kWarning,
+                              "refusal " + host_of(remote_) + " " + describe(hello.sender), refusal.reason,
+                              "peer-rejected", {{"address", remote_}, {"reason", refusal.reason}});
+    write(refusal_frame(refusal));
+  }
+
+  void write(std::string frame) {
+    output_ = std::move(frame);
+    stream_->async_write(output_,
+                         [self = shared_from_this()](const error_code& error) { self->on_written(error); });
+  }
+
+  void on_written(const error_code& error) {
+    if (listener_ == nullptr) return;
+    if (error) return close_and_report();
+    output_.clear();
+    if (closing_after_write_) return close_and_report();
+    if (pong_due_) respond();
+  }
+
+  void close_and_report() {
+    if (listener_ == nullptr) return;
+    PeerListener& listener = *listener_;
+    close();
+    listener.on_closed(*this);
+  }
+
+  /// Closes the connection because the other side violates the protocol, or is not a member at all.
+  void close_with_error(const std::string& fault) {
+    if (listener_ == nullptr) return;
+    context_.stats.protocol_errors += 1;
+    const std::string who = peer_ ? describe(*peer_) : "";
+    LogFields fields{{"address", remote_}, {"reason", fault}};
+    if (peer_) fields.insert(fields.begin() + 1, LogField{"peer", who});
+    context_.event_log.report(LogLevel::kWarning, "from " + host_of(remote_), who + fault,
+                              "peer-connection-closed", fields);
+    close_and_report();
+  }
 
   NetContext& context_;
   const std::string remote_;
@@ -83,8 +280,7 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   std::shared_ptr<PeerCounters>
       stats_;  // shared with the peer's other connections; null before the handshake
   std::vector<Message> received_;
-  std::string output_;  // empty unless it is being written
-  std::size_t output_written_ = 0;
+  std::string output_;                // empty unless it is being written
   bool closing_after_write_ = false;  // close the connection after the current write
   bool pong_due_ = false;
   std::optional<std::chrono::milliseconds> progress_interval_;  // as the last ping has asked for
@@ -92,238 +288,6 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   std::uint64_t reads_ = 0;
   std::uint64_t reads_at_last_check_ = 0;  // value of reads_ when on_timer last ran
 };
-
-IncomingConnection::IncomingConnection(std::unique_ptr<Stream> stream, NetContext& context,
-                                       std::string remote, PeerListener& listener)
-    : context_(context),
-      remote_(std::move(remote)),
-      listener_(&listener),
-      stream_(std::move(stream)),
-      timer_(stream_->socket().get_executor()) {}
-
-void IncomingConnection::start() {
-  start_timer(context_.limits.handshake_timeout);
-  stream_->async_handshake(
-      [self = shared_from_this()](const error_code& error) { self->on_tls_handshake(error); });
-}
-
-void IncomingConnection::close() {
-  listener_ = nullptr;
-  timer_.cancel();
-  stream_->close();
-}
-
-void IncomingConnection::close_and_report() {
-  if (listener_ == nullptr) return;
-  PeerListener& listener = *listener_;
-  close();
-  listener.on_closed(*this);
-}
-
-/// Closes the connection because the other side violates the protocol, or is not a member at all.
-void IncomingConnection::close_with_error(const std::string& fault) {
-  if (listener_ == nullptr) return;
-  context_.stats.protocol_errors += 1;
-  const std::string who = peer_ ? describe(*peer_) : "";
-  LogFields fields{{"address", remote_}, {"reason", fault}};
-  if (peer_) fields.insert(fields.begin() + 1, LogField{"peer", who});
-  context_.event_log.report(LogLevel::kWarning, "from " + host_of(remote_), who + fault,
-                            "peer-connection-closed", fields);
-  close_and_report();
-}
-
-void IncomingConnection::start_timer(std::chrono::milliseconds after) {
-  timer_.expires_after(after);
-  timer_.async_wait([self = shared_from_this()](const error_code& error) {
-    if (!error) self->on_timer();
-  });
-}
-
-void IncomingConnection::on_timer() {
-  if (listener_ == nullptr) return;
-  if (closing_after_write_) return close_and_report();
-  if (!peer_) return close_with_error("no handshake within " + describe(context_.limits.handshake_timeout));
-  if (reader_.has_partial_frame() && reads_ == reads_at_last_check_) {
-    return close_with_error("incomplete frame: no data for " + describe(context_.limits.stall_timeout));
-  }
-  reads_at_last_check_ = reads_;
-  start_timer(context_.limits.stall_timeout);
-}
-
-void IncomingConnection::on_tls_handshake(const error_code& error) {
-  if (listener_ == nullptr) return;
-  if (error) return close_with_error(stream_->describe_handshake_error(error));
-  read();
-}
-
-void IncomingConnection::read() {
-  stream_->async_read_some(
-      reader_.prepare(),
-      [self = shared_from_this()](const error_code& error, std::size_t n) { self->on_read(error, n); });
-}
-
-void IncomingConnection::on_read(const error_code& error, std::size_t count) {
-  if (listener_ == nullptr) return;
-  if (error) return close_and_report();  // the member that opened the connection logs the reason
-  // It has connected while the member was down, which is back now.
-  if (stats_ && stats_->is_other_process(process_)) return close_and_report();
-  ++reads_;
-  if (stats_) stats_->bytes_received += count;
-  reader_.commit(count);
-  on_frames();
-  if (listener_ == nullptr || closing_after_write_) return;
-  respond();
-  read();
-}
-
-/// Tells the peer that its data arrives.
-void IncomingConnection::respond() {
-  if (!progress_interval_ || !output_.empty()) return;
-  const auto now = std::chrono::steady_clock::now();
-  if (!pong_due_ && now - responded_ < *progress_interval_) return;
-  responded_ = now;
-  write(make_frame(std::exchange(pong_due_, false) ? FrameType::kPong : FrameType::kProgress));
-}
-
-void IncomingConnection::on_ping(std::string_view body) {
-  const auto interval = decode_ping(body);
-  if (!interval) return close_with_error(interval.error().text());
-  progress_interval_ = *interval;
-  pong_due_ = true;
-}
-
-void IncomingConnection::on_frames() {
-  while (listener_ != nullptr && !closing_after_write_) {
-    auto frame = reader_.next();
-    if (!frame) {
-      deliver();
-      return close_with_error(frame.error().text());
-    }
-    if (!*frame) break;
-    on_frame(**frame);
-  }
-  deliver();
-}
-
-void IncomingConnection::on_frame(const Frame& frame) {
-  if (!peer_) return on_hello(frame);
-  if (frame.type == FrameType::kMessages) return on_messages(frame.body);
-  if (frame.type == FrameType::kPing) return on_ping(frame.body);
-  close_with_error("unexpected type of frame");
-}
-
-void IncomingConnection::on_hello(const Frame& frame) {
-  if (frame.type == FrameType::kMemberListRequest) return on_member_list_request(frame.body);
-  if (frame.type != FrameType::kHello) return close_with_error("the first frame is not a handshake");
-  auto hello = decode_hello(frame.body);
-  if (!hello) return close_with_error(hello.error().text());
-  const ExpectedHello expected{.cluster_id = context_.cluster_id, .self = context_.self};
-  if (const auto refusal = check_hello(*hello, expected)) return refuse(*hello, *refusal);
-  if (context_.is_removed && context_.is_removed(hello->sender)) {
-    return refuse(*hello, {RefusalCode::kRemoved,
-                           "member " + describe(hello->sender) + " was removed from the cluster"});
-  }
-  if (!context_.is_member_certificate(*stream_))
-    return refuse(*hello, {RefusalCode::kSender, describe_foreign_certificate()});
-  if (context_.stats.for_peer(hello->sender)->is_other_process(hello->process))
-    return refuse_second_process(*hello);
-  peer_ = hello->sender;
-  process_ = hello->process;
-  kind_ = hello->kind;
-  stats_ = context_.stats.for_peer(*peer_);
-  reader_.set_body_bytes_max(kFrameBodyBytesMax);
-  start_timer(context_.limits.stall_timeout);
-  write(hello_frame({.cluster_id = context_.cluster_id,
-                     .sender = context_.self,
-                     .receiver = *peer_,
-                     .process = context_.process}));
-  listener_->on_accepted(*this, *peer_);
-}
-
-std::string IncomingConnection::describe_foreign_certificate() const {
-  return "the certificate of " + stream_->certificate_subject() +
-         " is not valid for the host of any member's peer URL";
-}
-
-void IncomingConnection::on_member_list_request(std::string_view request) {
-  if (!context_.is_member_certificate(*stream_)) return close_with_error(describe_foreign_certificate());
-  const std::string response = context_.member_list ? context_.member_list(request) : "";
-  if (response.empty()) return close_with_error("it requested the list of members, which is not available");
-  closing_after_write_ = true;
-  write(make_frame(FrameType::kMemberList, response));
-}
-
-/// A member that has restarted also has another number, while the connection to its old process may still
-/// seem to be open. So a process is only reported when the peer has responded since it was first refused.
-void IncomingConnection::refuse_second_process(const Hello& hello) {
-  const std::shared_ptr<PeerCounters> peer = context_.stats.for_peer(hello.sender);
-  auto& [process, pongs] = context_.refused_processes[hello.sender];
-  if (std::exchange(process, hello.process) != hello.process) pongs = peer->pongs;
-  const Refusal refusal{RefusalCode::kSecondProcess,
-                        "another process runs as member " + describe(hello.sender) +
-                            "; stop the one that was started with a copy of its data directory"};
-  if (peer->pongs > pongs + 1) {
-    peer->second_processes += 1;
-    return refuse(hello, refusal);
-  }
-  closing_after_write_ = true;
-  write(refusal_frame(
-      {refusal.code, "still connected to another process of member " + describe(hello.sender)}));
-}
-
-void IncomingConnection::refuse(const Hello& hello, const Refusal& refusal) {
-  closing_after_write_ = true;
-  context_.stats.handshakes_refused += 1;
-  // Members of other clusters can have any ID, so they are not counted for a peer.
-  if (hello.cluster_id == context_.cluster_id) context_.stats.for_peer(hello.sender)->refusals += 1;
-  if (refusal.code == RefusalCode::kCluster && context_.on_other_cluster)
-    context_.on_other_cluster(hello.cluster_id, hello.receiver);
-  if (refusal.code == RefusalCode::kCluster && hello.is_leader && context_.on_other_leader)
-    context_.on_other_leader(hello.cluster_id, hello.receiver);
-  if (context_.cluster_id == 0)
-    return write(refusal_frame(refusal));  // this member has nothing to report yet
-  context_.event_log.report(LogLevel::kWarning, "refusal " + host_of(remote_) + " " + describe(hello.sender),
-                            refusal.reason, "peer-rejected",
-                            {{"address", remote_}, {"reason", refusal.reason}});
-  write(refusal_frame(refusal));
-}
-
-void IncomingConnection::on_messages(std::string_view body) {
-  const std::size_t before = received_.size();
-  auto decoded = decode_messages(body, received_);
-  stats_->messages_received += received_.size() - before;
-  if (decoded) return;
-  deliver();
-  close_with_error(decoded.error().text());
-}
-
-/// Delivers all messages that one read has received in a single call.
-void IncomingConnection::deliver() {
-  if (listener_ == nullptr || received_.empty()) return;
-  context_.receive(*peer_, std::exchange(received_, {}));
-}
-
-void IncomingConnection::write(std::string frame) {
-  output_ = std::move(frame);
-  output_written_ = 0;
-  write_more();
-}
-
-void IncomingConnection::write_more() {
-  stream_->async_write_some(
-      std::string_view(output_).substr(output_written_),
-      [self = shared_from_this()](const error_code& error, std::size_t n) { self->on_written(error, n); });
-}
-
-void IncomingConnection::on_written(const error_code& error, std::size_t count) {
-  if (listener_ == nullptr) return;
-  if (error) return close_and_report();
-  output_written_ += count;
-  if (output_written_ < output_.size()) return write_more();
-  output_.clear();
-  if (closing_after_write_) return close_and_report();
-  if (pong_due_) respond();
-}
 
 PeerListener::PeerListener(boost::asio::io_context& io, NetContext& context, std::optional<TlsContext> tls,
                            std::function<void(NodeId)> on_peer_connected)

@@ -82,12 +82,10 @@ std::size_t SendQueue::close() {
   return dropped.size();
 }
 
-Sender::Sender(boost::asio::io_context& io, NetContext& context, std::shared_ptr<PeerCounters> stats,
-               Events events)
+Sender::Sender(boost::asio::io_context& io, NetContext& context, std::shared_ptr<PeerCounters> stats)
     : io_(io),
       context_(context),
       stats_(std::move(stats)),
-      events_(std::move(events)),
       queue_(context.limits.queue_bytes_max, context.limits.queue_messages_max) {}
 
 void Sender::send(std::vector<Message>&& messages) {
@@ -98,9 +96,18 @@ void Sender::send(std::vector<Message>&& messages) {
   boost::asio::post(io_, [self = shared_from_this()] { self->flush(); });
 }
 
-void Sender::connect(OutgoingConnection::Target target) {
-  connection_ = std::make_shared<OutgoingConnection>(io_, context_, std::move(target),
-                                                     static_cast<OutgoingConnectionEvents&>(*this));
+void Sender::connect(OutgoingConnection::Target target, std::function<void()> established,
+                     std::function<void(const std::string& reason)> lost) {
+  OutgoingConnection::Events events{.lost = std::move(lost)};
+  events.established = [this, report = std::move(established)] {
+    report();
+    flush();
+  };
+  events.written = [this] {
+    frame_written();
+    flush();
+  };
+  connection_ = std::make_shared<OutgoingConnection>(io_, context_, std::move(target), std::move(events));
   connection_->start();
 }
 
@@ -112,16 +119,6 @@ void Sender::close() {
   stats_->messages_dropped += queue_.close() + (batch_.size() - batch_next_);
   batch_.clear();
   batch_next_ = frame_messages_ = frame_bytes_ = 0;
-}
-
-void Sender::on_established() {
-  events_.established();
-  flush();
-}
-
-void Sender::on_written() {
-  frame_written();
-  flush();
 }
 
 void Sender::frame_written() {

@@ -56,22 +56,17 @@ class SendQueue {
 };
 
 /// Owned by its Peer and by its own pending operations. Used only on the I/O thread, except send().
-class Sender : public std::enable_shared_from_this<Sender>, private OutgoingConnectionEvents {
+class Sender : public std::enable_shared_from_this<Sender> {
  public:
-  /// See OutgoingConnectionEvents. Not called after close().
-  struct Events {
-    std::function<void()> established;
-    std::function<void(const std::string& reason)> lost;
-  };
-
-  Sender(boost::asio::io_context& io, NetContext& context, std::shared_ptr<PeerCounters> stats,
-         Events events);
+  Sender(boost::asio::io_context& io, NetContext& context, std::shared_ptr<PeerCounters> stats);
 
   /// May be called by any thread. The I/O thread sends the messages at once; others wake it only if it is not
   /// working on the queue already.
   void send(std::vector<Message>&& messages);
 
-  void connect(OutgoingConnection::Target target);
+  /// See OutgoingConnection::Events.
+  void connect(OutgoingConnection::Target target, std::function<void()> established,
+               std::function<void(const std::string& reason)> lost);
   /// From now on, messages are queued instead of dropped. They are sent once the connection is established.
   void accept_messages() { queue_.open(); }
   /// Closes the connection, and drops all messages until the next accept_messages().
@@ -80,18 +75,13 @@ class Sender : public std::enable_shared_from_this<Sender>, private OutgoingConn
   [[nodiscard]] const OutgoingConnection* connection() const { return connection_.get(); }
 
  private:
-  void on_established() override;
-  void on_written() override;
-  void on_lost(const std::string& reason) override { events_.lost(reason); }
-
   void flush();
   void fill_frame();
   void frame_written();
 
   boost::asio::io_context& io_;
   NetContext& context_;
-  const std::shared_ptr<PeerCounters> stats_;  // shared with the Peer, and with threads that read them
-  const Events events_;
+  const std::shared_ptr<PeerCounters> stats_;       // shared with the Peer, and with threads that read them
   SendQueue queue_;                                 // used by any thread
   std::shared_ptr<OutgoingConnection> connection_;  // shared with its own pending operations
   std::vector<Message> batch_;  // taken from the queue; those before batch_next_ are encoded

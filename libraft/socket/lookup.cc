@@ -64,6 +64,16 @@ Result<Addresses> Lookups::resolve(const Endpoint& endpoint, std::chrono::steady
   return lookup.get().addresses;
 }
 
+Result<Addresses> resolve(const Endpoint& endpoint) {
+  return Lookups::of_process().resolve(endpoint, std::chrono::steady_clock::time_point::max());
+}
+
+std::chrono::steady_clock::time_point next_attempt_deadline(std::chrono::steady_clock::time_point limit,
+                                                            std::size_t left) {
+  const auto now = std::chrono::steady_clock::now();
+  return now + (limit - now) / static_cast<std::int64_t>(left);
+}
+
 std::string describe_lookup_error(const boost::system::error_code& error) {
   return "cannot resolve the host name: " +
          (error == boost::asio::error::timed_out ? "the name server does not respond" : error.message());

@@ -1,5 +1,5 @@
-// Resolves host names without blocking the caller. This header includes Asio, so it may only be included by
-// .cc files and by headers that only .cc files include.
+// Resolves host names, also without blocking the caller. This header includes Asio, so it may only be
+// included by .cc files and by headers that only .cc files include.
 #pragma once
 
 #include <boost/asio/ip/tcp.hpp>
@@ -48,6 +48,16 @@ class RAFT_EXPORT Lookups {
   std::mutex mutex_;  // guards running_
   std::map<std::string, Lookup> running_;
 };
+
+/// Returns all addresses of `endpoint` without duplicates, in the order in which the system prefers them.
+/// Blocks during DNS lookups. kUnavailable if the host name cannot be resolved.
+RAFT_EXPORT Result<Addresses> resolve(const Endpoint& endpoint);
+
+/// Returns the deadline for the next connection attempt, if `left` addresses remain to be tried until
+/// `limit`. The remaining time is divided equally, so that an address that does not respond leaves time for
+/// the others.
+RAFT_EXPORT std::chrono::steady_clock::time_point next_attempt_deadline(
+    std::chrono::steady_clock::time_point limit, std::size_t left);
 
 /// Returns the reason for the log and for errors: "cannot resolve the host name: ...".
 [[nodiscard]] std::string describe_lookup_error(const boost::system::error_code& error);

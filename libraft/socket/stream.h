@@ -99,6 +99,15 @@ class RAFT_EXPORT Stream {
       handler(error, count);
     });
   }
+  /// Calls `handler(error)` when all of `bytes` have been written.
+  template <typename Handler>
+  void async_write(std::string_view bytes, Handler handler) {
+    async_write_some(bytes, [this, bytes, handler = std::move(handler)](const error_code& error,
+                                                                        std::size_t count) mutable {
+      if (error || count == bytes.size()) return handler(error);
+      async_write(bytes.substr(count), std::move(handler));
+    });
+  }
 
   /// Whether the connection is encrypted. Known after the handshake.
   [[nodiscard]] bool has_tls() const { return tls_ != nullptr; }

@@ -24,7 +24,7 @@
 #include "libraft/base/log_event.h"
 #include "libraft/base/text.h"
 #include "libraft/disk/open_files.h"
-#include "libraft/socket/listen.h"
+#include "libraft/socket/lookup.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/kvd/config.h"

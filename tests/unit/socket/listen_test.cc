@@ -1,9 +1,9 @@
-#include "libraft/socket/listen.h"
-
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
+
+#include "libraft/socket/listener.h"
 
 namespace raft {
 namespace {

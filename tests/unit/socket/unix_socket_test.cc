@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "libraft/socket/listen.h"
+#include "libraft/socket/listener.h"
 #include "tests/support/temporary_directory.h"
 
 namespace raft {

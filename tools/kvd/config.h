@@ -14,6 +14,7 @@ namespace tools::kvd {
 struct Config : kv::member::Config {
   raft::LogLevel log_level = raft::LogLevel::kInfo;
   bool log_json = false;
+  bool skips_peer_hosts = false;  ///< one of the reasons to clear verify_peer_hosts
 };
 
 /// The configuration and all errors in it. Each error names the option, its value, and the valid values.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "libkv/server/authentication/passwords.h"
+#include "libraft/base/text.h"
 #include "libraft/base/units.h"
 #include "libraft/core/membership.h"
 
@@ -15,6 +16,9 @@ namespace {
 using enum ValueKind;
 using CompactionMode = kv::AutoCompactionOptions::Mode;
 using Tls = raft::TlsOptions;
+using kv::api::AuditScope;
+using raft::LogLevel;
+using raft::TlsVersion;
 
 constexpr std::int64_t kUint32Max = std::numeric_limits<std::uint32_t>::max();
 
@@ -22,7 +26,9 @@ constexpr std::int64_t kUint32Max = std::numeric_limits<std::uint32_t>::max();
 struct Option : OptionSpec {
   Option(const OptionSpec& spec) : OptionSpec(spec) {}
   std::string default_text;
-  std::function<void(const ParsedOptions&, Config&)> set_field;  ///< null: config.cc reads the option
+  std::string choices_text;
+  decltype(Syntax::plain) plain = plain_value;
+  std::function<void(SettingsReader&, Config&)> set_field;  ///< null: read together with other options
 };
 
 /// `help` is one line. If the default is empty, `help` contains it in brackets. `rest` has the valid values.
@@ -44,13 +50,6 @@ std::string duration_text(std::chrono::nanoseconds duration) {
   return text;
 }
 
-/// 0.0.0.0 includes the IPv6 addresses, whose port could not be bound again.
-void remove_included_addresses(std::vector<Url>& urls) {
-  std::erase_if(urls, [given = urls](Url url) {
-    return std::exchange(url.host, "0.0.0.0").contains(':') && std::ranges::count(given, url) > 0;
-  });
-}
-
 /// Converts the value of a field to that of its option. A kCount for a duration is in the unit of the field.
 template <class T>
 std::string field_text(const T& field, [[maybe_unused]] ValueKind kind) {
@@ -60,8 +59,6 @@ std::string field_text(const T& field, [[maybe_unused]] ValueKind kind) {
     return comma_list(field);
   } else if constexpr (std::is_same_v<T, std::vector<Url>>) {
     return comma_list(texts(field));
-  } else if constexpr (std::is_same_v<T, CompactionMode>) {
-    return field == CompactionMode::kRevision ? "revision" : "periodic";
   } else if constexpr (std::is_same_v<T, bool>) {
     return field ? "true" : "false";
   } else if constexpr (std::is_integral_v<T>) {
@@ -71,9 +68,10 @@ std::string field_text(const T& field, [[maybe_unused]] ValueKind kind) {
   }
 }
 
-/// The reverse, for a field that still has its default. config.cc reports invalid values.
+/// The reverse, for a field that still has its default. SettingsReader::check() reports invalid values.
 template <class T>
-void read_field(const ParsedOptions& given, const OptionSpec& option, T& field) {
+void read_field(SettingsReader& reader, const OptionSpec& option, T& field) {
+  const ParsedOptions& given = reader.options;
   const std::string_view name = option.name;
   if constexpr (std::is_same_v<T, std::string>) {
     field = given.text(name);
@@ -82,10 +80,7 @@ void read_field(const ParsedOptions& given, const OptionSpec& option, T& field) 
     const auto items = split_list(text);
     field = text.empty() ? T() : T(items.begin(), items.end());
   } else if constexpr (std::is_same_v<T, std::vector<Url>>) {
-    field = read_urls(given, name).value_or(T());
-    if (name.starts_with("listen-")) remove_included_addresses(field);
-  } else if constexpr (std::is_same_v<T, CompactionMode>) {
-    field = given.text(name) == "revision" ? CompactionMode::kRevision : CompactionMode::kPeriodic;
+    field = reader.read_urls(name);
   } else if constexpr (std::is_same_v<T, bool>) {
     field = given.is_on(name);
   } else if constexpr (std::is_integral_v<T>) {
@@ -102,13 +97,46 @@ Option supported(std::string_view name, ValueKind kind, std::invocable<Config&> 
                  std::string_view help, OptionSpec rest = {}) {
   Option option = supported(name, kind, field_text(std::invoke(field, kDefaults), kind), help, rest);
   if (!rest.default_value.empty()) option.default_text = rest.default_value;
-  option.set_field = [field, spec = OptionSpec(option)](const ParsedOptions& given, Config& config) {
-    read_field(given, spec, std::invoke(field, config));
+  option.set_field = [field, spec = OptionSpec(option)](SettingsReader& reader, Config& config) {
+    read_field(reader, spec, std::invoke(field, config));
   };
   return option;
 }
+
+template <class T>
+using Words = std::vector<std::pair<std::string, T>>;
+
+/// The same for an option whose words stand for values of the field.
+template <class Field, class T = std::remove_cvref_t<std::invoke_result_t<Field, Config&>>>
+Option choice(std::string_view name, Field field, const Words<T>& words, std::string_view help,
+              OptionSpec rest = {.kind = kChoice, .empty_is_default = true},
+              decltype(Syntax::plain) plain = plain_value) {
+  const auto usual =
+      std::ranges::find(words, std::invoke(field, kDefaults), &std::pair<std::string, T>::second);
+  Option option = supported(name, rest.kind, usual->first, help, rest);
+  option.choices_text = raft::joined(words, "|", [](const auto& word) { return word.first; });
+  option.plain = plain;
+  option.set_field = [name, field, words](SettingsReader& reader, Config& config) {
+    for (const auto& [word, value] : words) {
+      if (word == reader.text(name)) std::invoke(field, config) = value;
+    }
+  };
+  return option;
+}
+
+Option parsed(std::string_view name, Syntax syntax, std::string default_text, std::string_view help) {
+  Option option = supported(name, kText, std::move(default_text), help);
+  option.plain = syntax.plain;
+  option.set_field = [name, syntax](SettingsReader& reader, Config& config) {
+    syntax.read(reader, name, config);
+  };
+  return option;
+}
+
 /// These name the fields in parts of the configuration.
 constexpr auto kCompactionMode = [](auto& config) -> auto& { return config.auto_compaction.mode; };
+constexpr auto kTlsMin = [](auto& config) -> auto& { return config.client_tls.policy.min; };
+constexpr auto kTlsMax = [](auto& config) -> auto& { return config.client_tls.policy.max; };
 auto client_tls(auto field) {
   return [field](auto& config) -> auto& { return config.client_tls.*field; };
 }
@@ -130,6 +158,11 @@ constexpr OptionSpec alias(std::string_view name, std::string_view alias_of) {
   return {.name = name, .alias_of = alias_of};
 }
 
+const Words<TlsVersion> kTlsVersions = {{"TLS1.2", TlsVersion::kTls12}, {"TLS1.3", TlsVersion::kTls13}};
+const Words<LogLevel> kLogLevels = {{"debug", LogLevel::kDebug},  {"info", LogLevel::kInfo},
+                                    {"warn", LogLevel::kWarning}, {"error", LogLevel::kError},
+                                    {"panic", LogLevel::kError},  {"fatal", LogLevel::kError}};
+
 // Options of etcd have the same names as in etcd, and, with a few exceptions, the same defaults (MIGRATION
 // FROM ETCD in kvd(8)).
 const auto kOptions = std::to_array<Option>({
@@ -149,14 +182,14 @@ const auto kOptions = std::to_array<Option>({
               "peer URLs to announce", {.default_value = "http://localhost:2380", .empty_is_default = true}),
     heading("Cluster"),
     supported("initial-cluster", kText, "", "initial members: name=url,... [this member]"),
-    supported("initial-cluster-state", kText, "new", "new, or existing to join a running cluster",
-              {.choices = "new|existing"}),
+    choice("initial-cluster-state", &Config::joins, {{"new", false}, {"existing", true}},
+           "new, or existing to join a running cluster", {.kind = kText}),  // only the first start checks it
     supported("initial-cluster-token", kText, &Config::initial_cluster_token, "name of the cluster"),
     supported("bootstrap-expect", kCount, &Config::bootstrap_expect,
               "initial members that are enough to start; 0: all", {.range = {0, raft::kMembersMax}}),
     supported("replace-lost-members", kSwitch, &Config::replace_lost_members,
               "replace members whose data was lost"),
-    supported("peer", kText, "", "with join: peer URLs of running members"),
+    parsed("peer", kPeersToJoin, "", "with join: peer URLs of running members"),
     supported("token", kText, "", "with join: token from kvctl member add"),
     supported("strict-reconfig-check", kSwitch, &Config::strict_reconfig_check,
               "reject member changes that risk the quorum"),
@@ -181,10 +214,11 @@ const auto kOptions = std::to_array<Option>({
     heading("Storage"),
     supported("quota-backend-bytes", kNumber, &Config::quota_bytes, "database size limit, in bytes; 0: 2 GiB",
               {.default_value = "0", .zero_is_default = true}),
-    supported("auto-compaction-mode", kChoice, kCompactionMode, "periodic (time) or revision (number)",
-              {.choices = "periodic|revision", .empty_is_default = true}),
-    supported("auto-compaction-retention", kText, duration_text(kDefaults.auto_compaction.period),
-              "history to keep; 0: all"),
+    choice("auto-compaction-mode", kCompactionMode,
+           {{"periodic", CompactionMode::kPeriodic}, {"revision", CompactionMode::kRevision}},
+           "periodic (time) or revision (number)"),
+    parsed("auto-compaction-retention", kRetention, duration_text(kDefaults.auto_compaction.period),
+           "history to keep; 0: all"),
     heading("Client requests"),
     supported("max-request-bytes", kCount, &Config::max_request_bytes, "maximum request size, in bytes",
               {.range = {1, 1U << 30U}, .no_max_in_etcd = true}),
@@ -220,7 +254,7 @@ const auto kOptions = std::to_array<Option>({
               "host names that client certificates may have"),
     supported("client-crl-file", kText, client_tls(&Tls::crl_file), "revoked client certificates"),
     supported("client-cert-file", kText, client_tls(&Tls::client_cert_file),
-              "certificate for requests to members [that of --cert-file]"),
+              "certificate that is checked, but never presented"),
     supported("client-key-file", kText, client_tls(&Tls::client_key_file), "private key of that certificate"),
     supported("auto-tls", kSwitch, &Config::creates_client_certificate,
               "present a self-signed certificate to clients"),
@@ -234,7 +268,7 @@ const auto kOptions = std::to_array<Option>({
               "common names that members may have"),
     supported("peer-cert-allowed-hostname", kText, peer_tls(&Tls::allowed_hosts),
               "host names that members may have"),
-    supported("peer-skip-client-san-verification", kSwitch, "false",
+    supported("peer-skip-client-san-verification", kSwitch, &Config::skips_peer_hosts,
               "accept every certificate signed by the CA"),
     supported("peer-crl-file", kText, peer_tls(&Tls::crl_file), "revoked member certificates"),
     supported("peer-client-cert-file", kText, peer_tls(&Tls::client_cert_file),
@@ -246,12 +280,11 @@ const auto kOptions = std::to_array<Option>({
     supported("self-signed-cert-validity", kCount, &Config::self_signed_cert_validity,
               "validity of these certificates, in years",
               {.range = {1, 100}, .zero_is_default = true, .no_max_in_etcd = true}),
-    supported("cipher-suites", kText, "", "cipher suites for TLS 1.2 [OpenSSL's]"),
-    supported("tls-min-version", kText, "TLS1.2", "minimum version: TLS1.2 or TLS1.3",
-              {.choices = "TLS1.2|TLS1.3"}),
-    supported("tls-max-version", kText, "", "maximum version [TLS1.3]", {.choices = "TLS1.2|TLS1.3"}),
+    choice("tls-min-version", kTlsMin, kTlsVersions, "minimum version: TLS1.2 or TLS1.3"),
+    choice("tls-max-version", kTlsMax, kTlsVersions, "maximum version"),
+    parsed("cipher-suites", kCipherSuites, "", "cipher suites for TLS 1.2 [OpenSSL's]"),
     heading("Authentication"),
-    supported("auth-token", kText, "simple", "simple, or jwt,sign-method=METHOD,priv-key=FILE"),
+    parsed("auth-token", kTokenType, "simple", "simple, or jwt,sign-method=METHOD,priv-key=FILE"),
     supported("auth-token-ttl", kCount, &Config::auth_token_ttl, "lifetime of an unused token, in seconds",
               {.range = {0, 31536000}, .zero_is_default = true, .no_max_in_etcd = true}),
     supported("bcrypt-cost", kCount, &Config::bcrypt_cost, "cost of password hashing, 4 to 31",
@@ -261,12 +294,13 @@ const auto kOptions = std::to_array<Option>({
     heading("Monitoring and logging"),
     supported("listen-metrics-urls", kText, &Config::listen_metrics_urls,
               "more URLs for /metrics and the health pages"),
-    supported("log-level", kChoice, "info", "debug, info, warn or error",
-              {.choices = "debug|info|warn|error|panic|fatal", .empty_is_default = true}),
-    supported("log-format", kChoice, "console", "console (key=value) or json",
-              {.choices = "console|json", .empty_is_default = true}),
-    supported("audit-log", kChoice, "off", "log changes of users and members, or also of keys",
-              {.choices = "off|admin|keys"}),
+    choice("log-level", &Config::log_level, kLogLevels, "debug, info, warn or error",
+           {.kind = kChoice, .empty_is_default = true}, plain_log_level),
+    choice("log-format", &Config::log_json, {{"console", false}, {"json", true}},
+           "console (key=value) or json"),
+    choice("audit-log", &Config::audit_log,
+           {{"off", std::nullopt}, {"admin", AuditScope::kAdministration}, {"keys", AuditScope::kKeys}},
+           "log changes of users and members, or also of keys", {.kind = kChoice}),
     supported("warning-unary-request-duration", kDuration, &Config::warning_unary_request_duration,
               "log requests for keys that take this long"),
     heading("Other"),
@@ -374,6 +408,7 @@ std::vector<OptionSpec> make_specs() {
     if (option.name.empty()) continue;
     OptionSpec& spec = specs.emplace_back(option);
     spec.default_value = option.default_text;
+    spec.choices = option.choices_text;
     if (!spec.help.empty()) spec.group = group;
   }
   return specs;
@@ -387,14 +422,21 @@ const OptionTables& option_tables() {
   return tables;
 }
 
-raft::Result<std::vector<Url>> read_urls(const ParsedOptions& options, std::string_view name) {
-  if (options.text(name).empty()) return {};
-  return parse_urls(options.text(name), name.contains("peer") ? UrlUse::kPeers : UrlUse::kClients);
+Settings with_plain_values(Settings settings, std::vector<std::string>& warnings) {
+  for (auto& [name, setting] : settings) {
+    const auto row = std::ranges::find(kOptions, name, &Option::name);
+    PlainValue plain =
+        (row == kOptions.end() ? plain_value : row->plain)(*option_tables().find(name), setting.value);
+    if (plain.differs)
+      warnings.push_back(setting.origin + " is '" + setting.value + "'; kvd uses " + plain.text + " instead");
+    setting.value = std::move(plain.text);
+  }
+  return settings;
 }
 
-void set_fields(const ParsedOptions& options, Config& config) {
+void set_fields(SettingsReader& reader, Config& config) {
   for (const Option& option : kOptions) {
-    if (option.set_field) option.set_field(options, config);
+    if (option.set_field) option.set_field(reader, config);
   }
 }
 

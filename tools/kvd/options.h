@@ -3,7 +3,7 @@
 #pragma once
 
 #include "tools/common/cli/options.h"
-#include "tools/kvd/config.h"
+#include "tools/kvd/values.h"
 
 namespace tools::kvd {
 
@@ -11,10 +11,12 @@ namespace tools::kvd {
 /// compatibility with etcd, and --help does not list them. own() has options of very old versions of etcd.
 const OptionTables& option_tables();
 
-/// Parses the URLs of an option. Those of options for peers cannot be Unix sockets.
-raft::Result<std::vector<Url>> read_urls(const ParsedOptions& options, std::string_view name);
+/// Rewrites each value that etcd accepts (Go's spellings, 0, the empty string) to the plain one with the same
+/// meaning. Where kvd has no such value, it takes the nearest one, and adds a warning. Invalid values stay as
+/// they are.
+Settings with_plain_values(Settings settings, std::vector<std::string>& warnings);
 
-/// Sets the fields that the table names.
-void set_fields(const ParsedOptions& options, Config& config);
+/// Sets the fields that the table names, in its order.
+void set_fields(SettingsReader& reader, Config& config);
 
 }  // namespace tools::kvd

@@ -15,7 +15,7 @@
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/tls_context.h"
 #include "tools/common/cluster/url.h"
-#include "tools/kvd/settings.h"
+#include "tools/kvd/options.h"
 
 namespace tools::kvd {
 namespace {

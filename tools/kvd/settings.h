@@ -41,11 +41,6 @@ void add_service_defaults(Settings& settings, const Environment& environment);
 /// `environment` has all variables, each as NAME=value.
 std::vector<std::string> unknown_variables(std::span<const std::string> environment);
 
-/// Rewrites each value that etcd accepts (Go's spellings, 0, the empty string) to the plain one with the same
-/// meaning. Where kvd has no such value, it takes the nearest one, and adds a warning. Invalid values stay as
-/// they are.
-Settings with_plain_values(Settings settings, std::vector<std::string>& warnings);
-
 /// Options whose values differ between two sets of settings, sorted by name.
 struct SettingChanges {
   std::vector<std::string_view> reloadable;     ///< take effect at once

@@ -124,26 +124,22 @@ class EtcdStateSource final : public raft::SnapshotSource {
 
   /// Converts the next entry, or goes on to the next bucket.
   raft::Result<void> step() {
-    if (cursor_) {
-      ASSIGN_OR_RETURN(const bool found, cursor_->next());
-      if (found) return (this->*parts()[part_].add)(cursor_->entry().key, cursor_->entry().value);
-      cursor_.reset();
-      if (parts()[part_].bucket == etcd::kKeyBucket) add_end_mark();
-      ++part_;
-    }
     if (part_ == parts().size()) {
       writer_.finish();
       finished_ = true;
       return {};
     }
-    ASSIGN_OR_RETURN(auto bucket, database_.find(parts()[part_].bucket));
-    cursor_.emplace(database_, bucket ? std::move(*bucket) : bbolt::Bucket{.inline_page = empty_page()});
+    const Part part = parts()[part_];
+    if (!cursor_) {
+      ASSIGN_OR_RETURN(auto bucket, database_.find(part.bucket));
+      if (bucket) cursor_.emplace(database_, std::move(*bucket));
+    }
+    ASSIGN_OR_RETURN(const bool found, cursor_ ? cursor_->next() : false);
+    if (found) return (this->*part.add)(cursor_->entry().key, cursor_->entry().value);
+    cursor_.reset();
+    if (part.bucket == etcd::kKeyBucket) add_end_mark();
+    ++part_;
     return {};
-  }
-  static std::string empty_page() {
-    std::string page;
-    bbolt::append_page_header(page, {.type = bbolt::PageType::kLeaf});
-    return page;
   }
 
   void add_row(const TableRow& row) { writer_.add(row.first, row.second); }
@@ -230,7 +226,7 @@ class EtcdStateSource final : public raft::SnapshotSource {
     mark_.revision = header_.revision;
     mark_.compacted = header_.compacted;
     mark_.live_keys = live_keys_.size();
-    live_keys_ = {};
+    std::unordered_set<std::string>().swap(live_keys_);  // clearing it would keep its buckets
     writer_.add(mark_key(mark_.revision, 1), encode_mark(mark_));
   }
 

@@ -14,6 +14,7 @@ inline constexpr std::int64_t kLeaseSecondsMax = 9'000'000'000;
 
 /// The fields of an etcdserverpb.InternalRaftRequest.
 enum RequestField : std::uint16_t {
+  kId = 1,
   kV2Request = 2,
   kPut = 4,
   kDeleteRange = 5,

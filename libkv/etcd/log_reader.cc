@@ -17,6 +17,7 @@
 namespace kv {
 namespace {
 
+using enum etcd::RequestField;
 using etcd::field_of;
 using raft::ErrorCode;
 using raft::fail;
@@ -149,71 +150,30 @@ class EtcdLogReader {
 };
 
 /// The requests for put, delete range and txn, and for changes of users and roles.
-constexpr std::array<std::uint64_t, 14> kChanges = {4,    5,    6,    1000, 1011, 1100, 1101,
-                                                    1103, 1104, 1105, 1200, 1201, 1203, 1204};
+constexpr std::array kChanges = {kPut,
+                                 kDeleteRange,
+                                 kTxn,
+                                 kAuthEnable,
+                                 kAuthDisable,
+                                 kUserAdd,
+                                 kUserDelete,
+                                 kUserChangePassword,
+                                 kUserGrantRole,
+                                 kUserRevokeRole,
+                                 kRoleAdd,
+                                 kRoleDelete,
+                                 kRoleGrantPermission,
+                                 kRoleRevokePermission};
 
-/// The entries after a position that may change something.
-class Tail {
- public:
-  explicit Tail(const EtcdPosition& position) : position_(position) {}
-
-  void add(const EtcdEntry& entry) {
-    if (!entry.changes_members && may_change(entry.index, entry.data)) changes_.insert(entry.index);
+/// Returns the request in an etcdserverpb.InternalRaftRequest, whose other field is the header. A request of
+/// API v2 has several fields, and begins with its ID and its method.
+etcd::Field request_in(std::string_view data) {
+  raft::ByteReader reader(data);
+  while (const auto field = etcd::next_field(reader)) {
+    if (field->number != kHeader && field->number != kId) return *field;
   }
-  /// `stored` are the leases in the database.
-  [[nodiscard]] std::optional<EtcdLogRange> range(const std::set<std::uint64_t>& stored) const {
-    std::set<std::uint64_t> missing = changes_;
-    for (const auto& [id, lease] : leases_) {
-      if (lease.is_grant != stored.contains(id)) missing.insert(lease.index);
-    }
-    if (missing.empty()) return std::nullopt;
-    return EtcdLogRange{.first = *missing.begin(), .last = *missing.rbegin()};
-  }
-
- private:
-  struct LeaseRequest {
-    std::uint64_t index = 0;
-    bool is_grant = false;
-    std::uint64_t id = 0;
-  };
-
-  /// `request` is an etcdserverpb.InternalRaftRequest, whose fields are the header and one request.
-  [[nodiscard]] bool may_change(std::uint64_t index, std::string_view request) {
-    raft::ByteReader reader(request);
-    while (const auto field = etcd::next_field(reader)) {
-      if (field->number == etcd::kV2Request) return false;  // does not change the keys of v3
-      if (field->number == etcd::kCompaction) return revision_of(field->bytes) > position_.compacted;
-      if (std::ranges::count(kChanges, field->number) > 0) return true;
-      if (field->number != etcd::kLeaseGrant && field->number != etcd::kLeaseRevoke) continue;
-      // Databases of etcd 3.4 contain grants and revocations, but do not say so.
-      if (position_.term != 0) return true;
-      add_lease_request(index, *field);
-    }
-    return false;
-  }
-  /// A grant has the fields TTL and ID, and a revocation only the ID.
-  void add_lease_request(std::uint64_t index, const etcd::Field& request) {
-    LeaseRequest lease{.index = index, .is_grant = request.number == etcd::kLeaseGrant};
-    raft::ByteReader reader(request.bytes);
-    while (const auto field = etcd::next_field(reader)) {
-      if (field->number == (lease.is_grant ? 2U : 1U)) {
-        lease.id = field->value;
-      } else if (lease.is_grant && static_cast<std::int64_t>(field->value) > etcd::kLeaseSecondsMax) {
-        return;
-      }
-    }
-    if (lease.id != 0) leases_[lease.id] = lease;
-  }
-  static std::int64_t revision_of(std::string_view compaction) {
-    raft::ByteReader reader(compaction);
-    const auto revision = etcd::next_field(reader);
-    return revision ? static_cast<std::int64_t>(revision->value) : 0;
-  }
-
-  const EtcdPosition position_;
-  std::set<std::uint64_t> changes_;
-  std::map<std::uint64_t, LeaseRequest> leases_;  // the newest for each ID; only of etcd 3.4
-};
+  return {};
+}
 
 }  // namespace
 
@@ -239,9 +199,30 @@ raft::Result<std::optional<EtcdLogRange>> missing_requests(const std::string& di
     return raft::Result<void>();
   }));
   ASSIGN_OR_RETURN(const EtcdLog log, read_etcd_log(directory, position.index, position.index));
-  Tail tail(position);
-  for (const EtcdEntry& entry : log.entries) tail.add(entry);
-  return tail.range(leases);
+  std::set<std::uint64_t> missing;
+  std::map<std::uint64_t, std::pair<std::uint64_t, bool>>
+      newest;  // by lease: the index, and whether it is a grant
+  for (const EtcdEntry& entry : log.entries) {
+    if (entry.changes_members) continue;
+    const etcd::Field request = request_in(entry.data);
+    // The revision of a compaction, the TTL of a grant, and the ID of a revocation.
+    const auto first = static_cast<std::int64_t>(field_of(request.bytes, 1).value);
+    const bool is_grant = request.number == kLeaseGrant;
+    const bool is_of_lease = is_grant || request.number == kLeaseRevoke;
+    if (is_of_lease && position.term == 0) {
+      // Databases of etcd 3.4 contain grants and revocations, but do not say so.
+      const std::uint64_t id = field_of(request.bytes, is_grant ? 2 : 1).value;
+      if (id != 0 && (!is_grant || first <= etcd::kLeaseSecondsMax)) newest[id] = {entry.index, is_grant};
+    } else if (is_of_lease || std::ranges::count(kChanges, request.number) > 0 ||
+               (request.number == kCompaction && first > position.compacted)) {
+      missing.insert(entry.index);
+    }
+  }
+  for (const auto& [id, request] : newest) {
+    if (request.second != leases.contains(id)) missing.insert(request.first);
+  }
+  if (missing.empty()) return std::nullopt;
+  return EtcdLogRange{.first = *missing.begin(), .last = *missing.rbegin()};
 }
 
 }  // namespace kv

@@ -15,8 +15,7 @@ namespace kv::backup {
 namespace {
 
 constexpr const char* kBackupNameFormat = "%Y-%m-%dT%H%M%SZ.snap";
-/// The least by which a restore or a recovery increases the revision, unless it is told otherwise.
-constexpr std::int64_t kDistinctRevisions = 1'000'000'000;
+constexpr std::int64_t kRevisionEpochMilliseconds = 1'767'225'600'000;  // 2026-01-01
 /// The time of a backup has no milliseconds.
 constexpr std::uint64_t kBackupTimeStep = 1000;
 constexpr std::uint64_t kDayMilliseconds = 86'400'000;
@@ -118,7 +117,7 @@ bool has_replaced(const Catalog& catalog, const History& later, const History& e
   const Backup& last = *newest_backup(catalog, earlier);
   // An entry creates at most one revision.
   const std::uint64_t reached = static_cast<std::uint64_t>(last.revision) + (end.last - last.index);
-  return later.cluster != earlier.cluster && first->revision >= kDistinctRevisions &&
+  return later.cluster != earlier.cluster && first->revision >= kFixedIncrease &&
          static_cast<std::uint64_t>(first->revision) > reached && end.until <= first->time + kBackupTimeStep;
 }
 
@@ -159,7 +158,7 @@ std::vector<Backup> backups_for_revision(const Catalog& catalog, std::int64_t re
   if (found.empty()) found = {oldest};
   const Backup nearest = *std::ranges::max_element(found, {}, &Backup::revision);
   std::erase_if(found,
-                [&](const Backup& one) { return nearest.revision - one.revision >= kDistinctRevisions / 2; });
+                [&](const Backup& one) { return nearest.revision - one.revision >= kFixedIncrease / 2; });
   // Branches have the same revisions.
   std::ranges::copy_if(catalog.backups, std::back_inserter(found), [&](const Backup& one) {
     return one.cluster == nearest.cluster && one.branch != nearest.branch;
@@ -523,6 +522,12 @@ std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cut
     if (file.written + kDayMilliseconds < cutoff) files.push_back(file.path);
   }
   return files;
+}
+
+std::optional<std::int64_t> increase_by_clock(std::int64_t revision, std::uint64_t now) {
+  const std::int64_t by_clock = (static_cast<std::int64_t>(now) - kRevisionEpochMilliseconds) * 1000;
+  return by_clock > std::max(revision, 2 * kFixedIncrease) ? std::optional(by_clock - revision)
+                                                           : std::nullopt;
 }
 
 std::string backup_name(std::uint64_t time) {

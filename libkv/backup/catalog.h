@@ -216,6 +216,13 @@ KV_EXPORT std::uint64_t expiry_cutoff(const Catalog& catalog, std::uint64_t days
 /// backup before that time, and all later files.
 KV_EXPORT std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cutoff);
 
+/// By how much a restore or a recovery increases the revision if the clock cannot be used.
+inline constexpr std::int64_t kFixedIncrease = 1'000'000'000;
+/// Otherwise they continue with the number of microseconds since 2026-01-01. No cluster writes a million
+/// times a second, so this is beyond the revisions of all earlier ones. It is below 2^53 for centuries.
+/// Returns the increase of `revision`, or nothing if the clock is behind it.
+KV_EXPORT std::optional<std::int64_t> increase_by_clock(std::int64_t revision, std::uint64_t now);
+
 /// Returns the name of a backup, such as 2026-12-17T020000Z.snap.
 KV_EXPORT std::string backup_name(std::uint64_t time);
 /// Returns the time in such a name, or nothing if it is another one.

@@ -9,6 +9,7 @@
 #include <memory>
 #include <utility>
 
+#include "libkv/backup/catalog.h"
 #include "libkv/directory/link_tree.h"
 #include "libkv/machine/state_machine.h"
 #include "libkv/machine/states/complete_state.h"
@@ -36,10 +37,6 @@ constexpr std::chrono::milliseconds kProbeTimeout{1000};
 
 /// How much of the log and of the state is read at once.
 constexpr std::size_t kBatchBytes = 4U << 20U;
-
-/// Clients may have seen revisions that this member does not have. As after kvsnap restore, the new cluster
-/// must not use them again.
-constexpr std::int64_t kRevisionBump = 1'000'000'000;
 
 /// The file `recovery` in the data directory: what remains to be done from the point of no return on. When it
 /// is done, the file is renamed to `last-recovery`.
@@ -123,12 +120,15 @@ raft::Result<kv::SnapshotHeader> write_new_state(const RecoveryOptions& options,
                                                  std::uint64_t cluster, const kv::MemberInfo& self,
                                                  const std::string& path) {
   ASSIGN_OR_RETURN(const auto source, machine.open_snapshot());
+  // Clients may have seen revisions that this member does not have, also from an earlier recovery. As after
+  // kvsnap restore, the new cluster must not use them again.
+  const auto by_clock = backup::increase_by_clock(machine.view().revision(), options.now);
   const kv::SnapshotRewriter rewriter{
       .first = base,
       .configuration = {.index = base.index,
                         .members = {.voters = {self.id}, .outgoing = {}, .learners = {}}},
       .members = {kv::member_row(self)},
-      .bump = kRevisionBump};
+      .bump = by_clock.value_or(backup::kFixedIncrease)};
   kv::StateSink sink({.env = &env, .path = path, .cluster_id = cluster, .rewriter = rewriter});
   std::uint64_t done = 0;
   for (;;) {

@@ -11,6 +11,7 @@
 #include "libkv/machine/member_info.h"
 #include "libkv/member/config.h"
 #include "libraft/base/result.h"
+#include "libraft/base/wall_clock.h"
 #include "libraft/core/types.h"
 
 namespace kv::member {
@@ -24,6 +25,7 @@ struct RecoveryOptions {
   /// Returns whether another member of this cluster is running. It must then not be recovered from this one.
   std::function<bool(std::uint64_t cluster, const kv::MemberInfo& member)> is_running;
   RecoveryProgress progress;
+  std::uint64_t now = raft::wall_clock_now();  ///< from which the new revision follows
 };
 
 /// `config` must exist longer than the result.

@@ -50,14 +50,8 @@ struct NewCluster {
   }
 };
 
+using kv::backup::kFixedIncrease;
 using ReadHeader = std::function<Outcome<kv::SnapshotHeader>()>;
-
-/// The increase of the revision if the clock cannot be used.
-constexpr std::int64_t kFixedIncrease = 1'000'000'000;
-/// Otherwise a restore continues with the number of microseconds since 2026-01-01. No cluster writes a
-/// million times a second, so this is beyond the revisions of all earlier restores. It is below 2^53 for
-/// centuries.
-constexpr std::int64_t kRevisionEpochMilliseconds = 1'767'225'600'000;
 
 std::int64_t fixed_increase(const ParsedOptions& parsed) {
   return parsed.is_set("bump-revision") ? parsed.number("bump-revision") : kFixedIncrease;
@@ -165,16 +159,14 @@ Outcome<NewCluster> new_cluster(const ParsedOptions& parsed, const ReadHeader& r
 std::int64_t revision_increase(const ParsedOptions& parsed, const NewCluster& cluster, std::int64_t revision,
                                std::uint64_t now) {
   if (parsed.is_set("bump-revision")) return fixed_increase(parsed);
-  const std::int64_t by_clock = (static_cast<std::int64_t>(now) - kRevisionEpochMilliseconds) * 1000;
-  const bool is_clock_ahead = by_clock > std::max(revision, 2 * kFixedIncrease);
+  const auto by_clock = kv::backup::increase_by_clock(revision, now);
   const bool is_alone = cluster.restored.size() == cluster.members.size();
-  if (is_clock_ahead && is_alone) return by_clock - revision;
+  if (by_clock && is_alone) return *by_clock;
   std::cerr
       << "kvsnap: warning: the revision is increased by " << kFixedIncrease << ", because "
       << (is_alone ? "the clock of this machine is behind it" : "the members are restored one by one")
       << ". If this cluster was restored before, its revisions are used again, and watchers can miss changes";
-  if (is_clock_ahead)
-    std::cerr << ": use --output-dir, or on all machines --bump-revision " << by_clock - revision;
+  if (by_clock) std::cerr << ": use --output-dir, or on all machines --bump-revision " << *by_clock;
   std::cerr << '\n';
   return kFixedIncrease;
 }

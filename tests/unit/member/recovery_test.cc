@@ -104,6 +104,20 @@ TEST_F(RecoveryTest, TheNewClusterHasTheWholeLog) {
   EXPECT_FALSE(*again) << "it is already alone";
 }
 
+TEST_F(RecoveryTest, ASecondRecoveryFromTheSameDataDoesNotReuseRevisions) {
+  const auto revision_at = [&](std::uint64_t now) -> std::int64_t {
+    const std::string copy = directory_.path() + "/" + std::to_string(now);
+    fs::copy(data_dir_, copy, fs::copy_options::recursive);
+    RecoveryOptions at_that_time = options(copy);
+    at_that_time.now = now;
+    const auto recovery = recover_member(at_that_time);
+    return recovery && *recovery ? (*recovery)->revision : -1;
+  };
+  constexpr std::uint64_t kNow = 1'800'000'000'000;
+  EXPECT_EQ(revision_at(kNow + 1000) - revision_at(kNow), 1'000'000);
+  EXPECT_EQ(revision_at(0), 1'000'000'001 + static_cast<std::int64_t>(kKeys)) << "the clock is behind";
+}
+
 TEST_F(RecoveryTest, OnlyEntriesAfterTheCommitIndexAreUncertain) {
   auto log = raft::open_log_store({.env = env_.get(), .path = data_dir_ + "/wal"});
   ASSERT_TRUE((*log)->append({.hard_state = raft::HardState{raft::Term(4), {}},

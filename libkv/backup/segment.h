@@ -35,6 +35,8 @@ raft::Result<void> check_segment_header(const SegmentId& id, std::string_view by
 
 /// The size at which a writer ends a run. A run with one large entry is larger.
 inline constexpr std::size_t kRunBytes = 1U << 20U;
+/// More than the fields of an entry need in a run.
+inline constexpr std::size_t kEntryHeadBytes = 32;
 
 /// The head of a run.
 struct RunHead {

@@ -29,17 +29,13 @@ class StateInput final : public Input {
       : Input(snapshot.name()), restore_(snapshot.header(), work) {}
 
   Outcome<void> open(Input& snapshot, const Target& target) {
-    std::optional<Progress> progress(std::in_place, "reading", "bytes");
-    for (std::uint64_t done = 0;;) {
-      TRY_ASSIGN(const std::string bytes, snapshot.read(kReadBytes));
-      if (auto loaded = restore_.load(bytes); !loaded) return refuse(failure_in(snapshot, loaded.error()));
-      if (bytes.empty()) break;
-      progress->update(done += bytes.size(), snapshot.bytes_total());
-    }
-    progress.emplace("applying the archive", "entries");
+    const auto load = [&](std::string_view bytes) { return outcome_in(snapshot, restore_.load(bytes)); };
+    TRY(read_pieces(snapshot, "reading", load));
+    TRY(load(""));
+    Progress progress("applying the archive", "entries");
     const Observer observer{.warning = print_warning,
                             .notice = [](const std::string& text) { std::cerr << text << '\n'; },
-                            .progress = [&](std::uint64_t entries) { progress->update(entries, 0); }};
+                            .progress = [&](std::uint64_t entries) { progress.update(entries, 0); }};
     TRY_ASSIGN(source_, restore_.open(target, observer));
     return {};
   }
@@ -151,8 +147,7 @@ Outcome<std::unique_ptr<PeekedInput>> open_from_backups(const std::string& locat
   TRY_ASSIGN(Backups backups, Backups::open(location));
   TRY_ASSIGN(const std::string file,
              backups.prepare(target, parsed.text("history"), key, work + "/download"));
-  TRY_ASSIGN(auto opened, open_input(file));
-  TRY_ASSIGN(auto snapshot, PeekedInput::open(std::move(opened)));
+  TRY_ASSIGN(auto snapshot, PeekedInput::open(open_input(file)));
   if (!target.is_set()) return snapshot;
   auto state = open_target(*snapshot, target, work);
   if (!state && state.error().exit == kExitLimit)

@@ -16,6 +16,7 @@
 #include "libraft/node/snapshot.h"
 #include "tools/backups/directory.h"
 #include "tools/common/cluster/connection.h"
+#include "tools/common/output/progress.h"
 
 namespace tools {
 namespace {
@@ -174,6 +175,17 @@ Outcome<std::unique_ptr<Input>> open_etcd(const std::string& path) {
 }
 
 }  // namespace
+
+Outcome<void> read_pieces(Input& input, const std::string& activity,
+                          const std::function<Outcome<void>(std::string_view bytes)>& take) {
+  Progress progress(activity, "bytes");
+  for (std::uint64_t done = 0;;) {
+    TRY_ASSIGN(const std::string bytes, input.read(kReadBytes));
+    if (bytes.empty()) return {};
+    TRY(take(bytes));
+    progress.update(done += bytes.size(), input.bytes_total());
+  }
+}
 
 Outcome<int> open_for_reading(const std::string& path) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <cstdint>
 #include <cstdio>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -63,6 +64,15 @@ inline Failure failure_in(const Input& input, const raft::Error& error) {
   return failure;
 }
 
+template <class T>
+Outcome<T> outcome_in(const Input& input, raft::Result<T> result) {
+  return result ? outcome_of(std::move(result)) : refuse(failure_in(input, result.error()));
+}
+
+/// Passes the rest of `input` to `take`, piece by piece. Shows the progress if standard error is a terminal.
+Outcome<void> read_pieces(Input& input, const std::string& activity,
+                          const std::function<Outcome<void>(std::string_view bytes)>& take);
+
 /// Returns a file descriptor, which the caller closes. Exit codes of failures: 66, 74 and 77.
 Outcome<int> open_for_reading(const std::string& path);
 
@@ -81,13 +91,14 @@ bool is_copied_etcd_database(const std::string& path);
 /// An input whose header can be looked at before it is read, even if it is a pipe.
 class PeekedInput final : public Input {
  public:
-  static Outcome<std::unique_ptr<PeekedInput>> open(std::unique_ptr<Input> input) {
+  static Outcome<std::unique_ptr<PeekedInput>> open(Outcome<std::unique_ptr<Input>> opened) {
+    TRY_ASSIGN(auto input, std::move(opened));
     kv::StreamReader reader({}, kv::FileChecksum::kAllowed);
     std::string peeked;
     while (!reader.header()) {
       TRY_ASSIGN(const std::string bytes, input->read(kReadBytes));
       if (bytes.empty()) return refuse(failure_in(*input, reader.finish().error()));
-      if (auto pushed = reader.push(bytes); !pushed) return refuse(failure_in(*input, pushed.error()));
+      TRY(outcome_in(*input, reader.push(bytes)));
       peeked += bytes;
     }
     return std::make_unique<PeekedInput>(std::move(input), std::move(peeked), *reader.header());

@@ -4,7 +4,6 @@
 
 #include "libkv/machine/tables/member_table.h"
 #include "libkv/snapshot/stream_reader.h"
-#include "tools/common/output/progress.h"
 
 namespace tools {
 namespace {
@@ -38,17 +37,10 @@ Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit) {
                              return visit.row ? visit.row(key, value) : raft::Result<void>();
                            }},
                           kv::FileChecksum::kAllowed);
-  Progress progress(visit.activity, "bytes");
-  for (;;) {
-    TRY_ASSIGN(const std::string bytes, input.read(kReadBytes));
-    if (bytes.empty()) break;
-    if (auto pushed = reader.push(bytes); !pushed) return refuse(failure_in(input, pushed.error()));
-    progress.update(reader.bytes(), input.bytes_total());
-  }
-  const auto totals = reader.finish();
-  if (!totals) return refuse(failure_in(input, totals.error()));
+  TRY(read_pieces(input, visit.activity,
+                  [&](std::string_view bytes) { return outcome_in(input, reader.push(bytes)); }));
+  TRY_ASSIGN(found.totals, outcome_in(input, reader.finish()));
   found.header = *reader.header();
-  found.totals = *totals;
   found.bytes = reader.bytes();
   return found;
 }

@@ -47,8 +47,7 @@ Outcome<kv::Confirmation> confirm_member(const std::string& data_dir, const Pars
 Outcome<std::unique_ptr<PeekedInput>> open_current_state(const std::string& data_dir,
                                                          const kv::Confirmation& confirmed) {
   for (int attempt = 1; attempt <= kReadAttemptsMax; ++attempt) {
-    TRY_ASSIGN(auto opened, open_input(data_dir));
-    TRY_ASSIGN(auto input, PeekedInput::open(std::move(opened)));
+    TRY_ASSIGN(auto input, PeekedInput::open(open_input(data_dir)));
     if (input->header().cluster_id == confirmed.cluster &&
         input->header().last.index.value() >= confirmed.index)
       return input;

@@ -128,8 +128,7 @@ Outcome<void> hash(const ParsedOptions& parsed) {
   HistoryVerifier verifier;
   TRY_ASSIGN(const SnapshotSummary found, verifier.verify(*input));
   const std::int64_t revision = parsed.number("rev") == 0 ? found.header.revision : parsed.number("rev");
-  if (const auto known = check_revision(found.header, revision); !known)
-    return refuse(failure_in(*input, known.error()));
+  TRY(outcome_in(*input, check_revision(found.header, revision)));
   TRY(input->rewind());
   kv::HistoryHasher hasher(verifier.keys(), found.header.compacted, revision);
   const auto row = [&](std::string_view key, std::string_view value) -> raft::Result<void> {

@@ -30,7 +30,6 @@
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/cluster/url.h"
-#include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 
@@ -196,15 +195,10 @@ Outcome<kv::SnapshotHeader> write_state(Input& input, const kv::StateSinkOptions
     return refuse(error.where.starts_with(options.path) ? failure_of(error) : failure_in(input, error));
   };
   kv::StateSink sink(options);
-  Progress progress("restoring", "bytes");
-  std::uint64_t done = 0;
-  for (;;) {
-    TRY_ASSIGN(const std::string bytes, input.read(kReadBytes));
-    if (bytes.empty()) break;
-    if (auto written = sink.write(bytes); !written) return failure(written.error());
-    done += bytes.size();
-    progress.update(done, input.bytes_total());
-  }
+  TRY(read_pieces(input, "restoring", [&](std::string_view bytes) {
+    const auto written = sink.write(bytes);
+    return written ? Outcome<void>() : failure(written.error());
+  }));
   const auto header = sink.finish();
   if (!header) return failure(header.error());
   sink.take().reset();
@@ -297,8 +291,7 @@ Outcome<std::unique_ptr<PeekedInput>> open_snapshot(const ParsedOptions& parsed,
             ": has no checksum, so it is a copy of etcd's database, which lacks the last writes if etcd "
             "was killed; restore the data directory or a snapshot instead, or add --skip-hash-check");
   }
-  TRY_ASSIGN(auto opened, open_input(path));
-  return PeekedInput::open(std::move(opened));
+  return PeekedInput::open(open_input(path));
 }
 
 /// The directory for --wal-dir; nothing if the log is in the data directory.

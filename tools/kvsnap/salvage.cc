@@ -115,11 +115,7 @@ Outcome<void> salvage_file(const std::string& path, AtomicFile& output, std::ost
 Outcome<void> salvage_directory(const std::string& path, const std::string& new_path, AtomicFile& output,
                                 std::ostream& report) {
   TRY_ASSIGN(const SalvagedDirectory salvaged, open_damaged_directory(path, new_path + ".work"));
-  for (;;) {
-    TRY_ASSIGN(const std::string bytes, salvaged.input->read(kReadBytes));
-    if (bytes.empty()) break;
-    TRY(output.write(bytes));
-  }
+  TRY(read_pieces(*salvaged.input, "salvaging", [&](std::string_view bytes) { return output.write(bytes); }));
   for (const std::string& damage : salvaged.damage) report << path << ": " << damage << '\n';
   if (salvaged.damage.empty()) report << path << ": can be read without salvage\n";
   if (salvaged.rebuilt) print_losses(report, *salvaged.rebuilt);

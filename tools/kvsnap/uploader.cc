@@ -20,8 +20,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// More than the fields of an entry need in a run.
-constexpr std::size_t kUploadEntryBytes = 32;
 /// In units of --interval: how often the remote is listed, and how many pieces become one.
 constexpr int kRoundsPerListing = 12;
 constexpr int kRoundsPerMerge = 60;
@@ -60,7 +58,7 @@ Outcome<Mark> write_piece(const Archive& archive, const SegmentId& id, const Ind
   std::uint64_t bytes = 0;
   const auto read = archive.read(raft::Index(range.first - 1), [&](const raft::Entry& entry) {
     if (!run.empty() && is_misdated(faults, entry.time) != is_misdated(faults, run.back().time)) return false;
-    const std::size_t size = entry.bytes().size() + kUploadEntryBytes;
+    const std::size_t size = entry.bytes().size() + kEntryHeadBytes;
     if (!run.empty() && run_bytes + size > kRunBytes) {
       file << encode_run(id, std::exchange(run, {}));
       run_bytes = 0;

@@ -107,7 +107,7 @@ class Archiver {
                 places_.archive.c_str(), count_, id_text(identity_.cluster).c_str(), last_);
     if (gaps_.empty() && histories_in(places_.archive).size() < 2 && history_.branch == 1) return {};
     const auto base = ensure_base_backup(places_, last_);
-    if (!base) std::fprintf(stderr, "kvwal: warning: %s\n", base.error().text.c_str());
+    if (!base) print_warning(base.error().text);
     if (gaps_.empty()) return {};
     return refuse(kExitLimit, describe_gaps(gaps_) + (base ? "; use the one in the archive, or" : ";") +
                                   " make one now: kvctl snapshot save FILE");
@@ -128,9 +128,6 @@ class Archiver {
   }
 
  private:
-  /// More than the fields of an entry need in a run.
-  static constexpr std::size_t kEntryHeadBytes = 32;
-
   /// Also what other members have missed, and what is damaged, is copied if this log still has it.
   Outcome<void> find_first_missing(const Archive& archive, raft::Index base) {
     TRY_ASSIGN(auto pieces, archive.pieces(base));
@@ -252,7 +249,7 @@ class Archiver {
     const std::uint64_t reached = archived_.reach(last_);
     if (reached < index && (count_ > 0 || archived_.last() > 0)) {
       gaps_.push_back({raft::Index(reached + 1), raft::Index(index)});
-      std::fprintf(stderr, "kvwal: warning: %s\n", describe_gaps({gaps_.back()}).c_str());
+      print_warning(describe_gaps({gaps_.back()}));
     }
     last_ = index;
   }
@@ -331,8 +328,7 @@ class Archiver {
 
   void warn_once(const Outcome<void>& told) {
     if (told || std::exchange(has_warned_, true)) return;
-    std::fprintf(stderr, "kvwal: warning: %s; so the server does not keep its log for this archive\n",
-                 told.error().text.c_str());
+    print_warning(told.error().text + "; so the server does not keep its log for this archive");
   }
 
   const ArchivePlaces places_;

@@ -1,6 +1,7 @@
 #include "tools/kvwal/selection.h"
 
 #include <algorithm>
+#include <sstream>
 #include <utility>
 
 #include "libkv/machine/command_table.h"
@@ -28,11 +29,9 @@ const std::vector<std::string>& all_types() {
 
 Outcome<std::vector<std::string>> read_types(const std::string& list) {
   std::vector<std::string> types;
-  for (std::size_t begin = 0; begin < list.size();) {
-    const std::size_t end = std::min(list.find(',', begin), list.size());
-    types.push_back(list.substr(begin, end - begin));
-    begin = end + 1;
-    if (std::ranges::count(all_types(), types.back()) != 0) continue;
+  std::istringstream items(list);
+  for (std::string type; std::getline(items, type, ',');) {
+    if (std::ranges::count(all_types(), types.emplace_back(type)) != 0) continue;
     return refuse_usage("--type: '" + types.back() + "' is not a type of entries; the types are " +
                         raft::joined(all_types(), " "));
   }

@@ -236,6 +236,16 @@ TEST(Config, ACommandLineForEtcdIsAccepted) {
   EXPECT_EQ(result.warnings.size(), 2U);
 }
 
+TEST(Config, TheWordsOfAnOptionSetItsField) {
+  EXPECT_EQ(checked({}).config.log_level, raft::LogLevel::kInfo);
+  EXPECT_EQ(checked({"--log-level=WARNING"}).config.log_level, raft::LogLevel::kWarning);
+  EXPECT_EQ(checked({"--log-level=fatal"}).config.log_level, raft::LogLevel::kError);
+  EXPECT_TRUE(checked({"--log-format=json"}).config.log_json);
+  EXPECT_EQ(checked({"--audit-log=off"}).config.audit_log, std::nullopt);
+  EXPECT_EQ(checked({"--audit-log=keys"}).config.audit_log, kv::api::AuditScope::kKeys);
+  EXPECT_EQ(checked({"--tls-max-version="}).config.peer_tls.policy, raft::TlsPolicy());
+}
+
 TEST(Config, AnAddedMemberJoinsTheCluster) {
   EXPECT_FALSE(checked({}).config.joins);
   EXPECT_TRUE(checked({"--initial-cluster-state=existing"}).config.joins);

@@ -30,7 +30,6 @@
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/cluster/url.h"
-#include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 
@@ -50,14 +49,8 @@ struct NewCluster {
   }
 };
 
+using kv::backup::kFixedIncrease;
 using ReadHeader = std::function<Outcome<kv::SnapshotHeader>()>;
-
-/// The increase of the revision if the clock cannot be used.
-constexpr std::int64_t kFixedIncrease = 1'000'000'000;
-/// Otherwise a restore continues with the number of microseconds since 2026-01-01. No cluster writes a
-/// million times a second, so this is beyond the revisions of all earlier restores. It is below 2^53 for
-/// centuries.
-constexpr std::int64_t kRevisionEpochMilliseconds = 1'767'225'600'000;
 
 std::int64_t fixed_increase(const ParsedOptions& parsed) {
   return parsed.is_set("bump-revision") ? parsed.number("bump-revision") : kFixedIncrease;
@@ -165,16 +158,14 @@ Outcome<NewCluster> new_cluster(const ParsedOptions& parsed, const ReadHeader& r
 std::int64_t revision_increase(const ParsedOptions& parsed, const NewCluster& cluster, std::int64_t revision,
                                std::uint64_t now) {
   if (parsed.is_set("bump-revision")) return fixed_increase(parsed);
-  const std::int64_t by_clock = (static_cast<std::int64_t>(now) - kRevisionEpochMilliseconds) * 1000;
-  const bool is_clock_ahead = by_clock > std::max(revision, 2 * kFixedIncrease);
+  const auto by_clock = kv::backup::increase_by_clock(revision, now);
   const bool is_alone = cluster.restored.size() == cluster.members.size();
-  if (is_clock_ahead && is_alone) return by_clock - revision;
+  if (by_clock && is_alone) return *by_clock;
   std::cerr
       << "kvsnap: warning: the revision is increased by " << kFixedIncrease << ", because "
       << (is_alone ? "the clock of this machine is behind it" : "the members are restored one by one")
       << ". If this cluster was restored before, its revisions are used again, and watchers can miss changes";
-  if (is_clock_ahead)
-    std::cerr << ": use --output-dir, or on all machines --bump-revision " << by_clock - revision;
+  if (by_clock) std::cerr << ": use --output-dir, or on all machines --bump-revision " << *by_clock;
   std::cerr << '\n';
   return kFixedIncrease;
 }
@@ -204,15 +195,10 @@ Outcome<kv::SnapshotHeader> write_state(Input& input, const kv::StateSinkOptions
     return refuse(error.where.starts_with(options.path) ? failure_of(error) : failure_in(input, error));
   };
   kv::StateSink sink(options);
-  Progress progress("restoring", "bytes");
-  std::uint64_t done = 0;
-  for (;;) {
-    TRY_ASSIGN(const std::string bytes, input.read(kReadBytes));
-    if (bytes.empty()) break;
-    if (auto written = sink.write(bytes); !written) return failure(written.error());
-    done += bytes.size();
-    progress.update(done, input.bytes_total());
-  }
+  TRY(read_pieces(input, "restoring", [&](std::string_view bytes) {
+    const auto written = sink.write(bytes);
+    return written ? Outcome<void>() : failure(written.error());
+  }));
   const auto header = sink.finish();
   if (!header) return failure(header.error());
   sink.take().reset();
@@ -305,8 +291,7 @@ Outcome<std::unique_ptr<PeekedInput>> open_snapshot(const ParsedOptions& parsed,
             ": has no checksum, so it is a copy of etcd's database, which lacks the last writes if etcd "
             "was killed; restore the data directory or a snapshot instead, or add --skip-hash-check");
   }
-  TRY_ASSIGN(auto opened, open_input(path));
-  return PeekedInput::open(std::move(opened));
+  return PeekedInput::open(open_input(path));
 }
 
 /// The directory for --wal-dir; nothing if the log is in the data directory.

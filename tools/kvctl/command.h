@@ -66,18 +66,39 @@ inline Failure mark_not_applied(Failure failure) {
   return {kExitTemporary, "the request was not applied: " + failure.text};
 }
 
+// The output formats that commands accept.
+inline constexpr std::array kTextFormat = {Format::kSimple};
+inline constexpr std::array kLineFormats = {Format::kSimple, Format::kJsonl};
+inline constexpr std::array kJsonFormats = {Format::kSimple, Format::kJson, Format::kJsonl};
+inline constexpr std::array kNumberFormats = {Format::kSimple, Format::kJson, Format::kJsonl, Format::kRaw};
+inline constexpr std::array kTableFormats = {Format::kSimple, Format::kJson, Format::kJsonl, Format::kTable};
+inline constexpr std::array kChangeFormats = {Format::kSimple, Format::kJson, Format::kJsonl,
+                                              Format::kFields};
+inline constexpr std::array kKeyFormats = {Format::kSimple, Format::kJson, Format::kJsonl, Format::kFields,
+                                           Format::kRaw};
+inline constexpr std::array kListFormats = {Format::kSimple, Format::kJson, Format::kJsonl, Format::kFields,
+                                            Format::kTable};
+/// For commands that print no result, and those for which etcdctl prints text in every format.
+inline constexpr std::array kAnyFormat = {Format::kSimple, Format::kJson, Format::kJsonl,
+                                          Format::kFields, Format::kRaw,  Format::kTable};
+
 struct Command {
-  CommandSpec spec;
   /// Returns the exit code, or a failure, which is printed as "Error: …".
-  Outcome<ExitCode> (*run)(Context& context) = nullptr;
-  bool offline = false;  ///< does not need a server, and therefore no user and password
-  /// The command that it runs can also begin without --, after the most arguments that it accepts.
-  bool command_follows = false;
-  std::string_view group = {};           ///< heading in `kvctl help`, set by commands()
-  std::span<const Format> formats = {};  ///< the output formats that it accepts, set by commands()
+  using Run = Outcome<ExitCode> (*)(Context& context);
+
+  Command(Run function, std::span<const Format> accepted, const CommandSpec& description)
+      : run(function), formats(accepted), spec(description) {}
+
+  Run run;
+  std::span<const Format> formats;
+  CommandSpec spec;
+  std::string_view group;  ///< heading in `kvctl help`, set by commands()
 };
 
-/// All commands, in the order of `kvctl help`. They are listed in commands.cc.
+/// Commands that follow each other in `kvctl help`.
+using CommandList = std::vector<Command>;
+
+/// All commands, in the order of `kvctl help`. commands.cc names their lists.
 std::span<const Command> commands();
 
 /// Runs the command line `words`, without the name of the program, and returns the exit code.

@@ -76,15 +76,15 @@ Outcome<ExitCode> run_completion(Context& context) {
 
 }  // namespace
 
-extern const Command kCompletionCommand = {
-    .spec = {.name = "completion",
+extern const CommandList kCompletionCommand = {
+    Command(run_completion, kTextFormat,
+            {.name = "completion",
              .arguments = "bash|zsh|fish",
              .summary = "Print the script that completes kvctl's command lines in a shell.",
              .details = "The Debian package installs it. Keys and members come from the cluster.",
              .examples = "source <(kvctl completion bash)\n"
-                         "kvctl completion fish | source"},
-    .run = run_completion,
-    .offline = true};
+                         "kvctl completion fish | source",
+             .offline = true})};
 
 CompletionTables completion_tables(std::vector<std::string> words, const Environment& environment) {
   CompletionTables tables{.commands = {}, .common = common_options()};

@@ -155,7 +155,7 @@ std::vector<std::string> split_off_command(const Command& command, std::vector<s
   std::vector<OptionSpec> options(command.spec.options.begin(), command.spec.options.end());
   std::ranges::copy(common_options(), std::back_inserter(options));
   const auto positions = find_arguments(words, options, words.size());
-  const std::size_t own = command.command_follows ? command.spec.argument_count->max : words.size();
+  const std::size_t own = command.spec.command_follows ? command.spec.argument_count->max : words.size();
   auto end = std::ranges::find(words, "--");
   std::vector<std::string> to_run(end == words.end() ? end : end + 1, words.end());
   if (positions.size() > own && !as_etcdctl) {
@@ -176,7 +176,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
                               Io& io) {
   TRY_ASSIGN(
       const ParsedOptions parsed,
-      command.offline
+      command.spec.offline
           ? OptionParser(command.spec.options, common_options()).parse(words, environment, kClientPrefixes)
           : parse_with_saved_settings(command.spec.options, words, environment));
   TRY(check_arguments("kvctl", command.spec, parsed.arguments().size()));
@@ -187,7 +187,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
     settings.format = Format::kSimple;
   TRY(require_format("kvctl " + std::string(command.spec.name), settings.format,
                      std::vector(command.formats.begin(), command.formats.end())));
-  if (!command.offline) TRY(read_credentials(parsed, "user", "password", io.ask_secret, settings));
+  if (!command.spec.offline) TRY(read_credentials(parsed, "user", "password", io.ask_secret, settings));
   Client client(settings, settings.debug ? &io.err : nullptr);
   Context context{.settings = settings, .options = parsed, .command = to_run, .client = client, .io = io};
   auto outcome = command.run(context);

@@ -112,7 +112,9 @@ struct CommandSpec {
   std::string_view examples;  ///< lines, for --help
   /// By default, one argument for each word of `arguments`, where those in brackets are optional.
   std::optional<ArgumentCount> argument_count;
-  bool runs_command = false;  ///< the words after the first -- are a command that it runs
+  bool runs_command = false;     ///< the words after the first -- are a command that it runs
+  bool command_follows = false;  ///< that command can also begin without --, after the last argument
+  bool offline = false;          ///< in kvctl: does not need a server, and therefore no user and password
 };
 
 /// Fails with kExitUsage, and shows the usage, unless the command accepts `count` arguments.

@@ -1,4 +1,4 @@
-// The commands for users and their roles, with output in the formats of etcdctl.
+// The commands for authentication, users and their roles, with output in the formats of etcdctl.
 #include <array>
 #include <string>
 
@@ -14,7 +14,7 @@
 namespace tools::kvctl {
 namespace {
 
-constexpr std::string_view kRootRole = "root";
+constexpr const char* kRoot = "root";  // the user and the role
 
 std::string permission_text(std::ostream& out, const authpb::Permission& permission) {
   const std::string& key = permission.key();
@@ -35,7 +35,7 @@ std::string role_text(std::ostream& out, const std::string& role,
                       const etcdserverpb::AuthRoleGetResponse& response) {
   std::string text = "Role " + name_for(out, role) + "\n";
   // The role root has all permissions, even if none were granted to it.
-  const bool everything = role == kRootRole && response.perm().empty();
+  const bool everything = role == kRoot && response.perm().empty();
   for (const auto& [title, type] : {std::pair("KV Read:\n", authpb::Permission::READ),
                                     std::pair("KV Write:\n", authpb::Permission::WRITE)}) {
     text += title;
@@ -284,51 +284,72 @@ Outcome<ExitCode> run_revoke_role(Context& context) {
                        "Role " + request.role() + " is revoked from user " + request.name() + "\n");
 }
 
+/// Creates the role root if it does not exist, and grants it to the user root, as etcdctl does. These calls
+/// are idempotent, so they can be retried.
+Outcome<void> grant_root_role(Client& client) {
+  etcdserverpb::AuthRoleAddRequest role;
+  role.set_name(kRoot);
+  const auto added = client.call(role, {}, kv::Idempotency::kIdempotent);
+  if (!added && added.error().text != "etcdserver: role name already exists") return refuse(added.error());
+  etcdserverpb::AuthUserGrantRoleRequest grant;
+  grant.set_user(kRoot);
+  grant.set_role(kRoot);
+  TRY(client.call(grant, {}, kv::Idempotency::kIdempotent));
+  return {};
+}
+
+Outcome<ExitCode> run_enable(Context& context) {
+  const etcdserverpb::AuthEnableRequest request;
+  auto enabled = context.client.call(request);
+  if (!enabled && enabled.error().text == "etcdserver: root user does not have root role") {
+    TRY(grant_root_role(context.client));
+    enabled = context.client.call(request);
+  }
+  if (!enabled && enabled.error().text == "etcdserver: root user does not exist") {
+    enabled.error().text += "; add it first: kvctl user add root";
+  }
+  if (!enabled) return refuse(enabled.error());
+  context.io.out << "Authentication Enabled\n";
+  return kExitOk;
+}
+
+Outcome<ExitCode> run_disable(Context& context) {
+  TRY(context.client.call(etcdserverpb::AuthDisableRequest()));
+  context.io.out << "Authentication Disabled\n";
+  return kExitOk;
+}
+
+Outcome<ExitCode> run_auth_status(Context& context) {
+  TRY_ASSIGN(const auto status, context.client.call(etcdserverpb::AuthStatusRequest()));
+  const std::string enabled = status.enabled() ? "true" : "false";
+  const std::string revision = std::to_string(status.authrevision());
+  show_response(context, status, "Authentication Status: " + enabled + "\nAuthRevision: " + revision + "\n",
+                "\"Enabled\" : " + enabled + "\n\"AuthRevision\" : " + revision + "\n");
+  return kExitOk;
+}
+
 }  // namespace
 
-extern const Command kRoleAddCommand = {.spec = {.name = "role add",
-                                                 .arguments = "ROLE",
-                                                 .summary = "Add a role",
-                                                 .examples = "kvctl role add deploy"},
-                                        .run = run_role_add};
-
-extern const Command kRoleDeleteCommand = {.spec = {.name = "role delete",
-                                                    .arguments = "ROLE",
-                                                    .summary = "Delete a role, and revoke it from all users",
-                                                    .examples = "kvctl role delete deploy"},
-                                           .run = run_role_delete};
-
-extern const Command kRoleGetCommand = {.spec = {.name = "role get",
-                                                 .arguments = "ROLE",
-                                                 .summary = "Print the permissions of a role",
-                                                 .examples = "kvctl role get deploy"},
-                                        .run = run_role_get};
-
-extern const Command kRoleListCommand = {
-    .spec = {.name = "role list", .summary = "List all roles", .examples = "kvctl role list"},
-    .run = run_role_list};
-
-extern const Command kRoleGrantPermissionCommand = {
-    .spec = {.name = "role grant-permission",
-             .arguments = "ROLE read|write|readwrite KEY [RANGE_END]",
-             .summary = "Grant permission to a role to read or write keys",
-             .details = "With RANGE_END, the permission covers the keys from KEY up to, but not including,\n"
-                        "RANGE_END. It replaces an earlier permission for the same keys.",
-             .options = kPermissionOptions,
-             .examples = "kvctl role grant-permission deploy readwrite app/ --prefix"},
-    .run = run_grant_permission};
-
-extern const Command kRoleRevokePermissionCommand = {
-    .spec = {.name = "role revoke-permission",
-             .arguments = "ROLE KEY [RANGE_END]",
-             .summary = "Revoke a permission from a role",
-             .details = "KEY, RANGE_END and options must be those of the permission that was granted.",
-             .options = kPermissionOptions,
-             .examples = "kvctl role revoke-permission deploy app/ --prefix"},
-    .run = run_revoke_permission};
-
-extern const Command kUserAddCommand = {
-    .spec = {.name = "user add",
+extern const CommandList kAuthCommands = {
+    Command(run_enable, kAnyFormat,
+            {.name = "auth enable",
+             .summary = "Enable authentication",
+             .details = "From then on, requests need a user, and users need permissions. The user root must\n"
+                        "exist: create it with kvctl user add root. It is granted the role root, which has\n"
+                        "all permissions, if it does not have it.",
+             .examples = "kvctl user add root && kvctl auth enable"}),
+    Command(run_disable, kAnyFormat,
+            {.name = "auth disable",
+             .summary = "Disable authentication",
+             .details = "From then on, all clients have access to all data.",
+             .examples = "kvctl auth disable --user root"}),
+    Command(run_auth_status, kChangeFormats,
+            {.name = "auth status",
+             .summary = "Print whether authentication is enabled",
+             .details = "Also prints the revision of the users and roles, which increases with every change.",
+             .examples = "kvctl auth status"}),
+    Command(run_user_add, kChangeFormats,
+            {.name = "user add",
              .arguments = "NAME[:PASSWORD]",
              .summary = "Add a user",
              .details = "Prompts for the password, unless it is given. A new user has no permissions until\n"
@@ -336,43 +357,67 @@ extern const Command kUserAddCommand = {
              .options = kUserAddOptions,
              .examples = "kvctl user add alice\n"
                          "kvctl user add alice --interactive=false < password\n"
-                         "kvctl user add machine --no-password"},
-    .run = run_user_add};
-
-extern const Command kUserDeleteCommand = {.spec = {.name = "user delete",
-                                                    .arguments = "NAME",
-                                                    .summary = "Delete a user",
-                                                    .examples = "kvctl user delete alice"},
-                                           .run = run_user_delete};
-
-extern const Command kUserGetCommand = {.spec = {.name = "user get",
-                                                 .arguments = "NAME",
-                                                 .summary = "Print the roles of a user",
-                                                 .options = kUserGetOptions,
-                                                 .examples = "kvctl user get alice --detail"},
-                                        .run = run_user_get};
-
-extern const Command kUserListCommand = {
-    .spec = {.name = "user list", .summary = "List all users", .examples = "kvctl user list"},
-    .run = run_user_list};
-
-extern const Command kUserPasswdCommand = {.spec = {.name = "user passwd",
-                                                    .arguments = "NAME",
-                                                    .summary = "Change the password of a user",
-                                                    .options = kPasswdOptions,
-                                                    .examples = "kvctl user passwd alice"},
-                                           .run = run_user_passwd};
-
-extern const Command kUserGrantRoleCommand = {.spec = {.name = "user grant-role",
-                                                       .arguments = "NAME ROLE",
-                                                       .summary = "Grant a role to a user",
-                                                       .examples = "kvctl user grant-role alice deploy"},
-                                              .run = run_grant_role};
-
-extern const Command kUserRevokeRoleCommand = {.spec = {.name = "user revoke-role",
-                                                        .arguments = "NAME ROLE",
-                                                        .summary = "Revoke a role from a user",
-                                                        .examples = "kvctl user revoke-role alice deploy"},
-                                               .run = run_revoke_role};
+                         "kvctl user add machine --no-password"}),
+    Command(run_user_delete, kChangeFormats,
+            {.name = "user delete",
+             .arguments = "NAME",
+             .summary = "Delete a user",
+             .examples = "kvctl user delete alice"}),
+    Command(run_user_get, kChangeFormats,
+            {.name = "user get",
+             .arguments = "NAME",
+             .summary = "Print the roles of a user",
+             .options = kUserGetOptions,
+             .examples = "kvctl user get alice --detail"}),
+    Command(run_user_list, kChangeFormats,
+            {.name = "user list", .summary = "List all users", .examples = "kvctl user list"}),
+    Command(run_user_passwd, kChangeFormats,
+            {.name = "user passwd",
+             .arguments = "NAME",
+             .summary = "Change the password of a user",
+             .options = kPasswdOptions,
+             .examples = "kvctl user passwd alice"}),
+    Command(run_grant_role, kChangeFormats,
+            {.name = "user grant-role",
+             .arguments = "NAME ROLE",
+             .summary = "Grant a role to a user",
+             .examples = "kvctl user grant-role alice deploy"}),
+    Command(run_revoke_role, kChangeFormats,
+            {.name = "user revoke-role",
+             .arguments = "NAME ROLE",
+             .summary = "Revoke a role from a user",
+             .examples = "kvctl user revoke-role alice deploy"}),
+    Command(run_role_add, kChangeFormats,
+            {.name = "role add",
+             .arguments = "ROLE",
+             .summary = "Add a role",
+             .examples = "kvctl role add deploy"}),
+    Command(run_role_delete, kChangeFormats,
+            {.name = "role delete",
+             .arguments = "ROLE",
+             .summary = "Delete a role, and revoke it from all users",
+             .examples = "kvctl role delete deploy"}),
+    Command(run_role_get, kChangeFormats,
+            {.name = "role get",
+             .arguments = "ROLE",
+             .summary = "Print the permissions of a role",
+             .examples = "kvctl role get deploy"}),
+    Command(run_role_list, kChangeFormats,
+            {.name = "role list", .summary = "List all roles", .examples = "kvctl role list"}),
+    Command(run_grant_permission, kChangeFormats,
+            {.name = "role grant-permission",
+             .arguments = "ROLE read|write|readwrite KEY [RANGE_END]",
+             .summary = "Grant permission to a role to read or write keys",
+             .details = "With RANGE_END, the permission covers the keys from KEY up to, but not including,\n"
+                        "RANGE_END. It replaces an earlier permission for the same keys.",
+             .options = kPermissionOptions,
+             .examples = "kvctl role grant-permission deploy readwrite app/ --prefix"}),
+    Command(run_revoke_permission, kChangeFormats,
+            {.name = "role revoke-permission",
+             .arguments = "ROLE KEY [RANGE_END]",
+             .summary = "Revoke a permission from a role",
+             .details = "KEY, RANGE_END and options must be those of the permission that was granted.",
+             .options = kPermissionOptions,
+             .examples = "kvctl role revoke-permission deploy app/ --prefix"})};
 
 }  // namespace tools::kvctl

@@ -99,34 +99,33 @@ Outcome<ExitCode> measure(Context& context) {
 
 }  // namespace
 
-extern const Command kBenchCommand = {
-    .spec = {.name = "bench",
-             .arguments = "put|get|txn|create|update|range|lease-grant|lease-keep-alive|watch|kubernetes",
-             .summary = "Measure throughput and latency",
-             .details =
-                 "Sends requests of one kind from many connections and prints the results. Keys are\n"
-                 "written below --prefix and are not deleted afterwards. To read existing keys, first\n"
-                 "run put --sequential. Requests are spread over all --endpoints.\n"
-                 "\n"
-                 "create and update are the transactions with which the API server of Kubernetes\n"
-                 "writes: a put that depends on the revision of the key. Each stream updates a key of\n"
-                 "its own.\n"
-                 "\n"
-                 "The watch benchmark opens a watch of --prefix on each stream, and writes keys with\n"
-                 "--writers clients. It measures the time from the start of a put until a watch\n"
-                 "receives the event.\n"
-                 "\n"
-                 "The kubernetes benchmark plays the control plane of a Kubernetes cluster with\n"
-                 "--nodes nodes, and prints the latency of each kind of call.\n"
-                 "\n"
-                 "Exits with code 1 if requests failed, if events were missing or repeated, or\n"
-                 "if a p99 of the kubernetes benchmark is over 100 ms.",
-             .options = bench_options(),
-             .examples = "kvctl bench put --sequential --total 100000\n"
-                         "kvctl bench get --consistency s --duration 30s -w json\n"
-                         "kvctl bench watch --connections 100 --streams 10 --writers 4\n"
-                         "kvctl bench kubernetes --nodes 1000\n"
-                         "kvctl del bench/ --prefix"},
-    .run = measure};
+extern const CommandList kBenchCommand = {Command(
+    measure, kTableFormats,
+    {.name = "bench",
+     .arguments = "put|get|txn|create|update|range|lease-grant|lease-keep-alive|watch|kubernetes",
+     .summary = "Measure throughput and latency",
+     .details = "Sends requests of one kind from many connections and prints the results. Keys are\n"
+                "written below --prefix and are not deleted afterwards. To read existing keys, first\n"
+                "run put --sequential. Requests are spread over all --endpoints.\n"
+                "\n"
+                "create and update are the transactions with which the API server of Kubernetes\n"
+                "writes: a put that depends on the revision of the key. Each stream updates a key of\n"
+                "its own.\n"
+                "\n"
+                "The watch benchmark opens a watch of --prefix on each stream, and writes keys with\n"
+                "--writers clients. It measures the time from the start of a put until a watch\n"
+                "receives the event.\n"
+                "\n"
+                "The kubernetes benchmark plays the control plane of a Kubernetes cluster with\n"
+                "--nodes nodes, and prints the latency of each kind of call.\n"
+                "\n"
+                "Exits with code 1 if requests failed, if events were missing or repeated, or\n"
+                "if a p99 of the kubernetes benchmark is over 100 ms.",
+     .options = bench_options(),
+     .examples = "kvctl bench put --sequential --total 100000\n"
+                 "kvctl bench get --consistency s --duration 30s -w json\n"
+                 "kvctl bench watch --connections 100 --streams 10 --writers 4\n"
+                 "kvctl bench kubernetes --nodes 1000\n"
+                 "kvctl del bench/ --prefix"})};
 
 }  // namespace tools::kvctl

@@ -118,31 +118,25 @@ constexpr CommandSpec status_spec(std::string_view name, std::string_view exampl
 
 }  // namespace
 
-extern const Command kStatusCommand = {.spec = status_spec("status", "kvctl status -w table --cluster"),
-                                       .run = run_endpoint_status};
-
-extern const Command kEndpointStatusCommand = {
-    .spec = status_spec("endpoint status", "kvctl endpoint status --endpoints a:2379,b:2379 -w table"),
-    .run = run_endpoint_status};
-
-extern const Command kEndpointHealthCommand = {
-    .spec = {.name = "endpoint health",
+extern const CommandList kEndpointCommands = {
+    Command(run_endpoint_status, kListFormats, status_spec("status", "kvctl status -w table --cluster")),
+    Command(run_endpoint_status, kListFormats,
+            status_spec("endpoint status", "kvctl endpoint status --endpoints a:2379,b:2379 -w table")),
+    Command(run_health, kListFormats,
+            {.name = "endpoint health",
              .summary = "Check the health of each endpoint",
              .details = "An endpoint is healthy if it serves a linearizable read and no alarm is active.\n"
                         "Exits with code 1 if an endpoint is not healthy.",
              .options = kHealthOptions,
-             .examples = "kvctl endpoint health --cluster"},
-    .run = run_health};
-
-extern const Command kEndpointHashkvCommand = {
-    .spec = {.name = "endpoint hashkv",
+             .examples = "kvctl endpoint health --cluster"}),
+    Command(run_hashkv, kListFormats,
+            {.name = "endpoint hashkv",
              .summary = "Print a hash of the data of each endpoint",
              .details = "Members that have the same data print the same hash for the same revision.\n"
                         "\n"
                         "Exits with code 1 if some endpoints do not respond. If none does, the exit code is\n"
                         "that of the failed request, such as 69.",
              .options = kHashOptions,
-             .examples = "kvctl endpoint hashkv --cluster --rev 1000"},
-    .run = run_hashkv};
+             .examples = "kvctl endpoint hashkv --cluster --rev 1000"})};
 
 }  // namespace tools::kvctl

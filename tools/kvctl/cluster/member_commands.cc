@@ -274,77 +274,64 @@ Outcome<ExitCode> run_downgrade_cancel(Context& context) {
 
 }  // namespace
 
-extern const Command kMemberListCommand = {.spec = {.name = "member list",
-                                                    .summary = "List the members of the cluster",
-                                                    .examples = "kvctl member list -w table"},
-                                           .run = run_list};
-
-extern const Command kMemberAddCommand = {
-    .spec = {.name = "member add",
+extern const CommandList kMemberCommands = {
+    Command(run_list, kListFormats,
+            {.name = "member list",
+             .summary = "List the members of the cluster",
+             .examples = "kvctl member list -w table"}),
+    Command(run_add, kChangeFormats,
+            {.name = "member add",
              .arguments = "NAME",
              .summary = "Add a member to the cluster",
              .details = "Prints the settings to start the new member with: as environment variables, like\n"
                         "etcdctl, and as a kvd join command.",
              .options = kAddOptions,
-             .examples = "kvctl member add n4 --peer-urls http://10.0.0.4:2380 --promote"},
-    .run = run_add};
-
-extern const Command kMemberRemoveCommand = {
-    .spec = {.name = "member remove",
+             .examples = "kvctl member add n4 --peer-urls http://10.0.0.4:2380 --promote"}),
+    Command(run_remove, kChangeFormats,
+            {.name = "member remove",
              .arguments = "MEMBER",
              .summary = "Remove a member from the cluster",
              .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.\n"
                         "The ID of a removed member is never used again. To bring the server back, delete\n"
                         "its data and add it as a new member.",
              .options = kRemoveOptions,
-             .examples = "kvctl member remove n3"},
-    .run = run_remove};
-
-extern const Command kMemberUpdateCommand = {
-    .spec = {.name = "member update",
+             .examples = "kvctl member remove n3"}),
+    Command(run_update, kChangeFormats,
+            {.name = "member update",
              .arguments = "MEMBER",
              .summary = "Change the peer URLs of a member",
              .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.",
              .options = kUrlOptions,
-             .examples = "kvctl member update n3 --peer-urls http://10.0.0.9:2380"},
-    .run = run_update};
-
-extern const Command kMemberPromoteCommand = {
-    .spec = {.name = "member promote",
+             .examples = "kvctl member update n3 --peer-urls http://10.0.0.9:2380"}),
+    Command(run_promote, kChangeFormats,
+            {.name = "member promote",
              .arguments = "MEMBER",
              .summary = "Make a learner a voting member",
              .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.\n"
                         "The learner must have caught up with the leader.",
-             .examples = "kvctl member promote n4"},
-    .run = run_promote};
-
-extern const Command kMemberReplaceCommand = {
-    .spec = {.name = "member replace",
+             .examples = "kvctl member promote n4"}),
+    Command(run_replace, kChangeFormats,
+            {.name = "member replace",
              .arguments = "MEMBER NAME",
              .summary = "Replace a member with a new one",
              .details = "Adds the member NAME as a learner. Once it has caught up, it becomes a voting\n"
                         "member and MEMBER is removed, in a single change. NAME may have the peer URLs of\n"
                         "MEMBER, which is the name or the ID of a current member.",
              .options = kReplaceOptions,
-             .examples = "kvctl member replace n3 n4 --peer-urls http://10.0.0.4:2380"},
-    .run = run_replace};
-
-extern const Command kMoveLeaderCommand = {
-    .spec = {.name = "move-leader",
+             .examples = "kvctl member replace n3 n4 --peer-urls http://10.0.0.4:2380"}),
+    Command(run_move_leader, kAnyFormat,
+            {.name = "move-leader",
              .arguments = "MEMBER",
              .summary = "Transfer leadership to another member",
              .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.\n"
                         "It must be a voting member.",
-             .examples = "kvctl move-leader n2"},
-    .run = run_move_leader};
-
-extern const Command kDowngradeCancelCommand = {
-    .spec = {.name = "downgrade cancel",
+             .examples = "kvctl move-leader n2"}),
+    Command(run_downgrade_cancel, kAnyFormat,
+            {.name = "downgrade cancel",
              .summary = "Confirm an upgrade of the cluster: its members cannot be downgraded any more",
              .details =
                  "kvctl endpoint status shows whether members can still be downgraded. If nobody confirms\n"
                  "the upgrade, it is confirmed automatically after 24 hours.",
-             .examples = "kvctl downgrade cancel"},
-    .run = run_downgrade_cancel};
+             .examples = "kvctl downgrade cancel"})};
 
 }  // namespace tools::kvctl

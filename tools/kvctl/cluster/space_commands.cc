@@ -98,40 +98,35 @@ Outcome<ExitCode> run_compaction(Context& context) {
 
 }  // namespace
 
-extern const Command kAlarmListCommand = {
-    .spec = {.name = "alarm list", .summary = "List the active alarms", .examples = "kvctl alarm list"},
-    .run = run_alarm_list};
+extern const CommandList kCompactionCommand = {Command(
+    run_compaction, kAnyFormat,
+    {.name = "compaction",
+     .arguments = "REVISION",
+     .summary = "Discard old revisions of all keys",
+     .details = "Compacts the history: data that is needed only to read revisions before REVISION is\n"
+                "discarded, and reading these revisions fails from then on. Current values are not\n"
+                "affected.",
+     .options = kCompactionOptions,
+     .examples = "kvctl compaction 12345"})};
 
-extern const Command kAlarmDisarmCommand = {
-    .spec = {.name = "alarm disarm",
+extern const CommandList kSpaceCommands = {
+    Command(run_alarm_list, kChangeFormats,
+            {.name = "alarm list", .summary = "List the active alarms", .examples = "kvctl alarm list"}),
+    Command(run_alarm_disarm, kChangeFormats,
+            {.name = "alarm disarm",
              .summary = "Disarm all alarms",
              .details = "Prints the alarms that were active. kvd disarms the alarms NOSPACE and CORRUPT\n"
                         "automatically once their cause is gone.",
-             .examples = "kvctl alarm disarm"},
-    .run = run_alarm_disarm};
-
-extern const Command kDefragCommand = {
-    .spec = {.name = "defrag",
-             .summary = "Release unused disk space",
-             .details =
-                 "Returns the space of deleted data to the file system, on each endpoint. kvd also\n"
-                 "does this automatically, and serves requests in the meantime. If --timeout expires,\n"
-                 "the server continues in the background. If a backup that is being read keeps old\n"
-                 "files, a warning says so, and the server removes them when the backup has ended.",
-             .options = kDefragOptions,
-             .examples = "kvctl defrag --cluster"},
-    .run = run_defrag};
-
-extern const Command kCompactionCommand = {
-    .spec = {.name = "compaction",
-             .arguments = "REVISION",
-             .summary = "Discard old revisions of all keys",
-             .details =
-                 "Compacts the history: data that is needed only to read revisions before REVISION is\n"
-                 "discarded, and reading these revisions fails from then on. Current values are not\n"
-                 "affected.",
-             .options = kCompactionOptions,
-             .examples = "kvctl compaction 12345"},
-    .run = run_compaction};
+             .examples = "kvctl alarm disarm"}),
+    Command(
+        run_defrag, kAnyFormat,
+        {.name = "defrag",
+         .summary = "Release unused disk space",
+         .details = "Returns the space of deleted data to the file system, on each endpoint. kvd also\n"
+                    "does this automatically, and serves requests in the meantime. If --timeout expires,\n"
+                    "the server continues in the background. If a backup that is being read keeps old\n"
+                    "files, a warning says so, and the server removes them when the backup has ended.",
+         .options = kDefragOptions,
+         .examples = "kvctl defrag --cluster"})};
 
 }  // namespace tools::kvctl

@@ -165,20 +165,30 @@ Outcome<ExitCode> run_wait_key(Context& context) {
 
 }  // namespace
 
-extern const Command kWaitQuorumCommand = {.spec = {.name = "wait quorum",
-                                                    .summary = "Wait until the cluster has a quorum",
-                                                    .options = kTimeoutOption,
-                                                    .examples = "kvctl wait quorum --timeout 60s"},
-                                           .run = run_quorum};
+extern const CommandList kWaitKeyCommand = {
+    Command(run_wait_key, kKeyFormats,
+            {.name = "wait key",
+             .arguments = "KEY",
+             .summary = "Wait until a key exists, or has a given value",
+             .details = "Prints the key and its value.",
+             .options = kWaitKeyOptions,
+             .examples = "kvctl wait key ready --timeout 60s\n"
+                         "kvctl wait key job/7/state --value done\n"
+                         "kvctl wait key lock/a --absent"})};
 
-extern const Command kWaitLeaderCommand = {.spec = {.name = "wait leader",
-                                                    .summary = "Wait until the cluster has a leader",
-                                                    .options = kTimeoutOption,
-                                                    .examples = "kvctl wait leader --timeout 60s"},
-                                           .run = run_leader};
-
-extern const Command kWaitMemberCommand = {
-    .spec = {.name = "wait member",
+extern const CommandList kWaitCommands = {
+    Command(run_quorum, kAnyFormat,
+            {.name = "wait quorum",
+             .summary = "Wait until the cluster has a quorum",
+             .options = kTimeoutOption,
+             .examples = "kvctl wait quorum --timeout 60s"}),
+    Command(run_leader, kAnyFormat,
+            {.name = "wait leader",
+             .summary = "Wait until the cluster has a leader",
+             .options = kTimeoutOption,
+             .examples = "kvctl wait leader --timeout 60s"}),
+    Command(run_member, kAnyFormat,
+            {.name = "wait member",
              .arguments = "MEMBER [synced|voter|gone]",
              .summary = "Wait until a member has caught up, votes, or is removed",
              .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.\n"
@@ -189,17 +199,6 @@ extern const Command kWaitMemberCommand = {
                         "\n"
                         "Exits with code 1 if there is no such member.",
              .options = kTimeoutOption,
-             .examples = "kvctl wait member n4 synced --timeout 10m"},
-    .run = run_member};
-
-extern const Command kWaitKeyCommand = {.spec = {.name = "wait key",
-                                                 .arguments = "KEY",
-                                                 .summary = "Wait until a key exists, or has a given value",
-                                                 .details = "Prints the key and its value.",
-                                                 .options = kWaitKeyOptions,
-                                                 .examples = "kvctl wait key ready --timeout 60s\n"
-                                                             "kvctl wait key job/7/state --value done\n"
-                                                             "kvctl wait key lock/a --absent"},
-                                        .run = run_wait_key};
+             .examples = "kvctl wait member n4 synced --timeout 10m"})};
 
 }  // namespace tools::kvctl

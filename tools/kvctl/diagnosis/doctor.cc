@@ -89,16 +89,15 @@ Outcome<ExitCode> run_doctor(Context& context) {
 
 }  // namespace
 
-extern const Command kDoctorCommand = {
-    .spec = {.name = "doctor",
-             .summary = "Report what is wrong in the cluster, or soon will be",
-             .details =
-                 "Checks all members: whether they respond and keep up, the quorum, alarms, disks,\n"
-                 "certificates, clocks, versions and settings. Each finding comes with the next command.\n"
-                 "\n"
-                 "Exits with code 1 if there are errors or warnings. Notes do not matter for the exit code.",
-             .examples = "kvctl doctor\n"
-                         "kvctl doctor -w json | jq -r '.findings[].text'"},
-    .run = run_doctor};
+extern const CommandList kDoctorCommand = {Command(
+    run_doctor, kTableFormats,
+    {.name = "doctor",
+     .summary = "Report what is wrong in the cluster, or soon will be",
+     .details = "Checks all members: whether they respond and keep up, the quorum, alarms, disks,\n"
+                "certificates, clocks, versions and settings. Each finding comes with the next command.\n"
+                "\n"
+                "Exits with code 1 if there are errors or warnings. Notes do not matter for the exit code.",
+     .examples = "kvctl doctor\n"
+                 "kvctl doctor -w json | jq -r '.findings[].text'"})};
 
 }  // namespace tools::kvctl

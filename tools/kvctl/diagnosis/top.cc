@@ -282,25 +282,22 @@ constexpr std::array kTopOptions = {
 
 }  // namespace
 
-extern const Command kClusterStatusCommand = {
-    .spec =
-        {.name = "cluster status",
-         .summary = "Print the name, role, version and lag of each member",
-         .details =
-             "Exits with code 1 if a member does not respond, there is no leader, or an alarm is active."},
-    .run = run_cluster_status};
+extern const CommandList kClusterStatusCommand = {Command(
+    run_cluster_status, kTextFormat,
+    {.name = "cluster status",
+     .summary = "Print the name, role, version and lag of each member",
+     .details =
+         "Exits with code 1 if a member does not respond, there is no leader, or an alarm is active."})};
 
-extern const Command kTopCommand = {
-    .spec =
-        {.name = "top",
-         .summary = "Show the load of the cluster and its members",
-         .details =
-             "Shows roles, lag, requests, latencies, clients and watchers of all members. On a terminal,\n"
-             "the display is updated in place, and q quits. Otherwise, lines are printed after each\n"
-             "interval.",
-         .options = kTopOptions,
-         .examples = "kvctl top\n"
-                     "kvctl top --prefixes --interval 10s --count 1 | cat"},
-    .run = run_top};
+extern const CommandList kTopCommand = {Command(
+    run_top, kTextFormat,
+    {.name = "top",
+     .summary = "Show the load of the cluster and its members",
+     .details = "Shows roles, lag, requests, latencies, clients and watchers of all members. On a terminal,\n"
+                "the display is updated in place, and q quits. Otherwise, lines are printed after each\n"
+                "interval.",
+     .options = kTopOptions,
+     .examples = "kvctl top\n"
+                 "kvctl top --prefixes --interval 10s --count 1 | cat"})};
 
 }  // namespace tools::kvctl

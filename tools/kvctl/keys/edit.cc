@@ -96,8 +96,9 @@ Outcome<ExitCode> run_edit(Context& context) {
 
 }  // namespace
 
-extern const Command kEditCommand = {
-    .spec = {.name = "edit",
+extern const CommandList kEditCommand = {
+    Command(run_edit, kTextFormat,
+            {.name = "edit",
              .arguments = "KEY",
              .summary = "Edit the value of a key in a text editor",
              .details = "Opens the value in $KVCTL_EDITOR, $VISUAL, $EDITOR or vi, and writes it back when\n"
@@ -108,7 +109,6 @@ extern const Command kEditCommand = {
                         "Text editors end a file with a newline. It is removed if the original value did\n"
                         "not end with one.",
              .options = kKeyOptions,
-             .examples = "EDITOR=nano kvctl edit cfg/x"},
-    .run = run_edit};
+             .examples = "EDITOR=nano kvctl edit cfg/x"})};
 
 }  // namespace tools::kvctl

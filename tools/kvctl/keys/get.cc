@@ -94,8 +94,9 @@ Outcome<ExitCode> run_get(Context& context) {
 
 }  // namespace
 
-extern const Command kGetCommand = {
-    .spec = {.name = "get",
+extern const CommandList kGetCommand = {
+    Command(run_get, kKeyFormats,
+            {.name = "get",
              .arguments = "KEY [RANGE_END]",
              .summary = "Print a key, or the keys in a range",
              .details = "With RANGE_END, all keys from KEY up to, but not including, RANGE_END are printed.\n"
@@ -105,7 +106,6 @@ extern const Command kGetCommand = {
                          "kvctl get bin/blob -w raw | sha256sum\n"
                          "kvctl get app/ --prefix --print0 | xargs -0 -n2 printf '%s=%s\\n'\n"
                          "kvctl get cfg/x --default none --print-value-only\n"
-                         "kvctl get app/ --prefix --at '5 minutes ago'"},
-    .run = run_get};
+                         "kvctl get app/ --prefix --at '5 minutes ago'"})};
 
 }  // namespace tools::kvctl

@@ -119,17 +119,16 @@ Outcome<ExitCode> run_log(Context& context) {
 
 }  // namespace
 
-extern const Command kLogCommand = {
-    .spec = {.name = "log",
-             .arguments = "KEY",
-             .summary = "Print the history of a key",
-             .details =
-                 "Prints all versions of KEY since it was created, newest first, as far back as the\n"
-                 "history has not been compacted. --all is the default on a terminal, and if KEY does\n"
-                 "not exist. The exit code is 1 in that case. kvwal grep shows who has made a change.",
-             .options = kLogOptions,
-             .examples = "kvctl log cfg/x --limit 5\n"
-                         "kvctl log cfg/x -w jsonl | jq -r .value"},
-    .run = run_log};
+extern const CommandList kLogCommand = {Command(
+    run_log, kJsonFormats,
+    {.name = "log",
+     .arguments = "KEY",
+     .summary = "Print the history of a key",
+     .details = "Prints all versions of KEY since it was created, newest first, as far back as the\n"
+                "history has not been compacted. --all is the default on a terminal, and if KEY does\n"
+                "not exist. The exit code is 1 in that case. kvwal grep shows who has made a change.",
+     .options = kLogOptions,
+     .examples = "kvctl log cfg/x --limit 5\n"
+                 "kvctl log cfg/x -w jsonl | jq -r .value"})};
 
 }  // namespace tools::kvctl

@@ -181,8 +181,9 @@ Outcome<ExitCode> run_du(Context& context) {
 
 }  // namespace
 
-extern const Command kLsCommand = {
-    .spec = {.name = "ls",
+extern const CommandList kTreeCommands = {
+    Command(run_ls, kJsonFormats,
+            {.name = "ls",
              .arguments = "[PREFIX]",
              .summary = "List keys like the files in a directory",
              .details = "Treats keys as paths and lists the names directly below PREFIX. Names of\n"
@@ -190,19 +191,16 @@ extern const Command kLsCommand = {
              .options = kTreeOptions,
              .examples = "kvctl ls\n"
                          "kvctl ls app/cfg/\n"
-                         "kvctl ls a. --delim . -w jsonl"},
-    .run = run_ls};
-
-extern const Command kTreeCommand = {.spec = {.name = "tree",
-                                              .arguments = "[PREFIX]",
-                                              .summary = "Print keys as a tree of directories",
-                                              .details = "Exits with code 1 if no key was found.",
-                                              .options = kTreeCommandOptions,
-                                              .examples = "kvctl tree app/ --depth 2"},
-                                     .run = run_tree};
-
-extern const Command kDuCommand = {
-    .spec = {.name = "du",
+                         "kvctl ls a. --delim . -w jsonl"}),
+    Command(run_tree, kTextFormat,
+            {.name = "tree",
+             .arguments = "[PREFIX]",
+             .summary = "Print keys as a tree of directories",
+             .details = "Exits with code 1 if no key was found.",
+             .options = kTreeCommandOptions,
+             .examples = "kvctl tree app/ --depth 2"}),
+    Command(run_du, kTableFormats,
+            {.name = "du",
              .arguments = "[PREFIX]",
              .summary = "Print the size and number of keys, by directory",
              .details = "Prints for each directory the size of its keys and values in bytes, the number of\n"
@@ -210,7 +208,6 @@ extern const Command kDuCommand = {
                         "--history includes older revisions. Exits with code 1 if no key was found.",
              .options = kDuOptions,
              .examples = "kvctl du --depth 1 | sort -n\n"
-                         "kvctl du --history --largest 10 -w table"},
-    .run = run_du};
+                         "kvctl du --history --largest 10 -w table"})};
 
 }  // namespace tools::kvctl

@@ -49,8 +49,9 @@ Outcome<ExitCode> run_txn(Context& context) {
 
 }  // namespace
 
-extern const Command kTxnCommand = {
-    .spec = {.name = "txn",
+extern const CommandList kTxnCommand = {
+    Command(run_txn, kKeyFormats,
+            {.name = "txn",
              .summary = "Run a transaction",
              .details = "Reads a transaction from standard input and runs it atomically. It has three\n"
                         "sections, each of which ends with an empty line:\n"
@@ -64,7 +65,6 @@ extern const Command kTxnCommand = {
                         "Text in double quotes may contain escapes such as \\n; text in single quotes may\n"
                         "not.",
              .options = kTxnOptions,
-             .examples = "printf '%s\\n' 'version(\"a\") = \"0\"' '' 'put a 1' '' 'get a' '' | kvctl txn"},
-    .run = run_txn};
+             .examples = "printf '%s\\n' 'version(\"a\") = \"0\"' '' 'put a 1' '' 'get a' '' | kvctl txn"})};
 
 }  // namespace tools::kvctl

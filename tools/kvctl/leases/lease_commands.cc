@@ -121,44 +121,36 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
 
 }  // namespace
 
-extern const Command kLeaseGrantCommand = {
-    .spec = {.name = "lease grant",
-             .arguments = "TTL",
-             .summary = "Create a lease",
-             .details =
-                 "TTL is the time to live, in seconds or as a duration; the server may choose a longer\n"
-                 "one. Attach keys with kvctl put --lease. They are deleted when the lease expires.",
-             .options = kLeaseGrantOptions,
-             .examples = "lease=$(kvctl lease grant 5m --print-id)"},
-    .run = run_lease_grant};
-
-extern const Command kLeaseRevokeCommand = {
-    .spec = {.name = "lease revoke",
+extern const CommandList kLeaseCommands = {
+    Command(
+        run_lease_grant, kChangeFormats,
+        {.name = "lease grant",
+         .arguments = "TTL",
+         .summary = "Create a lease",
+         .details = "TTL is the time to live, in seconds or as a duration; the server may choose a longer\n"
+                    "one. Attach keys with kvctl put --lease. They are deleted when the lease expires.",
+         .options = kLeaseGrantOptions,
+         .examples = "lease=$(kvctl lease grant 5m --print-id)"}),
+    Command(run_lease_revoke, kChangeFormats,
+            {.name = "lease revoke",
              .arguments = "ID",
              .summary = "Revoke a lease and delete the keys attached to it",
-             .examples = "kvctl lease revoke 694d5765fc71500b"},
-    .run = run_lease_revoke};
-
-extern const Command kLeaseTimetoliveCommand = {
-    .spec = {.name = "lease timetolive",
+             .examples = "kvctl lease revoke 694d5765fc71500b"}),
+    Command(run_lease_time, kChangeFormats,
+            {.name = "lease timetolive",
              .arguments = "ID",
              .summary = "Print the remaining time of a lease",
              .options = kLeaseTimeOptions,
-             .examples = "kvctl lease timetolive 694d5765fc71500b --keys"},
-    .run = run_lease_time};
-
-extern const Command kLeaseListCommand = {
-    .spec = {.name = "lease list", .summary = "List all leases", .examples = "kvctl lease list"},
-    .run = run_lease_list};
-
-extern const Command kLeaseKeepAliveCommand = {
-    .spec = {.name = "lease keep-alive",
+             .examples = "kvctl lease timetolive 694d5765fc71500b --keys"}),
+    Command(run_lease_list, kChangeFormats,
+            {.name = "lease list", .summary = "List all leases", .examples = "kvctl lease list"}),
+    Command(run_lease_keep, kChangeFormats,
+            {.name = "lease keep-alive",
              .arguments = "ID",
              .summary = "Keep a lease from expiring",
              .details = "Renews the lease regularly until kvctl is interrupted. Exits with code 1 if the\n"
                         "lease does not exist, has expired or was revoked.",
              .options = kLeaseKeepOptions,
-             .examples = "kvctl lease keep-alive 694d5765fc71500b --once"},
-    .run = run_lease_keep};
+             .examples = "kvctl lease keep-alive 694d5765fc71500b --once"})};
 
 }  // namespace tools::kvctl

@@ -279,32 +279,31 @@ Outcome<ExitCode> run_lease_run(Context& context) {
 
 }  // namespace
 
-extern const Command kLockCommand = {
-    .spec = {.name = "lock",
-             .arguments = "NAME [-- COMMAND [ARG...]]",
-             .summary = "Run a command while holding a lock",
-             .details =
-                 "Waits until the lock NAME is acquired, runs COMMAND, and releases the lock.\n"
-                 "Without COMMAND, prints the key of the lock and holds it until interrupted.\n"
-                 "etcdctl lock and other etcd clients use the same locks.\n"
-                 "\n"
-                 "If the lock is lost, COMMAND is terminated with SIGTERM, and later with SIGKILL, and\n"
-                 "kvctl exits with code 122. Otherwise the exit code is that of COMMAND.\n"
-                 "\n"
-                 "COMMAND has these variables in its environment: KV_LOCK_KEY, the key of the lock;\n"
-                 "KV_LOCK_REV, a fencing token that is greater for every later holder; KV_LEASE, the\n"
-                 "lease; and ETCD_LOCK_KEY and ETCD_LOCK_REV as set by etcdctl.",
-             .options = kLockOptions,
-             .examples = "kvctl lock deploy --ttl 15s --wait 60s -- ./deploy.sh\n"
-                         "kvctl lock nightly --no-wait -E 0 -- ./report.sh\n"
-                         "kvctl lock restart --slots 3 -- systemctl restart app",
-             .argument_count = ArgumentCount{.min = 1, .max = 1},
-             .runs_command = true},
-    .run = run_lock,
-    .command_follows = true};
-
-extern const Command kElectCommand = {
-    .spec =
+extern const CommandList kLockCommands = {
+    Command(
+        run_lock, kAnyFormat,
+        {.name = "lock",
+         .arguments = "NAME [-- COMMAND [ARG...]]",
+         .summary = "Run a command while holding a lock",
+         .details = "Waits until the lock NAME is acquired, runs COMMAND, and releases the lock.\n"
+                    "Without COMMAND, prints the key of the lock and holds it until interrupted.\n"
+                    "etcdctl lock and other etcd clients use the same locks.\n"
+                    "\n"
+                    "If the lock is lost, COMMAND is terminated with SIGTERM, and later with SIGKILL, and\n"
+                    "kvctl exits with code 122. Otherwise the exit code is that of COMMAND.\n"
+                    "\n"
+                    "COMMAND has these variables in its environment: KV_LOCK_KEY, the key of the lock;\n"
+                    "KV_LOCK_REV, a fencing token that is greater for every later holder; KV_LEASE, the\n"
+                    "lease; and ETCD_LOCK_KEY and ETCD_LOCK_REV as set by etcdctl.",
+         .options = kLockOptions,
+         .examples = "kvctl lock deploy --ttl 15s --wait 60s -- ./deploy.sh\n"
+                     "kvctl lock nightly --no-wait -E 0 -- ./report.sh\n"
+                     "kvctl lock restart --slots 3 -- systemctl restart app",
+         .argument_count = ArgumentCount{.min = 1, .max = 1},
+         .runs_command = true,
+         .command_follows = true}),
+    Command(
+        run_elect, kKeyFormats,
         {.name = "elect",
          .arguments = "NAME [VALUE [-- COMMAND [ARG...]]]",
          .summary = "Run a command while being the elected leader",
@@ -323,26 +322,24 @@ extern const Command kElectCommand = {
          .examples = "kvctl elect primary \"$(hostname)\" -- ./serve\n"
                      "kvctl elect primary --listen -w jsonl | jq -r .value",
          .argument_count = ArgumentCount{.min = 1, .max = 2},
-         .runs_command = true},
-    .run = run_elect,
-    .command_follows = true};
+         .runs_command = true,
+         .command_follows = true})};
 
-extern const Command kLeaseRunCommand = {
-    .spec =
-        {.name = "lease run",
-         .arguments = "-- COMMAND [ARG...]",
-         .summary = "Run a command with a lease of its own",
-         .details = "Creates a lease, renews it while COMMAND runs, and revokes it at the end. COMMAND\n"
-                    "finds the ID of the lease in the environment variable KV_LEASE.\n"
-                    "\n"
-                    "If the lease is lost, COMMAND is terminated with SIGTERM, and later with SIGKILL, and\n"
-                    "kvctl exits with code 122. Otherwise the exit code is that of COMMAND.",
-         .options = kLeaseRunOptions,
-         .examples =
-             "kvctl lease run -- sh -c 'kvctl put here \"$HOSTNAME\" --lease \"$KV_LEASE\"; exec ./serve'",
-         .argument_count = ArgumentCount{.min = 0, .max = 0},
-         .runs_command = true},
-    .run = run_lease_run,
-    .command_follows = true};
+extern const CommandList kLeaseRunCommand = {Command(
+    run_lease_run, kAnyFormat,
+    {.name = "lease run",
+     .arguments = "-- COMMAND [ARG...]",
+     .summary = "Run a command with a lease of its own",
+     .details = "Creates a lease, renews it while COMMAND runs, and revokes it at the end. COMMAND\n"
+                "finds the ID of the lease in the environment variable KV_LEASE.\n"
+                "\n"
+                "If the lease is lost, COMMAND is terminated with SIGTERM, and later with SIGKILL, and\n"
+                "kvctl exits with code 122. Otherwise the exit code is that of COMMAND.",
+     .options = kLeaseRunOptions,
+     .examples =
+         "kvctl lease run -- sh -c 'kvctl put here \"$HOSTNAME\" --lease \"$KV_LEASE\"; exec ./serve'",
+     .argument_count = ArgumentCount{.min = 0, .max = 0},
+     .runs_command = true,
+     .command_follows = true})};
 
 }  // namespace tools::kvctl

@@ -28,8 +28,8 @@ struct Style {
 Style style_of(const Settings& settings);
 
 /// Prints the response to a Range, Put, DeleteRange, Txn or Watch. That of a watch is a progress notification
-/// if it has no events. Here and in the other headers of this folder, the format must be one that commands.cc
-/// lists for the command.
+/// if it has no events. Here and in the other headers of this folder, the format must be one of
+/// Command::formats.
 template <std::derived_from<google::protobuf::Message> Response>
 void print(std::ostream& out, const Style& style, const Response& response);
 

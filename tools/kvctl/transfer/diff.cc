@@ -99,8 +99,9 @@ Outcome<ExitCode> run_diff(Context& context) {
 
 }  // namespace
 
-extern const Command kDiffCommand = {
-    .spec = {.name = "diff",
+extern const CommandList kDiffCommand = {
+    Command(run_diff, kLineFormats,
+            {.name = "diff",
              .arguments = "[PREFIX [PREFIX2]]",
              .summary = "Compare prefixes, revisions or clusters",
              .details = "Compares the keys below PREFIX with those below PREFIX2, or with the same keys at\n"
@@ -117,7 +118,6 @@ extern const Command kDiffCommand = {
                          "kvctl diff app/ --from-rev 1200 --to-rev 1300\n"
                          "kvctl diff staging/ production/ --values\n"
                          "kvctl diff --to-endpoints 10.0.0.9:2379 -w jsonl\n"
-                         "kvctl diff --snapshot backup.kvsnap"},
-    .run = run_diff};
+                         "kvctl diff --snapshot backup.kvsnap"})};
 
 }  // namespace tools::kvctl

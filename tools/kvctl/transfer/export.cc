@@ -74,14 +74,14 @@ Outcome<ExitCode> run_export(Context& context) {
 
 }  // namespace
 
-extern const Command kExportCommand = {
-    .spec = {.name = "export",
+extern const CommandList kExportCommand = {
+    Command(run_export, kJsonFormats,
+            {.name = "export",
              .summary = "Print keys and values in JSON Lines format",
              .details = "Prints one JSON object per line, sorted by key, all as of the same revision.\n"
                         "kvctl import reads this format.",
              .options = kExportOptions,
              .examples = "kvctl export > backup.jsonl\n"
-                         "kvctl export --prefix app/ | jq -r .key"},
-    .run = run_export};
+                         "kvctl export --prefix app/ | jq -r .key"})};
 
 }  // namespace tools::kvctl

@@ -145,22 +145,21 @@ Outcome<ExitCode> run_import(Context& context) {
 
 }  // namespace
 
-extern const Command kImportCommand = {
-    .spec = {.name = "import",
-             .arguments = "[FILE|-]",
-             .summary = "Write keys and values from a file in JSON",
-             .details =
-                 "Reads the output of kvctl export: one JSON object per line, with \"key\" and\n"
-                 "\"value\", or with \"key_b64\" and \"value_b64\" (base64) for data that is not UTF-8.\n"
-                 "Also reads arrays of such objects, and the output of etcdctl get -w json and of\n"
-                 "consul kv export. Keys that had a lease get it again, and expire with it. An import\n"
-                 "that failed can safely be repeated.\n"
-                 "\n"
-                 "Exits with code 2 if --mode create found keys that have a different value, and\n"
-                 "with code 65 if a line is malformed.",
-             .options = kImportOptions,
-             .examples = "kvctl import backup.jsonl\n"
-                         "kvctl export --endpoints old:2379 | kvctl import --mode create"},
-    .run = run_import};
+extern const CommandList kImportCommand = {Command(
+    run_import, kJsonFormats,
+    {.name = "import",
+     .arguments = "[FILE|-]",
+     .summary = "Write keys and values from a file in JSON",
+     .details = "Reads the output of kvctl export: one JSON object per line, with \"key\" and\n"
+                "\"value\", or with \"key_b64\" and \"value_b64\" (base64) for data that is not UTF-8.\n"
+                "Also reads arrays of such objects, and the output of etcdctl get -w json and of\n"
+                "consul kv export. Keys that had a lease get it again, and expire with it. An import\n"
+                "that failed can safely be repeated.\n"
+                "\n"
+                "Exits with code 2 if --mode create found keys that have a different value, and\n"
+                "with code 65 if a line is malformed.",
+     .options = kImportOptions,
+     .examples = "kvctl import backup.jsonl\n"
+                 "kvctl export --endpoints old:2379 | kvctl import --mode create"})};
 
 }  // namespace tools::kvctl

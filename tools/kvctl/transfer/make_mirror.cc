@@ -180,20 +180,19 @@ Outcome<ExitCode> run_make_mirror(Context& context) {
 
 }  // namespace
 
-extern const Command kMakeMirrorCommand = {
-    .spec = {.name = "make-mirror",
-             .arguments = "DEST",
-             .summary = "Copy keys to another cluster and keep them up to date",
-             .details =
-                 "DEST is a list of endpoints of the other cluster, separated by commas. First copies\n"
-                 "all keys, and then every change, until it is interrupted. Changes of one revision\n"
-                 "are written in one transaction if --max-txn-ops allows it. Leases are not copied,\n"
-                 "and keys that exist only in DEST are not deleted.\n"
-                 "\n"
-                 "At the end, prints the revision from which to resume with --rev.",
-             .options = kMirrorOptions,
-             .examples = "kvctl make-mirror 10.0.0.9:2379\n"
-                         "kvctl make-mirror 10.0.0.9:2379 --prefix cfg/ --dest-prefix copy/cfg/ --rev 1234"},
-    .run = run_make_mirror};
+extern const CommandList kMakeMirrorCommand = {Command(
+    run_make_mirror, kAnyFormat,
+    {.name = "make-mirror",
+     .arguments = "DEST",
+     .summary = "Copy keys to another cluster and keep them up to date",
+     .details = "DEST is a list of endpoints of the other cluster, separated by commas. First copies\n"
+                "all keys, and then every change, until it is interrupted. Changes of one revision\n"
+                "are written in one transaction if --max-txn-ops allows it. Leases are not copied,\n"
+                "and keys that exist only in DEST are not deleted.\n"
+                "\n"
+                "At the end, prints the revision from which to resume with --rev.",
+     .options = kMirrorOptions,
+     .examples = "kvctl make-mirror 10.0.0.9:2379\n"
+                 "kvctl make-mirror 10.0.0.9:2379 --prefix cfg/ --dest-prefix copy/cfg/ --rev 1234"})};
 
 }  // namespace tools::kvctl

@@ -312,25 +312,24 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
 
 }  // namespace
 
-extern const Command kRestoreKeysCommand = {
-    .spec =
-        {.name = "restore-keys",
-         .arguments = "PREFIX...",
-         .summary = "Bring deleted and changed keys back",
-         .details = "Gives the keys that start with PREFIX the values that they had at an earlier time:\n"
-                    "deleted keys are created again, and changed ones get their old values. Keys that\n"
-                    "did not exist then, keys whose lease has ended, and all other keys stay as they are.\n"
-                    "\n"
-                    "Without --snapshot, the history must not have been compacted since that time. A\n"
-                    "restore that failed can safely be repeated. Exits with code 1 if there were no keys,\n"
-                    "and with code 2 if other clients have changed some of the keys meanwhile.",
-         .options = kRestoreOptions,
-         .examples =
-             "kvctl restore-keys app/ --at '5 minutes ago' --dry-run\n"
-             "kvctl restore-keys --exact app/a app/b --at 2026-12-17T14:00Z\n"
-             "kvctl restore-keys --glob '/registry/*/shop/*' --at 1h --snapshot backup.snap --archive log\n"
-             "kvctl restore-keys app/ --rev 1200 --delete-new",
-         .argument_count = ArgumentCount{.min = 1, .max = std::numeric_limits<std::size_t>::max()}},
-    .run = run_restore_keys};
+extern const CommandList kRestoreKeysCommand = {Command(
+    run_restore_keys, kJsonFormats,
+    {.name = "restore-keys",
+     .arguments = "PREFIX...",
+     .summary = "Bring deleted and changed keys back",
+     .details = "Gives the keys that start with PREFIX the values that they had at an earlier time:\n"
+                "deleted keys are created again, and changed ones get their old values. Keys that\n"
+                "did not exist then, keys whose lease has ended, and all other keys stay as they are.\n"
+                "\n"
+                "Without --snapshot, the history must not have been compacted since that time. A\n"
+                "restore that failed can safely be repeated. Exits with code 1 if there were no keys,\n"
+                "and with code 2 if other clients have changed some of the keys meanwhile.",
+     .options = kRestoreOptions,
+     .examples =
+         "kvctl restore-keys app/ --at '5 minutes ago' --dry-run\n"
+         "kvctl restore-keys --exact app/a app/b --at 2026-12-17T14:00Z\n"
+         "kvctl restore-keys --glob '/registry/*/shop/*' --at 1h --snapshot backup.snap --archive log\n"
+         "kvctl restore-keys app/ --rev 1200 --delete-new",
+     .argument_count = ArgumentCount{.min = 1, .max = std::numeric_limits<std::size_t>::max()}})};
 
 }  // namespace tools::kvctl

@@ -208,8 +208,9 @@ Outcome<ExitCode> run_snapshot_status(Context& context) {
 
 }  // namespace
 
-extern const Command kSnapshotSaveCommand = {
-    .spec = {.name = "snapshot save",
+extern const CommandList kSnapshotCommands = {
+    Command(run_save, kAnyFormat,
+            {.name = "snapshot save",
              .arguments = "FILE",
              .summary = "Save a backup of the cluster to a file",
              .details = "The snapshot is consistent, and writes continue while it is taken. It is verified\n"
@@ -221,17 +222,14 @@ extern const Command kSnapshotSaveCommand = {
              .options = kSaveOptions,
              .examples = "kvctl snapshot save backup.snap\n"
                          "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"
-                         "kvctl snapshot save - | kvsnap verify -"},
-    .run = run_save};
-
-extern const Command kSnapshotStatusCommand = {
-    .spec = {.name = "snapshot status",
+                         "kvctl snapshot save - | kvsnap verify -"}),
+    Command(run_snapshot_status, kListFormats,
+            {.name = "snapshot status",
              .arguments = "FILE",
              .summary = "Verify a snapshot and print its status",
              .details = "Prints its hash, revision, number of keys and size.",
              .examples = "kvctl snapshot status backup.snap -w table\n"
-                         "kvsnap restore backup.snap --data-dir /var/lib/kvd"},
-    .run = run_snapshot_status,
-    .offline = true};
+                         "kvsnap restore backup.snap --data-dir /var/lib/kvd",
+             .offline = true})};
 
 }  // namespace tools::kvctl

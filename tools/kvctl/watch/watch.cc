@@ -270,38 +270,37 @@ Outcome<ExitCode> run_watch(Context& context) {
 
 }  // namespace
 
-extern const Command kWatchCommand = {
-    .spec = {.name = "watch",
-             .arguments = "KEY [RANGE_END] [-- COMMAND [ARG...]]",
-             .summary = "Watch keys and print their changes",
-             .details =
-                 "Prints each change (event) of a key, or of the keys in a range, until it is\n"
-                 "interrupted. If the connection is lost or the leader changes, the watch continues\n"
-                 "without missing or repeating an event. Exits with code 79 if the start revision\n"
-                 "has been compacted.\n"
-                 "\n"
-                 "With --once or --count, --timeout limits the total time if it is given: the exit\n"
-                 "code is then 124.\n"
-                 "\n"
-                 "If a COMMAND is given, it is run for each event. The event is in the environment\n"
-                 "variables KV_TYPE, KV_KEY, KV_VALUE, KV_PREV_VALUE and KV_REV, in etcdctl's\n"
-                 "ETCD_WATCH_* variables, and on standard input as a line of JSON. If a COMMAND\n"
-                 "fails, kvctl stops with the same exit code.\n"
-                 "\n"
-                 "With --on-change, COMMAND runs at the start, and then once for each burst of changes.\n"
-                 "It gets all current keys on standard input as lines of JSON, and KV_REV.\n"
-                 "\n"
-                 "With --interactive, each line of standard input is a request:\n"
-                 "\n"
-                 "  watch [OPTIONS] KEY [RANGE_END] [-- COMMAND [ARG...]]   start another watch\n"
-                 "  progress    print the revision up to which each watch has printed all events",
-             .options = kCommandOptions,
-             .examples = "kvctl watch cfg/ --prefix\n"
-                         "kvctl watch ready --once --timeout 60s\n"
-                         "kvctl watch cfg/ --prefix -w jsonl | jq -r .key\n"
-                         "kvctl watch cfg/ --prefix --on-change -- systemctl reload app",
-             .argument_count = ArgumentCount{.min = 0, .max = 2},
-             .runs_command = true},
-    .run = run_watch};
+extern const CommandList kWatchCommand = {Command(
+    run_watch, kKeyFormats,
+    {.name = "watch",
+     .arguments = "KEY [RANGE_END] [-- COMMAND [ARG...]]",
+     .summary = "Watch keys and print their changes",
+     .details = "Prints each change (event) of a key, or of the keys in a range, until it is\n"
+                "interrupted. If the connection is lost or the leader changes, the watch continues\n"
+                "without missing or repeating an event. Exits with code 79 if the start revision\n"
+                "has been compacted.\n"
+                "\n"
+                "With --once or --count, --timeout limits the total time if it is given: the exit\n"
+                "code is then 124.\n"
+                "\n"
+                "If a COMMAND is given, it is run for each event. The event is in the environment\n"
+                "variables KV_TYPE, KV_KEY, KV_VALUE, KV_PREV_VALUE and KV_REV, in etcdctl's\n"
+                "ETCD_WATCH_* variables, and on standard input as a line of JSON. If a COMMAND\n"
+                "fails, kvctl stops with the same exit code.\n"
+                "\n"
+                "With --on-change, COMMAND runs at the start, and then once for each burst of changes.\n"
+                "It gets all current keys on standard input as lines of JSON, and KV_REV.\n"
+                "\n"
+                "With --interactive, each line of standard input is a request:\n"
+                "\n"
+                "  watch [OPTIONS] KEY [RANGE_END] [-- COMMAND [ARG...]]   start another watch\n"
+                "  progress    print the revision up to which each watch has printed all events",
+     .options = kCommandOptions,
+     .examples = "kvctl watch cfg/ --prefix\n"
+                 "kvctl watch ready --once --timeout 60s\n"
+                 "kvctl watch cfg/ --prefix -w jsonl | jq -r .key\n"
+                 "kvctl watch cfg/ --prefix --on-change -- systemctl reload app",
+     .argument_count = ArgumentCount{.min = 0, .max = 2},
+     .runs_command = true})};
 
 }  // namespace tools::kvctl

@@ -1,12 +1,12 @@
-// put and cas: write a value that is an argument, or comes from a file or from standard input.
+// put, cas, del and incr. A value is an argument, or comes from a file or from standard input.
 #include <cerrno>
 #include <cstring>
 #include <fstream>
 #include <istream>
 #include <string>
 
-#include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
@@ -120,10 +120,65 @@ Outcome<ExitCode> run_cas(Context& context) {
   return send_put(context, {is_unchanged}, std::move(request));
 }
 
+constexpr auto kDelOptions = concat(kDeleteRequestOptions, kConditionOptions);
+
+Outcome<ExitCode> run_del(Context& context) {
+  TRY_ASSIGN(auto request, delete_request(context.options));
+  auto compares = conditions(context.options, request.key());
+  if (!compares.empty() && !request.range_end().empty())
+    return refuse_usage("the --if options can only be used with a single key");
+  TRY_ASSIGN(const auto response, write_if(context.client, std::move(compares), std::move(request)));
+  print(context.io.out, style_of(context.settings), response);
+  return kExitOk;
+}
+
+/// Maximum number of attempts if other clients change the key at the same time.
+constexpr int kIncrAttempts = 100;
+
+std::optional<std::int64_t> parse_integer(std::string_view text) {
+  if (text.ends_with('\n')) text.remove_suffix(1);
+  return parse_number<std::int64_t>(text);
+}
+
+/// Makes one attempt. Returns nothing if another client has changed the key in the meantime. The key keeps
+/// its lease.
+Outcome<std::optional<std::int64_t>> add_once(Client& client, const std::string& key,
+                                              std::int64_t increment) {
+  const auto found = client.get(key);
+  if (!found) return refuse(mark_not_applied(failure_of(found.error())));
+  const std::int64_t mod_revision = *found ? (*found)->mod_revision() : 0;
+  const auto before = *found ? parse_integer((*found)->value()) : 0;
+  if (!before) return refuse(kExitData, "the value of \"" + key + "\" is not a 64-bit integer");
+  std::int64_t after = 0;
+  if (__builtin_add_overflow(*before, increment, &after)) {
+    return refuse(kExitData, "the new value of \"" + key + "\" would not fit in 64 bits");
+  }
+  auto write = put_op(key, std::to_string(after));
+  write.mutable_request_put()->set_ignore_lease(mod_revision != 0);
+  TRY_ASSIGN(const auto result, Txn().when(mod_revision_of(key) == mod_revision).then(write).commit(client));
+  return result.succeeded ? std::optional(after) : std::nullopt;
+}
+
+Outcome<ExitCode> run_incr(Context& context) {
+  const auto& arguments = context.options.arguments();
+  TRY_ASSIGN(const std::string key, read_key(context.options, arguments[0]));
+  const auto increment = arguments.size() > 1 ? parse_integer(arguments[1]) : std::optional<std::int64_t>(1);
+  if (!increment) return refuse_usage("invalid N \"" + arguments[1] + "\": must be an integer");
+  for (int attempt = 0; attempt < kIncrAttempts; ++attempt) {
+    TRY_ASSIGN(const auto after, add_once(context.client, key, *increment));
+    if (!after) continue;
+    context.io.out << *after << '\n';
+    return kExitOk;
+  }
+  return refuse(kExitConflict, "gave up after " + std::to_string(kIncrAttempts) +
+                                   " attempts: other clients keep changing \"" + key + "\"");
+}
+
 }  // namespace
 
-extern const Command kPutCommand = {
-    .spec = {.name = "put",
+extern const CommandList kWriteCommands = {
+    Command(run_put, kKeyFormats,
+            {.name = "put",
              .arguments = "KEY [VALUE|-|@FILE]",
              .summary = "Write a value to a key",
              .details = "VALUE is stored as given. @FILE stands for the content of FILE, and - for\n"
@@ -137,11 +192,23 @@ extern const Command kPutCommand = {
              .examples = "kvctl put cfg/x v1 --if-absent\n"
                          "rev=$(kvctl put cfg/x v2 --if-version 1 --print-rev)\n"
                          "kvctl put done/report 1 --if-absent --ttl 1h\n"
-                         "kvctl put bin/blob @picture.png"},
-    .run = run_put};
-
-extern const Command kCasCommand = {
-    .spec = {.name = "cas",
+                         "kvctl put bin/blob @picture.png"}),
+    Command(run_del, kKeyFormats,
+            {.name = "del",
+             .arguments = "KEY [RANGE_END]",
+             .summary = "Delete a key, or the keys in a range",
+             .details = "Prints the number of deleted keys. It is not an error if that number is 0.\n"
+                        "With RANGE_END, all keys from KEY up to, but not including, RANGE_END are deleted.\n"
+                        "\n"
+                        "With one of the --if options, the command is an atomic compare-and-swap: if a\n"
+                        "condition does not hold, nothing is deleted, the key's current version and\n"
+                        "revisions are printed to standard error, and the exit code is 2.",
+             .options = kDelOptions,
+             .examples = "kvctl del cfg/x\n"
+                         "kvctl del app/ --prefix\n"
+                         "kvctl del lock/a --if-value \"$me\""}),
+    Command(run_cas, kKeyFormats,
+            {.name = "cas",
              .arguments = "KEY OLD NEW",
              .summary = "Compare and swap: replace a value if it is the expected one",
              .details = "Writes NEW to KEY if the current value is OLD, in one atomic step. Exits with\n"
@@ -149,7 +216,16 @@ extern const Command kCasCommand = {
                         "may also be @FILE or -.",
              .options = kCasOptions,
              .examples = "kvctl cas leader node1 node2\n"
-                         "kvctl cas cfg/x @old.json @new.json || [ $? -eq 2 ]"},
-    .run = run_cas};
+                         "kvctl cas cfg/x @old.json @new.json || [ $? -eq 2 ]"}),
+    Command(run_incr, kNumberFormats,
+            {.name = "incr",
+             .arguments = "KEY [N]",
+             .summary = "Increment an integer and print the result",
+             .details = "Adds N (default: 1) to the integer stored in KEY, in one atomic step. A key that\n"
+                        "does not exist counts as 0. Write -- before a negative N.\n"
+                        "Exits with code 65 if the value is not an integer.",
+             .options = kKeyOptions,
+             .examples = "id=$(kvctl incr next-id)\n"
+                         "kvctl incr stock -- -3"})};
 
 }  // namespace tools::kvctl

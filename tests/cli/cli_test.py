@@ -339,6 +339,10 @@ class Bench(KvctlTestCase):
         out = self.kvctl("bench", "watch", "--duration", "1s", "--rate", "50", "--connections", "1", "--streams", "2", "-w", "json")
         self.assertIn(json.loads(out)["events"], range(2, 50 * 2 + 5))
 
+    def test_the_watch_benchmark_fails_if_a_put_fails(self):
+        self.kvctl("bench", "watch", "--total", "1", "--val-size", "1800000", "--connections", "1", "--streams", "1", code=NO)
+        self.assertIn("a put failed", self.stderr)
+
     def test_the_control_plane_of_kubernetes_makes_all_its_calls(self):
         done = self.run_raw([testenv.binary("kvctl"), "bench", "kubernetes", "--nodes", "500", "--duration", "2s", "-w", "json"])
         self.assertIn(done.returncode, (OK, NO), done.stderr)  # 1: this machine is too slow

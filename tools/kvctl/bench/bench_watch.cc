@@ -247,13 +247,19 @@ std::uint64_t WatchBench::sum(std::atomic<std::uint64_t> ReceivedEvents::* what)
 
 Outcome<void> WatchBench::await(const std::function<bool()>& done,
                                 const std::function<std::uint64_t()>& progress_count) {
-  return driver_.wait_until(done, [&]() -> Outcome<std::uint64_t> {
+  const auto check_calls = [this]() -> Outcome<void> {
     if (std::string text = shared_.first_error.text(); !text.empty()) return refuse(kExitNo, std::move(text));
+    return {};
+  };
+  const auto step = [&]() -> Outcome<std::uint64_t> {
+    TRY(check_calls());
     TRY(shared_.token.renew());
     for (const auto& watcher : watchers_) watcher->resume();
     for (const auto& writer : writers_) writer->resume();
     return progress_count();
-  });
+  };
+  TRY(driver_.wait_until(done, step));
+  return check_calls();  // a failure also ends the writers, so it can be the reason for `done`
 }
 
 /// Begins puts at the rate of the plan, or later if no writer is idle.

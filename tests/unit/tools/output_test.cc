@@ -127,16 +127,18 @@ TEST(Output, Transaction) {
 }
 
 TEST(Output, EndpointStatusAndHealth) {
-  EndpointStatus status{.endpoint = "h:1"};
-  set_header(*status.status.mutable_header());
-  status.status.set_version("3.6.14");
-  status.status.set_storageversion("3.6.0");
-  status.status.set_dbsize(20480);
-  status.status.set_dbsizeinuse(16384);
-  status.status.set_leader(14578408409545168080U);
-  status.status.set_raftterm(2);
-  status.status.add_errors("etcdserver: no leader");
-  EXPECT_EQ(printed({}, std::vector{status}),
+  etcdserverpb::StatusResponse status;
+  set_header(*status.mutable_header());
+  status.set_version("3.6.14");
+  status.set_storageversion("3.6.0");
+  status.set_dbsize(20480);
+  status.set_dbsizeinuse(16384);
+  status.set_leader(14578408409545168080U);
+  status.set_raftterm(2);
+  status.add_errors("etcdserver: no leader");
+  std::ostringstream line;
+  print_list(line, Format::kSimple, kStatusHeading, {status_item("h:1", status, false)});
+  EXPECT_EQ(line.str(),
             "h:1, ca50e9357181d4d0, 3.6.14, 3.6.0, 20 kB, 16 kB, 20%, 0 B, true, false, 2, 0, 0, "
             "etcdserver: no leader, , false\n");
   const std::vector<EndpointHealth> health = {{"a:1", true, std::chrono::milliseconds(2), ""},

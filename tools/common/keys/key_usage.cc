@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "tools/common/output/format.h"
+#include "libraft/base/text.h"
 #include "tools/common/output/text.h"
 
 namespace tools {
@@ -48,37 +48,25 @@ std::string KeyUsage::notice() const {
          " bytes, are not listed; their keys count for those above them\n";
 }
 
-std::string KeyUsage::json(const std::string& name, const Directory& directory) {
-  JsonWriter json;
-  json.begin_object();
-  json.member("name", name);
-  json.key("bytes").unsigned_number(directory.bytes).key("keys").unsigned_number(directory.keys);
-  return json.key("changes").unsigned_number(directory.changes).end_object().take();
-}
-
 Outcome<void> KeyUsage::print(std::ostream& out, std::string_view command, Format format) const {
   TRY(require_format(command, format, {Format::kSimple, Format::kTable, Format::kJson, Format::kJsonl}));
-  std::vector<std::vector<std::string>> rows;
-  std::string array;
-  const auto add_row = [&](const std::string& name, const Directory& directory) {
-    if (format == Format::kJsonl) {
-      out << json(name, directory) << '\n';
-    } else if (format == Format::kJson) {
-      array += (array.empty() ? "" : ",") + json(name, directory);
-    } else {
-      rows.push_back({std::to_string(directory.bytes), std::to_string(directory.keys),
-                      std::to_string(directory.changes), name.empty() ? "." : utf8_name_for(out, name)});
-    }
+  std::vector<ListItem> items;
+  const auto add_item = [&](const std::string& name, const Directory& directory) {
+    JsonWriter json;
+    json.begin_object().member("name", name).key("bytes").unsigned_number(directory.bytes);
+    json.key("keys").unsigned_number(directory.keys).key("changes").unsigned_number(directory.changes);
+    items.push_back(
+        {.cells = {std::to_string(directory.bytes), std::to_string(directory.keys),
+                   std::to_string(directory.changes), name.empty() ? "." : utf8_name_for(out, name)},
+         .json = json.end_object().take()});
   };
-  for (const auto& [name, directory] : directories_) add_row(name, directory);
-  for (const auto& [bytes, key] : largest_) add_row(key.first, key.second);
-  if (format == Format::kTable) {
-    out << draw_table({"bytes", "keys", "changes", "name"}, rows);
-  } else if (format == Format::kJson) {
-    out << '[' << array << "]\n";
+  for (const auto& [name, directory] : directories_) add_item(name, directory);
+  for (const auto& [bytes, key] : largest_) add_item(key.first, key.second);
+  if (format == Format::kSimple) {
+    for (const ListItem& item : items) out << raft::joined(item.cells, "\t") << '\n';
+  } else {
+    print_list(out, format, {"bytes", "keys", "changes", "name"}, items);
   }
-  if (format != Format::kSimple) return {};
-  for (const auto& row : rows) out << row[0] << '\t' << row[1] << '\t' << row[2] << '\t' << row[3] << '\n';
   return {};
 }
 

@@ -52,7 +52,6 @@ class KeyUsage {
     std::uint64_t keys = 0;
     std::uint64_t changes = 0;
   };
-  static std::string json(const std::string& name, const Directory& directory);
 
   const KeyUsageOptions options_;
   std::map<std::string, Directory, std::less<>> directories_;

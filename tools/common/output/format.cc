@@ -85,4 +85,17 @@ std::string draw_table(const std::vector<std::string>& heading,
   return out + rule(widths);
 }
 
+void print_list(std::ostream& out, Format format, const std::vector<std::string>& heading,
+                const std::vector<ListItem>& items) {
+  std::vector<std::vector<std::string>> rows;
+  for (const ListItem& item : items) {
+    if (format == Format::kSimple) out << name_for(out, raft::joined(item.cells, ", ")) << '\n';
+    if (format == Format::kFields) out << item.fields;
+    if (format == Format::kJsonl) out << item.json << '\n';
+    if (format == Format::kTable) rows.push_back(item.cells);
+  }
+  if (format == Format::kTable) out << draw_table(heading, rows);
+  if (format == Format::kJson) out << '[' << raft::joined(items, ",", std::mem_fn(&ListItem::json)) << "]\n";
+}
+
 }  // namespace tools

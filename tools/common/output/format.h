@@ -28,4 +28,15 @@ Outcome<void> require_format(std::string_view command, Format format, const std:
 std::string draw_table(const std::vector<std::string>& heading,
                        const std::vector<std::vector<std::string>>& rows);
 
+/// An item of a list, in each of the formats.
+struct ListItem {
+  std::vector<std::string> cells;  ///< a row of the table; in the simple format, separated by commas
+  std::string json;
+  std::string fields;
+};
+
+/// In the format json, the items are an array.
+void print_list(std::ostream& out, Format format, const std::vector<std::string>& heading,
+                const std::vector<ListItem>& items);
+
 }  // namespace tools

@@ -11,23 +11,23 @@ namespace {
 /// Sends the request to all endpoints and prints the responses. For each endpoint that fails, prints "Failed
 /// to get the `what` of endpoint ..." to standard error. Returns kExitNo if some of the endpoints fail, and
 /// the exit code of the first failure if all of them do.
-template <class Item, class Request>
-Outcome<ExitCode> query_and_print(Context& context, std::string_view what, const Request& request) {
+Outcome<ExitCode> query_and_print(Context& context, std::string_view what,
+                                  const std::vector<std::string>& heading,
+                                  const std::function<Outcome<ListItem>(Client&, const Endpoint&)>& query) {
   TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
-  const auto query = [&request](Client& client, const Endpoint&) { return outcome_of(client.call(request)); };
-  const auto results = query_all<Outcome<ResponseTo<Request>>>(context.client, endpoints, query);
-  std::vector<Item> successful;
+  const auto results = query_all(context.client, endpoints, query);
+  std::vector<ListItem> successful;
   ExitCode first_failure = kExitOk;
   for (std::size_t i = 0; i < results.size(); ++i) {
     if (results[i]) {
-      successful.push_back({endpoints[i].text, *results[i]});
+      successful.push_back(*results[i]);
       continue;
     }
     if (first_failure == kExitOk) first_failure = results[i].error().exit;
     context.io.err << "Failed to get the " << what << " of endpoint " << endpoints[i].text << " ("
                    << results[i].error().text << ")\n";
   }
-  print(context.io.out, style_of(context.settings), successful);
+  print_list(context.io.out, context.settings.format, heading, successful);
   if (successful.size() == endpoints.size()) return kExitOk;
   return successful.empty() ? first_failure : kExitNo;
 }
@@ -53,7 +53,11 @@ EndpointHealth query_health(Client& client, const Endpoint& endpoint) {
 }
 
 Outcome<ExitCode> print_endpoint_status(Context& context) {
-  return query_and_print<EndpointStatus>(context, "status", etcdserverpb::StatusRequest());
+  const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ListItem> {
+    TRY_ASSIGN(const auto status, client.call(etcdserverpb::StatusRequest()));
+    return status_item(endpoint.text, status, context.settings.hex);
+  };
+  return query_and_print(context, "status", kStatusHeading, query);
 }
 
 /// Prints the status once, or repeatedly with --watch. The last status then determines the exit code.
@@ -84,7 +88,11 @@ Outcome<ExitCode> run_health(Context& context) {
 Outcome<ExitCode> run_hashkv(Context& context) {
   etcdserverpb::HashKVRequest request;
   request.set_revision(context.options.number("rev"));
-  return query_and_print<EndpointHash>(context, "hash", request);
+  const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ListItem> {
+    TRY_ASSIGN(const auto hash, client.call(request));
+    return hash_item(endpoint.text, hash, context.settings.hex);
+  };
+  return query_and_print(context, "hash", {"endpoint", "hash", "hash revision"}, query);
 }
 
 constexpr std::array kHealthOptions = {kClusterOption};

@@ -2,9 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <ostream>
 #include <ranges>
-#include <sstream>
 #include <string>
 #include <vector>
 
@@ -33,20 +31,15 @@ std::string padded(std::uint64_t id) {
   return std::string(16 - text.size(), ' ') + text;
 }
 
-std::vector<std::string> member_row(const Member& member) {
-  return {id_text(member.id()),
-          member.name().empty() ? "unstarted" : "started",
-          member.name(),
-          raft::joined(member.peerurls(), ","),
-          raft::joined(member.clienturls(), ","),
-          bool_text(member.islearner())};
-}
-
-void print_fields(std::ostream& out, const Member& member) {
-  out << "\"ID\" : " << member.id() << "\n\"Name\" : " << quote(member.name()) << '\n';
-  for (const std::string& url : member.peerurls()) out << "\"PeerURL\" : " << quote(url) << '\n';
-  for (const std::string& url : member.clienturls()) out << "\"ClientURL\" : " << quote(url) << '\n';
-  out << "\"IsLearner\" : " << bool_text(member.islearner()) << "\n\n";
+ListItem member_item(const Member& member, bool hex_ids) {
+  std::string fields = field_line("ID", member.id()) + field_line("Name", member.name());
+  for (const std::string& url : member.peerurls()) fields += field_line("PeerURL", url);
+  for (const std::string& url : member.clienturls()) fields += field_line("ClientURL", url);
+  return {.cells = {id_text(member.id()), member.name().empty() ? "unstarted" : "started", member.name(),
+                    raft::joined(member.peerurls(), ","), raft::joined(member.clienturls(), ","),
+                    bool_text(member.islearner())},
+          .json = to_json(member, hex_ids),
+          .fields = fields + field_line("IsLearner", member.islearner()) + '\n'};
 }
 
 /// In double quotes, as etcdctl prints it, unless a shell would read that as something else.
@@ -146,18 +139,12 @@ Outcome<ExitCode> run_list(Context& context) {
   request.set_linearizable(!context.settings.serializable);
   TRY_ASSIGN(const auto response, context.client.call(request));
   const Format format = context.settings.format;
-  std::vector<std::vector<std::string>> rows;
-  std::ostringstream fields;
-  for (const Member& member : response.members()) {
-    rows.push_back(member_row(member));
-    print_fields(fields, member);
-    if (format == Format::kSimple) print_row(context.io.out, rows.back());
-    if (format == Format::kJsonl) context.io.out << to_json(member, context.settings.hex) << '\n';
-  }
-  if (format == Format::kTable)
-    context.io.out << draw_table({"ID", "status", "name", "peer addrs", "client addrs", "is learner"}, rows);
-  if (format == Format::kJson || format == Format::kFields)
-    show_response(context, response, "", fields.str());
+  if (format == Format::kJson || format == Format::kFields) show_response(context, response, "");
+  if (format == Format::kJson) return kExitOk;
+  std::vector<ListItem> items;
+  for (const Member& member : response.members()) items.push_back(member_item(member, context.settings.hex));
+  print_list(context.io.out, format, {"ID", "status", "name", "peer addrs", "client addrs", "is learner"},
+             items);
   return kExitOk;
 }
 
@@ -268,7 +255,7 @@ Outcome<ExitCode> run_downgrade_cancel(Context& context) {
   request.set_action(DowngradeRequest::CANCEL);
   TRY_ASSIGN(const auto response, context.client.call(request));
   show_response(context, response, "Downgrade cancel success, cluster version " + response.version() + "\n",
-                "\"Version\" : " + quote(response.version()) + "\n");
+                field_line("Version", response.version()));
   return kExitOk;
 }
 

@@ -16,31 +16,11 @@ using etcdserverpb::StatusResponse;
 
 constexpr std::string_view kNoneReached = "no endpoint could be reached: ";
 
-struct EndpointReport {
-  Outcome<StatusResponse> status;
-  MetricValues metrics;
-  std::optional<ClockOffset> clock;
-};
-
-EndpointReport read_endpoint(Client& client, const Endpoint& endpoint) {
-  EndpointReport report{
-      .status = outcome_of(client.call(etcdserverpb::StatusRequest())), .metrics = {}, .clock = {}};
-  if (!report.status) return report;
-  const auto now = [] {
-    return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch());
-  };
-  const auto sent = now();
-  const auto page =
-      kv::rpc::http_get(channel_options(client.settings(), endpoint,
-                                        std::max(client.settings().dial_timeout, client.settings().timeout)),
-                        "/metrics");
-  const auto received = now();
-  if (!page) return report;
-  if (page->status == 200) report.metrics = MetricValues(page->body);
-  if (page->date) {
-    const std::chrono::duration<double> date = page->date->time_since_epoch();
-    report.clock = ClockOffset{.min = (date - received).count(), .max = (date - sent).count() + 1};
-  }
+MemberReport read_endpoint(Client& client, const Endpoint& endpoint) {
+  const auto status = client.call(etcdserverpb::StatusRequest());
+  if (!status) return {.problem = status.error().text};
+  MemberReport report = read_metrics(client, endpoint);
+  report.status = *status;
   return report;
 }
 
@@ -61,13 +41,13 @@ std::vector<Endpoint> all_endpoints(std::vector<Endpoint> all,
 /// Returns why a member was not reached at its client URLs. Each of them was tried on its own, so the error
 /// need not say that no endpoint could be reached.
 std::string describe_problem(const Member& member, const std::vector<Endpoint>& endpoints,
-                             const std::vector<EndpointReport>& reports) {
+                             const std::vector<MemberReport>& reports) {
   for (const std::string& url : member.clienturls()) {
     const auto own = parse_endpoint(url);
     for (std::size_t i = 0; own && i < endpoints.size(); ++i) {
       if (!same_address(endpoints[i], *own)) continue;
       if (reports[i].status) return url + ": another member responds at this address";
-      const std::string& text = reports[i].status.error().text;
+      const std::string& text = reports[i].problem;
       return text.starts_with(kNoneReached) ? text.substr(kNoneReached.size()) : text;
     }
   }
@@ -82,6 +62,24 @@ bool reports_alarm(const MemberReport& member) {
 }
 
 }  // namespace
+
+MemberReport read_metrics(const Client& client, const Endpoint& endpoint) {
+  MemberReport report{.endpoint = endpoint.text};
+  const auto now = [] {
+    return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch());
+  };
+  const auto timeout = std::max(client.settings().dial_timeout, client.settings().timeout);
+  const auto sent = now();
+  const auto page = kv::rpc::http_get(channel_options(client.settings(), endpoint, timeout), "/metrics");
+  const auto received = now();
+  if (!page) return report;
+  if (page->status == 200) report.metrics = MetricValues(page->body);
+  if (page->date) {
+    const std::chrono::duration<double> date = page->date->time_since_epoch();
+    report.clock = ClockOffset{.min = (date - received).count(), .max = (date - sent).count() + 1};
+  }
+  return report;
+}
 
 std::string MemberReport::name() const {
   return member.name().empty() ? id_text(member.id()) : member.name();
@@ -131,24 +129,17 @@ Outcome<HistorySize> measure_history(Client& client, std::int64_t revision) {
 Outcome<ClusterReport> read_cluster(Client& client) {
   TRY_ASSIGN(const auto members, client.call(etcdserverpb::MemberListRequest()));
   const std::vector<Endpoint> endpoints = all_endpoints(client.settings().endpoints, members);
-  const auto reports = query_all<EndpointReport>(without_waiting(client), endpoints, read_endpoint);
-  ClusterReport cluster{
-      .members = {}, .alarms = {}, .foreign_endpoints = {}, .time = std::chrono::steady_clock::now()};
+  const auto reports = query_all<MemberReport>(without_waiting(client), endpoints, read_endpoint);
+  ClusterReport cluster{.time = std::chrono::steady_clock::now()};
   for (const Member& member : members.members()) {
-    MemberReport& one = cluster.members.emplace_back();
-    one.member = member;
-    if (member.clienturls_size() > 0) one.endpoint = member.clienturls(0);
-    const auto own = std::ranges::find_if(reports, [&](const EndpointReport& report) {
+    const auto own = std::ranges::find_if(reports, [&](const MemberReport& report) {
       return report.status && report.status->header().member_id() == member.id();
     });
-    if (own == reports.end()) {
-      one.problem = describe_problem(member, endpoints, reports);
-      continue;
-    }
-    one.endpoint = endpoints[static_cast<std::size_t>(own - reports.begin())].text;
-    one.status = *own->status;
-    one.metrics = own->metrics;
-    one.clock = own->clock;
+    MemberReport& one = cluster.members.emplace_back(own == reports.end() ? MemberReport() : *own);
+    one.member = member;
+    if (one.status) continue;
+    if (member.clienturls_size() > 0) one.endpoint = member.clienturls(0);
+    one.problem = describe_problem(member, endpoints, reports);
   }
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
     if (reports[i].status && reports[i].status->header().cluster_id() != members.header().cluster_id())

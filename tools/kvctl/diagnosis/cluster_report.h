@@ -55,6 +55,9 @@ struct ClusterReport {
   [[nodiscard]] std::int64_t revision() const;
 };
 
+/// Reads the page /metrics. Only `endpoint`, `metrics` and `clock` of the result are set.
+MemberReport read_metrics(const Client& client, const Endpoint& endpoint);
+
 /// Asks all members of the cluster at the same time, at the endpoints in --endpoints and at their client
 /// URLs. Members that cannot be reached are part of the report. Fails if the list of members cannot be read.
 Outcome<ClusterReport> read_cluster(Client& client);

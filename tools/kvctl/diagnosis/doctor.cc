@@ -37,12 +37,12 @@ Outcome<std::vector<Finding>> examine(const Context& context, ClusterReport repo
   return find_problems(report, later, now);
 }
 
-std::string finding_json(const Finding& finding) {
+ListItem finding_item(const Finding& finding) {
   JsonWriter json;
   json.begin_object().key("severity").string(severity_name(finding.severity));
   if (!finding.member.empty()) json.key("member").string(finding.member);
   json.key("text").string(finding.text).key("next").string(finding.next).end_object();
-  return json.take();
+  return {{severity_name(finding.severity), finding.member, finding.text, finding.next}, json.take()};
 }
 
 std::string count_text(const std::vector<Finding>& findings, Severity severity) {
@@ -64,19 +64,14 @@ void print_text(std::ostream& out, const std::vector<Finding>& findings, std::si
 
 void print_findings(const Context& context, const std::vector<Finding>& findings, std::size_t members) {
   std::ostream& out = context.io.out;
-  if (context.settings.format == Format::kSimple) {
-    print_text(out, findings, members);
-  } else if (context.settings.format == Format::kTable) {
-    std::vector<std::vector<std::string>> rows;
-    for (const auto& [severity, member, text, next] : findings)
-      rows.push_back({severity_name(severity), member, text, next});
-    out << draw_table({"severity", "member", "finding", "next"}, rows);
-  } else if (context.settings.format == Format::kJson) {
-    out << R"({"members":)" << members << R"(,"findings":[)" << raft::joined(findings, ",", finding_json)
-        << "]}\n";
-  } else {
-    for (const Finding& finding : findings) out << finding_json(finding) << '\n';
-  }
+  const Format format = context.settings.format;
+  if (format == Format::kSimple) return print_text(out, findings, members);
+  std::vector<ListItem> items;
+  std::ranges::transform(findings, std::back_inserter(items), finding_item);
+  if (format != Format::kJson)
+    return print_list(out, format, {"severity", "member", "finding", "next"}, items);
+  out << R"({"members":)" << members << R"(,"findings":[)"
+      << raft::joined(items, ",", std::mem_fn(&ListItem::json)) << "]}\n";
 }
 
 Outcome<ExitCode> run_doctor(Context& context) {

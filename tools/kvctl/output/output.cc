@@ -22,164 +22,102 @@ void write_kv(JsonWriter& json, const mvccpb::KeyValue& kv, const KvJsonOptions&
   if (kv.lease() != 0) json.key("lease").id(static_cast<std::uint64_t>(kv.lease()));
 }
 
-/// Calls `visit` with the response in `op`, if there is one.
-void visit_response(const etcdserverpb::ResponseOp& op, const auto& visit) {
-  if (op.has_response_range()) visit(op.response_range());
-  if (op.has_response_put()) visit(op.response_put());
-  if (op.has_response_delete_range()) visit(op.response_delete_range());
-  if (op.has_response_txn()) visit(op.response_txn());
-}
+/// Prints the responses that contain keys, in all formats except json. simple and fields are as in etcdctl;
+/// jsonl and raw have only the key-value pairs.
+class KeyPrinter {
+ public:
+  KeyPrinter(std::ostream& out, const Style& style) : out_(out), style_(style) {}
 
-// For the responses that contain keys, there is a namespace for each format.
-
-/// The format of etcdctl.
-namespace simple {
-
-/// `shown` is name_for() or value_for().
-void print_bytes(std::ostream& out, const Style& style, const std::string& bytes,
-                 std::string (*shown)(std::ostream&, std::string_view)) {
-  if (style.nul_terminated) {
-    out << (style.hex ? hex_escape(bytes) : bytes) << '\0';
-  } else {
-    out << (style.hex ? hex_escape(bytes) : shown(out, bytes)) << '\n';
+  void print(const auto& response) {
+    if (is(Format::kFields)) out_ << header_fields(response.header());
+    print_body(response);
   }
-}
 
-void print_kv(std::ostream& out, const Style& style, const mvccpb::KeyValue& kv) {
-  if (!style.values_only) print_bytes(out, style, kv.key(), name_for);
-  if (!style.keys_only) {
-    const auto decoded = style.decode && !style.hex ? kubernetes_yaml(kv.value()) : std::nullopt;
-    print_bytes(out, style, decoded ? *decoded : kv.value(), value_for);
-  } else if (!style.nul_terminated) {
-    out << '\n';  // etcdctl prints an empty line instead of the value
+ private:
+  [[nodiscard]] bool is(Format format) const { return style_.format == format; }
+
+  void print_body(const etcdserverpb::RangeResponse& response) {
+    if (style_.count_only && is(Format::kSimple)) out_ << response.count() << '\n';
+    if (style_.count_only && is(Format::kRaw)) out_ << response.count();
+    if (style_.count_only && is(Format::kJsonl)) out_ << "{\"count\":" << response.count() << "}\n";
+    for (const auto& kv : response.kvs()) print_kv("", kv);
+    if (is(Format::kFields))
+      out_ << field_line("More", response.more()) << field_line("Count", response.count());
   }
-}
 
-void show(std::ostream& out, const Style& style, const etcdserverpb::RangeResponse& response) {
-  if (style.count_only) out << response.count() << '\n';
-  for (const auto& kv : response.kvs()) print_kv(out, style, kv);
-}
-
-void show(std::ostream& out, const Style& style, const etcdserverpb::PutResponse& response) {
-  out << "OK\n";
-  if (response.has_prev_kv()) print_kv(out, style, response.prev_kv());
-}
-
-void show(std::ostream& out, const Style& style, const etcdserverpb::DeleteRangeResponse& response) {
-  out << response.deleted() << '\n';
-  for (const auto& kv : response.prev_kvs()) print_kv(out, style, kv);
-}
-
-void show(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse& response) {
-  out << (response.succeeded() ? "SUCCESS\n" : "FAILURE\n");
-  for (const auto& op : response.responses()) {
-    out << '\n';
-    visit_response(op, [&](const auto& one) { show(out, style, one); });
+  void print_body(const etcdserverpb::PutResponse& response) {
+    if (is(Format::kSimple)) out_ << "OK\n";
+    if (response.has_prev_kv()) print_kv("Prev", response.prev_kv());
   }
-}
 
-void show(std::ostream& out, const Style& style, const etcdserverpb::WatchResponse& response) {
-  if (response.events().empty()) out << "progress notify: " << response.header().revision() << '\n';
-  for (const auto& event : response.events()) {
-    out << event_type(event) << '\n';
-    if (event.has_prev_kv()) print_kv(out, style, event.prev_kv());
-    print_kv(out, style, event.kv());
+  void print_body(const etcdserverpb::DeleteRangeResponse& response) {
+    if (is(Format::kSimple)) out_ << response.deleted() << '\n';
+    if (is(Format::kFields)) out_ << field_line("Deleted", response.deleted());
+    for (const auto& kv : response.prev_kvs()) print_kv("Prev", kv);
   }
-}
 
-}  // namespace simple
-
-/// One line `"Name" : value` per field, with etcdctl's names.
-namespace fields {
-
-void print_kv(std::ostream& out, std::string_view prefix, const mvccpb::KeyValue& kv) {
-  out << '"' << prefix << "Key\" : " << quote(kv.key()) << '\n';
-  out << '"' << prefix << "CreateRevision\" : " << kv.create_revision() << '\n';
-  out << '"' << prefix << "ModRevision\" : " << kv.mod_revision() << '\n';
-  out << '"' << prefix << "Version\" : " << kv.version() << '\n';
-  out << '"' << prefix << "Value\" : " << quote(kv.value()) << '\n';
-  out << '"' << prefix << "Lease\" : " << kv.lease() << '\n';
-}
-
-void show(std::ostream& out, const etcdserverpb::RangeResponse& response) {
-  print_header(out, response.header());
-  for (const auto& kv : response.kvs()) print_kv(out, "", kv);
-  out << "\"More\" : " << bool_text(response.more()) << '\n';
-  out << "\"Count\" : " << response.count() << '\n';
-}
-
-void show(std::ostream& out, const etcdserverpb::PutResponse& response) {
-  print_header(out, response.header());
-  if (response.has_prev_kv()) print_kv(out, "Prev", response.prev_kv());
-}
-
-void show(std::ostream& out, const etcdserverpb::DeleteRangeResponse& response) {
-  print_header(out, response.header());
-  out << "\"Deleted\" : " << response.deleted() << '\n';
-  for (const auto& kv : response.prev_kvs()) print_kv(out, "Prev", kv);
-}
-
-void show(std::ostream& out, const etcdserverpb::TxnResponse& response) {
-  print_header(out, response.header());
-  out << "\"Succeeded\" : " << bool_text(response.succeeded()) << '\n';
-  for (const auto& op : response.responses()) visit_response(op, [&](const auto& one) { show(out, one); });
-}
-
-void show(std::ostream& out, const etcdserverpb::WatchResponse& response) {
-  print_header(out, response.header());
-  for (const auto& event : response.events()) {
-    out << "\"Type\" : " << event_type(event) << '\n';
-    if (event.has_prev_kv()) print_kv(out, "Prev", event.prev_kv());
-    print_kv(out, "", event.kv());
+  void print_body(const etcdserverpb::TxnResponse& response) {
+    if (is(Format::kSimple)) out_ << (response.succeeded() ? "SUCCESS\n" : "FAILURE\n");
+    if (is(Format::kFields)) out_ << field_line("Succeeded", response.succeeded());
+    for (const auto& op : response.responses()) {
+      if (is(Format::kSimple)) out_ << '\n';
+      if (op.has_response_range()) print(op.response_range());
+      if (op.has_response_put()) print(op.response_put());
+      if (op.has_response_delete_range()) print(op.response_delete_range());
+      if (op.has_response_txn()) print(op.response_txn());
+    }
   }
-}
 
-}  // namespace fields
-
-/// The formats jsonl and raw, which print only the key-value pairs.
-namespace lines {
-
-void print_kv(std::ostream& out, const Style& style, const mvccpb::KeyValue& kv) {
-  if (style.format == Format::kJsonl) {
-    out << kv_json(kv, {.value = !style.keys_only, .hex_ids = style.hex, .decode = style.decode}) << '\n';
-  } else {
-    out << (style.keys_only ? kv.key() : kv.value());
+  void print_body(const etcdserverpb::WatchResponse& response) {
+    const std::int64_t revision = response.header().revision();
+    if (response.events().empty() && is(Format::kSimple)) out_ << "progress notify: " << revision << '\n';
+    if (response.events().empty() && is(Format::kJsonl)) out_ << "{\"progress\":" << revision << "}\n";
+    for (const auto& event : response.events()) {
+      if (is(Format::kJsonl)) {
+        out_ << event_json(event, style_.hex, style_.decode) << '\n';
+        continue;
+      }
+      if (is(Format::kSimple)) out_ << event_type(event) << '\n';
+      if (is(Format::kFields)) out_ << "\"Type\" : " << event_type(event) << '\n';
+      if (event.has_prev_kv() && !is(Format::kRaw)) print_kv("Prev", event.prev_kv());
+      print_kv("", event.kv());
+    }
   }
-}
 
-void show(std::ostream& out, const Style& style, const etcdserverpb::RangeResponse& response) {
-  if (style.count_only) {
-    const std::string count = std::to_string(response.count());
-    out << (style.format == Format::kJsonl ? "{\"count\":" + count + "}\n" : count);
-    return;
+  /// `prefix` begins the names in the format fields.
+  void print_kv(const std::string& prefix, const mvccpb::KeyValue& kv) {
+    if (is(Format::kSimple)) return print_simple(kv);
+    if (is(Format::kRaw)) out_ << (style_.keys_only ? kv.key() : kv.value());
+    if (is(Format::kJsonl))
+      out_ << kv_json(kv, {.value = !style_.keys_only, .hex_ids = style_.hex, .decode = style_.decode})
+           << '\n';
+    if (!is(Format::kFields)) return;
+    out_ << field_line(prefix + "Key", kv.key())
+         << field_line(prefix + "CreateRevision", kv.create_revision())
+         << field_line(prefix + "ModRevision", kv.mod_revision())
+         << field_line(prefix + "Version", kv.version()) << field_line(prefix + "Value", kv.value())
+         << field_line(prefix + "Lease", kv.lease());
   }
-  for (const auto& kv : response.kvs()) print_kv(out, style, kv);
-}
 
-void show(std::ostream& out, const Style& style, const etcdserverpb::PutResponse& response) {
-  if (response.has_prev_kv()) print_kv(out, style, response.prev_kv());
-}
-
-void show(std::ostream& out, const Style& style, const etcdserverpb::DeleteRangeResponse& response) {
-  for (const auto& kv : response.prev_kvs()) print_kv(out, style, kv);
-}
-
-void show(std::ostream& out, const Style& style, const etcdserverpb::TxnResponse& response) {
-  for (const auto& op : response.responses()) {
-    visit_response(op, [&](const auto& one) { show(out, style, one); });
+  void print_simple(const mvccpb::KeyValue& kv) {
+    if (!style_.values_only) print_bytes(kv.key(), name_for);
+    if (!style_.keys_only) {
+      const auto decoded = style_.decode && !style_.hex ? kubernetes_yaml(kv.value()) : std::nullopt;
+      print_bytes(decoded ? *decoded : kv.value(), value_for);
+    } else if (!style_.nul_terminated) {
+      out_ << '\n';  // etcdctl prints an empty line instead of the value
+    }
   }
-}
 
-void show(std::ostream& out, const Style& style, const etcdserverpb::WatchResponse& response) {
-  if (style.format == Format::kRaw) {
-    for (const auto& event : response.events()) out << event.kv().value();
-    return;
+  /// `shown` is name_for() or value_for().
+  void print_bytes(const std::string& bytes, std::string (*shown)(std::ostream&, std::string_view)) {
+    out_ << (style_.hex ? hex_escape(bytes) : style_.nul_terminated ? bytes : shown(out_, bytes));
+    out_ << (style_.nul_terminated ? '\0' : '\n');
   }
-  if (response.events().empty()) out << "{\"progress\":" << response.header().revision() << "}\n";
-  for (const auto& event : response.events()) out << event_json(event, style.hex, style.decode) << '\n';
-}
 
-}  // namespace lines
+  std::ostream& out_;
+  const Style& style_;
+};
 
 std::string response_json(const google::protobuf::Message& response, bool hex_ids) {
   return to_json(response, hex_ids);
@@ -201,8 +139,7 @@ std::string response_json(const etcdserverpb::WatchResponse& response, bool hex_
   json.key("CompactRevision").number(response.compact_revision());
   json.key("Canceled").boolean(response.canceled());
   json.key("Created").boolean(response.created());
-  json.end_object();
-  return json.take();
+  return json.end_object().take();
 }
 
 }  // namespace
@@ -220,8 +157,7 @@ void show_response(const Context& context, const google::protobuf::Message& resp
   if (context.settings.format == Format::kJson || context.settings.format == Format::kJsonl) {
     out << to_json(response, context.settings.hex) << '\n';
   } else if (context.settings.format == Format::kFields) {
-    print_header(out, header);
-    out << fields;
+    out << header_fields(header) << fields;
   } else {
     out << value_for(out, text);
   }
@@ -241,19 +177,15 @@ Style style_of(const Settings& settings) {
   return {.format = settings.format, .hex = settings.hex, .decode = settings.decode};
 }
 
-void print_header(std::ostream& out, const etcdserverpb::ResponseHeader& header) {
-  out << "\"ClusterID\" : " << header.cluster_id() << '\n';
-  out << "\"MemberID\" : " << header.member_id() << '\n';
-  out << "\"Revision\" : " << header.revision() << '\n';
-  out << "\"RaftTerm\" : " << header.raft_term() << '\n';
+std::string header_fields(const etcdserverpb::ResponseHeader& header) {
+  return field_line("ClusterID", header.cluster_id()) + field_line("MemberID", header.member_id()) +
+         field_line("Revision", header.revision()) + field_line("RaftTerm", header.raft_term());
 }
 
 std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_options) {
   JsonWriter json(JsonEscapes::kPlain, json_options.hex_ids);
-  json.begin_object();
-  write_kv(json, kv, json_options);
-  json.end_object();
-  return json.take();
+  write_kv(json.begin_object(), kv, json_options);
+  return json.end_object().take();
 }
 
 std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode) {
@@ -265,25 +197,17 @@ std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode) {
     write_kv(json, event.prev_kv(), {.decode = decode});
     json.end_object();
   }
-  json.end_object();
-  return json.take();
+  return json.end_object().take();
 }
 
 std::string_view event_type(const mvccpb::Event& event) {
   return event.type() == mvccpb::Event::DELETE ? "DELETE" : "PUT";
 }
 
-void print_row(std::ostream& out, const std::vector<std::string>& row) {
-  for (std::size_t i = 0; i < row.size(); ++i) out << (i == 0 ? "" : ", ") << name_for(out, row[i]);
-  out << '\n';
-}
-
 template <std::derived_from<google::protobuf::Message> Response>
 void print(std::ostream& out, const Style& style, const Response& response) {
-  if (style.format == Format::kSimple) simple::show(out, style, response);
-  if (style.format == Format::kFields) fields::show(out, response);
-  if (style.format == Format::kJson) out << response_json(response, style.hex) << '\n';
-  if (style.format == Format::kJsonl || style.format == Format::kRaw) lines::show(out, style, response);
+  if (style.format != Format::kJson) return KeyPrinter(out, style).print(response);
+  out << response_json(response, style.hex) << '\n';
 }
 
 template void print(std::ostream&, const Style&, const etcdserverpb::RangeResponse&);

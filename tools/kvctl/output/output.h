@@ -9,6 +9,7 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/json/message.h"
 #include "tools/common/output/format.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/settings.h"
 
@@ -53,10 +54,19 @@ Outcome<ExitCode> call_and_show(Context& context, const auto& request, const std
   return kExitOk;
 }
 
-/// Returns a line of the format fields.
-inline std::string field_line(const std::string& name, std::integral auto value) {
-  return '"' + name + "\" : " + std::to_string(value) + '\n';
+inline std::string bool_text(bool value) {
+  return value ? "true" : "false";
 }
+
+/// These return lines of the format fields.
+inline std::string field_line(const std::string& name, std::integral auto value) {
+  return '"' + name +
+         "\" : " + (std::same_as<decltype(value), bool> ? bool_text(value) : std::to_string(value)) + '\n';
+}
+inline std::string field_line(const std::string& name, std::string_view bytes) {
+  return '"' + name + "\" : " + quote(bytes) + '\n';
+}
+std::string header_fields(const etcdserverpb::ResponseHeader& header);
 
 struct KvJsonOptions {
   bool value = true;
@@ -74,18 +84,8 @@ std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_option
 std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode = false);
 std::string_view event_type(const mvccpb::Event& event);
 
-inline std::string bool_text(bool value) {
-  return value ? "true" : "false";
-}
-
-/// Prints a row of a table in the simple format.
-void print_row(std::ostream& out, const std::vector<std::string>& row);
-
 /// In the formats json and jsonl, prints what a command has done as one object. Otherwise does nothing.
 void print_counts(const Context& context,
                   std::initializer_list<std::pair<std::string_view, std::uint64_t>> counts);
-
-/// Prints the header of a response in the format fields.
-void print_header(std::ostream& out, const etcdserverpb::ResponseHeader& header);
 
 }  // namespace tools::kvctl

@@ -137,31 +137,18 @@ Outcome<ExitCode> run_save(Context& context) {
   return kExitOk;
 }
 
-/// The same information as etcdutl prints.
-struct SnapshotStatus {
-  std::uint32_t hash = 0;  ///< of the history
-  std::int64_t revision = 0;
-  std::uint64_t keys = 0;
-  std::uint64_t bytes = 0;
-};
-
-void print_snapshot_status(Context& context, const SnapshotStatus& status) {
-  const std::vector<std::string> row = {format_hex(status.hash, 8), std::to_string(status.revision),
-                                        std::to_string(status.keys), format_bytes(status.bytes)};
-  std::ostream& out = context.io.out;
-  if (context.settings.format == Format::kSimple) {
-    print_row(out, row);
-  } else if (context.settings.format == Format::kTable) {
-    out << draw_table({"hash", "revision", "total keys", "total size"}, {row});
-  } else if (context.settings.format == Format::kFields) {
-    out << field_line("Hash", status.hash) << field_line("Revision", status.revision)
-        << field_line("Keys", status.keys) << field_line("Size", status.bytes);
-  } else {
-    JsonWriter json;
-    json.begin_object().key("hash").unsigned_number(status.hash).key("revision").number(status.revision);
-    json.key("totalKey").unsigned_number(status.keys).key("totalSize").unsigned_number(status.bytes);
-    out << json.end_object().text() << '\n';
-  }
+/// Prints the same information as etcdutl.
+void print_snapshot_status(std::ostream& out, Format format, const kv::EtcdStatus& status) {
+  JsonWriter json;
+  json.begin_object().key("hash").unsigned_number(status.hash).key("revision").number(status.revision);
+  json.key("totalKey").unsigned_number(status.keys).key("totalSize").unsigned_number(status.bytes);
+  const ListItem item{.cells = {format_hex(status.hash, 8), std::to_string(status.revision),
+                                std::to_string(status.keys), format_bytes(status.bytes)},
+                      .json = json.end_object().take(),
+                      .fields = field_line("Hash", status.hash) + field_line("Revision", status.revision) +
+                                field_line("Keys", status.keys) + field_line("Size", status.bytes)};
+  print_list(out, format == Format::kJson ? Format::kJsonl : format,
+             {"hash", "revision", "total keys", "total size"}, {item});
 }
 
 /// Reads and verifies a whole snapshot.
@@ -194,15 +181,14 @@ Outcome<ExitCode> run_snapshot_status(Context& context) {
     return refuse(read.error().exit, name + ": " + read.error().text);
   }
   const kv::EndMark& mark = verifier.mark();
-  SnapshotStatus status{.hash = static_cast<std::uint32_t>(mark.chain),
+  kv::EtcdStatus status{.hash = static_cast<std::uint32_t>(mark.chain),
                         .revision = mark.revision,
                         .keys = mark.live_keys,
                         .bytes = verifier.bytes()};
   if (verifier.format() == SnapshotFormat::kEtcd) {
-    TRY_ASSIGN(const auto found, kv::read_etcd_status(path));
-    status = {.hash = found.hash, .revision = found.revision, .keys = found.keys, .bytes = found.bytes};
+    TRY_ASSIGN(status, kv::read_etcd_status(path));
   }
-  print_snapshot_status(context, status);
+  print_snapshot_status(context.io.out, context.settings.format, status);
   return kExitOk;
 }
 

@@ -398,6 +398,10 @@ class StartErrors(Process):
             self.assertRegex(server.http("/metrics", timeout=60)[1], f'\nkvd_build_info{{version="{version}",commit="{commit}"}} 1\n')
             status = printed("kvctl", "cluster", "status", "--endpoints", server.endpoint, "--timeout=60s")
             self.assertIn(f" kvd {version} {commit} ", status)
+            for form, shown in (("simple", f", {version}, {commit}\n"), ("json", f'"Kvd":{{"version":"{version}","commit":"{commit}"}}}}]')):
+                options = ("--endpoints", server.endpoint, "--timeout=60s", "-w", form)
+                self.assertIn(shown, printed("kvctl", "status", *options))
+                self.assertNotIn(shown, printed("kvctl", "endpoint", "status", *options))
 
 
 if __name__ == "__main__":

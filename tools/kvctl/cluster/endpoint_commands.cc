@@ -3,6 +3,7 @@
 
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/diagnosis/cluster_report.h"
 #include "tools/kvctl/output/endpoint_output.h"
 
 namespace tools::kvctl {
@@ -52,22 +53,41 @@ EndpointHealth query_health(Client& client, const Endpoint& endpoint) {
   return health;
 }
 
-Outcome<ExitCode> print_endpoint_status(Context& context) {
+/// Appends the version and the commit of kvd. They are empty if the endpoint's metrics do not tell them.
+void add_build(ListItem& item, const MetricValues& metrics) {
+  const auto& builds = metrics.series("kvd_build_info");
+  const MetricSeries build = builds.empty() ? MetricSeries() : builds.front();
+  const std::string version = build.label("version");
+  const std::string commit = build.label("commit");
+  item.cells.insert(item.cells.end(), {version, commit});
+  item.fields.insert(item.fields.size() - 1,
+                     field_line("KvdVersion", version) + field_line("KvdCommit", commit));
+  JsonWriter json;
+  json.begin_object().key("version").string(version).key("commit").string(commit).end_object();
+  item.json.insert(item.json.size() - 1, ",\"Kvd\":" + json.text());
+}
+
+Outcome<ExitCode> print_endpoint_status(Context& context, bool with_build) {
   const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ListItem> {
     TRY_ASSIGN(const auto status, client.call(etcdserverpb::StatusRequest()));
-    return status_item(endpoint.text, status, context.settings.hex);
+    ListItem item = status_item(endpoint.text, status, context.settings.hex);
+    if (with_build) add_build(item, read_metrics(client, endpoint).metrics);
+    return item;
   };
-  return query_and_print(context, "status", kStatusHeading, query);
+  std::vector<std::string> heading = kStatusHeading;
+  if (with_build) heading.insert(heading.end(), {"kvd version", "kvd commit"});
+  return query_and_print(context, "status", heading, query);
 }
 
 /// Prints the status once, or repeatedly with --watch. The last status then determines the exit code.
+template <bool kWithBuild>
 Outcome<ExitCode> run_endpoint_status(Context& context) {
   if (context.options.is_set("times") && !context.options.is_set("watch"))
     return refuse_usage("--times needs --watch");
-  if (!context.options.is_set("watch")) return print_endpoint_status(context);
+  if (!context.options.is_set("watch")) return print_endpoint_status(context, kWithBuild);
   const std::int64_t times = context.options.number("times");
   for (std::int64_t printed = 1;; ++printed) {
-    TRY_ASSIGN(const ExitCode exit, print_endpoint_status(context));
+    TRY_ASSIGN(const ExitCode exit, print_endpoint_status(context, kWithBuild));
     context.io.out << std::flush;
     if (printed == times) return exit;
     std::this_thread::sleep_for(context.options.duration("watch"));
@@ -113,10 +133,11 @@ constexpr std::array kStatusOptions = {
 
 constexpr CommandSpec status_spec(std::string_view name, std::string_view examples) {
   return {.name = name,
-          .summary = name == "status" ? "Short for endpoint status" : "Print the status of each endpoint",
+          .summary = name == "status" ? "Like endpoint status, with the version and commit of kvd"
+                                      : "Print the status of each endpoint",
           .details =
               "Prints version, database size, leader, Raft term and Raft index of each server.\n"
-              "kvctl status is short for kvctl endpoint status.\n"
+              "The version is that of etcd's API; kvctl status adds the version and commit of kvd.\n"
               "\n"
               "Exits with code 1 if some endpoints do not respond. If none does, the exit code is\n"
               "that of the failed request, such as 69.",
@@ -127,8 +148,9 @@ constexpr CommandSpec status_spec(std::string_view name, std::string_view exampl
 }  // namespace
 
 extern const CommandList kEndpointCommands = {
-    Command(run_endpoint_status, kListFormats, status_spec("status", "kvctl status -w table --cluster")),
-    Command(run_endpoint_status, kListFormats,
+    Command(run_endpoint_status<true>, kListFormats,
+            status_spec("status", "kvctl status -w table --cluster")),
+    Command(run_endpoint_status<false>, kListFormats,
             status_spec("endpoint status", "kvctl endpoint status --endpoints a:2379,b:2379 -w table")),
     Command(run_health, kListFormats,
             {.name = "endpoint health",

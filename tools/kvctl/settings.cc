@@ -29,12 +29,8 @@ constexpr std::array kFormatOptions = {
                .choices = "simple|json|jsonl|raw|fields|table"},
     OptionSpec{.name = "hex",
                .help = "print keys and values as \\xHH, and IDs in JSON as hexadecimal strings"},
-    OptionSpec{.name = "consistency",
-               .kind = kChoice,
-               .placeholder = "l|s",
-               .help = "consistency of reads: l (linearizable) or s (serializable)",
-               .default_value = "l",
-               .choices = "l|s"},
+    choice_option("consistency", "l|s", "l|s", "consistency of reads: l (linearizable) or s (serializable)",
+                  "l"),
 };
 constexpr std::array kTransportOptions = {
     text_option("context", "NAME", "use these saved connection settings; see FILES in kvctl(1)"),

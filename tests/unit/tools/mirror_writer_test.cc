@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/unit/tools/kvctl_fixture.h"
-#include "tools/kvctl/watch/watch_events.h"
+#include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {

@@ -83,6 +83,14 @@ constexpr OptionSpec duration_option(std::string_view name, std::string_view hel
   option.kind = ValueKind::kDuration;
   return option;
 }
+constexpr OptionSpec choice_option(std::string_view name, std::string_view placeholder,
+                                   std::string_view choices, std::string_view help,
+                                   std::string_view default_value = {}) {
+  OptionSpec option = text_option(name, placeholder, help, default_value);
+  option.kind = ValueKind::kChoice;
+  option.choices = choices;
+  return option;
+}
 
 /// Concatenates tables of options.
 template <std::size_t... kSizes>

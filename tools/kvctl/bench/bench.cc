@@ -5,8 +5,8 @@
 #include "tools/common/output/format.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
+#include "tools/kvctl/bench/bench_driver.h"
 #include "tools/kvctl/bench/bench_kubernetes.h"
-#include "tools/kvctl/bench/bench_load.h"
 #include "tools/kvctl/bench/bench_plan.h"
 #include "tools/kvctl/command.h"
 

@@ -65,14 +65,14 @@ class ControlPlane {
   ControlPlane(const BenchPlan& plan, Client& client)
       : plan_(plan), token_(client), driver_(client.settings(), plan.threads) {}
 
-  Outcome<void> connect();
+  /// Opens the connections and the watches, and grants the lease of the events with `client`.
+  Outcome<void> connect(Client& client);
   /// Creates the objects that a cluster with this number of nodes has.
   Outcome<void> fill(std::uint64_t nodes);
   Outcome<std::unique_ptr<ControlPlaneResult>> run(std::uint64_t nodes);
 
  private:
   void watch(kv::rpc::Channel& channel, const std::string& prefix);
-  Outcome<void> grant_event_lease();
   Outcome<void> await_responses(std::size_t unanswered_max);
   void schedule_start(std::uint64_t nodes);
   bool advance_compaction();
@@ -123,7 +123,7 @@ class ControlPlane {
   std::vector<std::shared_ptr<kv::rpc::ClientStream>> watches_;
 };
 
-Outcome<void> ControlPlane::connect() {
+Outcome<void> ControlPlane::connect(Client& client) {
   TRY(token_.renew());
   for (std::size_t i = 0; i < plan_.connections; ++i) {
     TRY_ASSIGN(channels_.emplace_back(), driver_.connect(i, i % plan_.threads));
@@ -131,7 +131,13 @@ Outcome<void> ControlPlane::connect() {
   for (const std::string_view resource : kResources) {
     watch(*channels_[watches_.size() % channels_.size()], prefix_of(resource));
   }
-  return grant_event_lease();
+  etcdserverpb::LeaseGrantRequest request;
+  request.set_ttl(kEventTtl);
+  const auto lease = client.call(request, {}, kv::Idempotency::kIdempotent);
+  if (!lease && lease.error().code == ErrorCode::kTimeout) return refuse(lease.error());
+  if (!lease) return refuse(kExitNo, "could not grant a lease: " + lease.error().text);
+  event_lease_ = lease->id();
+  return {};
 }
 
 void ControlPlane::watch(kv::rpc::Channel& channel, const std::string& prefix) {
@@ -157,24 +163,6 @@ Outcome<void> ControlPlane::await_responses(std::size_t unanswered_max) {
     return unanswered_;
   };
   return driver_.wait_until([&] { return unanswered() <= unanswered_max; }, unanswered);
-}
-
-Outcome<void> ControlPlane::grant_event_lease() {
-  etcdserverpb::LeaseGrantRequest request;
-  request.set_ttl(kEventTtl);
-  std::string failure;
-  unanswered_ = 1;
-  channels_[0]->unary(etcdserverpb::Lease::LeaseGrant, request.SerializeAsString(), token_.options(),
-                      [&](const kv::rpc::UnaryResult& result) {
-                        etcdserverpb::LeaseGrantResponse response;
-                        const std::lock_guard lock(mutex_);
-                        if (!result.status.ok()) failure = result.status.message;
-                        if (response.ParseFromString(result.response)) event_lease_ = response.id();
-                        unanswered_ = 0;
-                      });
-  TRY(await_responses(0));
-  if (!failure.empty()) return refuse(kExitNo, "could not grant a lease: " + failure);
-  return {};
 }
 
 Outcome<void> ControlPlane::fill(std::uint64_t nodes) {
@@ -517,7 +505,7 @@ Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(
     progress(nodes);
     if (!std::exchange(is_first, false)) TRY(remove_objects(plan, client));
     ControlPlane plane(plan, client);
-    TRY(plane.connect());
+    TRY(plane.connect(client));
     TRY(plane.fill(nodes));
     return plane.run(nodes);
   };

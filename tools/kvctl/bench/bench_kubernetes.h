@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "tools/kvctl/bench/bench_load.h"
+#include "tools/kvctl/bench/bench_driver.h"
 #include "tools/kvctl/bench/bench_plan.h"
 
 namespace tools::kvctl {

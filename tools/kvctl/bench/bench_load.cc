@@ -1,5 +1,4 @@
-#include "tools/kvctl/bench/bench_load.h"
-
+// The benchmark of calls: a closed loop on many streams.
 #include <algorithm>
 #include <atomic>
 #include <cstdint>

@@ -11,7 +11,6 @@
 #include "libkv/client/client.h"
 #include "libkv/rpc/client.h"
 #include "tools/kvctl/bench/bench_driver.h"
-#include "tools/kvctl/bench/bench_load.h"
 
 namespace tools::kvctl {
 namespace {

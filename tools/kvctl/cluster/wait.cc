@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
-#include <optional>
 #include <string>
 #include <thread>
 
@@ -18,9 +17,12 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// Returns nothing if the condition is met, and otherwise a text that says why it is not. A failure ends the
-/// wait, unless it is temporary.
-using ConditionCheck = std::function<Outcome<std::optional<std::string>>(Client& client)>;
+/// Succeeds if the condition is met. A failure ends the wait, unless it is temporary.
+using ConditionCheck = std::function<Outcome<void>(Client& client)>;
+
+std::unexpected<Failure> not_yet(std::string reason) {
+  return refuse(kExitTemporary, std::move(reason));
+}
 
 /// The option --timeout of commands that wait. By default, they have no time limit.
 constexpr OptionSpec kWaitTimeout =
@@ -47,12 +49,11 @@ Outcome<ExitCode> wait_until(Context& context, const ConditionCheck& check) {
     settings.timeout =
         limit.count() == 0 ? kCheckTimeout : std::clamp(limit - waited, milliseconds(1), kCheckTimeout);
     Client client(context.client, settings);
-    auto missing = check(client);
-    const ExitCode exit = missing ? kExitTemporary : missing.error().exit;
+    const auto met = check(client);
+    if (met) return kExitOk;
+    const auto& [exit, reason] = met.error();
     if (exit != kExitUnavailable && exit != kExitTemporary && exit != kExitTimeout)
-      return refuse(std::move(missing.error()));
-    if (missing && !*missing) return kExitOk;
-    const std::string& reason = missing ? **missing : missing.error().text;
+      return refuse(met.error());
     if (limit.count() != 0 && Clock::now() - began + kCheckInterval >= limit) {
       return refuse(kExitTimeout, "timed out after " + format_duration(limit) + ": " + reason);
     }
@@ -68,33 +69,33 @@ constexpr std::array kTimeoutOption = {kWaitTimeout};
 
 /// A linearizable request succeeds only if there is a quorum.
 Outcome<ExitCode> run_quorum(Context& context) {
-  return wait_until(context, [](Client& client) -> Outcome<std::optional<std::string>> {
+  return wait_until(context, [](Client& client) -> Outcome<void> {
     TRY(current_members(client));
-    return std::nullopt;
+    return {};
   });
 }
 
 Outcome<ExitCode> run_leader(Context& context) {
-  return wait_until(context, [](Client& client) -> Outcome<std::optional<std::string>> {
+  return wait_until(context, [](Client& client) -> Outcome<void> {
     TRY_ASSIGN(const auto answer, client.call(etcdserverpb::StatusRequest()));
-    if (answer.leader() == 0) return "the cluster has no leader";
-    return std::nullopt;
+    if (answer.leader() == 0) return not_yet("the cluster has no leader");
+    return {};
   });
 }
 
 /// Checks whether the member has applied all entries that were committed when the check started.
-Outcome<std::optional<std::string>> check_synced(Client& client, const etcdserverpb::Member& member) {
-  if (member.clienturls().empty()) return "the member has not started";
+Outcome<void> check_synced(Client& client, const etcdserverpb::Member& member) {
+  if (member.clienturls().empty()) return not_yet("the member has not started");
   TRY_ASSIGN(const auto cluster_status, client.call(etcdserverpb::StatusRequest()));
   TRY_ASSIGN(const Endpoint endpoint, parse_endpoint(member.clienturls(0)));
   Client member_client = client.at(endpoint);
   TRY_ASSIGN(const auto member_status, member_client.call(etcdserverpb::StatusRequest()));
-  if (member_status.leader() == 0) return "the member has no leader";
+  if (member_status.leader() == 0) return not_yet("the member has no leader");
   if (member_status.raftappliedindex() < cluster_status.raftindex()) {
-    return "the member has applied " + std::to_string(member_status.raftappliedindex()) + " of " +
-           std::to_string(cluster_status.raftindex()) + " entries";
+    return not_yet("the member has applied " + std::to_string(member_status.raftappliedindex()) + " of " +
+                   std::to_string(cluster_status.raftindex()) + " entries");
   }
-  return std::nullopt;
+  return {};
 }
 
 /// A member publishes its name when it starts. Until then, the name may be that of a member that was added
@@ -105,22 +106,21 @@ bool may_be_named_later(const etcdserverpb::MemberListResponse& members) {
 
 /// `wanted` is a name or an ID, as for find_member. It is replaced with the ID once the member has been
 /// found, because another member may have the same name later.
-Outcome<std::optional<std::string>> check_member(Client& client, std::string& wanted,
-                                                 const std::string& condition) {
+Outcome<void> check_member(Client& client, std::string& wanted, const std::string& condition) {
   TRY_ASSIGN(const auto all, current_members(client));
   const auto found = find_member(all, wanted);
   if (!found) {
     const bool missing = found.error().exit == kExitNo;
-    if (missing && condition == "gone") return std::nullopt;
-    if (missing && may_be_named_later(all)) return found.error().text;
+    if (missing && condition == "gone") return {};
+    if (missing && may_be_named_later(all)) return not_yet(found.error().text);
     return refuse(found.error());
   }
   wanted = id_text(found->id());
-  if (condition == "gone") return "the member has not been removed";
+  if (condition == "gone") return not_yet("the member has not been removed");
   if (condition == "synced") return check_synced(client, *found);
-  if (found->islearner()) return "the member is a learner";
-  if (found->name().empty()) return "the member has not started";
-  return std::nullopt;
+  if (found->islearner()) return not_yet("the member is a learner");
+  if (found->name().empty()) return not_yet("the member has not started");
+  return {};
 }
 
 Outcome<ExitCode> run_member(Context& context) {
@@ -147,16 +147,16 @@ Outcome<ExitCode> run_wait_key(Context& context) {
   const bool by_value = context.options.is_set("value");
   if (absent && by_value) return refuse_usage("--value and --absent cannot be used together");
   etcdserverpb::RangeResponse found;
-  const auto check_key = [&](Client& client) -> Outcome<std::optional<std::string>> {
+  const auto check_key = [&](Client& client) -> Outcome<void> {
     etcdserverpb::RangeRequest request;
     request.set_key(key);
     TRY_ASSIGN(found, client.call(request));
-    if (absent) return found.kvs().empty() ? std::nullopt : std::optional<std::string>("the key exists");
-    if (found.kvs().empty()) return "the key does not exist";
+    if (absent) return found.kvs().empty() ? Outcome<void>() : not_yet("the key exists");
+    if (found.kvs().empty()) return not_yet("the key does not exist");
     if (by_value && found.kvs(0).value() != context.options.text("value")) {
-      return "the key has a different value";
+      return not_yet("the key has a different value");
     }
-    return std::nullopt;
+    return {};
   };
   TRY(wait_until(context, check_key));
   if (!absent) print(context.io.out, style_of(context.settings), found);

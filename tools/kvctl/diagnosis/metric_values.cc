@@ -20,26 +20,11 @@ bool take(std::string_view& line, char expected) {
   return true;
 }
 
-/// Takes the value of a label, in which \n, \" and \\ stand for other characters, with its closing quote.
-std::optional<std::string> take_quoted(std::string_view& line) {
-  std::string text;
-  for (std::size_t i = 0; i < line.size(); ++i) {
-    if (line[i] == '"') {
-      line.remove_prefix(i + 1);
-      return text;
-    }
-    const bool is_escaped = line[i] == '\\';
-    if (is_escaped && ++i == line.size()) break;
-    text += is_escaped && line[i] == 'n' ? '\n' : line[i];
-  }
-  return std::nullopt;
-}
-
 bool take_labels(std::string_view& line, MetricSeries& series) {
   while (!take(line, '}')) {
     const std::string name(take_until(line, "=,}"));
-    if (!take(line, '=') || !take(line, '"')) return false;
-    auto value = take_quoted(line);
+    if (!take(line, '=')) return false;
+    auto value = unquote(line);  // the escapes of Prometheus are among those of Go
     if (!value) return false;
     series.labels.emplace(name, std::move(*value));
     static_cast<void>(take(line, ','));

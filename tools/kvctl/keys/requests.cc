@@ -45,13 +45,11 @@ Failure conflict(const std::string& key, const TxnResponse& response) {
 
 Outcome<TxnResponse> commit_if(Client& client, const std::string& key, std::vector<Compare> compares,
                                etcdserverpb::RequestOp write) {
-  etcdserverpb::TxnRequest request;
-  for (Compare& condition : compares) *request.add_compare() = std::move(condition);
-  *request.add_success() = std::move(write);
-  auto& read = *request.add_failure()->mutable_request_range();
-  read.set_key(key);
-  read.set_keys_only(true);
-  TRY_ASSIGN(TxnResponse response, client.call(request));
+  Txn txn;
+  for (Compare& condition : compares) txn.when(std::move(condition));
+  txn.then(std::move(write)).otherwise(get_op({key}));
+  txn.request.mutable_failure(0)->mutable_request_range()->set_keys_only(true);
+  TRY_ASSIGN(TxnResponse response, client.call(txn.request));
   if (!response.succeeded()) return refuse(conflict(key, response));
   if (response.responses_size() != 1) return refuse(kExitProtocol, kInvalidResponse);
   return response;

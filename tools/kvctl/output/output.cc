@@ -204,6 +204,22 @@ std::string_view event_type(const mvccpb::Event& event) {
   return event.type() == mvccpb::Event::DELETE ? "DELETE" : "PUT";
 }
 
+EnvironmentVariables event_variables(const mvccpb::Event& event, std::int64_t revision) {
+  const std::string type(event_type(event));
+  EnvironmentVariables all = {
+      {"ETCD_WATCH_REVISION", std::to_string(revision)},
+      {"ETCD_WATCH_EVENT_TYPE", quote(type)},
+      {"ETCD_WATCH_KEY", quote(event.kv().key())},
+      {"ETCD_WATCH_VALUE", quote(event.kv().value())},
+      {"KV_TYPE", type},
+      {"KV_KEY", event.kv().key()},
+      {"KV_VALUE", event.kv().value()},
+      {"KV_REV", std::to_string(event.kv().mod_revision())},
+  };
+  if (event.has_prev_kv()) all.emplace_back("KV_PREV_VALUE", event.prev_kv().value());
+  return all;
+}
+
 template <std::derived_from<google::protobuf::Message> Response>
 void print(std::ostream& out, const Style& style, const Response& response) {
   if (style.format != Format::kJson) return KeyPrinter(out, style).print(response);

@@ -10,6 +10,7 @@
 #include "libkv/json/message.h"
 #include "tools/common/output/format.h"
 #include "tools/common/output/text.h"
+#include "tools/common/process/child.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/settings.h"
 
@@ -83,6 +84,12 @@ std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_option
 /// previous key-value pair as "prev".
 std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode = false);
 std::string_view event_type(const mvccpb::Event& event);
+
+/// Returns the environment variables for the command of a watch. ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
+/// ETCD_WATCH_KEY and ETCD_WATCH_VALUE are those of etcdctl, and the last three are quoted as in Go. KV_TYPE,
+/// KV_KEY, KV_VALUE, KV_PREV_VALUE and KV_REV are not quoted. `revision` is the revision in the header of the
+/// response.
+EnvironmentVariables event_variables(const mvccpb::Event& event, std::int64_t revision);
 
 /// In the formats json and jsonl, prints what a command has done as one object. Otherwise does nothing.
 void print_counts(const Context& context,

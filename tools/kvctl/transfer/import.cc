@@ -15,12 +15,8 @@ namespace {
 using etcdserverpb::TxnRequest;
 
 constexpr std::array kImportOptions = {
-    OptionSpec{.name = "mode",
-               .kind = ValueKind::kChoice,
-               .placeholder = "MODE",
-               .help = "overwrite existing keys, or create: write only new keys",
-               .default_value = "overwrite",
-               .choices = "overwrite|create"},
+    choice_option("mode", "MODE", "overwrite|create",
+                  "overwrite existing keys, or create: write only new keys", "overwrite"),
     OptionSpec{.name = "dry-run", .help = "check the input without writing anything"},
     text_option("ttl", "TIME", "time to live of leases for which the input has none", "60"),
     OptionSpec{.name = "permanent", .help = "write keys that had a lease without one"},

@@ -93,12 +93,8 @@ class SnapshotVerifier {
 constexpr std::size_t kSnapshotChunkBytes = 1U << 20U;
 
 constexpr std::array kSaveOptions = {
-    OptionSpec{.name = "format",
-               .kind = ValueKind::kChoice,
-               .placeholder = "FORMAT",
-               .help = "kvd, or etcd for a file that etcd's tools can read",
-               .default_value = "kvd",
-               .choices = "kvd|etcd"},
+    choice_option("format", "FORMAT", "kvd|etcd", "kvd, or etcd for a file that etcd's tools can read",
+                  "kvd"),
 };
 
 Outcome<ExitCode> run_save(Context& context) {

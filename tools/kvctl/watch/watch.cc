@@ -20,7 +20,6 @@
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/keys/txn_parser.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/watch/watch_events.h"
 
 namespace tools::kvctl {
 namespace {
@@ -31,11 +30,7 @@ using etcdserverpb::WatchResponse;
 constexpr std::array kWatchOnlyOptions = {
     count_option("rev", "N", "start at revision N (0: with the next change)"),
     OptionSpec{.name = "prev-kv", .help = "also print the key and value before the change"},
-    OptionSpec{.name = "filter",
-               .kind = ValueKind::kChoice,
-               .placeholder = "TYPE",
-               .help = "omit events: noput or nodelete",
-               .choices = "noput|nodelete"},
+    choice_option("filter", "TYPE", "noput|nodelete", "omit events: noput or nodelete"),
     OptionSpec{.name = "progress-notify",
                .help = "also print regularly which revision the watch has reached"},
     OptionSpec{.name = "once", .help = "exit after one event"},
@@ -82,6 +77,66 @@ Outcome<WatchArguments> parse_watch(const ParsedOptions& options, std::ostream* 
   const bool once = options.is_on("once");
   if (once && options.is_set("count")) return refuse_usage("--once and --count cannot be used together");
   return WatchArguments{.watch = std::move(watch), .limit = once ? 1 : options.number("count")};
+}
+
+/// Runs the command `words` to its end, with `input` as its standard input, and returns its exit code. A
+/// signal is passed on to the command, and ends kvctl when the command has ended.
+Outcome<int> run_handler(const std::vector<std::string>& words, EnvironmentVariables variables,
+                         std::string_view input) {
+  const MemoryFile file(input);
+  if (file.fd() < 0)
+    return refuse(kExitOs, "cannot pass the event to the command: no file can be created in memory");
+  Notifier notifier;
+  std::optional<SignalCatcher> signals(std::in_place, notifier);
+  TRY_ASSIGN(auto child, Child::start(notifier, {.words = words,
+                                                 .variables = std::move(variables),
+                                                 .streams = {file.fd(), -1, -1}}));
+  const int number = pass_signals(notifier, *signals, *child);
+  const int exit = child->exit_code();
+  child.reset();
+  signals.reset();
+  if (number != 0) raise(number);
+  return number != 0 ? exit_code_of_signal(number) : exit;
+}
+
+/// Prints the response, and runs `command` for each event unless it is empty.
+Outcome<int> handle_events(const Context& context, const std::vector<std::string>& command,
+                           const etcdserverpb::WatchResponse& response) {
+  print(context.io.out, style_of(context.settings), response);
+  TRY(context.flush());
+  if (command.empty()) return 0;
+  for (const auto& event : response.events()) {
+    TRY_ASSIGN(const int exit, run_handler(command, event_variables(event, response.header().revision()),
+                                           event_json(event, false) + "\n"));
+    if (exit != 0) return exit;
+  }
+  return 0;
+}
+
+/// The result of a watch that ended without a failure.
+struct WatchResult {
+  std::int64_t event_count = 0;  ///< number of events received
+  int exit = 0;                  ///< exit code of a command that failed; 0: none failed
+};
+
+/// Processes a response. Returns 0 to continue, or the exit code of a command that failed.
+using ResponseHandler = std::function<Outcome<int>(const etcdserverpb::WatchResponse& response)>;
+
+/// Passes the responses of a watch to `handler`, until `limit` events have been received (0: no limit),
+/// `until` is over, or a command fails. Fails if the watch or `handler` fails.
+Outcome<WatchResult> run_watch_loop(Watcher& watcher, std::int64_t limit, const Until& until,
+                                    const ResponseHandler& handler) {
+  WatchResult result;
+  while (limit == 0 || result.event_count < limit) {
+    TRY_ASSIGN(auto response, watcher.next(until));
+    if (!response) break;
+    auto& events = *response->mutable_events();
+    while (limit != 0 && events.size() > limit - result.event_count) events.RemoveLast();
+    result.event_count += events.size();
+    TRY_ASSIGN(result.exit, handler(*response));
+    if (result.exit != 0) break;
+  }
+  return result;
 }
 
 /// Runs the requests of watch --interactive. Each watch has a thread of its own.

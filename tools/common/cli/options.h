@@ -83,6 +83,14 @@ constexpr OptionSpec duration_option(std::string_view name, std::string_view hel
   option.kind = ValueKind::kDuration;
   return option;
 }
+constexpr OptionSpec choice_option(std::string_view name, std::string_view placeholder,
+                                   std::string_view choices, std::string_view help,
+                                   std::string_view default_value = {}) {
+  OptionSpec option = text_option(name, placeholder, help, default_value);
+  option.kind = ValueKind::kChoice;
+  option.choices = choices;
+  return option;
+}
 
 /// Concatenates tables of options.
 template <std::size_t... kSizes>
@@ -112,7 +120,9 @@ struct CommandSpec {
   std::string_view examples;  ///< lines, for --help
   /// By default, one argument for each word of `arguments`, where those in brackets are optional.
   std::optional<ArgumentCount> argument_count;
-  bool runs_command = false;  ///< the words after the first -- are a command that it runs
+  bool runs_command = false;     ///< the words after the first -- are a command that it runs
+  bool command_follows = false;  ///< that command can also begin without --, after the last argument
+  bool offline = false;          ///< in kvctl: does not need a server, and therefore no user and password
 };
 
 /// Fails with kExitUsage, and shows the usage, unless the command accepts `count` arguments.

@@ -3,6 +3,7 @@
 
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/diagnosis/cluster_report.h"
 #include "tools/kvctl/output/endpoint_output.h"
 
 namespace tools::kvctl {
@@ -11,23 +12,23 @@ namespace {
 /// Sends the request to all endpoints and prints the responses. For each endpoint that fails, prints "Failed
 /// to get the `what` of endpoint ..." to standard error. Returns kExitNo if some of the endpoints fail, and
 /// the exit code of the first failure if all of them do.
-template <class Item, class Request>
-Outcome<ExitCode> query_and_print(Context& context, std::string_view what, const Request& request) {
+Outcome<ExitCode> query_and_print(Context& context, std::string_view what,
+                                  const std::vector<std::string>& heading,
+                                  const std::function<Outcome<ListItem>(Client&, const Endpoint&)>& query) {
   TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
-  const auto query = [&request](Client& client, const Endpoint&) { return outcome_of(client.call(request)); };
-  const auto results = query_all<Outcome<ResponseTo<Request>>>(context.client, endpoints, query);
-  std::vector<Item> successful;
+  const auto results = query_all(context.client, endpoints, query);
+  std::vector<ListItem> successful;
   ExitCode first_failure = kExitOk;
   for (std::size_t i = 0; i < results.size(); ++i) {
     if (results[i]) {
-      successful.push_back({endpoints[i].text, *results[i]});
+      successful.push_back(*results[i]);
       continue;
     }
     if (first_failure == kExitOk) first_failure = results[i].error().exit;
     context.io.err << "Failed to get the " << what << " of endpoint " << endpoints[i].text << " ("
                    << results[i].error().text << ")\n";
   }
-  print(context.io.out, style_of(context.settings), successful);
+  print_list(context.io.out, context.settings.format, heading, successful);
   if (successful.size() == endpoints.size()) return kExitOk;
   return successful.empty() ? first_failure : kExitNo;
 }
@@ -52,18 +53,41 @@ EndpointHealth query_health(Client& client, const Endpoint& endpoint) {
   return health;
 }
 
-Outcome<ExitCode> print_endpoint_status(Context& context) {
-  return query_and_print<EndpointStatus>(context, "status", etcdserverpb::StatusRequest());
+/// Appends the version and the commit of kvd. They are empty if the endpoint's metrics do not tell them.
+void add_build(ListItem& item, const MetricValues& metrics) {
+  const auto& builds = metrics.series("kvd_build_info");
+  const MetricSeries build = builds.empty() ? MetricSeries() : builds.front();
+  const std::string version = build.label("version");
+  const std::string commit = build.label("commit");
+  item.cells.insert(item.cells.end(), {version, commit});
+  item.fields.insert(item.fields.size() - 1,
+                     field_line("KvdVersion", version) + field_line("KvdCommit", commit));
+  JsonWriter json;
+  json.begin_object().key("version").string(version).key("commit").string(commit).end_object();
+  item.json.insert(item.json.size() - 1, ",\"Kvd\":" + json.text());
+}
+
+Outcome<ExitCode> print_endpoint_status(Context& context, bool with_build) {
+  const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ListItem> {
+    TRY_ASSIGN(const auto status, client.call(etcdserverpb::StatusRequest()));
+    ListItem item = status_item(endpoint.text, status, context.settings.hex);
+    if (with_build) add_build(item, read_metrics(client, endpoint).metrics);
+    return item;
+  };
+  std::vector<std::string> heading = kStatusHeading;
+  if (with_build) heading.insert(heading.end(), {"kvd version", "kvd commit"});
+  return query_and_print(context, "status", heading, query);
 }
 
 /// Prints the status once, or repeatedly with --watch. The last status then determines the exit code.
+template <bool kWithBuild>
 Outcome<ExitCode> run_endpoint_status(Context& context) {
   if (context.options.is_set("times") && !context.options.is_set("watch"))
     return refuse_usage("--times needs --watch");
-  if (!context.options.is_set("watch")) return print_endpoint_status(context);
+  if (!context.options.is_set("watch")) return print_endpoint_status(context, kWithBuild);
   const std::int64_t times = context.options.number("times");
   for (std::int64_t printed = 1;; ++printed) {
-    TRY_ASSIGN(const ExitCode exit, print_endpoint_status(context));
+    TRY_ASSIGN(const ExitCode exit, print_endpoint_status(context, kWithBuild));
     context.io.out << std::flush;
     if (printed == times) return exit;
     std::this_thread::sleep_for(context.options.duration("watch"));
@@ -84,7 +108,11 @@ Outcome<ExitCode> run_health(Context& context) {
 Outcome<ExitCode> run_hashkv(Context& context) {
   etcdserverpb::HashKVRequest request;
   request.set_revision(context.options.number("rev"));
-  return query_and_print<EndpointHash>(context, "hash", request);
+  const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ListItem> {
+    TRY_ASSIGN(const auto hash, client.call(request));
+    return hash_item(endpoint.text, hash, context.settings.hex);
+  };
+  return query_and_print(context, "hash", {"endpoint", "hash", "hash revision"}, query);
 }
 
 constexpr std::array kHealthOptions = {kClusterOption};
@@ -105,10 +133,11 @@ constexpr std::array kStatusOptions = {
 
 constexpr CommandSpec status_spec(std::string_view name, std::string_view examples) {
   return {.name = name,
-          .summary = name == "status" ? "Short for endpoint status" : "Print the status of each endpoint",
+          .summary = name == "status" ? "Like endpoint status, with the version and commit of kvd"
+                                      : "Print the status of each endpoint",
           .details =
               "Prints version, database size, leader, Raft term and Raft index of each server.\n"
-              "kvctl status is short for kvctl endpoint status.\n"
+              "The version is that of etcd's API; kvctl status adds the version and commit of kvd.\n"
               "\n"
               "Exits with code 1 if some endpoints do not respond. If none does, the exit code is\n"
               "that of the failed request, such as 69.",
@@ -118,31 +147,26 @@ constexpr CommandSpec status_spec(std::string_view name, std::string_view exampl
 
 }  // namespace
 
-extern const Command kStatusCommand = {.spec = status_spec("status", "kvctl status -w table --cluster"),
-                                       .run = run_endpoint_status};
-
-extern const Command kEndpointStatusCommand = {
-    .spec = status_spec("endpoint status", "kvctl endpoint status --endpoints a:2379,b:2379 -w table"),
-    .run = run_endpoint_status};
-
-extern const Command kEndpointHealthCommand = {
-    .spec = {.name = "endpoint health",
+extern const CommandList kEndpointCommands = {
+    Command(run_endpoint_status<true>, kListFormats,
+            status_spec("status", "kvctl status -w table --cluster")),
+    Command(run_endpoint_status<false>, kListFormats,
+            status_spec("endpoint status", "kvctl endpoint status --endpoints a:2379,b:2379 -w table")),
+    Command(run_health, kListFormats,
+            {.name = "endpoint health",
              .summary = "Check the health of each endpoint",
              .details = "An endpoint is healthy if it serves a linearizable read and no alarm is active.\n"
                         "Exits with code 1 if an endpoint is not healthy.",
              .options = kHealthOptions,
-             .examples = "kvctl endpoint health --cluster"},
-    .run = run_health};
-
-extern const Command kEndpointHashkvCommand = {
-    .spec = {.name = "endpoint hashkv",
+             .examples = "kvctl endpoint health --cluster"}),
+    Command(run_hashkv, kListFormats,
+            {.name = "endpoint hashkv",
              .summary = "Print a hash of the data of each endpoint",
              .details = "Members that have the same data print the same hash for the same revision.\n"
                         "\n"
                         "Exits with code 1 if some endpoints do not respond. If none does, the exit code is\n"
                         "that of the failed request, such as 69.",
              .options = kHashOptions,
-             .examples = "kvctl endpoint hashkv --cluster --rev 1000"},
-    .run = run_hashkv};
+             .examples = "kvctl endpoint hashkv --cluster --rev 1000"})};
 
 }  // namespace tools::kvctl

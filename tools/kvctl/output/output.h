@@ -9,6 +9,8 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/json/message.h"
 #include "tools/common/output/format.h"
+#include "tools/common/output/text.h"
+#include "tools/common/process/child.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/settings.h"
 
@@ -28,8 +30,8 @@ struct Style {
 Style style_of(const Settings& settings);
 
 /// Prints the response to a Range, Put, DeleteRange, Txn or Watch. That of a watch is a progress notification
-/// if it has no events. Here and in the other headers of this folder, the format must be one that commands.cc
-/// lists for the command.
+/// if it has no events. Here and in the other headers of this folder, the format must be one of
+/// Command::formats.
 template <std::derived_from<google::protobuf::Message> Response>
 void print(std::ostream& out, const Style& style, const Response& response);
 
@@ -53,10 +55,19 @@ Outcome<ExitCode> call_and_show(Context& context, const auto& request, const std
   return kExitOk;
 }
 
-/// Returns a line of the format fields.
-inline std::string field_line(const std::string& name, std::integral auto value) {
-  return '"' + name + "\" : " + std::to_string(value) + '\n';
+inline std::string bool_text(bool value) {
+  return value ? "true" : "false";
 }
+
+/// These return lines of the format fields.
+inline std::string field_line(const std::string& name, std::integral auto value) {
+  return '"' + name +
+         "\" : " + (std::same_as<decltype(value), bool> ? bool_text(value) : std::to_string(value)) + '\n';
+}
+inline std::string field_line(const std::string& name, std::string_view bytes) {
+  return '"' + name + "\" : " + quote(bytes) + '\n';
+}
+std::string header_fields(const etcdserverpb::ResponseHeader& header);
 
 struct KvJsonOptions {
   bool value = true;
@@ -74,18 +85,14 @@ std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_option
 std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode = false);
 std::string_view event_type(const mvccpb::Event& event);
 
-inline std::string bool_text(bool value) {
-  return value ? "true" : "false";
-}
-
-/// Prints a row of a table in the simple format.
-void print_row(std::ostream& out, const std::vector<std::string>& row);
+/// Returns the environment variables for the command of a watch. ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
+/// ETCD_WATCH_KEY and ETCD_WATCH_VALUE are those of etcdctl, and the last three are quoted as in Go. KV_TYPE,
+/// KV_KEY, KV_VALUE, KV_PREV_VALUE and KV_REV are not quoted. `revision` is the revision in the header of the
+/// response.
+EnvironmentVariables event_variables(const mvccpb::Event& event, std::int64_t revision);
 
 /// In the formats json and jsonl, prints what a command has done as one object. Otherwise does nothing.
 void print_counts(const Context& context,
                   std::initializer_list<std::pair<std::string_view, std::uint64_t>> counts);
-
-/// Prints the header of a response in the format fields.
-void print_header(std::ostream& out, const etcdserverpb::ResponseHeader& header);
 
 }  // namespace tools::kvctl

@@ -15,12 +15,8 @@ namespace {
 using etcdserverpb::TxnRequest;
 
 constexpr std::array kImportOptions = {
-    OptionSpec{.name = "mode",
-               .kind = ValueKind::kChoice,
-               .placeholder = "MODE",
-               .help = "overwrite existing keys, or create: write only new keys",
-               .default_value = "overwrite",
-               .choices = "overwrite|create"},
+    choice_option("mode", "MODE", "overwrite|create",
+                  "overwrite existing keys, or create: write only new keys", "overwrite"),
     OptionSpec{.name = "dry-run", .help = "check the input without writing anything"},
     text_option("ttl", "TIME", "time to live of leases for which the input has none", "60"),
     OptionSpec{.name = "permanent", .help = "write keys that had a lease without one"},
@@ -145,22 +141,21 @@ Outcome<ExitCode> run_import(Context& context) {
 
 }  // namespace
 
-extern const Command kImportCommand = {
-    .spec = {.name = "import",
-             .arguments = "[FILE|-]",
-             .summary = "Write keys and values from a file in JSON",
-             .details =
-                 "Reads the output of kvctl export: one JSON object per line, with \"key\" and\n"
-                 "\"value\", or with \"key_b64\" and \"value_b64\" (base64) for data that is not UTF-8.\n"
-                 "Also reads arrays of such objects, and the output of etcdctl get -w json and of\n"
-                 "consul kv export. Keys that had a lease get it again, and expire with it. An import\n"
-                 "that failed can safely be repeated.\n"
-                 "\n"
-                 "Exits with code 2 if --mode create found keys that have a different value, and\n"
-                 "with code 65 if a line is malformed.",
-             .options = kImportOptions,
-             .examples = "kvctl import backup.jsonl\n"
-                         "kvctl export --endpoints old:2379 | kvctl import --mode create"},
-    .run = run_import};
+extern const CommandList kImportCommand = {Command(
+    run_import, kJsonFormats,
+    {.name = "import",
+     .arguments = "[FILE|-]",
+     .summary = "Write keys and values from a file in JSON",
+     .details = "Reads the output of kvctl export: one JSON object per line, with \"key\" and\n"
+                "\"value\", or with \"key_b64\" and \"value_b64\" (base64) for data that is not UTF-8.\n"
+                "Also reads arrays of such objects, and the output of etcdctl get -w json and of\n"
+                "consul kv export. Keys that had a lease get it again, and expire with it. An import\n"
+                "that failed can safely be repeated.\n"
+                "\n"
+                "Exits with code 2 if --mode create found keys that have a different value, and\n"
+                "with code 65 if a line is malformed.",
+     .options = kImportOptions,
+     .examples = "kvctl import backup.jsonl\n"
+                 "kvctl export --endpoints old:2379 | kvctl import --mode create"})};
 
 }  // namespace tools::kvctl

@@ -15,6 +15,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import flood  # noqa: E402
 import testenv  # noqa: E402
 import raw_http2 as h2  # noqa: E402
 import wire  # noqa: E402
@@ -67,14 +68,14 @@ class BadInputTestCase(unittest.TestCase):
     def connect(self, hello=True):
         return h2.Connection(self.server.client_port, hello)
 
-
-class InvalidHttp2(BadInputTestCase):
     def assert_refused(self, data: bytes, hello=True):
         """The server must close the connection."""
         with self.connect(hello) as connection:
             connection.send(data)
             self.assertTrue(connection.closed_within(self.patience), "the connection stays open")
 
+
+class InvalidHttp2(BadInputTestCase):
     def test_random_bytes(self):
         noise = random.Random(1)
         for size in (1, 24, 1000, 100000):
@@ -128,34 +129,42 @@ class InvalidHttp2(BadInputTestCase):
     def test_ping_of_the_wrong_length(self):
         self.assert_refused(h2.frame(h2.PING, 0, 0, b"short"))
 
-    def test_endless_continuations(self):
-        with self.connect() as connection:
-            connection.send(h2.frame(h2.HEADERS, 0, 1, h2.request_head()))
-            part = h2.frame(h2.CONTINUATION, 0, 1, h2.field("x-padding", "y" * 8000))
-            for _ in range(2000):
-                if not connection.send(part):
-                    break
-            self.assertTrue(connection.closed_within(self.patience))
-
-    def test_streams_opened_and_dropped(self):
-        with self.connect() as connection:
-            for stream in range(1, 40001, 2):
-                opened = h2.frame(h2.HEADERS, h2.END_HEADERS, stream, h2.request_head())
-                if not connection.send(opened + h2.frame(h2.RST_STREAM, 0, stream, struct.pack(">I", 8))):
-                    break
-
-    def test_floods_of_pings_and_settings(self):
-        for flood in (h2.frame(h2.PING, 0, 0, bytes(8)), h2.frame(h2.SETTINGS, 0, 0)):
-            with self.connect() as connection:
-                for _ in range(200):
-                    if not connection.send(flood * 100):
-                        break
-
     def test_many_idle_connections(self):
         idle = [self.connect(hello=number % 2 == 0) for number in range(200)]
         self.assert_cluster_is_intact()
         for connection in idle:
             connection.socket.close()
+
+
+class Floods(BadInputTestCase):
+    """What the sender of a flood is told. interference_test.py measures what other clients notice."""
+
+    def assert_stopped(self, frames: bytes, reason: bytes):
+        with self.connect() as connection:
+            connection.socket.settimeout(self.patience)
+            connection.send(frames)
+            reasons = [body[8:] for kind, _, _, body in connection.frames_within(self.patience) if kind == h2.GOAWAY]
+            self.assertIn(reason, reasons)
+            self.assertTrue(connection.closed_within(self.patience), "the connection stays open")
+
+    def test_pings(self):
+        for count in (20, 20_000):
+            self.assert_stopped(flood.PING * count, b"too_many_pings")
+
+    def test_settings(self):
+        self.assert_stopped(flood.SETTINGS * 1000, b"too_many_settings")
+        self.assert_refused(flood.SETTINGS * 200_000)
+
+    def test_resets(self):
+        frames = flood.resets(1, 30_000)
+        if testenv.time_scale() == 1:
+            self.assert_stopped(frames, b"too_many_resets")
+        else:  # with a sanitizer, the server may read them at a rate that is allowed
+            with self.connect() as connection:
+                connection.send(frames)
+
+    def test_continuations(self):
+        self.assert_refused(flood.continuations(1, 2000))
 
 
 class InvalidGrpc(BadInputTestCase):

@@ -28,12 +28,6 @@ class HostileClientTest : public testing::Test {
   TestServer server;
 };
 
-std::string many(std::string_view frame, int count) {
-  std::string all = h2_preface();
-  for (int i = 0; i < count; ++i) all.append(frame);
-  return all;
-}
-
 TEST_F(HostileClientTest, SilentConnectionsAreClosedAfterTheHandshakeTimeout) {
   expect_closed("");
 }
@@ -87,33 +81,6 @@ TEST_F(HostileClientTest, WindowOverflowIsClosed) {
   expect_closed(h2_preface() + most + most);
 }
 
-TEST_F(HostileClientTest, SettingsFloodsEndWithGoaway) {
-  RawSocket socket(server.port);
-  socket.send(many(h2_frame(kSettings, 0, 0, ""), 1000));
-  EXPECT_TRUE(socket.read_until("too_many_settings"));
-  EXPECT_TRUE(socket.read_to_end());
-  expect_closed(many(h2_frame(kSettings, 0, 0, ""), 200000));
-}
-
-TEST_F(HostileClientTest, PingFloodsEndWithGoaway) {
-  RawSocket socket(server.port);
-  socket.send(many(h2_frame(kPing, 0, 0, "12345678"), 20));
-  EXPECT_TRUE(socket.read_until("too_many_pings"));
-  EXPECT_TRUE(socket.read_to_end());
-}
-
-TEST_F(HostileClientTest, RapidResetsEndWithGoaway) {
-  RawSocket socket(server.port);
-  socket.send(h2_preface());
-  std::string batch;
-  std::uint32_t stream = 1;
-  for (int i = 0; i < 30000; ++i, stream += 2) {
-    batch += h2_call(stream, "/test.Echo/Hang") + h2_frame(kReset, 0, stream, std::string("\0\0\0\x08", 4));
-  }
-  socket.send(batch);
-  EXPECT_TRUE(socket.read_until("too_many_resets"));
-}
-
 TEST_F(HostileClientTest, FloodsOfEmptyDataFramesEndWithGoaway) {
   RawSocket socket(server.port);
   const std::string empty = h2_frame(kData, 0, 1, "");
@@ -121,13 +88,6 @@ TEST_F(HostileClientTest, FloodsOfEmptyDataFramesEndWithGoaway) {
   for (int i = 0; i < 30000; ++i) bytes += empty;
   socket.send(bytes);
   EXPECT_TRUE(socket.read_until("too_many_empty_frames"));
-}
-
-TEST_F(HostileClientTest, ContinuationFloodIsClosed) {
-  std::string bytes = h2_preface() + h2_frame(kHeaders, 0, 1, hpack(":method", "POST"));
-  const std::string more = h2_frame(kContinuation, 0, 1, hpack("x", std::string(16000, 'y')));
-  for (int i = 0; i < 1000; ++i) bytes += more;
-  expect_closed(bytes);
 }
 
 TEST_F(HostileClientTest, HeadersAboveTheLimitAreRefusedWithAStatus) {

@@ -19,8 +19,9 @@ function(kvd_upgrade_test commit)
   set_tests_properties(upgrade_${short} PROPERTIES TIMEOUT 3000 LABELS "${ARGN}" FIXTURES_REQUIRED baseline_${short}
     ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE}" RUN_SERIAL ON)
 endfunction()
-kvd_upgrade_test(290e7366dc42f5d9989f43126c55bb21b50c33f2 upgrade)
-kvd_upgrade_test(588fb1c5dc542d193545e3f95a24a7433cf27487 upgrade)
+foreach(commit ${KVD_OLDER_RELEASES})
+  kvd_upgrade_test(${commit} upgrade)
+endforeach()
 kvd_upgrade_test(${KVD_NEWEST_RELEASE} upgrade release)
 
 kvd_python_test(chaos_checks SCRIPT checks_test.py LABELS chaos)

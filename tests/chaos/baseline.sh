@@ -14,13 +14,6 @@ readonly CACHED=${KVD_CACHE:+$KVD_CACHE/kvd-$COMMIT}
   exit
 }
 
-# The checkout may belong to another user, for example in the containers of continuous integration. Git refuses that by default.
-repository() { git -c safe.directory='*' -C "$SOURCE" --git-dir=.git "$@"; }
-if ! repository cat-file -e "$COMMIT^{commit}" 2>/dev/null && ! repository fetch --quiet --depth 1 origin "$COMMIT"; then
-  echo "SKIPPED: needs commit ${COMMIT:0:7}, which a complete clone has"
-  exit 77
-fi
-
 # Parsing these headers takes most of the build time, so they are precompiled.
 common_headers() {
   printf '#include <%s>\n' algorithm atomic charconv chrono condition_variable deque expected filesystem fstream functional future \
@@ -29,8 +22,7 @@ common_headers() {
 }
 
 rm -rf "$WORK"
-mkdir -p "$WORK/source"
-repository archive "$COMMIT" | tar --extract --directory "$WORK/source"
+"$SOURCE/tests/support/sources_of.sh" "$COMMIT" "$WORK/source"
 common_headers >"$WORK/headers.h"
 hidden=()
 ! grep -qs VISIBILITY_PRESET "$WORK"/source/{CMakeLists.txt,libraft/cmake/settings.cmake} ||

@@ -154,6 +154,42 @@ class LostData(unittest.TestCase):
             self.assertNotEqual(identity(others[0]), before)
             self.assertEqual(kvctl("get", "k", endpoints=others[0].endpoint), "k\nv\n")
 
+    def test_writes_to_a_member_that_has_founded_an_empty_cluster_can_be_saved(self):
+        """As in ONE DISK LOST in kvd-recovery(7)."""
+        with prepared_cluster(3) as (cluster, kvctl):
+            first, *others = cluster.servers
+            grow(cluster, kvctl)
+            kill(*others)
+            lose_disk(first)
+            serve(first)
+            self.assertEqual(kvctl("export"), "")
+            kvctl("put", "stray", "write")
+            saved = cluster.directory / "saved"
+            saved.write_text(kvctl("export"))
+            first.terminate()
+            serve(*others)
+            first.data_dir.rename(cluster.directory / "old")
+            first.initial_cluster = others[-1].initial_cluster
+            serve(first)
+            wait_for_voters(kvctl, 3)
+            kvctl("import", str(saved))
+            self.assertEqual(kvctl("get", "", "--prefix", endpoints=first.endpoint), "k\nv\nstray\nwrite\n")
+
+    def test_a_removed_member_that_was_started_with_old_data_can_be_added_again(self):
+        """As in OLD DATA DIRECTORY STARTED in kvd-recovery(7). It keeps the options with which it founded the cluster."""
+        with prepared_cluster(3) as (cluster, kvctl):
+            serve(*cluster.servers)
+            removed = cluster.follower()
+            removed.terminate()
+            kvctl("member", "remove", removed.name)
+            kvctl("put", "k", "v")
+            self.assert_refused(removed, CONFIG, "was removed from the cluster")
+            removed.data_dir.rename(cluster.directory / "old")
+            kvctl("member", "add", removed.name, f"--peer-urls=http://127.0.0.1:{removed.peer_port}")
+            serve(removed)
+            wait_for_voters(kvctl, 3)
+            self.assertEqual(kvctl("get", "k", endpoints=removed.endpoint), "k\nv\n")
+
     def test_the_tools_find_a_log_on_another_disk_but_not_for_a_copy(self):
         with prepared_cluster(1) as (cluster, kvctl):
             server, _ = with_log_elsewhere(cluster)

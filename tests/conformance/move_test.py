@@ -188,7 +188,6 @@ class OneMember(unittest.TestCase):
             self.assertIn("bucket key", move_stopped(server, code=DATA))
             self.assertFalse((server.data_dir / "move-from-etcd").exists())
 
-    @unittest.skipUnless(shutil.which("strace"), "needs strace")
     def test_etcd_does_not_start_empty_where_directories_cannot_be_swapped_at_once(self):
         server = self.server
         with self.cluster:
@@ -202,7 +201,7 @@ class OneMember(unittest.TestCase):
                     if options:
                         move_stopped(server)
                     # As on NFS. The command is killed at one of its renames.
-                    subprocess.run(["strace", "-o/dev/null", "--inject=renameat2:error=EINVAL",
+                    subprocess.run([testenv.tool("strace", "strace"), "-o/dev/null", "--inject=renameat2:error=EINVAL",
                                     f"--inject=/^rename(at)?$:signal=KILL:when={number}",
                                     testenv.binary("kvd"), "move", *server.command()[1:], *options],
                                    check=False, capture_output=True, env=testenv.environment())

@@ -1,8 +1,9 @@
 # The packages are those of the release build.
 if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
-  # Compressed with the fastest method, in another directory than that of `tools/dev package`.
+  # Compressed with the fastest method, in another directory than that of `tools/dev package`. The umask must not
+  # affect the modes of the files, which lintian checks.
   set(DIRECTORY ${CMAKE_BINARY_DIR}/packages)
-  kvd_command_test(packages_made NEEDS dpkg COMMAND sh -c "rm -rf ${DIRECTORY} &&
+  kvd_command_test(packages_made NEEDS dpkg COMMAND sh -c "umask 002 && rm -rf ${DIRECTORY} &&
     ${CMAKE_CPACK_COMMAND} --config ${CMAKE_BINARY_DIR}/CPackConfig.cmake -D CPACK_OUTPUT_FILE_PREFIX=${DIRECTORY} \
     -D CPACK_DEBIAN_COMPRESSION_TYPE=gzip -D CPACK_DEBIAN_DEBUGINFO_PACKAGE=OFF -D CPACK_STRIP_FILES=ON &&
     ${CMAKE_SOURCE_DIR}/tools/devkit/archive.sh ${DIRECTORY} ${DIRECTORY}")

@@ -87,7 +87,8 @@ class Scripts(unittest.TestCase):
             printf '%s\\n' ' 1/3 Test  #1: a ...   Passed  1 sec' ' 2/3 Test  #2: b ...***Skipped  1 sec'
             {fails} || {{ echo ' 3/3 Test  #3: c ...***Failed  1 sec'; echo 'the reason'; exit 8; }}
             echo ' 3/3 Test  #3: c ...   Passed  1 sec'""")
-        code, said = self.run_script(tree / script, *words, PATH=f"{self.work}:{os.defpath}", KVD_KUBERNETES="/", TMPDIR=str(tree))
+        code, said = self.run_script(tree / script, *words, PATH=f"{self.work}:{os.defpath}", KVD_KUBERNETES="/", TMPDIR=str(tree),
+                                     HOME=str(tree))
         return code, said, sorted((tree / "calls").read_text().splitlines())
 
     def test_the_quick_tests_need_one_build_and_no_downloads(self):

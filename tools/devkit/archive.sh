@@ -25,7 +25,7 @@ libraries | while read -r library; do
   install -m 644 "$library" "$TOP/lib"
 done
 
-tar --create --directory "$WORK" --sort=name --numeric-owner --owner=0 --group=0 --mtime="@$EPOCH" "$NAME" |
-  gzip --no-name >"$OUTPUT/$NAME.tar.gz"
+tar --create --directory "$WORK" --sort=name --numeric-owner --owner=0 --group=0 --mtime="@$EPOCH" --mode=u=rwX,go=rX \
+  "$NAME" | gzip --no-name >"$OUTPUT/$NAME.tar.gz"
 (cd "$OUTPUT" && shopt -s nullglob && sha256sum -- *.tar.gz *.deb >SHA256SUMS)
 echo "archive: $OUTPUT/$NAME.tar.gz" >&2

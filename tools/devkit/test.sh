@@ -264,7 +264,8 @@ test_all() {
     keep_sudo
   fi
   use_memory
-  mkdir -p "$LOGS"
+  # KVD_CACHE and its parents would otherwise be created by a test that runs as root.
+  mkdir -p "$LOGS" ${KVD_CACHE:+"$KVD_CACHE"}
   start_builds "${parts[@]}"
   [[ ${parts[*]} == quick ]] || provide_programs "${parts[@]}"
   test_parts "${parts[@]}"

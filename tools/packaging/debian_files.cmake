@@ -25,4 +25,6 @@ foreach(component ${CPACK_COMPONENTS_ALL})
   endif()
   file(GLOB_RECURSE files ${root}/man/*.[1-8] ${root}/doc/${name}/changelog)
   execute_process(COMMAND gzip -9n ${files} COMMAND_ERROR_IS_FATAL ANY)
+  # Copied files and new directories depend on the umask with which the sources were unpacked and built.
+  execute_process(COMMAND chmod -R u=rwX,go=rX ${CPACK_TEMPORARY_DIRECTORY}/${component} COMMAND_ERROR_IS_FATAL ANY)
 endforeach()

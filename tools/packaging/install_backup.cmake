@@ -13,8 +13,7 @@ foreach(unit kvd-archive.service kvd-backup.service kvd-backup.timer kvd-backup-
   file(WRITE ${BINARY}/${unit} "${text}")
   file(INSTALL ${BINARY}/${unit} DESTINATION ${CMAKE_INSTALL_PREFIX}/lib/systemd/system)
 endforeach()
-file(INSTALL ${SOURCE}/tools/packaging/backup.sh DESTINATION ${CMAKE_INSTALL_PREFIX}/lib/kvd RENAME backup
-  USE_SOURCE_PERMISSIONS)
+file(INSTALL ${SOURCE}/tools/packaging/backup.sh DESTINATION ${CMAKE_INSTALL_PREFIX}/lib/kvd RENAME backup TYPE PROGRAM)
 # An existing file belongs to the administrator.
 if(NOT EXISTS $ENV{DESTDIR}${etc}/default/kvd-backup)
   file(INSTALL ${SOURCE}/tools/packaging/backup.default DESTINATION ${etc}/default RENAME kvd-backup)

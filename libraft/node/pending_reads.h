@@ -17,7 +17,7 @@ class PendingReads {
   /// At most `waiting_max` reads wait; beyond that, the oldest ones are dropped.
   /// `first_id` must be different at every start of this member. A late response to a request from before the
   /// restart would otherwise be taken for a current one, although its index is too old
-  /// (tests/sim/KNOWN_BUGS.md#b30 and #b78).
+  /// (tests/sim/BUGS_OF_OTHERS.md#b30 and #b78).
   PendingReads(std::uint32_t retry_ticks, std::size_t waiting_max, std::uint64_t first_id)
       : retry_ticks_(retry_ticks), waiting_max_(waiting_max), first_id_(first_id) {}
 

@@ -10,7 +10,7 @@ import re
 import mutants
 from tree import text
 
-KNOWN_BUGS = "tests/sim/KNOWN_BUGS.md"
+BUGS_OF_OTHERS = "tests/sim/BUGS_OF_OTHERS.md"
 CHECKED = (".h", ".cc", ".py", ".sh", ".txt", ".cmake", ".proto", ".in", ".md", ".1", ".5", ".7", ".8", ".service", "dev")
 # What may stand between two words of a comment.
 GAP = r"(?:\s|(?<=\s)(?://+|#|\*)(?=\s))+"
@@ -105,21 +105,21 @@ def check_citations(path: str):
         yield found.start(), f"{found[0]} is a number without its document; write FILE.md#{found[0].lower()}"
 
 
-def check_known_bugs(paths: list) -> list:
+def check_bugs_of_others(paths: list) -> list:
     """Each bug has its own anchor, and the tests that it names exist."""
-    if KNOWN_BUGS not in paths:
-        return [f"{KNOWN_BUGS} is not there"]
+    if BUGS_OF_OTHERS not in paths:
+        return [f"{BUGS_OF_OTHERS} is not there"]
     known = {*paths, *Documents(paths).folders, *mutants.read_table()[0]}
     for path in paths:
         if path.startswith("tests/") and path.endswith((".cc", ".py")):
             for suite, test, function in TESTS.findall(text(path)):
                 known.add(function or f"{suite}.{test}")
-    rows = BUG.findall(text(KNOWN_BUGS))
-    errors = [f"{KNOWN_BUGS}: B{number} has the anchor b{anchor}" for anchor, number, _ in rows if anchor != number]
-    if len(rows) != text(KNOWN_BUGS).count("<a id="):
-        errors.append(f"{KNOWN_BUGS}: a row does not have four columns, or not the form of the others")
+    rows = BUG.findall(text(BUGS_OF_OTHERS))
+    errors = [f"{BUGS_OF_OTHERS}: B{number} has the anchor b{anchor}" for anchor, number, _ in rows if anchor != number]
+    if len(rows) != text(BUGS_OF_OTHERS).count("<a id="):
+        errors.append(f"{BUGS_OF_OTHERS}: a row does not have four columns, or not the form of the others")
     for _, number, tests in rows:
-        errors += [f"{KNOWN_BUGS}: B{number} names {name}, which is no test, deliberate bug or file"
+        errors += [f"{BUGS_OF_OTHERS}: B{number} names {name}, which is no test, deliberate bug or file"
                    for name in QUOTED.findall(tests) if name not in known]
     return errors
 
@@ -132,4 +132,4 @@ def check(paths: list) -> list:
             continue
         found = [*check_page(path, documents), *check_citations(path)]
         errors += [f"{path}:{text(path).count(chr(10), 0, at) + 1}: {what}" for at, what in sorted(found)]
-    return errors + check_known_bugs(paths)
+    return errors + check_bugs_of_others(paths)

@@ -1,5 +1,5 @@
 // Reproduces the situations that caused bugs in other systems. The B numbers refer to
-// tests/sim/KNOWN_BUGS.md.
+// tests/sim/BUGS_OF_OTHERS.md.
 #include <algorithm>
 
 #include "tests/sim/scenarios/scenario.h"

@@ -1,5 +1,5 @@
 // Scenarios from the Raft paper and from bugs of other implementations, on a cluster that is controlled step
-// by step. B numbers: KNOWN_BUGS.md.
+// by step. B numbers: BUGS_OF_OTHERS.md.
 #include <gtest/gtest.h>
 
 #include "tests/support/core_cluster.h"
@@ -195,7 +195,7 @@ TEST_F(Scenario, AVoteIsSentOnlyAfterItIsDurable) {
   EXPECT_EQ(cluster_.in_flight(kB, kA), 1U);
 }
 
-TEST_F(Scenario, AnIsolatedMemberDoesNotDisruptTheClusterWhenItReconnects) {  // KNOWN_BUGS.md#b8
+TEST_F(Scenario, AnIsolatedMemberDoesNotDisruptTheClusterWhenItReconnects) {  // BUGS_OF_OTHERS.md#b8
   ASSERT_TRUE(cluster_.elect(kA));
   cluster_.isolate(kC, true);
   cluster_.tick_all(200);
@@ -206,7 +206,7 @@ TEST_F(Scenario, AnIsolatedMemberDoesNotDisruptTheClusterWhenItReconnects) {  //
   EXPECT_EQ(cluster_.status(kC).leader, kA);
 }
 
-TEST_F(Scenario, ALeaderThatReceivesNoResponsesStepsDown) {  // KNOWN_BUGS.md#b10
+TEST_F(Scenario, ALeaderThatReceivesNoResponsesStepsDown) {  // BUGS_OF_OTHERS.md#b10
   ASSERT_TRUE(cluster_.elect(kA));
   cluster_.cut(kB, kA, true);
   cluster_.cut(kC, kA, true);
@@ -214,7 +214,7 @@ TEST_F(Scenario, ALeaderThatReceivesNoResponsesStepsDown) {  // KNOWN_BUGS.md#b1
   EXPECT_FALSE(cluster_.leads(kA));
 }
 
-TEST_F(Scenario, AnIsolatedLeaderIsReplaced) {  // KNOWN_BUGS.md#b6
+TEST_F(Scenario, AnIsolatedLeaderIsReplaced) {  // BUGS_OF_OTHERS.md#b6
   ASSERT_TRUE(cluster_.elect(kA));
   cluster_.isolate(kA, true);
   cluster_.tick_all(60);
@@ -277,7 +277,7 @@ TEST_F(Scenario, UncommittedEntriesAreReplacedByThoseOfTheNewLeader) {  // Rejoi
   expect_everywhere({"kept"});
 }
 
-// Figure 8; KNOWN_BUGS.md#b1
+// Figure 8; BUGS_OF_OTHERS.md#b1
 TEST_F(FiveMemberScenario, EntriesOfOldTermsAreNotCommittedByCountingReplicas) {
   ASSERT_TRUE(cluster_.elect(kA));
   const Index before = cluster_.status(kA).commit;
@@ -374,7 +374,7 @@ TEST_F(Scenario, HeartbeatsThatOvertakeEntriesDoNotCauseThemToBeSentAgain) {
   }
 }
 
-TEST_F(Scenario, ADelayedDuplicateOfAnAppendChangesNothing) {  // KNOWN_BUGS.md#b18 and #b19
+TEST_F(Scenario, ADelayedDuplicateOfAnAppendChangesNothing) {  // BUGS_OF_OTHERS.md#b18 and #b19
   ASSERT_TRUE(cluster_.elect(kA));
   cluster_.propose(kA, "x");
   const Message old = cluster_.link(kA, kB).back();
@@ -387,7 +387,7 @@ TEST_F(Scenario, ADelayedDuplicateOfAnAppendChangesNothing) {  // KNOWN_BUGS.md#
   expect_everywhere({"x", "y"});
 }
 
-TEST_F(Scenario, AReadWaitsForTheFirstCommitOfTheTerm) {  // KNOWN_BUGS.md#b29
+TEST_F(Scenario, AReadWaitsForTheFirstCommitOfTheTerm) {  // BUGS_OF_OTHERS.md#b29
   for (int i = 0; i < 60 && !cluster_.leads(kA); ++i) {
     cluster_.tick(kA);
     cluster_.complete_write(kA);
@@ -407,7 +407,7 @@ TEST_F(Scenario, AReadWaitsForTheFirstCommitOfTheTerm) {  // KNOWN_BUGS.md#b29
   EXPECT_GE(cluster_.reads_ready.at(1), Index(1));
 }
 
-TEST_F(Scenario, AReplacedLeaderAnswersNoReads) {  // KNOWN_BUGS.md#b30 and #b31
+TEST_F(Scenario, AReplacedLeaderAnswersNoReads) {  // BUGS_OF_OTHERS.md#b30 and #b31
   ASSERT_TRUE(cluster_.elect(kA));
   cluster_.isolate(kA, true);
   cluster_.read(kA, 1);
@@ -430,7 +430,7 @@ TEST_F(Scenario, AFollowerGetsItsReadIndexFromTheLeader) {
   EXPECT_EQ(cluster_.reads_ready.at(7), cluster_.status(kA).commit);
 }
 
-TEST_F(Scenario, LeadershipIsTransferredWithoutLosingAProposal) {  // thesis 3.10; KNOWN_BUGS.md#b16
+TEST_F(Scenario, LeadershipIsTransferredWithoutLosingAProposal) {  // thesis 3.10; BUGS_OF_OTHERS.md#b16
   ASSERT_TRUE(cluster_.elect(kA));
   cluster_.propose(kA, "before");
   cluster_.transfer(kA, kC);
@@ -467,7 +467,7 @@ TEST_F(Scenario, CommandsSurviveACrashOfEveryMember) {  // Persist13C
 }
 
 // An entry is overwritten, and a later leader appends it again while its first write is still in progress
-// (KNOWN_BUGS.md#b21).
+// (BUGS_OF_OTHERS.md#b21).
 TEST_F(Scenario, AWriteDoesNotMakeEntriesDurableThatReplacedItsOwn) {
   const auto entry = [](std::uint64_t term, const char* text) {
     return Entry{Index(1), Term(term), EntryType::kCommand, std::make_shared<const std::string>(text)};

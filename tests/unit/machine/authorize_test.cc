@@ -1,5 +1,5 @@
 // Tests for every operation that each of its permissions is required (ETCD_API.md#permissions,
-// KNOWN_BUGS.md#b100), and that a rejected operation changes nothing.
+// BUGS_OF_OTHERS.md#b100), and that a rejected operation changes nothing.
 #include "libkv/machine/apply/authorize.h"
 
 #include <gtest/gtest.h>

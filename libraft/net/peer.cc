@@ -11,8 +11,7 @@ namespace raft {
 
 Peer::Peer(boost::asio::io_context& io, NetContext& context, PeerAddress address, ConnectionKind kind,
            Random random)
-    : io_(io),
-      context_(context),
+    : context_(context),
       id_(address.id),
       kind_(kind),
       stats_(kind == ConnectionKind::kMessages ? context.stats.for_peer(address.id)

@@ -121,7 +121,6 @@ class Peer : public std::enable_shared_from_this<Peer> {
   [[nodiscard]] const Endpoint& endpoint() const;
   void report(LogLevel level, std::string_view event, const std::string& reason);
 
-  boost::asio::io_context& io_;
   NetContext& context_;
   const NodeId id_;
   const ConnectionKind kind_;

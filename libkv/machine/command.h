@@ -237,7 +237,7 @@ KV_EXPORT std::string encode_command(raft::NodeId origin, std::uint64_t sequence
                                      const std::optional<raft::Term>& term = std::nullopt);
 /// Sets PutOp::compressed where it pays, if the cluster has a `command_version` that allows it. Returns how
 /// many bytes that saves.
-std::size_t compress_values(Operation& operation, std::uint32_t command_version);
+KV_EXPORT std::size_t compress_values(Operation& operation, std::uint32_t command_version);
 /// Replaces the term of an encoded command, which must have one.
 KV_EXPORT void set_term(std::string& command, raft::Term term);
 

@@ -159,25 +159,26 @@ def floor(cluster: Cluster, name: str, **load) -> Figure:
     return Figure(f"{name}: floor of that time", 1e6 * len(cluster.servers) * found["own_cpu"] / found["updates"], "us")
 
 
+def highest_rate(cluster: Cluster, kib: int, settings) -> Iterator[Figure]:
+    name, load = f"{kib} KiB", {"objects": settings.objects, "size": kib << 10}
+    run(cluster, "create", **load)
+    yield from updates(cluster, name, duration=f"{5 * settings.seconds}s", **load)
+    yield floor(cluster, f"{name}, an update", **load)
+
+
 def full_load(kind: str, settings) -> Iterator[Figure]:
     """Only the first rows of pods(), so that there is time for several rounds."""
     for kib in (4, 16):
         with cluster_of(kind, 3, settings) as cluster:
-            name, load = f"{kib} KiB", {"objects": settings.objects, "size": kib << 10}
-            run(cluster, "create", **load)
-            yield from updates(cluster, name, duration=f"{5 * settings.seconds}s", **load)
-            yield floor(cluster, f"{name}, an update", **load)
+            yield from highest_rate(cluster, kib, settings)
 
 
 def pods(kind: str, settings) -> Iterator[Figure]:
     for kib in (4, 16):
         with cluster_of(kind, 3, settings) as cluster:
-            name, load = f"{kib} KiB", {"objects": settings.objects, "size": kib << 10}
-            run(cluster, "create", **load)
-            yield from updates(cluster, name, duration=f"{5 * settings.seconds}s", **load)
-            yield floor(cluster, f"{name}, an update", **load)
-            load |= {"rate": MODERATE_RATE, "duration": f"{settings.seconds}s"}
-            name += f", {MODERATE_RATE:,}/s"
+            yield from highest_rate(cluster, kib, settings)
+            load = {"objects": settings.objects, "size": kib << 10, "rate": MODERATE_RATE, "duration": f"{settings.seconds}s"}
+            name = f"{kib} KiB, {MODERATE_RATE:,}/s"
             if kib == 4:
                 found = run(cluster, "update", **load)
                 yield Figure(f"{name}: processor time", 1e6 * found["cpu"] / found["updates"], "us")

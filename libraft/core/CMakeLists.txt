@@ -4,7 +4,6 @@ kvd_module(raft_core
     core.cc
     describe.cc
     follower.cc
-    invariants.cc
     leader.cc
     leader_membership.cc
     leader_replies.cc

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "libraft/core/describe.h"
-#include "libraft/core/invariants.h"
 #include "libraft/core/quorum.h"
+#include "tests/support/invariants.h"
 
 namespace raft::testing {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "libraft/core/describe.h"
-#include "libraft/core/invariants.h"
+#include "tests/support/invariants.h"
 
 namespace sim {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "libraft/base/random.h"
 #include "libraft/core/describe.h"
-#include "libraft/core/invariants.h"
 #include "libraft/node/replica.h"
+#include "tests/support/invariants.h"
 #include "tests/support/memory_log.h"
 
 namespace raft {

@@ -1,9 +1,14 @@
-#include "libraft/core/invariants.h"
+// The invariants of a core. All tests of the core and the simulator check them after every step.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "libraft/core/core.h"
 
 namespace raft {
-namespace {
 
-std::optional<std::string> broken_in_leader(const Leader& leader, const Core& core) {
+inline std::optional<std::string> broken_in_leader(const Leader& leader, const Core& core) {
   for (const auto& [peer, progress] : leader.peers) {
     if (progress.match() >= progress.next()) return "a peer's match is not below its next";
     if (progress.match() > core.log().last().index)
@@ -19,9 +24,8 @@ std::optional<std::string> broken_in_leader(const Leader& leader, const Core& co
   return std::nullopt;
 }
 
-}  // namespace
-
-std::optional<std::string> broken_invariant(const Core& core) {
+/// Returns a description of the first invariant that is violated, or nothing.
+inline std::optional<std::string> broken_invariant(const Core& core) {
   const CoreStatus status = core.status();
   if (status.commit > status.last.index) return "commit index beyond the log";
   if (status.durable > status.last.index) return "durable index beyond the log";
@@ -31,7 +35,10 @@ std::optional<std::string> broken_invariant(const Core& core) {
   return std::nullopt;
 }
 
-std::optional<std::string> broken_transition(const CoreStatus& before, const CoreStatus& after) {
+/// Returns a description of the first rule that the change from `before` to `after` violates, or nothing. The
+/// rules: the term and the commit index never decrease, a term has only one leader, and a leader never
+/// truncates its log.
+inline std::optional<std::string> broken_transition(const CoreStatus& before, const CoreStatus& after) {
   if (after.term < before.term) return "the term decreased";
   if (after.commit < before.commit) return "the commit index decreased";
   if (after.term == before.term && before.leader && after.leader && after.leader != before.leader) {

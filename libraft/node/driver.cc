@@ -1,24 +1,15 @@
 #include "libraft/node/driver.h"
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
-#include <mutex>
-#include <thread>
 #include <utility>
-#include <variant>
 
 #include "libraft/base/log_event.h"
-#include "libraft/base/queue.h"
 #include "libraft/base/thread_name.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/quorum.h"
-#include "libraft/node/applier.h"
-#include "libraft/node/driver_stages.h"
-#include "libraft/node/inbox.h"
+#include "libraft/node/driver_impl.h"
 #include "libraft/node/log_writer.h"
-#include "libraft/node/replica.h"
-#include "libraft/node/snapshot_worker.h"
 
 namespace raft {
 namespace {
@@ -47,14 +38,10 @@ void log_loss(const LogSink& log, const LostEntries& lost) {
 }
 
 using Clock = std::chrono::steady_clock;
-using LogJob = std::variant<Persist, LogReadRequest>;
 
 /// Maximum number of ticks that the replica receives at once after a pause. More could cause needless
 /// elections.
 constexpr std::uint32_t kTicksAtOnceMax = 3;
-/// Maximum number of items in each of the queues to the other threads. The replica's own limits are reached
-/// long before.
-constexpr std::size_t kQueuedItemsMax = 1U << 20U;
 /// Interval at which the state machine is asked again for background work that was blocked.
 constexpr std::chrono::milliseconds kBlockedWorkInterval{50};
 
@@ -78,80 +65,6 @@ Error lost_history_error(const LostHistory& lost) {
 }
 
 }  // namespace
-
-/// The threads, and what they share. Everything but the replica may be used by any thread.
-struct Driver::Impl {
-  void run_raft();
-  void run_log();
-  void run_apply();
-  void run_snapshots();
-
-  // What the threads do with one batch of input.
-  void step(ReplicaInput& input);
-  void read_and_write();
-  void report_writes();
-  BackgroundWork apply(std::vector<ApplyItem>& items);
-  void run_jobs(std::vector<SnapshotJob>& jobs);
-
-  void begin_steps();
-  void write();
-  void store_commit();
-  [[nodiscard]] std::chrono::nanoseconds wait_limit() const;
-  void add_due_ticks(ReplicaInput& input, BootClock::time_point now);
-  void add_membership_target(ReplicaInput& input);
-  [[nodiscard]] RoundTrip round_trip_to_quorum() const;
-  bool dispatch(ReplicaWork& work);
-  void publish_status();
-  void publish_membership();
-  void fail_stop(const Error& error);
-
-  const ReplicaOptions options;
-  const DriverParts parts;
-  const DriverEvents events;
-  const LogSink log;
-
-  Replica replica;                  // raft thread only
-  BootClock::time_point next_tick;  // raft thread only
-
-  // Log thread only.
-  std::vector<LogJob> taken_jobs;
-  std::vector<Persist> taken_writes;
-  Index stored_commit = parts.log->initial_state().commit;
-  Index last_written;
-
-  std::atomic<bool> failed = false;  // after a fatal error, the threads discard their input
-  SleepingWaiter sleeping_waiter;
-  const std::shared_ptr<Inbox> inbox = std::make_shared<Inbox>(
-      options.inbox_items_max, parts.waiter != nullptr ? *parts.waiter : sleeping_waiter);
-  BatchQueue<LogJob> log_jobs{kQueuedItemsMax};
-  BatchQueue<ApplyItem> apply_items{kQueuedItemsMax};
-  BatchQueue<SnapshotJob> snapshot_jobs{kQueuedItemsMax};
-  SnapshotWorker snapshot_worker{*parts.machine};
-  Applier applier{
-      *parts.machine,
-      snapshot_worker,
-      {.reads_ready = events.reads_ready,
-       .synced = [this](Index upto) { inbox->add([&](ReplicaInput& input) { input.synced = upto; }); }},
-      log};
-
-  std::mutex status_mutex;  // guards the next four members
-  CoreStatus status = replica.status();
-  Membership membership = replica.membership();
-  std::vector<NodeId> caught_up_peers;
-  DiskDelays disk_delays;
-  std::atomic<std::uint64_t> committed = status.commit.value();
-  // The last index of a leader that is the only voter. Published before another member learns of an entry.
-  std::atomic<std::uint64_t> sole_voter_end = UINT64_MAX;
-  std::atomic<std::uint64_t> raft_steps = 0;
-  std::atomic<std::uint64_t> synced_batches = 0;
-  std::atomic<std::uint64_t> peer_losses = 0;
-
-  std::mutex stop_mutex;  // held while threads are joined
-  std::thread raft_thread;
-  std::thread log_thread;
-  std::thread apply_thread;
-  std::thread snapshot_thread;
-};
 
 Result<std::unique_ptr<Driver>> Driver::start(const ReplicaOptions& options, DriverParts parts,
                                               DriverEvents events, LogSink log) {
@@ -513,56 +426,6 @@ void Driver::Impl::fail_stop(const Error& error) {
       log, LogLevel::kError, "fatal-error",
       {{"code", std::string(name(error.code))}, {"error", error.text()}, {"action", "this member stops"}});
   events.failed(error);
-}
-
-const Replica& DriverStages::replica() const {
-  return impl_->replica;
-}
-
-std::chrono::nanoseconds DriverStages::time_to_next_step() const {
-  return impl_->wait_limit();
-}
-
-void DriverStages::step() {
-  if (ReplicaInput input; impl_->inbox->take(input, {})) impl_->step(input);
-}
-
-bool DriverStages::take_log_jobs() {
-  impl_->log_jobs.pop_all_until(impl_->taken_jobs, {});
-  return !impl_->taken_jobs.empty();
-}
-
-bool DriverStages::has_taken_writes() const {
-  return std::ranges::any_of(impl_->taken_jobs,
-                             [](const LogJob& job) { return std::holds_alternative<Persist>(job); });
-}
-
-void DriverStages::read_and_write() {
-  impl_->read_and_write();
-}
-
-void DriverStages::report_writes() {
-  impl_->report_writes();
-}
-
-bool DriverStages::has_apply_items() const {
-  return impl_->apply_items.size() > 0;
-}
-
-BackgroundWork DriverStages::apply() {
-  std::vector<ApplyItem> items;
-  impl_->apply_items.pop_all_until(items, {});
-  return impl_->apply(items);
-}
-
-bool DriverStages::has_snapshot_jobs() const {
-  return impl_->snapshot_jobs.size() > 0;
-}
-
-void DriverStages::run_snapshot_jobs() {
-  std::vector<SnapshotJob> jobs;
-  impl_->snapshot_jobs.pop_all_until(jobs, {});
-  impl_->run_jobs(jobs);
 }
 
 }  // namespace raft

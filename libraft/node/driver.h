@@ -59,7 +59,7 @@ struct DriverParts {
   /// Returns the time for new log entries (Entry::time), or 0 as long as they may have none, because older
   /// versions of libraft cannot read it. Called before each step of the replica. Thread: raft.
   std::function<std::uint64_t()> wall_time = wall_clock_now;
-  /// If false, no threads are started, and the simulator does their work (driver_stages.h).
+  /// If false, no threads are started, and the simulator does their work (driver_impl.h).
   bool has_threads = true;
   /// Returns the entries that a compaction of the log must keep. May be empty. Thread: raft.
   std::function<std::optional<RetainedEntries>()> retained = nullptr;

@@ -1,4 +1,4 @@
-// The threads of a member's driver (libraft/node/driver_stages.h), in virtual time.
+// The threads of a member's driver (tests/sim/cluster/driver_stages.h), in virtual time.
 #include <algorithm>
 #include <utility>
 

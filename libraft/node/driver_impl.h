@@ -1,0 +1,97 @@
+// The state of a driver (driver.h), and the work of its threads. The simulator does this work in virtual
+// time.
+#pragma once
+
+#include <atomic>
+#include <mutex>
+#include <thread>
+#include <variant>
+
+#include "libraft/base/queue.h"
+#include "libraft/node/applier.h"
+#include "libraft/node/driver.h"
+#include "libraft/node/inbox.h"
+
+namespace raft {
+
+using LogJob = std::variant<Persist, LogReadRequest>;
+
+/// Maximum number of items in each of the queues to the other threads. The replica's own limits are reached
+/// long before.
+inline constexpr std::size_t kQueuedItemsMax = 1U << 20U;
+
+/// The threads, and what they share. Everything but the replica may be used by any thread.
+struct Driver::Impl {
+  void run_raft();
+  void run_log();
+  void run_apply();
+  void run_snapshots();
+
+  // What the threads do with one batch of input.
+  void step(ReplicaInput& input);
+  void read_and_write();
+  void report_writes();
+  BackgroundWork apply(std::vector<ApplyItem>& items);
+  void run_jobs(std::vector<SnapshotJob>& jobs);
+
+  void begin_steps();
+  void write();
+  void store_commit();
+  [[nodiscard]] std::chrono::nanoseconds wait_limit() const;
+  void add_due_ticks(ReplicaInput& input, BootClock::time_point now);
+  void add_membership_target(ReplicaInput& input);
+  [[nodiscard]] RoundTrip round_trip_to_quorum() const;
+  bool dispatch(ReplicaWork& work);
+  void publish_status();
+  void publish_membership();
+  void fail_stop(const Error& error);
+
+  const ReplicaOptions options;
+  const DriverParts parts;
+  const DriverEvents events;
+  const LogSink log;
+
+  Replica replica;                  // raft thread only
+  BootClock::time_point next_tick;  // raft thread only
+
+  // Log thread only.
+  std::vector<LogJob> taken_jobs;
+  std::vector<Persist> taken_writes;
+  Index stored_commit = parts.log->initial_state().commit;
+  Index last_written;
+
+  std::atomic<bool> failed = false;  // after a fatal error, the threads discard their input
+  SleepingWaiter sleeping_waiter;
+  const std::shared_ptr<Inbox> inbox = std::make_shared<Inbox>(
+      options.inbox_items_max, parts.waiter != nullptr ? *parts.waiter : sleeping_waiter);
+  BatchQueue<LogJob> log_jobs{kQueuedItemsMax};
+  BatchQueue<ApplyItem> apply_items{kQueuedItemsMax};
+  BatchQueue<SnapshotJob> snapshot_jobs{kQueuedItemsMax};
+  SnapshotWorker snapshot_worker{*parts.machine};
+  Applier applier{
+      *parts.machine,
+      snapshot_worker,
+      {.reads_ready = events.reads_ready,
+       .synced = [this](Index upto) { inbox->add([&](ReplicaInput& input) { input.synced = upto; }); }},
+      log};
+
+  std::mutex status_mutex;  // guards the next four members
+  CoreStatus status = replica.status();
+  Membership membership = replica.membership();
+  std::vector<NodeId> caught_up_peers;
+  DiskDelays disk_delays;
+  std::atomic<std::uint64_t> committed = status.commit.value();
+  // The last index of a leader that is the only voter. Published before another member learns of an entry.
+  std::atomic<std::uint64_t> sole_voter_end = UINT64_MAX;
+  std::atomic<std::uint64_t> raft_steps = 0;
+  std::atomic<std::uint64_t> synced_batches = 0;
+  std::atomic<std::uint64_t> peer_losses = 0;
+
+  std::mutex stop_mutex;  // held while threads are joined
+  std::thread raft_thread;
+  std::thread log_thread;
+  std::thread apply_thread;
+  std::thread snapshot_thread;
+};
+
+}  // namespace raft

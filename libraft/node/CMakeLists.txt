@@ -4,7 +4,6 @@ kvd_module(raft_node
     driver.cc
     inbox.cc
     compaction_policy.cc
-    log_writer.cc
     member_table.cc
     memory_state_machine.cc
     node.cc

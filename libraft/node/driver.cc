@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <utility>
 
 #include "libraft/base/log_event.h"
@@ -9,7 +10,6 @@
 #include "libraft/core/describe.h"
 #include "libraft/core/quorum.h"
 #include "libraft/node/driver_impl.h"
-#include "libraft/node/log_writer.h"
 
 namespace raft {
 namespace {
@@ -52,6 +52,32 @@ constexpr std::chrono::seconds kCommitDelay{1};
 template <class... Arguments>
 void set_default(std::function<void(Arguments...)>& callback) {
   if (!callback) callback = [](Arguments...) {};
+}
+
+/// Adds a later write to a batch. Its entries replace those in the batch from the same index on.
+void merge(LogBatch& batch, Persist&& write) {
+  if (write.hard_state) batch.hard_state = write.hard_state;
+  batch.commit = write.commit;
+  if (write.entries.empty()) return;
+  const Index first = write.entries.front().index;
+  while (!batch.entries.empty() && batch.entries.back().index >= first) batch.entries.pop_back();
+  batch.entries.insert(batch.entries.end(), std::make_move_iterator(write.entries.begin()),
+                       std::make_move_iterator(write.entries.end()));
+}
+
+/// Makes all `writes` durable with a single sync (group commit). A write that changes the base of the log
+/// needs further syncs. The content of `writes` is moved from. An error is final.
+Result<void> write_log(LogStore& log, std::vector<Persist>& writes) {
+  LogBatch batch;
+  for (Persist& write : writes) {
+    if (write.base) {
+      if (write.hard_state) batch.hard_state = std::exchange(write.hard_state, std::nullopt);
+      RETURN_IF_ERROR(log.append(std::exchange(batch, {})));
+      RETURN_IF_ERROR(log.truncate_prefix(*write.base));
+    }
+    merge(batch, std::move(write));
+  }
+  return log.append(batch);
 }
 
 Error lost_history_error(const LostHistory& lost) {

@@ -2,7 +2,7 @@
 // `top -H` shows:
 //   raft       steps the replica (replica.h); only this thread uses the core. Also does the network I/O,
 //              see DriverParts::waiter
-//   log        makes writes durable (log_writer.h), and reads entries that are no longer in memory
+//   log        makes writes durable, and reads entries that are no longer in memory
 //   apply      runs the state machine (applier.h)
 //   snapshots  reads and stores snapshots (snapshot_worker.h)
 // They exchange batches through queues. No lock is held during I/O.

@@ -249,10 +249,7 @@ void Replica::handle_restore_result(const Effects& effects) {
 }
 
 void Replica::handle_effects(Effects effects, ReplicaWork& work) {
-  if (effects.persist) {
-    RAFT_CHECK(!work.persist);
-    work.persist = std::move(effects.persist);
-  }
+  work.persist = std::move(effects.persist);
   outbox_.add(std::move(effects.sends), work.outgoing);
   for (const ReadReady& ready : effects.reads_ready) {
     auto tickets = reads_.complete(ready.id);
@@ -260,7 +257,7 @@ void Replica::handle_effects(Effects effects, ReplicaWork& work) {
   }
   if (!effects.reads_failed.empty()) reads_.retry();
   work.lost_history = effects.lost_history;
-  work.lost_entries.insert(work.lost_entries.end(), effects.lost_entries.begin(), effects.lost_entries.end());
+  work.lost_entries = std::move(effects.lost_entries);
   for (NodeId peer : effects.snapshot_peers) senders_.begin(peer, snapshot_output_);
   work.log_reads = std::move(effects.log_reads);
   hold_proposals(std::move(effects.rejected_proposals));

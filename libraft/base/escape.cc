@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/locale/utf.hpp>
 #include <cstdint>
 #include <span>
 
@@ -38,14 +39,6 @@ bool is_visible(char32_t point) {
   return !is_among(point, kControlCharacters) && !is_among(point, kInvisibleCharacters);
 }
 
-/// `sequence` is one character in UTF-8.
-char32_t code_point(std::string_view sequence) {
-  char32_t point = static_cast<std::uint8_t>(sequence[0]);
-  if (sequence.size() > 1) point &= 0x7fU >> sequence.size();
-  for (const char c : sequence.substr(1)) point = (point << 6U) | (static_cast<std::uint8_t>(c) & 63U);
-  return point;
-}
-
 void append_hex_escape(std::string& out, char letter, char32_t value, unsigned digits) {
   out += {'\\', letter};
   while (digits-- > 0) out += "0123456789abcdef"[(value >> (4 * digits)) & 15U];
@@ -72,9 +65,11 @@ std::string escape_unless(std::string_view bytes, Predicate is_copied) {
   out.reserve(bytes.size());
   while (!bytes.empty()) {
     const std::string_view sequence = bytes.substr(0, utf8_length(bytes));
+    const char* first = sequence.data();
     if (sequence.empty()) {
       append_hex_escape(out, 'x', static_cast<std::uint8_t>(bytes[0]), 2);
-    } else if (const char32_t point = code_point(sequence); is_copied(point, bytes)) {
+    } else if (const char32_t point = boost::locale::utf::utf_traits<char>::decode_valid(first);
+               is_copied(point, bytes)) {
       out += sequence;
     } else {
       append_escaped_character(out, point);

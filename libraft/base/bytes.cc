@@ -57,8 +57,7 @@ void ByteWriter::bytes(std::string_view value) {
 
 std::string_view ByteReader::take(std::size_t count) {
   if (!ok_ || count > rest_.size()) {
-    ok_ = false;
-    rest_ = {};
+    reject();
     return {};
   }
   std::string_view taken = rest_.substr(0, count);

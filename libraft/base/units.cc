@@ -1,5 +1,6 @@
 #include "libraft/base/units.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cmath>
@@ -17,13 +18,6 @@ struct Unit {
 constexpr std::array kUnits = {Unit{"ns", 1},  Unit{"us", 1e3}, Unit{"µs", 1e3},  Unit{"ms", 1e6},
                                Unit{"s", 1e9}, Unit{"m", 6e10}, Unit{"h", 3.6e12}};
 constexpr double kCentury = 100 * 365.25 * 24 * 3.6e12;
-
-const Unit* find_unit(std::string_view name) {
-  for (const Unit& unit : kUnits) {
-    if (unit.name == name) return &unit;
-  }
-  return nullptr;
-}
 
 bool starts_number(char c) {
   return (c >= '0' && c <= '9') || c == '.';
@@ -56,8 +50,9 @@ std::optional<nanoseconds> parse_duration(std::string_view text) {
     text.remove_prefix(static_cast<std::size_t>(end - text.data()));
     std::size_t length = 0;
     while (length < text.size() && !starts_number(text[length])) ++length;
-    const Unit* unit = bare && text.empty() ? find_unit("s") : find_unit(text.substr(0, length));
-    if (unit == nullptr) return std::nullopt;
+    const auto unit =
+        std::ranges::find(kUnits, bare && text.empty() ? "s" : text.substr(0, length), &Unit::name);
+    if (unit == kUnits.end()) return std::nullopt;
     bare = false;
     total += number * unit->nanoseconds;
     text.remove_prefix(length);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
@@ -34,13 +35,6 @@ std::uint64_t frame_checksum(std::string_view checked_header, std::string_view b
 bool is_known_type(std::uint8_t type) {
   return type >= static_cast<std::uint8_t>(FrameType::kHello) &&
          type <= static_cast<std::uint8_t>(FrameType::kProgress);
-}
-
-/// Returns false as soon as the first bytes differ from the magic number, without waiting for a complete
-/// header.
-bool may_start_frame(std::string_view bytes) {
-  const std::size_t count = std::min(bytes.size(), kMagic.size());
-  return bytes.substr(0, count) == kMagic.substr(0, count);
 }
 
 /// Decodes a frame header. `bytes` must contain at least kFrameHeaderBytes and begin with the magic number.
@@ -104,65 +98,37 @@ Result<std::chrono::milliseconds> decode_ping(std::string_view body) {
 }
 
 std::span<char> FrameReader::prepare() {
-  if (begin_ == end_) {
-    begin_ = end_ = 0;
-    if (capacity_ > kBufferBytesKept) reallocate(kBufferBytesKept);
-  }
-  if (buffer_filled_ && capacity_ < kBufferBytesBusy) reallocate(capacity_ * 2);
-  buffer_filled_ = false;
-  if (capacity_ - end_ < kFrameHeaderBytes || (frame_size_ != 0 && frame_size_ > capacity_ - begin_))
-    make_room();
-  return {buffer_.get() + end_, capacity_ - end_};
-}
-
-/// Moves the incomplete frame to the beginning of the buffer. Doubles the buffer if the frame already fills
-/// half of it.
-void FrameReader::make_room() {
-  const std::size_t held = end_ - begin_;
-  std::size_t wanted = std::max(capacity_, kBufferBytesMin);
-  // Grow only if half of the buffer contains received data. The length that a header announces is not
-  // sufficient.
-  if (held >= wanted / 2) wanted *= 2;
-  if (wanted != capacity_) return reallocate(wanted);
-  if (begin_ > 0) std::memmove(buffer_.get(), buffer_.get() + begin_, held);
-  begin_ = 0;
-  end_ = held;
-}
-
-void FrameReader::reallocate(std::size_t capacity) {
-  const std::size_t held = end_ - begin_;
-  RAFT_CHECK(held < capacity);
-  auto larger = std::make_unique_for_overwrite<char[]>(capacity);
-  if (held > 0) std::memcpy(larger.get(), buffer_.get() + begin_, held);
-  buffer_ = std::move(larger);
-  capacity_ = capacity;
-  begin_ = 0;
-  end_ = held;
+  if (buffer_.size() == 0 && buffer_.capacity() > kBufferBytesKept) buffer_.shrink_to_fit();
+  std::size_t capacity = std::max(buffer_.capacity(), kBufferBytesMin);
+  // Grow only with the received data. The length that a header announces is not sufficient.
+  const bool is_busy = std::exchange(buffer_filled_, false) && capacity < kBufferBytesBusy;
+  if (is_busy || buffer_.size() == capacity) capacity *= 2;
+  const auto room = buffer_.prepare(capacity - buffer_.size());
+  return {static_cast<char*>(room.data()), room.size()};
 }
 
 void FrameReader::commit(std::size_t count) {
-  RAFT_CHECK(count <= capacity_ - end_);
-  end_ += count;
-  buffer_filled_ = end_ == capacity_;
+  RAFT_CHECK(count <= buffer_.capacity() - buffer_.size());
+  buffer_.commit(count);
+  buffer_filled_ = buffer_.size() == buffer_.capacity();
 }
 
 Result<std::optional<Frame>> FrameReader::next() {
-  const std::string_view bytes = unread();
-  frame_size_ = 0;
-  if (!may_start_frame(bytes)) {
+  const std::string_view bytes(static_cast<const char*>(buffer_.cdata().data()), buffer_.size());
+  // Fail as soon as the first bytes differ from the magic number, without waiting for a complete header.
+  if (!kMagic.starts_with(bytes.substr(0, kMagic.size()))) {
     return fail(ErrorCode::kCorruption, "frame",
                 "it does not begin with the magic number of the peer protocol");
   }
   if (bytes.size() < kFrameHeaderBytes) return std::nullopt;
   ASSIGN_OR_RETURN(const Header header, read_header(bytes, body_bytes_max_));
-  frame_size_ = kFrameHeaderBytes + header.length;
-  if (bytes.size() < frame_size_) return std::nullopt;
+  if (bytes.size() < kFrameHeaderBytes + header.length) return std::nullopt;
+
   const std::string_view body = bytes.substr(kFrameHeaderBytes, header.length);
   if (frame_checksum(bytes.substr(0, kCheckedHeaderBytes), body) != header.checksum) {
     return fail(ErrorCode::kCorruption, "frame", "wrong checksum");
   }
-  begin_ += frame_size_;
-  frame_size_ = 0;
+  buffer_.consume(kFrameHeaderBytes + header.length);
   return Frame{static_cast<FrameType>(header.type), body};
 }
 

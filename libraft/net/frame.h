@@ -2,9 +2,9 @@
 // (FORMAT.md). Pure code, which does not use sockets.
 #pragma once
 
+#include <boost/beast/core/flat_buffer.hpp>
 #include <chrono>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -78,21 +78,13 @@ class FrameReader {
   Result<std::optional<Frame>> next();
 
   /// True if the buffer contains an incomplete frame.
-  [[nodiscard]] bool has_partial_frame() const { return begin_ != end_; }
-  [[nodiscard]] std::size_t capacity() const { return capacity_; }
+  [[nodiscard]] bool has_partial_frame() const { return buffer_.size() > 0; }
+  [[nodiscard]] std::size_t capacity() const { return buffer_.capacity(); }
 
  private:
-  [[nodiscard]] std::string_view unread() const { return {buffer_.get() + begin_, end_ - begin_}; }
-  void make_room();
-  void reallocate(std::size_t capacity);
-
   std::size_t body_bytes_max_;
-  std::unique_ptr<char[]> buffer_;
-  std::size_t capacity_ = 0;
-  std::size_t begin_ = 0;       // start of the data that next() has not returned yet
-  std::size_t end_ = 0;         // end of the received data
-  std::size_t frame_size_ = 0;  // size of the frame at begin_ according to its header; 0 if unknown
-  bool buffer_filled_ = false;  // the last read filled the buffer, so the next one should be larger
+  boost::beast::flat_buffer buffer_;  // the data that next() has not returned yet
+  bool buffer_filled_ = false;        // the last read filled the buffer, so the next one should be larger
 };
 
 }  // namespace raft

@@ -1,20 +1,13 @@
 #include "libraft/net/peer_listener.h"
 
 #include <algorithm>
-#include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
-#include <memory>
-#include <optional>
-#include <string>
 #include <utility>
-#include <vector>
 
 #include "libraft/core/describe.h"
 #include "libraft/net/codec.h"
 #include "libraft/net/frame.h"
-#include "libraft/net/handshake.h"
-#include "libraft/net/net_context.h"
 #include "libraft/socket/stream.h"
 
 namespace raft {
@@ -32,8 +25,8 @@ std::string host_of(const std::string& remote) {
 /// Owned by the listener and by its own pending operations. Used only on the I/O thread.
 class IncomingConnection : public std::enable_shared_from_this<IncomingConnection> {
  public:
-  /// `listener` must remain valid until close() is called or on_closed was called. `remote` is the address of
-  /// the other side, for the log.
+  /// `listener` must remain valid until close() is called. `remote` is the address of the other side, for the
+  /// log.
   IncomingConnection(std::unique_ptr<Stream> stream, NetContext& context, std::string remote,
                      PeerListener& listener)
       : context_(context),
@@ -58,7 +51,13 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   /// The ID of the peer, after the handshake.
   [[nodiscard]] std::optional<NodeId> peer() const { return peer_; }
   [[nodiscard]] ConnectionKind kind() const { return kind_; }
-  [[nodiscard]] std::chrono::steady_clock::time_point opened() const { return opened_; }
+  /// Whether this connection must be closed when `other` begins or ends. Entries that arrived after the end
+  /// of the connection for messages would make a dead leader seem alive, and delay the election.
+  [[nodiscard]] bool is_tied_to(const IncomingConnection& other) const {
+    const bool follows_messages =
+        kind_ == ConnectionKind::kEntries && other.kind_ == ConnectionKind::kMessages;
+    return peer_ && peer_ == other.peer_ && (kind_ == other.kind_ || follows_messages);
+  }
 
  private:
   using error_code = boost::system::error_code;
@@ -249,10 +248,7 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   }
 
   void close_and_report() {
-    if (listener_ == nullptr) return;
-    PeerListener& listener = *listener_;
-    close();
-    listener.on_closed(*this);
+    if (listener_ != nullptr) listener_->on_ended(*this);
   }
 
   /// Closes the connection because the other side violates the protocol, or is not a member at all.
@@ -269,7 +265,6 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
 
   NetContext& context_;
   const std::string remote_;
-  const std::chrono::steady_clock::time_point opened_ = std::chrono::steady_clock::now();
   PeerListener* listener_;
   std::unique_ptr<Stream> stream_;
   boost::asio::steady_timer timer_;
@@ -320,22 +315,19 @@ void PeerListener::start() {
 
 void PeerListener::stop() {
   listener_.stop();
-  for (const auto& [key, connection] : connections_) connection->close();
-  accepted_.clear();
-  connections_.clear();
+  close_if([](const auto&) { return true; });
 }
 
 void PeerListener::disconnect(NodeId peer) {
-  for (const auto kind : {ConnectionKind::kMessages, ConnectionKind::kSnapshots, ConnectionKind::kEntries})
-    close(peer, kind);
+  close_if([&](const auto& one) { return one.peer() == peer; });
 }
 
-void PeerListener::close(NodeId peer, ConnectionKind kind) {
-  const auto found = accepted_.find({peer, kind});
-  if (found == accepted_.end()) return;
-  found->second->close();
-  connections_.erase(found->second);
-  accepted_.erase(found);
+void PeerListener::close_if(const std::function<bool(const IncomingConnection&)>& condition) {
+  std::erase_if(connections_, [&](const auto& connection) {
+    if (!condition(*connection)) return false;
+    connection->close();
+    return true;
+  });
 }
 
 void PeerListener::admit(std::unique_ptr<Stream> stream, const std::string& remote) {
@@ -350,44 +342,31 @@ void PeerListener::admit(std::unique_ptr<Stream> stream, const std::string& remo
   }
   context_.stats.accepted += 1;
   auto connection = std::make_shared<IncomingConnection>(std::move(stream), context_, remote, *this);
-  connections_.emplace(connection.get(), connection);
+  connections_.push_back(connection);
   connection->start();
 }
 
 /// Closes the connection that has waited longest for its handshake. Otherwise, anybody could keep members
 /// from connecting, with connections that do nothing. Returns false if all have completed the handshake.
 bool PeerListener::make_room() {
-  const auto order = [](const auto& one) {
-    return std::pair(one.second->peer().has_value(), one.second->opened());
-  };
-  const auto oldest = std::ranges::min_element(connections_, {}, order);
-  if (oldest == connections_.end() || oldest->second->peer()) return false;
-  oldest->second->close();
+  const auto oldest = std::ranges::find_if(connections_, [](const auto& one) { return !one->peer(); });
+  if (oldest == connections_.end()) return false;
+  (*oldest)->close();
   connections_.erase(oldest);
   return true;
 }
 
 /// A peer that connects again has given up its old connection, even if this side has not noticed it yet. The
 /// old connection is closed, so that messages in transit there cannot arrive after newer ones.
-void PeerListener::on_accepted(IncomingConnection& connection, NodeId peer) {
-  close(peer, connection.kind());
-  if (connection.kind() == ConnectionKind::kMessages) close(peer, ConnectionKind::kEntries);
-  accepted_[{peer, connection.kind()}] = &connection;
+void PeerListener::on_accepted(const IncomingConnection& connection, NodeId peer) {
+  close_if([&](const auto& old) { return &old != &connection && old.is_tied_to(connection); });
   if (connection.kind() != ConnectionKind::kEntries) on_peer_connected_(peer);
 }
 
-void PeerListener::on_closed(IncomingConnection& connection) {
-  const auto peer = connection.peer();
-  if (peer) {
-    const auto current = accepted_.find({*peer, connection.kind()});
-    if (current != accepted_.end() && current->second == &connection) accepted_.erase(current);
-    if (connection.kind() == ConnectionKind::kMessages) {
-      // Entries that arrived after the report would make a dead leader seem alive, and delay the election.
-      close(*peer, ConnectionKind::kEntries);
-      context_.disconnected(*peer);
-    }
-  }
-  connections_.erase(&connection);
+void PeerListener::on_ended(const IncomingConnection& connection) {
+  close_if([&](const auto& one) { return &one == &connection || one.is_tied_to(connection); });
+  if (connection.peer() && connection.kind() == ConnectionKind::kMessages)
+    context_.disconnected(*connection.peer());
   // Not as soon as there is room for one: during a flood, there would be a line for each connection.
   if (connections_.size() <= context_.limits.connections_max / 2) context_.event_log.clear("connections");
 }

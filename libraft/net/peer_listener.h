@@ -3,7 +3,6 @@
 
 #include <boost/asio/io_context.hpp>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -40,24 +39,22 @@ class PeerListener {
   void stop();
 
   /// The handshake of `connection` is complete. No message from `peer` has been delivered yet.
-  void on_accepted(IncomingConnection& connection, NodeId peer);
-  /// `connection` is closed. This is the last call for it.
-  void on_closed(IncomingConnection& connection);
+  void on_accepted(const IncomingConnection& connection, NodeId peer);
+  /// Closes `connection`, which has ended. This is the last call for it.
+  void on_ended(const IncomingConnection& connection);
 
  private:
   void admit(std::unique_ptr<Stream> stream, const std::string& remote);
   bool make_room();
-  void close(NodeId peer, ConnectionKind kind);
+  void close_if(const std::function<bool(const IncomingConnection&)>& condition);
 
   boost::asio::io_context& io_;
   NetContext& context_;
   const std::function<void(NodeId)> on_peer_connected_;
   Listener listener_;
   std::vector<std::uint16_t> ports_;
-  // Shared with their own pending operations.
-  std::map<const IncomingConnection*, std::shared_ptr<IncomingConnection>> connections_;
-  // The current connection of each peer and kind.
-  std::map<std::pair<NodeId, ConnectionKind>, IncomingConnection*> accepted_;
+  // Oldest first. Shared with their own pending operations.
+  std::vector<std::shared_ptr<IncomingConnection>> connections_;
 };
 
 }  // namespace raft

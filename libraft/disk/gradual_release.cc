@@ -7,9 +7,9 @@
 #include <atomic>
 #include <chrono>
 #include <csignal>
+#include <memory>
 #include <system_error>
 
-#include "libraft/base/thread_name.h"
 #include "libraft/disk/disk_env.h"
 
 namespace raft {
@@ -41,6 +41,27 @@ bool is_unused(int file) {
   return granted;
 }
 
+/// A removed file that waits for its release, or is being released. Closing it releases the rest.
+struct TakenFile {
+  explicit TakenFile(int held) : file(held) { ++files_taken; }
+  TakenFile(const TakenFile&) = delete;
+  TakenFile& operator=(const TakenFile&) = delete;
+  ~TakenFile() {
+    ::close(file);
+    ++files_released;
+  }
+
+  const int file;
+};
+
+void shorten(int file, const std::stop_token& stop) {
+  while (!stop.stop_requested()) {
+    std::this_thread::sleep_for(kPause);
+    const off_t size = size_of(file);
+    if (size <= kStepBytes || ftruncate(file, size - kStepBytes) != 0) return;
+  }
+}
+
 }  // namespace
 
 int GradualRelease::hold(const std::string& path) {
@@ -54,62 +75,20 @@ int GradualRelease::hold(const std::string& path) {
 
 void GradualRelease::release(int held) {
   if (held < 0) return;
-  {
-    const std::lock_guard lock(mutex_);
-    if (files_.size() < kFilesMax && is_unused(held) && start_thread()) {
-      files_.push_back(held);
-      ++files_taken;
-      held = -1;
-    }
+  if (files_taken >= files_released + kFilesMax || !is_unused(held)) {
+    ::close(held);
+    return;
   }
-  changed_.notify_one();
-  if (held >= 0) ::close(held);
-}
-
-/// Returns false if the system permits no more threads.
-bool GradualRelease::start_thread() {
-  if (thread_.joinable()) return true;
   try {
-    thread_ = std::thread([this] { run(); });
+    worker_.add(
+        {[taken = std::make_shared<TakenFile>(held)](const auto& stop) { shorten(taken->file, stop); }});
   } catch (const std::system_error&) {
-    return false;
+    worker_.stop();  // the system permits no more threads, so files are released at once from now on
   }
-  return true;
-}
-
-GradualRelease::~GradualRelease() {
-  {
-    const std::lock_guard lock(mutex_);
-    stopping_ = true;
-  }
-  changed_.notify_one();
-  if (thread_.joinable()) thread_.join();
-  for (const int file : files_) ::close(file);
-  files_released += files_.size();
 }
 
 void await_released_space() {
   for (const std::uint64_t taken = files_taken; files_released < taken;) std::this_thread::sleep_for(kPause);
-}
-
-void GradualRelease::run() {
-  set_thread_name("free-space");
-  std::unique_lock lock(mutex_);
-  for (;;) {
-    changed_.wait(lock, [this] { return stopping_ || !files_.empty(); });
-    if (stopping_) return;
-    const int file = files_.front();
-    lock.unlock();
-    const off_t size = size_of(file);
-    const bool is_done = size <= kStepBytes || ftruncate(file, size - kStepBytes) != 0;
-    if (is_done) ::close(file);
-    lock.lock();
-    if (is_done) {
-      files_.pop_front();
-      ++files_released;
-    }
-    changed_.wait_for(lock, kPause, [this] { return stopping_; });
-  }
 }
 
 }  // namespace raft

@@ -29,11 +29,14 @@ class MemoryRandomFile final : public leveldb::RandomAccessFile {
   const Bytes bytes_;
 };
 
-/// Reads an open file from its beginning.
-class SharedSequentialFile final : public leveldb::SequentialFile {
+/// One of several readers of an open file.
+class SharedFile final : public leveldb::SequentialFile, public leveldb::RandomAccessFile {
  public:
-  explicit SharedSequentialFile(std::shared_ptr<leveldb::RandomAccessFile> file) : file_(std::move(file)) {}
+  explicit SharedFile(std::shared_ptr<leveldb::RandomAccessFile> file) : file_(std::move(file)) {}
 
+  Status Read(std::uint64_t offset, std::size_t n, Slice* result, char* scratch) const override {
+    return file_->Read(offset, n, result, scratch);
+  }
   Status Read(std::size_t n, Slice* result, char* scratch) override {
     Status status = file_->Read(at_, n, result, scratch);
     if (status.ok()) at_ += result->size();
@@ -47,19 +50,6 @@ class SharedSequentialFile final : public leveldb::SequentialFile {
  private:
   const std::shared_ptr<leveldb::RandomAccessFile> file_;  // shared with the Env
   std::uint64_t at_ = 0;
-};
-
-/// One of several readers of an open file.
-class SharedRandomFile final : public leveldb::RandomAccessFile {
- public:
-  explicit SharedRandomFile(std::shared_ptr<leveldb::RandomAccessFile> file) : file_(std::move(file)) {}
-
-  Status Read(std::uint64_t offset, std::size_t n, Slice* result, char* scratch) const override {
-    return file_->Read(offset, n, result, scratch);
-  }
-
- private:
-  const std::shared_ptr<leveldb::RandomAccessFile> file_;
 };
 
 /// Needs no lock, because LevelDB opens a file for reading only after it has closed it for writing.
@@ -136,8 +126,7 @@ Status OverlayEnv::pin(const std::string& directory, Writer writer) {
     if (!status.ok()) return status;
     if (read_manifest(*target(), directory) != before) continue;
     std::lock_guard lock(mutex_);
-    contents_.merge(files.contents);
-    open_files_.merge(files.open);
+    files_.merge(files);
     pinned_.insert(directory);
     return status;
   }
@@ -145,12 +134,13 @@ Status OverlayEnv::pin(const std::string& directory, Writer writer) {
 }
 
 void OverlayEnv::unpin(const std::string& directory) {
-  const auto is_inside = [prefix = directory + "/"](const auto& file) {
-    return file.first.starts_with(prefix);
-  };
+  const std::string prefix = directory + "/";
   std::lock_guard lock(mutex_);
-  std::erase_if(contents_, is_inside);
-  std::erase_if(open_files_, is_inside);
+  std::erase_if(files_, [&](const auto& file) { return file.first.starts_with(prefix); });
+}
+
+OverlayEnv::File OverlayEnv::in_memory(Bytes bytes) {
+  return {.reader = std::make_shared<MemoryRandomFile>(bytes), .memory = std::move(bytes)};
 }
 
 /// Leaves out files that are removed meanwhile. If the database still needed them, its MANIFEST has changed.
@@ -163,33 +153,30 @@ Status OverlayEnv::read_files(const std::string& directory, Writer writer, Files
     const std::string path = directory + "/" + name;
     const auto log = file_number(name, "", ".log");
     const bool is_growing = writer == Writer::kMayRun && log && *log == growing;
-    OpenFile file;
+    File file;
     Status status;
     if (is_growing || name == "CURRENT" || name == kSegmentListName || name.starts_with("MANIFEST-")) {
       auto bytes = std::make_shared<std::string>();
       status = is_growing ? read_log(*target(), path, *bytes)
                           : leveldb::ReadFileToString(target(), path, bytes.get());
-      if (status.ok()) {
-        files.contents[path] = std::move(bytes);
-        continue;
-      }
+      if (status.ok()) file = in_memory(std::move(bytes));
     } else if (log || is_table(name)) {
       status = open_file(path, file);
     } else {
       continue;
     }
-    if (!status.IsNotFound()) files.open[path] = std::move(file);
+    if (!status.IsNotFound()) files[path] = std::move(file);
   }
   return listed;
 }
 
-Status OverlayEnv::open_file(const std::string& path, OpenFile& open) {
+Status OverlayEnv::open_file(const std::string& path, File& open) {
   leveldb::RandomAccessFile* opened = nullptr;
   Status status = target()->NewRandomAccessFile(path, &opened);
   if (!status.ok()) return status;
   std::shared_ptr<leveldb::RandomAccessFile> file(opened);
   status = target()->GetFileSize(path, &open.bytes);
-  if (status.ok()) open.file = std::move(file);
+  if (status.ok()) open.reader = std::move(file);
   return status;
 }
 
@@ -203,7 +190,7 @@ bool OverlayEnv::is_pinned(const std::string& path) const {
 /// Whether the file does not exist for users of this Env, although the target may have it.
 bool OverlayEnv::is_hidden(const std::string& path) const {
   if (removed_.contains(path)) return true;
-  return is_pinned(path) && !contents_.contains(path) && !open_files_.contains(path);
+  return is_pinned(path) && !files_.contains(path);
 }
 
 void OverlayEnv::close() {
@@ -218,14 +205,6 @@ void OverlayEnv::close() {
   }
 }
 
-/// `file` is null if only the target has the file.
-OverlayEnv::OpenFile OverlayEnv::find(const std::string& path) const {
-  if (const auto content = contents_.find(path); content != contents_.end())
-    return {.file = std::make_shared<MemoryRandomFile>(content->second), .bytes = content->second->size()};
-  const auto open = open_files_.find(path);
-  return open == open_files_.end() ? OpenFile() : open->second;
-}
-
 /// Sets `result` to what `use` returns for a file of this Env. For other files, calls `of_target` instead.
 template <class T, class Use>
 Status OverlayEnv::access(const std::string& path, T* result,
@@ -234,21 +213,20 @@ Status OverlayEnv::access(const std::string& path, T* result,
   std::lock_guard lock(mutex_);
   if (closed_) return closed_status(path);
   if (is_hidden(path)) return Status::NotFound(path, "does not exist");
-  const OpenFile open = find(path);
-  if (open.file == nullptr) return (target()->*of_target)(path, result);
-  *result = use(open);
+  const auto found = files_.find(path);
+  if (found == files_.end() || found->second.reader == nullptr) return (target()->*of_target)(path, result);
+  *result = use(found->second);
   return Status::OK();
 }
 
 Status OverlayEnv::NewSequentialFile(const std::string& path, leveldb::SequentialFile** file) {
-  return access(path, file, &Env::NewSequentialFile, [](const OpenFile& open) {
-    return std::make_unique<SharedSequentialFile>(open.file).release();
-  });
+  return access(path, file, &Env::NewSequentialFile,
+                [](const File& open) { return std::make_unique<SharedFile>(open.reader).release(); });
 }
 
 Status OverlayEnv::NewRandomAccessFile(const std::string& path, leveldb::RandomAccessFile** file) {
   return access(path, file, &Env::NewRandomAccessFile,
-                [](const OpenFile& open) { return std::make_unique<SharedRandomFile>(open.file).release(); });
+                [](const File& open) { return std::make_unique<SharedFile>(open.reader).release(); });
 }
 
 Status OverlayEnv::NewWritableFile(const std::string& path, leveldb::WritableFile** file) {
@@ -256,9 +234,8 @@ Status OverlayEnv::NewWritableFile(const std::string& path, leveldb::WritableFil
   std::lock_guard lock(mutex_);
   if (closed_) return closed_status(path);
   removed_.erase(path);
-  open_files_.erase(path);
-  const Bytes bytes = contents_[path] = std::make_shared<std::string>();
-  *file = std::make_unique<MemoryWritableFile>(bytes).release();
+  files_[path] = in_memory(std::make_shared<std::string>());
+  *file = std::make_unique<MemoryWritableFile>(files_[path].memory).release();
   return Status::OK();
 }
 
@@ -270,7 +247,7 @@ Status OverlayEnv::NewAppendableFile(const std::string& path, leveldb::WritableF
 bool OverlayEnv::FileExists(const std::string& path) {
   std::lock_guard lock(mutex_);
   if (is_hidden(path)) return false;
-  return contents_.contains(path) || open_files_.contains(path) || target()->FileExists(path);
+  return files_.contains(path) || target()->FileExists(path);
 }
 
 Status OverlayEnv::GetChildren(const std::string& directory, std::vector<std::string>* names) {
@@ -285,25 +262,21 @@ Status OverlayEnv::GetChildren(const std::string& directory, std::vector<std::st
     if (!status.ok() && !status.IsNotFound()) return status;
     found.insert(names->begin(), names->end());
   }
-  const auto add = [&](const auto& files) {
-    for (auto at = files.lower_bound(prefix); at != files.end() && at->first.starts_with(prefix); ++at)
-      found.insert(at->first.substr(prefix.size(), at->first.find('/', prefix.size()) - prefix.size()));
-  };
-  add(contents_);
-  add(open_files_);
+  for (auto at = files_.lower_bound(prefix); at != files_.end() && at->first.starts_with(prefix); ++at)
+    found.insert(at->first.substr(prefix.size(), at->first.find('/', prefix.size()) - prefix.size()));
   std::erase_if(found, [&](const std::string& name) { return removed_.contains(prefix + name); });
   names->assign(found.begin(), found.end());
   return found.empty() ? status : Status::OK();  // the directory may exist only here
 }
 
 Status OverlayEnv::GetFileSize(const std::string& path, std::uint64_t* bytes) {
-  return access(path, bytes, &Env::GetFileSize, [](const OpenFile& open) { return open.bytes; });
+  return access(path, bytes, &Env::GetFileSize,
+                [](const File& open) { return open.memory ? open.memory->size() : open.bytes; });
 }
 
 Status OverlayEnv::RemoveFile(const std::string& path) {
   std::lock_guard lock(mutex_);
-  contents_.erase(path);
-  open_files_.erase(path);
+  files_.erase(path);
   removed_.insert(path);
   return Status::OK();
 }
@@ -323,11 +296,13 @@ Status OverlayEnv::RemoveDir(const std::string& path) {
 /// LevelDB and repair_logs only rename files that they have just written.
 Status OverlayEnv::RenameFile(const std::string& from, const std::string& to) {
   std::lock_guard lock(mutex_);
-  const auto content = contents_.extract(from);
-  if (!content) return Status::NotSupported(from, "was not written here");
+  const auto found = files_.find(from);
+  if (found == files_.end() || !found->second.memory)
+    return Status::NotSupported(from, "was not written here");
   removed_.insert(from);
   removed_.erase(to);
-  contents_[to] = content.mapped();
+  const auto moved = files_.extract(found);
+  files_[to] = moved.mapped();
   return Status::OK();
 }
 

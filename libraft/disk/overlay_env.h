@@ -62,22 +62,18 @@ class RAFT_EXPORT OverlayEnv final : public leveldb::EnvWrapper {
   void Schedule(void (*function)(void*), void* argument) override;
 
  private:
-  using Bytes = std::shared_ptr<std::string>;  // shared with the open files that use it
-
-  /// A table, or a log file that is not the newest. If it could not be opened, the target returns the error
-  /// again.
-  struct OpenFile {
-    std::shared_ptr<leveldb::RandomAccessFile> file;
-    std::uint64_t bytes = 0;
+  /// A file in memory; or an open table, or log file that is not the newest.
+  struct File {
+    /// Null if the file could not be opened; the target then returns the error again.
+    std::shared_ptr<leveldb::RandomAccessFile> reader;
+    std::uint64_t bytes = 0;              // of a file that is not in memory
+    std::shared_ptr<std::string> memory;  // shared with the open files that use it
   };
-  struct Files {
-    std::map<std::string, Bytes> contents;
-    std::map<std::string, OpenFile> open;
-  };
+  using Files = std::map<std::string, File>;
 
+  static File in_memory(std::shared_ptr<std::string> bytes);
   leveldb::Status read_files(const std::string& directory, Writer writer, Files& files);
-  leveldb::Status open_file(const std::string& path, OpenFile& open);
-  OpenFile find(const std::string& path) const;
+  leveldb::Status open_file(const std::string& path, File& open);
   template <class T, class Use>
   leveldb::Status access(const std::string& path, T* result,
                          leveldb::Status (Env::*of_target)(const std::string&, T*), Use use);
@@ -85,9 +81,8 @@ class RAFT_EXPORT OverlayEnv final : public leveldb::EnvWrapper {
   bool is_hidden(const std::string& path) const;
 
   const OverlayWork work_;
-  mutable std::mutex mutex_;               // guards everything below
-  std::map<std::string, Bytes> contents_;  // written through this Env, or pinned
-  std::map<std::string, OpenFile> open_files_;
+  mutable std::mutex mutex_;  // guards everything below
+  Files files_;               // written through this Env, or pinned
   std::set<std::string> pinned_;
   std::set<std::string> removed_;
   std::vector<std::function<void()>> deferred_work_;

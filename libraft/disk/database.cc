@@ -27,15 +27,13 @@ constexpr std::uint64_t kFooterConstantBytes = 8;
 constexpr std::uint64_t kBlockTrailerBytes = 5;
 
 /// Verifies the bytes at the end of a table that LevelDB itself does not use. It verifies all others.
-leveldb::Status check_end_of_table(const leveldb::RandomAccessFile& file, std::uint64_t bytes) {
-  const auto damaged = [] { return leveldb::Status::Corruption("damaged at the end"); };
+Result<void> check_end_of_table(const leveldb::RandomAccessFile& file, std::uint64_t bytes,
+                                const std::string& path) {
+  const auto damaged = [&] { return to_result(leveldb::Status::Corruption("damaged at the end"), path); };
   if (bytes < kFooterBytes) return damaged();
-  char footer[kFooterBytes];
-  leveldb::Slice found;
-  leveldb::Status status = file.Read(bytes - kFooterBytes, kFooterBytes, &found, footer);
-  if (!status.ok()) return status;
-  if (found.size() != kFooterBytes) return damaged();
-  ByteReader reader({found.data(), kFooterBytes - kFooterConstantBytes});
+  ASSIGN_OR_RETURN(const std::string footer, read_at(file, bytes - kFooterBytes, kFooterBytes, path));
+  if (footer.size() != kFooterBytes) return damaged();
+  ByteReader reader({footer.data(), kFooterBytes - kFooterConstantBytes});
   const std::uint64_t metaindex = reader.varint();
   const std::uint64_t metaindex_end = metaindex + reader.varint() + kBlockTrailerBytes;
   const std::uint64_t index = reader.varint();
@@ -45,13 +43,11 @@ leveldb::Status check_end_of_table(const leveldb::RandomAccessFile& file, std::u
       index_end != bytes - kFooterBytes) {
     return damaged();
   }
-  std::string block(metaindex_end - metaindex, '\0');
-  status = file.Read(metaindex, block.size(), &found, block.data());
-  if (!status.ok()) return status;
-  if (found.size() != block.size()) return damaged();
-  const std::string_view covered(found.data(), found.size() - sizeof(std::uint32_t));
-  const std::uint32_t crc = ByteReader({found.data() + covered.size(), sizeof(std::uint32_t)}).u32();
-  return mask_crc(crc32c(covered)) == crc ? status : damaged();
+  ASSIGN_OR_RETURN(const std::string block, read_at(file, metaindex, metaindex_end - metaindex, path));
+  if (block.size() != metaindex_end - metaindex) return damaged();
+  const std::string_view covered(block.data(), block.size() - sizeof(std::uint32_t));
+  const std::uint32_t crc = ByteReader({block.data() + covered.size(), sizeof(std::uint32_t)}).u32();
+  return mask_crc(crc32c(covered)) == crc ? Result<void>() : damaged();
 }
 
 }  // namespace
@@ -101,6 +97,23 @@ Result<std::string> read_file(leveldb::Env& env, const std::string& path) {
   return bytes;
 }
 
+Result<std::unique_ptr<leveldb::RandomAccessFile>> open_for_reading(leveldb::Env& env,
+                                                                    const std::string& path) {
+  leveldb::RandomAccessFile* opened = nullptr;
+  RETURN_IF_ERROR(to_result(env.NewRandomAccessFile(path, &opened), path));
+  return std::unique_ptr<leveldb::RandomAccessFile>(opened);
+}
+
+Result<std::string> read_at(const leveldb::RandomAccessFile& file, std::uint64_t offset, std::size_t bytes,
+                            const std::string& path) {
+  std::string buffer(bytes, '\0');
+  leveldb::Slice read;
+  RETURN_IF_ERROR(to_result(file.Read(offset, bytes, &read, buffer.data()), path));
+  if (read.data() != buffer.data()) return std::string(read.data(), read.size());
+  buffer.resize(read.size());
+  return buffer;
+}
+
 leveldb::Status read_log_file(leveldb::Env& env, const std::string& path, std::string& bytes) {
   bytes.clear();
   leveldb::SequentialFile* opened = nullptr;
@@ -139,16 +152,19 @@ Result<std::vector<std::uint64_t>> numbers_in(leveldb::Env& env, const std::stri
   return numbers;
 }
 
+Result<void> write_synced_file(leveldb::Env& env, const std::string& path, std::string_view bytes) {
+  leveldb::WritableFile* opened = nullptr;
+  RETURN_IF_ERROR(to_result(env.NewWritableFile(path, &opened), path));
+  const std::unique_ptr<leveldb::WritableFile> file(opened);
+  RETURN_IF_ERROR(to_result(file->Append(leveldb::Slice(bytes.data(), bytes.size())), path));
+  RETURN_IF_ERROR(to_result(file->Sync(), path));
+  return to_result(file->Close(), path);
+}
+
 Result<void> replace_file(leveldb::Env& env, const std::string& path, const std::string& temporary,
                           std::string_view content) {
-  leveldb::WritableFile* opened = nullptr;
-  RETURN_IF_ERROR(to_result(env.NewWritableFile(temporary, &opened), temporary));
-  const std::unique_ptr<leveldb::WritableFile> file(opened);
-  leveldb::Status status = file->Append({content.data(), content.size()});
-  if (status.ok()) status = file->Sync();
-  if (status.ok()) status = file->Close();
-  if (status.ok()) status = env.RenameFile(temporary, path);
-  return to_result(status, path);
+  RETURN_IF_ERROR(write_synced_file(env, temporary, content));
+  return to_result(env.RenameFile(temporary, path), path);
 }
 
 Result<std::unique_ptr<leveldb::DB>> open_database(const leveldb::Options& options, const std::string& path,
@@ -184,20 +200,18 @@ Result<void> flush_database(leveldb::Env& env, const std::string& path, leveldb:
   return fail(ErrorCode::kIo, path, "LevelDB does not write its buffer to a table");
 }
 
-leveldb::Status read_table(leveldb::Env& env, const std::string& path, bool with_rows) {
+Result<void> read_table(leveldb::Env& env, const std::string& path, bool with_rows) {
   std::uint64_t bytes = 0;
-  leveldb::RandomAccessFile* file = nullptr;
-  leveldb::Status status = env.GetFileSize(path, &bytes);
-  if (status.ok()) status = env.NewRandomAccessFile(path, &file);
-  const std::unique_ptr<leveldb::RandomAccessFile> owned(file);
-  if (status.ok()) status = check_end_of_table(*file, bytes);
+  RETURN_IF_ERROR(to_result(env.GetFileSize(path, &bytes), path));
+  ASSIGN_OR_RETURN(const auto file, open_for_reading(env, path));
+  RETURN_IF_ERROR(check_end_of_table(*file, bytes, path));
   leveldb::Table* opened = nullptr;
-  if (status.ok()) status = leveldb::Table::Open(database_options(&env), file, bytes, &opened);
+  RETURN_IF_ERROR(to_result(leveldb::Table::Open(database_options(&env), file.get(), bytes, &opened), path));
   const std::unique_ptr<leveldb::Table> table(opened);
-  if (!status.ok() || !with_rows) return status;
+  if (!with_rows) return {};
   const std::unique_ptr<leveldb::Iterator> rows(table->NewIterator(read_options()));
   for (rows->SeekToFirst(); rows->Valid();) rows->Next();
-  return rows->status();
+  return to_result(rows->status(), path);
 }
 
 Result<void> check_tables(leveldb::Env& env, const std::string& directory, leveldb::DB* open) {
@@ -206,10 +220,9 @@ Result<void> check_tables(leveldb::Env& env, const std::string& directory, level
   for (const std::string& name : names) {
     const auto number = table_number(name);
     if (!number || (used && !used->contains(*number))) continue;
-    const std::string path = directory + "/" + name;
-    const leveldb::Status status = read_table(env, path);
-    if (used && status.IsNotFound()) continue;  // removed by a compaction in the meantime
-    RETURN_IF_ERROR(to_result(status, path));
+    Result<void> read = read_table(env, directory + "/" + name);
+    // A compaction may have removed it in the meantime.
+    if (!read && !(used && read.error().code == ErrorCode::kNotFound)) return read;
   }
   return {};
 }

@@ -37,6 +37,11 @@ inline std::string_view as_view(const leveldb::Slice& slice) {
 }
 
 Result<std::string> read_file(leveldb::Env& env, const std::string& path);
+Result<std::unique_ptr<leveldb::RandomAccessFile>> open_for_reading(leveldb::Env& env,
+                                                                    const std::string& path);
+/// Returns fewer bytes at the end of the file. `path` is for errors.
+Result<std::string> read_at(const leveldb::RandomAccessFile& file, std::uint64_t offset, std::size_t bytes,
+                            const std::string& path);
 /// Reads a log file, but only one block of the zeros at its end: it may have megabytes of preallocated space.
 leveldb::Status read_log_file(leveldb::Env& env, const std::string& path, std::string& bytes);
 Result<std::vector<std::string>> names_in(leveldb::Env& env, const std::string& directory);
@@ -44,6 +49,7 @@ Result<std::vector<std::string>> names_in(leveldb::Env& env, const std::string& 
 Result<std::vector<std::uint64_t>> numbers_in(leveldb::Env& env, const std::string& directory,
                                               std::string_view prefix, std::string_view suffix);
 
+Result<void> write_synced_file(leveldb::Env& env, const std::string& path, std::string_view bytes);
 /// Replaces a file atomically: writes and syncs `content` to the file `temporary`, and renames that to
 /// `path`.
 RAFT_EXPORT Result<void> replace_file(leveldb::Env& env, const std::string& path,
@@ -60,8 +66,8 @@ RAFT_EXPORT Result<std::unique_ptr<leveldb::DB>> open_database(
 /// meanwhile. Requires an Env with a background thread.
 RAFT_EXPORT Result<void> flush_database(leveldb::Env& env, const std::string& path, leveldb::DB& database);
 
-/// Reads a table file, or only its index and its footer. Returns Corruption if it is damaged.
-leveldb::Status read_table(leveldb::Env& env, const std::string& path, bool with_rows = true);
+/// Reads a table file, or only its index and its footer. kCorruption if it is damaged.
+Result<void> read_table(leveldb::Env& env, const std::string& path, bool with_rows = true);
 
 /// Reads all tables of the database in `directory`. Returns an error that names the first damaged one, since
 /// LevelDB's own errors do not name the file. If the database is open, it must be passed as `open`: then only

@@ -223,7 +223,7 @@ Result<std::unique_ptr<leveldb::DB>> salvage_database(leveldb::Env& env, const s
     const auto number = table_number(name);
     if (number && manifest.replaced.contains(*number)) {
       RETURN_IF_ERROR(to_result(env.RemoveFile(file), file));
-    } else if (number && !read_table(env, file).ok()) {
+    } else if (number && !read_table(env, file)) {
       RETURN_IF_ERROR(rebuild_table(env, file));
     }
   }

@@ -57,10 +57,8 @@ std::map<std::uint64_t, std::uint64_t> tables_in_use(leveldb::DB& database) {
 Result<void> check_database_files(leveldb::Env& env, const std::string& directory) {
   RETURN_IF_ERROR(list_log_files(env, directory));
   ASSIGN_OR_RETURN(const Manifest manifest, load_manifest(env, directory));
-  for (const auto& [number, table] : manifest.tables) {
-    const std::string path = table_path(directory, number);
-    RETURN_IF_ERROR(to_result(read_table(env, path, false), path));
-  }
+  for (const auto& [number, table] : manifest.tables)
+    RETURN_IF_ERROR(read_table(env, table_path(directory, number), false));
   return {};
 }
 

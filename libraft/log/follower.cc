@@ -22,16 +22,6 @@ constexpr std::size_t kRecordBytesMax = 512U << 20U;
 /// Entries that wait to be committed are dropped if they have more bytes than this, and read again later.
 constexpr std::size_t kWaitingBytesMax = 64U << 20U;
 
-Result<std::string> read_at(leveldb::RandomAccessFile& file, std::uint64_t offset, std::size_t bytes,
-                            const std::string& path) {
-  std::string buffer(bytes, '\0');
-  leveldb::Slice read;
-  RETURN_IF_ERROR(to_result(file.Read(offset, bytes, &read, buffer.data()), path));
-  if (read.data() != buffer.data()) return std::string(read.data(), read.size());
-  buffer.resize(read.size());
-  return buffer;
-}
-
 /// Passes the complete records of `bytes`, which begin at the start of a block, to `visit`, from `offset` on.
 /// Returns the offset after the last one.
 template <class Visit>
@@ -111,11 +101,10 @@ Result<std::optional<LogFollower::File>> LogFollower::open_file(FileNumber numbe
     if (!file) return std::optional<File>();
     path = std::move(*file);
   }
-  leveldb::RandomAccessFile* opened = nullptr;
-  const leveldb::Status status = env_.NewRandomAccessFile(path, &opened);
-  if (status.IsNotFound()) return std::optional<File>();
-  RETURN_IF_ERROR(to_result(status, path));
-  return File{.number = number, .content = std::unique_ptr<leveldb::RandomAccessFile>(opened), .read = 0};
+  auto content = open_for_reading(env_, path);
+  if (content) return File{.number = number, .content = std::move(*content), .read = 0};
+  if (content.error().code == ErrorCode::kNotFound) return std::optional<File>();
+  return fail(std::move(content.error()));
 }
 
 Result<void> LogFollower::read_whole_log(const EntryVisitor& visit) {

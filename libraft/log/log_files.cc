@@ -111,11 +111,9 @@ Result<std::vector<EntryRecord>> LogFiles::read(Index first, Index last, std::si
     places.assign(begin, end);
   }
   const std::uint64_t from = places.front().offset;
-  std::string buffer(places.back().offset + std::size_t{places.back().bytes} - from, '\0');
-  leveldb::Slice found;
-  RETURN_IF_ERROR(
-      to_result(content->Read(from, buffer.size(), &found, buffer.data()), describe_entry(first)));
-  const std::string_view bytes(found.data(), found.size());
+  const std::size_t size = places.back().offset + std::size_t{places.back().bytes} - from;
+  ASSIGN_OR_RETURN(const std::string buffer, read_at(*content, from, size, describe_entry(first)));
+  const std::string_view bytes = buffer;
   std::vector<EntryRecord> records;
   std::string scratch;
   for (const Place& place : places) {

@@ -232,7 +232,7 @@ class LogLoader {
 
   Result<void> read_segment(std::uint64_t number) {
     ASSIGN_OR_RETURN(const std::string file, segment_log_file(env_, path_, number));
-    ASSIGN_OR_RETURN(LogFiles::Content content, open_log_file(env_, file));
+    ASSIGN_OR_RETURN(LogFiles::Content content, open_for_reading(env_, file));
     log_.files->begin_file(number, std::move(content));
     if (std::uint64_t size = 0; env_.GetFileSize(file, &size).ok() && size > bytes_.capacity())
       bytes_.reserve(2 * std::min(size, Segment::kBytesMax));  // also for a larger one that may follow

@@ -4,7 +4,6 @@
 #include <leveldb/write_batch.h>
 
 #include <algorithm>
-#include <array>
 #include <functional>
 #include <utility>
 
@@ -30,11 +29,9 @@ constexpr std::string_view kSegmentPrefix = "segment-";
 bool has_entries(leveldb::Env& env, const std::string& log, std::uint64_t number) {
   const auto path = segment_log_file(env, log, number);
   if (!path) return false;
-  const auto file = open_log_file(env, *path);
-  std::array<char, 512> scratch{};
-  leveldb::Slice head;
-  if (!file || !(*file)->Read(0, scratch.size(), &head, scratch.data()).ok()) return false;
-  const LogTail tail = read_log_tail({head.data(), head.size()}, RecordEnd::kNeverZero);
+  const auto file = open_for_reading(env, *path);
+  if (!file) return false;
+  const LogTail tail = read_log_tail(read_at(**file, 0, 512, *path).value_or(""), RecordEnd::kNeverZero);
   return tail.records > 1 || (tail.records == 1 && tail.used_bytes > tail.valid_bytes);
 }
 
@@ -57,7 +54,7 @@ Result<std::unique_ptr<Segment>> Segment::create(leveldb::Env& env, const std::s
   batch.Put(std::string(kVersionKey), std::string(1, static_cast<char>(kSegmentedFormat)));
   RETURN_IF_ERROR(segment->write(batch));
   ASSIGN_OR_RETURN(const std::string file, segment_log_file(env, log, number));
-  ASSIGN_OR_RETURN(segment->content_, open_log_file(env, file));
+  ASSIGN_OR_RETURN(segment->content_, open_for_reading(env, file));
   return segment;
 }
 
@@ -86,12 +83,6 @@ Result<std::string> segment_log_file(leveldb::Env& env, const std::string& log, 
   if (files.size() != 1)
     return fail(ErrorCode::kCorruption, path, "has " + std::to_string(files.size()) + " log files, not one");
   return files.front().path;
-}
-
-Result<LogFiles::Content> open_log_file(leveldb::Env& env, const std::string& path) {
-  leveldb::RandomAccessFile* opened = nullptr;
-  RETURN_IF_ERROR(to_result(env.NewRandomAccessFile(path, &opened), path));
-  return LogFiles::Content(opened);
 }
 
 Result<void> destroy_segment(leveldb::Env& env, const std::string& log, std::uint64_t number) {

@@ -54,9 +54,6 @@ Result<void> write_synced(leveldb::DB& database, leveldb::WriteBatch& batch, con
 /// is missing, or its MANIFEST is damaged.
 Result<std::string> segment_log_file(leveldb::Env& env, const std::string& log, std::uint64_t number);
 
-/// Opens a log file for reading.
-Result<LogFiles::Content> open_log_file(leveldb::Env& env, const std::string& path);
-
 /// Removes a segment other than the root. It must be closed.
 Result<void> destroy_segment(leveldb::Env& env, const std::string& log, std::uint64_t number);
 

@@ -70,15 +70,6 @@ Result<DecodedState> decode_state(std::string_view file, const std::string& path
   return decoded;
 }
 
-Result<void> write_file(leveldb::Env& env, const std::string& path, std::string_view bytes) {
-  leveldb::WritableFile* opened = nullptr;
-  RETURN_IF_ERROR(to_result(env.NewWritableFile(path, &opened), path));
-  const std::unique_ptr<leveldb::WritableFile> file(opened);
-  RETURN_IF_ERROR(to_result(file->Append(leveldb::Slice(bytes.data(), bytes.size())), path));
-  RETURN_IF_ERROR(to_result(file->Sync(), path));
-  return to_result(file->Close(), path);
-}
-
 class MemorySnapshotSource final : public SnapshotSource {
  public:
   MemorySnapshotSource(SnapshotInfo info, std::string text)
@@ -115,7 +106,7 @@ class MemorySnapshotSink final : public SnapshotSink {
   [[nodiscard]] Result<SnapshotInfo> finish() override {
     ASSIGN_OR_RETURN(DecodedState decoded, decode_state(text_, path_));
     written_ = true;
-    RETURN_IF_ERROR(write_file(env_, path_, text_));
+    RETURN_IF_ERROR(write_synced_file(env_, path_, text_));
     return std::move(decoded.info);
   }
   /// Returns the content of the file, and does not remove the file any more.
@@ -245,9 +236,7 @@ Result<void> MemoryStateMachine::sync() {
   ASSIGN_OR_RETURN(const auto source, open_snapshot());
   ASSIGN_OR_RETURN(const std::string file, source->read(std::string::npos));
   const std::string path = state_path(options_.directory);
-  const std::string temporary = path + ".new";
-  RETURN_IF_ERROR(write_file(*options_.env, temporary, file));
-  return to_result(options_.env->RenameFile(temporary, path), path);
+  return replace_file(*options_.env, path, path + ".new", file);
 }
 
 Result<std::unique_ptr<SnapshotSource>> MemoryStateMachine::open_snapshot() {

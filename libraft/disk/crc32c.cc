@@ -15,13 +15,9 @@ constexpr Tables make_tables() {
   Tables tables{};
   for (std::uint32_t byte = 0; byte < 256; ++byte) {
     std::uint32_t value = byte;
-    for (int bit = 0; bit < 8; ++bit) value = crc32c_shift(value);
-    tables[0][byte] = value;
-  }
-  for (std::size_t k = 1; k < tables.size(); ++k) {
-    for (std::uint32_t byte = 0; byte < 256; ++byte) {
-      const std::uint32_t before = tables[k - 1][byte];
-      tables[k][byte] = (before >> 8U) ^ tables[0][before & 0xffU];
+    for (auto& table : tables) {
+      for (int bit = 0; bit < 8; ++bit) value = crc32c_shift(value);
+      table[byte] = value;
     }
   }
   return tables;

@@ -11,27 +11,21 @@ namespace raft {
 
 Result<std::unique_ptr<ReadOnlyDatabase>> ReadOnlyDatabase::open(leveldb::Env& env, const std::string& path,
                                                                  LogRecoveryMode mode) {
-  auto overlay = std::make_unique<OverlayEnv>(&env);
-  leveldb::Options options = database_options(overlay.get());
-  std::vector<TruncatedFile> truncated_files;
-  const leveldb::Status pinned = overlay->pin(path);
+  auto opened = std::make_unique<ReadOnlyDatabase>(env, path);
+  OverlayEnv& overlay = *opened->overlay_;
+  const leveldb::Status pinned = overlay.pin(path);
   if (!pinned.IsNotFound()) RETURN_IF_ERROR(to_result(pinned, path));
-  if (!database_exists(*overlay, path)) {
-    ASSIGN_OR_RETURN(truncated_files, repair_logs(*overlay, path, mode));
+  if (!database_exists(overlay, path)) {
+    RETURN_IF_ERROR(repair_logs(overlay, path, mode));
     return fail(ErrorCode::kNotFound, path, "contains no database");
   }
-  ASSIGN_OR_RETURN(auto database, open_database(options, path, mode, &truncated_files));
-  return std::make_unique<ReadOnlyDatabase>(std::move(overlay), path, std::move(database),
-                                            std::move(truncated_files));
+  ASSIGN_OR_RETURN(opened->database_,
+                   open_database(database_options(&overlay), path, mode, &opened->truncated_files_));
+  return opened;
 }
 
-ReadOnlyDatabase::ReadOnlyDatabase(std::unique_ptr<OverlayEnv> overlay, std::string path,
-                                   std::unique_ptr<leveldb::DB> database,
-                                   std::vector<TruncatedFile> truncated_files)
-    : overlay_(std::move(overlay)),
-      path_(std::move(path)),
-      database_(std::move(database)),
-      truncated_files_(std::move(truncated_files)) {}
+ReadOnlyDatabase::ReadOnlyDatabase(leveldb::Env& env, std::string path)
+    : overlay_(std::make_unique<OverlayEnv>(&env)), path_(std::move(path)) {}
 
 Result<void> ReadOnlyDatabase::verify() {
   for (const TruncatedFile& file : truncated_files_) {

@@ -34,8 +34,7 @@ class RAFT_EXPORT ReadOnlyDatabase {
   static Result<std::unique_ptr<ReadOnlyDatabase>> open_damaged(leveldb::Env& env, const std::string& path,
                                                                 LogRecoveryMode mode);
   /// Used by open() and open_damaged().
-  ReadOnlyDatabase(std::unique_ptr<OverlayEnv> overlay, std::string path,
-                   std::unique_ptr<leveldb::DB> database, std::vector<TruncatedFile> truncated_files);
+  ReadOnlyDatabase(leveldb::Env& env, std::string path);
   ~ReadOnlyDatabase();
   ReadOnlyDatabase(const ReadOnlyDatabase&) = delete;
   ReadOnlyDatabase& operator=(const ReadOnlyDatabase&) = delete;
@@ -50,7 +49,7 @@ class RAFT_EXPORT ReadOnlyDatabase {
   const std::unique_ptr<OverlayEnv> overlay_;
   const std::string path_;
   std::unique_ptr<leveldb::DB> database_;
-  const std::vector<TruncatedFile> truncated_files_;
+  std::vector<TruncatedFile> truncated_files_;
 };
 
 }  // namespace raft

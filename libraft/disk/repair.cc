@@ -3,7 +3,6 @@
 #include <leveldb/env.h>
 
 #include <algorithm>
-#include <optional>
 
 #include "libraft/base/bytes.h"
 #include "libraft/disk/database.h"
@@ -64,37 +63,6 @@ Result<void> truncate_file(leveldb::Env& env, const TruncatedFile& truncated) {
     return fail(ErrorCode::kIo, truncated.file, "was truncated while it was read");
   return replace_file(env, truncated.file, temporary_name(truncated.file),
                       std::string_view(content).substr(0, truncated.offset));
-}
-
-struct InspectedManifest {
-  Manifest content;
-  std::optional<TruncatedFile> truncated;
-};
-
-/// Reads the MANIFEST that CURRENT names.
-Result<InspectedManifest> inspect_manifest(leveldb::Env& env, const std::string& directory) {
-  const std::string current_path = directory + "/CURRENT";
-  ASSIGN_OR_RETURN(std::string name, read_file(env, current_path));
-  if (name.empty() || name.back() != '\n' || !file_number(name.substr(0, name.size() - 1), "MANIFEST-", "")) {
-    return fail(ErrorCode::kCorruption, current_path, "does not name a MANIFEST");
-  }
-  name.pop_back();
-  const std::string path = directory + "/" + name;
-  if (!env.FileExists(path))
-    return fail(ErrorCode::kCorruption, current_path, "names " + name + ", which is missing");
-  ASSIGN_OR_RETURN(const std::string bytes, read_file(env, path));
-  InspectedManifest manifest;
-  bool parsed = true;
-  const LogTail tail =
-      read_log_tail(bytes, RecordEnd::kAnyByte, [&](std::string_view record, std::uint64_t /*begin*/) {
-        parsed = parsed && apply_manifest_record(record, manifest.content);
-      });
-  if (!parsed) return fail(ErrorCode::kCorruption, path, "contains a record that cannot be decoded");
-  if (tail.damaged_at && !tail.torn) return fail(damaged_log_file(path, *tail.damaged_at));
-  if (tail.records == 0) return fail(ErrorCode::kCorruption, path, "is empty");
-  if (tail.damaged_at)
-    manifest.truncated = TruncatedFile{path, tail.valid_bytes, tail.used_bytes - tail.valid_bytes};
-  return manifest;
 }
 
 /// Returns the log files that LevelDB will replay, oldest first.
@@ -166,16 +134,13 @@ Result<void> reject_damage(const std::vector<LogFile>& logs) {
 }
 
 /// Without tables, all changes that the MANIFEST knows must be in the log files. LevelDB does not check this.
-Result<void> reject_lost_end(leveldb::Env& env, const std::vector<NumberedFile>& files,
-                             const Manifest& manifest) {
+Result<void> reject_lost_end(const std::vector<LogFile>& logs, const Manifest& manifest) {
   std::uint64_t next = 1;
-  for (auto file = files.rbegin(); file != files.rend() && next == 1; ++file) {
-    ASSIGN_OR_RETURN(const std::string bytes, read_file(env, file->path));
-    read_log_tail(bytes, RecordEnd::kNeverZero,
-                  [&](std::string_view record, std::uint64_t /*begin*/) { next = next_sequence_of(record); });
+  for (const LogFile& log : logs) {
+    if (log.next_sequence > 1) next = log.next_sequence;
   }
   if (next > manifest.last_sequence) return {};
-  return fail(ErrorCode::kCorruption, files.back().path,
+  return fail(ErrorCode::kCorruption, logs.back().path,
               "ends with change " + std::to_string(next - 1) + ", but according to the MANIFEST, change " +
                   std::to_string(manifest.last_sequence) + " was already written");
 }
@@ -271,26 +236,46 @@ Result<std::vector<TruncatedFile>> repair_logs(leveldb::Env& env, const std::str
     RETURN_IF_ERROR(reject_missing_current(env, directory));
     return std::vector<TruncatedFile>();
   }
-  ASSIGN_OR_RETURN(const InspectedManifest manifest, inspect_manifest(env, directory));
-  ASSIGN_OR_RETURN(const auto files, needed_logs(env, directory, manifest.content));
+  ASSIGN_OR_RETURN(const Manifest manifest, load_manifest(env, directory));
+  ASSIGN_OR_RETURN(const auto files, needed_logs(env, directory, manifest));
   ASSIGN_OR_RETURN(auto logs, read_logs(env, files));
-  if (mode == LogRecoveryMode::kPointInTime) mark_gap(logs, manifest.content);
+  if (mode == LogRecoveryMode::kPointInTime) mark_gap(logs, manifest);
   if (mode == LogRecoveryMode::kTolerateTornTail) RETURN_IF_ERROR(reject_damage(logs));
-  if (manifest.content.newest_log != 0) RETURN_IF_ERROR(reject_lost_end(env, files, manifest.content));
+  if (manifest.newest_log != 0) RETURN_IF_ERROR(reject_lost_end(logs, manifest));
   std::vector<TruncatedFile> truncated_files = files_to_truncate(logs);
-  if (manifest.truncated) truncated_files.push_back(*manifest.truncated);
+  if (manifest.torn_end) truncated_files.push_back(*manifest.torn_end);
   RETURN_IF_ERROR(truncate_files(env, truncated_files));
   return truncated_files;
 }
 
 Result<std::vector<NumberedFile>> list_log_files(leveldb::Env& env, const std::string& directory) {
-  ASSIGN_OR_RETURN(const InspectedManifest manifest, inspect_manifest(env, directory));
-  return needed_logs(env, directory, manifest.content);
+  ASSIGN_OR_RETURN(const Manifest manifest, load_manifest(env, directory));
+  return needed_logs(env, directory, manifest);
 }
 
 Result<Manifest> load_manifest(leveldb::Env& env, const std::string& directory) {
-  ASSIGN_OR_RETURN(InspectedManifest manifest, inspect_manifest(env, directory));
-  return std::move(manifest.content);
+  const std::string current_path = directory + "/CURRENT";
+  ASSIGN_OR_RETURN(std::string name, read_file(env, current_path));
+  if (name.empty() || name.back() != '\n' || !file_number(name.substr(0, name.size() - 1), "MANIFEST-", "")) {
+    return fail(ErrorCode::kCorruption, current_path, "does not name a MANIFEST");
+  }
+  name.pop_back();
+  const std::string path = directory + "/" + name;
+  if (!env.FileExists(path))
+    return fail(ErrorCode::kCorruption, current_path, "names " + name + ", which is missing");
+  ASSIGN_OR_RETURN(const std::string bytes, read_file(env, path));
+  Manifest manifest;
+  bool parsed = true;
+  const LogTail tail =
+      read_log_tail(bytes, RecordEnd::kAnyByte, [&](std::string_view record, std::uint64_t /*begin*/) {
+        parsed = parsed && apply_manifest_record(record, manifest);
+      });
+  if (!parsed) return fail(ErrorCode::kCorruption, path, "contains a record that cannot be decoded");
+  if (tail.damaged_at && !tail.torn) return fail(damaged_log_file(path, *tail.damaged_at));
+  if (tail.records == 0) return fail(ErrorCode::kCorruption, path, "is empty");
+  if (tail.damaged_at)
+    manifest.torn_end = TruncatedFile{path, tail.valid_bytes, tail.used_bytes - tail.valid_bytes};
+  return manifest;
 }
 
 Result<void> truncate_damaged_logs(leveldb::Env& env, const std::string& directory) {

@@ -5,6 +5,7 @@
 #include <compare>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -18,6 +19,17 @@ class Env;
 }
 
 namespace raft {
+
+/// A file that was truncated.
+struct TruncatedFile {
+  std::string file;
+  std::uint64_t offset = 0;  ///< new size of the file
+  std::uint64_t bytes = 0;   ///< number of removed bytes, without the zeros at the end of the file
+  /// The file was damaged after it was written. Otherwise, a part of it never reached the disk.
+  bool damaged = false;
+
+  bool operator==(const TruncatedFile&) const = default;
+};
 
 /// A table file of a database.
 struct TableFile {
@@ -36,6 +48,7 @@ struct Manifest {
   std::uint64_t last_sequence = 0;            ///< of the last change before the record was written
   std::map<std::uint64_t, TableFile> tables;  ///< those in use, by their numbers
   std::set<std::uint64_t> replaced;           ///< the numbers of those that compactions have replaced
+  std::optional<TruncatedFile> torn_end;      ///< set if the last record is incomplete
 };
 
 /// Applies a record to `manifest`. Returns false if it cannot be decoded.
@@ -48,17 +61,6 @@ enum class LogRecoveryMode {
   kTolerateTornTail,
   /// The content can be restored from another source. The log is truncated at the first invalid record.
   kPointInTime,
-};
-
-/// A file that was truncated.
-struct TruncatedFile {
-  std::string file;
-  std::uint64_t offset = 0;  ///< new size of the file
-  std::uint64_t bytes = 0;   ///< number of removed bytes, without the zeros at the end of the file
-  /// The file was damaged after it was written. Otherwise, a part of it never reached the disk.
-  bool damaged = false;
-
-  bool operator==(const TruncatedFile&) const = default;
 };
 
 /// Reads the MANIFEST and the log files of the database in `directory`, and truncates damaged log files as

@@ -234,10 +234,8 @@ Result<std::unique_ptr<leveldb::DB>> salvage_database(leveldb::Env& env, const s
     if (name.ends_with(".log")) RETURN_IF_ERROR(to_result(env.RemoveFile(path + "/" + name), path));
   }
   leveldb::DB* opened = nullptr;
-  const leveldb::Status status = leveldb::DB::Open(options, path, &opened);
-  std::unique_ptr<leveldb::DB> database(opened);
-  RETURN_IF_ERROR(to_result(status, path));
-  return database;
+  RETURN_IF_ERROR(to_result(leveldb::DB::Open(options, path, &opened), path));
+  return std::unique_ptr<leveldb::DB>(opened);
 }
 
 }  // namespace
@@ -245,12 +243,12 @@ Result<std::unique_ptr<leveldb::DB>> salvage_database(leveldb::Env& env, const s
 Result<std::unique_ptr<ReadOnlyDatabase>> ReadOnlyDatabase::open_damaged(leveldb::Env& env,
                                                                          const std::string& path,
                                                                          LogRecoveryMode mode) {
-  auto overlay = std::make_unique<OverlayEnv>(&env);
-  RETURN_IF_ERROR(to_result(overlay->pin(path), path));
-  if (mode == LogRecoveryMode::kPointInTime) RETURN_IF_ERROR(truncate_damaged_logs(*overlay, path));
-  ASSIGN_OR_RETURN(auto database, salvage_database(*overlay, path));
-  return std::make_unique<ReadOnlyDatabase>(std::move(overlay), path, std::move(database),
-                                            std::vector<TruncatedFile>());
+  auto opened = std::make_unique<ReadOnlyDatabase>(env, path);
+  OverlayEnv& overlay = *opened->overlay_;
+  RETURN_IF_ERROR(to_result(overlay.pin(path), path));
+  if (mode == LogRecoveryMode::kPointInTime) RETURN_IF_ERROR(truncate_damaged_logs(overlay, path));
+  ASSIGN_OR_RETURN(opened->database_, salvage_database(overlay, path));
+  return opened;
 }
 
 }  // namespace raft

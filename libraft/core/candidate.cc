@@ -35,7 +35,6 @@ bool is_log_up_to_date(EntryId candidate, EntryId own) {
 Role campaign(SharedState& shared, Campaign kind) {
   Candidate candidate;
   candidate.pre_vote = kind == Campaign::kPreVote;
-  candidate.transfer = kind == Campaign::kTransfer;
   candidate.timeout_ticks = shared.random_election_timeout();
   candidate.votes[shared.self] = true;
   if (!candidate.pre_vote) {
@@ -45,8 +44,9 @@ Role campaign(SharedState& shared, Campaign kind) {
   const Term requested_term = candidate.pre_vote ? shared.term().next() : shared.term();
   for (NodeId peer : shared.membership().peers_of(shared.self)) {
     if (!shared.membership().is_voter(peer)) continue;
-    shared.send(peer, RequestVote{requested_term, candidate.pre_vote, candidate.transfer, shared.log.last()},
-                When::kDurable);
+    shared.send(
+        peer, RequestVote{requested_term, candidate.pre_vote, kind == Campaign::kTransfer, shared.log.last()},
+        When::kDurable);
   }
   RoleChange decided = count_votes(candidate, shared);
   return decided ? std::move(*decided) : Role(std::move(candidate));

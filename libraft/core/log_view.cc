@@ -78,10 +78,6 @@ void LogView::compact_to(Index upto) {
   while (!cache_.empty() && cache_.front().index <= upto) drop_oldest();
 }
 
-void LogView::reset(EntryId base) {
-  *this = LogView(base, base.index, {});
-}
-
 void LogView::drop_oldest() {
   cache_bytes_ -= cost(cache_.front());
   cache_.pop_front();
@@ -130,10 +126,6 @@ void ConfigurationLog::truncate_from(Index first) {
 
 void ConfigurationLog::commit_to(Index index) {
   while (known_.size() > 1 && known_[1].index <= index) known_.erase(known_.begin());
-}
-
-void ConfigurationLog::reset(Configuration configuration) {
-  known_.assign(1, std::move(configuration));
 }
 
 }  // namespace raft

@@ -37,8 +37,6 @@ class LogView {
 
   /// Removes all entries up to and including `upto`, which must be in this log.
   void compact_to(Index upto);
-  /// Replaces the whole log with a snapshot that includes the entries up to `base`.
-  void reset(EntryId base);
 
   /// Returns the entries [first, last] from memory: at least one, and not more than `bytes_max` payload bytes
   /// otherwise. Returns nothing if `first` is no longer in memory.
@@ -74,8 +72,6 @@ class ConfigurationLog {
   /// with the leader's.
   void truncate_from(Index first);
   void commit_to(Index index);
-  /// Replaces all configurations with the one in a snapshot.
-  void reset(Configuration configuration);
 
  private:
   std::vector<Configuration> known_ = {{}};  // ascending; all but the first may be uncommitted

@@ -35,8 +35,6 @@ struct Follower {
 /// A candidate, or with `pre_vote` a member that only asks whether it could win an election (thesis 9.6).
 struct Candidate {
   bool pre_vote = false;
-  /// The leader requested the election (thesis 3.10): others vote even if they have a leader.
-  bool transfer = false;
   std::map<NodeId, bool> votes;
   std::uint32_t elapsed_ticks = 0;
   std::uint32_t timeout_ticks = 0;

@@ -120,13 +120,13 @@ void SharedState::restore(EntryId last, Configuration configuration) {
     log.compact_to(last.index);
     std::erase_if(unwritten_, [&](const Entry& entry) { return entry.index <= last.index; });
   } else {
-    log.reset(last);
+    log = LogView(last, last.index, {});
     unwritten_.clear();
   }
   unwritten_base_ = last;
   commit = last.index;
   if (!kept || configuration.index > configurations.newest().index) {
-    configurations.reset(std::move(configuration));
+    configurations = ConfigurationLog(std::vector{std::move(configuration)});
   } else {
     configurations.commit_to(commit);
   }

@@ -22,11 +22,6 @@ tcp_info tcp_statistics(StreamSocket& socket) {
   return getsockopt(socket.native_handle(), IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info : tcp_info{};
 }
 
-/// The options are optimisations, so errors are ignored.
-void set_tcp_option(StreamSocket& socket, int option, int value) {
-  static_cast<void>(setsockopt(socket.native_handle(), IPPROTO_TCP, option, &value, sizeof value));
-}
-
 }  // namespace
 
 OutgoingConnection::OutgoingConnection(asio::io_context& io, NetContext& context, Target target,
@@ -230,11 +225,11 @@ void OutgoingConnection::establish() {
   // Entries fill the queues of a slow link, which then drops heartbeats too. These are sent again without
   // exponential backoff.
   if (target_.kind == ConnectionKind::kMessages)
-    set_tcp_option(stream_.socket(), TCP_THIN_LINEAR_TIMEOUTS, 1);
+    set_option(stream_.socket(), IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, 1);
   if (version_ >= kPingVersion) {
     liveness_.emplace(target_.silence_timeout, context_.limits.stall_timeout, Clock::now() - hello_sent_);
     // The kernel would also end a connection whose window stays closed because a proxy forwards slowly.
-    set_tcp_option(stream_.socket(), TCP_USER_TIMEOUT, 0);
+    set_option(stream_.socket(), IPPROTO_TCP, TCP_USER_TIMEOUT, 0);
   }
   check_connection();
   events_.established();

@@ -32,11 +32,6 @@ constexpr std::size_t kTlsWriteBytesMax = 256 * 1024;
 /// each.
 constexpr int kMoreRecordsFollow = 1 << 20;
 
-void set_option(int socket, int level, int option, int value) {
-  // These options are optimisations, so errors are ignored. TCP options always fail on Unix domain sockets.
-  static_cast<void>(setsockopt(socket, level, option, &value, sizeof value));
-}
-
 int send_without_signal(BIO* bio, const char* data, int size) {
   BIO_clear_retry_flags(bio);
   const auto socket = static_cast<int>(BIO_get_fd(BIO_next(bio), nullptr));
@@ -307,15 +302,18 @@ bool closed_by_peer(const error_code& error) {
   return error == asio::error::eof || error == asio::ssl::error::stream_truncated;
 }
 
+void set_option(StreamSocket& socket, int level, int option, int value) {
+  static_cast<void>(setsockopt(socket.native_handle(), level, option, &value, sizeof value));
+}
+
 void set_tcp_options(StreamSocket& socket, const TcpTimeouts& timeouts) {
-  const int handle = socket.native_handle();
-  set_option(handle, IPPROTO_TCP, TCP_NODELAY, 1);
-  set_option(handle, SOL_SOCKET, SO_KEEPALIVE, 1);
-  set_option(handle, IPPROTO_TCP, TCP_KEEPIDLE, static_cast<int>(timeouts.keepalive_idle.count()));
-  set_option(handle, IPPROTO_TCP, TCP_KEEPINTVL, static_cast<int>(timeouts.keepalive_interval.count()));
-  set_option(handle, IPPROTO_TCP, TCP_KEEPCNT, kKeepaliveProbes);
+  set_option(socket, IPPROTO_TCP, TCP_NODELAY, 1);
+  set_option(socket, SOL_SOCKET, SO_KEEPALIVE, 1);
+  set_option(socket, IPPROTO_TCP, TCP_KEEPIDLE, static_cast<int>(timeouts.keepalive_idle.count()));
+  set_option(socket, IPPROTO_TCP, TCP_KEEPINTVL, static_cast<int>(timeouts.keepalive_interval.count()));
+  set_option(socket, IPPROTO_TCP, TCP_KEEPCNT, kKeepaliveProbes);
   if (timeouts.unacknowledged.count() > 0) {
-    set_option(handle, IPPROTO_TCP, TCP_USER_TIMEOUT, static_cast<int>(timeouts.unacknowledged.count()));
+    set_option(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, static_cast<int>(timeouts.unacknowledged.count()));
   }
 }
 

@@ -168,6 +168,9 @@ class RAFT_EXPORT Stream {
 /// shutdown.
 RAFT_EXPORT bool closed_by_peer(const boost::system::error_code& error);
 
+/// The options are optimisations, so errors are ignored. TCP options always fail on Unix domain sockets.
+void set_option(StreamSocket& socket, int level, int option, int value);
+
 /// When the kernel closes a TCP connection because the other machine does not respond.
 struct TcpTimeouts {
   /// Maximum time for which sent data may remain unacknowledged (TCP_USER_TIMEOUT). 0: the kernel's default

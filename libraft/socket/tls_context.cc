@@ -224,17 +224,14 @@ class TlsContext::Loaded {
     bool operator==(const FileState&) const = default;
   };
 
-  static FileState state_of(const std::string& file) {
-    struct stat found{};
-    if (::stat(file.c_str(), &found) != 0) return {};
-    return {.inode = found.st_ino,
-            .size = found.st_size,
-            .written_ns = found.st_mtim.tv_sec * 1'000'000'000 + found.st_mtim.tv_nsec};
-  }
-
   static std::vector<FileState> current_states(const std::vector<std::string>& files) {
     std::vector<FileState> states;
-    for (const std::string& file : files) states.push_back(state_of(file));
+    for (const std::string& file : files) {
+      struct stat found{};
+      if (::stat(file.c_str(), &found) != 0) found = {};
+      states.push_back(
+          {found.st_ino, found.st_size, found.st_mtim.tv_sec * 1'000'000'000 + found.st_mtim.tv_nsec});
+    }
     return states;
   }
 

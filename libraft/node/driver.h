@@ -2,7 +2,7 @@
 // `top -H` shows:
 //   raft       steps the replica (replica.h); only this thread uses the core. Also does the network I/O,
 //              see DriverParts::waiter
-//   log        makes writes durable (log_writer.h), and reads entries that are no longer in memory
+//   log        makes writes durable, and reads entries that are no longer in memory
 //   apply      runs the state machine (applier.h)
 //   snapshots  reads and stores snapshots (snapshot_worker.h)
 // They exchange batches through queues. No lock is held during I/O.
@@ -59,7 +59,7 @@ struct DriverParts {
   /// Returns the time for new log entries (Entry::time), or 0 as long as they may have none, because older
   /// versions of libraft cannot read it. Called before each step of the replica. Thread: raft.
   std::function<std::uint64_t()> wall_time = wall_clock_now;
-  /// If false, no threads are started, and the simulator does their work (driver_stages.h).
+  /// If false, no threads are started, and the simulator does their work (driver_impl.h).
   bool has_threads = true;
   /// Returns the entries that a compaction of the log must keep. May be empty. Thread: raft.
   std::function<std::optional<RetainedEntries>()> retained = nullptr;

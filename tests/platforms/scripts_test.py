@@ -68,7 +68,7 @@ class Scripts(unittest.TestCase):
     def run_in_a_copy(self, script, *words):
         """Runs a script of a tree in which all packages are there, builds do nothing, and each build has three tests.
 
-        The file FAILS lists the calls of ninja and ctest that fail. Also returns what was built and tested."""
+        The file FAILS has patterns for the calls of ninja and ctest that fail. Also returns what was built and tested."""
         tree = Path(self.enterContext(tempfile.TemporaryDirectory(dir=self.work)))
         for name in (".ci", "tools/devkit", "tests/platforms", "tests/conformance/npm"):
             shutil.copytree(ROOT / name, tree / name)
@@ -76,7 +76,7 @@ class Scripts(unittest.TestCase):
         ruff = re.search(r"RUFF=(\S+)", (ROOT / "tools/devkit/install.sh").read_text())[1]
         for name in ("unpacked/etcd-client", "unpacked/etcd-server", "unpacked/patroni", f"ruff/ruff-{ruff}.dist-info"):
             (tree / "build/deps" / name).mkdir(parents=True)
-        fails = f'! grep -qsx "${{0##*/}} ${{2##*/}}" {self.work}/FAILS'
+        fails = f'! echo "${{0##*/}} ${{2##*/}} $*" | grep -qsf {self.work}/FAILS'
         note = f'echo "${{0##*/}} ${{2##*/}}" >>{tree}/calls'
         for name in ("apt-get", "apt-cache", "cmake", "node"):
             self.imitate(name, "")
@@ -96,11 +96,16 @@ class Scripts(unittest.TestCase):
         self.assertEqual((code, said.splitlines()[-1]), (0, "2 passed, 0 failed, 1 skipped"), said)
         self.assertEqual(calls, ["ctest release", "ninja release"])
 
-    def test_continuous_integration_runs_all_builds_and_reports_every_failure(self):
+    def test_continuous_integration_runs_both_commands(self):
         code, said, calls = self.run_in_a_copy(".ci/run")
-        self.assertEqual((code, said.splitlines()[-1]), (0, "6 passed, 0 failed, 3 skipped"), said)
-        self.assertEqual(calls, [f"{program} {build}" for program in ("ctest", "ninja") for build in ("asan", "release", "tsan")] + ["npm"])
-        for failure, totals in (("ctest asan", "5 passed, 1 failed, 3 skipped"), ("ninja tsan", "4 passed, 1 failed, 2 skipped")):
+        totals = re.findall(r"^\d+ passed.*", said, re.MULTILINE)
+        self.assertEqual((code, totals), (0, ["6 passed, 0 failed, 3 skipped", "2 passed, 0 failed, 1 skipped"]), said)
+        builds = ("asan", "release", "release", "tsan")
+        self.assertEqual(calls, [f"{program} {build}" for program in ("ctest", "ninja") for build in builds] + ["npm"])
+
+    def test_continuous_integration_reports_every_failure(self):
+        for failure, totals in (("ctest asan", "5 passed, 1 failed, 3 skipped"), ("ninja tsan", "4 passed, 1 failed, 2 skipped"),
+                                ("ctest .*quick", "1 passed, 1 failed, 1 skipped")):
             (self.work / "FAILS").write_text(f"{failure}\n")
             code, said, calls = self.run_in_a_copy(".ci/run")
             self.assertEqual((code, said.splitlines()[-1]), (1, totals), said)

@@ -105,6 +105,8 @@ check_changes() {
 # requests, with ThreadSanitizer if it has threads. The simulator, the crash tests and all measurements need an optimised build.
 # With --all, every build runs all tests that it can.
 EVERY=no
+AFTER_FULL=no
+RELEASE_LABELS='sim|crash|documents|packages|tidy|tools|differential|soak|release'
 TOOLS='kvd kvctl kvsnap kvwal'
 
 # targets PART: prints what to compile for the part: only what its tests need, because compiling takes longer than testing.
@@ -125,9 +127,12 @@ selection() {
   case $1-$EVERY in
     asan-no) echo -L 'unit|conformance|server|backups|clients' -LE 'threads' ;;
     asan-yes) echo -L 'unit|conformance|server|backups|clients|tools|differential' ;;
-    quick-*) echo -L 'unit|crash|tools|quick' ;;
+    quick-*)
+      echo -L 'unit|crash|tools|quick'
+      [[ $AFTER_FULL == no ]] || echo -LE "$RELEASE_LABELS"
+      ;;
     tsan-*) echo -L 'threads|chaos' ;;
-    release-no) echo -L 'sim|crash|documents|packages|tidy|tools|differential|soak|release' ;;
+    release-no) echo -L "$RELEASE_LABELS" ;;
     release-yes) echo -LE kubernetes ;;
     upgrade-* | kubernetes-*) echo -L "$1" ;;
   esac
@@ -235,10 +240,14 @@ test_parts() {
 }
 
 # test_all [--all] [PART...]: without parts, runs quick, or with --all, full. With --all, release includes the tests of upgrade.
+# test_all --after-full: runs those tests of quick that release does not.
 test_all() {
   local part parts=() default=quick
   if [[ ${1:-} == --all ]]; then
     EVERY=yes default=full
+    shift
+  elif [[ $* == --after-full ]]; then
+    AFTER_FULL=yes
     shift
   fi
   for part in "${@:-$default}"; do

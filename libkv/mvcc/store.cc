@@ -53,8 +53,7 @@ bool Store::exists(std::string_view key) const {
 
 bool Store::is_compacted(std::string_view key, std::int64_t mod_revision) const {
   if (mod_revision >= compacted_revision()) return false;
-  const Entry* const entry = core_->index.view().find(key);
-  const auto kept = entry == nullptr ? std::nullopt : version_at(*entry, compacted_revision());
+  const auto kept = core_->index.view().find_at(key, compacted_revision());
   return !kept || kept->main != mod_revision;
 }
 
@@ -251,12 +250,9 @@ void Store::measure(std::uint64_t bytes_written) {
 
 raft::Result<std::vector<std::pair<std::string, std::string>>> Store::rows(std::string_view prefix) const {
   std::vector<std::pair<std::string, std::string>> found;
-  RETURN_IF_ERROR(core_->database->scan(
-      prefix, [&](std::string_view key, std::string_view value) -> raft::Result<Database::Step> {
-        if (!key.starts_with(prefix)) return Database::Step{.stop = true, .seek = {}};
-        found.emplace_back(key, value);
-        return Database::Step{};
-      }));
+  RowCursor stored(*core_->database, prefix);
+  for (; stored.valid(); stored.next()) found.emplace_back(stored.key(), stored.value());
+  RETURN_IF_ERROR(stored.status());
   return found;
 }
 

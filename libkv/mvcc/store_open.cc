@@ -43,13 +43,11 @@ std::optional<StoreMetadata> recover_saved(const StoreOptions& options, StoreCor
 /// Hashes the rows of all tables except the records, which have a hash chain.
 raft::Result<RowHashes> hash_rows(const Database& database) {
   RowHashes hashes;
-  RETURN_IF_ERROR(
-      database.scan("", [&](std::string_view key, std::string_view value) -> raft::Result<Database::Step> {
-        if (key.starts_with(kRecordPrefix))
-          return Database::Step{.stop = false, .seek = std::string(kAfterHistory)};
-        if (key != kFormatKey) hashes.put(key, value);
-        return Database::Step{};
-      }));
+  RowCursor rows(database, "");
+  for (; rows.valid(); is_history(rows.key()) ? rows.seek(kAfterHistory) : rows.next()) {
+    if (!is_history(rows.key()) && rows.key() != kFormatKey) hashes.put(rows.key(), rows.value());
+  }
+  RETURN_IF_ERROR(rows.status());
   return hashes;
 }
 

@@ -6,7 +6,6 @@
 
 #include "libkv/auth/auth_rows.h"
 #include "libkv/lease/lease_row.h"
-#include "libkv/mvcc/index/history.h"
 #include "libkv/mvcc/index/key_index.h"
 #include "libkv/mvcc/rows/configuration_row.h"
 #include "libkv/mvcc/rows/record.h"
@@ -154,8 +153,7 @@ class HistorySurvey {
   [[nodiscard]] bool is_retained(const Revision& revision, const Record& record) const {
     if (revision.main > compacted_) return true;
     if (record.deleted && revision.main < compacted_) return false;
-    const Entry* const entry = index_.view().find(record.key);
-    const auto last = entry == nullptr ? std::nullopt : version_at(*entry, compacted_);
+    const auto last = index_.view().find_at(record.key, compacted_);
     return last && last->revision() == revision;
   }
 

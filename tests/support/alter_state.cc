@@ -21,13 +21,9 @@ using Rows = std::vector<std::pair<std::string, std::string>>;
 
 raft::Result<Rows> all_rows(const kv::Database& database) {
   Rows rows;
-  RETURN_IF_ERROR(database.scan(
-      kv::kRecordPrefix,
-      [&rows](std::string_view key, std::string_view value) -> raft::Result<kv::Database::Step> {
-        if (!key.starts_with(kv::kRecordPrefix)) return kv::Database::Step{.stop = true, .seek = {}};
-        rows.emplace_back(key, value);
-        return kv::Database::Step{};
-      }));
+  kv::RowCursor stored(database, kv::kRecordPrefix);
+  for (; stored.valid(); stored.next()) rows.emplace_back(stored.key(), stored.value());
+  RETURN_IF_ERROR(stored.status());
   return rows;
 }
 
@@ -69,10 +65,11 @@ raft::Result<void> rewrite_with(const std::string& path, const Rows& changed) {
   leveldb::Env* const env = leveldb::Env::Default();
   leveldb::WriteBatch batch;
   ASSIGN_OR_RETURN(auto database, kv::Database::open(env, path));
-  RETURN_IF_ERROR(database->scan("", [&batch](std::string_view key, std::string_view value) {
-    batch.Put(std::string(key), std::string(value));
-    return kv::Database::Step{};
-  }));
+  {
+    kv::RowCursor rows(*database, "");
+    for (; rows.valid(); rows.next()) batch.Put(std::string(rows.key()), std::string(rows.value()));
+    RETURN_IF_ERROR(rows.status());
+  }
   for (const auto& [key, value] : changed) batch.Put(key, value);
   database.reset();
   std::string index;

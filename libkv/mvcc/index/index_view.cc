@@ -107,6 +107,11 @@ const Entry* IndexView::find(std::string_view key) const {
   return at < leaf.size() && leaf.keys[at] == key ? &leaf.entries[at] : nullptr;
 }
 
+std::optional<OldVersion> IndexView::find_at(std::string_view key, std::int64_t revision) const {
+  const Entry* const entry = find(key);
+  return entry == nullptr ? std::nullopt : version_at(*entry, revision);
+}
+
 IndexCursor IndexView::seek(std::string_view key) const {
   IndexCursor cursor;
   const Node* node = root_;
@@ -179,8 +184,7 @@ std::optional<std::uint64_t> IndexView::count_live_at(const KeyRange& range, std
                                                       std::size_t& keys_left) const {
   if (root_ == nullptr) return 0;
   if (range.kind == KeyRange::Kind::kOne) {
-    const Entry* const entry = find(range.begin);
-    const auto version = entry == nullptr ? std::nullopt : version_at(*entry, revision);
+    const auto version = find_at(range.begin, revision);
     return version && version->deleted == 0 ? 1 : 0;
   }
   const bool has_end = range.kind == KeyRange::Kind::kBetween;

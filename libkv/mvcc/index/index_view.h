@@ -53,6 +53,8 @@ class IndexView {
 
   /// Returns the entry of `key`, which may be a tombstone; null if there is none.
   [[nodiscard]] const Entry* find(std::string_view key) const;
+  /// Returns the version_at() a revision of `key`, which may be a tombstone; nothing if there is none.
+  [[nodiscard]] std::optional<OldVersion> find_at(std::string_view key, std::int64_t revision) const;
   /// Returns the first entry at or after `key`, including tombstones.
   [[nodiscard]] IndexCursor seek(std::string_view key) const;
   /// Returns the first entry at or after `key` that is a tombstone or has older versions. Skips subtrees

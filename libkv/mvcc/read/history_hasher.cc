@@ -1,11 +1,15 @@
 #include "libkv/mvcc/read/history_hasher.h"
 
 #include "libkv/mvcc/index/history.h"
+#include "libkv/mvcc/read/view_impl.h"
 #include "libkv/mvcc/rows/etcd_row.h"
 #include "libraft/disk/crc32c.h"
 
 namespace kv {
 namespace {
+
+/// Number of rows that are hashed between two calls of `is_cancelled`.
+constexpr std::uint64_t kRowsPerCancelCheck = 1024;
 
 bool has_keys(IndexView index, std::int64_t revision) {
   for (IndexCursor at = index.seek(""); at.valid(); at.next()) {
@@ -13,6 +17,26 @@ bool has_keys(IndexView index, std::int64_t revision) {
     if (version && version->deleted == 0) return true;
   }
   return false;
+}
+
+/// Returns nothing if it was cancelled.
+raft::Result<std::optional<HistoryHash>> hash_history(const Database& database, const ReadContext& context,
+                                                      std::int64_t revision,
+                                                      const std::function<bool()>& is_cancelled) {
+  HistoryHasher hasher(context.index, context.compacted, revision);
+  RowCursor rows(database, kRecordPrefix);
+  bool cancelled = false;
+  for (std::uint64_t count = 1; rows.valid(); rows.next(), ++count) {
+    cancelled = count % kRowsPerCancelCheck == 0 && is_cancelled();
+    ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(rows.key()));
+    if (cancelled || parsed.revision.main > revision) break;
+    if (parsed.is_mark) continue;
+    ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(parsed.revision, rows.value()));
+    hasher.add(parsed.revision, decoded.record);
+  }
+  RETURN_IF_ERROR(rows.status());
+  if (cancelled) return std::optional<HistoryHash>();
+  return HistoryHash{.hash = hasher.hash(), .compacted = context.compacted, .revision = revision};
 }
 
 }  // namespace
@@ -37,10 +61,19 @@ void HistoryHasher::add(const Revision& revision, const Record& record) {
 bool HistoryHasher::is_retained(const Revision& revision, const Record& record) const {
   if (revision.main > compacted_) return true;
   if (record.deleted) return false;
-  const Entry* const entry = index_.find(record.key);
-  if (entry == nullptr) return false;
-  const auto last = version_at(*entry, retained_at_);
+  const auto last = index_.find_at(record.key, retained_at_);
   return last && last->revision() == revision;
+}
+
+std::expected<std::optional<HistoryHash>, ReadFault> ReadView::hash(
+    std::int64_t revision, const std::function<bool()>& is_cancelled) const {
+  const ReadContext context = impl_->context();
+  if (revision == 0) revision = context.revision;
+  if (revision > 0 && revision < context.compacted) return refuse(KvError::kCompacted);
+  if (revision > context.revision) return refuse(KvError::kFutureRevision);
+  auto hashed = hash_history(*impl_->core()->database, context, revision, is_cancelled);
+  if (!hashed) return storage_error(std::move(hashed.error()));
+  return *hashed;
 }
 
 }  // namespace kv

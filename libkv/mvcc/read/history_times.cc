@@ -11,18 +11,14 @@ namespace {
 
 /// Returns the time of a revision that can be read; 0 if it is not known.
 raft::Result<std::uint64_t> time_of(const Database& database, std::int64_t revision) {
-  std::uint64_t time = 0;
-  const auto visit = [&](std::string_view key, std::string_view bytes) -> raft::Result<Database::Step> {
-    const Database::Step stop{.stop = true, .seek = {}};
-    ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
-    if (parsed.is_mark || parsed.revision.main != revision) return stop;
-    ASSIGN_OR_RETURN(const DecodedRecord decoded, verify_record(parsed.revision, bytes));
-    time = decoded.record.time;
-    return stop;
-  };
   // At the compacted revision, the first change may be missing, but not all of them.
-  RETURN_IF_ERROR(database.scan(RecordKey({revision, 0}), visit));
-  return time;
+  const RowCursor rows(database, kRecordPrefix, RecordKey({revision, 0}));
+  RETURN_IF_ERROR(rows.status());
+  if (!rows.valid()) return std::uint64_t{0};
+  ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(rows.key()));
+  if (parsed.is_mark || parsed.revision.main != revision) return std::uint64_t{0};
+  ASSIGN_OR_RETURN(const DecodedRecord decoded, verify_record(parsed.revision, rows.value()));
+  return decoded.record.time;
 }
 
 raft::Result<RevisionsAround> search_history(const Database& database, std::int64_t first, std::int64_t last,

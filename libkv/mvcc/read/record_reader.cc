@@ -174,32 +174,18 @@ raft::Result<void> RecordReader::read_in_order(std::vector<WantedRecord>& wanted
       kRevisionsPerRecordMax * std::ssize(wanted)) {
     return read_scattered(wanted, memory);
   }
-  std::size_t next = 0;
-  RecordKey next_key(wanted[0].revision);
-  int steps = 0;
-  const auto scanned = database_.scan(
-      next_key, [&](std::string_view key, std::string_view value) -> raft::Result<Database::Step> {
-        const int order = key.compare(next_key.view());
-        if (order > 0) return missing(wanted[next].revision);
-        if (order < 0)
-          return Database::Step{.stop = false,
-                                .seek = ++steps > kStepsMax ? std::string(next_key.view()) : ""};
-        ASSIGN_OR_RETURN(const Record record, decode(wanted[next], value));
-        const Revision revision = wanted[next].revision;
-        ASSIGN_OR_RETURN(const std::string_view copied, memory.copy(revision, record));
-        // The same record may be wanted more than once.
-        for (; next < wanted.size() && wanted[next].revision == revision; ++next) {
-          copy_numbers(record, wanted[next]);
-          wanted[next].out->value = copied;
-        }
-        steps = 0;
-        if (next == wanted.size()) return Database::Step{.stop = true, .seek = {}};
-        next_key = RecordKey(wanted[next].revision);
-        return Database::Step{};
-      });
-  if (!scanned) return raft::fail(scanned.error());
-  if (next < wanted.size()) return missing(wanted[next].revision);
-  return {};
+  RowCursor rows(database_, kRecordPrefix, RecordKey(wanted.front().revision));
+  for (const WantedRecord& item : wanted) {  // the same record may be wanted more than once
+    const RecordKey key(item.revision);
+    for (int steps = 0; rows.valid() && rows.key() < key.view(); ++steps)
+      steps <= kStepsMax ? rows.next() : rows.seek(key);
+    if (!rows.valid()) RETURN_IF_ERROR(rows.status());
+    if (!rows.valid() || rows.key() != key.view()) return missing(item.revision);
+    ASSIGN_OR_RETURN(const Record record, decode(item, rows.value()));
+    ASSIGN_OR_RETURN(item.out->value, memory.copy(item.revision, record));
+    copy_numbers(record, item);
+  }
+  return rows.status();
 }
 
 }  // namespace kv

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "libkv/mvcc/index/history.h"
-
 namespace kv {
 namespace {
 
@@ -15,23 +13,17 @@ constexpr int kRowsPerStep = 128;
 raft::Result<bool> RecordCheck::step(const Database& database, std::int64_t compacted, IndexView index,
                                      Returned& returned) {
   if (std::exchange(compacted_, compacted) != compacted) chain_known_ = false;
-  int rows = 0;
+  RowCursor rows(database, kRecordPrefix, next_);
   bool more = false;
-  const auto scanned =
-      database.scan(next_, [&](std::string_view key, std::string_view value) -> raft::Result<Database::Step> {
-        const Database::Step stop{.stop = true, .seek = {}};
-        if (!key.starts_with(kRecordPrefix)) return stop;
-        ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
-        if (parsed.revision.main > last_revision_) return stop;
-        if (rows++ == kRowsPerStep) {
-          next_ = key;
-          more = true;
-          return stop;
-        }
-        RETURN_IF_ERROR(verify(parsed, value, index, returned));
-        return Database::Step{};
-      });
-  if (!scanned) return raft::fail(scanned.error());
+  for (int verified = 0; rows.valid(); rows.next()) {
+    ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(rows.key()));
+    if (parsed.revision.main > last_revision_) break;
+    more = verified++ == kRowsPerStep;
+    if (more) break;
+    RETURN_IF_ERROR(verify(parsed, rows.value(), index, returned));
+  }
+  RETURN_IF_ERROR(rows.status());
+  if (more) next_ = rows.key();
   return more;
 }
 
@@ -41,8 +33,7 @@ raft::Result<void> RecordCheck::verify(const ParsedKey& key, std::string_view by
     ASSIGN_OR_RETURN(const DecodedRecord decoded, verify_record(key.revision, bytes));
     chain_ = extend_chain(chain_, decoded.checksum);
     if (key.revision.main >= compacted_) return {};
-    const Entry* const entry = index.find(decoded.record.key);
-    const auto known = entry == nullptr ? std::nullopt : version_at(*entry, key.revision.main);
+    const auto known = index.find_at(decoded.record.key, key.revision.main);
     if (!known || known->main != key.revision.main)
       returned.emplace_back(key.revision, plain_row_bytes(bytes));
     return {};

@@ -160,12 +160,9 @@ raft::Result<bool> is_new_state(const Database& database) {
         ErrorCode::kMismatch, database.path(),
         "state format " + found + ", this version reads up to " + std::to_string(kGenerationsFormat));
   }
-  bool empty = true;
-  RETURN_IF_ERROR(database.scan("", [&](std::string_view, std::string_view) -> raft::Result<Database::Step> {
-    empty = false;
-    return Database::Step{.stop = true, .seek = {}};
-  }));
-  if (!empty) return corrupt(database.path(), "contains rows, but no format version");
+  const RowCursor rows(database, "");
+  RETURN_IF_ERROR(rows.status());
+  if (rows.valid()) return corrupt(database.path(), "contains rows, but no format version");
   return true;
 }
 
@@ -181,13 +178,9 @@ raft::Result<EndMark> last_mark(const Database& database) {
 }
 
 raft::Result<StoreMetadata> add_rows(const Database& database, std::string_view from, Recovery& recovery) {
-  const auto scanned =
-      database.scan(from, [&](std::string_view key, std::string_view value) -> raft::Result<Database::Step> {
-        if (!key.starts_with(kRecordPrefix)) return Database::Step{.stop = true, .seek = {}};
-        RETURN_IF_ERROR(recovery.add_row(key, value));
-        return Database::Step{};
-      });
-  if (!scanned) return raft::fail(scanned.error());
+  RowCursor rows(database, kRecordPrefix, from);
+  for (; rows.valid(); rows.next()) RETURN_IF_ERROR(recovery.add_row(rows.key(), rows.value()));
+  RETURN_IF_ERROR(rows.status());
   return recovery.finish();
 }
 

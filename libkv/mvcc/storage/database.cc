@@ -121,22 +121,6 @@ std::uint8_t Database::format() const {
   return generations_->have_begun() ? kGenerationsFormat : kStateFormat;
 }
 
-raft::Result<void> Database::scan(std::string_view from, const Visit& visit) const {
-  const auto rows = is_history(from) ? generations_->read_history() : generations_->read_all();
-  rows->Seek(slice(from));
-  while (rows->Valid()) {
-    ASSIGN_OR_RETURN(const Step step, visit(view(rows->key()), view(rows->value())));
-    // LevelDB skips blocks that it cannot read, and reports this only in the iterator's status.
-    if (step.stop) return check_status(rows->status());
-    if (step.seek.empty()) {
-      rows->Next();
-    } else {
-      rows->Seek(slice(step.seek));
-    }
-  }
-  return check_status(rows->status());
-}
-
 Database::Size Database::size() const {
   std::vector<std::string> files;
   if (!env_->GetChildren(path_, &files).ok()) return {};
@@ -164,6 +148,38 @@ std::vector<std::string> Database::directories() const {
     if (one.rows != root_) paths.push_back(generation_path(path_, one.number));
   }
   return paths;
+}
+
+RowCursor::RowCursor(const Database& database, std::string_view prefix, std::string_view from)
+    : database_(database),
+      prefix_(prefix),
+      rows_(is_history(prefix) ? database.generations_->read_history() : database.generations_->read_all()) {
+  seek(std::max(prefix, from));
+}
+
+RowCursor::~RowCursor() = default;
+
+std::string_view RowCursor::value() const {
+  return view(rows_->value());
+}
+
+void RowCursor::next() {
+  rows_->Next();
+  read_key();
+}
+
+void RowCursor::seek(std::string_view target) {
+  rows_->Seek(slice(target));
+  read_key();
+}
+
+void RowCursor::read_key() {
+  key_ = rows_->Valid() ? std::optional(view(rows_->key())) : std::nullopt;
+  if (key_ && !key_->starts_with(prefix_)) key_.reset();
+}
+
+raft::Result<void> RowCursor::status() const {
+  return database_.check_status(rows_->status());
 }
 
 std::string generation_path(const std::string& path, std::uint64_t number) {

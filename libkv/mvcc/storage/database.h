@@ -17,6 +17,7 @@
 namespace leveldb {
 class DB;
 class Env;
+class Iterator;
 class Status;
 class WriteBatch;
 }  // namespace leveldb
@@ -80,17 +81,6 @@ class KV_EXPORT Database {
   /// The value for kFormatKey.
   [[nodiscard]] std::uint8_t format() const;
 
-  /// How a scan continues after a row.
-  struct Step {
-    bool stop = false;
-    std::string seek;  ///< if not empty: continue at this key, which must be greater than the current one
-  };
-  using Visit = std::function<raft::Result<Step>(std::string_view key, std::string_view value)>;
-  /// Calls `visit` for the rows in key order, beginning at `from`, until the last row, Step::stop or an
-  /// error. It may or may not see writes that are made meanwhile. If it begins in the history, it may end
-  /// with it.
-  [[nodiscard]] raft::Result<void> scan(std::string_view from, const Visit& visit) const;
-
   // The next three may run on any thread beside writes, but only one at a time. They require an Env with a
   // background thread. They call `go_on` from time to time; false ends the work with kCancelled.
 
@@ -121,6 +111,8 @@ class KV_EXPORT Database {
   [[nodiscard]] raft::Error explain(raft::Error error) const;
 
  private:
+  friend class RowCursor;
+
   [[nodiscard]] raft::Result<void> check_status(const leveldb::Status& status) const;
   [[nodiscard]] raft::Result<void> rewrite_root(const std::function<bool()>& go_on);
 
@@ -129,6 +121,32 @@ class KV_EXPORT Database {
   const std::string path_;
   std::shared_ptr<leveldb::DB> root_;  // shared with generations_
   std::unique_ptr<Generations> generations_;
+};
+
+/// Reads the rows whose keys start with `prefix` in key order, from the key `from` on. It may or may not see
+/// writes that are made meanwhile. The database and the prefix must outlive it. Thread: one.
+class KV_EXPORT RowCursor {
+ public:
+  RowCursor(const Database& database, std::string_view prefix, std::string_view from = {});
+  ~RowCursor();
+
+  [[nodiscard]] bool valid() const { return key_.has_value(); }
+  /// Valid until the position changes.
+  [[nodiscard]] std::string_view key() const { return *key_; }
+  [[nodiscard]] std::string_view value() const;
+  void next();
+  void seek(std::string_view target);
+  /// LevelDB skips blocks that it cannot read, and reports this only here. So it has to be checked even if
+  /// not all rows are read.
+  [[nodiscard]] raft::Result<void> status() const;
+
+ private:
+  void read_key();
+
+  const Database& database_;
+  const std::string_view prefix_;
+  const std::unique_ptr<leveldb::Iterator> rows_;
+  std::optional<std::string_view> key_;
 };
 
 /// Returns the directory of a generation of the state in `path`.

@@ -6,56 +6,36 @@
 namespace kv {
 namespace {
 
-/// Counts the keys of a range that existed at an older revision.
-class CountAt {
- public:
-  CountAt(const KeyRange& range, std::int64_t revision, std::size_t& keys_left)
-      : range_(range), revision_(revision), keys_left_(keys_left) {}
-
-  /// Adds the keys of a subtree. `from_begin` and `to_end` tell whether it may have keys before the range and
-  /// after it.
-  void add(const Node& node, bool from_begin, bool to_end) {
-    if (node.leaf) return add_leaf(as_leaf(node), from_begin, to_end);
-    const Inner& inner = as_inner(node);
-    const std::size_t first = from_begin ? inner.separators.upper_bound(range_.begin) : 0;
-    const std::size_t last = to_end ? inner.separators.upper_bound(range_.end) : inner.size - 1;
-    for (std::size_t i = first; i <= last && !exceeded_; ++i) {
-      const bool has_begin = from_begin && i == first;
-      const bool has_end = to_end && i == last;
-      const auto known = has_begin || has_end ? std::nullopt : inner.totals[i].live_at(revision_);
-      if (known) {
-        count_ += *known;
-      } else {
-        add(*inner.children[i], has_begin, has_end);
-      }
-    }
-  }
-
-  [[nodiscard]] std::optional<std::uint64_t> result() const {
-    return exceeded_ ? std::nullopt : std::optional(count_);
-  }
-
- private:
-  void add_leaf(const Leaf& leaf, bool from_begin, bool to_end) {
-    const std::size_t first = from_begin ? leaf.keys.lower_bound(range_.begin) : 0;
-    const std::size_t last = to_end ? leaf.keys.lower_bound(range_.end) : leaf.size();
-    if (last - first > keys_left_) {
-      exceeded_ = true;
-      return;
-    }
-    keys_left_ -= last - first;
+/// Counts the keys of a range in a subtree: see IndexView::count_live_at(). `from_begin` and `to_end` tell
+/// whether the subtree may have keys before the range and after it.
+std::optional<std::uint64_t> count_in(const Node& node, const KeyRange& range, bool from_begin, bool to_end,
+                                      std::int64_t revision, std::size_t& keys_left) {
+  std::uint64_t count = 0;
+  if (node.leaf) {
+    const Leaf& leaf = as_leaf(node);
+    const std::size_t first = from_begin ? leaf.keys.lower_bound(range.begin) : 0;
+    const std::size_t last = to_end ? leaf.keys.lower_bound(range.end) : leaf.size();
+    if (last - first > keys_left) return std::nullopt;
+    keys_left -= last - first;
     for (std::size_t i = first; i < last; ++i) {
-      const auto version = version_at(leaf.entries[i], revision_);
-      if (version && version->deleted == 0) ++count_;
+      const auto version = version_at(leaf.entries[i], revision);
+      if (version && version->deleted == 0) ++count;
     }
+    return count;
   }
-
-  const KeyRange& range_;
-  const std::int64_t revision_;
-  std::size_t& keys_left_;
-  std::uint64_t count_ = 0;
-  bool exceeded_ = false;
-};
+  const Inner& inner = as_inner(node);
+  const std::size_t first = from_begin ? inner.separators.upper_bound(range.begin) : 0;
+  const std::size_t last = to_end ? inner.separators.upper_bound(range.end) : inner.size - 1;
+  for (std::size_t i = first; i <= last; ++i) {
+    const bool has_begin = from_begin && i == first;
+    const bool has_end = to_end && i == last;
+    auto part = has_begin || has_end ? std::nullopt : inner.totals[i].live_at(revision);
+    if (!part) part = count_in(*inner.children[i], range, has_begin, has_end, revision, keys_left);
+    if (!part) return std::nullopt;
+    count += *part;
+  }
+  return count;
+}
 
 }  // namespace
 
@@ -150,34 +130,9 @@ IndexCursor IndexView::seek_compactable(std::string_view key) const {
   return cursor;
 }
 
-std::uint64_t IndexView::rank(std::string_view key) const {
-  std::uint64_t live = 0;
-  const Node* node = root_;
-  while (!node->leaf) {
-    const Inner& inner = as_inner(*node);
-    const std::size_t at = inner.separators.upper_bound(key);
-    for (std::size_t i = 0; i < at; ++i) live += inner.totals[i].live;
-    node = inner.children[at];
-  }
-  const Leaf& leaf = as_leaf(*node);
-  const std::size_t at = leaf.keys.lower_bound(key);
-  for (std::size_t i = 0; i < at; ++i) live += leaf.entries[i].deleted == 0 ? 1U : 0U;
-  return live;
-}
-
 std::uint64_t IndexView::count_live(const KeyRange& range) const {
-  if (root_ == nullptr) return 0;
-  switch (range.kind) {
-    case KeyRange::Kind::kOne: {
-      const Entry* const entry = find(range.begin);
-      return entry != nullptr && entry->deleted == 0 ? 1 : 0;
-    }
-    case KeyRange::Kind::kFrom:
-      return totals().live - rank(range.begin);
-    case KeyRange::Kind::kBetween:
-      return range.begin < range.end ? rank(range.end) - rank(range.begin) : 0;
-  }
-  return 0;
+  std::size_t keys_left = SIZE_MAX;
+  return *count_live_at(range, INT64_MAX, keys_left);
 }
 
 std::optional<std::uint64_t> IndexView::count_live_at(const KeyRange& range, std::int64_t revision,
@@ -189,9 +144,7 @@ std::optional<std::uint64_t> IndexView::count_live_at(const KeyRange& range, std
   }
   const bool has_end = range.kind == KeyRange::Kind::kBetween;
   if (has_end && range.begin >= range.end) return 0;
-  CountAt count(range, revision, keys_left);
-  count.add(*root_, true, has_end);
-  return count.result();
+  return count_in(*root_, range, true, has_end, revision, keys_left);
 }
 
 }  // namespace kv

@@ -70,9 +70,6 @@ class IndexView {
   [[nodiscard]] Totals totals() const { return root_ == nullptr ? Totals{} : totals_of(*root_); }
 
  private:
-  /// Returns the number of existing keys before `key`.
-  [[nodiscard]] std::uint64_t rank(std::string_view key) const;
-
   const Node* root_;
 };
 

@@ -96,9 +96,7 @@ std::expected<void, ReadFault> RangeReader::open(Counting counting) {
 std::int64_t RangeReader::count_keys() const {
   if (range_.kind != KeyRange::Kind::kOne && end_.sub == 0) {
     std::size_t keys_left = kAll;
-    return static_cast<std::int64_t>(end_.main > context_.revision
-                                         ? context_.index.count_live(range_)
-                                         : *context_.index.count_live_at(range_, end_.main - 1, keys_left));
+    return static_cast<std::int64_t>(*context_.index.count_live_at(range_, end_.main - 1, keys_left));
   }
   std::int64_t count = 0;
   for (IndexCursor at = position_.cursor; at.valid() && range_.is_before_end(at.key()); at.next())

@@ -87,7 +87,12 @@ void Store::put(std::string_view key, std::string value, std::int64_t lease, std
   ++writes_;
   ++counts_.puts;
   counts_.put_bytes += key.size() + value.size();
-  write_change(key, std::move(value), {.lease = lease, .deleted = false, .compressed = compressed});
+  Record record{.key = key, .value = value, .lease = lease, .compressed = compressed};
+  const Revision revision = write_change(record);
+  pending_.push_back(
+      {.revision = revision,
+       .record = {
+           .create = record.create, .version = record.version, .lease = lease, .value = std::move(value)}});
 }
 
 std::int64_t Store::delete_range(std::string_view key, std::string_view range_end) {
@@ -106,52 +111,40 @@ std::int64_t Store::delete_range(std::string_view key, std::string_view range_en
     }
   }
   for (const std::string& deleted_key : keys) {
-    write_change(deleted_key, {}, {.lease = 0, .deleted = true});
+    Record tombstone{.key = deleted_key, .deleted = true};
+    write_change(tombstone);
   }
   return static_cast<std::int64_t>(keys.size());
 }
 
-void Store::write_change(std::string_view key, std::string value, const Write& write) {
+Revision Store::write_change(Record& record) {
   const Revision revision{metadata_.mark.revision + 1, changes_++};
-  NewVersion version{.revision = revision, .lease = write.lease, .deleted = write.deleted};
   metadata_.newest_time = std::max(metadata_.newest_time, time_);
-  core_->index.add_version(key, [&](const Entry* before) {
+  record.time = metadata_.newest_time;
+  core_->index.add_version(record.key, [&](const Entry* before) {
     const bool is_create = before == nullptr || before->deleted != 0;
-    if (const std::int64_t from = is_create ? 0 : before->lease; from != write.lease) {
-      lease_changes_.push_back({.key = std::string(key), .from = from, .to = write.lease});
+    if (const std::int64_t from = is_create ? 0 : before->lease; from != record.lease) {
+      lease_changes_.push_back({.key = std::string(record.key), .from = from, .to = record.lease});
     }
-    if (!write.deleted) {
-      version.create = is_create ? revision.main : before->create;
-      version.version = is_create ? 1 : before->version + 1;
+    if (!record.deleted) {
+      record.create = is_create ? revision.main : before->create;
+      record.version = is_create ? 1 : before->version + 1;
     }
-    const Record record{.key = key,
-                        .value = value,
-                        .create = version.create,
-                        .version = version.version,
-                        .lease = version.lease,
-                        .deleted = version.deleted,
-                        .time = metadata_.newest_time,
-                        .compressed = write.compressed};
     if (collected_.how != Collect::kNothing) collect_change(record, revision, before);
-    append_record(record, version);
-    return version;
+    return new_version(revision, record, append_record(revision, record));
   });
-  if (write.deleted) return;
-  pending_.push_back({.revision = revision,
-                      .record = {.create = version.create,
-                                 .version = version.version,
-                                 .lease = version.lease,
-                                 .value = std::move(value)}});
+  return revision;
 }
 
-void Store::append_record(const Record& record, NewVersion& version) {
+std::uint32_t Store::append_record(const Revision& revision, const Record& record) {
   scratch_.clear();
-  const std::uint64_t sum = encode_record(version.revision, record, scratch_);
-  version.size = static_cast<std::uint32_t>(plain_row_bytes(scratch_));
-  batch_->put(RecordKey(version.revision), scratch_);
+  const std::uint64_t sum = encode_record(revision, record, scratch_);
+  const auto size = static_cast<std::uint32_t>(plain_row_bytes(scratch_));
+  batch_->put(RecordKey(revision), scratch_);
   metadata_.mark.chain = extend_chain(metadata_.mark.chain, sum);
   ++metadata_.mark.records;
-  metadata_.bytes_in_use += version.size;
+  metadata_.bytes_in_use += size;
+  return size;
 }
 
 void Store::for_each_leased_key(

@@ -154,21 +154,16 @@ class Store {
   [[nodiscard]] std::size_t live_epochs() const { return core_->epochs.live(); }
 
  private:
-  struct Write {
-    std::int64_t lease = 0;
-    bool deleted = false;
-    std::string_view compressed = {};
-  };
-
-  /// Adds the next change of the current request to the batch, the index and the cache.
-  void write_change(std::string_view key, std::string value, const Write& write);
+  /// Adds the next change of the current request to the batch and the index, and returns its revision. Sets
+  /// the create revision, the version and the time in `record`.
+  Revision write_change(Record& record);
   /// Adds a change to those for take_changes(). `before` is the current entry of the key; it may be null.
   void collect_change(const Record& record, const Revision& revision, const Entry* before);
   /// Reads the previous values of the collected changes together, so that their waits for the disk overlap.
   [[nodiscard]] raft::Result<void> read_previous();
   void move_values_to_changes();
-  /// Adds the record to the batch and to the totals, and sets the size in `version`.
-  void append_record(const Record& record, NewVersion& version);
+  /// Adds the record to the batch and to the totals, and returns its size.
+  std::uint32_t append_record(const Revision& revision, const Record& record);
   /// Ends the batch with its end mark, writes it and starts the next one.
   [[nodiscard]] raft::Result<void> write_batch();
   void publish();

@@ -17,14 +17,7 @@ constexpr std::size_t kPreviousWeight = 8;
 }  // namespace
 
 void Store::collect_change(const Record& record, const Revision& revision, const Entry* before) {
-  Change& change = collected_.changes.emplace_back();
-  change.revision = revision;
-  change.deleted = record.deleted;
-  change.kv = {.key = std::string(record.key),
-               .create_revision = record.create,
-               .mod_revision = revision.main,
-               .version = record.version,
-               .lease = record.lease};
+  const Change& change = collected_.changes.emplace_back(change_without_value(revision, record));
   // The previous value is the one at the previous revision. Values that this request has written in between
   // were never visible.
   const bool wants_previous =

@@ -114,18 +114,8 @@ class HistorySurvey {
       add_missing(reached + 1, whole);
       compacted_ = whole;
     }
-    bool continues = true;
-    index_.add_version(record.key, [&](const Entry* before) {
-      continues = revision.main <= compacted_ || follows(revision, record, before);
-      return NewVersion{.revision = revision,
-                        .create = record.create,
-                        .version = record.version,
-                        .lease = record.lease,
-                        .size = static_cast<std::uint32_t>(bytes),
-                        .deleted = record.deleted};
-    });
-    // An earlier version of this key is missing.
-    if (!continues) compacted_ = revision.main;
+    if (!add_to_index(index_, revision, record, static_cast<std::uint32_t>(bytes)))
+      compacted_ = std::max(compacted_, revision.main);  // an earlier version of this key is missing
     before_ = revision;
   }
 

@@ -14,6 +14,7 @@
 #include "libkv/mvcc/index/history.h"
 #include "libkv/mvcc/index/index_node.h"
 #include "libkv/mvcc/index/index_view.h"
+#include "libkv/mvcc/rows/record.h"
 
 namespace kv {
 
@@ -26,6 +27,15 @@ struct NewVersion {
   std::uint32_t size = 0;  ///< size of its record in bytes
   bool deleted = false;
 };
+
+inline NewVersion new_version(const Revision& revision, const Record& record, std::uint32_t size) {
+  return {.revision = revision,
+          .create = record.create,
+          .version = record.version,
+          .lease = record.lease,
+          .size = size,
+          .deleted = record.deleted};
+}
 
 /// The writer's view of the index. A change takes O(log n). The first change of a node in an epoch copies the
 /// node. Thread: the writer's.

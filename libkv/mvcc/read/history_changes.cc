@@ -7,18 +7,6 @@
 namespace kv {
 namespace {
 
-Change change_of(const Revision& revision, const Record& record) {
-  Change change{.revision = revision, .kv = {}, .deleted = record.deleted, .previous = {}};
-  change.kv.key = record.key;
-  change.kv.mod_revision = revision.main;
-  if (record.deleted) return change;
-  change.kv.value = record.value;
-  change.kv.create_revision = record.create;
-  change.kv.version = record.version;
-  change.kv.lease = record.lease;
-  return change;
-}
-
 /// The version that a change has replaced, unless it has been compacted.
 std::optional<OldVersion> previous_version(const ReadContext& context, const Change& change) {
   if (change.is_create() || change.revision.main <= context.compacted) return std::nullopt;
@@ -53,7 +41,9 @@ raft::Result<ChangesResult> read_changes(const Database& database, const ReadCon
       bytes_before_last = bytes;
     }
     ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(revision, rows.value()));
-    bytes += changes.emplace_back(change_of(revision, decoded.record)).bytes();
+    changes.push_back(change_without_value(revision, decoded.record));
+    changes.back().kv.value = decoded.record.value;
+    bytes += changes.back().bytes();
     if (const auto before = op.previous ? previous_version(context, changes.back()) : std::nullopt) {
       previous.emplace_back(changes.size() - 1, before->revision());
       bytes += before->size;

@@ -25,6 +25,16 @@ struct WantedRecord {
   KeyValueView* out = nullptr;
 };
 
+inline Change change_without_value(const Revision& revision, const Record& record) {
+  return {.revision = revision,
+          .kv = {.key = std::string(record.key),
+                 .create_revision = record.create,
+                 .mod_revision = revision.main,
+                 .version = record.version,
+                 .lease = record.lease},
+          .deleted = record.deleted};
+}
+
 /// Owns the values of the records that were read. Those in the cache are kept there, and not copied.
 class RecordMemory {
  public:

@@ -22,11 +22,15 @@ std::string differs(std::string_view what, std::uint64_t found, std::uint64_t ex
 
 }  // namespace
 
-bool follows(const Revision& revision, const Record& record, const Entry* before) {
-  if (record.deleted) return true;
-  const bool is_create = before == nullptr || before->deleted != 0;
-  return record.create == (is_create ? revision.main : before->create) &&
-         record.version == (is_create ? 1 : before->version + 1);
+bool add_to_index(KeyIndex& index, const Revision& revision, const Record& record, std::uint32_t size) {
+  bool follows = false;
+  index.add_version(record.key, [&](const Entry* before) {
+    const bool is_create = before == nullptr || before->deleted != 0;
+    follows = record.deleted || (record.create == (is_create ? revision.main : before->create) &&
+                                 record.version == (is_create ? 1 : before->version + 1));
+    return new_version(revision, record, size);
+  });
+  return follows;
 }
 
 Recovery::Recovery(std::int64_t revision, std::int64_t compacted, KeyIndex& index)
@@ -91,29 +95,17 @@ void Recovery::drop_compacted() {
 }
 
 raft::Result<void> Recovery::add_record(const Revision& revision, std::string_view bytes) {
-  auto decoded = verify_record(revision, bytes);
-  if (!decoded) return raft::fail(std::move(decoded.error()));
+  ASSIGN_OR_RETURN(const DecodedRecord decoded, verify_record(revision, bytes));
   RETURN_IF_ERROR(check_sequence(revision));
-  const Record& record = decoded->record;
+  const Record& record = decoded.record;
   const auto size = static_cast<std::uint32_t>(plain_row_bytes(bytes));
-  bool continues = true;
-  const auto make_version = [&](const Entry* before) {
-    // The previous version of a key above the compacted revision must still exist.
-    continues = revision.main <= compacted_ || follows(revision, record, before);
-    return NewVersion{.revision = revision,
-                      .create = record.create,
-                      .version = record.version,
-                      .lease = record.lease,
-                      .size = size,
-                      .deleted = record.deleted};
-  };
-  if (index_ != nullptr) index_->add_version(record.key, make_version);
-  if (!continues)
+  // The previous version of a key above the compacted revision must still exist.
+  if (index_ != nullptr && !add_to_index(*index_, revision, record, size) && revision.main > compacted_)
     return corrupt(location_of(revision), "its version does not follow the previous version of the key");
   ++records_;
   metadata_.bytes_in_use += size;
   metadata_.newest_time = record.time;
-  chain_ = extend_chain(chain_, decoded->checksum);
+  chain_ = extend_chain(chain_, decoded.checksum);
   before_ = revision;
   return {};
 }

@@ -25,11 +25,11 @@ raft::Result<StoreMetadata> recover(const Database& database, KeyIndex& index);
 /// Reads only what follows this mark. Also returns an error if the database does not continue from it.
 raft::Result<StoreMetadata> recover_from(const Database& database, StoreMetadata saved, KeyIndex& index);
 
-/// Whether a record has the create revision and the version that follow those of the previous entry of its
-/// key, which is null for a new key.
-bool follows(const Revision& revision, const Record& record, const Entry* before);
+/// Adds a record of `size` bytes to the index. Returns whether it has the create revision and the version
+/// that follow those of the previous entry of its key.
+bool add_to_index(KeyIndex& index, const Revision& revision, const Record& record, std::uint32_t size);
 
-/// The same for rows from any source, one row at a time.
+/// Like recover(), for rows from any source, one row at a time.
 class KV_EXPORT Recovery {
  public:
   /// `revision` and `compacted` must be those of the last end mark. The records are added to `index`.

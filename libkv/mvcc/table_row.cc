@@ -10,8 +10,6 @@
 namespace kv {
 namespace {
 
-constexpr std::size_t kRowChecksumBytes = 8;
-
 /// The tables whose keys begin with a number, which is the seed of the checksum.
 constexpr std::array kNumberedTables = {kAlarmPrefix, kConfigurationPrefix, kLeasePrefix, kMemberPrefix};
 constexpr std::array kNamedTables = {kAuthStateKey, kRolePrefix, kSessionPrefix, kUserPrefix};
@@ -46,12 +44,9 @@ TableRow close_row(std::string key, std::string value) {
 
 raft::Result<raft::ByteReader> open_row(std::string_view value, std::uint64_t seed,
                                         std::uint8_t newest_version, const std::string& where) {
-  if (value.size() < kRowChecksumBytes) return malformed_row(where);
-  const std::string_view body = value.substr(0, value.size() - kRowChecksumBytes);
-  if (raft::ByteReader(value.substr(body.size())).u64() != raft::checksum(body, seed)) {
-    return raft::fail(raft::ErrorCode::kCorruption, where, "checksum mismatch");
-  }
-  raft::ByteReader fields(body);
+  const auto body = without_checksum(value, seed);
+  if (!body) return raft::fail(raft::ErrorCode::kCorruption, where, "checksum mismatch");
+  raft::ByteReader fields(*body);
   const std::uint8_t version = fields.u8();
   if (fields.ok() && (version == 0 || version > newest_version)) {
     return raft::fail(raft::ErrorCode::kMismatch, where, "row version " + std::to_string(version));
@@ -62,9 +57,7 @@ raft::Result<raft::ByteReader> open_row(std::string_view value, std::uint64_t se
 bool is_intact_row(std::string_view key, std::string_view value) {
   if (key.starts_with(kRecordPrefix)) return is_intact_record(key, value);
   const auto seed = seed_of(key);
-  if (!seed || value.size() <= kRowChecksumBytes) return false;
-  const std::string_view body = value.substr(0, value.size() - kRowChecksumBytes);
-  return raft::ByteReader(value.substr(body.size())).u64() == raft::checksum(body, *seed);
+  return seed && !without_checksum(value, *seed).value_or("").empty();
 }
 
 std::string numbered_key(std::string_view prefix, std::uint64_t number) {

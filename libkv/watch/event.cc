@@ -1,6 +1,6 @@
 #include "libkv/watch/event.h"
 
-#include "libkv/mvcc/read/key_value_wire.h"
+#include "libkv/mvcc/read/wire_sink.h"
 
 namespace kv {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <variant>
 
-#include "libkv/mvcc/read/key_value_wire.h"
+#include "libkv/mvcc/read/wire_sink.h"
 #include "libraft/base/check.h"
 
 namespace kv::api {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "libkv/mvcc/read/key_value_wire.h"
+#include "libkv/mvcc/read/wire_sink.h"
 
 namespace kv {
 namespace {

@@ -1,26 +1,9 @@
 #include "libkv/mvcc/rows/etcd_row.h"
 
+#include "libkv/mvcc/read/wire_sink.h"
 #include "libraft/base/bytes.h"
 
 namespace kv {
-namespace {
-
-/// Protobuf's tags for the fields of mvccpb.KeyValue: field number << 3 | wire type.
-enum Tag : char { kKey = 0x0a, kCreate = 0x10, kMod = 0x18, kVersion = 0x20, kValue = 0x2a, kLease = 0x30 };
-
-void append_bytes(std::string& out, Tag tag, std::string_view bytes) {
-  if (bytes.empty()) return;
-  out += static_cast<char>(tag);
-  raft::ByteWriter(out).bytes(bytes);
-}
-
-void append_number(std::string& out, Tag tag, std::int64_t number) {
-  if (number == 0) return;
-  out += static_cast<char>(tag);
-  raft::ByteWriter(out).varint(static_cast<std::uint64_t>(number));
-}
-
-}  // namespace
 
 void append_etcd_key(std::string& out, const Revision& revision, bool deleted) {
   raft::append_big_endian(out, static_cast<std::uint64_t>(revision.main));
@@ -44,13 +27,18 @@ raft::Result<EtcdKey> decode_etcd_key(std::string_view key) {
 }
 
 void append_etcd_value(std::string& out, const Revision& revision, const Record& record) {
-  append_bytes(out, kKey, record.key);
-  if (record.deleted) return;
-  append_number(out, kCreate, record.create);
-  append_number(out, kMod, revision.main);
-  append_number(out, kVersion, record.version);
-  append_bytes(out, kValue, record.value);
-  append_number(out, kLease, record.lease);
+  const KeyValueView kv = record.deleted ? KeyValueView{.key = record.key}
+                                         : KeyValueView{.key = record.key,
+                                                        .value = record.value,
+                                                        .create_revision = record.create,
+                                                        .mod_revision = revision.main,
+                                                        .version = record.version,
+                                                        .lease = record.lease};
+  SizeSink size;
+  describe(kv, size);
+  out.resize(out.size() + size.bytes());
+  WriteSink sink(out.data() + out.size() - size.bytes());
+  describe(kv, sink);
 }
 
 }  // namespace kv

@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "libkv/mvcc/rows/compressed_value.h"
+#include "libkv/mvcc/table_row.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
 
@@ -34,16 +35,6 @@ std::uint64_t seed_of(const Revision& revision) {
   return raft::checksum({raw, sizeof raw});
 }
 
-/// Verifies the checksum at the end, and returns the bytes before it.
-raft::Result<std::string_view> verified_body(std::string_view bytes, std::uint64_t seed) {
-  if (bytes.size() < kChecksumBytes) return raft::fail(ErrorCode::kCorruption, "", "shorter than a checksum");
-  const std::string_view body = bytes.substr(0, bytes.size() - kChecksumBytes);
-  raft::ByteReader tail(bytes.substr(body.size()));
-  if (tail.u64() != raft::checksum(body, seed))
-    return raft::fail(ErrorCode::kCorruption, "", "checksum mismatch");
-  return body;
-}
-
 /// Reads what follows the version.
 Record read_record(std::uint8_t version, raft::ByteReader& reader) {
   Record record;
@@ -58,6 +49,13 @@ Record read_record(std::uint8_t version, raft::ByteReader& reader) {
 }
 
 }  // namespace
+
+std::optional<std::string_view> without_checksum(std::string_view bytes, std::uint64_t seed) {
+  if (bytes.size() < kChecksumBytes) return std::nullopt;
+  const std::string_view body = bytes.substr(0, bytes.size() - kChecksumBytes);
+  if (raft::ByteReader(bytes.substr(body.size())).u64() != raft::checksum(body, seed)) return std::nullopt;
+  return body;
+}
 
 std::string location_of(const Revision& revision) {
   return "r/" + std::to_string(revision.main) + "/" + std::to_string(revision.sub);
@@ -118,8 +116,8 @@ std::uint64_t encode_record(const Revision& revision, const Record& record, std:
 }
 
 raft::Result<DecodedRecord> verify_record(const Revision& revision, std::string_view bytes) {
-  auto body = verified_body(bytes, seed_of(revision));
-  if (!body) return raft::fail(ErrorCode::kCorruption, location_of(revision), body.error().what);
+  const auto body = without_checksum(bytes, seed_of(revision));
+  if (!body) return raft::fail(ErrorCode::kCorruption, location_of(revision), "checksum mismatch");
   raft::ByteReader reader(*body);
   const std::uint8_t version = reader.u8();
   if (reader.ok() && (version < kRecordVersion || version > kRecordVersionCompressed)) {
@@ -183,13 +181,7 @@ std::string encode_mark(const EndMark& mark) {
 }
 
 raft::Result<EndMark> decode_mark(std::string_view bytes) {
-  auto body = verified_body(bytes, 0);
-  if (!body) return raft::fail(std::move(body.error()));
-  raft::ByteReader reader(*body);
-  const std::uint8_t version = reader.u8();
-  if (reader.ok() && version != kMarkVersion) {
-    return raft::fail(ErrorCode::kMismatch, "mark", "version " + std::to_string(version) + " is not known");
-  }
+  ASSIGN_OR_RETURN(raft::ByteReader reader, open_row(bytes, 0, kMarkVersion, "mark"));
   EndMark mark;
   mark.applied.index = raft::Index(reader.u64());
   mark.applied.term = raft::Term(reader.u64());

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -122,6 +123,9 @@ std::uint64_t hash_of_state(const EndMark& mark, std::uint64_t rows);
 
 std::string encode_mark(const EndMark& mark);
 KV_EXPORT raft::Result<EndMark> decode_mark(std::string_view bytes);
+
+/// Returns the bytes before the checksum at their end, or nothing if it does not match.
+std::optional<std::string_view> without_checksum(std::string_view bytes, std::uint64_t seed);
 
 /// Returns "r/<main>/<sub>", for error messages.
 std::string location_of(const Revision& revision);

@@ -24,10 +24,6 @@ std::expected<RangeResult, ReadFault> ReadView::range(const RangeOp& op) const {
   return read_range(impl_->context(), op);
 }
 
-std::expected<RangeResult, ReadFault> ReadView::append_range(const RangeOp& op, std::string& out) const {
-  return kv::append_range(impl_->context(), op, out);
-}
-
 std::expected<RangeResult, ReadFault> ReadView::page(const RangeOp& op) const {
   return read_range(impl_->context(), op, Counting::kNone);
 }

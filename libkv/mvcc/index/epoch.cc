@@ -7,7 +7,7 @@
 namespace kv {
 EpochList::~EpochList() {
   for (const LiveEpoch& epoch : live_) {
-    for (const Retired& item : epoch.replaced) free_item(item);
+    for (const Retired& item : epoch.replaced) item.free(pool_);
   }
 }
 
@@ -37,7 +37,7 @@ void EpochList::reassign_or_free(std::vector<Retired>& items, std::size_t at) {
     if (at != 0 && live_[at - 1].number >= item.epoch()) {
       live_[at - 1].replaced.push_back(item);
     } else {
-      free_item(item);
+      item.free(pool_);
     }
   }
   items.clear();
@@ -54,11 +54,6 @@ std::size_t EpochList::retired_count() const {
   std::size_t count = 0;
   for (const LiveEpoch& epoch : live_) count += epoch.replaced.size();
   return count;
-}
-
-void EpochList::free_item(const Retired& item) {
-  if (item.node != nullptr) pool_.free(item.node);
-  if (item.chunk != nullptr) NodePool::free(item.chunk);
 }
 
 }  // namespace kv

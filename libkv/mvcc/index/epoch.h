@@ -67,8 +67,6 @@ class EpochList {
   /// Adds the items to the list of the epoch `live_[at - 1]` if it can reach them; frees them otherwise.
   void reassign_or_free(std::vector<Retired>& items, std::size_t at);
 
-  void free_item(const Retired& item);
-
   NodePool& pool_;
   std::vector<LiveEpoch> live_;  // in ascending order
 };
@@ -95,13 +93,6 @@ class Published {
 };
 
 /// The same for a flag that is read with every request: reading it takes no lock.
-class PublishedFlag {
- public:
-  void store(bool value) { value_.store(value, std::memory_order_release); }
-  [[nodiscard]] bool load() const { return value_.load(std::memory_order_acquire); }
-
- private:
-  std::atomic<bool> value_ = false;
-};
+using PublishedFlag = std::atomic<bool>;
 
 }  // namespace kv

@@ -16,6 +16,7 @@ struct Retired {
 
   /// The first epoch that can reach it.
   [[nodiscard]] Epoch epoch() const { return node != nullptr ? node->epoch : chunk->epoch; }
+  void free(NodePool& pool) const { node != nullptr ? pool.free(node) : NodePool::free(chunk); }
 };
 
 /// Appends the entry's newest version to its history. The caller then replaces the newest version. O(1).

@@ -35,10 +35,7 @@ KeyIndex::~KeyIndex() {
 
 void KeyIndex::reset(Node* root) {
   pool_.free_tree(std::exchange(root_, root));
-  for (const Retired& item : std::exchange(retired_, {})) {
-    if (item.node != nullptr) pool_.free(item.node);
-    if (item.chunk != nullptr) NodePool::free(item.chunk);
-  }
+  for (const Retired& item : std::exchange(retired_, {})) item.free(pool_);
 }
 
 const Entry* KeyIndex::entry_at(const Position& position, std::string_view key) const {

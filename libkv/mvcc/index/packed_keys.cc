@@ -51,7 +51,9 @@ void PackedKeys::append(const PackedKeys& other, std::size_t from, std::size_t t
   RAFT_CHECK(count_ + (to - from) <= kFanout);
   const std::size_t first = other.start(from);
   const std::size_t base = bytes();
-  append_bytes(other.bytes_.get() + first, other.start(to) - first);
+  const std::size_t length = other.start(to) - first;
+  reserve(base + length);
+  std::copy_n(other.bytes_.get() + first, length, bytes_.get() + base);
   for (std::size_t i = from; i < to; ++i) {
     ends_[count_++] = static_cast<std::uint32_t>(other.ends_[i] - first + base);
   }
@@ -86,13 +88,6 @@ void PackedKeys::reserve(std::size_t bytes_wanted) {
   if (bytes() != 0) std::memcpy(larger.get(), bytes_.get(), bytes());
   bytes_ = std::move(larger);
   capacity_ = static_cast<std::uint32_t>(capacity);
-}
-
-void PackedKeys::append_bytes(const char* from, std::size_t count) {
-  if (count == 0) return;
-  const std::size_t base = bytes();
-  reserve(base + count);
-  std::memcpy(bytes_.get() + base, from, count);
 }
 
 }  // namespace kv

@@ -51,7 +51,6 @@ class PackedKeys {
 
  private:
   [[nodiscard]] std::size_t start(std::size_t at) const { return at == 0 ? 0 : ends_[at - 1]; }
-  void append_bytes(const char* from, std::size_t bytes);
 
   std::unique_ptr<char[]> bytes_;
   std::uint32_t capacity_ = 0;

@@ -278,9 +278,8 @@ std::expected<RangeResult, ReadFault> read_range(const ReadContext& context, con
   return result;
 }
 
-std::expected<RangeResult, ReadFault> append_range(const ReadContext& context, const RangeOp& op,
-                                                   std::string& out) {
-  return for_each_part(RangeReader(context, op), Counting::kAll,
+std::expected<RangeResult, ReadFault> ReadView::append_range(const RangeOp& op, std::string& out) const {
+  return for_each_part(RangeReader(context(), op), Counting::kAll,
                        [&out](std::span<const RangeRow> rows) { append_rows(rows, kRangeKvsField, out); });
 }
 

@@ -105,10 +105,6 @@ std::expected<RangeResult, ReadFault> read_range(const ReadContext& context, con
                                                  Counting counting = Counting::kAll,
                                                  std::optional<Revision> before = std::nullopt);
 
-/// See ReadView::append_range().
-std::expected<RangeResult, ReadFault> append_range(const ReadContext& context, const RangeOp& op,
-                                                   std::string& out);
-
 /// See ReadView::fits().
 bool is_within(const ReadContext& context, const RangeOp& op, ReadBudget& budget);
 

@@ -45,7 +45,7 @@ raft::Result<Record> decode(const WantedRecord& wanted, std::string_view bytes) 
 }  // namespace
 
 std::string_view RecordMemory::keep(ValueCache::Handle handle) {
-  return cached_.emplace_back(std::move(handle)).record().value;
+  return cached_.emplace_back(std::move(handle))->value;
 }
 
 std::string_view RecordMemory::keep(std::string row) {
@@ -116,8 +116,8 @@ bool RecordReader::find_pending(const WantedRecord& wanted) const {
 bool RecordReader::find_cached(const WantedRecord& wanted, RecordMemory& memory) const {
   auto cached = cache_.find(wanted.revision);
   if (!cached) return false;
-  copy_numbers(cached->record(), wanted);
-  wanted.out->value = memory.keep(std::move(*cached));
+  copy_numbers(*cached, wanted);
+  wanted.out->value = memory.keep(std::move(cached));
   return true;
 }
 

@@ -24,35 +24,28 @@ void drop(const leveldb::Slice&, void* value) {
   const std::unique_ptr<CachedRecord> owner(static_cast<CachedRecord*>(value));
 }
 
-}  // namespace
-
-class ValueCache::Impl {
- public:
-  explicit Impl(std::size_t bytes_max) : cache(leveldb::NewLRUCache(bytes_max)) {}
-  std::unique_ptr<leveldb::Cache> cache;
-};
-
-ValueCache::ValueCache(std::size_t bytes_max) : impl_(std::make_unique<Impl>(bytes_max)) {}
-ValueCache::~ValueCache() = default;
-
-ValueCache::Handle::~Handle() {
-  if (handle_ != nullptr) cache_->impl_->cache->Release(static_cast<leveldb::Cache::Handle*>(handle_));
+ValueCache::Handle handle_of(leveldb::Cache& cache, leveldb::Cache::Handle* entry) {
+  return {entry == nullptr ? nullptr : static_cast<const CachedRecord*>(cache.Value(entry)),
+          ValueCache::Release{.cache = &cache, .entry = entry}};
 }
 
-const CachedRecord& ValueCache::Handle::record() const {
-  return *static_cast<const CachedRecord*>(
-      cache_->impl_->cache->Value(static_cast<leveldb::Cache::Handle*>(handle_)));
+}  // namespace
+
+ValueCache::ValueCache(std::size_t bytes_max) : cache_(leveldb::NewLRUCache(bytes_max)) {}
+ValueCache::~ValueCache() = default;
+
+void ValueCache::Release::operator()(const CachedRecord* /*record*/) const {
+  cache->Release(static_cast<leveldb::Cache::Handle*>(entry));
 }
 
 ValueCache::Handle ValueCache::insert(const Revision& revision, CachedRecord record) {
   const std::size_t charge = kOverheadBytes + record.value.size();
   auto owned = std::make_unique<CachedRecord>(std::move(record));
-  return {*this, impl_->cache->Insert(CacheKey(revision).slice(), owned.release(), charge, &drop)};
+  return handle_of(*cache_, cache_->Insert(CacheKey(revision).slice(), owned.release(), charge, &drop));
 }
 
-std::optional<ValueCache::Handle> ValueCache::find(const Revision& revision) {
-  leveldb::Cache::Handle* const handle = impl_->cache->Lookup(CacheKey(revision).slice());
-  return handle == nullptr ? std::nullopt : std::optional<Handle>(std::in_place, *this, handle);
+ValueCache::Handle ValueCache::find(const Revision& revision) {
+  return handle_of(*cache_, cache_->Lookup(CacheKey(revision).slice()));
 }
 
 }  // namespace kv

@@ -3,11 +3,13 @@
 
 #include <cstddef>
 #include <memory>
-#include <optional>
 #include <string>
-#include <utility>
 
 #include "libkv/mvcc/revision.h"
+
+namespace leveldb {
+class Cache;
+}
 
 namespace kv {
 
@@ -25,31 +27,21 @@ class ValueCache {
  public:
   explicit ValueCache(std::size_t bytes_max);
   ~ValueCache();
-  ValueCache(const ValueCache&) = delete;
-  ValueCache& operator=(const ValueCache&) = delete;
 
-  /// Keeps a record in memory, even if the cache evicts it.
-  class Handle {
-   public:
-    Handle(ValueCache& cache, void* handle) : cache_(&cache), handle_(handle) {}
-    Handle(Handle&& other) noexcept : cache_(other.cache_), handle_(std::exchange(other.handle_, nullptr)) {}
-    Handle& operator=(Handle&&) = delete;
-    ~Handle();
-
-    [[nodiscard]] const CachedRecord& record() const;
-
-   private:
-    ValueCache* cache_;
-    void* handle_;  // belongs to the cache; released by the destructor
+  struct Release {
+    leveldb::Cache* cache;
+    void* entry;
+    void operator()(const CachedRecord* record) const;
   };
+  /// Keeps a record in memory, even if the cache evicts it.
+  using Handle = std::unique_ptr<const CachedRecord, Release>;
 
   Handle insert(const Revision& revision, CachedRecord record);
-  /// Returns nothing if the record is not in the cache.
-  [[nodiscard]] std::optional<Handle> find(const Revision& revision);
+  /// Returns null if the record is not in the cache.
+  [[nodiscard]] Handle find(const Revision& revision);
 
  private:
-  class Impl;
-  std::unique_ptr<Impl> impl_;
+  const std::unique_ptr<leveldb::Cache> cache_;
 };
 
 }  // namespace kv

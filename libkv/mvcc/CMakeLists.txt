@@ -1,7 +1,7 @@
 kvd_module(kv_mvcc
   SOURCES
     compaction.cc database_snapshot.cc read_view.cc store.cc store_changes.cc store_open.cc table_row.cc
-    index/epoch.cc index/history.cc index/index_builder.cc index/index_node.cc index/index_view.cc index/key_index.cc
+    index/epoch.cc index/history.cc index/index_node.cc index/index_view.cc index/key_index.cc
     index/packed_keys.cc index/saved_index.cc
     read/history_changes.cc read/history_hasher.cc read/history_times.cc read/range_reader.cc
     read/range_wire.cc read/record_reader.cc read/value_cache.cc

@@ -3,7 +3,6 @@
 #include <leveldb/db.h>
 #include <leveldb/iterator.h>
 
-#include "libkv/mvcc/storage/slice.h"
 #include "libraft/disk/database.h"
 
 namespace kv {
@@ -23,9 +22,9 @@ leveldb::Iterator& DatabaseSnapshot::iterator() const {
 }
 
 raft::Result<std::optional<std::string>> DatabaseSnapshot::get(std::string_view key) const {
-  iterator().Seek(slice(key));
+  iterator().Seek({key.data(), key.size()});
   RETURN_IF_ERROR(status());
-  if (!rows_->Valid() || view(rows_->key()) != key) return std::optional<std::string>();
+  if (!rows_->Valid() || raft::as_view(rows_->key()) != key) return std::optional<std::string>();
   return std::optional(rows_->value().ToString());
 }
 
@@ -34,19 +33,19 @@ raft::Result<std::optional<std::pair<std::string, std::string>>> DatabaseSnapsho
   using Row = std::optional<std::pair<std::string, std::string>>;
   std::string after_prefix(prefix);
   after_prefix.append(32, '\xff');  // sorts after all keys with this prefix
-  iterator().Seek(slice(after_prefix));
+  iterator().Seek(after_prefix);
   if (rows_->Valid()) {
     rows_->Prev();
   } else if (rows_->status().ok()) {
     rows_->SeekToLast();
   }
   RETURN_IF_ERROR(status());
-  if (!rows_->Valid() || !view(rows_->key()).starts_with(prefix)) return Row();
+  if (!rows_->Valid() || !raft::as_view(rows_->key()).starts_with(prefix)) return Row();
   return Row(std::pair(rows_->key().ToString(), rows_->value().ToString()));
 }
 
 void DatabaseSnapshot::seek(std::string_view key) {
-  rows_->Seek(slice(key));
+  rows_->Seek({key.data(), key.size()});
   copy_row();
 }
 
@@ -60,8 +59,8 @@ void DatabaseSnapshot::copy_row() {
   has_moved_ = false;
   valid_ = rows_->Valid();
   if (!valid_) return;
-  key_ = view(rows_->key());
-  value_ = view(rows_->value());
+  key_ = raft::as_view(rows_->key());
+  value_ = raft::as_view(rows_->value());
 }
 
 bool DatabaseSnapshot::valid() const {

@@ -19,7 +19,6 @@
 #include "libkv/mvcc/read_view.h"
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/rows/record_check.h"
-#include "libkv/mvcc/rows/row_hashes.h"
 #include "libkv/mvcc/state_hash.h"
 #include "libraft/base/result.h"
 #include "libraft/core/types.h"

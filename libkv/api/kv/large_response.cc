@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "libkv/api/call/errors.h"
+#include "libkv/mvcc/read/range_reader.h"
 #include "libkv/mvcc/read/range_wire.h"
-#include "libkv/mvcc/read/read_fault.h"
 #include "libkv/mvcc/read/wire_sink.h"
 #include "libraft/base/check.h"
 

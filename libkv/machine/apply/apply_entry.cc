@@ -7,7 +7,7 @@
 #include "libkv/machine/apply/authorize.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/encoding/outcome_codec.h"
-#include "libkv/mvcc/read/read_fault.h"
+#include "libkv/mvcc/read/range_reader.h"
 
 namespace kv {
 namespace {

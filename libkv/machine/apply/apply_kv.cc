@@ -10,7 +10,6 @@
 #include "libkv/machine/state_machine.h"
 #include "libkv/mvcc/key_range.h"
 #include "libkv/mvcc/read/range_reader.h"
-#include "libkv/mvcc/read/read_fault.h"
 #include "libraft/base/check.h"
 
 namespace kv {

@@ -3,11 +3,11 @@
 #include <leveldb/env.h>
 
 #include <memory>
+#include <utility>
+#include <vector>
 
 #include "libkv/mvcc/index/history.h"
-#include "libkv/mvcc/index/index_builder.h"
 #include "libkv/mvcc/storage/database.h"
-#include "libkv/mvcc/storage/slice.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
 #include "libraft/disk/database.h"
@@ -47,13 +47,80 @@ class BlockReader {
     if (buffer_.size() < size) buffer_.resize(size);
     leveldb::Slice found;
     if (!file_.Read(size, &found, buffer_.data()).ok() || found.size() != size) return std::nullopt;
-    return view(found);
+    return raft::as_view(found);
   }
 
   leveldb::SequentialFile& file_;
   std::uint64_t bytes_left_;
   std::string buffer_;
   std::uint64_t chain_ = 0;
+};
+
+/// Builds a key index from all its keys in ascending order, which is much faster than to add them one by one.
+class IndexBuilder {
+ public:
+  /// `pool` allocates the nodes, which will belong to `epoch`. It is not owned.
+  IndexBuilder(NodePool& pool, Epoch epoch) : pool_(pool), epoch_(epoch) {}
+  IndexBuilder(const IndexBuilder&) = delete;
+  IndexBuilder& operator=(const IndexBuilder&) = delete;
+  /// Frees the nodes unless finish() was called.
+  ~IndexBuilder() {
+    for (const Child& leaf : leaves_) pool_.free_tree(leaf.node);
+  }
+
+  /// Adds a key, which must be greater than all others. `first_revision` is that of its oldest version.
+  void add(std::string_view key, const Entry& entry, std::int64_t first_revision) {
+    if (leaves_.empty()) {
+      leaves_.push_back({.separator = {}, .node = pool_.make_leaf(epoch_)});
+    } else if (const Leaf& last = as_leaf(*leaves_.back().node); full(last, key.size())) {
+      std::string separator(separator_between(last.keys[last.size() - 1], key));
+      Leaf* const next = pool_.make_leaf(epoch_);
+      next->keys.reserve(last.keys.bytes());  // its keys probably have the same size
+      leaves_.push_back({.separator = std::move(separator), .node = next});
+    }
+    Leaf& leaf = as_leaf(*leaves_.back().node);
+    leaf.entries[leaf.size()] = entry;
+    leaf.keys.insert(leaf.size(), key);
+    Totals totals = entry_totals(entry);
+    totals.live_since = entry.deleted == 0 ? entry.create : entry.main;
+    totals.empty_before = first_revision;
+    leaf.totals += totals;
+  }
+
+  /// Returns the root, which belongs to the caller. It is null if there are no keys.
+  [[nodiscard]] Node* finish() {
+    std::vector<Child> level = std::exchange(leaves_, {});
+    while (level.size() > 1) level = make_parents(std::move(level));
+    return level.empty() ? nullptr : level.front().node;
+  }
+
+ private:
+  /// A node, and the separator between it and the previous one.
+  struct Child {
+    std::string separator;
+    Node* node;
+  };
+
+  [[nodiscard]] std::vector<Child> make_parents(std::vector<Child> children) {
+    std::vector<Child> parents;
+    for (Child& child : children) {
+      if (parents.empty() || full(as_inner(*parents.back().node))) {
+        parents.push_back({.separator = std::move(child.separator), .node = pool_.make_inner(epoch_)});
+      } else {
+        PackedKeys& separators = as_inner(*parents.back().node).separators;
+        separators.insert(separators.size(), child.separator);
+      }
+      Inner& parent = as_inner(*parents.back().node);
+      parent.children[parent.size] = child.node;
+      parent.totals[parent.size] = totals_of(*child.node);
+      ++parent.size;
+    }
+    return parents;
+  }
+
+  NodePool& pool_;
+  const Epoch epoch_;
+  std::vector<Child> leaves_;
 };
 
 void encode_metadata(const StoreMetadata& metadata, std::string& out) {

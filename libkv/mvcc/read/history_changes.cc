@@ -1,5 +1,5 @@
 // Reads the changes of past revisions from disk, in order of revision (ETCD_API.md#start-revision).
-#include "libkv/mvcc/read/read_fault.h"
+#include "libkv/mvcc/read/range_reader.h"
 #include "libkv/mvcc/read/view_impl.h"
 #include "libkv/mvcc/read_view.h"
 #include "libkv/mvcc/rows/record.h"

@@ -1,7 +1,7 @@
 // Finds past revisions by time. The times of revisions never decrease, so this is a binary search.
 #include <algorithm>
 
-#include "libkv/mvcc/read/read_fault.h"
+#include "libkv/mvcc/read/range_reader.h"
 #include "libkv/mvcc/read/view_impl.h"
 #include "libkv/mvcc/read_view.h"
 #include "libkv/mvcc/rows/record.h"

@@ -8,7 +8,6 @@
 
 #include "libkv/mvcc/index/history.h"
 #include "libkv/mvcc/read/range_wire.h"
-#include "libkv/mvcc/read/read_fault.h"
 
 namespace kv {
 namespace {

@@ -6,6 +6,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libkv/mvcc/index/index_view.h"
@@ -14,6 +15,14 @@
 #include "libkv/mvcc/read_view.h"
 
 namespace kv {
+
+// The two kinds of ReadFault.
+inline std::unexpected<ReadFault> refuse(KvError error) {
+  return std::unexpected(ReadFault{.refused = error, .storage_error = std::nullopt});
+}
+inline std::unexpected<ReadFault> storage_error(raft::Error error) {
+  return std::unexpected(ReadFault{.refused = std::nullopt, .storage_error = std::move(error)});
+}
 
 /// What a read can see: a published version of the store, or the writer's state including the current
 /// request.

@@ -4,7 +4,6 @@
 #include <optional>
 
 #include "libkv/mvcc/database_snapshot.h"
-#include "libkv/mvcc/rows/row_hashes.h"
 
 namespace kv {
 namespace {

@@ -9,10 +9,16 @@
 #include <string_view>
 
 #include "libkv/mvcc/rows/record.h"
-#include "libkv/mvcc/storage/slice.h"
 #include "libraft/base/bytes.h"
 
 namespace kv {
+
+inline leveldb::Slice slice(std::string_view bytes) {
+  return {bytes.data(), bytes.size()};
+}
+inline std::string_view view(const leveldb::Slice& slice) {
+  return {slice.data(), slice.size()};
+}
 
 /// The history consists of the records and the end marks.
 inline bool is_history(std::string_view key) {

@@ -10,7 +10,7 @@
 #include "libkv/mvcc/database_snapshot.h"
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/database.h"
-#include "libkv/mvcc/storage/slice.h"
+#include "libkv/mvcc/storage/row_batch.h"
 #include "libraft/base/random.h"
 #include "libraft/disk/read_only.h"
 #include "tests/support/fault_env.h"

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "libkv/mvcc/index/history.h"
+#include "libkv/mvcc/storage/block_file.h"
 #include "libkv/mvcc/storage/database.h"
 #include "libraft/base/bytes.h"
-#include "libraft/base/checksum.h"
 #include "libraft/disk/database.h"
 
 namespace kv {
@@ -17,44 +17,10 @@ namespace {
 
 constexpr std::uint8_t kSavedIndexVersion = 1;
 constexpr std::size_t kBlockBytes = 128U << 10U;  // a block is ended when it is this large
-constexpr std::size_t kBlockHeaderBytes = 4 + 8;
 
 std::string path_of(const std::string& directory) {
   return directory + "/" + std::string(kSavedIndexName);
 }
-
-class BlockReader {
- public:
-  BlockReader(leveldb::SequentialFile& file, std::uint64_t bytes) : file_(file), bytes_left_(bytes) {}
-
-  /// Returns the next block, which is empty at the end, or nothing if it is damaged.
-  std::optional<std::string_view> next() {
-    const auto header = read(kBlockHeaderBytes);
-    if (!header) return std::nullopt;
-    raft::ByteReader reader(*header);
-    const std::uint32_t size = reader.u32();
-    const std::uint64_t expected = reader.u64();
-    const auto content = read(size);
-    if (!content) return std::nullopt;
-    chain_ = raft::checksum(*content, chain_);
-    return chain_ == expected ? content : std::nullopt;
-  }
-
- private:
-  std::optional<std::string_view> read(std::size_t size) {
-    if (size > bytes_left_) return std::nullopt;
-    bytes_left_ -= size;
-    if (buffer_.size() < size) buffer_.resize(size);
-    leveldb::Slice found;
-    if (!file_.Read(size, &found, buffer_.data()).ok() || found.size() != size) return std::nullopt;
-    return raft::as_view(found);
-  }
-
-  leveldb::SequentialFile& file_;
-  std::uint64_t bytes_left_;
-  std::string buffer_;
-  std::uint64_t chain_ = 0;
-};
 
 /// Builds a key index from all its keys in ascending order, which is much faster than to add them one by one.
 class IndexBuilder {
@@ -194,25 +160,6 @@ void decode_key(raft::ByteReader& reader, Epoch epoch, IndexBuilder& builder) {
   builder.add(key, entry, first_revision);  // even if the reader has failed, so that the history is freed
 }
 
-std::optional<StoreMetadata> read_blocks(BlockReader& blocks, NodePool& pool, KeyIndex& index) {
-  const auto first = blocks.next();
-  if (!first) return std::nullopt;
-  auto metadata = decode_metadata(*first);
-  IndexBuilder builder(pool, index.epoch());
-  while (metadata) {
-    const auto block = blocks.next();
-    if (!block) return std::nullopt;
-    if (block->empty()) {
-      index.reset(builder.finish());
-      break;
-    }
-    raft::ByteReader reader(*block);
-    while (reader.ok() && !reader.rest().empty()) decode_key(reader, index.epoch(), builder);
-    if (!reader.ok()) return std::nullopt;
-  }
-  return metadata;
-}
-
 }  // namespace
 
 IndexWriter::IndexWriter(leveldb::Env& env, const StoreMetadata& metadata,
@@ -228,15 +175,9 @@ IndexWriter::IndexWriter(leveldb::Env& env, const StoreMetadata& metadata,
 IndexWriter::~IndexWriter() = default;
 
 raft::Result<void> IndexWriter::end_block() {
-  std::string header;
-  raft::ByteWriter writer(header);
-  chain_ = raft::checksum(content_, chain_);
-  writer.u32(static_cast<std::uint32_t>(content_.size()));
-  writer.u64(chain_);
-  leveldb::Status status = file_->Append(header);
-  if (status.ok()) status = file_->Append(content_);
+  ASSIGN_OR_RETURN(chain_, append_block(*file_, temporary_, content_, chain_));
   content_.clear();
-  return raft::to_result(status, temporary_);
+  return {};
 }
 
 raft::Result<bool> IndexWriter::step() {
@@ -258,14 +199,21 @@ raft::Result<bool> IndexWriter::step() {
 
 std::optional<StoreMetadata> load_index(leveldb::Env& env, const std::string& directory, NodePool& pool,
                                         KeyIndex& index) {
-  const std::string path = path_of(directory);
-  std::uint64_t bytes = 0;
-  leveldb::SequentialFile* opened = nullptr;
-  if (!env.FileExists(path) || !env.GetFileSize(path, &bytes).ok()) return std::nullopt;
-  if (!env.NewSequentialFile(path, &opened).ok()) return std::nullopt;
-  const std::unique_ptr<leveldb::SequentialFile> file(opened);
-  BlockReader blocks(*file, bytes);
-  return read_blocks(blocks, pool, index);
+  BlockReader blocks(path_of(directory), /*is_chained=*/true);
+  const auto first = blocks.open(env) ? blocks.next().value_or(std::nullopt) : std::nullopt;
+  auto metadata = first ? decode_metadata(*first) : std::nullopt;
+  if (!metadata) return std::nullopt;
+  IndexBuilder builder(pool, index.epoch());
+  for (;;) {
+    const auto block = blocks.next().value_or(std::nullopt);
+    if (!block) return std::nullopt;
+    if (block->empty()) break;
+    raft::ByteReader reader(*block);
+    while (reader.ok() && !reader.rest().empty()) decode_key(reader, index.epoch(), builder);
+    if (!reader.ok()) return std::nullopt;
+  }
+  index.reset(builder.finish());
+  return metadata;
 }
 
 void remove_saved_index(leveldb::Env& env, const std::string& directory) {

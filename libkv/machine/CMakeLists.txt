@@ -3,7 +3,7 @@ kvd_module(kv_machine
     command_version.cc state_machine.cc
     apply/apply_entry.cc apply/apply_kv.cc apply/authorize.cc apply/unread_results.cc
     encoding/command_codec.cc encoding/command_describe.cc encoding/outcome_codec.cc
-    states/complete_state.cc states/partial_snapshot.cc states/past_state.cc states/received_state.cc
+    states/complete_state.cc states/partial_snapshot.cc states/past_state.cc
     states/state_directory.cc states/state_machine_open.cc
     tables/alarm_table.cc tables/ids.cc tables/member_table.cc
   NO_UNITY_BUILD tables/alarm_table.cc tables/member_table.cc

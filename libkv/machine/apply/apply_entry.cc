@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "libkv/lease/lease_row.h"
-#include "libkv/machine/apply/apply_kv.h"
 #include "libkv/machine/apply/authorize.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/encoding/outcome_codec.h"

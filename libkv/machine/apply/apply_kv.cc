@@ -1,10 +1,9 @@
 // Executes the operations on keys: those in the log on the store, and read-only Txns on a published view. A
 // Txn is planned first, on the state before it (ETCD_API.md#txn).
-#include "libkv/machine/apply/apply_kv.h"
-
 #include <algorithm>
 #include <compare>
 
+#include "libkv/machine/apply/apply_entry.h"
 #include "libkv/machine/apply/unread_results.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/state_machine.h"

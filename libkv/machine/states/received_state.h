@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "libkv/machine/states/partial_snapshot.h"
+#include "libkv/machine/tables/member_table.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/node/snapshot.h"
 
@@ -30,18 +31,39 @@ class ReceivedState final : public raft::SnapshotSink {
   }
 
   /// Adds the chunks that were received before a restart. Must be called first.
-  [[nodiscard]] raft::Result<void> open();
+  [[nodiscard]] raft::Result<void> open() {
+    return partial_.open(snapshot_, [this](std::string_view chunk) { return add(chunk); });
+  }
   [[nodiscard]] std::uint64_t kept_chunks() const override { return partial_.chunks(); }
-  [[nodiscard]] raft::Result<void> write(std::string_view bytes) override;
-  [[nodiscard]] raft::Result<raft::SnapshotInfo> finish() override;
+  [[nodiscard]] raft::Result<void> write(std::string_view bytes) override {
+    RETURN_IF_ERROR(add(bytes));
+    return partial_.append(bytes);
+  }
+  [[nodiscard]] raft::Result<raft::SnapshotInfo> finish() override {
+    ASSIGN_OR_RETURN(const SnapshotHeader header, sink_.finish());
+    if (header.last.index != snapshot_.last.index) {
+      return raft::fail(raft::ErrorCode::kMismatch, "the snapshot",
+                        "ends at index " + std::to_string(header.last.index.value()) +
+                            ", but the leader announced " + std::to_string(snapshot_.last.index.value()));
+    }
+    RETURN_IF_ERROR(load_members(*sink_.store()));
+    return raft::SnapshotInfo{.last = header.last, .configuration = header.configuration};
+  }
   void discard() override { partial_.remove(); }
 
   /// Returns the completed state, and removes the chunks. Can be called once.
-  [[nodiscard]] std::unique_ptr<Store> take();
+  [[nodiscard]] std::unique_ptr<Store> take() {
+    partial_.remove();
+    return sink_.take();
+  }
   [[nodiscard]] const Store* store() const { return sink_.store(); }
 
  private:
-  raft::Result<void> add(std::string_view bytes);
+  raft::Result<void> add(std::string_view bytes) {
+    bytes_ += bytes.size();
+    if (receiving_) receiving_(bytes_);
+    return sink_.write(bytes);
+  }
 
   StateSink sink_;
   PartialSnapshot partial_;

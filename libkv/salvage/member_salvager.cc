@@ -10,9 +10,6 @@
 namespace kv {
 namespace {
 
-/// How much of the log is applied at once.
-constexpr std::size_t kAppliedBytes = 4U << 20U;
-
 raft::Result<void> read_rows(const Database& database, const DamagedStateVisitor& visit) {
   const auto snapshot = database.snapshot();
   DatabaseSnapshot& rows = *snapshot;
@@ -49,15 +46,10 @@ raft::Result<HistoryEnd> find_end(const Database& database) {
   return end;
 }
 
-/// Passes the entries of a damaged log after `after` to `visit`, up to the first one that is missing.
-raft::Result<void> read_entries(leveldb::Env& files, const std::string& log, raft::Index after,
+/// Passes the entries of a damaged log that can be read to `visit`.
+raft::Result<void> read_entries(leveldb::Env& files, const std::string& log,
                                 const raft::EntryVisitor& visit) {
-  raft::Index next = after.next();
-  const auto read = raft::inspect_log(files, log, [&](const raft::Entry& entry) {
-    if (entry.index != next) return;
-    next = next.next();
-    visit(entry);
-  });
+  const auto read = raft::inspect_log(files, log, visit);
   if (!read && read.error().code != raft::ErrorCode::kNotFound) return raft::fail(read.error());
   return {};
 }
@@ -80,8 +72,9 @@ raft::Result<RebuiltState> rebuild_from(leveldb::Env& files, const std::string& 
     // The end marks of the last changes are missing. If the log has these changes, they must not be applied
     // twice.
     if (end.revision > end.mark->revision) {
-      RETURN_IF_ERROR(read_entries(files, log, end.mark->applied.index,
-                                   [&](const raft::Entry&) { revision_max = end.mark->revision; }));
+      RETURN_IF_ERROR(read_entries(files, log, [&](const raft::Entry& entry) {
+        if (entry.index == end.mark->applied.index.next()) revision_max = end.mark->revision;
+      }));
     }
   }
   StateSalvager salvager(
@@ -120,22 +113,9 @@ raft::Result<RebuiltState> rebuild_state(leveldb::Env& files, const MemberPaths&
 }
 
 raft::Result<void> apply_damaged_log(KvStateMachine& machine, leveldb::Env& files, const std::string& log) {
-  std::vector<raft::Entry> batch;
-  std::size_t bytes = 0;
-  raft::Result<void> applied;
-  const auto apply = [&] {
-    if (auto outcomes = machine.apply(batch); !outcomes) applied = raft::fail(std::move(outcomes.error()));
-    batch.clear();
-    bytes = 0;
-  };
-  RETURN_IF_ERROR(read_entries(files, log, machine.applied().index, [&](const raft::Entry& entry) {
-    if (!applied) return;
-    batch.push_back(entry);
-    bytes += entry.bytes().size();
-    if (bytes >= kAppliedBytes) apply();
-  }));
-  if (applied && !batch.empty()) apply();
-  return applied;
+  LogApplier applier(machine);
+  RETURN_IF_ERROR(read_entries(files, log, [&](const raft::Entry& entry) { applier.add(entry); }));
+  return applier.flush();
 }
 
 }  // namespace kv

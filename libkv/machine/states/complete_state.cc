@@ -1,9 +1,6 @@
 #include "libkv/machine/states/complete_state.h"
 
-#include <leveldb/db.h>
-
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "libkv/machine/states/state_directory.h"
@@ -48,48 +45,6 @@ bool is_only_voter(raft::NodeId self, const raft::Configuration& applied, const 
   return members.voters == std::vector{self} && members.outgoing.empty();
 }
 
-/// Applies the entries of a log to a state machine while the log is read.
-class LogApplier {
- public:
-  LogApplier(const CompleteStateOptions& options, CompleteState& state)
-      : options_(options),
-        state_(state),
-        next_(state.machine->applied().index.next()),
-        last_(options.uncommitted ? state.log.last : state.committed) {}
-
-  void add(const raft::Entry& entry) {
-    if (entry.index > state_.committed && entry.type == raft::EntryType::kCommand) ++state_.uncertain;
-    if (entry.index != next_ || entry.index > last_) return;
-    next_ = next_.next();
-    bytes_ += entry.bytes().size();
-    batch_.push_back(entry);
-    if (bytes_ >= kBatchBytes || entry.index == last_) apply();
-  }
-
-  raft::Result<void> finish() {
-    if (fault_) return raft::fail(std::move(*fault_));
-    return {};
-  }
-
- private:
-  void apply() {
-    if (!fault_) {
-      if (auto applied = state_.machine->apply(batch_); !applied) fault_ = std::move(applied.error());
-    }
-    if (!fault_ && options_.progress) options_.progress(batch_.back().index, last_);
-    batch_.clear();
-    bytes_ = 0;
-  }
-
-  const CompleteStateOptions& options_;
-  CompleteState& state_;
-  raft::Index next_;
-  const raft::Index last_;
-  std::vector<raft::Entry> batch_;
-  std::size_t bytes_ = 0;
-  std::optional<raft::Error> fault_;
-};
-
 raft::Error missing_entries(const StoredState& state, const raft::LogState& log) {
   const bool at_end = state.applied.index > log.last;
   const raft::Index missing = (at_end ? log.last : state.applied.index).next();
@@ -101,6 +56,23 @@ raft::Error missing_entries(const StoredState& state, const raft::LogState& log)
 }
 
 }  // namespace
+
+void LogApplier::add(const raft::Entry& entry) {
+  if (!status_ || entry.index != next_) return;
+  next_ = next_.next();
+  bytes_ += entry.bytes().size();
+  batch_.push_back(entry);
+  if (bytes_ >= kBatchBytes) status_ = flush();
+}
+
+raft::Result<void> LogApplier::flush() {
+  if (!status_ || batch_.empty()) return status_;
+  RETURN_IF_ERROR(machine_.apply(batch_));
+  if (applied_) applied_(batch_.back().index);
+  batch_.clear();
+  bytes_ = 0;
+  return {};
+}
 
 raft::Result<std::unique_ptr<KvStateMachine>> open_state_for_log(const CompleteStateOptions& options,
                                                                  raft::Index log_base) {
@@ -128,11 +100,16 @@ raft::Result<CompleteState> open_complete_state(const CompleteStateOptions& opti
   state.committed = is_only_voter(options.self, state.machine->configuration(), state.log)
                         ? state.log.last
                         : std::max(applied.index, state.log.commit);
-  LogApplier applier(options, state);
-  const auto read = raft::verify_log(*options.env, options.paths.log,
-                                     [&](const raft::Entry& entry) { applier.add(entry); });
-  if (!read) return raft::fail(read.error());
-  RETURN_IF_ERROR(applier.finish());
+  const raft::Index last = options.uncommitted ? state.log.last : state.committed;
+  LogApplier applier(*state.machine, [&](raft::Index index) {
+    if (options.progress) options.progress(index, last);
+  });
+  const auto visit = [&](const raft::Entry& entry) {
+    if (entry.index > state.committed && entry.type == raft::EntryType::kCommand) ++state.uncertain;
+    if (entry.index <= last) applier.add(entry);
+  };
+  RETURN_IF_ERROR(raft::verify_log(*options.env, options.paths.log, visit));
+  RETURN_IF_ERROR(applier.flush());
   return state;
 }
 

@@ -52,6 +52,27 @@ struct CompleteState {
   std::uint64_t uncertain = 0;  ///< the number of commands after `committed`
 };
 
+/// Applies the entries of a log to a state machine, in batches, while the log is read.
+class LogApplier {
+ public:
+  /// `applied` is called after each batch with its last entry. It may be empty.
+  explicit LogApplier(KvStateMachine& machine, std::function<void(raft::Index)> applied = nullptr)
+      : machine_(machine), applied_(std::move(applied)), next_(machine.applied().index.next()) {}
+
+  /// Ignores an entry that does not follow the previous one, and all entries after an error.
+  void add(const raft::Entry& entry);
+  /// Applies the entries that were added since the last batch. Returns the first error of any batch.
+  [[nodiscard]] raft::Result<void> flush();
+
+ private:
+  KvStateMachine& machine_;
+  const std::function<void(raft::Index)> applied_;
+  raft::Index next_;
+  std::vector<raft::Entry> batch_;
+  std::size_t bytes_ = 0;
+  raft::Result<void> status_;
+};
+
 /// Opens the database of a member, and applies the entries of its log. Fails with kCorruption if one of them
 /// is damaged, or if they do not fit together.
 KV_EXPORT raft::Result<CompleteState> open_complete_state(const CompleteStateOptions& options);

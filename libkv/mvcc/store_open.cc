@@ -44,8 +44,13 @@ std::optional<StoreMetadata> recover_saved(const StoreOptions& options, StoreCor
 raft::Result<RowHashes> hash_rows(const Database& database) {
   RowHashes hashes;
   RowCursor rows(database, "");
-  for (; rows.valid(); is_history(rows.key()) ? rows.seek(kAfterHistory) : rows.next()) {
-    if (!is_history(rows.key()) && rows.key() != kFormatKey) hashes.put(rows.key(), rows.value());
+  while (rows.valid()) {
+    if (is_history(rows.key())) {
+      rows.seek(kAfterHistory);
+      continue;
+    }
+    if (rows.key() != kFormatKey) hashes.put(rows.key(), rows.value());
+    rows.next();
   }
   RETURN_IF_ERROR(rows.status());
   return hashes;

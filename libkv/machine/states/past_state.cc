@@ -24,44 +24,6 @@ bool is_left_out(std::string_view key) {
   return key == kFormatKey || key.starts_with(kConfigurationPrefix) || key.starts_with(kSessionPrefix);
 }
 
-/// What the records up to a revision amount to.
-class HistoryPrefix {
- public:
-  raft::Result<void> add(const Revision& revision, std::string_view value) {
-    auto decoded = verify_record(revision, value);
-    if (!decoded) return raft::fail(std::move(decoded.error()));
-    ++mark_.records;
-    mark_.chain = extend_chain(mark_.chain, decoded->checksum);
-    const Record& record = decoded->record;
-    if (record.deleted) {
-      leases_.erase(std::string(record.key));
-    } else {
-      leases_.insert_or_assign(std::string(record.key), record.lease);
-    }
-    return {};
-  }
-
-  [[nodiscard]] EndMark mark(const SnapshotHeader& header) const {
-    EndMark mark = mark_;
-    mark.applied = header.last;
-    mark.revision = header.revision;
-    mark.compacted = header.compacted;
-    mark.live_keys = leases_.size();
-    return mark;
-  }
-  [[nodiscard]] std::set<std::int64_t> leases() const {
-    std::set<std::int64_t> found;
-    for (const auto& [key, lease] : leases_) {
-      if (lease != 0) found.insert(lease);
-    }
-    return found;
-  }
-
- private:
-  EndMark mark_;
-  std::unordered_map<std::string, std::int64_t> leases_;  // of the keys that exist
-};
-
 class PastState final : public raft::SnapshotSource {
  public:
   PastState(std::unique_ptr<DatabaseSnapshot> rows, const SnapshotHeader& header)
@@ -72,16 +34,28 @@ class PastState final : public raft::SnapshotSource {
 
   /// Reads the history up to the revision, and finds out which rows have to be added.
   raft::Result<void> prepare() {
-    HistoryPrefix history;
+    EndMark mark{.applied = header_.last, .revision = header_.revision, .compacted = header_.compacted};
+    std::unordered_map<std::string, std::int64_t> lease_of_key;  // of the keys that exist
     for (rows_->seek(kRecordPrefix); rows_->valid() && rows_->key().starts_with(kRecordPrefix);
          rows_->next()) {
       ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(rows_->key()));
       if (parsed.revision.main > header_.revision) break;
-      if (!parsed.is_mark) RETURN_IF_ERROR(history.add(parsed.revision, rows_->value()));
+      if (parsed.is_mark) continue;
+      ASSIGN_OR_RETURN(const DecodedRecord decoded, verify_record(parsed.revision, rows_->value()));
+      ++mark.records;
+      mark.chain = extend_chain(mark.chain, decoded.checksum);
+      if (decoded.record.deleted) {
+        lease_of_key.erase(std::string(decoded.record.key));
+      } else {
+        lease_of_key.insert_or_assign(std::string(decoded.record.key), decoded.record.lease);
+      }
     }
     RETURN_IF_ERROR(rows_->status());
-    added_.emplace(mark_key(header_.revision, kOnlyMark), encode_mark(history.mark(header_)));
-    for (const std::int64_t lease : history.leases()) {
+    mark.live_keys = lease_of_key.size();
+    added_.emplace(mark_key(header_.revision, kOnlyMark), encode_mark(mark));
+    std::set<std::int64_t> seen{0};  // 0 is no lease
+    for (const auto& [key, lease] : lease_of_key) {
+      if (!seen.insert(lease).second) continue;
       ASSIGN_OR_RETURN(const auto exists, rows_->get(lease_key(lease)));
       if (!exists) added_.insert(lease_row({.id = lease, .ttl = kRevivedLeaseSeconds}));
     }

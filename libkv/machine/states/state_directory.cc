@@ -3,26 +3,14 @@
 #include <leveldb/env.h>
 
 #include <algorithm>
-#include <charconv>
-#include <optional>
 
+#include "libraft/base/units.h"
 #include "libraft/disk/database.h"
 
 namespace kv {
 namespace {
 
 constexpr std::size_t kDigits = 20;
-
-/// Parses the number of a directory. `name` may continue with a file name, because an Env in memory has no
-/// directories and lists the files in them.
-std::optional<raft::Index> parse(std::string_view name) {
-  name = name.substr(0, name.find('/'));
-  if (name.size() != kDigits) return std::nullopt;
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), number);
-  if (error != std::errc() || end != name.data() + name.size()) return std::nullopt;
-  return raft::Index(number);
-}
 
 }  // namespace
 
@@ -42,7 +30,10 @@ raft::Result<std::vector<raft::Index>> state_directories(leveldb::Env& env, cons
       return raft::fail(raft::ErrorCode::kMismatch, path,
                         "contains the state of a version before 0.1, which this version cannot read");
     }
-    if (const auto number = parse(name)) found.push_back(*number);
+    // An Env in memory has no directories, and lists the files in them.
+    const std::string directory = name.substr(0, name.find('/'));
+    const auto number = raft::parse_number<std::uint64_t>(directory);
+    if (number && directory.size() == kDigits) found.push_back(raft::Index(*number));
   }
   std::sort(found.begin(), found.end());
   found.erase(std::unique(found.begin(), found.end()), found.end());

@@ -115,11 +115,6 @@ bool AlarmTable::any(AlarmType type) const {
   return first != alarms_.end() && first->first.first == type;
 }
 
-raft::Result<AlarmTable> load_alarms(const Store& store) {
-  ASSIGN_OR_RETURN(const auto rows, store.rows(kAlarmPrefix));
-  return AlarmTable::from_rows(rows);
-}
-
 AlarmResult apply_alarm(Store& store, AlarmTable& alarms, const AlarmOp& op) {
   AlarmResult result;
   if (op.deactivate) {

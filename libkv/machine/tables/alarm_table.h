@@ -46,7 +46,6 @@ class AlarmTable {
   std::map<std::pair<AlarmType, raft::NodeId>, Alarm> alarms_;
 };
 
-raft::Result<AlarmTable> load_alarms(const Store& store);
 /// Activates or deactivates an alarm.
 AlarmResult apply_alarm(Store& store, AlarmTable& alarms, const AlarmOp& op);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "libkv/machine/encoding/fields.h"
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/store.h"
 
@@ -21,27 +22,12 @@ constexpr std::uint8_t kRemoved = 1U << 3U;
 constexpr std::uint8_t kAnnounced = 1U << 4U;
 constexpr std::uint8_t kKnownFlags = kLearner | kPromoteWhenCaughtUp | kReplaces | kRemoved | kAnnounced;
 
-void write_list(raft::ByteWriter& writer, const std::vector<std::string>& items) {
-  writer.varint(items.size());
-  for (const std::string& item : items) writer.bytes(item);
-}
-
-std::vector<std::string> read_list(raft::ByteReader& reader) {
-  std::vector<std::string> items;
-  const std::uint64_t count = reader.varint();
-  for (std::uint64_t i = 0; i < count && reader.ok(); ++i) items.emplace_back(reader.bytes());
-  return items;
-}
-
 Row row_of(const MemberInfo& member, std::uint8_t flags) {
   std::string value;
-  raft::ByteWriter writer(value);
-  writer.u8((flags & ~kLearner) == 0 ? kPlainVersion : kRowVersion);
-  writer.u8(flags);
-  if ((flags & kReplaces) != 0) writer.u64(member.replaces->value());
-  writer.bytes(member.name);
-  write_list(writer, member.peer_urls);
-  write_list(writer, member.client_urls);
+  FieldWriter writer(value);
+  writer((flags & ~kLearner) == 0 ? kPlainVersion : kRowVersion, flags);
+  if ((flags & kReplaces) != 0) writer(*member.replaces);
+  writer(member.name, member.peer_urls, member.client_urls);
   return close_row(numbered_key(kMemberPrefix, member.id.value()), std::move(value), member.id.value());
 }
 
@@ -81,10 +67,9 @@ raft::Result<DecodedMember> decode_member(std::string_view key, std::string_view
   member.promote_when_caught_up = (flags & kPromoteWhenCaughtUp) != 0;
   if ((flags & kReplaces) != 0) member.replaces = raft::NodeId(row.fields.u64());
   member.has_announced_urls = (flags & kAnnounced) != 0;
-  member.name = row.fields.bytes();
-  member.peer_urls = read_list(row.fields);
-  member.client_urls = read_list(row.fields);
-  if (!row.fields.done()) return malformed_row(row.where);
+  FieldReader reader(row.fields.rest());
+  reader(member.name, member.peer_urls, member.client_urls);
+  if (!row.fields.ok() || reader.finish() != FieldReader::Fault::kNone) return malformed_row(row.where);
   return decoded;
 }
 

@@ -88,11 +88,12 @@ struct ReplicatedState {
   /// uses commands that this program does not support.
   [[nodiscard]] raft::Result<void> load_tables(const Store& from) {
     ASSIGN_OR_RETURN(members.change(), load_members(from));
-    ASSIGN_OR_RETURN(alarms.change(), load_alarms(from));
+    ASSIGN_OR_RETURN(auto rows, from.rows(kAlarmPrefix));
+    ASSIGN_OR_RETURN(alarms.change(), AlarmTable::from_rows(rows));
     ASSIGN_OR_RETURN(configuration.change(), load_configuration(from));
     ASSIGN_OR_RETURN(LeaseTable granted, load_leases(from));
     leases.replace(std::move(granted));
-    ASSIGN_OR_RETURN(const auto rows, from.rows(kSessionPrefix));
+    ASSIGN_OR_RETURN(rows, from.rows(kSessionPrefix));
     ASSIGN_OR_RETURN(sessions,
                      SessionTable::from_rows(rows, from.applied().index.value(), sessions.limits()));
     ASSIGN_OR_RETURN(auth.change(), load_auth(from));

@@ -3,7 +3,7 @@ kvd_module(kv_mvcc
     compaction.cc database_snapshot.cc read_view.cc store.cc store_changes.cc store_open.cc table_row.cc
     index/epoch.cc index/history.cc index/index_node.cc index/index_view.cc index/key_index.cc
     index/packed_keys.cc index/saved_index.cc
-    read/history_changes.cc read/history_hasher.cc read/history_times.cc read/range_reader.cc
+    read/history_changes.cc read/history_hasher.cc read/range_reader.cc
     read/range_wire.cc read/record_reader.cc read/value_cache.cc
     rows/compressed_value.cc rows/configuration_row.cc rows/etcd_row.cc rows/record.cc rows/record_check.cc rows/recover.cc
     storage/catalog.cc storage/copy_plan.cc storage/database.cc storage/database_reclaim.cc storage/generations.cc

@@ -1,8 +1,45 @@
 #include "libkv/mvcc/read_view.h"
 
+#include <algorithm>
+
 #include "libkv/mvcc/read/view_impl.h"
 
 namespace kv {
+namespace {
+
+/// Returns the time of a revision that can be read; 0 if it is not known.
+raft::Result<std::uint64_t> time_of(const Database& database, std::int64_t revision) {
+  // At the compacted revision, the first change may be missing, but not all of them.
+  const RowCursor rows(database, kRecordPrefix, RecordKey({revision, 0}));
+  RETURN_IF_ERROR(rows.status());
+  if (!rows.valid()) return std::uint64_t{0};
+  ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(rows.key()));
+  if (parsed.is_mark || parsed.revision.main != revision) return std::uint64_t{0};
+  ASSIGN_OR_RETURN(const DecodedRecord decoded, verify_record(parsed.revision, rows.value()));
+  return decoded.record.time;
+}
+
+/// The times of revisions never decrease, so this is a binary search.
+raft::Result<RevisionsAround> search_history(const Database& database, std::int64_t first, std::int64_t last,
+                                             std::uint64_t time) {
+  RevisionsAround found;
+  // The revisions before `first` are not later than `time`, and those after `last` are.
+  while (first <= last) {
+    const std::int64_t middle = first + (last - first) / 2;
+    ASSIGN_OR_RETURN(const std::uint64_t created, time_of(database, middle));
+    const TimedRevision revision{.revision = middle, .time = created};
+    if (created > time) {
+      found.after = revision;
+      last = middle - 1;
+    } else {
+      found.before = created == 0 ? std::nullopt : std::optional(revision);
+      first = middle + 1;
+    }
+  }
+  return found;
+}
+
+}  // namespace
 
 std::int64_t ReadView::revision() const {
   return impl_->stats().revision;
@@ -34,6 +71,14 @@ ReadContext ReadView::context() const {
 
 bool ReadView::fits(const RangeOp& op, ReadBudget& budget) const {
   return is_within(impl_->context(), op, budget);
+}
+
+std::expected<RevisionsAround, ReadFault> ReadView::revisions_around(std::uint64_t time) const {
+  const auto& stats = impl_->stats();
+  const std::int64_t oldest = std::max(stats.compacted, kRevisionOfEmptyStore + 1);
+  auto found = search_history(*impl_->core()->database, oldest, stats.revision, time);
+  if (!found) return storage_error(std::move(found.error()));
+  return *found;
 }
 
 }  // namespace kv

@@ -105,8 +105,7 @@ std::int64_t Store::delete_range(std::string_view key, std::string_view range_en
     if (exists(key)) keys.emplace_back(key);
   } else if (const std::uint64_t count = core_->index.view().count_live(range); count != 0) {
     keys.reserve(count);
-    for (IndexCursor at = core_->index.view().seek(range.begin); keys.size() < count;
-         at.next_at(revision())) {
+    for (IndexCursor at = core_->index.view().seek(range.begin); keys.size() < count; at.next(revision())) {
       if (at.entry().deleted == 0) keys.emplace_back(at.key());
     }
   }

@@ -63,13 +63,7 @@ void IndexCursor::advance_to_entry(std::optional<std::int64_t> revision) {
   }
 }
 
-void IndexCursor::next() {
-  RAFT_CHECK(valid());
-  ++path_[depth_ - 1].at;
-  advance_to_entry();
-}
-
-void IndexCursor::next_at(std::int64_t revision) {
+void IndexCursor::next(std::optional<std::int64_t> revision) {
   RAFT_CHECK(valid());
   ++path_[depth_ - 1].at;
   advance_to_entry(revision);

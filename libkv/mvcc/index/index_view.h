@@ -20,10 +20,8 @@ class IndexCursor {
   /// These three require valid().
   [[nodiscard]] std::string_view key() const { return leaf().keys[top().at]; }
   [[nodiscard]] const Entry& entry() const { return leaf().entries[top().at]; }
-  void next();
-  /// Like next(), but skips the subtrees in which no key exists at `revision`. May still stop at deleted
-  /// keys.
-  void next_at(std::int64_t revision);
+  /// With a `revision`, skips the subtrees in which no key exists at it. May still stop at deleted keys.
+  void next(std::optional<std::int64_t> revision = std::nullopt);
 
  private:
   friend class IndexView;

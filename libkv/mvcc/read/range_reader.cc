@@ -134,7 +134,7 @@ raft::Result<void> RangeReader::scan_part() {
   part_.clear();
   while (part_.empty() && has_next()) {
     for (std::size_t bytes = 0; !is_part_full(bytes) && has_next();
-         end_.sub == 0 ? at.next_at(end_.main - 1) : at.next()) {
+         end_.sub == 0 ? at.next(end_.main - 1) : at.next()) {
       const auto row = visible_row(at.key(), at.entry());
       if (!row) continue;
       ++position_.scanned;
@@ -290,7 +290,7 @@ bool is_within(const ReadContext& context, const RangeOp& op, ReadBudget& budget
   const std::int64_t revision = historical ? op.revision : context.revision;
   std::size_t rows = rows_wanted(op);
   for (IndexCursor at = context.index.seek(range.begin);
-       rows != 0 && at.valid() && range.is_before_end(at.key()); at.next_at(revision)) {
+       rows != 0 && at.valid() && range.is_before_end(at.key()); at.next(revision)) {
     if (budget.keys == 0) return false;
     --budget.keys;
     const auto version = version_at(at.entry(), revision);

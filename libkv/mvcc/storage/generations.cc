@@ -5,7 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "libkv/mvcc/storage/state_iterator.h"
 #include "libraft/disk/database.h"
 
 namespace kv {

@@ -122,6 +122,21 @@ class Generations {
   std::vector<Replaced> replaced_;                  // only needs mutex_
 };
 
+struct StateParts {
+  std::shared_ptr<const GenerationList> generations;
+  std::string last_key;  ///< later rows of the history are left out
+  /// For the rows of the other tables. Without it, there is only the history.
+  std::unique_ptr<leveldb::Iterator> root = nullptr;
+  std::string changes;  ///< of these rows, which `root` may lack (RowChange)
+  /// If `generations` are frozen(), the original, which keeps their files.
+  std::shared_ptr<const GenerationList> original = nullptr;
+};
+
+/// Presents the root database and the generations as one sequence of rows (state_iterator.cc).
+/// Leaves out dead rows, journal rows and the catalog. Like LevelDB's iterators, it skips damaged blocks and
+/// keeps the error. Moving backwards is slow, except to the end of the history or to the first rows.
+std::unique_ptr<leveldb::Iterator> new_state_iterator(StateParts parts);
+
 /// Opens a single database. With kRead and kSalvage, no file is changed.
 raft::Result<std::shared_ptr<leveldb::DB>> open_leveldb(
     leveldb::Env& env, const std::string& path, Database::Access access, std::size_t write_buffer_bytes,

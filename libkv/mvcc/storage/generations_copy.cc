@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "libkv/mvcc/storage/generations.h"
-#include "libkv/mvcc/storage/state_iterator.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/env_wrappers.h"
 

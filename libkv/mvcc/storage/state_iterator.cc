@@ -1,10 +1,10 @@
-#include "libkv/mvcc/storage/state_iterator.h"
-
+// Presents the root database and the generations as one sequence of rows.
 #include <algorithm>
 #include <map>
 #include <optional>
 #include <utility>
 
+#include "libkv/mvcc/storage/generations.h"
 #include "libkv/mvcc/storage/row_batch.h"
 #include "libraft/disk/database.h"
 

@@ -137,12 +137,15 @@ const std::string kPlace = "command";
 /// The number of bytes to reserve, so that most commands are encoded with a single allocation.
 std::size_t size_hint(const Operation& operation) {
   constexpr std::size_t kFixed = 64;
-  if (const auto* put = std::get_if<PutOp>(&operation)) return kFixed + put->key.size() + put->value.size();
+  const auto value_bytes = [](const PutOp& op) {
+    return (op.compressed.empty() ? op.value : op.compressed).size();
+  };
+  if (const auto* put = std::get_if<PutOp>(&operation)) return kFixed + put->key.size() + value_bytes(*put);
   const auto* const txn = std::get_if<TxnOp>(&operation);
   const auto* const put =
       txn != nullptr && !txn->success.empty() ? std::get_if<PutOp>(&txn->success[0].value) : nullptr;
   // Kubernetes compares the key, puts it, and otherwise reads it.
-  return put == nullptr ? kFixed : 2 * kFixed + 3 * put->key.size() + put->value.size();
+  return put == nullptr ? kFixed : 2 * kFixed + 3 * put->key.size() + value_bytes(*put);
 }
 
 std::unexpected<raft::Error> explain(Fault fault) {

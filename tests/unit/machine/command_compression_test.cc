@@ -42,6 +42,11 @@ TEST(CommandCompression, KeepsTheValueAndAQuarterOfTheSize) {
   }
 }
 
+TEST(CommandCompression, ACommandDoesNotKeepTheMemoryOfItsPlainValue) {
+  const std::string command = command_with(partly_random(60000, 0));
+  EXPECT_LE(command.capacity(), 2 * command.size());
+}
+
 TEST(CommandCompression, IsOnlyUsedWhereItPays) {
   EXPECT_LT(command_with(partly_random(4096, 2048)).size(), 2300U);
   for (const auto& value : {partly_random(900, 0), partly_random(4096, 4000), partly_random(66000, 0)})

@@ -6,7 +6,6 @@
 
 #include "libkv/auth/auth_rows.h"
 #include "libkv/lease/lease_row.h"
-#include "libkv/mvcc/index/history.h"
 #include "libkv/mvcc/index/key_index.h"
 #include "libkv/mvcc/rows/configuration_row.h"
 #include "libkv/mvcc/rows/record.h"
@@ -115,18 +114,8 @@ class HistorySurvey {
       add_missing(reached + 1, whole);
       compacted_ = whole;
     }
-    bool continues = true;
-    index_.add_version(record.key, [&](const Entry* before) {
-      continues = revision.main <= compacted_ || follows(revision, record, before);
-      return NewVersion{.revision = revision,
-                        .create = record.create,
-                        .version = record.version,
-                        .lease = record.lease,
-                        .size = static_cast<std::uint32_t>(bytes),
-                        .deleted = record.deleted};
-    });
-    // An earlier version of this key is missing.
-    if (!continues) compacted_ = revision.main;
+    if (!add_to_index(index_, revision, record, static_cast<std::uint32_t>(bytes)))
+      compacted_ = std::max(compacted_, revision.main);  // an earlier version of this key is missing
     before_ = revision;
   }
 
@@ -154,8 +143,7 @@ class HistorySurvey {
   [[nodiscard]] bool is_retained(const Revision& revision, const Record& record) const {
     if (revision.main > compacted_) return true;
     if (record.deleted && revision.main < compacted_) return false;
-    const Entry* const entry = index_.view().find(record.key);
-    const auto last = entry == nullptr ? std::nullopt : version_at(*entry, compacted_);
+    const auto last = index_.view().find_at(record.key, compacted_);
     return last && last->revision() == revision;
   }
 

@@ -3,11 +3,10 @@
 #include <algorithm>
 
 #include "libkv/lease/lease_row.h"
-#include "libkv/machine/apply/apply_kv.h"
 #include "libkv/machine/apply/authorize.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/encoding/outcome_codec.h"
-#include "libkv/mvcc/read/read_fault.h"
+#include "libkv/mvcc/read/range_reader.h"
 
 namespace kv {
 namespace {

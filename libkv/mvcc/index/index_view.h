@@ -20,10 +20,8 @@ class IndexCursor {
   /// These three require valid().
   [[nodiscard]] std::string_view key() const { return leaf().keys[top().at]; }
   [[nodiscard]] const Entry& entry() const { return leaf().entries[top().at]; }
-  void next();
-  /// Like next(), but skips the subtrees in which no key exists at `revision`. May still stop at deleted
-  /// keys.
-  void next_at(std::int64_t revision);
+  /// With a `revision`, skips the subtrees in which no key exists at it. May still stop at deleted keys.
+  void next(std::optional<std::int64_t> revision = std::nullopt);
 
  private:
   friend class IndexView;
@@ -53,6 +51,8 @@ class IndexView {
 
   /// Returns the entry of `key`, which may be a tombstone; null if there is none.
   [[nodiscard]] const Entry* find(std::string_view key) const;
+  /// Returns the version_at() a revision of `key`, which may be a tombstone; nothing if there is none.
+  [[nodiscard]] std::optional<OldVersion> find_at(std::string_view key, std::int64_t revision) const;
   /// Returns the first entry at or after `key`, including tombstones.
   [[nodiscard]] IndexCursor seek(std::string_view key) const;
   /// Returns the first entry at or after `key` that is a tombstone or has older versions. Skips subtrees
@@ -68,9 +68,6 @@ class IndexView {
   [[nodiscard]] Totals totals() const { return root_ == nullptr ? Totals{} : totals_of(*root_); }
 
  private:
-  /// Returns the number of existing keys before `key`.
-  [[nodiscard]] std::uint64_t rank(std::string_view key) const;
-
   const Node* root_;
 };
 

@@ -3,13 +3,13 @@
 #include <leveldb/env.h>
 
 #include <memory>
+#include <utility>
+#include <vector>
 
 #include "libkv/mvcc/index/history.h"
-#include "libkv/mvcc/index/index_builder.h"
+#include "libkv/mvcc/storage/block_file.h"
 #include "libkv/mvcc/storage/database.h"
-#include "libkv/mvcc/storage/slice.h"
 #include "libraft/base/bytes.h"
-#include "libraft/base/checksum.h"
 #include "libraft/disk/database.h"
 
 namespace kv {
@@ -17,43 +17,76 @@ namespace {
 
 constexpr std::uint8_t kSavedIndexVersion = 1;
 constexpr std::size_t kBlockBytes = 128U << 10U;  // a block is ended when it is this large
-constexpr std::size_t kBlockHeaderBytes = 4 + 8;
 
 std::string path_of(const std::string& directory) {
   return directory + "/" + std::string(kSavedIndexName);
 }
 
-class BlockReader {
+/// Builds a key index from all its keys in ascending order, which is much faster than to add them one by one.
+class IndexBuilder {
  public:
-  BlockReader(leveldb::SequentialFile& file, std::uint64_t bytes) : file_(file), bytes_left_(bytes) {}
+  /// `pool` allocates the nodes, which will belong to `epoch`. It is not owned.
+  IndexBuilder(NodePool& pool, Epoch epoch) : pool_(pool), epoch_(epoch) {}
+  IndexBuilder(const IndexBuilder&) = delete;
+  IndexBuilder& operator=(const IndexBuilder&) = delete;
+  /// Frees the nodes unless finish() was called.
+  ~IndexBuilder() {
+    for (const Child& leaf : leaves_) pool_.free_tree(leaf.node);
+  }
 
-  /// Returns the next block, which is empty at the end, or nothing if it is damaged.
-  std::optional<std::string_view> next() {
-    const auto header = read(kBlockHeaderBytes);
-    if (!header) return std::nullopt;
-    raft::ByteReader reader(*header);
-    const std::uint32_t size = reader.u32();
-    const std::uint64_t expected = reader.u64();
-    const auto content = read(size);
-    if (!content) return std::nullopt;
-    chain_ = raft::checksum(*content, chain_);
-    return chain_ == expected ? content : std::nullopt;
+  /// Adds a key, which must be greater than all others. `first_revision` is that of its oldest version.
+  void add(std::string_view key, const Entry& entry, std::int64_t first_revision) {
+    if (leaves_.empty()) {
+      leaves_.push_back({.separator = {}, .node = pool_.make_leaf(epoch_)});
+    } else if (const Leaf& last = as_leaf(*leaves_.back().node); full(last, key.size())) {
+      std::string separator(separator_between(last.keys[last.size() - 1], key));
+      Leaf* const next = pool_.make_leaf(epoch_);
+      next->keys.reserve(last.keys.bytes());  // its keys probably have the same size
+      leaves_.push_back({.separator = std::move(separator), .node = next});
+    }
+    Leaf& leaf = as_leaf(*leaves_.back().node);
+    leaf.entries[leaf.size()] = entry;
+    leaf.keys.insert(leaf.size(), key);
+    Totals totals = entry_totals(entry);
+    totals.live_since = entry.deleted == 0 ? entry.create : entry.main;
+    totals.empty_before = first_revision;
+    leaf.totals += totals;
+  }
+
+  /// Returns the root, which belongs to the caller. It is null if there are no keys.
+  [[nodiscard]] Node* finish() {
+    std::vector<Child> level = std::exchange(leaves_, {});
+    while (level.size() > 1) level = make_parents(std::move(level));
+    return level.empty() ? nullptr : level.front().node;
   }
 
  private:
-  std::optional<std::string_view> read(std::size_t size) {
-    if (size > bytes_left_) return std::nullopt;
-    bytes_left_ -= size;
-    if (buffer_.size() < size) buffer_.resize(size);
-    leveldb::Slice found;
-    if (!file_.Read(size, &found, buffer_.data()).ok() || found.size() != size) return std::nullopt;
-    return view(found);
+  /// A node, and the separator between it and the previous one.
+  struct Child {
+    std::string separator;
+    Node* node;
+  };
+
+  [[nodiscard]] std::vector<Child> make_parents(std::vector<Child> children) {
+    std::vector<Child> parents;
+    for (Child& child : children) {
+      if (parents.empty() || full(as_inner(*parents.back().node))) {
+        parents.push_back({.separator = std::move(child.separator), .node = pool_.make_inner(epoch_)});
+      } else {
+        PackedKeys& separators = as_inner(*parents.back().node).separators;
+        separators.insert(separators.size(), child.separator);
+      }
+      Inner& parent = as_inner(*parents.back().node);
+      parent.children[parent.size] = child.node;
+      parent.totals[parent.size] = totals_of(*child.node);
+      ++parent.size;
+    }
+    return parents;
   }
 
-  leveldb::SequentialFile& file_;
-  std::uint64_t bytes_left_;
-  std::string buffer_;
-  std::uint64_t chain_ = 0;
+  NodePool& pool_;
+  const Epoch epoch_;
+  std::vector<Child> leaves_;
 };
 
 void encode_metadata(const StoreMetadata& metadata, std::string& out) {
@@ -127,25 +160,6 @@ void decode_key(raft::ByteReader& reader, Epoch epoch, IndexBuilder& builder) {
   builder.add(key, entry, first_revision);  // even if the reader has failed, so that the history is freed
 }
 
-std::optional<StoreMetadata> read_blocks(BlockReader& blocks, NodePool& pool, KeyIndex& index) {
-  const auto first = blocks.next();
-  if (!first) return std::nullopt;
-  auto metadata = decode_metadata(*first);
-  IndexBuilder builder(pool, index.epoch());
-  while (metadata) {
-    const auto block = blocks.next();
-    if (!block) return std::nullopt;
-    if (block->empty()) {
-      index.reset(builder.finish());
-      break;
-    }
-    raft::ByteReader reader(*block);
-    while (reader.ok() && !reader.rest().empty()) decode_key(reader, index.epoch(), builder);
-    if (!reader.ok()) return std::nullopt;
-  }
-  return metadata;
-}
-
 }  // namespace
 
 IndexWriter::IndexWriter(leveldb::Env& env, const StoreMetadata& metadata,
@@ -161,15 +175,9 @@ IndexWriter::IndexWriter(leveldb::Env& env, const StoreMetadata& metadata,
 IndexWriter::~IndexWriter() = default;
 
 raft::Result<void> IndexWriter::end_block() {
-  std::string header;
-  raft::ByteWriter writer(header);
-  chain_ = raft::checksum(content_, chain_);
-  writer.u32(static_cast<std::uint32_t>(content_.size()));
-  writer.u64(chain_);
-  leveldb::Status status = file_->Append(header);
-  if (status.ok()) status = file_->Append(content_);
+  ASSIGN_OR_RETURN(chain_, append_block(*file_, temporary_, content_, chain_));
   content_.clear();
-  return raft::to_result(status, temporary_);
+  return {};
 }
 
 raft::Result<bool> IndexWriter::step() {
@@ -191,14 +199,21 @@ raft::Result<bool> IndexWriter::step() {
 
 std::optional<StoreMetadata> load_index(leveldb::Env& env, const std::string& directory, NodePool& pool,
                                         KeyIndex& index) {
-  const std::string path = path_of(directory);
-  std::uint64_t bytes = 0;
-  leveldb::SequentialFile* opened = nullptr;
-  if (!env.FileExists(path) || !env.GetFileSize(path, &bytes).ok()) return std::nullopt;
-  if (!env.NewSequentialFile(path, &opened).ok()) return std::nullopt;
-  const std::unique_ptr<leveldb::SequentialFile> file(opened);
-  BlockReader blocks(*file, bytes);
-  return read_blocks(blocks, pool, index);
+  BlockReader blocks(path_of(directory), /*is_chained=*/true);
+  const auto first = blocks.open(env) ? blocks.next().value_or(std::nullopt) : std::nullopt;
+  auto metadata = first ? decode_metadata(*first) : std::nullopt;
+  if (!metadata) return std::nullopt;
+  IndexBuilder builder(pool, index.epoch());
+  for (;;) {
+    const auto block = blocks.next().value_or(std::nullopt);
+    if (!block) return std::nullopt;
+    if (block->empty()) break;
+    raft::ByteReader reader(*block);
+    while (reader.ok() && !reader.rest().empty()) decode_key(reader, index.epoch(), builder);
+    if (!reader.ok()) return std::nullopt;
+  }
+  index.reset(builder.finish());
+  return metadata;
 }
 
 void remove_saved_index(leveldb::Env& env, const std::string& directory) {

@@ -8,7 +8,6 @@
 
 #include "libkv/mvcc/index/history.h"
 #include "libkv/mvcc/read/range_wire.h"
-#include "libkv/mvcc/read/read_fault.h"
 
 namespace kv {
 namespace {
@@ -96,9 +95,7 @@ std::expected<void, ReadFault> RangeReader::open(Counting counting) {
 std::int64_t RangeReader::count_keys() const {
   if (range_.kind != KeyRange::Kind::kOne && end_.sub == 0) {
     std::size_t keys_left = kAll;
-    return static_cast<std::int64_t>(end_.main > context_.revision
-                                         ? context_.index.count_live(range_)
-                                         : *context_.index.count_live_at(range_, end_.main - 1, keys_left));
+    return static_cast<std::int64_t>(*context_.index.count_live_at(range_, end_.main - 1, keys_left));
   }
   std::int64_t count = 0;
   for (IndexCursor at = position_.cursor; at.valid() && range_.is_before_end(at.key()); at.next())
@@ -137,7 +134,7 @@ raft::Result<void> RangeReader::scan_part() {
   part_.clear();
   while (part_.empty() && has_next()) {
     for (std::size_t bytes = 0; !is_part_full(bytes) && has_next();
-         end_.sub == 0 ? at.next_at(end_.main - 1) : at.next()) {
+         end_.sub == 0 ? at.next(end_.main - 1) : at.next()) {
       const auto row = visible_row(at.key(), at.entry());
       if (!row) continue;
       ++position_.scanned;
@@ -280,9 +277,8 @@ std::expected<RangeResult, ReadFault> read_range(const ReadContext& context, con
   return result;
 }
 
-std::expected<RangeResult, ReadFault> append_range(const ReadContext& context, const RangeOp& op,
-                                                   std::string& out) {
-  return for_each_part(RangeReader(context, op), Counting::kAll,
+std::expected<RangeResult, ReadFault> ReadView::append_range(const RangeOp& op, std::string& out) const {
+  return for_each_part(RangeReader(context(), op), Counting::kAll,
                        [&out](std::span<const RangeRow> rows) { append_rows(rows, kRangeKvsField, out); });
 }
 
@@ -294,7 +290,7 @@ bool is_within(const ReadContext& context, const RangeOp& op, ReadBudget& budget
   const std::int64_t revision = historical ? op.revision : context.revision;
   std::size_t rows = rows_wanted(op);
   for (IndexCursor at = context.index.seek(range.begin);
-       rows != 0 && at.valid() && range.is_before_end(at.key()); at.next_at(revision)) {
+       rows != 0 && at.valid() && range.is_before_end(at.key()); at.next(revision)) {
     if (budget.keys == 0) return false;
     --budget.keys;
     const auto version = version_at(at.entry(), revision);

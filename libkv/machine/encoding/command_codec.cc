@@ -6,6 +6,7 @@
 #include "libkv/machine/command_table.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/encoding/fields.h"
+#include "libkv/mvcc/read/wire_sink.h"
 #include "libkv/mvcc/rows/compressed_value.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
@@ -254,10 +255,11 @@ void set_term(std::string& command, raft::Term term) {
 }
 
 std::size_t compress_values(Operation& operation, std::uint32_t command_version) {
+  const auto encoded_bytes = [](std::string_view bytes) { return varint_size(bytes.size()) + bytes.size(); };
   std::size_t saved = 0;
   for_each_put(operation, [&](PutOp& put) {
     put.compressed = command_version >= kCompressionVersion ? compress_value(put.value) : "";
-    if (!put.compressed.empty()) saved += put.value.size() - put.compressed.size();
+    if (!put.compressed.empty()) saved += encoded_bytes(put.value) - encoded_bytes(put.compressed);
   });
   return saved;
 }

@@ -55,6 +55,15 @@ TEST(CommandCompression, NeedsItsCommandVersionAndIgnoresWhatTheCallerHasSet) {
   EXPECT_EQ(compress_values(operation, kCompressionVersion), 3000U);
 }
 
+TEST(CommandCompression, ReportsExactlyHowMuchShorterTheCommandIs) {
+  for (const std::size_t bytes : {1024U, 16383U, 16384U, 65535U, 65536U}) {
+    Operation operation = PutOp{.key = "key", .value = std::string(bytes, 'v')};
+    const std::size_t plain_bytes = encode_command(kSelf, 1, operation).size();
+    const std::size_t saved = compress_values(operation, kCompressionVersion);
+    EXPECT_EQ(encode_command(kSelf, 1, operation).size() + saved, plain_bytes) << bytes;
+  }
+}
+
 TEST(CommandCompression, RejectsMissingAndTrailingBytes) {
   for (const std::size_t random_bytes : {0U, 600U}) {
     const std::string command = command_with(partly_random(1200, random_bytes));

@@ -175,6 +175,13 @@ class Requests(ErrorTestCase):
         self.assert_error_begins_with("grpc: received message larger than max", code, text)
         self.assertIn("vs. 2097152)", text)
 
+    def test_size_counts_values_before_compression(self):
+        """Each value shrinks to a quarter in the log. 24 of them are as large as the limit, without their keys."""
+        puts = [put(b"zeros/%d" % number, bytes(65536)) for number in range(24)]
+        for request in (txn([], puts), txn([], puts[:1], [nested([], puts[1:])])):
+            self.refused("etcdserver: request is too large", self.api.kv.Txn, request)
+        self.assertEqual(outcome(self.api.kv.Txn, txn([], puts[:23]))[0], "OK")
+
     def test_deadlines_that_are_too_short(self):
         """Each write is applied at most once. A write that was acknowledged is applied."""
         code_of = {}

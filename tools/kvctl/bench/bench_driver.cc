@@ -1,5 +1,6 @@
 #include "tools/kvctl/bench/bench_driver.h"
 
+#include <algorithm>
 #include <string>
 #include <thread>
 #include <utility>
@@ -37,6 +38,23 @@ bool BenchToken::mark_if_refused(const kv::rpc::Status& status) {
   if (!is_refused_token(status.message, token_)) return false;
   stale_ = true;
   return true;
+}
+
+std::uint64_t LoopRecords::done() const {
+  std::uint64_t total = 0;
+  for (const LoopRecord& loop : loops) total += loop.done.load(std::memory_order_relaxed);
+  return total;
+}
+
+std::unique_ptr<BenchResult> LoopRecords::sum(SteadyTime measure_from) const {
+  auto total = std::make_unique<BenchResult>();
+  for (const LoopRecord& loop : loops) {
+    total->latency_ns.merge(loop.result.latency_ns);
+    total->failures += loop.result.failures;
+    for (const auto& [text, count] : loop.result.failure_texts) total->failure_texts[text] += count;
+    total->elapsed = std::max<decltype(total->elapsed)>(total->elapsed, loop.last - measure_from);
+  }
+  return total;
 }
 
 BenchDriver::BenchDriver(const kv::client::Settings& settings, std::size_t threads) : settings_(settings) {

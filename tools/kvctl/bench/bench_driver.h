@@ -27,7 +27,9 @@ struct BenchResult {
   std::map<std::string, std::uint64_t> failure_texts;
   std::chrono::duration<double> elapsed{};  ///< without the warm-up
 
-  [[nodiscard]] double per_second() const;
+  [[nodiscard]] double per_second() const {
+    return elapsed.count() > 0 ? static_cast<double>(latency_ns.count()) / elapsed.count() : 0;
+  }
 };
 
 /// Runs the benchmark on its own connections, with the endpoints, TLS settings and user of `client`. Calls
@@ -90,6 +92,54 @@ struct BenchState {
   }
   std::uint64_t next_key() { return keys_used.fetch_add(1, std::memory_order_relaxed) % plan.key_space; }
 };
+
+/// What one event loop has measured. Written without locks by the loop's thread, and read by others once the
+/// loop has ended.
+struct LoopRecord {
+  BenchResult result;
+  SteadyTime last;
+  std::atomic<std::uint64_t> done{0};  ///< calls or events; can be read by any thread
+};
+
+struct LoopRecords {
+  explicit LoopRecords(std::size_t threads) : loops(threads) {}
+
+  [[nodiscard]] std::uint64_t done() const;
+  [[nodiscard]] std::unique_ptr<BenchResult> sum(SteadyTime measure_from) const;
+
+  std::vector<LoopRecord> loops;
+};
+
+/// Makes the calls of one stream, one after the other.
+/// call() may be called from any thread while no other call is in progress. `done` is called on the thread of
+/// the channel's loop.
+class BenchCaller {
+ public:
+  using Done = std::function<void(const kv::rpc::Status&)>;
+
+  BenchCaller(const BenchState& state, Done done)
+      : template_(state.requests), token_(state.token), done_(std::move(done)) {}
+  virtual ~BenchCaller() = default;
+  /// `key` is the index of the key in the key space. Calls without a key ignore it. The latency counts from
+  /// `due`.
+  virtual void call(kv::rpc::Channel& channel, std::uint64_t key, [[maybe_unused]] SteadyTime due) {
+    channel.unary(template_.path(), template_.make(key), token_.options(),
+                  [this](const kv::rpc::UnaryResult& result) { done_(result.status); });
+  }
+
+ protected:
+  const RequestTemplate& template_;
+  const BenchToken& token_;
+  const Done done_;
+};
+
+using MakeCaller = std::function<std::unique_ptr<BenchCaller>(BenchCaller::Done done)>;
+/// The `step` of BenchDriver::wait_until(), which is told the number of calls made so far.
+using BenchStep = std::function<Outcome<std::uint64_t>(std::uint64_t calls)>;
+
+/// Starts `state`, and makes the calls of its plan, with one caller for each stream. Fails like run_bench.
+Outcome<std::unique_ptr<BenchResult>> run_calls(BenchState& state, const Client& client,
+                                                const MakeCaller& make_caller, const BenchStep& step);
 
 inline std::string failure_text(const kv::rpc::Status& status) {
   return std::string(kv::rpc::name(status.code)) + ": " + status.message;

@@ -24,35 +24,13 @@ namespace {
 using kv::rpc::Channel;
 using kv::rpc::Status;
 
-/// Makes the calls of one stream, one after the other.
-/// call() may be called from any thread while no other call is in progress. `done` is called on the thread of
-/// the channel's loop.
-class BenchCaller {
- public:
-  using Done = std::function<void(const kv::rpc::Status&)>;
-
-  BenchCaller(const BenchState& state, Done done)
-      : template_(state.requests), token_(state.token), done_(std::move(done)) {}
-  virtual ~BenchCaller() = default;
-  /// `key` is the index of the key in the key space. Calls without a key ignore it.
-  virtual void call(kv::rpc::Channel& channel, std::uint64_t key) {
-    channel.unary(template_.path(), template_.make(key), token_.options(),
-                  [this](const kv::rpc::UnaryResult& result) { done_(result.status); });
-  }
-
- protected:
-  const RequestTemplate& template_;
-  const BenchToken& token_;
-  const Done done_;
-};
-
 /// Updates one key again and again, as the API server of Kubernetes does: if the key has the revision that
 /// the last response contained.
 class UpdateCaller final : public BenchCaller {
  public:
   using BenchCaller::BenchCaller;
 
-  void call(Channel& channel, std::uint64_t key) override {
+  void call(Channel& channel, std::uint64_t key, SteadyTime) override {
     if (request_.compare().empty()) request_.ParseFromString(template_.make(key));
     channel.unary(template_.path(), request_.SerializeAsString(), token_.options(),
                   [this](const kv::rpc::UnaryResult& result) { on_response(result); });
@@ -83,7 +61,7 @@ class KeepAliveCaller final : public BenchCaller {
  public:
   using BenchCaller::BenchCaller;
 
-  void call(Channel& channel, std::uint64_t) override {
+  void call(Channel& channel, std::uint64_t, SteadyTime) override {
     if (stream_) return send_keep_alive();
     channel.unary(template_.path(), template_.make(0), token_.options(),
                   [this, &channel](const kv::rpc::UnaryResult& result) {
@@ -148,27 +126,20 @@ using Clock = std::chrono::steady_clock;
 
 constexpr std::size_t kFailureTextsMax = 32;
 
-/// Results of the streams of one event loop. Written without locks by the loop's thread, and read by others
-/// once the loop has ended.
-struct LoopRecord {
-  BenchResult result;
-  Clock::time_point last;
-  std::atomic<std::uint64_t> done{0};  // written by the loop's thread, read by any thread
-};
-
 class Bench;
 
 /// Makes one call after the other. Runs on the thread of its event loop, or on the main thread while it is
 /// parked after a failure.
 class Stream {
  public:
-  Stream(Bench& bench, BenchState& state, LoopRecord& record, std::size_t connection, std::uint64_t seed)
+  Stream(Bench& bench, BenchState& state, LoopRecord& record, std::size_t connection, std::uint64_t seed,
+         const MakeCaller& make_caller)
       : bench_(bench),
         state_(state),
         record_(record),
         connection_(connection),
         random_(seed),
-        caller_(make_bench_caller(state, [this](const kv::rpc::Status& status) { finish_call(status); })) {}
+        caller_(make_caller([this](const Status& status) { finish_call(status); })) {}
 
   void start(const std::shared_ptr<kv::rpc::Channel>& channel);
   /// Makes the next call, which was due at this time.
@@ -192,13 +163,11 @@ class Stream {
 /// Owns the connections and streams. Used by the main thread, except for park() and finish_stream().
 class Bench {
  public:
-  Bench(const BenchPlan& plan, Client& client)
-      : plan_(plan), state_(plan, client), driver_(client.settings(), plan.threads) {}
+  Bench(BenchState& state, const Client& client) : state_(state), driver_(client.settings(), plan_.threads) {}
   ~Bench() { stop_ = true; }
 
-  Outcome<void> connect();
-  Outcome<void> run(const std::function<void(std::uint64_t)>& progress);
-  std::unique_ptr<BenchResult> collect();
+  Outcome<void> connect(const MakeCaller& make_caller);
+  Outcome<std::unique_ptr<BenchResult>> run(const BenchStep& step);
 
   // Called by the streams.
   void park(Stream& stream);
@@ -211,10 +180,10 @@ class Bench {
   Outcome<void> resume_parked();
   void issue_due_calls(const std::stop_token& stop);
 
-  const BenchPlan& plan_;
-  BenchState state_;
+  BenchState& state_;
+  const BenchPlan& plan_ = state_.plan;
   std::atomic<bool> stop_{false};
-  std::vector<std::unique_ptr<LoopRecord>> records_;  // one per event loop
+  LoopRecords records_{plan_.threads};
   std::vector<std::unique_ptr<Stream>> streams_;
   std::atomic<std::size_t> running_{0};  // number of streams that have not finished
 
@@ -235,7 +204,8 @@ void Stream::start(const std::shared_ptr<kv::rpc::Channel>& channel) {
 void Stream::issue(Clock::time_point due) {
   if (bench_.is_stopping() || !state_.reserve_call(due)) return bench_.finish_stream();
   issued_ = due;
-  caller_->call(*channel_, state_.plan.sequential ? state_.next_key() : random_.below(state_.plan.key_space));
+  caller_->call(*channel_, state_.plan.sequential ? state_.next_key() : random_.below(state_.plan.key_space),
+                due);
 }
 
 void Stream::record_failure(const kv::rpc::Status& status) {
@@ -304,17 +274,16 @@ Outcome<void> Bench::dial(std::size_t connection, bool waits) {
   return {};
 }
 
-Outcome<void> Bench::connect() {
+Outcome<void> Bench::connect(const MakeCaller& make_caller) {
   TRY(state_.token.renew());
-  for (std::size_t i = 0; i < plan_.threads; ++i) records_.push_back(std::make_unique<LoopRecord>());
   channels_.resize(plan_.connections);
   // Neither two streams nor two runs may draw the same keys: the server would find them in its caches.
   raft::Random seeds(std::random_device{}());
   for (std::size_t i = 0; i < plan_.connections; ++i) {
     TRY(dial(i, true));
     for (std::size_t j = 0; j < plan_.streams; ++j)
-      streams_.push_back(
-          std::make_unique<Stream>(*this, state_, *records_[i % plan_.threads], i, seeds.next()));
+      streams_.push_back(std::make_unique<Stream>(*this, state_, records_.loops[i % plan_.threads], i,
+                                                  seeds.next(), make_caller));
   }
   return {};
 }
@@ -342,49 +311,39 @@ Outcome<void> Bench::resume_parked() {
   return {};
 }
 
-Outcome<void> Bench::run(const std::function<void(std::uint64_t)>& progress) {
+Outcome<std::unique_ptr<BenchResult>> Bench::run(const BenchStep& step) {
   state_.start();
   running_ = streams_.size();
   next_due_ = Clock::now();
   std::jthread pacer;  // ends after the streams
   if (plan_.rate != 0) pacer = std::jthread([this](const std::stop_token& stop) { issue_due_calls(stop); });
   for (const auto& stream : streams_) stream->start(channels_[stream->connection()]);
-  return driver_.wait_until([this] { return running_.load(std::memory_order_acquire) == 0; },
-                            [&]() -> Outcome<std::uint64_t> {
-                              TRY(resume_parked());
-                              std::uint64_t done = 0;
-                              for (const auto& record : records_)
-                                done += record->done.load(std::memory_order_relaxed);
-                              progress(done);
-                              return done;
-                            });
-}
-
-std::unique_ptr<BenchResult> Bench::collect() {
-  auto sum = std::make_unique<BenchResult>();
-  Clock::time_point last = state_.measure_from;
-  for (const auto& record : records_) {
-    sum->latency_ns.merge(record->result.latency_ns);
-    sum->failures += record->result.failures;
-    for (const auto& [text, count] : record->result.failure_texts) sum->failure_texts[text] += count;
-    last = std::max(last, record->last);
-  }
-  sum->elapsed = last - state_.measure_from;
-  return sum;
+  const auto supervise = [&]() -> Outcome<std::uint64_t> {
+    TRY_ASSIGN(const std::uint64_t responses, step(records_.done()));
+    TRY(resume_parked());
+    return responses;
+  };
+  TRY(driver_.wait_until([this] { return running_.load(std::memory_order_acquire) == 0; }, supervise));
+  return records_.sum(state_.measure_from);
 }
 
 }  // namespace
 
-double BenchResult::per_second() const {
-  return elapsed.count() > 0 ? static_cast<double>(latency_ns.count()) / elapsed.count() : 0;
+Outcome<std::unique_ptr<BenchResult>> run_calls(BenchState& state, const Client& client,
+                                                const MakeCaller& make_caller, const BenchStep& step) {
+  Bench bench(state, client);
+  TRY(bench.connect(make_caller));
+  return bench.run(step);
 }
 
 Outcome<std::unique_ptr<BenchResult>> run_bench(const BenchPlan& plan, Client& client,
                                                 const std::function<void(std::uint64_t)>& progress) {
-  Bench bench(plan, client);
-  TRY(bench.connect());
-  TRY(bench.run(progress));
-  return bench.collect();
+  BenchState state(plan, client);
+  return run_calls(state, client, std::bind_front(make_bench_caller, std::cref(state)),
+                   [&](std::uint64_t done) {
+                     progress(done);
+                     return done;
+                   });
 }
 
 }  // namespace tools::kvctl

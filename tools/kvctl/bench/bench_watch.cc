@@ -1,9 +1,9 @@
 // The watch benchmark: many watchers of the same keys, and a few writers.
 #include <atomic>
 #include <cstring>
+#include <deque>
 #include <mutex>
 #include <random>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -24,15 +24,6 @@ struct Stamp {
   std::int64_t sent = 0;
 };
 
-/// Events that the watchers of one event loop received. Written without locks by the loop's thread, and read
-/// by others once the loop has ended.
-struct ReceivedEvents {
-  Histogram latency_ns;
-  WatchClock::time_point last;
-  std::atomic<std::uint64_t> events{0};   // can be read by any thread, like `created`
-  std::atomic<std::uint64_t> created{0};  // number of watches created
-};
-
 /// Keeps the first permanent error of the benchmark. Thread-safe.
 class FirstError {
  public:
@@ -40,9 +31,9 @@ class FirstError {
     const std::lock_guard lock(mutex_);
     if (text_.empty()) text_ = std::move(text);
   }
-  [[nodiscard]] std::string text() const {
+  Outcome<void> check() const {
     const std::lock_guard lock(mutex_);
-    return text_;
+    return text_.empty() ? Outcome<void>() : refuse(kExitNo, text_);
   }
 
  private:
@@ -57,14 +48,14 @@ struct WatchBenchState : BenchState {
 
   const std::uint64_t run = std::random_device()() | 1U;
   std::atomic<std::uint64_t> acknowledged_puts{0};  // number of acknowledged puts
-  std::atomic<std::size_t> active_writers{0};       // number of writers that have not finished
+  std::atomic<std::uint64_t> created_watches{0};
   FirstError first_error;
 };
 
 /// One watch of the prefix. Runs on the thread of its event loop after open().
 class BenchWatcher {
  public:
-  BenchWatcher(WatchBenchState& shared, ReceivedEvents& received) : shared_(shared), received_(received) {}
+  BenchWatcher(WatchBenchState& shared, LoopRecord& received) : shared_(shared), received_(received) {}
 
   void open(kv::rpc::Channel& channel) {
     channel_ = &channel;
@@ -106,11 +97,11 @@ class BenchWatcher {
       return parked_.store(true);
     if (response_.canceled())
       return shared_.first_error.set("a watch was cancelled: " + response_.cancel_reason());
-    if (response_.created()) received_.created.fetch_add(1, std::memory_order_relaxed);
+    if (response_.created()) shared_.created_watches.fetch_add(1, std::memory_order_relaxed);
     const auto now = WatchClock::now();
     std::uint64_t own_events = 0;
     for (const auto& event : response_.events()) own_events += count(event.kv().value(), now) ? 1 : 0;
-    if (own_events > 0) received_.events.fetch_add(own_events, std::memory_order_relaxed);
+    if (own_events > 0) received_.done.fetch_add(own_events, std::memory_order_relaxed);
   }
 
   bool count(const std::string& value, WatchClock::time_point now) {
@@ -120,13 +111,13 @@ class BenchWatcher {
     if (stamp.run != shared_.run) return false;
     const auto sent = WatchClock::time_point(WatchClock::duration(stamp.sent));
     if (sent < shared_.measure_from) return true;
-    received_.latency_ns.record(static_cast<std::uint64_t>((now - sent).count()));
+    received_.result.latency_ns.record(static_cast<std::uint64_t>((now - sent).count()));
     received_.last = now;
     return true;
   }
 
   WatchBenchState& shared_;
-  ReceivedEvents& received_;
+  LoopRecord& received_;
   etcdserverpb::WatchResponse response_;
   kv::rpc::Channel* channel_ = nullptr;
   std::shared_ptr<kv::rpc::ClientStream> stream_;  // shared with its channel; used by the main thread only
@@ -134,185 +125,105 @@ class BenchWatcher {
   std::atomic<bool> parked_ = false;
 };
 
-/// Writes one key after the other. Runs on the thread of the writers' event loop after start().
-class BenchWriter {
+/// Writes values that begin with a Stamp. A put that fails ends the benchmark, unless its token was refused.
+class BenchWriter final : public BenchCaller {
  public:
-  BenchWriter(WatchBenchState& shared, kv::rpc::Channel& channel) : shared_(shared), channel_(channel) {}
+  BenchWriter(WatchBenchState& shared, Done done) : BenchCaller(shared, std::move(done)), shared_(shared) {}
 
-  void start() { put_next(); }
-  /// With plan.rate: begins the put that is due. Returns false if the last one has not ended.
-  bool put_if_idle(WatchClock::time_point due) {
-    if (!idle_.exchange(false, std::memory_order_acquire)) return false;
-    put(due);
-    return true;
-  }
-  /// Continues if the last put failed because of its token, which has been replaced. Called by the main
-  /// thread.
-  void resume() {
-    if (parked_.exchange(false, std::memory_order_acquire)) put(WatchClock::now());
+  void call(kv::rpc::Channel& channel, std::uint64_t key, SteadyTime due) override {
+    const Stamp stamp{.run = shared_.run, .sent = due.time_since_epoch().count()};
+    etcdserverpb::PutRequest request;
+    request.set_key(template_.key(key));
+    request.mutable_value()->resize(shared_.plan.value_bytes);
+    std::memcpy(request.mutable_value()->data(), &stamp, sizeof(stamp));
+    channel.unary(template_.path(), request.SerializeAsString(), token_.options(),
+                  [this](const kv::rpc::UnaryResult& result) { on_response(result.status); });
   }
 
  private:
-  void put_next() {
-    if (shared_.plan.rate == 0) return put(WatchClock::now());
-    idle_.store(true, std::memory_order_release);
-  }
-
-  void put(WatchClock::time_point due) {
-    if (!shared_.first_error.text().empty() || !shared_.reserve_call(due)) {
-      shared_.active_writers.fetch_sub(1, std::memory_order_release);
-      return;
-    }
-    const Stamp stamp{.run = shared_.run, .sent = due.time_since_epoch().count()};
-    etcdserverpb::PutRequest request;
-    request.set_key(shared_.requests.key(shared_.next_key()));
-    request.mutable_value()->resize(shared_.plan.value_bytes);
-    std::memcpy(request.mutable_value()->data(), &stamp, sizeof(stamp));
-    channel_.unary(etcdserverpb::KV::Put.path, request.SerializeAsString(), shared_.token.options(),
-                   [this](const kv::rpc::UnaryResult& result) { on_response(result.status); });
-  }
-
   void on_response(const kv::rpc::Status& status) {
     if (status.ok()) {
       shared_.acknowledged_puts.fetch_add(1, std::memory_order_relaxed);
-      return put_next();
+    } else if (!shared_.token.mark_if_refused(status)) {
+      shared_.first_error.set("a put failed: " + failure_text(status));
     }
-    if (shared_.token.mark_if_refused(status)) {
-      if (WatchClock::now() >= shared_.measure_from)
-        shared_.calls_left.fetch_add(1, std::memory_order_relaxed);
-      return parked_.store(true, std::memory_order_release);
-    }
-    shared_.first_error.set("a put failed: " + failure_text(status));
-    shared_.active_writers.fetch_sub(1, std::memory_order_release);
+    done_(status);
   }
 
   WatchBenchState& shared_;
-  kv::rpc::Channel& channel_;
-  std::atomic<bool> parked_{false};
-  std::atomic<bool> idle_{false};  // waits until the next put is due
 };
+
+/// The writers are a benchmark of calls, with a connection and an event loop of their own.
+BenchPlan plan_of_writers(BenchPlan plan) {
+  plan.connections = plan.threads = 1;
+  plan.streams = plan.writers;
+  plan.sequential = true;
+  return plan;
+}
 
 /// Runs the watch benchmark. Used by the main thread only.
 class WatchBench {
  public:
-  WatchBench(const BenchPlan& plan, Client& client)
-      : plan_(plan), shared_(plan, client), driver_(client.settings(), plan.threads + 1) {}
+  WatchBench(const BenchPlan& plan, Client& client) : plan_(plan), client_(client) {}
 
-  Outcome<void> connect();
-  Outcome<void> run(const std::function<void(std::uint64_t)>& progress);
-  std::unique_ptr<BenchResult> collect();
+  Outcome<void> open_watches() {
+    TRY(shared_.token.renew());
+    for (std::size_t i = 0; i < plan_.connections; ++i) {
+      TRY_ASSIGN(channels_.emplace_back(), driver_.connect(i, i % plan_.threads));
+      for (std::size_t j = 0; j < plan_.streams; ++j)
+        watchers_.emplace_back(shared_, received_.loops[i % plan_.threads]).open(*channels_[i]);
+    }
+    TRY(driver_.wait_until([this] { return shared_.created_watches == watchers_.size(); },
+                           [this] { return supervise(shared_.created_watches); }));
+    return shared_.first_error.check();
+  }
+
+  Outcome<std::unique_ptr<BenchResult>> run(const std::function<void(std::uint64_t)>& progress) {
+    const auto step = [&] {
+      progress(received_.done());
+      return supervise(received_.done());
+    };
+    const auto make_writer = [this](auto done) {
+      return std::make_unique<BenchWriter>(shared_, std::move(done));
+    };
+    TRY(run_calls(shared_, client_, make_writer, [&](std::uint64_t) { return step(); }));
+    TRY(shared_.first_error.check());  // of the last puts
+    const std::uint64_t expected = shared_.acknowledged_puts * watchers_.size();
+    // collect() counts the missing events.
+    static_cast<void>(driver_.wait_until([&] { return received_.done() >= expected; }, step));
+    return collect(expected);
+  }
 
  private:
-  /// Waits until `done` returns true. Fails if a call has failed, and like BenchDriver::wait_until.
-  Outcome<void> await(const std::function<bool()>& done,
-                      const std::function<std::uint64_t()>& progress_count);
-  void begin_due_puts(const std::stop_token& stop);
-  [[nodiscard]] std::uint64_t sum(std::atomic<std::uint64_t> ReceivedEvents::* what) const;
-  [[nodiscard]] std::uint64_t watchers() const { return plan_.connections * plan_.streams; }
+  /// A step of BenchDriver::wait_until(). Fails if a call has failed, and otherwise returns `responses`.
+  Outcome<std::uint64_t> supervise(std::uint64_t responses) {
+    TRY(shared_.first_error.check());
+    TRY(shared_.token.renew());
+    for (BenchWatcher& watcher : watchers_) watcher.resume();
+    return responses;
+  }
+
+  std::unique_ptr<BenchResult> collect(std::uint64_t expected) {
+    const std::uint64_t received = received_.done();
+    channels_.clear();
+    driver_.stop();
+    auto result = received_.sum(shared_.measure_from);
+    if (received < expected) result->failure_texts["events that were not received"] = expected - received;
+    if (received > expected)
+      result->failure_texts["events that were received more than once"] = received - expected;
+    for (const auto& [text, count] : result->failure_texts) result->failures += count;
+    return result;
+  }
 
   const BenchPlan& plan_;
-  WatchBenchState shared_;
-  std::vector<std::unique_ptr<ReceivedEvents>> received_;  // one per event loop of the watchers
-  std::vector<std::unique_ptr<BenchWatcher>> watchers_;
-  std::vector<std::unique_ptr<BenchWriter>> writers_;
-  BenchDriver driver_;  // its last event loop is for the writers; calls use the members above
+  Client& client_;
+  const BenchPlan writes_ = plan_of_writers(plan_);
+  WatchBenchState shared_{writes_, client_};
+  LoopRecords received_{plan_.threads};
+  std::deque<BenchWatcher> watchers_;
+  BenchDriver driver_{client_.settings(), plan_.threads};    // its calls use the members above
   std::vector<std::shared_ptr<kv::rpc::Channel>> channels_;  // shared with their calls
 };
-
-Outcome<void> WatchBench::connect() {
-  TRY(shared_.token.renew());
-  for (std::size_t i = 0; i < plan_.threads; ++i) received_.push_back(std::make_unique<ReceivedEvents>());
-  for (std::size_t i = 0; i < plan_.connections; ++i) {
-    TRY_ASSIGN(channels_.emplace_back(), driver_.connect(i, i % plan_.threads));
-    for (std::size_t j = 0; j < plan_.streams; ++j) {
-      watchers_.push_back(std::make_unique<BenchWatcher>(shared_, *received_[i % plan_.threads]));
-      watchers_.back()->open(*channels_[i]);
-    }
-  }
-  TRY(await([this] { return sum(&ReceivedEvents::created) == watchers(); },
-            [this] { return sum(&ReceivedEvents::created); }));
-  TRY_ASSIGN(channels_.emplace_back(), driver_.connect(0, plan_.threads));
-  for (std::size_t i = 0; i < plan_.writers; ++i) {
-    writers_.push_back(std::make_unique<BenchWriter>(shared_, *channels_.back()));
-  }
-  return {};
-}
-
-std::uint64_t WatchBench::sum(std::atomic<std::uint64_t> ReceivedEvents::* what) const {
-  std::uint64_t total = 0;
-  for (const auto& received : received_) total += (*received.*what).load(std::memory_order_relaxed);
-  return total;
-}
-
-Outcome<void> WatchBench::await(const std::function<bool()>& done,
-                                const std::function<std::uint64_t()>& progress_count) {
-  const auto check_calls = [this]() -> Outcome<void> {
-    if (std::string text = shared_.first_error.text(); !text.empty()) return refuse(kExitNo, std::move(text));
-    return {};
-  };
-  const auto step = [&]() -> Outcome<std::uint64_t> {
-    TRY(check_calls());
-    TRY(shared_.token.renew());
-    for (const auto& watcher : watchers_) watcher->resume();
-    for (const auto& writer : writers_) writer->resume();
-    return progress_count();
-  };
-  TRY(driver_.wait_until(done, step));
-  return check_calls();  // a failure also ends the writers, so it can be the reason for `done`
-}
-
-/// Begins puts at the rate of the plan, or later if no writer is idle.
-void WatchBench::begin_due_puts(const std::stop_token& stop) {
-  constexpr std::chrono::microseconds kPacingStep{200};
-  const auto interval = std::chrono::nanoseconds(std::chrono::seconds(1)) / plan_.rate;
-  auto due = WatchClock::now();
-  while (!stop.stop_requested()) {
-    const auto now = WatchClock::now();
-    const bool over = shared_.is_over(now);  // all writers can finish
-    for (const auto& writer : writers_) {
-      if ((over || due <= now) && writer->put_if_idle(over ? now : due)) due += interval;
-    }
-    std::this_thread::sleep_for(kPacingStep);
-  }
-}
-
-Outcome<void> WatchBench::run(const std::function<void(std::uint64_t)>& progress) {
-  shared_.start();
-  shared_.active_writers = writers_.size();
-  for (const auto& writer : writers_) writer->start();
-  std::jthread pacer;
-  if (plan_.rate != 0) pacer = std::jthread([this](const std::stop_token& stop) { begin_due_puts(stop); });
-  const auto events = [this, &progress] {
-    const std::uint64_t received = sum(&ReceivedEvents::events);
-    progress(received);
-    return received;
-  };
-  TRY(await([this] { return shared_.active_writers.load(std::memory_order_acquire) == 0; }, events));
-  const std::uint64_t expected = shared_.acknowledged_puts.load(std::memory_order_relaxed) * watchers();
-  // collect() counts the missing events.
-  static_cast<void>(await([&] { return sum(&ReceivedEvents::events) >= expected; }, events));
-  return {};
-}
-
-std::unique_ptr<BenchResult> WatchBench::collect() {
-  const std::uint64_t expected = shared_.acknowledged_puts.load(std::memory_order_relaxed) * watchers();
-  const std::uint64_t received_count = sum(&ReceivedEvents::events);
-  channels_.clear();
-  driver_.stop();
-  auto result = std::make_unique<BenchResult>();
-  WatchClock::time_point last = shared_.measure_from;
-  for (const auto& received : received_) {
-    result->latency_ns.merge(received->latency_ns);
-    last = std::max(last, received->last);
-  }
-  result->elapsed = last - shared_.measure_from;
-  if (received_count < expected)
-    result->failure_texts["events that were not received"] = expected - received_count;
-  if (received_count > expected)
-    result->failure_texts["events that were received more than once"] = received_count - expected;
-  for (const auto& [text, count] : result->failure_texts) result->failures += count;
-  return result;
-}
 
 }  // namespace
 
@@ -324,9 +235,8 @@ Outcome<std::unique_ptr<BenchResult>> run_watch_bench(const BenchPlan& plan, Cli
                         " for the watch benchmark");
   }
   WatchBench bench(plan, client);
-  TRY(bench.connect());
-  TRY(bench.run(progress));
-  return bench.collect();
+  TRY(bench.open_watches());
+  return bench.run(progress);
 }
 
 }  // namespace tools::kvctl

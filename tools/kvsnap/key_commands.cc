@@ -113,8 +113,8 @@ Outcome<void> diff(const ParsedOptions& parsed) {
                                   .values = keep ? kv::LiveKeyValues::kKeep : kv::LiveKeyValues::kDigest};
   TRY_ASSIGN(kv::LiveKeyMap before, keys_in(parsed, wanted, 0));
   TRY_ASSIGN(kv::LiveKeyMap after, keys_in(parsed, wanted, 1));
-  MapSequence first(std::move(before));
-  MapSequence second(std::move(after));
+  const KeySequence first = map_sequence(std::move(before));
+  const KeySequence second = map_sequence(std::move(after));
   TRY_ASSIGN(const bool differs, print_key_diff(std::cout, options, first, second));
   if (differs) return refuse(kExitNo, "");
   return {};

@@ -1,5 +1,6 @@
 #include "tools/common/keys/key_diff.h"
 
+#include "tools/common/cluster/connection.h"
 #include "tools/common/keys/kubernetes.h"
 #include "tools/common/output/format.h"
 #include "tools/common/output/text.h"
@@ -20,6 +21,8 @@ void print_line(std::ostream& out, char sign, const std::string& key, const Mayb
   out << json.end_object().take() << '\n';
 }
 
+}  // namespace
+
 void print_change(std::ostream& out, const KeyDiffOptions& options, const MaybeKey& before,
                   const MaybeKey& after) {
   const char sign = !before ? '+' : !after ? '-' : '~';
@@ -35,30 +38,42 @@ void print_change(std::ostream& out, const KeyDiffOptions& options, const MaybeK
   if (after) out << "  + " << shown(after->value) << '\n';
 }
 
-}  // namespace
+KeySequence cluster_sequence(kv::client::Client& client, kv::client::PagesOptions options,
+                             std::size_t prefix_bytes) {
+  return [pages = kv::client::Pages(client, std::move(options)), page = etcdserverpb::RangeResponse(), at = 0,
+          prefix_bytes]() mutable -> Outcome<MaybeKey> {
+    for (; at == page.kvs_size(); at = 0) {
+      if (!pages.more()) return std::nullopt;
+      TRY_ASSIGN(page, pages.next());
+    }
+    mvccpb::KeyValue& kv = *page.mutable_kvs(at++);
+    return KeyState{kv.key().substr(prefix_bytes), std::move(*kv.mutable_value()), kv.mod_revision(),
+                    kv.lease()};
+  };
+}
 
 Outcome<void> for_each_difference(
-    KeySequence& first, KeySequence& second,
+    const KeySequence& first, const KeySequence& second,
     const std::function<Outcome<void>(MaybeKey before, MaybeKey after)>& visit) {
-  TRY_ASSIGN(MaybeKey before, first.next());
-  TRY_ASSIGN(MaybeKey after, second.next());
+  TRY_ASSIGN(MaybeKey before, first());
+  TRY_ASSIGN(MaybeKey after, second());
   while (before || after) {
     const int order = !before ? 1 : !after ? -1 : before->key.compare(after->key);
     if (order != 0 || before->value != after->value) {
       TRY(visit(order <= 0 ? std::move(before) : std::nullopt, order >= 0 ? std::move(after) : std::nullopt));
     }
     if (order <= 0) {
-      TRY_ASSIGN(before, first.next());
+      TRY_ASSIGN(before, first());
     }
     if (order >= 0) {
-      TRY_ASSIGN(after, second.next());
+      TRY_ASSIGN(after, second());
     }
   }
   return {};
 }
 
-Outcome<bool> print_key_diff(std::ostream& out, const KeyDiffOptions& options, KeySequence& first,
-                             KeySequence& second) {
+Outcome<bool> print_key_diff(std::ostream& out, const KeyDiffOptions& options, const KeySequence& first,
+                             const KeySequence& second) {
   bool any = false;
   TRY(for_each_difference(first, second, [&](const MaybeKey& before, const MaybeKey& after) {
     print_change(out, options, before, after);

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "libkv/client/pages.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/format.h"
 
@@ -22,39 +23,27 @@ struct KeyState {
 };
 using MaybeKey = std::optional<KeyState>;
 
-class KeySequence {
- public:
-  virtual ~KeySequence() = default;
-  /// Returns the next key, in ascending order, or nothing at the end.
-  virtual Outcome<MaybeKey> next() = 0;
-};
+/// Each call returns the next key, in ascending order, or nothing at the end.
+using KeySequence = std::function<Outcome<MaybeKey>()>;
 
 /// The items of a map from keys to kv::LiveKey, whose keys are printed without the first
 /// `prefix_bytes` bytes.
-template <class Map>
-class MapSequence final : public KeySequence {
- public:
-  explicit MapSequence(Map map, std::size_t prefix_bytes = 0)
-      : map_(std::move(map)), prefix_bytes_(prefix_bytes) {}
-
-  Outcome<MaybeKey> next() override {
-    if (map_.empty()) return std::nullopt;
-    auto node = map_.extract(map_.begin());
+KeySequence map_sequence(auto items, std::size_t prefix_bytes = 0) {
+  return [map = std::move(items), prefix_bytes]() mutable -> Outcome<MaybeKey> {
+    if (map.empty()) return std::nullopt;
+    auto node = map.extract(map.begin());
     auto& item = node.mapped();
-    return KeyState{.key = node.key().substr(prefix_bytes_),
-                    .value = std::move(item.value),
-                    .mod_revision = item.modified,
-                    .lease = item.lease};
-  }
+    return KeyState{node.key().substr(prefix_bytes), std::move(item.value), item.modified, item.lease};
+  };
+}
 
- private:
-  Map map_;
-  const std::size_t prefix_bytes_;
-};
+/// The same for the keys of a cluster. `client` must outlive the result.
+KeySequence cluster_sequence(kv::client::Client& client, kv::client::PagesOptions options,
+                             std::size_t prefix_bytes = 0);
 
 /// Calls `visit` for each key that exists only on one side, or has different values, in order, until it
 /// fails. Holds one key of each side in memory.
-Outcome<void> for_each_difference(KeySequence& first, KeySequence& second,
+Outcome<void> for_each_difference(const KeySequence& first, const KeySequence& second,
                                   const std::function<Outcome<void>(MaybeKey before, MaybeKey after)>& visit);
 
 struct KeyDiffOptions {
@@ -63,8 +52,12 @@ struct KeyDiffOptions {
   bool decode = false;              ///< print objects of Kubernetes as JSON
 };
 
+/// Prints one difference.
+void print_change(std::ostream& out, const KeyDiffOptions& options, const MaybeKey& before,
+                  const MaybeKey& after);
+
 /// Prints the differences. Returns whether there are any.
-Outcome<bool> print_key_diff(std::ostream& out, const KeyDiffOptions& options, KeySequence& first,
-                             KeySequence& second);
+Outcome<bool> print_key_diff(std::ostream& out, const KeyDiffOptions& options, const KeySequence& first,
+                             const KeySequence& second);
 
 }  // namespace tools

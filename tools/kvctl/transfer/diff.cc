@@ -2,13 +2,12 @@
 #include <algorithm>
 #include <array>
 #include <fstream>
-#include <memory>
 
 #include "libkv/snapshot/live_keys.h"
 #include "libkv/snapshot/stream_reader.h"
+#include "tools/common/keys/key_diff.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
-#include "tools/kvctl/transfer/diff_side.h"
 
 namespace tools::kvctl {
 namespace {
@@ -17,7 +16,7 @@ constexpr std::size_t kFileChunkBytes = 1U << 20U;
 
 /// The keys below `prefix` in a snapshot file, which is read completely. Fails with kExitNoInput or
 /// kExitData.
-Outcome<std::unique_ptr<KeySequence>> snapshot_side(const std::string& path, const std::string& prefix) {
+Outcome<KeySequence> snapshot_side(const std::string& path, const std::string& prefix) {
   std::ifstream in(path, std::ios::binary);
   if (!in) return refuse(kExitNoInput, path + ": cannot be read");
   kv::LiveKeys keys({.prefix = prefix});
@@ -32,7 +31,7 @@ Outcome<std::unique_ptr<KeySequence>> snapshot_side(const std::string& path, con
     if (!pushed) return refuse(kExitData, path + ": " + pushed.error().text());
   }
   if (const auto read = reader.finish(); !read) return refuse(kExitData, path + ": " + read.error().text());
-  return std::make_unique<MapSequence<kv::LiveKeyMap>>(keys.take(), prefix.size());
+  return map_sequence(keys.take(), prefix.size());
 }
 
 constexpr std::array kDiffOptions = {
@@ -63,21 +62,20 @@ Outcome<void> check_sides(const ParsedOptions& options) {
 }
 
 /// Returns the keys below `prefix` in the cluster of `client`, in the state that the options select.
-Outcome<std::unique_ptr<KeySequence>> side_of(const Context& context, Client& client,
-                                              const std::string& prefix, std::string_view revision,
-                                              std::string_view time) {
+Outcome<KeySequence> side_of(const Context& context, Client& client, const std::string& prefix,
+                             std::string_view revision, std::string_view time) {
   TRY_ASSIGN(const PastState state, past_state(client, context.options, revision, time));
-  return std::make_unique<ClusterSide>(client, prefix,
-                                       PagesOptions{.range = prefix_range(prefix),
-                                                    .revision = state.revision,
-                                                    .serializable = context.settings.serializable});
+  const bool serializable = context.settings.serializable;
+  return cluster_sequence(
+      client, {.range = prefix_range(prefix), .revision = state.revision, .serializable = serializable},
+      prefix.size());
 }
 
 Outcome<ExitCode> run_diff(Context& context) {
   TRY(check_sides(context.options));
   std::vector<std::string> prefixes = context.options.arguments();
   if (prefixes.empty()) prefixes.emplace_back();
-  std::unique_ptr<KeySequence> first;
+  KeySequence first;
   if (context.options.is_set("snapshot")) {
     TRY_ASSIGN(first, snapshot_side(context.options.text("snapshot"), prefixes.front()));
   } else {
@@ -93,7 +91,7 @@ Outcome<ExitCode> run_diff(Context& context) {
   const KeyDiffOptions options{.format = context.settings.format,
                                .values = context.options.is_on("values"),
                                .decode = context.settings.decode};
-  TRY_ASSIGN(const bool differs, print_key_diff(context.io.out, options, *first, *second));
+  TRY_ASSIGN(const bool differs, print_key_diff(context.io.out, options, first, second));
   return differs ? kExitNo : kExitOk;
 }
 

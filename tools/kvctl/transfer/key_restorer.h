@@ -10,9 +10,9 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/client.h"
+#include "tools/common/keys/key_diff.h"
 #include "tools/kvctl/settings.h"
 #include "tools/kvctl/transfer/batch_splitter.h"
-#include "tools/kvctl/transfer/diff_side.h"
 
 namespace tools::kvctl {
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdint>
+#include <deque>
 #include <filesystem>
 #include <limits>
 #include <memory>
@@ -25,7 +26,6 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/transfer/diff_side.h"
 #include "tools/kvctl/transfer/key_restorer.h"
 
 namespace tools::kvctl {
@@ -112,29 +112,17 @@ class KeySelection {
   std::vector<KeyRange> ranges_;
 };
 
-/// The selected keys of `parts`, one part after the other. `selection` must outlive this object.
-class SelectedKeys final : public KeySequence {
- public:
-  SelectedKeys(std::vector<std::unique_ptr<KeySequence>> parts, KeySelection& selection)
-      : parts_(std::move(parts)), selection_(selection) {}
-
-  Outcome<MaybeKey> next() override {
-    while (at_ < parts_.size()) {
-      TRY_ASSIGN(MaybeKey found, parts_[at_]->next());
-      if (!found) {
-        parts_[at_++].reset();
-      } else if (selection_.match(found->key)) {
-        return found;
-      }
+/// The selected keys of `parts`, one part after the other. `selection` must outlive the result.
+KeySequence selected_keys(std::deque<KeySequence> parts, KeySelection& selection) {
+  return [rest = std::move(parts), &selection]() mutable -> Outcome<MaybeKey> {
+    while (!rest.empty()) {
+      TRY_ASSIGN(MaybeKey found, rest.front()());
+      if (found && selection.match(found->key)) return found;
+      if (!found) rest.pop_front();
     }
     return std::nullopt;
-  }
-
- private:
-  std::vector<std::unique_ptr<KeySequence>> parts_;
-  std::size_t at_ = 0;
-  KeySelection& selection_;
-};
+  };
+}
 
 constexpr std::array kRestoreOptions = {
     text_option("at", "TIME", "restore the state of TIME, e.g. \"5 minutes ago\""),
@@ -170,16 +158,15 @@ Outcome<LostLeases> read_lost_leases(const ParsedOptions& options) {
   return lost;
 }
 
-std::unique_ptr<KeySequence> keys_in_cluster(Client& client, KeySelection& selection, std::int64_t revision) {
-  std::vector<std::unique_ptr<KeySequence>> parts;
+KeySequence keys_in_cluster(Client& client, KeySelection& selection, std::int64_t revision) {
+  std::deque<KeySequence> parts;
   for (const KeyRange& range : selection.ranges())
-    parts.push_back(
-        std::make_unique<ClusterSide>(client, "", PagesOptions{.range = range, .revision = revision}));
-  return std::make_unique<SelectedKeys>(std::move(parts), selection);
+    parts.push_back(cluster_sequence(client, {.range = range, .revision = revision}));
+  return selected_keys(std::move(parts), selection);
 }
 
 struct RestoreSource {
-  std::unique_ptr<KeySequence> keys;
+  KeySequence keys;
   std::string name;  ///< completes "restored the keys ..."
 };
 
@@ -232,9 +219,9 @@ Outcome<RestoreSource> backup_source(const ParsedOptions& options, KeySelection&
   if (target.revision) name += " as of revision " + std::to_string(*target.revision);
   if (target.time) name += " as of " + format_timestamp(*target.time);
   TRY_ASSIGN(kv::LiveKeyMap keys, backup_keys(options, target, selection.common_prefix()));
-  std::vector<std::unique_ptr<KeySequence>> parts;
-  parts.push_back(std::make_unique<MapSequence<kv::LiveKeyMap>>(std::move(keys)));
-  return RestoreSource{std::make_unique<SelectedKeys>(std::move(parts), selection), std::move(name)};
+  std::deque<KeySequence> parts;
+  parts.push_back(map_sequence(std::move(keys)));
+  return RestoreSource{selected_keys(std::move(parts), selection), std::move(name)};
 }
 
 /// Prints what was done, or what would be done.
@@ -254,12 +241,6 @@ void report_restore(std::ostream& out, const ParsedOptions& options, const std::
     out << "keys not restored, because other clients have changed them meanwhile: " << counts.conflicts
         << " (the first: " << quote(counts.first_conflict) << "); run the command again to restore them\n";
   }
-}
-
-/// Prints a line as `kvctl diff` does.
-void print_change(std::ostream& out, const MaybeKey& past, const MaybeKey& current) {
-  const std::string& key = past ? past->key : current->key;
-  out << (!past ? '-' : !current ? '+' : '~') << ' ' << utf8_name_for(out, key) << '\n';
 }
 
 Outcome<ExitCode> run_restore_keys(Context& context) {
@@ -284,12 +265,12 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
       if (dry_run) {
         TRY_ASSIGN(const bool is_left_out, restorer.leaves_out(before.value_or(KeyState())));
         if (!is_left_out && context.settings.format == Format::kSimple)
-          print_change(context.io.out, before, after);
+          print_change(context.io.out, {}, after, before);  // from the present to the past
       }
       progress.update(restorer.counts().total(), 0);
       return restorer.add(before, after);
     };
-    TRY(for_each_difference(*source.keys, *current, restore));
+    TRY(for_each_difference(source.keys, current, restore));
     TRY(restorer.flush());
   }
   const std::vector<std::string> unmatched = then.unmatched();

@@ -94,9 +94,8 @@ class MemberInput final : public Input {
 
 /// Downloads a snapshot. The options of the connection are read from the environment variables of kvctl.
 Outcome<std::unique_ptr<Input>> open_member(const std::string& url) {
-  TRY_ASSIGN(
-      const auto parsed,
-      OptionParser({}, kMemberOptions).parse({"--endpoints", url}, process_environment, kClientPrefixes));
+  TRY_ASSIGN(const auto parsed,
+             parse_options({{}, kMemberOptions}, {"--endpoints", url}, process_environment, kClientPrefixes));
   kv::client::Settings settings;
   TRY(read_connection(parsed, settings));
   TRY(read_credentials(parsed, "user", "password", read_password_from_terminal, settings));

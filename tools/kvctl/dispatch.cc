@@ -50,13 +50,6 @@ std::string_view guess_command(std::string_view name) {
   return nearest(name, names);
 }
 
-/// Suggests the command `near` or, if that is empty, gives `advice`.
-std::unexpected<Failure> no_such_command(const std::string& name, std::string_view near,
-                                         const std::string& advice) {
-  return refuse_usage("unknown command \"" + name + "\"; " +
-                      (near.empty() ? advice : "did you mean \"" + std::string(near) + "\"?"));
-}
-
 /// Finds the command that `words` begin with.
 Outcome<const Command*> resolve(const std::vector<std::string>& words) {
   const std::string see_help = "run \"kvctl help\" for a list of commands";
@@ -127,7 +120,7 @@ Outcome<const Command*> take_command(std::vector<std::string>& words, bool as_et
   std::vector<OptionSpec> options(common_options().begin(), common_options().end());
   for (const Command& command : commands())
     std::ranges::copy(command.spec.options, std::back_inserter(options));
-  const auto positions = find_arguments(words, options, 2);
+  const auto positions = find_arguments(words, {{}, options}, 2);
   std::vector<std::string> names;
   names.reserve(positions.size());
   for (const std::size_t position : positions) names.push_back(words[position]);
@@ -140,11 +133,8 @@ Outcome<const Command*> take_command(std::vector<std::string>& words, bool as_et
 }
 
 bool asks_for_help(const std::vector<std::string>& words) {
-  for (const std::string& word : words) {
-    if (word == "--") return false;
-    if (word == "--help" || word == "-h") return true;
-  }
-  return false;
+  const auto is_help = [](const std::string& word) { return word == "--help" || word == "-h"; };
+  return std::any_of(words.begin(), std::ranges::find(words, "--"), is_help);
 }
 
 /// Removes the command that is to be run from `words`, and returns it. None of its words is an option of
@@ -152,9 +142,7 @@ bool asks_for_help(const std::vector<std::string>& words) {
 std::vector<std::string> split_off_command(const Command& command, std::vector<std::string>& words,
                                            bool as_etcdctl) {
   if (!command.spec.runs_command) return {};
-  std::vector<OptionSpec> options(command.spec.options.begin(), command.spec.options.end());
-  std::ranges::copy(common_options(), std::back_inserter(options));
-  const auto positions = find_arguments(words, options, words.size());
+  const auto positions = find_arguments(words, {command.spec.options, common_options()}, words.size());
   const std::size_t own = command.spec.command_follows ? command.spec.argument_count->max : words.size();
   auto end = std::ranges::find(words, "--");
   std::vector<std::string> to_run(end == words.end() ? end : end + 1, words.end());
@@ -174,11 +162,10 @@ std::vector<std::string> split_off_command(const Command& command, std::vector<s
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
                               const std::vector<std::string>& to_run, const Environment& environment,
                               Io& io) {
-  TRY_ASSIGN(
-      const ParsedOptions parsed,
-      command.spec.offline
-          ? OptionParser(command.spec.options, common_options()).parse(words, environment, kClientPrefixes)
-          : parse_with_saved_settings(command.spec.options, words, environment));
+  TRY_ASSIGN(const ParsedOptions parsed,
+             command.spec.offline ? parse_options({command.spec.options, common_options()}, words,
+                                                  environment, kClientPrefixes)
+                                  : parse_with_saved_settings(command.spec.options, words, environment));
   TRY(check_arguments("kvctl", command.spec, parsed.arguments().size()));
   TRY_ASSIGN(Settings settings, read_settings(parsed));
   // A format in the environment is meant for the commands that have it.
@@ -206,14 +193,11 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
     return kExitOk;
   }
   if (words == std::vector<std::string>{"--version"}) words = {"version"};
-  if (asks_for_help(words) && find_arguments(words, common_options(), 1).empty())
+  if (asks_for_help(words) && find_arguments(words, {{}, common_options()}, 1).empty())
     return print_help(io.out, {});
   TRY_ASSIGN(const Command* command, take_command(words, io.is_called_etcdctl));
   const std::vector<std::string> to_run = split_off_command(*command, words, io.is_called_etcdctl);
-  if (asks_for_help(words)) {
-    io.out << command_help("kvctl", command->spec, kHint);
-    return kExitOk;
-  }
+  if (asks_for_help(words)) return print_help(io.out, {std::string(command->spec.name)});
   return run_command(*command, words, to_run, environment, io);
 } catch (const std::bad_alloc&) {
   return refuse(kExitOs, "out of memory");

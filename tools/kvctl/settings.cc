@@ -17,16 +17,9 @@
 namespace tools::kvctl {
 namespace {
 
-using enum ValueKind;
-
 constexpr std::array kFormatOptions = {
-    OptionSpec{.name = "write-out",
-               .letter = 'w',
-               .kind = kChoice,
-               .placeholder = "FORMAT",
-               .help = "output format: simple, json, jsonl, raw, fields or table",
-               .default_value = "simple",
-               .choices = "simple|json|jsonl|raw|fields|table"},
+    with_letter('w', choice_option("write-out", "FORMAT", "simple|json|jsonl|raw|fields|table",
+                                   "output format: simple, json, jsonl, raw, fields or table", "simple")),
     OptionSpec{.name = "hex",
                .help = "print keys and values as \\xHH, and IDs in JSON as hexadecimal strings"},
     choice_option("consistency", "l|s", "l|s", "consistency of reads: l (linearizable) or s (serializable)",
@@ -43,11 +36,8 @@ constexpr std::array kTransportOptions = {
     duration_option("keepalive-timeout", "disconnect if it stays silent for this time after a ping", "12s"),
     count_option("max-request-bytes", "N", "do not send larger requests (0: no limit)"),
     count_option("max-recv-bytes", "N", "do not accept larger responses (0: 2 GiB)"),
-    OptionSpec{.name = "discovery-srv",
-               .letter = 'd',
-               .kind = kText,
-               .placeholder = "DOMAIN",
-               .help = "not supported: requires --endpoints, which is used instead"},
+    with_letter('d', text_option("discovery-srv", "DOMAIN",
+                                 "not supported: requires --endpoints, which is used instead")),
     text_option("discovery-srv-name", "NAME", "accepted for compatibility with etcdctl; has no effect"),
     OptionSpec{.name = "insecure-discovery",
                .help = "accepted for compatibility with etcdctl; has no effect"},
@@ -196,8 +186,8 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
     const OptionSpec* option = allowed.find(name);
     if (option == nullptr)
       return invalid(quote(name) + " is not one of " + raft::joined(allowed.names(), ", "));
-    const auto checked = OptionParser({}, common_options())
-                             .parse({std::string("--").append(name).append("=").append(value)}, {}, {});
+    const auto checked =
+        parse_options({{}, common_options()}, {std::string("--").append(name).append("=").append(value)});
     if (!checked) return invalid(checked.error().text);
     if (option->placeholder == "FILE" && !value.empty())
       value = std::filesystem::path(path).parent_path() / value;
@@ -212,8 +202,8 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
 Outcome<ParsedOptions> parse_with_saved_settings(std::span<const OptionSpec> own,
                                                  std::vector<std::string> words,
                                                  const Environment& environment) {
-  const OptionParser parser(own, common_options());
-  TRY_ASSIGN(ParsedOptions given, parser.parse(words, environment, kClientPrefixes));
+  const OptionTables tables(own, common_options());
+  TRY_ASSIGN(ParsedOptions given, parse_options(tables, words, environment, kClientPrefixes));
   TRY_ASSIGN(SavedContext context, find_context(given.text("context"), environment));
   const bool is_named = given.is_set("context");
   if (!is_named && given.is_set("endpoints") && !is_for_endpoints(context, given.text("endpoints")))
@@ -228,7 +218,7 @@ Outcome<ParsedOptions> parse_with_saved_settings(std::span<const OptionSpec> own
         given.origin("context") == "--context" ? given.origin(name).starts_with("--") : given.is_set(name);
     if (!is_kept) words.insert(words.begin(), std::string("--").append(name).append("=").append(value));
   }
-  return context.empty() ? given : parser.parse(words, environment, kClientPrefixes);
+  return context.empty() ? given : parse_options(tables, words, environment, kClientPrefixes);
 }
 
 }  // namespace tools::kvctl

@@ -158,7 +158,7 @@ Outcome<void> restore_and_verify(const std::string& location, const std::string&
   std::vector<std::string> words = {"--data-dir=" + work.path() + "/data", "--history=" + history};
   if (!identity.empty()) words.push_back("--identity=" + identity);
   words.insert(words.end(), {"--", location});
-  TRY_ASSIGN(const ParsedOptions options, OptionParser(kRestoreOptions, {}).parse(words, {}, {}));
+  TRY_ASSIGN(const ParsedOptions options, parse_options({kRestoreOptions, {}}, words));
   TRY(restore(options));
   TRY_ASSIGN(const auto input, open_input(work.path() + "/data"));
   TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(*input));

@@ -14,13 +14,8 @@ namespace {
 constexpr auto kCommon = std::to_array<OptionSpec>({
     {.name = "help", .letter = 'h', .help = "print help and exit"},
     {.name = "version", .help = "print the version and exit"},
-    {.name = "write-out",
-     .letter = 'w',
-     .kind = ValueKind::kChoice,
-     .placeholder = "FORMAT",
-     .help = "output format: table, or jsonl (one JSON object per line)",
-     .default_value = "table",
-     .choices = "table|jsonl"},
+    with_letter('w', choice_option("write-out", "FORMAT", "table|jsonl",
+                                   "output format: table, or jsonl (one JSON object per line)", "table")),
 });
 
 constexpr std::array kFollow = {OptionSpec{

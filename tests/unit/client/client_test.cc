@@ -117,7 +117,7 @@ class ClientTest : public ::testing::Test {
  protected:
   ClientTest() {
     const Environment nothing = [](const std::string&) { return std::nullopt; };
-    settings = read_settings(OptionParser({}, common_options()).parse({}, nothing, {}).value()).value();
+    settings = read_settings(parse_options({{}, common_options()}, {}, nothing).value()).value();
     settings.endpoints = {{.text = "a"}, {.text = "b"}};
   }
 

@@ -112,7 +112,7 @@ inline std::map<std::string, std::string> keys_of(const std::string& path) {
     return {};
   }
   const std::array options = {OptionSpec{.name = "rev"}};
-  const auto keys = read_keys(**input, OptionParser(options, {}).parse({}, {}, {}).value(), {});
+  const auto keys = read_keys(**input, parse_options({options, {}}, {}).value(), {});
   if (!keys) {
     ADD_FAILURE() << keys.error().text;
     return {};

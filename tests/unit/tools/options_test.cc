@@ -34,7 +34,7 @@ Outcome<ParsedOptions> parse(const std::vector<std::string>& words, const Variab
     if (found == variables.end()) return std::nullopt;
     return found->second;
   };
-  return OptionParser(kOwn, kCommon).parse(words, environment, kPrefixes);
+  return parse_options({kOwn, kCommon}, words, environment, kPrefixes);
 }
 
 std::string fault(const std::vector<std::string>& words, const Variables& variables = {}) {
@@ -73,7 +73,7 @@ TEST(Options, TheOptionOfACommandReplacesACommonOne) {
       if (name == "KVCTL_TIMEOUT" && variable != nullptr) return variable;
       return std::nullopt;
     };
-    const auto parsed = OptionParser(kLonger, kCommon).parse(words, environment, kPrefixes);
+    const auto parsed = parse_options({kLonger, kCommon}, words, environment, kPrefixes);
     EXPECT_TRUE(parsed) << parsed.error().text;
     return parsed ? parsed->duration("timeout") : std::chrono::nanoseconds(0);
   };
@@ -179,9 +179,9 @@ TEST(Options, AnErrorInTheEnvironmentNamesTheVariable) {
 TEST(Options, FindArgumentsSkipsOptionsAndTheirValues) {
   const std::vector<std::string> words = {"-w", "json", "--quiet", "member", "--timeout=3s",
                                           "-q", "list", "--",      "x"};
-  EXPECT_EQ(find_arguments(words, kCommon, 9), (std::vector<std::size_t>{3, 6}));
-  EXPECT_EQ(find_arguments(words, kCommon, 1), (std::vector<std::size_t>{3}));
-  EXPECT_EQ(find_arguments({"--timeout"}, kCommon, 2), (std::vector<std::size_t>{}));
+  EXPECT_EQ(find_arguments(words, {{}, kCommon}, 9), (std::vector<std::size_t>{3, 6}));
+  EXPECT_EQ(find_arguments(words, {{}, kCommon}, 1), (std::vector<std::size_t>{3}));
+  EXPECT_EQ(find_arguments({"--timeout"}, {{}, kCommon}, 2), (std::vector<std::size_t>{}));
 }
 
 TEST(Help, IsGeneratedFromTheTable) {

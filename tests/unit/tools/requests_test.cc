@@ -15,7 +15,7 @@ using namespace std::string_literals;
 
 ParsedOptions parse(std::span<const OptionSpec> options, const std::vector<std::string>& words) {
   const Environment nothing = [](const std::string&) { return std::nullopt; };
-  auto parsed = OptionParser(options, common_options()).parse(words, nothing, {});
+  auto parsed = parse_options({options, common_options()}, words, nothing);
   EXPECT_TRUE(parsed);
   return parsed.value_or(ParsedOptions());
 }

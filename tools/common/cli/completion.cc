@@ -38,7 +38,7 @@ class Completer {
   /// Returns what the shells' scripts read: the kind, then one word per line, followed by a tab and its
   /// description.
   std::string run() {
-    const auto positions = find_arguments(previous_words_, tables_.common, 2);
+    const auto positions = find_arguments(previous_words_, options(), 2);
     find_command(positions);
     if (std::ranges::find(previous_words_, "--") != previous_words_.end()) {
       add_paths("files", 0);  // for the command after --
@@ -124,10 +124,8 @@ class Completer {
   }
 
   void suggest_argument() {
-    std::vector<OptionSpec> all(options().own().begin(), options().own().end());
-    all.insert(all.end(), options().common().begin(), options().common().end());
     const std::size_t given =
-        find_arguments(previous_words_, all, previous_words_.size()).size() - command_words_;
+        find_arguments(previous_words_, options(), previous_words_.size()).size() - command_words_;
     const auto names = argument_names(command_->arguments);
     if (given < names.size()) suggest(names[given], 0);
   }

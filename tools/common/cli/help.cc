@@ -104,4 +104,10 @@ std::string_view nearest(std::string_view word, std::span<const std::string_view
   return {};
 }
 
+std::unexpected<Failure> no_such_command(const std::string& name, std::string_view near,
+                                         const std::string& advice) {
+  return refuse_usage("unknown command \"" + name + "\"; " +
+                      (near.empty() ? advice : "did you mean \"" + std::string(near) + "\"?"));
+}
+
 }  // namespace tools

@@ -22,4 +22,8 @@ std::string option_list(std::span<const OptionSpec> options);
 /// similar.
 std::string_view nearest(std::string_view word, std::span<const std::string_view> known);
 
+/// Fails with kExitUsage. Suggests the command `near` or, if that is empty, gives `advice`.
+std::unexpected<Failure> no_such_command(const std::string& name, std::string_view near,
+                                         const std::string& advice);
+
 }  // namespace tools

@@ -78,17 +78,6 @@ class OptionReader {
   const OptionTables& tables_;
 };
 
-/// Describes the options to Boost. All of them have a value there, because OptionReader gives one to
-/// switches.
-po::options_description describe(const OptionTables& tables) {
-  po::options_description description;
-  for (const std::string_view name : tables.names()) {
-    auto* value = po::value<std::string>();  // freed by the description
-    description.add_options()(std::string(name).c_str(), value);
-  }
-  return description;
-}
-
 bool has_name(const OptionSpec& spec, std::string_view name) {
   if (!spec.name.ends_with('*')) return spec.name == name;
   return name.starts_with(spec.name.substr(0, spec.name.size() - 1));
@@ -207,7 +196,10 @@ std::expected<std::vector<CommandLineItem>, CommandLineError> read_command_line(
     const std::vector<std::string>& words, const OptionTables& tables) {
   namespace style = po::command_line_style;
   try {
-    const auto description = describe(tables);
+    // For Boost, all options have a value, because OptionReader gives one to switches.
+    po::options_description description;
+    for (const std::string_view name : tables.names())
+      description.add_options()(std::string(name).c_str(), po::value<std::string>());  // it owns the value
     const auto result = po::command_line_parser(words)
                             .options(description)
                             .style(style::unix_style & ~style::allow_guessing)
@@ -228,9 +220,8 @@ std::expected<std::vector<CommandLineItem>, CommandLineError> read_command_line(
   }
 }
 
-std::vector<std::size_t> find_arguments(const std::vector<std::string>& words,
-                                        std::span<const OptionSpec> common, std::size_t count_max) {
-  const OptionTables tables({}, common);
+std::vector<std::size_t> find_arguments(const std::vector<std::string>& words, const OptionTables& tables,
+                                        std::size_t count_max) {
   std::vector<std::size_t> positions;
   for (std::size_t i = 0; i < words.size() && positions.size() < count_max && words[i] != "--"; ++i) {
     const std::string& word = words[i];
@@ -297,28 +288,28 @@ std::chrono::nanoseconds ParsedOptions::duration(std::string_view name) const {
   return parse_duration(text(name)).value_or(std::chrono::nanoseconds(0));
 }
 
-Outcome<ParsedOptions> OptionParser::parse(const std::vector<std::string>& words,
-                                           const Environment& environment,
-                                           std::span<const std::string_view> prefixes) const {
-  auto items = read_command_line(words, tables_);
-  if (!items) return refuse(describe(items.error(), tables_));
+Outcome<ParsedOptions> parse_options(const OptionTables& tables, const std::vector<std::string>& words,
+                                     const Environment& environment,
+                                     std::span<const std::string_view> prefixes) {
+  auto items = read_command_line(words, tables);
+  if (!items) return refuse(describe(items.error(), tables));
   Settings settings;
   std::vector<std::string> arguments;
   for (CommandLineItem& item : *items) {
     if (item.option == nullptr) {
       arguments.push_back(std::move(item.value));
     } else {
-      TRY(set(*item.option, {std::move(item.value), "--" + item.name}, tables_, settings));
+      TRY(set(*item.option, {std::move(item.value), "--" + item.name}, tables, settings));
     }
   }
-  for (const OptionSpec& spec : tables_.common()) {
-    if (settings.contains(tables_.resolve(spec).name)) continue;
+  for (const OptionSpec& spec : tables.common()) {
+    if (settings.contains(tables.resolve(spec).name)) continue;
     const auto variable = find_variable(environment, prefixes, spec.name);
     if (!variable) continue;
-    if (auto outcome = set(spec, *variable, tables_, settings); !outcome)
+    if (auto outcome = set(spec, *variable, tables, settings); !outcome)
       return refuse_usage("environment variable " + variable->origin + ": " + outcome.error().text);
   }
-  return ParsedOptions(std::move(settings), tables_, std::move(arguments));
+  return ParsedOptions(std::move(settings), tables, std::move(arguments));
 }
 
 }  // namespace tools

@@ -2,6 +2,7 @@
 // shell completion and the test of the man pages are based on them.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstdint>
@@ -92,15 +93,17 @@ constexpr OptionSpec choice_option(std::string_view name, std::string_view place
   return option;
 }
 
+constexpr OptionSpec with_letter(char letter, OptionSpec option) {
+  option.letter = letter;
+  return option;
+}
+
 /// Concatenates tables of options.
 template <std::size_t... kSizes>
 constexpr auto concat(const std::array<OptionSpec, kSizes>&... tables) {
   std::array<OptionSpec, (kSizes + ...)> all{};
-  std::size_t at = 0;
-  const auto append = [&all, &at](const auto& table) {
-    for (const OptionSpec& option : table) all[at++] = option;
-  };
-  (append(tables), ...);
+  auto end = all.begin();
+  ((end = std::ranges::copy(tables, end).out), ...);
   return all;
 }
 
@@ -224,25 +227,16 @@ class ParsedOptions {
   std::vector<std::string> arguments_;
 };
 
-/// Parses command lines with two tables: the options of the command, and those that all commands have.
-class OptionParser {
- public:
-  OptionParser(std::span<const OptionSpec> own, std::span<const OptionSpec> common) : tables_(own, common) {}
-
-  /// Parses `words`. Common options that are not on the command line are looked up in `environment` as PREFIX
-  /// + NAME, with each of `prefixes` in turn. Errors have the exit code kExitUsage and name the option; for
-  /// an unknown option, they suggest a similar one.
-  [[nodiscard]] Outcome<ParsedOptions> parse(const std::vector<std::string>& words,
-                                             const Environment& environment,
-                                             std::span<const std::string_view> prefixes) const;
-
- private:
-  OptionTables tables_;
-};
+/// Parses `words`. Common options that are not on the command line are looked up in `environment` as PREFIX +
+/// NAME, with each of `prefixes` in turn. Errors have the exit code kExitUsage and name the option; for an
+/// unknown option, they suggest a similar one.
+Outcome<ParsedOptions> parse_options(const OptionTables& tables, const std::vector<std::string>& words,
+                                     const Environment& environment = {},
+                                     std::span<const std::string_view> prefixes = {});
 
 /// Returns the positions of the first `count_max` words that are neither options nor values of the options in
-/// `common`. These words name the command.
-std::vector<std::size_t> find_arguments(const std::vector<std::string>& words,
-                                        std::span<const OptionSpec> common, std::size_t count_max);
+/// `tables`. These words name the command.
+std::vector<std::size_t> find_arguments(const std::vector<std::string>& words, const OptionTables& tables,
+                                        std::size_t count_max);
 
 }  // namespace tools

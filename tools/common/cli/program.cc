@@ -18,16 +18,6 @@
 namespace tools {
 namespace {
 
-Failure unknown_command(const Program& program, const std::string& word) {
-  std::vector<std::string_view> names;
-  for (const Command& command : program.commands) names.push_back(command.spec.name);
-  const std::string near(nearest(word, names));
-  return {kExitUsage,
-          "unknown command \"" + word + "\"; " +
-              (near.empty() ? "run \"" + std::string(program.name) + " --help\" for a list of commands"
-                            : "did you mean \"" + near + "\"?")};
-}
-
 std::string program_help(const Program& program) {
   std::string text = std::string(program.usage) + "\nCommands:\n";
   for (const Command& command : program.commands)
@@ -43,7 +33,7 @@ Outcome<void> answer(const std::string& text) {
 }
 
 Outcome<void> run_without_command(const Program& program, const std::vector<std::string>& words) {
-  TRY_ASSIGN(const ParsedOptions parsed, OptionParser({}, program.common).parse(words, {}, {}));
+  TRY_ASSIGN(const ParsedOptions parsed, parse_options({{}, program.common}, words));
   if (parsed.is_on("version"))
     return answer(std::string(program.name) + " " + kv::build_version() + " (" + kv::build_commit() + ")\n");
   TRY(answer(program_help(program)));
@@ -52,8 +42,7 @@ Outcome<void> run_without_command(const Program& program, const std::vector<std:
 
 Outcome<void> run_command(const Program& program, const Command& command,
                           const std::vector<std::string>& words) try {
-  TRY_ASSIGN(const ParsedOptions parsed,
-             OptionParser(command.spec.options, program.common).parse(words, {}, {}));
+  TRY_ASSIGN(const ParsedOptions parsed, parse_options({command.spec.options, program.common}, words));
   const std::string name(program.name);
   const std::string hint = "Run \"" + name + " --help\" for the options that every command has.";
   if (parsed.is_on("help")) return answer(command_help(name, command.spec, hint));
@@ -67,15 +56,18 @@ Outcome<void> dispatch(const Program& program, std::vector<std::string> words) {
   CompletionTables tables{.commands = {}, .common = program.common};
   for (const Command& command : program.commands) tables.commands.push_back(command.spec);
   if (const auto text = completion_output(program.name, words, tables)) return answer(*text);
-  const auto positions = find_arguments(words, program.common, 1);
+  const auto positions = find_arguments(words, {{}, program.common}, 1);
   if (positions.empty()) return run_without_command(program, words);
   const std::string word = words[positions.front()];
   if (word == "help") return answer(program_help(program));
   words.erase(words.begin() + static_cast<std::ptrdiff_t>(positions.front()));
+  std::vector<std::string_view> names;
   for (const Command& command : program.commands) {
     if (command.spec.name == word) return run_command(program, command, words);
+    names.push_back(command.spec.name);
   }
-  return refuse(unknown_command(program, word));
+  return no_such_command(word, nearest(word, names),
+                         "run \"" + std::string(program.name) + " --help\" for a list of commands");
 }
 
 }  // namespace

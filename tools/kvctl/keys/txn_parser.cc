@@ -102,23 +102,18 @@ Outcome<std::vector<std::string>> split_at_blanks(std::string_view line) {
   return words;
 }
 
-Outcome<ParsedOptions> parse_line(std::span<const OptionSpec> options,
-                                  const std::vector<std::string>& words) {
-  return OptionParser(options, {}).parse(words, {}, {});
-}
-
 Outcome<RequestOp> make_operation(const std::string& verb, const std::vector<std::string>& words) {
   RequestOp operation;
   if (verb == "get") {
-    TRY_ASSIGN(const ParsedOptions options, parse_line(kGetRequestOptions, words));
+    TRY_ASSIGN(const ParsedOptions options, parse_options({kGetRequestOptions, {}}, words));
     TRY_ASSIGN(*operation.mutable_request_range(), range_request(options));
     if (operation.request_range().count_only() && has_revision_filter(operation.request_range()))
       return bad_txn("in a transaction, --count-only cannot be used with filters on revisions");
   } else if (verb == "del") {
-    TRY_ASSIGN(const ParsedOptions options, parse_line(kDeleteRequestOptions, words));
+    TRY_ASSIGN(const ParsedOptions options, parse_options({kDeleteRequestOptions, {}}, words));
     TRY_ASSIGN(*operation.mutable_request_delete_range(), delete_request(options));
   } else if (verb == "put") {
-    TRY_ASSIGN(const ParsedOptions options, parse_line(kPutRequestOptions, words));
+    TRY_ASSIGN(const ParsedOptions options, parse_options({kPutRequestOptions, {}}, words));
     const auto& arguments = options.arguments();
     if (arguments.size() != (options.is_on("ignore-value") ? 1U : 2U))
       return bad_txn("put requires KEY and VALUE");

@@ -109,11 +109,8 @@ constexpr std::array kLockOptions = {
     text_option("ttl", "TIME", "release the lock this long after kvctl dies (seconds, or 1m30s)", "10"),
     OptionSpec{.name = "no-wait", .help = "exit with code 1 if another client holds the lock"},
     duration_option("wait", "exit with code 124 if the lock is not acquired in time"),
-    OptionSpec{.name = "conflict-exit-code",
-               .letter = 'E',
-               .kind = ValueKind::kCount,
-               .placeholder = "N",
-               .help = "the exit code instead of 1 and 124 if the lock is not acquired"},
+    with_letter('E', count_option("conflict-exit-code", "N",
+                                  "the exit code instead of 1 and 124 if the lock is not acquired")),
     count_option("slots", "N", "let N clients hold the lock at the same time", "1"),
 };
 

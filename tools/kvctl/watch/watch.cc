@@ -177,8 +177,7 @@ class InteractiveSession {
     std::vector<std::string> command;
     if (dashes != words.end()) command.assign(dashes + 1, words.end());
     words.erase(dashes, words.end());
-    const OptionParser parser(kWatchOptions, {});
-    TRY_ASSIGN(const ParsedOptions parsed, parser.parse(words, [](const auto&) { return std::nullopt; }, {}));
+    TRY_ASSIGN(const ParsedOptions parsed, parse_options({kWatchOptions, {}}, words));
     TRY_ASSIGN(WatchArguments wanted, parse_watch(parsed, context_.notices()));
     auto watcher = std::make_unique<Watcher>(context_.client, std::move(wanted.watch));
     TRY(watcher->open());  // all later changes are printed

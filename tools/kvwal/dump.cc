@@ -282,7 +282,6 @@ std::unique_ptr<RevisionFinder> open_revisions(const std::string& given) {
 /// Prints the selected entries, and returns how many there are.
 Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const std::string& given,
                                       const Selection& selection) {
-  const EntryPrinter printer(parsed);
   const auto revisions = parsed.is_on("follow") ? nullptr : open_revisions(given);
   DeletionFinder deletions(selection);
   std::uint64_t count = 0;
@@ -291,7 +290,7 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const std::st
     Effect effect = revisions ? revisions->find(entry) : Effect();
     effect.deleted = deletions.find(entry, effect);
     if (!selection.contains(entry, !effect.deleted.empty())) return;
-    printer.print(entry, effect);
+    print_entry(parsed, entry, effect);
     ++count;
   };
   TRY(parsed.is_on("follow") ? follow(given, selection.from(), visit)

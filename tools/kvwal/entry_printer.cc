@@ -1,5 +1,6 @@
 #include "tools/kvwal/entry_printer.h"
 
+#include <boost/algorithm/hex.hpp>
 #include <cinttypes>
 #include <cstdio>
 #include <optional>
@@ -16,15 +17,11 @@
 namespace tools::kvwal {
 namespace {
 
-using Values = EntryPrinter::Values;
+using boost::algorithm::hex_lower;
+
+enum class Values { kNone, kEscaped, kDecoded, kHex };
 
 constexpr auto kNodeText = [](raft::NodeId id) { return raft::describe(id); };
-
-std::string plain_hex(std::string_view bytes) {
-  std::string out;
-  for (const char c : bytes) out += format_hex(static_cast<std::uint8_t>(c), 2);
-  return out;
-}
 
 /// As kvctl txn reads them, in the order of the values of kv::Compare::Target and Result.
 constexpr auto kCompareTargets =
@@ -156,7 +153,7 @@ class JsonOperations {
   void value(std::string_view value) {
     if (values_ == Values::kEscaped || values_ == Values::kDecoded) json_.member("value", value);
     if (values_ == Values::kDecoded) write_decoded(json_, value);
-    if (values_ == Values::kHex) json_.key("value_hex").string(plain_hex(value));
+    if (values_ == Values::kHex) json_.key("value_hex").string(hex_lower(std::string(value)));
     json_.key("value_bytes").unsigned_number(value.size());
   }
   void branch(std::string_view name, const std::vector<kv::Op>& ops) {
@@ -252,7 +249,7 @@ std::string comparisons_text(const kv::TxnOp& txn, Values values) {
     } else if (values == Values::kNone) {
       text += "...";
     } else {
-      text += values == Values::kHex ? plain_hex(compare.value) : quote(compare.value);
+      text += values == Values::kHex ? hex_lower(compare.value) : quote(compare.value);
     }
   }
   if (txn.compares.size() > kShownMax) text += "; ...";
@@ -298,7 +295,7 @@ std::string table_line(const LogEntry& entry, const Effect& effect, Values value
   if (put != nullptr && values == Values::kEscaped) line += " value=" + quote(put->value);
   if (put != nullptr && values == Values::kDecoded) line += decoded_value(*put);
   if (txn != nullptr && values == Values::kDecoded) line += decoded_values(*txn);
-  if (put != nullptr && values == Values::kHex) line += " value=" + plain_hex(put->value);
+  if (put != nullptr && values == Values::kHex) line += " value=" + hex_lower(put->value);
   if (effect.revision) line += " -> revision " + std::to_string(*effect.revision);
   if (effect.succeeded) line += *effect.succeeded ? ", succeeded" : ", failed";
   if (effect.nothing) line += " -> no change";
@@ -307,16 +304,13 @@ std::string table_line(const LogEntry& entry, const Effect& effect, Values value
 
 }  // namespace
 
-EntryPrinter::EntryPrinter(const ParsedOptions& parsed)
-    : json_(parsed.text("write-out") == "jsonl"),
-      values_(parsed.text("values") == "none"  ? Values::kNone
-              : parsed.text("values") == "hex" ? Values::kHex
-              : parsed.is_on("decode")         ? Values::kDecoded
-                                               : Values::kEscaped) {}
-
-void EntryPrinter::print(const LogEntry& entry, const Effect& effect) const {
-  const std::string line = json_ ? json_line(entry, effect, values_) : table_line(entry, effect, values_);
-  std::printf("%s\n", line.c_str());
+void print_entry(const ParsedOptions& parsed, const LogEntry& entry, const Effect& effect) {
+  const Values values = parsed.text("values") == "none"  ? Values::kNone
+                        : parsed.text("values") == "hex" ? Values::kHex
+                        : parsed.is_on("decode")         ? Values::kDecoded
+                                                         : Values::kEscaped;
+  const auto line = parsed.text("write-out") == "jsonl" ? json_line : table_line;
+  std::printf("%s\n", line(entry, effect, values).c_str());
 }
 
 }  // namespace tools::kvwal

@@ -13,13 +13,10 @@
 
 namespace tools::kvwal {
 
-inline constexpr std::array kPrinterOptions = {OptionSpec{.name = "values",
-                                                          .kind = ValueKind::kChoice,
-                                                          .placeholder = "HOW",
-                                                          .help = "how to print values: none, escaped or hex",
-                                                          .default_value = "escaped",
-                                                          .choices = "none|escaped|hex"},
-                                               kDecodeOption[0]};
+inline constexpr std::array kPrinterOptions = {
+    choice_option("values", "HOW", "none|escaped|hex", "how to print values: none, escaped or hex",
+                  "escaped"),
+    kDecodeOption[0]};
 
 /// What a command has done, as far as it is known.
 struct Effect {
@@ -29,18 +26,7 @@ struct Effect {
   std::vector<std::string> deleted;      ///< the keys that it has deleted in `revision`
 };
 
-class EntryPrinter {
- public:
-  enum class Values { kNone, kEscaped, kDecoded, kHex };
-
-  /// Reads kPrinterOptions and --write-out.
-  explicit EntryPrinter(const ParsedOptions& parsed);
-
-  void print(const LogEntry& entry, const Effect& effect) const;
-
- private:
-  const bool json_;
-  const Values values_;
-};
+/// Reads kPrinterOptions and --write-out.
+void print_entry(const ParsedOptions& parsed, const LogEntry& entry, const Effect& effect);
 
 }  // namespace tools::kvwal

@@ -1,6 +1,7 @@
 #include "tools/common/cli/help.h"
 
 #include <algorithm>
+#include <boost/algorithm/string/replace.hpp>
 #include <numeric>
 #include <vector>
 
@@ -12,13 +13,8 @@ constexpr std::size_t kCommandColumn = 26;
 
 /// Formats a section of a help page: its title, and its lines indented by two spaces.
 std::string section(std::string_view title, std::string_view lines) {
-  std::string out = "\n" + std::string(title) + ":\n";
-  while (!lines.empty()) {
-    const auto end = std::min(lines.find('\n'), lines.size());
-    out += "  " + std::string(lines.substr(0, end)) + '\n';
-    lines.remove_prefix(std::min(end + 1, lines.size()));
-  }
-  return out;
+  return "\n" + std::string(title) + ":\n  " + boost::replace_all_copy(std::string(lines), "\n", "\n  ") +
+         '\n';
 }
 
 /// Returns `--name VALUE`, preceded by the one-letter form if the option has one.

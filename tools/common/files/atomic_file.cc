@@ -42,11 +42,6 @@ std::optional<int> own_descriptor(const fs::path& path) {
   return parse_number<int>(path.filename().string());
 }
 
-bool is_special(const std::string& path) {
-  struct stat found{};
-  return ::stat(path.c_str(), &found) == 0 && !S_ISREG(found.st_mode);
-}
-
 /// Whether `path` still refers to the open file.
 bool is_still_at(const std::string& path, int fd) {
   struct stat named{};
@@ -72,7 +67,7 @@ Outcome<void> AtomicFile::open() {
   const auto open = path_ == "-" ? std::optional<int>(STDOUT_FILENO) : own_descriptor(target);
   if (open) {
     fd_ = ::fcntl(*open, F_DUPFD_CLOEXEC, 0);  // opening it again would start at the beginning of the file
-  } else if (is_special(target)) {
+  } else if (std::error_code ignored; fs::exists(target, ignored) && !fs::is_regular_file(target, ignored)) {
     fd_ = ::open(target.c_str(), O_WRONLY | O_CLOEXEC);
   } else {
     target_ = target.string();

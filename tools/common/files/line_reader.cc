@@ -2,11 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/locale/utf.hpp>
 #include <cstdint>
 #include <cstdio>
 #include <utility>
-
-#include "tools/common/output/text.h"
 
 namespace tools {
 namespace {
@@ -87,7 +86,8 @@ void LineReader::decode() {
     if (point >= 0xdc00 || low < 0xdc00 || low >= 0xe000) throw std::ios_base::failure("invalid UTF-16");
     point = 0x10000 + ((point - 0xd800) << 10) + (low - 0xdc00);
   }
-  append_utf8(decoded_, static_cast<std::uint32_t>(point));
+  boost::locale::utf::utf_traits<char>::encode(static_cast<std::uint32_t>(point),
+                                               std::back_inserter(decoded_));
 }
 
 int LineReader::take_utf16_unit() {

@@ -1,6 +1,7 @@
 #include "tools/common/output/text.h"
 
-#include <array>
+#include <boost/locale/utf.hpp>
+#include <iterator>
 
 #include "libraft/base/utf8.h"
 
@@ -25,7 +26,7 @@ bool append_byte_escape(std::string& out, std::string_view& text, std::size_t co
 bool append_rune_escape(std::string& out, std::string_view& text, std::size_t count) {
   const auto point = take_number(text, count, 16);
   if (!point || *point > 0x10ffff || (*point >= 0xd800 && *point < 0xe000)) return false;
-  append_utf8(out, *point);
+  boost::locale::utf::utf_traits<char>::encode(*point, std::back_inserter(out));
   return true;
 }
 
@@ -60,13 +61,6 @@ std::string hex_escape(std::string_view bytes) {
   constexpr std::string_view kDigits = "0123456789abcdef";
   for (const unsigned char c : bytes) out += {'\\', 'x', kDigits[c >> 4U], kDigits[c & 15U]};
   return out;
-}
-
-void append_utf8(std::string& out, std::uint32_t point) {
-  constexpr std::array<std::uint32_t, 4> kLeadingBits = {0, 0xc0, 0xe0, 0xf0};
-  std::size_t following = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
-  out += static_cast<char>(kLeadingBits[following] | (point >> (6 * following)));
-  while (following-- > 0) out += static_cast<char>(0x80 | ((point >> (6 * following)) & 63));
 }
 
 std::string id_text(std::uint64_t id) {

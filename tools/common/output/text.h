@@ -27,9 +27,6 @@ using raft::shell_word;
 /// Writes each byte as \xHH, like etcdctl --hex.
 std::string hex_escape(std::string_view bytes);
 
-/// Appends a code point in UTF-8.
-void append_utf8(std::string& out, std::uint32_t point);
-
 /// Formats the ID of a cluster, a member or a lease as etcd does: in lower-case hexadecimal, without padding.
 std::string id_text(std::uint64_t id);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/algorithm/string/trim_all.hpp>
 #include <cctype>
 #include <charconv>
 #include <chrono>
@@ -130,13 +131,9 @@ struct WrittenTime {
 
 /// Reads what follows the hour: ":00", ":00:05.12", or "0005".
 void read_rest_of_time(Scanner& scanner, WrittenTime& time) {
-  if (scanner.accept(":") != 0) {
-    time.minute = scanner.number(2, 2).value_or(-1);
-    if (scanner.accept(":") != 0) time.second = scanner.number(2, 2).value_or(-1);
-  } else {
-    time.minute = scanner.number(2, 2).value_or(-1);
-    time.second = scanner.number(2, 2).value_or(-1);
-  }
+  const bool has_colon = scanner.accept(":") != 0;
+  time.minute = scanner.number(2, 2).value_or(-1);
+  if (!has_colon || scanner.accept(":") != 0) time.second = scanner.number(2, 2).value_or(-1);
   time.millisecond = scanner.thousandths();
 }
 
@@ -311,13 +308,8 @@ std::string normal_form(std::string_view text) {
     text = text.substr(0, suffix);
     text.remove_prefix(text.rfind('/') + 1);
   }
-  std::string normal;
-  for (const char c : raft::lower_case(with_plain_spaces(text))) {
-    const bool is_space = std::string_view(" \t\r\n").contains(c);
-    if (!is_space || (!normal.empty() && normal.back() != ' ')) normal += is_space ? ' ' : c;
-  }
-  if (normal.ends_with(' ')) normal.pop_back();
-  return normal;
+  return boost::algorithm::trim_fill_copy_if(raft::lower_case(with_plain_spaces(text)), " ",
+                                             boost::is_any_of(" \t\r\n"));
 }
 
 }  // namespace

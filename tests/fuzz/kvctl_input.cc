@@ -17,8 +17,13 @@ tools::Outcome<void> check_imported(const tools::kvctl::ImportLine& line, std::s
   kv.set_value(line.value);
   kv.set_create_revision(2);
   kv.set_version(1);
-  const auto again = tools::kvctl::parse_import_line(tools::kvctl::kv_json(kv, {}));
-  RAFT_CHECK(again && again->key == line.key && again->value == line.value);
+  std::istringstream exported(tools::kvctl::kv_json(kv, {}));
+  tools::kvctl::ImportLine again;
+  const auto keep = [&again](tools::kvctl::ImportLine read, std::size_t) {
+    again = std::move(read);
+    return tools::Outcome<void>();
+  };
+  RAFT_CHECK(tools::kvctl::read_import(exported, keep) && again.key == line.key && again.value == line.value);
   RAFT_CHECK(line.ttl >= 0 && (line.had_lease || (line.ttl == 0 && line.lease == 0)));
   return {};
 }

@@ -110,7 +110,6 @@ void write_event(spdlog::logger& logger, const LogOptions& options, const Event&
 
 std::shared_ptr<LogQueue> make_queue(const std::shared_ptr<spdlog::logger>& logger,
                                      const LogOptions& options) {
-  if (!options.has_thread) return nullptr;
   return std::make_shared<LogQueue>(kLogQueueBytesMax, [logger, options](std::uint64_t lines) {
     write_event(*logger, options,
                 {spdlog::log_clock::now(),
@@ -225,15 +224,10 @@ Log::Log(const LogOptions& options) : level_(std::make_shared<std::atomic<raft::
                                raft::LogLevel level, std::string_view name, const raft::LogFields& fields) {
     if (level < lowest->load()) return;
     Event event{spdlog::log_clock::now(), level, std::string(name), fields};
-    if (!queue) return write_event(*logger, options, event);
     std::size_t bytes = sizeof event;
     for (const raft::LogField& field : fields) bytes += sizeof field + field.value.size();
     queue->push(bytes, [logger, options, event = std::move(event)] { write_event(*logger, options, event); });
   });
-}
-
-void Log::flush() const {
-  if (queue_) queue_->flush();
 }
 
 }  // namespace tools::kvd

@@ -48,8 +48,6 @@ struct LogOptions {
   /// With `journal`: sends entries with fields. If it is null or fails, entries are written to standard error
   /// as lines.
   JournalSend send_to_journal = nullptr;
-  /// Writes on a thread of its own (LogQueue). Otherwise the callers of the sink write, and may block.
-  bool has_thread = false;
 };
 
 /// Returns whether standard error is connected to systemd's journal, according to $JOURNAL_STREAM.
@@ -58,7 +56,7 @@ bool stderr_is_journal();
 /// then.
 JournalSend find_journal();
 
-/// Thread-safe.
+/// Writes through a LogQueue. Thread-safe.
 class Log {
  public:
   explicit Log(const LogOptions& options);
@@ -66,11 +64,11 @@ class Log {
   [[nodiscard]] raft::LogSink sink() const { return sink_; }
   void set_level(raft::LogLevel level) const { *level_ = level; }
   /// Waits a short time for queued lines. Call it before the process ends.
-  void flush() const;
+  void flush() const { queue_->flush(); }
 
  private:
   const std::shared_ptr<std::atomic<raft::LogLevel>> level_;  // shared with the sinks
-  std::shared_ptr<LogQueue> queue_;  // shared with them too; null without `has_thread`
+  std::shared_ptr<LogQueue> queue_;                           // shared with them too
   raft::LogSink sink_;
 };
 

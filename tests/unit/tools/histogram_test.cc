@@ -16,7 +16,6 @@ TEST(Histogram, IsEmptyAtFirst) {
   const auto histogram = std::make_unique<Histogram>();
   EXPECT_EQ(histogram->count(), 0U);
   EXPECT_EQ(histogram->quantile(0.5), 0U);
-  EXPECT_EQ(histogram->minimum(), 0U);
   EXPECT_EQ(histogram->mean(), 0);
 }
 
@@ -34,7 +33,7 @@ TEST(Histogram, AcceptsTheLargestNumbers) {
   const auto histogram = std::make_unique<Histogram>();
   histogram->record(0);
   histogram->record(~std::uint64_t{0});
-  EXPECT_EQ(histogram->minimum(), 0U);
+  EXPECT_EQ(histogram->quantile(0), 0U);
   EXPECT_EQ(histogram->quantile(1), ~std::uint64_t{0});
   EXPECT_EQ(histogram->quantile(0.5), 0U);
 }

@@ -91,6 +91,7 @@ TEST(KvdLog, TheLogLevelCanBeChanged) {
   const auto passes = [&](raft::LogLevel level) {
     sent.clear();
     sink(level, "event=x");
+    log.flush();
     return !sent.empty();
   };
   EXPECT_FALSE(passes(raft::LogLevel::kDebug));

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <sstream>
+
 #include "libkv/client/endpoint.h"
 #include "tools/kvctl/bench/bench_plan.h"
 #include "tools/kvctl/settings.h"
@@ -21,7 +23,8 @@ ParsedOptions parse(std::span<const OptionSpec> options, const std::vector<std::
 }
 
 Outcome<KeyRange> range_of(const std::vector<std::string>& words) {
-  return key_range(parse(kGetRequestOptions, words));
+  const ParsedOptions options = parse(kGetRequestOptions, words);
+  return key_range(options, options.arguments());
 }
 
 TEST(KeyRange, APrefixEndsAfterItsLastKey) {
@@ -109,6 +112,16 @@ TEST(Endpoint, RefusesInvalidEndpoints) {
   EXPECT_FALSE(parse_endpoints(","));
 }
 
+Outcome<ImportLine> parse_import_line(const std::string& text) {
+  std::istringstream in(text);
+  ImportLine found;
+  TRY(read_import(in, [&found](ImportLine line, std::size_t) {
+    found = std::move(line);
+    return Outcome<void>();
+  }));
+  return found;
+}
+
 TEST(ImportLine, ReadsTextAndBytes) {
   EXPECT_EQ(parse_import_line(R"({"key":"k\u0000","value":"é"})").value(), (ImportLine{"k\0"s, "é"}));
   EXPECT_EQ(parse_import_line(R"({"value_b64":"/w==","key_b64":"YQ==","version":3})").value(),
@@ -118,8 +131,8 @@ TEST(ImportLine, ReadsTextAndBytes) {
 
 TEST(ImportLine, SaysWhatIsWrong) {
   const std::vector<std::pair<std::string, std::string>> faults = {
-      {"{", "not JSON: incomplete JSON"},
-      {"[]", "not a JSON object"},
+      {R"({"key")", "not JSON: incomplete JSON"},
+      {"true", "not a JSON object"},
       {"{}", "\"key\" or \"key_b64\" is missing"},
       {R"({"key":"k"})", "\"value\" or \"value_b64\" is missing"},
       {R"({"key":"k","key_b64":"YQ==","value":""})", "\"key\" and \"key_b64\" cannot be used together"},
@@ -131,7 +144,7 @@ TEST(ImportLine, SaysWhatIsWrong) {
     const auto parsed = parse_import_line(line);
     ASSERT_FALSE(parsed) << line;
     EXPECT_EQ(parsed.error().exit, kExitData);
-    EXPECT_EQ(parsed.error().text.substr(0, fault.size()), fault);
+    EXPECT_TRUE(parsed.error().text.starts_with("line 1: " + fault)) << parsed.error().text;
   }
 }
 

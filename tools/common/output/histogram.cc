@@ -26,7 +26,6 @@ void Histogram::record(std::uint64_t value) {
   ++buckets_[bucket_of(value)];
   ++count_;
   sum_ += static_cast<double>(value);
-  minimum_ = std::min(minimum_, value);
   maximum_ = std::max(maximum_, value);
 }
 
@@ -34,7 +33,6 @@ void Histogram::merge(const Histogram& other) {
   for (std::size_t i = 0; i < kBuckets; ++i) buckets_[i] += other.buckets_[i];
   count_ += other.count_;
   sum_ += other.sum_;
-  minimum_ = std::min(minimum_, other.minimum_);
   maximum_ = std::max(maximum_, other.maximum_);
 }
 
@@ -49,7 +47,7 @@ std::uint64_t Histogram::quantile(double fraction) const {
   for (std::size_t i = 0; i < kBuckets; ++i) {
     cumulative_count += buckets_[i];
     if (cumulative_count > 0 && static_cast<double>(cumulative_count) >= rank) {
-      return std::clamp(upper_bound(i), minimum_, maximum_);
+      return std::min(upper_bound(i), maximum_);
     }
   }
   return maximum_;

@@ -8,7 +8,7 @@
 
 namespace tools {
 
-/// Counts values from 0 to 2^64-1. A quantile is at most 1/128 (0.8 %) above the exact one; mean, minimum and
+/// Counts values from 0 to 2^64-1. A quantile is at most 1/128 (0.8 %) above the exact one; mean and
 /// maximum are exact. Uses 58 KiB. Not thread-safe.
 class Histogram {
  public:
@@ -16,7 +16,6 @@ class Histogram {
   void merge(const Histogram& other);
 
   [[nodiscard]] std::uint64_t count() const { return count_; }
-  [[nodiscard]] std::uint64_t minimum() const { return count_ == 0 ? 0 : minimum_; }
   [[nodiscard]] std::uint64_t maximum() const { return maximum_; }
   /// Returns 0 if no value was recorded.
   [[nodiscard]] double mean() const;
@@ -34,7 +33,6 @@ class Histogram {
 
   std::array<std::uint64_t, kBuckets> buckets_{};
   std::uint64_t count_ = 0;
-  std::uint64_t minimum_ = ~std::uint64_t{0};
   std::uint64_t maximum_ = 0;
   double sum_ = 0;
 };

@@ -95,10 +95,6 @@ Outcome<std::string> read_key(const ParsedOptions& options, const std::string& a
   return std::move(*key);
 }
 
-Outcome<KeyRange> key_range(const ParsedOptions& options) {
-  return key_range(options, options.arguments());
-}
-
 Outcome<KeyRange> key_range(const ParsedOptions& options, const std::vector<std::string>& arguments) {
   const bool prefix = options.is_on("prefix");
   const bool from_key = options.is_on("from-key");
@@ -122,7 +118,7 @@ Outcome<KeyRange> key_range(const ParsedOptions& options, const std::vector<std:
 }
 
 Outcome<RangeRequest> range_request(const ParsedOptions& options) {
-  TRY_ASSIGN(KeyRange range, key_range(options));
+  TRY_ASSIGN(KeyRange range, key_range(options, options.arguments()));
   RangeRequest request = get_op(std::move(range)).request_range();
   request.set_limit(options.number("limit"));
   request.set_revision(options.number("rev"));
@@ -144,7 +140,7 @@ bool has_revision_filter(const RangeRequest& request) {
 }
 
 Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& options) {
-  TRY_ASSIGN(KeyRange range, key_range(options));
+  TRY_ASSIGN(KeyRange range, key_range(options, options.arguments()));
   if (covers_all_keys(range) && !options.is_on("all"))
     return refuse_usage("this would delete all keys in the store; add --all to confirm");
   auto request = remove_op(std::move(range)).request_delete_range();

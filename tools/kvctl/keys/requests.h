@@ -77,8 +77,6 @@ bool covers_all_keys(const KeyRange& range);
 
 /// Returns the range for the arguments KEY [RANGE_END] and the options --prefix, --from-key, --key-hex and
 /// --key-b64. With --prefix or --from-key, an empty KEY means all keys. Fails with kExitUsage.
-Outcome<KeyRange> key_range(const ParsedOptions& options);
-/// The same with `arguments` instead of those in `options`.
 Outcome<KeyRange> key_range(const ParsedOptions& options, const std::vector<std::string>& arguments);
 
 /// Decodes a key if --key-hex or --key-b64 is set. Fails with kExitUsage.

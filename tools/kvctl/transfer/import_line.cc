@@ -121,13 +121,6 @@ Outcome<void> read_document(const json::value& document, std::size_t line, const
 
 }  // namespace
 
-Outcome<ImportLine> parse_import_line(std::string_view line) {
-  boost::system::error_code error;
-  const json::value value = json::parse({line.data(), line.size()}, error);
-  if (error) return bad_line("not JSON: " + error.message());
-  return read_object(value, false);
-}
-
 Outcome<void> read_import(std::istream& in, const ImportVisitor& visit) {
   using enum LineReader::Next;
   LineReader reader(in, kInputLineBytesMax);

@@ -5,7 +5,6 @@
 #include <functional>
 #include <istream>
 #include <string>
-#include <string_view>
 
 #include "tools/common/cli/outcome.h"
 
@@ -22,16 +21,12 @@ struct ImportLine {
   bool operator==(const ImportLine&) const = default;
 };
 
-/// Parses a line. The objects of etcdctl and Consul, which have base64 in "key" or "value", are recognized by
-/// their other members. Ignores the other members that get and export print, such as revisions. Fails with
-/// kExitData; the text says what is wrong.
-Outcome<ImportLine> parse_import_line(std::string_view line);
-
 /// Gets a key and the number of its line, or in a document its position.
 using ImportVisitor = std::function<Outcome<void>(ImportLine, std::size_t)>;
 
-/// Reads JSON Lines, arrays of the same objects, and the output of `etcdctl get -w json`. The text of a
-/// failure says where the input is wrong.
+/// Reads JSON Lines, arrays of the same objects, and the output of `etcdctl get -w json`. The objects of
+/// etcdctl and Consul, which have base64 in "key" or "value", are recognized by their other members. Ignores
+/// revisions and the like. The text of a failure says where the input is wrong.
 Outcome<void> read_import(std::istream& in, const ImportVisitor& visit);
 
 }  // namespace tools::kvctl

@@ -27,8 +27,7 @@ constexpr std::size_t kSettingsBytesMax = 1U << 20U;
 
 Outcome<std::string> read_settings_file(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
-  if (!in)
-    return refuse(errno == EACCES ? kExitNoPermission : kExitNoInput, path + ": " + std::strerror(errno));
+  if (!in) return refuse_errno(errno == EACCES ? kExitNoPermission : kExitNoInput, path);
   std::string text;
   if (read_all(in, kSettingsBytesMax, text) == ReadAll::kTooLong)
     return refuse(kExitConfig, path + ": is larger than 1 MiB");
@@ -59,8 +58,7 @@ Outcome<void> use_process(const std::string& pid, std::vector<std::string>& comm
   const std::string process = "/proc/" + pid;
   TRY_ASSIGN(command, read_words(process + "/cmdline"));
   TRY_ASSIGN(const auto variables, read_words(process + "/environ"));
-  if (::chdir((process + "/cwd").c_str()) != 0)
-    return refuse(kExitNoPermission, process + "/cwd: " + std::strerror(errno));
+  if (::chdir((process + "/cwd").c_str()) != 0) return refuse_errno(kExitNoPermission, process + "/cwd");
   replace_environment(variables);
   return {};
 }

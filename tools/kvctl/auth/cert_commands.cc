@@ -5,14 +5,13 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <map>
 #include <memory>
 
+#include "libraft/base/durable_file.h"
 #include "libraft/base/text.h"
 #include "libraft/socket/new_certificate.h"
 #include "tools/common/cli/outcome.h"
@@ -39,12 +38,9 @@ constexpr std::string_view kInstalled = "/etc/kvd/";
 /// Creates a file that only its owner can read. Never replaces one.
 Outcome<void> create_file(const fs::path& path, std::string_view text) {
   const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (fd < 0) return refuse(kExitCantCreate, path.string() + ": " + std::strerror(errno));
-  const bool is_written = ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
-  const int error = is_written ? 0 : errno;
-  if (::close(fd) != 0 || !is_written)
-    return refuse(kExitIo, path.string() + ": " + std::strerror(error == 0 ? EIO : error));
-  return {};
+  if (fd < 0) return refuse_errno(kExitCantCreate, path);
+  const bool is_written = raft::write_all(fd, text);
+  return ::close(fd) == 0 && is_written ? Outcome<void>() : refuse_errno(kExitIo, path);
 }
 
 Outcome<std::string> read_pem_file(const fs::path& path) {

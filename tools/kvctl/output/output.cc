@@ -150,20 +150,6 @@ std::string to_json(const google::protobuf::Message& message, bool hex_ids) {
   return json.take();
 }
 
-void show_response(const Context& context, const google::protobuf::Message& response,
-                   const etcdserverpb::ResponseHeader& header, const std::string& text,
-                   const std::string& fields) {
-  std::ostream& out = context.io.out;
-  if (context.settings.format == Format::kJson || context.settings.format == Format::kJsonl) {
-    out << to_json(response, context.settings.hex) << '\n';
-  } else if (context.settings.format == Format::kFields) {
-    out << header_fields(header) << fields;
-  } else {
-    out << value_for(out, text);
-  }
-  out.flush();
-}
-
 void print_counts(const Context& context,
                   std::initializer_list<std::pair<std::string_view, std::uint64_t>> counts) {
   if (context.settings.format == Format::kSimple) return;

@@ -38,23 +38,6 @@ void print(std::ostream& out, const Style& style, const Response& response);
 /// Converts a message as etcdctl does. `hex_ids`: see JsonWriter.
 std::string to_json(const google::protobuf::Message& message, bool hex_ids);
 
-/// Prints any other response: as one object in the formats json and jsonl, as its header followed by `fields`
-/// in the format fields, and as `text` in all others.
-void show_response(const Context& context, const google::protobuf::Message& response,
-                   const etcdserverpb::ResponseHeader& header, const std::string& text,
-                   const std::string& fields);
-void show_response(const Context& context, const auto& response, const std::string& text,
-                   const std::string& fields = {}) {
-  show_response(context, response, response.header(), text, fields);
-}
-
-/// Sends a request, and prints the response like show_response().
-Outcome<ExitCode> call_and_show(Context& context, const auto& request, const std::string& text) {
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response, text);
-  return kExitOk;
-}
-
 inline std::string bool_text(bool value) {
   return value ? "true" : "false";
 }
@@ -68,6 +51,28 @@ inline std::string field_line(const std::string& name, std::string_view bytes) {
   return '"' + name + "\" : " + quote(bytes) + '\n';
 }
 std::string header_fields(const etcdserverpb::ResponseHeader& header);
+
+/// Prints any other response: as one object in the formats json and jsonl, as its header followed by `fields`
+/// in the format fields, and as `text` in all others.
+void show_response(const Context& context, const auto& response, const std::string& text,
+                   const std::string& fields = {}) {
+  std::ostream& out = context.io.out;
+  if (context.settings.format == Format::kJson || context.settings.format == Format::kJsonl) {
+    out << to_json(response, context.settings.hex) << '\n';
+  } else if (context.settings.format == Format::kFields) {
+    out << header_fields(response.header()) << fields;
+  } else {
+    out << value_for(out, text);
+  }
+  out.flush();
+}
+
+/// Sends a request, and prints the response like show_response().
+Outcome<ExitCode> call_and_show(Context& context, const auto& request, const std::string& text) {
+  TRY_ASSIGN(const auto response, context.client.call(request));
+  show_response(context, response, text);
+  return kExitOk;
+}
 
 struct KvJsonOptions {
   bool value = true;

@@ -1,7 +1,5 @@
 #include "tools/kvctl/transfer/mirror_writer.h"
 
-#include <algorithm>
-
 #include "libkv/client/txn.h"
 
 namespace tools::kvctl {
@@ -27,7 +25,9 @@ Outcome<void> MirrorWriter::add(Operation operation) {
   const std::size_t bytes = operation.request.ByteSizeLong() + operation.key.size();
   while (!pending_.empty() && (keys_.contains(operation.key) || pending_.size() >= options_.operations_max ||
                                bytes_ + bytes > kTransactionBytesMax)) {
-    TRY(write_first(complete_operations_ > 0 ? complete_operations_ : pending_.size()));
+    std::size_t complete = pending_.size();  // up to the end of the last revision that is complete
+    while (complete > 0 && !pending_[complete - 1].ends_revision) --complete;
+    TRY(write_first(complete > 0 ? complete : pending_.size()));
   }
   bytes_ += bytes;
   keys_.insert(operation.key);
@@ -75,7 +75,6 @@ Outcome<void> MirrorWriter::write_first(std::size_t count) {
   TRY(splitter_.write<Operation>(
       std::span(pending_).first(count), [this](auto part) { return write(part); }, cut));
   written_ += count;
-  complete_operations_ -= std::min(complete_operations_, count);
   pending_.erase(pending_.begin(), pending_.begin() + static_cast<std::ptrdiff_t>(count));
   keys_.clear();
   bytes_ = 0;

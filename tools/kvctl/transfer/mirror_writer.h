@@ -51,7 +51,6 @@ class MirrorWriter {
   Outcome<void> apply(const mvccpb::Event& event);
   /// Marks the end of a revision of the source.
   void end_revision() {
-    complete_operations_ = pending_.size();
     if (!pending_.empty()) pending_.back().ends_revision = true;
   }
   /// Writes the collected changes. Fails like Client::call.
@@ -79,10 +78,8 @@ class MirrorWriter {
   BatchSplitter splitter_;
 
   std::vector<Operation> pending_;
-  std::set<std::string> keys_;  // keys in pending_
-  std::size_t bytes_ = 0;       // approximate size of pending_
-  std::size_t complete_operations_ =
-      0;                         // number of operations at the front of pending_ whose revisions are complete
+  std::set<std::string> keys_;   // keys in pending_
+  std::size_t bytes_ = 0;        // approximate size of pending_
   std::int64_t known_revision_;  // last known revision of the destination
   std::uint64_t written_ = 0;
 };

@@ -25,7 +25,6 @@ namespace tools::kvctl {
 namespace {
 
 using etcdserverpb::WatchCreateRequest;
-using etcdserverpb::WatchResponse;
 
 constexpr std::array kWatchOnlyOptions = {
     count_option("rev", "N", "start at revision N (0: with the next change)"),
@@ -99,33 +98,17 @@ Outcome<int> run_handler(const std::vector<std::string>& words, EnvironmentVaria
   return number != 0 ? exit_code_of_signal(number) : exit;
 }
 
-/// Prints the response, and runs `command` for each event unless it is empty.
-Outcome<int> handle_events(const Context& context, const std::vector<std::string>& command,
-                           const etcdserverpb::WatchResponse& response) {
-  print(context.io.out, style_of(context.settings), response);
-  TRY(context.flush());
-  if (command.empty()) return 0;
-  for (const auto& event : response.events()) {
-    TRY_ASSIGN(const int exit, run_handler(command, event_variables(event, response.header().revision()),
-                                           event_json(event, false) + "\n"));
-    if (exit != 0) return exit;
-  }
-  return 0;
-}
-
 /// The result of a watch that ended without a failure.
 struct WatchResult {
   std::int64_t event_count = 0;  ///< number of events received
   int exit = 0;                  ///< exit code of a command that failed; 0: none failed
 };
 
-/// Processes a response. Returns 0 to continue, or the exit code of a command that failed.
-using ResponseHandler = std::function<Outcome<int>(const etcdserverpb::WatchResponse& response)>;
-
-/// Passes the responses of a watch to `handler`, until `limit` events have been received (0: no limit),
-/// `until` is over, or a command fails. Fails if the watch or `handler` fails.
-Outcome<WatchResult> run_watch_loop(Watcher& watcher, std::int64_t limit, const Until& until,
-                                    const ResponseHandler& handler) {
+/// Prints the responses of a watch, and runs `command` for each event unless it is empty, both with `output`
+/// locked. Ends when `limit` events have been received (0: no limit), `until` is over, or a command fails.
+Outcome<WatchResult> run_watch_loop(const Context& context, Watcher& watcher, std::int64_t limit,
+                                    const Until& until, const std::vector<std::string>& command,
+                                    std::mutex& output) {
   WatchResult result;
   while (limit == 0 || result.event_count < limit) {
     TRY_ASSIGN(auto response, watcher.next(until));
@@ -133,8 +116,15 @@ Outcome<WatchResult> run_watch_loop(Watcher& watcher, std::int64_t limit, const 
     auto& events = *response->mutable_events();
     while (limit != 0 && events.size() > limit - result.event_count) events.RemoveLast();
     result.event_count += events.size();
-    TRY_ASSIGN(result.exit, handler(*response));
-    if (result.exit != 0) break;
+    const std::lock_guard lock(output);
+    print(context.io.out, style_of(context.settings), *response);
+    TRY(context.flush());
+    if (command.empty()) continue;
+    for (const auto& event : events) {
+      TRY_ASSIGN(result.exit, run_handler(command, event_variables(event, response->header().revision()),
+                                          event_json(event, false) + "\n"));
+      if (result.exit != 0) return result;
+    }
   }
   return result;
 }
@@ -189,10 +179,7 @@ class InteractiveSession {
 
   void follow(const std::stop_token& stop, Watcher& watcher, std::int64_t limit,
               const std::vector<std::string>& command) {
-    const auto result = run_watch_loop(watcher, limit, {.stop = stop}, [&](const WatchResponse& response) {
-      const std::lock_guard lock(output_mutex_);
-      return handle_events(context_, command, response);
-    });
+    const auto result = run_watch_loop(context_, watcher, limit, {.stop = stop}, command, output_mutex_);
     if (!result) {
       print_error("Error: " + result.error().text);
       exit_ = result.error().exit;
@@ -309,11 +296,9 @@ Outcome<ExitCode> run_watch(Context& context) {
   if (context.options.is_on("on-change")) return run_on_change(context, arguments, deadline);
   Watcher watcher(context.client, arguments.watch);
   const ClosedOutput closed;
-  TRY_ASSIGN(
-      const WatchResult result,
-      run_watch_loop(watcher, limit, {deadline, closed.token()}, [&context](const WatchResponse& response) {
-        return handle_events(context, context.command, response);
-      }));
+  std::mutex output;
+  TRY_ASSIGN(const WatchResult result,
+             run_watch_loop(context, watcher, limit, {deadline, closed.token()}, context.command, output));
   if (result.exit != 0) return static_cast<ExitCode>(result.exit);
   if (limit != 0 && result.event_count >= limit) return kExitOk;
   if (closed.token().stop_requested()) raise(SIGPIPE);

@@ -6,7 +6,6 @@
 
 #include "tools/common/cluster/url.h"
 #include "tools/common/output/text.h"
-#include "tools/kvd/join.h"
 #include "tools/kvd/options.h"
 #include "tools/kvd/settings.h"
 

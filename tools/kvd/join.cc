@@ -1,10 +1,10 @@
-#include "tools/kvd/join.h"
-
+// `kvd join`: derives the settings of a new member from its token.
 #include <algorithm>
 #include <array>
 
 #include "tools/common/cluster/join_token.h"
 #include "tools/common/cluster/url.h"
+#include "tools/kvd/config.h"
 #include "tools/kvd/options.h"
 
 namespace tools::kvd {

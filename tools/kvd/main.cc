@@ -28,11 +28,9 @@
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/kvd/config.h"
-#include "tools/kvd/join.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/move.h"
 #include "tools/kvd/notify.h"
-#include "tools/kvd/preflight.h"
 #include "tools/kvd/settings.h"
 #include "tools/kvd/signals.h"
 

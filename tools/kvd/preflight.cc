@@ -1,5 +1,4 @@
-#include "tools/kvd/preflight.h"
-
+// Checks whether this member can start, without changing anything.
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -15,6 +14,7 @@
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/tls_context.h"
 #include "tools/common/cluster/url.h"
+#include "tools/kvd/config.h"
 #include "tools/kvd/options.h"
 
 namespace tools::kvd {

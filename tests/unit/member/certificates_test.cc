@@ -7,7 +7,7 @@
 #include "tests/support/certificates.h"
 #include "tests/support/temporary_directory.h"
 #include "tools/common/cli/outcome.h"
-#include "tools/kvd/preflight.h"
+#include "tools/kvd/config.h"
 
 namespace tools::kvd {
 namespace {

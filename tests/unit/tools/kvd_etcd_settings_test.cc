@@ -9,7 +9,6 @@
 #include "tests/support/temporary_directory.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/options.h"
-#include "tools/kvd/preflight.h"
 #include "tools/kvd/settings.h"
 
 namespace tools::kvd {

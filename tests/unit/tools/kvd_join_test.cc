@@ -3,7 +3,6 @@
 
 #include "tools/common/cluster/join_token.h"
 #include "tools/kvd/config.h"
-#include "tools/kvd/join.h"
 
 namespace tools::kvd {
 namespace {

@@ -7,7 +7,7 @@
 #include <fstream>
 
 #include "tools/common/cli/outcome.h"
-#include "tools/kvd/preflight.h"
+#include "tools/kvd/config.h"
 
 namespace tools::kvd {
 namespace {

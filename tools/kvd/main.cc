@@ -28,11 +28,9 @@
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/kvd/config.h"
-#include "tools/kvd/join.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/move.h"
 #include "tools/kvd/notify.h"
-#include "tools/kvd/preflight.h"
 #include "tools/kvd/settings.h"
 #include "tools/kvd/signals.h"
 
@@ -287,8 +285,7 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
                   .log = Log({.level = checked.config.log_level,
                               .json = checked.config.log_json,
                               .journal = stderr_is_journal(),
-                              .send_to_journal = find_journal(),
-                              .has_thread = true}),
+                              .send_to_journal = find_journal()}),
                   .notifier = make_service_notifier()};
   const raft::LogSink log = process.log.sink();
   for (const std::string& warning : checked.warnings)

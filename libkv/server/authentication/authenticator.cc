@@ -320,14 +320,10 @@ void Authenticator::on_tick(Clock::time_point now) {
   std::vector<Waiting> late;
   {
     const std::lock_guard lock(mutex_);
-    for (auto it = waiting_.begin(); it != waiting_.end();) {
-      if (it->second.until > now) {
-        ++it;
-        continue;
-      }
-      late.push_back(std::move(it->second));
-      it = waiting_.erase(it);
-    }
+    std::erase_if(waiting_, [&](const auto& one) {
+      if (one.second.until <= now) late.push_back(one.second);
+      return one.second.until <= now;
+    });
     waiting_count_.store(waiting_.size());
   }
   for (const Waiting& one : late) answer(one);

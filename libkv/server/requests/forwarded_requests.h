@@ -99,19 +99,15 @@ class ForwardedRequests {
       if (now - checked_at_ < kCheckInterval) return;
       checked_at_ = now;
       leader = leader_;
-      for (auto it = waiting_.begin(); it != waiting_.end();) {
-        Waiting& one = it->second;
+      for (auto& [ticket, one] : waiting_) {
         if (one.deadline <= now) {
           expired.push_back(std::move(one.done));
-          it = waiting_.erase(it);
-          continue;
-        }
-        if (leader && now - one.sent_at >= options_.retry_interval) {
+        } else if (leader && now - one.sent_at >= options_.retry_interval) {
           one.sent_at = now;
           overdue.push_back(one.request);
         }
-        ++it;
       }
+      std::erase_if(waiting_, [now](const auto& one) { return one.second.deadline <= now; });
     }
     for (const Done& done : expired)
       done(std::unexpected(leader ? ServerError::kTimeout : ServerError::kNoLeader));

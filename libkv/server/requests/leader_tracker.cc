@@ -16,40 +16,40 @@ void LeaderTracker::on_status_changed(const raft::CoreStatus& status) {
 }
 
 void LeaderTracker::await_leader(raft::NodeId target, TransferDone done) {
-  const auto ticket = pending_requests_.add(
-      [done = std::move(done)](const std::expected<std::monostate, RequestFailure>& result) {
-        if (result) return done({});
-        done(std::unexpected(result.error().error));
-      });
-  if (!ticket) return;
   {
     std::lock_guard lock(mutex_);
-    transfers_.push_back({target, *ticket, Clock::now() + limit_});
+    transfers_.push_back({target, std::move(done), Clock::now() + limit_});
   }
   complete_transfers();
 }
 
-void LeaderTracker::complete_transfers() {
-  std::vector<std::pair<std::uint64_t, std::monostate>> completed;
-  {
-    std::lock_guard lock(mutex_);
-    std::erase_if(transfers_, [&](const PendingTransfer& transfer) {
-      if (transfer.target != leader_) return false;
-      completed.emplace_back(transfer.ticket, std::monostate());
-      return true;
-    });
-  }
-  if (!completed.empty()) pending_requests_.answer(std::move(completed));
+void LeaderTracker::complete_transfers(Clock::time_point now) {
+  std::unique_lock lock(mutex_);
+  const auto leader = is_stopped_ ? std::nullopt : leader_;
+  const auto failure = std::unexpected(is_stopped_ ? ServerError::kStopped : ServerError::kTransferTimeout);
+  std::vector<PendingTransfer> ended;
+  std::erase_if(transfers_, [&](const PendingTransfer& one) {
+    const bool ends = is_stopped_ || one.target == leader || one.until <= now;
+    if (ends) ended.push_back(one);
+    return ends;
+  });
+  lock.unlock();
+  for (const PendingTransfer& one : ended) one.target == leader ? one.done({}) : one.done(failure);
 }
 
 void LeaderTracker::on_tick(Clock::time_point now) {
+  complete_transfers(now);
+  std::lock_guard lock(mutex_);
+  if (leads_ && ticked_at_ && now - *ticked_at_ > 2 * heartbeat_interval_) ++heartbeats_late_;
+  ticked_at_ = now;
+}
+
+void LeaderTracker::fail_requests() {
   {
     std::lock_guard lock(mutex_);
-    if (leads_ && ticked_at_ && now - *ticked_at_ > 2 * heartbeat_interval_) ++heartbeats_late_;
-    ticked_at_ = now;
-    std::erase_if(transfers_, [now](const PendingTransfer& transfer) { return transfer.until <= now; });
+    is_stopped_ = true;
   }
-  pending_requests_.expire(now, [](Clock::time_point) { return ServerError::kTransferTimeout; });
+  complete_transfers();
 }
 
 void LeaderTracker::wait_for_another(raft::NodeId self, std::chrono::milliseconds limit) {

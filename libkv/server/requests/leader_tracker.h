@@ -7,11 +7,9 @@
 #include <mutex>
 #include <optional>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "libkv/server/member_component.h"
-#include "libkv/server/requests/pending_requests.h"
 #include "libkv/server/server.h"
 
 namespace kv {
@@ -21,14 +19,14 @@ class LeaderTracker final : public MemberComponent {
  public:
   /// `limit` is the time after which a request for another leader fails.
   LeaderTracker(Clock::duration limit, Clock::duration heartbeat_interval)
-      : limit_(limit), heartbeat_interval_(heartbeat_interval), pending_requests_(limit, 1) {}
+      : limit_(limit), heartbeat_interval_(heartbeat_interval) {}
 
   /// Calls `done` when `target` is the leader. Fails with kTransferTimeout if this takes too long.
   void await_leader(raft::NodeId target, TransferDone done);
   // MemberComponent
   void on_status_changed(const raft::CoreStatus& status) override;
   void on_tick(Clock::time_point now) override;
-  void fail_requests() override { pending_requests_.fail_all(ServerError::kStopped); }
+  void fail_requests() override;
 
   /// Blocks until a member other than `self` is the leader, but no longer than `limit`.
   void wait_for_another(raft::NodeId self, std::chrono::milliseconds limit);
@@ -42,21 +40,21 @@ class LeaderTracker final : public MemberComponent {
  private:
   struct PendingTransfer {
     raft::NodeId target;
-    std::uint64_t ticket;
+    TransferDone done;
     Clock::time_point until;
   };
 
-  void complete_transfers();
+  void complete_transfers(Clock::time_point now = {});
 
   const Clock::duration limit_;
   const Clock::duration heartbeat_interval_;
-  PendingRequests<std::monostate> pending_requests_;
   mutable std::mutex mutex_;  // guards the following members
   std::condition_variable leader_changed_;
   std::optional<raft::NodeId> leader_;
   std::uint64_t changes_ = 0;
   Clock::time_point changed_at_;
   bool leads_ = false;
+  bool is_stopped_ = false;
   std::optional<Clock::time_point> ticked_at_;
   std::uint64_t heartbeats_late_ = 0;
   std::vector<PendingTransfer> transfers_;

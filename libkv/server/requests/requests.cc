@@ -25,13 +25,13 @@ WriteDone with_whole_result(WriteDone done) {
 
 void Requests::write(Operation operation, WriteDone done, const WriteOptions& options) {
   if (!options.accepts_unread) done = with_whole_result(std::move(done));
+  // In a session, an earlier attempt may have been proposed.
+  const Stage stage = options.session ? Stage::kProposed : Stage::kQueued;
+  if (parts_.divergence.has_diverged())
+    return done(std::unexpected(RequestFailure{ServerError::kCorrupt, stage}));
+  if (parts_.space.disks_are_full() && cost_of(operation) > 0)
+    return done(std::unexpected(RequestFailure{ServerError::kNoSpace, stage}));
   if (options.session) return write_in_session(std::move(operation), std::move(done), options);
-  if (parts_.divergence.has_diverged()) {
-    return done(std::unexpected(RequestFailure{ServerError::kCorrupt, Stage::kQueued}));
-  }
-  if (parts_.space.disks_are_full() && cost_of(operation) > 0) {
-    return done(std::unexpected(RequestFailure{ServerError::kNoSpace, Stage::kQueued}));
-  }
   if (!parts_.space.admits(operation)) return parts_.space.refuse(std::move(done));
   const std::uint32_t needed = options_.required_version(operation);
   if (needed > kBaseVersion && needed > parts_.machine.command_version()) {
@@ -43,12 +43,6 @@ void Requests::write(Operation operation, WriteDone done, const WriteOptions& op
 /// A write that exceeds the quota is not rejected here: an earlier attempt may have been applied, and then
 /// the retry must return its outcome. This is only known when the command is applied.
 void Requests::write_in_session(Operation operation, WriteDone done, const WriteOptions& options) {
-  if (parts_.divergence.has_diverged()) {
-    return done(std::unexpected(RequestFailure{ServerError::kCorrupt, Stage::kProposed}));
-  }
-  if (parts_.space.disks_are_full() && cost_of(operation) > 0) {
-    return done(std::unexpected(RequestFailure{ServerError::kNoSpace, Stage::kProposed}));
-  }
   if (parts_.machine.command_version() < kSessionsVersion) return refuse_for_version(kSessionsVersion, done);
   if (parts_.space.admits(operation) || parts_.space.alarm()) {
     return propose(std::move(operation), std::move(done), options);

@@ -2,6 +2,7 @@
 
 #include <google/protobuf/descriptor.h>
 
+#include <algorithm>
 #include <atomic>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
@@ -12,8 +13,7 @@
 #include <string_view>
 #include <utility>
 
-#include "libkv/gateway/json_stream.h"
-#include "libkv/gateway/request_reader.h"
+#include "libkv/gateway/json.h"
 #include "libkv/gateway/routes.h"
 #include "libkv/rpc/http/http_text.h"
 #include "libkv/rpc/limits.h"
@@ -51,38 +51,15 @@ rpc::Metadata metadata_of(const rpc::Metadata& headers) {
 
 /// The HTTP status for a gRPC status code.
 int http_status(Code code) {
-  switch (code) {
-    case Code::kOk:
-      return 200;
-    case Code::kCancelled:
-      return 408;
-    case Code::kInvalidArgument:
-    case Code::kFailedPrecondition:
-    case Code::kOutOfRange:
-      return 400;
-    case Code::kDeadlineExceeded:
-      return 504;
-    case Code::kNotFound:
-      return 404;
-    case Code::kAlreadyExists:
-    case Code::kAborted:
-      return 409;
-    case Code::kPermissionDenied:
-      return 403;
-    case Code::kUnauthenticated:
-      return 401;
-    case Code::kResourceExhausted:
-      return 429;
-    case Code::kUnimplemented:
-      return 501;
-    case Code::kUnavailable:
-      return 503;
-    case Code::kUnknown:
-    case Code::kInternal:
-    case Code::kDataLoss:
-      return 500;
-  }
-  return 500;
+  static constexpr std::pair<Code, int> kStatuses[] = {
+      {Code::kOk, 200},          {Code::kInvalidArgument, 400},   {Code::kFailedPrecondition, 400},
+      {Code::kOutOfRange, 400},  {Code::kUnauthenticated, 401},   {Code::kPermissionDenied, 403},
+      {Code::kNotFound, 404},    {Code::kCancelled, 408},         {Code::kAlreadyExists, 409},
+      {Code::kAborted, 409},     {Code::kResourceExhausted, 429}, {Code::kUnimplemented, 501},
+      {Code::kUnavailable, 503}, {Code::kDeadlineExceeded, 504},
+  };
+  const auto* const found = std::ranges::find(kStatuses, code, &std::pair<Code, int>::first);
+  return found == std::end(kStatuses) ? 500 : found->second;
 }
 
 /// A response {"error":…,"message":…,"code":…} with the HTTP status for the code.

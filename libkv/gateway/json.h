@@ -8,14 +8,20 @@
 // - It cannot write the response to a transaction with more than 32 nested levels. kvd allows 256.
 #pragma once
 
+#include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
 
+#include <boost/json/stream_parser.hpp>
 #include <boost/json/value.hpp>
 #include <cstddef>
 #include <expected>
+#include <optional>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "libkv/json/message.h"
+#include "libkv/rpc/status.h"
 
 namespace kv::gateway {
 
@@ -34,5 +40,66 @@ inline std::string to_json(const google::protobuf::Message& message) {
 /// Reads fields with their names in the .proto file or in lowerCamelCase. Unknown fields are ignored, and
 /// null means the default value. Numbers may be strings, and enums may be names or numbers.
 std::expected<void, JsonError> from_json(const boost::json::value& json, google::protobuf::Message& message);
+
+/// Converts a whole message in protobuf's binary format. Returns nothing if it is malformed.
+std::optional<std::string> to_json(const google::protobuf::Descriptor& type, std::string_view message);
+
+/// Converts a message to JSON while its bytes arrive, for those that are too large to be in memory at once.
+/// Writes the same text as to_json(). The fields of the message must be in ascending order, and only repeated
+/// messages may occur more than once.
+class JsonStream {
+ public:
+  /// Nested messages with more than `whole_bytes_max` are converted field by field, unless they contain no
+  /// further messages.
+  JsonStream(const google::protobuf::Descriptor& type, std::size_t size, std::size_t whole_bytes_max = 65536);
+
+  /// Takes the next bytes of the message, and returns the next part of the text; nothing if it is malformed.
+  [[nodiscard]] std::optional<std::string> convert(std::string_view bytes);
+  [[nodiscard]] bool is_complete() const { return open_.empty(); }
+
+ private:
+  struct OpenMessage {
+    const google::protobuf::Descriptor* type = nullptr;
+    std::size_t bytes_left = 0;
+    const google::protobuf::FieldDescriptor* last_field = nullptr;
+  };
+
+  /// Returns the number of bytes that were used: 0 if more are needed, and nothing if they are malformed.
+  std::optional<std::size_t> convert_field(std::string_view bytes);
+  /// Writes what separates a field from the previous one. Returns false if it continues that one's array.
+  bool separate(const google::protobuf::FieldDescriptor& field);
+  void close_complete();
+
+  const std::size_t whole_bytes_max_;
+  std::vector<OpenMessage> open_;  // the outermost first
+  std::string unused_;             // the beginning of a field
+  std::string text_ = "{";
+};
+
+/// Reads the messages of a request from the JSON in its body. The body may arrive in pieces of any size.
+/// After an error, the reader cannot be used any more.
+class RequestReader {
+ public:
+  /// `bytes_max` limits a message in protobuf's binary format. Its JSON may be twice as large.
+  RequestReader(const google::protobuf::Descriptor& type, std::size_t bytes_max, rpc::Code if_malformed);
+
+  void add(std::string_view text, bool is_last);
+  /// Returns the next message in protobuf's binary format, or nothing if no further one is complete.
+  [[nodiscard]] std::expected<std::optional<std::string>, rpc::Status> next();
+  /// Whether all of the body was added.
+  [[nodiscard]] bool has_ended() const { return has_ended_; }
+
+ private:
+  [[nodiscard]] std::unexpected<rpc::Status> malformed(std::string why) const;
+
+  const google::protobuf::Descriptor& type_;
+  const std::size_t bytes_max_;
+  const rpc::Code if_malformed_;
+  boost::json::stream_parser parser_;
+  std::string text_;
+  std::size_t used_ = 0;         // of text_
+  std::size_t value_bytes_ = 0;  // that the parser has got of the current value
+  bool has_ended_ = false;
+};
 
 }  // namespace kv::gateway

@@ -1,5 +1,4 @@
-#include "libkv/gateway/json_stream.h"
-
+// Converts responses to JSON.
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/message.h>
 

@@ -1,5 +1,4 @@
-#include "libkv/gateway/request_reader.h"
-
+// Splits the body of a request into messages.
 #include <google/protobuf/message.h>
 
 #include <algorithm>

@@ -1,8 +1,7 @@
 #include <google/protobuf/io/coded_stream.h>
 
 #include "libkv/api/call/unary.h"
-#include "libkv/api/kv/convert.h"
-#include "libkv/api/kv/validate.h"
+#include "libkv/api/kv/decode.h"
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"
 

@@ -25,8 +25,7 @@ void read_grpc_messages(std::string_view input, std::size_t piece_bytes) {
       if (frame.kind != kv::rpc::FrameReader::Kind::kMessage) return;
       if (!frame.compressed) continue;
       const auto inflated = kv::rpc::gunzip(frame.message, kMessageBytesMax);
-      RAFT_CHECK(inflated.outcome != kv::rpc::Inflated::Outcome::kOk ||
-                 inflated.bytes.size() <= kMessageBytesMax);
+      RAFT_CHECK(!inflated || inflated->size() <= kMessageBytesMax);
     }
   }
 }

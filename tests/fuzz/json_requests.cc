@@ -2,8 +2,6 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/gateway/json.h"
-#include "libkv/gateway/json_stream.h"
-#include "libkv/gateway/request_reader.h"
 #include "libkv/gateway/routes.h"
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"

@@ -4,15 +4,17 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <memory>
+#include <mutex>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "libkv/api/call/caller.h"
 #include "libkv/api/context.h"
-#include "libkv/api/maintenance/snapshot_streams.h"
 #include "libkv/api/proto/election.pb.h"
 #include "libkv/api/proto/health.pb.h"
 #include "libkv/api/proto/history.pb.h"
@@ -20,9 +22,38 @@
 #include "libkv/api/proto/lock.pb.h"
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/api/proto/sessions.pb.h"
+#include "libkv/rpc/server.h"
 #include "libraft/base/worker.h"
 
 namespace kv::api {
+
+/// Maximum number of concurrent snapshots. Each keeps the disk space of data that is deleted meanwhile from
+/// being released. Further ones wait.
+inline constexpr std::size_t kSnapshotStreamsMax = 8;
+
+struct SnapshotCall {
+  const Context& context;
+  rpc::CallPtr call;
+  Caller caller;
+  bool has_etcd_format = true;
+};
+
+/// Sends snapshots to clients (ETCD_API.md#snapshot). One thread reads and encodes all of them, so that a
+/// backup does not delay other calls on the same connection. add() is thread-safe.
+class SnapshotStreams {
+ public:
+  /// When it is the turn of `call`, sends the content and its checksum, and finishes the call. Slow clients
+  /// do not delay the other snapshots that are being sent. The destructor aborts them.
+  void add(SnapshotCall call);
+
+ private:
+  void run(const std::stop_token& stop);
+
+  std::mutex mutex_;  // guards the next two members
+  std::list<SnapshotCall> waiting_;
+  bool is_running_ = false;
+  raft::Worker thread_{{.name = "snapshot-save", .has_low_priority = true}};
+};
 
 /// What the calls of a server share. Exists until the server is destroyed.
 struct SharedState {

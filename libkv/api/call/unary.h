@@ -13,7 +13,7 @@
 #include "libkv/api/call/errors.h"
 #include "libkv/api/call/methods.h"
 #include "libkv/api/context.h"
-#include "libkv/api/kv/convert.h"
+#include "libkv/api/kv/decode.h"
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/machine/command.h"
 

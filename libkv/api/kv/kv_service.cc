@@ -6,12 +6,11 @@
 #include "libkv/api/call/errors.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/api/kv/convert.h"
+#include "libkv/api/kv/decode.h"
 #include "libkv/api/kv/encode.h"
 #include "libkv/api/kv/large_response.h"
 #include "libkv/api/kv/reads.h"
 #include "libkv/api/kv/sessions.h"
-#include "libkv/api/kv/validate.h"
 
 namespace kv::api {
 namespace {

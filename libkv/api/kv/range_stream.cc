@@ -9,10 +9,9 @@
 
 #include "libkv/api/call/errors.h"
 #include "libkv/api/call/services.h"
-#include "libkv/api/kv/convert.h"
+#include "libkv/api/kv/decode.h"
 #include "libkv/api/kv/encode.h"
 #include "libkv/api/kv/reads.h"
-#include "libkv/api/kv/validate.h"
 #include "libkv/mvcc/read/range_wire.h"
 
 namespace kv::api {

@@ -11,7 +11,6 @@
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
 #include "libkv/api/context.h"
-#include "libkv/api/maintenance/snapshot_streams.h"
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/etcd/database_writer.h"
 #include "libkv/snapshot/digest.h"

@@ -2,13 +2,19 @@
 // the same connection thread would wait.
 #pragma once
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <functional>
 #include <memory>
 #include <string>
 #include <thread>
+#include <utility>
+#include <vector>
 
+#include "libkv/rpc/grpc/gzip.h"
 #include "libraft/base/queue.h"
+#include "libraft/base/thread_name.h"
 
 namespace kv::api {
 
@@ -20,9 +26,13 @@ class MetricsRenderer {
  public:
   using Receive = std::function<void(const std::shared_ptr<const std::string>& page)>;
 
-  explicit MetricsRenderer(std::function<std::string()> render);
+  explicit MetricsRenderer(std::function<std::string()> render)
+      : render_(std::move(render)), thread_([this] { run(); }) {}
   /// Waits until all requests have received their page.
-  ~MetricsRenderer();
+  ~MetricsRenderer() {
+    waiting_.close();
+    thread_.join();
+  }
   MetricsRenderer(const MetricsRenderer&) = delete;
   MetricsRenderer& operator=(const MetricsRenderer&) = delete;
 
@@ -38,7 +48,28 @@ class MetricsRenderer {
     bool gzip = false;
   };
 
-  void run();
+  using Clock = std::chrono::steady_clock;
+
+  /// However many requests there are, the thread pauses for this many times as long as it has rendered. It
+  /// has the normal priority, because a busy machine must be monitored as well.
+  static constexpr int kPauseFactor = 3;
+  static constexpr std::chrono::milliseconds kPauseMax{100};
+
+  void run() {
+    raft::set_thread_name("metrics");
+    std::vector<Request> requests;
+    while (waiting_.pop_all(requests)) {
+      const auto began = Clock::now();
+      const auto page = std::make_shared<const std::string>(render_());
+      const auto compressed = std::ranges::any_of(requests, &Request::gzip)
+                                  ? std::make_shared<const std::string>(rpc::gzip(*page))
+                                  : nullptr;
+      const auto took = Clock::now() - began;
+      for (const Request& one : requests) one.receive(one.gzip ? compressed : page);
+      requests.clear();
+      std::this_thread::sleep_for(std::min<Clock::duration>(kPauseFactor * took, kPauseMax));
+    }
+  }
 
   const std::function<std::string()> render_;
   raft::BatchQueue<Request> waiting_{kPageRequestsMax};

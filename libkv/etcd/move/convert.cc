@@ -6,7 +6,7 @@
 #include <set>
 #include <unordered_map>
 
-#include "libkv/api/kv/convert.h"
+#include "libkv/api/kv/decode.h"
 #include "libkv/auth/auth_table.h"
 #include "libkv/etcd/bbolt/database.h"
 #include "libkv/etcd/buckets.h"

@@ -2,7 +2,6 @@
 #include <future>
 #include <utility>
 
-#include "libkv/rpc/client/client_call.h"
 #include "libkv/rpc/client/client_connection.h"
 #include "libkv/rpc/client/client_socket.h"
 #include "libkv/rpc/loop/transport.h"

@@ -206,15 +206,11 @@ void GrpcCall::decompress_and_dispatch(std::string_view compressed) {
                            "grpc: Decompressor is not installed for grpc-encoding \"" + encoding_ + "\""});
   }
   const std::size_t limit = server_->worker().options().receive_message_bytes_max;
-  const Inflated inflated = gunzip(compressed, limit);
-  switch (inflated.outcome) {
-    case Inflated::Outcome::kOk:
-      return dispatch(inflated.bytes);
-    case Inflated::Outcome::kTooLarge:
-      return finish_at_limit("message_size", message_too_large(limit + 1, limit));
-    case Inflated::Outcome::kBroken:
-      return finish_on_loop({Code::kInternal, "grpc: failed to decompress the received message"});
-  }
+  const auto inflated = gunzip(compressed, limit);
+  if (inflated) return dispatch(*inflated);
+  if (inflated.error() == GunzipError::kTooLarge)
+    return finish_at_limit("message_size", message_too_large(limit + 1, limit));
+  finish_on_loop({Code::kInternal, "grpc: failed to decompress the received message"});
 }
 
 void GrpcCall::dispatch(std::string_view message) {

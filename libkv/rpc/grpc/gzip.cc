@@ -3,6 +3,7 @@
 #include <zlib.h>
 
 #include <array>
+#include <memory>
 #include <new>
 
 namespace kv::rpc {
@@ -17,31 +18,26 @@ Bytef* input_of(std::string_view bytes) {
   return const_cast<Bytef*>(reinterpret_cast<const Bytef*>(bytes.data()));
 }
 
-Inflated inflate_all(z_stream& stream, std::size_t bytes_max) {
-  Inflated result{Inflated::Outcome::kOk, {}};
+}  // namespace
+
+std::expected<std::string, GunzipError> gunzip(std::string_view compressed, std::size_t bytes_max) {
+  z_stream stream{};
+  if (inflateInit2(&stream, kGzipWindowBits) != Z_OK) return std::unexpected(GunzipError::kBroken);
+  const std::unique_ptr<z_stream, decltype(&inflateEnd)> ending(&stream, inflateEnd);
+  stream.next_in = input_of(compressed);
+  stream.avail_in = static_cast<uInt>(compressed.size());
+  std::string bytes;
   std::array<char, kChunkBytes> chunk;
   while (true) {
     stream.next_out = reinterpret_cast<Bytef*>(chunk.data());
     stream.avail_out = chunk.size();
     const int code = inflate(&stream, Z_NO_FLUSH);
     const std::size_t produced = chunk.size() - stream.avail_out;
-    if (produced > bytes_max - result.bytes.size()) return {Inflated::Outcome::kTooLarge, {}};
-    result.bytes.append(chunk.data(), produced);
-    if (code == Z_STREAM_END && stream.avail_in == 0) return result;
-    if (code != Z_OK || (produced == 0 && stream.avail_in == 0)) return {Inflated::Outcome::kBroken, {}};
+    if (produced > bytes_max - bytes.size()) return std::unexpected(GunzipError::kTooLarge);
+    bytes.append(chunk.data(), produced);
+    if (code == Z_STREAM_END && stream.avail_in == 0) return bytes;
+    if (code != Z_OK || (produced == 0 && stream.avail_in == 0)) return std::unexpected(GunzipError::kBroken);
   }
-}
-
-}  // namespace
-
-Inflated gunzip(std::string_view compressed, std::size_t bytes_max) {
-  z_stream stream{};
-  if (inflateInit2(&stream, kGzipWindowBits) != Z_OK) return {Inflated::Outcome::kBroken, {}};
-  stream.next_in = input_of(compressed);
-  stream.avail_in = static_cast<uInt>(compressed.size());
-  Inflated result = inflate_all(stream, bytes_max);
-  inflateEnd(&stream);
-  return result;
 }
 
 std::string gzip(std::string_view bytes) {

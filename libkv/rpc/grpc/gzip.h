@@ -2,19 +2,16 @@
 #pragma once
 
 #include <cstddef>
+#include <expected>
 #include <string>
 #include <string_view>
 
 namespace kv::rpc {
 
-struct Inflated {
-  enum class Outcome { kOk, kTooLarge, kBroken };
-  Outcome outcome;
-  std::string bytes;
-};
+enum class GunzipError { kTooLarge, kBroken };
 
 /// Decompresses a single gzip member. Stops as soon as the output exceeds `bytes_max`.
-Inflated gunzip(std::string_view compressed, std::size_t bytes_max);
+std::expected<std::string, GunzipError> gunzip(std::string_view compressed, std::size_t bytes_max);
 
 /// Compresses less than 4 GiB, at the fastest level.
 std::string gzip(std::string_view bytes);

@@ -118,16 +118,16 @@ class H2Events {
   virtual void on_header(std::string_view name, std::string_view value) = 0;
   virtual void on_headers_end(std::int32_t id, H2Stream* stream, bool trailers) = 0;
   /// An empty DATA frame that does not end the stream.
-  virtual void on_empty_data() = 0;
+  virtual void on_empty_data() {}
   /// The last event of a stream. `error` is an HTTP/2 error code.
   virtual void on_stream_closed(H2Stream& stream, std::uint32_t error) = 0;
   /// A stream ended with an error or a reset. Also called if no object is attached to it.
-  virtual void on_stream_error(H2Stream* stream, std::uint32_t error) = 0;
-  virtual void on_ping(bool acknowledgement) = 0;
+  virtual void on_stream_error(H2Stream* /*stream*/, std::uint32_t /*error*/) {}
+  virtual void on_ping(bool /*acknowledgement*/) {}
   virtual void on_settings() = 0;
   virtual void on_goaway(std::uint32_t error, std::string_view text) = 0;
   /// A HEADERS or DATA frame was written to the output. PingGuard needs this.
-  virtual void on_response_sent() = 0;
+  virtual void on_response_sent() {}
   /// A header block is so large that the session ends.
   virtual void on_headers_too_large() {}
   /// The peer violated the protocol. The session handles that itself; this is for the debug log.

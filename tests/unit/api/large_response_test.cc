@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "libkv/api/kv/convert.h"
+#include "libkv/api/kv/decode.h"
 #include "tests/unit/api/services_fixture.h"
 
 namespace kv::api {

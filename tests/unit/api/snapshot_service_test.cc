@@ -2,7 +2,7 @@
 #include <condition_variable>
 #include <mutex>
 
-#include "libkv/api/maintenance/snapshot_streams.h"
+#include "libkv/api/call/services.h"
 #include "libkv/etcd/bbolt/format.h"
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/stream_reader.h"

@@ -1,8 +1,8 @@
-#include "libkv/api/kv/validate.h"
-
 #include <gtest/gtest.h>
 
 #include <random>
+
+#include "libkv/api/kv/decode.h"
 
 namespace kv::api {
 namespace {

@@ -5,8 +5,6 @@
 #include <random>
 
 #include "libkv/api/proto/rpc.pb.h"
-#include "libkv/gateway/json_stream.h"
-#include "libkv/gateway/request_reader.h"
 
 namespace kv::gateway {
 namespace {

@@ -119,13 +119,13 @@ std::string gzip(std::string bytes) {
 TEST(Gzip, DecompressesUpToTheLimit) {
   const std::string text(100000, 'z');
   const std::string packed = gzip(text);
-  EXPECT_EQ(gunzip(packed, 100000).bytes, text);
-  EXPECT_EQ(gunzip(packed, 99999).outcome, Inflated::Outcome::kTooLarge);
-  EXPECT_EQ(gunzip(packed.substr(0, packed.size() - 1), 100000).outcome, Inflated::Outcome::kBroken);
-  EXPECT_EQ(gunzip(packed + "x", 100000).outcome, Inflated::Outcome::kBroken);
-  EXPECT_EQ(gunzip("not gzip", 100).outcome, Inflated::Outcome::kBroken);
-  EXPECT_EQ(gunzip("", 100).outcome, Inflated::Outcome::kBroken);
-  EXPECT_EQ(gunzip(gzip(""), 0).outcome, Inflated::Outcome::kOk);
+  EXPECT_EQ(gunzip(packed, 100000), text);
+  EXPECT_EQ(gunzip(packed, 99999), std::unexpected(GunzipError::kTooLarge));
+  EXPECT_EQ(gunzip(packed.substr(0, packed.size() - 1), 100000), std::unexpected(GunzipError::kBroken));
+  EXPECT_EQ(gunzip(packed + "x", 100000), std::unexpected(GunzipError::kBroken));
+  EXPECT_EQ(gunzip("not gzip", 100), std::unexpected(GunzipError::kBroken));
+  EXPECT_EQ(gunzip("", 100), std::unexpected(GunzipError::kBroken));
+  EXPECT_EQ(gunzip(gzip(""), 0), std::string());
 }
 
 TEST(SendQueue, ReturnsPiecesOfAnySize) {

@@ -190,6 +190,42 @@ class LostData(unittest.TestCase):
             wait_for_voters(kvctl, 3)
             self.assertEqual(kvctl("get", "k", endpoints=removed.endpoint), "k\nv\n")
 
+    def test_without_automatic_replacement_a_member_with_old_data_is_replaced_by_hand(self):
+        """As in AUTOMATIC REPLACEMENT DISABLED in kvd-recovery(7)."""
+        with prepared_cluster(3, ("--replace-lost-members=false",)) as (cluster, kvctl):
+            serve(*cluster.servers)
+            server, old = cluster.follower(), cluster.directory / "old"
+            urls = f"--peer-urls=http://127.0.0.1:{server.peer_port}"
+
+            def join():
+                server.flags = ("--replace-lost-members=false", "--initial-cluster-state=existing")
+                serve(server)
+                wait_until(lambda: len(kvctl("member", "list").splitlines()) == 3, "the old member is removed")
+                wait_for_voters(kvctl, 3)
+                self.assertEqual(kvctl("get", "k", endpoints=server.endpoint), "k\nv\n")
+
+            kvctl("put", "k", "v")
+            server.terminate()
+            server.data_dir.rename(old)
+            start(server)
+            server.wait_for_log("run kvctl member replace")
+            server.terminate()
+            printed = kvctl("member", "replace", server.name, server.name, urls)
+            server.initial_cluster = printed.split('ETCD_INITIAL_CLUSTER="')[1].split('"')[0]
+            join()
+
+            lose_disk(server)
+            old.rename(server.data_dir)
+            self.assert_refused(server, CONFIG, "was removed from the cluster")
+            server.data_dir.rename(old)
+            kvctl("member", "replace", server.name, server.name, urls)
+            join()
+
+            lose_disk(server)
+            kvctl("member", "remove", server.name)
+            kvctl("member", "add", server.name, urls)
+            join()
+
     def test_the_tools_find_a_log_on_another_disk_but_not_for_a_copy(self):
         with prepared_cluster(1) as (cluster, kvctl):
             server, _ = with_log_elsewhere(cluster)

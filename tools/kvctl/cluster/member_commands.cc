@@ -58,9 +58,13 @@ std::string change_text(const etcdserverpb::ResponseHeader& header, std::uint64_
 /// is the value that the user gave.
 std::string start_settings(const etcdserverpb::MemberAddResponse& response, const std::string& name,
                            const std::string& peer_urls) {
+  const Member& added = response.member();
   std::string cluster;
   for (const Member& member : response.members()) {
-    const std::string& its_name = member.id() == response.member().id() ? name : member.name();
+    // kvd would take the URLs of a replaced member with the same name or address for those of the new one.
+    const bool is_alike = member.name() == name || std::ranges::equal(member.peerurls(), added.peerurls());
+    if (added.replaces() != 0 && member.id() != added.id() && is_alike) continue;
+    const std::string& its_name = member.id() == added.id() ? name : member.name();
     for (const std::string& url : member.peerurls()) {
       cluster += (cluster.empty() ? "" : ",") + its_name + "=" + url;
     }

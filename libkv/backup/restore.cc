@@ -1,9 +1,6 @@
 #include "libkv/backup/restore.h"
 
-#include <leveldb/env.h>
-
 #include <algorithm>
-#include <filesystem>
 #include <limits>
 #include <utility>
 #include <vector>
@@ -11,12 +8,10 @@
 #include "libkv/backup/archive.h"
 #include "libkv/machine/state_machine.h"
 #include "libkv/machine/states/past_state.h"
-#include "libkv/machine/states/state_directory.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/timestamp.h"
 #include "libraft/base/units.h"
 #include "libraft/base/wall_clock.h"
-#include "libraft/disk/disk_env.h"
 
 namespace kv::backup {
 namespace {
@@ -313,50 +308,21 @@ raft::Result<std::optional<std::int64_t>> earlier_revision(const KvStateMachine&
 
 }  // namespace
 
-Restore::Restore(const SnapshotHeader& header, std::string directory)
-    : directory_(std::move(directory)),
-      cluster_(header.cluster_id),
-      last_(header.last),
-      env_(raft::make_disk_env({})) {
-  std::error_code ignored;
-  std::filesystem::create_directories(directory_, ignored);
-  sink_.emplace(StateSinkOptions{.env = env_.get(),
-                                 .path = state_path(directory_, last_.index),
-                                 .cluster_id = cluster_,
-                                 .file_checksum = FileChecksum::kAllowed});
-}
-
-Restore::~Restore() = default;
-
-raft::Result<void> Restore::load(std::string_view bytes) {
-  if (!bytes.empty()) return sink_->write(bytes);
-  RETURN_IF_ERROR(sink_->finish());
-  sink_->take().reset();
-  ASSIGN_OR_RETURN(machine_, KvStateMachine::open({.env = env_.get(),
-                                                   .path = directory_,
-                                                   .members = {},
-                                                   .cluster_id = cluster_,
-                                                   .log_base = last_.index,
-                                                   .first = {}}));
-  return {};
-}
-
-raft::Result<std::unique_ptr<raft::SnapshotSource>> Restore::open(const Target& target,
-                                                                  const Observer& observer) {
-  const WorkingState state{.machine = *machine_, .cluster = cluster_, .last = last_};
+raft::Result<std::unique_ptr<raft::SnapshotSource>> open_target_state(KvStateMachine& machine, std::uint64_t cluster, const Target& target, const Observer& observer) {
+  const WorkingState state{.machine = machine, .cluster = cluster, .last = machine.applied()};
   Evidence evidence{.clock_faults = target.clock_faults};
   if (target.backup_time <= evidence.latest) evidence.from = evidence.until = target.backup_time.value_or(0);
   if (!target.archive.empty()) RETURN_IF_ERROR(roll_forward(state, target, evidence, observer));
   evidence.add(target.confirmations, state);
-  if (target.archive_end > machine_->applied().index && !target.time && !target.revision) {
+  if (target.archive_end > machine.applied().index && !target.time && !target.revision) {
     return raft::fail(raft::ErrorCode::kCorruption, "",
-                      "entries " + number(machine_->applied().index.next()) + " to " +
+                      "entries " + number(machine.applied().index.next()) + " to " +
                           number(target.archive_end) +
                           " are missing; to restore the last state before them, add --rev " +
-                          std::to_string(machine_->view().revision()));
+                          std::to_string(machine.view().revision()));
   }
-  ASSIGN_OR_RETURN(const std::optional<std::int64_t> revision, earlier_revision(*machine_, target, evidence));
-  return revision ? open_past_state(machine_->open_rows(), cluster_, *revision) : machine_->open_snapshot();
+  ASSIGN_OR_RETURN(const std::optional<std::int64_t> revision, earlier_revision(machine, target, evidence));
+  return revision ? open_past_state(machine.open_rows(), cluster, *revision) : machine.open_snapshot();
 }
 
 raft::Result<std::string> check_archive(const std::string& directory, std::uint64_t cluster,

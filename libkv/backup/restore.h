@@ -7,11 +7,9 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "libkv/backup/catalog.h"
-#include "libkv/snapshot/state_sink.h"
 #include "libraft/node/snapshot.h"
 
 namespace kv {
@@ -41,28 +39,11 @@ struct Observer {
   std::function<void(std::uint64_t entries)> progress;
 };
 
-/// Builds a state in a database of its own. Thread: one.
-class KV_EXPORT Restore {
- public:
-  /// `directory` must not exist. The caller removes it when this object is gone.
-  Restore(const SnapshotHeader& header, std::string directory);
-  ~Restore();
-
-  /// Takes the next bytes of the snapshot with that header, and then none for its end.
-  raft::Result<void> load(std::string_view bytes);
-  /// Returns the state of the target, once. Without a time or revision, this is the newest one in the
-  /// archive. Errors: kCorruption if the archive has a gap before the target, kNotFound if it has nothing of
-  /// this cluster, kLimit if the recorded times and revisions do not show that the target is reached.
-  raft::Result<std::unique_ptr<raft::SnapshotSource>> open(const Target& target, const Observer& observer);
-
- private:
-  const std::string directory_;
-  const std::uint64_t cluster_;
-  const raft::EntryId last_;
-  const std::unique_ptr<leveldb::Env> env_;
-  std::optional<StateSink> sink_;
-  std::unique_ptr<KvStateMachine> machine_;
-};
+/// Returns the state of the target. `machine` has that of a snapshot of `cluster`; it is changed, and must
+/// outlive the result. Without a time or revision, the target is the newest state in the archive. Errors:
+/// kCorruption if the archive has a gap before the target, kNotFound if it has nothing of this cluster, kLimit
+/// if the recorded times and revisions do not show that the target is reached.
+KV_EXPORT raft::Result<std::unique_ptr<raft::SnapshotSource>> open_target_state(KvStateMachine& machine, std::uint64_t cluster, const Target& target, const Observer& observer);
 
 /// Checks that the archive continues from a snapshot whose last entry is `last`, without a gap. Returns what
 /// it contains, as a sentence.

@@ -1,5 +1,6 @@
 #include "tools/backups/backups.h"
 
+#include <leveldb/env.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -11,7 +12,10 @@
 
 #include "libkv/backup/remote_plan.h"
 #include "libkv/directory/data_directory.h"
+#include "libkv/machine/state_machine.h"
+#include "libkv/machine/states/state_directory.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/disk/disk_env.h"
 #include "tools/backups/summary.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
@@ -23,26 +27,35 @@ using namespace kv::backup;
 
 namespace {
 
+/// The state of a target, which is built in a database of its own.
 class StateInput final : public Input {
  public:
-  StateInput(const PeekedInput& snapshot, const std::string& work)
-      : Input(snapshot.name()), restore_(snapshot.header(), work) {}
+  using Input::Input;
 
-  Outcome<void> open(Input& snapshot, const Target& target) {
-    const auto load = [&](std::string_view bytes) { return outcome_in(snapshot, restore_.load(bytes)); };
-    TRY(read_pieces(snapshot, "reading", load));
-    TRY(load(""));
+  Outcome<void> open(Input& snapshot, const Target& target, const std::string& directory) {
+    TRY_ASSIGN(const kv::SnapshotHeader first, snapshot.header());
+    std::error_code ignored;
+    std::filesystem::create_directories(directory, ignored);
+    TRY(write_state(snapshot, "reading",
+                    {.env = env_.get(),
+                     .path = kv::state_path(directory, first.last.index),
+                     .cluster_id = first.cluster_id,
+                     .file_checksum = kv::FileChecksum::kAllowed}));
+    const kv::KvStateMachineOptions options{
+        .env = env_.get(), .path = directory, .cluster_id = first.cluster_id, .log_base = first.last.index};
+    TRY_ASSIGN(machine_, outcome_in(snapshot, kv::KvStateMachine::open(options)));
     Progress progress("applying the archive", "entries");
     const Observer observer{.warning = print_warning,
                             .notice = [](const std::string& text) { std::cerr << text << '\n'; },
                             .progress = [&](std::uint64_t entries) { progress.update(entries, 0); }};
-    TRY_ASSIGN(source_, restore_.open(target, observer));
+    TRY_ASSIGN(source_, open_target_state(*machine_, first.cluster_id, target, observer));
     return {};
   }
-  Outcome<std::string> read(std::size_t bytes_max) override { return outcome_of(source_->read(bytes_max)); }
+  Outcome<std::string> next() override { return outcome_of(source_->read(kReadBytes)); }
 
  private:
-  Restore restore_;
+  const std::unique_ptr<leveldb::Env> env_ = raft::make_disk_env({});
+  std::unique_ptr<kv::KvStateMachine> machine_;
   std::unique_ptr<raft::SnapshotSource> source_;
 };
 
@@ -84,14 +97,6 @@ Outcome<Mark> add_piece(const Catalog& catalog, const Piece& piece, const Mark& 
   return last;
 }
 
-/// Returns the time of the last write.
-Outcome<std::uint64_t> verify_backup_file(const std::string& path) {
-  TRY_ASSIGN(const auto input, open_input(path));
-  HistoryVerifier verifier;
-  TRY(verifier.verify(*input));
-  return verifier.newest_time();
-}
-
 /// Returns the time of the last entry of a backup, if the archive has it.
 std::optional<std::uint64_t> archived_time(const BackupDirectory& directory, const Backup& backup) {
   const auto archive = Archive::open(directory.archive_of(history_of(backup)), backup.cluster);
@@ -112,16 +117,17 @@ Outcome<Target> read_target(const ParsedOptions& parsed) {
   return target;
 }
 
-Outcome<std::unique_ptr<PeekedInput>> open_target(PeekedInput& snapshot, Target target,
+Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, Target target,
                                                   const std::string& work) {
   target.backup_time = parse_backup_name(std::filesystem::path(snapshot.name()).filename().string());
-  auto state = std::make_unique<StateInput>(snapshot, work + "/state");
-  TRY(state->open(snapshot, target));
-  return PeekedInput::open(std::move(state));
+  auto state = std::make_unique<StateInput>(snapshot.name());
+  TRY(state->open(snapshot, target, work + "/state"));
+  return state;
 }
 
 Outcome<void> inspect_backup(const BackupDirectory& directory, Backup& backup) {
-  TRY_ASSIGN(backup.changed, verify_backup_file(backup.path));
+  TRY_ASSIGN(const SnapshotSummary found, verify_path(backup.path));
+  backup.changed = found.newest_time;
   // The times of revisions stay ahead if they were wrong before a restore, but those of the new log do not.
   if (const auto time = archived_time(directory, backup)) backup.changed = std::min(backup.changed, time);
   return {};
@@ -138,7 +144,7 @@ bool names_backups(const std::string& location) {
   return !catalog.backups.empty() || !catalog.damage.empty() || !histories_in(directory.archive()).empty();
 }
 
-Outcome<std::unique_ptr<PeekedInput>> open_from_backups(const std::string& location,
+Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location,
                                                         const ParsedOptions& parsed, Target target,
                                                         const std::string& work) {
   if (!target.archive.empty())
@@ -147,7 +153,7 @@ Outcome<std::unique_ptr<PeekedInput>> open_from_backups(const std::string& locat
   TRY_ASSIGN(Backups backups, Backups::open(location));
   TRY_ASSIGN(const std::string file,
              backups.prepare(target, parsed.text("history"), key, work + "/download"));
-  TRY_ASSIGN(auto snapshot, PeekedInput::open(open_input(file)));
+  TRY_ASSIGN(auto snapshot, open_input(file));
   if (!target.is_set()) return snapshot;
   auto state = open_target(*snapshot, target, work);
   if (!state && state.error().exit == kExitLimit)
@@ -234,7 +240,7 @@ Outcome<std::string> Backups::fetch(const Backup& backup, PrivateKey& key, const
     TRY(remote_->download({backup.path}, work));
     TRY(key.unpack(work + "/" + backup.path, file));
   }
-  if (remote_ || !backup.changed) TRY(verify_backup_file(file));
+  if (remote_ || !backup.changed) TRY(verify_path(file));
   return file;
 }
 

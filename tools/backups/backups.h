@@ -28,8 +28,8 @@ inline constexpr std::array kTargetOptions = {
 Outcome<kv::backup::Target> read_target(const ParsedOptions& parsed);
 
 /// Returns the state of the target as a snapshot. It is built in the directory `work`, which must not exist,
-/// and has to be removed when the result is not used any more. Fails like kv::backup::Restore.
-Outcome<std::unique_ptr<PeekedInput>> open_target(PeekedInput& snapshot, kv::backup::Target target,
+/// and has to be removed when the result is not used any more. Fails like open_target_state().
+Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, kv::backup::Target target,
                                                   const std::string& work);
 
 inline constexpr OptionSpec kIdentityOption =
@@ -41,7 +41,7 @@ inline constexpr OptionSpec kHistoryOption =
 bool names_backups(const std::string& location);
 
 /// Like open_target(), but chooses the files, also by the two options above.
-Outcome<std::unique_ptr<PeekedInput>> open_from_backups(const std::string& location,
+Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location,
                                                         const ParsedOptions& parsed,
                                                         kv::backup::Target target, const std::string& work);
 

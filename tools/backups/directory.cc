@@ -93,7 +93,7 @@ class DirectoryInput final : public Input {
                  std::string name)
       : Input(std::move(name)), state_(std::move(state)), source_(std::move(source)) {}
 
-  Outcome<std::string> read(std::size_t bytes_max) override { return outcome_of(source_->read(bytes_max)); }
+  Outcome<std::string> next() override { return outcome_of(source_->read(kReadBytes)); }
   Outcome<void> verify_rest() override {
     const raft::Result<void> log =
         state_->log_fault ? raft::fail(*state_->log_fault) : verify_files(state_->paths.log);

@@ -38,8 +38,8 @@ class FileInput final : public Input {
   FileInput(const FileInput&) = delete;
   FileInput& operator=(const FileInput&) = delete;
 
-  Outcome<std::string> read(std::size_t bytes_max) override {
-    std::string bytes(bytes_max, '\0');
+  Outcome<std::string> next() override {
+    std::string bytes(kReadBytes, '\0');
     for (;;) {
       const ssize_t count = ::read(fd_, bytes.data(), bytes.size());
       if (count < 0 && errno == EINTR) continue;
@@ -74,22 +74,18 @@ class MemberInput final : public Input {
   MemberInput(kv::client::Settings settings, std::string url)
       : Input(std::move(url)), client_(std::move(settings)) {}
 
-  Outcome<std::string> read(std::size_t bytes_max) override {
-    while (unread_.empty()) {
+  Outcome<std::string> next() override {
+    for (;;) {
       auto part = outcome_of(download_.next());
       if (!part) return refuse(part.error().exit, name() + ": " + part.error().text);
-      if (!*part) break;
-      unread_ = std::move(*(*part)->mutable_blob());
+      if (!*part) return std::string();
+      if (!(*part)->blob().empty()) return std::move(*(*part)->mutable_blob());
     }
-    std::string bytes = unread_.substr(0, bytes_max);
-    unread_.erase(0, bytes_max);
-    return bytes;
   }
 
  private:
   kv::client::Client client_;
   kv::client::SnapshotDownload download_{client_};
-  std::string unread_;
 };
 
 /// Downloads a snapshot. The options of the connection are read from the environment variables of kvctl.
@@ -154,7 +150,7 @@ class EtcdInput final : public Input {
   EtcdInput(std::unique_ptr<raft::SnapshotSource> source, std::string path)
       : Input(std::move(path)), source_(std::move(source)) {}
 
-  Outcome<std::string> read(std::size_t bytes_max) override { return outcome_of(source_->read(bytes_max)); }
+  Outcome<std::string> next() override { return outcome_of(source_->read(kReadBytes)); }
   Outcome<void> rewind() override {
     TRY_ASSIGN(source_, open_etcd_source(name()));
     return {};
@@ -176,15 +172,40 @@ Outcome<std::unique_ptr<Input>> open_etcd(const std::string& path) {
 
 }  // namespace
 
+Outcome<kv::SnapshotHeader> Input::header() {
+  for (kv::StreamReader reader({}, kv::FileChecksum::kAllowed); !header_; header_ = reader.header()) {
+    TRY_ASSIGN(const std::string bytes, next());
+    if (bytes.empty()) return refuse(failure_in(*this, reader.finish().error()));
+    TRY(outcome_in(*this, reader.push(bytes)));
+    peeked_ += bytes;
+  }
+  return *header_;
+}
+
 Outcome<void> read_pieces(Input& input, const std::string& activity,
                           const std::function<Outcome<void>(std::string_view bytes)>& take) {
   Progress progress(activity, "bytes");
   for (std::uint64_t done = 0;;) {
-    TRY_ASSIGN(const std::string bytes, input.read(kReadBytes));
+    TRY_ASSIGN(const std::string bytes, input.read());
     if (bytes.empty()) return {};
     TRY(take(bytes));
     progress.update(done += bytes.size(), input.bytes_total());
   }
+}
+
+Outcome<kv::SnapshotHeader> write_state(Input& input, const std::string& activity, const kv::StateSinkOptions& options) {
+  const auto failure = [&](const raft::Error& error) {
+    return refuse(error.where.starts_with(options.path) ? failure_of(error) : failure_in(input, error));
+  };
+  kv::StateSink sink(options);
+  TRY(read_pieces(input, activity, [&](std::string_view bytes) {
+    const auto written = sink.write(bytes);
+    return written ? Outcome<void>() : failure(written.error());
+  }));
+  const auto header = sink.finish();
+  if (!header) return failure(header.error());
+  sink.take().reset();
+  return *header;
 }
 
 Outcome<int> open_for_reading(const std::string& path) {

@@ -6,13 +6,13 @@
 #include <cstdio>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
-#include "libkv/snapshot/stream_reader.h"
+#include "libkv/snapshot/state_sink.h"
 #include "libraft/base/error.h"
 #include "tools/common/cli/outcome.h"
-#include "tools/common/files/atomic_file.h"
 #include "tools/common/output/text.h"
 
 namespace tools {
@@ -31,8 +31,10 @@ class Input {
   explicit Input(std::string name) : name_(std::move(name)) {}
   virtual ~Input() = default;
 
-  /// Returns the next bytes, at most `bytes_max`, or an empty string at the end.
-  [[nodiscard]] virtual Outcome<std::string> read(std::size_t bytes_max) = 0;
+  /// Returns the next bytes, or an empty string at the end.
+  [[nodiscard]] Outcome<std::string> read() { return peeked_.empty() ? next() : std::exchange(peeked_, {}); }
+  /// Returns the header without consuming it, even from a pipe. The first call must precede read().
+  [[nodiscard]] Outcome<kv::SnapshotHeader> header();
   /// Returns the total size for a progress line, or 0 if it is not known.
   [[nodiscard]] virtual std::uint64_t bytes_total() const { return 0; }
   /// Continues at the beginning, with the same bytes. Fails with kExitUsage if they can only be read once.
@@ -45,7 +47,12 @@ class Input {
   [[nodiscard]] const std::string& name() const { return name_; }
 
  private:
+  /// Like read(), for the bytes that header() has not read.
+  virtual Outcome<std::string> next() = 0;
+
   const std::string name_;
+  std::string peeked_;
+  std::optional<kv::SnapshotHeader> header_;
 };
 
 /// Returns the failure for an error in the content of a snapshot. If it is damaged, the message says how to
@@ -73,6 +80,10 @@ Outcome<T> outcome_in(const Input& input, raft::Result<T> result) {
 Outcome<void> read_pieces(Input& input, const std::string& activity,
                           const std::function<Outcome<void>(std::string_view bytes)>& take);
 
+/// Writes the state in `options.path` from the snapshot in `input`, and returns its header.
+Outcome<kv::SnapshotHeader> write_state(Input& input, const std::string& activity,
+                                        const kv::StateSinkOptions& options);
+
 /// Returns a file descriptor, which the caller closes. Exit codes of failures: 66, 74 and 77.
 Outcome<int> open_for_reading(const std::string& path);
 
@@ -87,59 +98,5 @@ bool is_from_etcd(const std::string& path);
 
 /// Whether `path` is a database of etcd without a checksum and without its log, so that it may be incomplete.
 bool is_copied_etcd_database(const std::string& path);
-
-/// An input whose header can be looked at before it is read, even if it is a pipe.
-class PeekedInput final : public Input {
- public:
-  static Outcome<std::unique_ptr<PeekedInput>> open(Outcome<std::unique_ptr<Input>> opened) {
-    TRY_ASSIGN(auto input, std::move(opened));
-    kv::StreamReader reader({}, kv::FileChecksum::kAllowed);
-    std::string peeked;
-    while (!reader.header()) {
-      TRY_ASSIGN(const std::string bytes, input->read(kReadBytes));
-      if (bytes.empty()) return refuse(failure_in(*input, reader.finish().error()));
-      TRY(outcome_in(*input, reader.push(bytes)));
-      peeked += bytes;
-    }
-    return std::make_unique<PeekedInput>(std::move(input), std::move(peeked), *reader.header());
-  }
-  /// Only for open().
-  PeekedInput(std::unique_ptr<Input> input, std::string peeked, kv::SnapshotHeader header)
-      : Input(input->name()),
-        input_(std::move(input)),
-        peeked_(std::move(peeked)),
-        header_(std::move(header)) {}
-
-  [[nodiscard]] const kv::SnapshotHeader& header() const { return header_; }
-  Outcome<std::string> read(std::size_t bytes_max) override {
-    if (peeked_.empty()) return input_->read(bytes_max);
-    std::string bytes = peeked_.substr(0, bytes_max);
-    peeked_.erase(0, bytes_max);
-    return bytes;
-  }
-  [[nodiscard]] std::uint64_t bytes_total() const override { return input_->bytes_total(); }
-
- private:
-  std::unique_ptr<Input> input_;
-  std::string peeked_;
-  kv::SnapshotHeader header_;
-};
-
-/// Writes everything that is read from another input to a file.
-class CopiedInput final : public Input {
- public:
-  CopiedInput(Input& input, AtomicFile& copy) : Input(input.name()), input_(input), copy_(copy) {}
-
-  Outcome<std::string> read(std::size_t bytes_max) override {
-    TRY_ASSIGN(std::string bytes, input_.read(bytes_max));
-    TRY(copy_.write(bytes));
-    return bytes;
-  }
-  [[nodiscard]] std::uint64_t bytes_total() const override { return input_.bytes_total(); }
-
- private:
-  Input& input_;
-  AtomicFile& copy_;
-};
 
 }  // namespace tools

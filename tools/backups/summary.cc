@@ -37,15 +37,17 @@ Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit) {
                              return visit.row ? visit.row(key, value) : raft::Result<void>();
                            }},
                           kv::FileChecksum::kAllowed);
-  TRY(read_pieces(input, visit.activity,
-                  [&](std::string_view bytes) { return outcome_in(input, reader.push(bytes)); }));
+  TRY(read_pieces(input, visit.activity, [&](std::string_view bytes) -> Outcome<void> {
+    if (visit.copy != nullptr) TRY(visit.copy->write(bytes));
+    return outcome_in(input, reader.push(bytes));
+  }));
   TRY_ASSIGN(found.totals, outcome_in(input, reader.finish()));
   found.header = *reader.header();
   found.bytes = reader.bytes();
   return found;
 }
 
-Outcome<SnapshotSummary> HistoryVerifier::verify(Input& input) {
+Outcome<SnapshotSummary> HistoryVerifier::verify(Input& input, AtomicFile* copy) {
   std::optional<kv::Recovery> recovery;
   const auto begin = [&](const kv::SnapshotHeader& header) -> raft::Result<void> {
     recovery.emplace(header.revision, header.compacted, index_);
@@ -55,7 +57,7 @@ Outcome<SnapshotSummary> HistoryVerifier::verify(Input& input) {
     return key.starts_with(kv::kRecordPrefix) ? recovery->add_row(key, value) : raft::Result<void>();
   };
   TRY_ASSIGN(SnapshotSummary found,
-             read_summary(input, {.header = begin, .row = row, .activity = "verifying"}));
+             read_summary(input, {.header = begin, .row = row, .activity = "verifying", .copy = copy}));
   const auto metadata = recovery->finish();
   if (!metadata) return refuse(failure_in(input, metadata.error()));
   if (metadata->mark.applied != found.header.last || metadata->mark.revision != found.header.revision ||
@@ -63,9 +65,14 @@ Outcome<SnapshotSummary> HistoryVerifier::verify(Input& input) {
     return refuse(
         failure_in(input, {raft::ErrorCode::kCorruption, "the end mark", "does not match the header"}));
   }
-  newest_time_ = metadata->newest_time;
-  TRY(input.verify_rest());
+  found.newest_time = metadata->newest_time;
+  if (copy == nullptr) TRY(input.verify_rest());
   return found;
+}
+
+Outcome<SnapshotSummary> verify_path(const std::string& path) {
+  TRY_ASSIGN(const auto input, open_input(path));
+  return HistoryVerifier().verify(*input);
 }
 
 raft::Result<void> check_revision(const kv::SnapshotHeader& header, std::int64_t revision) {

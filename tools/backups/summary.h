@@ -17,6 +17,7 @@
 #include "tools/backups/input.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/common/files/atomic_file.h"
 
 namespace tools {
 
@@ -30,12 +31,14 @@ struct SnapshotSummary {
   std::uint64_t users = 0;
   std::uint64_t roles = 0;
   std::uint64_t bytes = 0;
+  std::uint64_t newest_time = 0;  ///< of the newest revision, if it has one and the history was verified
 };
 
 struct RowVisitor {
   std::function<raft::Result<void>(const kv::SnapshotHeader&)> header;
   std::function<raft::Result<void>(std::string_view key, std::string_view value)> row;
   std::string activity = "reading";  ///< for the progress
+  AtomicFile* copy = nullptr;  ///< receives the bytes of the snapshot
 };
 
 /// Reads the whole snapshot and verifies all checksums. `visit` receives the rows while they are read, before
@@ -45,19 +48,20 @@ Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit = {}
 /// Verifies the records of a snapshot as a member does when it opens its state.
 class HistoryVerifier {
  public:
-  /// Reads all of `input`. Fails with kExitData at the first damage, which the message names.
-  Outcome<SnapshotSummary> verify(Input& input);
+  /// Reads all of `input`. Fails with kExitData at the first damage, which the message names. With a
+  /// `copy`, writes the snapshot to it, and ignores damage that does not affect it (Input::verify_rest()).
+  Outcome<SnapshotSummary> verify(Input& input, AtomicFile* copy = nullptr);
 
   /// The versions of all keys, after verify().
   [[nodiscard]] kv::IndexView keys() const { return index_.view(); }
-  /// The time of the newest revision, after verify(); 0 if it has none.
-  [[nodiscard]] std::uint64_t newest_time() const { return newest_time_; }
 
  private:
   kv::NodePool pool_;
   kv::KeyIndex index_{pool_};
-  std::uint64_t newest_time_ = 0;
 };
+
+/// Does that for what open_input() opens.
+Outcome<SnapshotSummary> verify_path(const std::string& path);
 
 /// Reads all of `input`, and returns the keys at the revision in --rev, or the current ones. As a snapshot is
 /// ordered by revision, the keys are held in memory until its end. Fails with kExitLimit if the history does

@@ -44,12 +44,12 @@ Outcome<kv::Confirmation> confirm_member(const std::string& data_dir, const Pars
   return confirm(data_dir, parsed.milliseconds("timeout"), parsed.milliseconds("timeout"));
 }
 
-Outcome<std::unique_ptr<PeekedInput>> open_current_state(const std::string& data_dir,
+Outcome<std::unique_ptr<Input>> open_current_state(const std::string& data_dir,
                                                          const kv::Confirmation& confirmed) {
   for (int attempt = 1; attempt <= kReadAttemptsMax; ++attempt) {
-    TRY_ASSIGN(auto input, PeekedInput::open(open_input(data_dir)));
-    if (input->header().cluster_id == confirmed.cluster &&
-        input->header().last.index.value() >= confirmed.index)
+    TRY_ASSIGN(auto input, open_input(data_dir));
+    TRY_ASSIGN(const kv::SnapshotHeader header, input->header());
+    if (header.cluster_id == confirmed.cluster && header.last.index.value() >= confirmed.index)
       return input;
     std::this_thread::sleep_for(kReadAgainAfter);
   }
@@ -160,8 +160,7 @@ Outcome<void> restore_and_verify(const std::string& location, const std::string&
   words.insert(words.end(), {"--", location});
   TRY_ASSIGN(const ParsedOptions options, OptionParser(kRestoreOptions, {}).parse(words, {}, {}));
   TRY(restore(options));
-  TRY_ASSIGN(const auto input, open_input(work.path() + "/data"));
-  TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(*input));
+  TRY_ASSIGN(const SnapshotSummary found, verify_path(work.path() + "/data"));
   std::cout << location << ": OK, " << found.mark.live_keys << " keys were restored and verified\n";
   return {};
 }
@@ -299,8 +298,7 @@ Outcome<void> backup(const ParsedOptions& parsed) {
   if (has_left || (newest != nullptr && newest->index > confirmed.index) ||
       directory.is_half_set_aside(history))
     TRY(directory.set_aside(history, print_warning));
-  CopiedInput copied(*input, *file);
-  TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(copied));
+  TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(*input, &*file));
   TRY(file->finish());
   std::cout << path << ": saved and verified, revision " << found.header.revision << ", "
             << found.mark.live_keys << " keys\n";

@@ -66,8 +66,7 @@ Outcome<void> convert(const ParsedOptions& parsed) {
   if (parsed.text("format") == "etcd") {
     TRY(write_for_etcd(*input, file));
   } else {
-    CopiedInput copied(*input, file);
-    TRY(read_summary(copied, {.activity = "converting"}));
+    TRY(read_summary(*input, {.activity = "converting", .copy = &file}));
   }
   TRY(file.finish());
   if (!file.is_stream()) std::cout << to << ": saved\n";

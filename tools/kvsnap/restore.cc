@@ -19,7 +19,6 @@
 #include "libkv/machine/tables/ids.h"
 #include "libkv/machine/tables/member_table.h"
 #include "libkv/snapshot/format.h"
-#include "libkv/snapshot/state_sink.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/core/membership.h"
 #include "libraft/disk/disk_env.h"
@@ -189,22 +188,6 @@ kv::SnapshotRewriter rewriter_for(const ParsedOptions& parsed, const NewCluster&
   return rewriter;
 }
 
-/// Writes the state in `options.path` from the snapshot in `input`.
-Outcome<kv::SnapshotHeader> write_state(Input& input, const kv::StateSinkOptions& options) {
-  const auto failure = [&](const raft::Error& error) {
-    return refuse(error.where.starts_with(options.path) ? failure_of(error) : failure_in(input, error));
-  };
-  kv::StateSink sink(options);
-  TRY(read_pieces(input, "restoring", [&](std::string_view bytes) {
-    const auto written = sink.write(bytes);
-    return written ? Outcome<void>() : failure(written.error());
-  }));
-  const auto header = sink.finish();
-  if (!header) return failure(header.error());
-  sink.take().reset();
-  return *header;
-}
-
 Outcome<void> create_member(const NewCluster& cluster, const std::string& name,
                             const std::string& directory) {
   TRY(kv::DataDirectory(directory).claim({cluster.id, cluster.member_id(name)}));
@@ -213,9 +196,10 @@ Outcome<void> create_member(const NewCluster& cluster, const std::string& name,
 }
 
 /// Writes the state and the log, which are the same for all members.
-Outcome<kv::SnapshotHeader> write_databases(PeekedInput& input, const ParsedOptions& parsed,
+Outcome<kv::SnapshotHeader> write_databases(Input& input, const ParsedOptions& parsed,
                                             const NewCluster& cluster, const kv::DataDirectory& directory) {
-  if (input.header().cluster_id == cluster.id)
+  TRY_ASSIGN(const kv::SnapshotHeader old, input.header());
+  if (old.cluster_id == cluster.id)
     return refuse_usage("--cluster-id is the ID of the old cluster; choose a new one");
   const auto env = raft::make_disk_env({});
   const std::string snap = directory.states();
@@ -224,8 +208,8 @@ Outcome<kv::SnapshotHeader> write_databases(PeekedInput& input, const ParsedOpti
                                    .path = kv::state_path(snap, kv::kBootstrapEntry.index),
                                    .cluster_id = cluster.id,
                                    .file_checksum = kv::FileChecksum::kAllowed,
-                                   .rewriter = rewriter_for(parsed, cluster, input.header().revision)};
-  TRY_ASSIGN(kv::SnapshotHeader header, write_state(input, state));
+                                   .rewriter = rewriter_for(parsed, cluster, old.revision)};
+  TRY_ASSIGN(kv::SnapshotHeader header, write_state(input, "restoring", state));
   // The member begins segments itself, if the command version of the state allows it.
   const auto no_segments = [] { return false; };
   TRY(raft::open_log_store({.env = env.get(),
@@ -237,7 +221,7 @@ Outcome<kv::SnapshotHeader> write_databases(PeekedInput& input, const ParsedOpti
 
 /// Creates the directories of all members in `directories`, which correspond to `cluster.restored`.
 /// `log` is the directory for the log of a single member, or empty.
-Outcome<kv::SnapshotHeader> create_members(PeekedInput& input, const ParsedOptions& parsed,
+Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& parsed,
                                            const NewCluster& cluster,
                                            const std::vector<std::string>& directories,
                                            const std::string& log) {
@@ -283,7 +267,7 @@ void print_result(const ParsedOptions& parsed, const NewCluster& cluster, const 
     std::printf("  %s\n", start_command(cluster, cluster.restored[i], directories[i]).c_str());
 }
 
-Outcome<std::unique_ptr<PeekedInput>> open_snapshot(const ParsedOptions& parsed, const std::string& path) {
+Outcome<std::unique_ptr<Input>> open_snapshot(const ParsedOptions& parsed, const std::string& path) {
   if (!parsed.is_on("skip-hash-check") && is_copied_etcd_database(path)) {
     return refuse(
         kExitData,
@@ -291,7 +275,9 @@ Outcome<std::unique_ptr<PeekedInput>> open_snapshot(const ParsedOptions& parsed,
             ": has no checksum, so it is a copy of etcd's database, which lacks the last writes if etcd "
             "was killed; restore the data directory or a snapshot instead, or add --skip-hash-check");
   }
-  return PeekedInput::open(open_input(path));
+  TRY_ASSIGN(auto input, open_input(path));
+  TRY(input->header());
+  return input;
 }
 
 /// The directory for --wal-dir; nothing if the log is in the data directory.
@@ -321,7 +307,7 @@ Outcome<void> restore(const ParsedOptions& parsed) {
   const Failure needs_output_dir{kExitUsage,
                                  "--archive, --at, --rev and directories of backups restore several members "
                                  "only with --output-dir, so that all get the same state"};
-  std::unique_ptr<PeekedInput> input;
+  std::unique_ptr<Input> input;
   const auto read_header = [&]() -> Outcome<kv::SnapshotHeader> {
     if (chooses || target.is_set()) return refuse(needs_output_dir);
     TRY_ASSIGN(input, open_snapshot(parsed, source));
@@ -339,7 +325,7 @@ Outcome<void> restore(const ParsedOptions& parsed) {
   TRY_ASSIGN(NewDirectory directory, NewDirectory::make(output.empty() ? parsed.text("data-dir") : output));
   const std::string work = directory.partial() + "/.work";
   // Declared after the directories, so that its database is closed before they are removed.
-  std::unique_ptr<PeekedInput> state;
+  std::unique_ptr<Input> state;
   if (chooses) {
     TRY_ASSIGN(state, open_from_backups(source, parsed, target, work));
   } else if (target.is_set()) {

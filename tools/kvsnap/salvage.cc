@@ -142,8 +142,7 @@ Outcome<void> salvage_to(const std::string& path, const std::string& new_path, s
     TRY(salvage_file(path, output, report));
   }
   TRY(output.finish());
-  TRY_ASSIGN(const auto saved, open_input(new_path));
-  TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(*saved));
+  TRY_ASSIGN(const SnapshotSummary found, verify_path(new_path));
   report << new_path << ": saved and verified, revision " << found.header.revision << ", "
          << found.mark.live_keys << " keys\nTo create a new cluster from it, run: kvsnap restore "
          << shell_word(new_path) << " --data-dir DIR\n";

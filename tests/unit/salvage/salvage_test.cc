@@ -46,11 +46,6 @@ std::vector<kv::Operation> operations(std::size_t keys, std::size_t value_bytes)
   return all;
 }
 
-Outcome<SnapshotSummary> verify_path(const std::string& path) {
-  TRY_ASSIGN(const auto input, open_input(path));
-  return HistoryVerifier().verify(*input);
-}
-
 /// Where the parts of a snapshot are.
 class SnapshotMap {
  public:

@@ -211,12 +211,11 @@ Outcome<kv::LiveKeyMap> backup_keys(const ParsedOptions& options, const kv::back
     std::raise(number);
   });
   const std::string source = options.text("snapshot");
-  std::unique_ptr<PeekedInput> input;
+  std::unique_ptr<Input> input;
   if (names_backups(source)) {
     TRY_ASSIGN(input, open_from_backups(source, options, target, scratch.path()));
   } else {
-    TRY_ASSIGN(auto opened, open_input(source));
-    TRY_ASSIGN(input, PeekedInput::open(std::move(opened)));
+    TRY_ASSIGN(input, open_input(source));
     if (!target.archive.empty() || target.time) {
       TRY_ASSIGN(input, open_target(*input, target, scratch.path()));
     }

@@ -38,7 +38,7 @@ struct OpenState {
   std::unique_ptr<leveldb::Env> disk = raft::make_posix_env({});
   raft::OverlayEnv files{disk.get(), raft::OverlayWork::kRun};  // as they were at one moment
   raft::OverlayEnv applied{&files, raft::OverlayWork::kRun};    // with the entries of the log
-  std::optional<NewDirectory> work;                             // for a state that is built again
+  NewDirectory work;                             // for a state that is built again
   std::unique_ptr<leveldb::Env> work_disk = raft::make_disk_env({});
   std::unique_ptr<kv::KvStateMachine> machine;
   std::string warning;
@@ -148,7 +148,7 @@ std::string describe_log_loss(OpenState& state, raft::Index applied) {
 Outcome<void> rebuild(OpenState& state, const kv::Identity& identity, SalvagedDirectory& salvaged) {
   TRY(kv::pin_member(state.files, state.paths));
   auto rebuilt =
-      kv::rebuild_state(state.files, state.paths, identity.cluster, *state.work_disk, state.work->partial());
+      kv::rebuild_state(state.files, state.paths, identity.cluster, *state.work_disk, state.work.partial());
   if (rebuilt) {
     state.machine = std::move(rebuilt->machine);
     salvaged.rebuilt = std::move(rebuilt->content);
@@ -157,7 +157,7 @@ Outcome<void> rebuild(OpenState& state, const kv::Identity& identity, SalvagedDi
   if (state.initial_members.empty()) return refuse(failure_of(rebuilt.error()));
   // The log may still begin with the first entry of the cluster.
   TRY_ASSIGN(state.machine, kv::open_state_for_log({.env = state.work_disk.get(),
-                                                    .paths = {.states = state.work->partial() + "/first"},
+                                                    .paths = {.states = state.work.partial() + "/first"},
                                                     .cluster_id = identity.cluster,
                                                     .initial_members = state.initial_members},
                                                    kv::kBootstrapEntry.index));
@@ -189,9 +189,8 @@ Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, 
   auto state = open_state(directory, known);
   if (!state) {
     salvaged.damage.push_back(state.error().text());
-    TRY_ASSIGN(NewDirectory created, NewDirectory::make(work));
     state = std::make_unique<OpenState>(kv::DataDirectory::find(directory), known);
-    (*state)->work.emplace(std::move(created));
+    TRY((*state)->work.create(work));
     TRY(rebuild(**state, known, salvaged));
   } else if ((*state)->log_fault) {
     salvaged.damage.push_back((*state)->log_fault->text());

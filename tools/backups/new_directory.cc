@@ -83,18 +83,12 @@ Outcome<void> give_to_owner_of(const std::string& path, const std::string& parti
 
 }  // namespace
 
-NewDirectory::NewDirectory(std::string path, std::string partial)
-    : path_(std::move(path)), partial_(std::move(partial)) {}
-
-NewDirectory::NewDirectory(NewDirectory&& other) noexcept
-    : path_(std::move(other.path_)), partial_(std::exchange(other.partial_, {})) {}
-
 NewDirectory::~NewDirectory() {
   std::error_code ignored;
   if (!partial_.empty()) fs::remove_all(partial_, ignored);
 }
 
-Outcome<NewDirectory> NewDirectory::make(const std::string& path) {
+Outcome<void> NewDirectory::create(const std::string& path) {
   std::error_code error;
   std::string plain = path;
   while (plain.size() > 1 && plain.ends_with('/')) plain.pop_back();
@@ -113,7 +107,9 @@ Outcome<NewDirectory> NewDirectory::make(const std::string& path) {
     if (error) return refuse(kExitIo, partial + ": " + error.message());
   }
   TRY(create_private_directory(partial));
-  return NewDirectory(std::move(plain), std::move(partial));
+  path_ = std::move(plain);
+  partial_ = std::move(partial);
+  return {};
 }
 
 Outcome<void> NewDirectory::move_up() {

@@ -12,20 +12,20 @@ namespace tools {
 /// gives them to the owner of `path`. If the object is destroyed before that, they are deleted.
 class NewDirectory {
  public:
-  /// Exit codes of failures: 73 if `path` contains more than lost+found, or if `<path>.partial` exists and is
-  /// not from an interrupted restore; 74 for I/O errors.
-  static Outcome<NewDirectory> make(const std::string& path);
-  NewDirectory(NewDirectory&& other) noexcept;
-  NewDirectory& operator=(NewDirectory&&) = delete;
+  NewDirectory() = default;
+  NewDirectory(const NewDirectory&) = delete;
+  NewDirectory& operator=(const NewDirectory&) = delete;
   ~NewDirectory();
 
-  /// Returns the directory in which to create the files.
+  /// Exit codes of failures: 73 if `path` contains more than lost+found, or if `<path>.partial` exists and is
+  /// not from an interrupted restore; 74 for I/O errors.
+  Outcome<void> create(const std::string& path);
+  /// Returns the directory in which to create the files; empty before create().
   [[nodiscard]] const std::string& partial() const { return partial_; }
   /// Renames the directory to its final path. It is durable when the function returns.
   Outcome<void> finish();
 
  private:
-  NewDirectory(std::string path, std::string partial);
   Outcome<void> move_up();
 
   std::string path_;

@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
-#include <functional>
 #include <iostream>
+#include <set>
 #include <sstream>
 #include <string>
 #include <vector>
@@ -49,7 +49,6 @@ struct NewCluster {
 };
 
 using kv::backup::kFixedIncrease;
-using ReadHeader = std::function<Outcome<kv::SnapshotHeader>()>;
 
 std::int64_t fixed_increase(const ParsedOptions& parsed) {
   return parsed.is_set("bump-revision") ? parsed.number("bump-revision") : kFixedIncrease;
@@ -84,13 +83,13 @@ Outcome<InitialCluster> read_members(const ParsedOptions& parsed) {
   if (parsed.text("initial-cluster").empty()) return InitialCluster{{name, texts(*advertised)}};
   auto members = parse_initial_cluster(parsed.text("initial-cluster"));
   if (!members) return refuse_usage("--initial-cluster " + members.error().what);
-  if (restores_all(parsed)) {
-    for (const auto& [each, urls] : *members) {
-      if (!is_directory_name(each))
-        return refuse_usage("--initial-cluster: '" + each + "' cannot be the name of a directory");
-    }
-    return std::move(*members);
+  std::set<std::vector<std::string>> seen;
+  for (const auto& [each, urls] : *members) {
+    if (restores_all(parsed) && !is_directory_name(each))
+      return refuse_usage("--initial-cluster: '" + each + "' cannot be the name of a directory");
+    if (!seen.insert(sorted(urls)).second) return refuse_usage("--initial-cluster: two members have the same URLs");
   }
+  if (restores_all(parsed)) return std::move(*members);
   const auto own = members->find(name);
   if (own == members->end()) {
     return refuse_usage("--initial-cluster must contain this member's name, '" + name + "'");
@@ -118,30 +117,19 @@ std::uint64_t derive_cluster_id(const ParsedOptions& parsed, const InitialCluste
   return kv::member_id(peers, state.str());
 }
 
-Outcome<std::uint64_t> read_cluster_id(const ParsedOptions& parsed, const InitialCluster& members,
-                                       const ReadHeader& read_header) {
+/// Returns the ID in --cluster-id, or else a random one.
+Outcome<std::uint64_t> read_cluster_id(const ParsedOptions& parsed) {
   const std::string text = parsed.text("cluster-id");
-  if (text.empty()) {
-    if (members.size() == 1 || restores_all(parsed)) return kv::draw_id();
-    TRY_ASSIGN(const kv::SnapshotHeader backup, read_header());
-    return derive_cluster_id(parsed, members, backup);
-  }
+  if (text.empty()) return kv::draw_id();
   const std::uint64_t id = parse_number<std::uint64_t>(text, 16).value_or(0);
   if (id == 0) return refuse_usage("--cluster-id must be a hexadecimal number of up to 16 digits, and not 0");
   return id;
 }
 
-/// Reads the options about the members. The cluster has the ID in --cluster-id, or else a random one. If only
-/// one of several members is restored, the others need the same ID: it then follows from the options and the
-/// header of the backup, and a warning is printed. Exit code for invalid options: 64.
-Outcome<NewCluster> new_cluster(const ParsedOptions& parsed, const ReadHeader& read_header) {
-  TRY(check_directories(parsed));
-  NewCluster cluster;
-  TRY_ASSIGN(cluster.initial, read_members(parsed));
-  TRY_ASSIGN(cluster.id, read_cluster_id(parsed, cluster.initial, read_header));
-  for (const auto& [name, urls] : cluster.initial) {
+NewCluster new_cluster(const ParsedOptions& parsed, const InitialCluster& members, std::uint64_t cluster_id) {
+  NewCluster cluster{.id = cluster_id, .initial = members};
+  for (const auto& [name, urls] : members) {
     const raft::NodeId id(cluster.member_id(name));
-    if (cluster.membership.has(id)) return refuse_usage("--initial-cluster: two members have the same URLs");
     // A member announces its name through the log once it has started.
     cluster.members.push_back({.id = id, .name = "", .peer_urls = urls});
     cluster.membership.voters.push_back(id);
@@ -275,13 +263,11 @@ Outcome<std::unique_ptr<Input>> open_snapshot(const ParsedOptions& parsed, const
             ": has no checksum, so it is a copy of etcd's database, which lacks the last writes if etcd "
             "was killed; restore the data directory or a snapshot instead, or add --skip-hash-check");
   }
-  TRY_ASSIGN(auto input, open_input(path));
-  TRY(input->header());
-  return input;
+  return open_input(path);
 }
 
-/// The directory for --wal-dir; nothing if the log is in the data directory.
-Outcome<std::optional<NewDirectory>> make_log_directory(const ParsedOptions& parsed) {
+/// Creates the directory for --wal-dir, unless the log is in the data directory.
+Outcome<void> create_log_directory(const ParsedOptions& parsed, NewDirectory& directory) {
   const auto normal = [](const std::string& path) {
     std::error_code ignored;
     return (std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored) / "")
@@ -289,12 +275,11 @@ Outcome<std::optional<NewDirectory>> make_log_directory(const ParsedOptions& par
   };
   const std::string log = parsed.text("wal-dir");
   if (log.empty() || normal(log) == normal(kv::DataDirectory(parsed.text("data-dir")).log()))
-    return std::optional<NewDirectory>();
+    return {};
   if (normal(log).starts_with(normal(parsed.text("data-dir"))) ||
       normal(parsed.text("data-dir")).starts_with(normal(log)))
     return refuse_usage("--wal-dir and --data-dir must not contain each other");
-  TRY_ASSIGN(NewDirectory directory, NewDirectory::make(log));
-  return std::optional<NewDirectory>(std::move(directory));
+  return directory.create(log);
 }
 
 }  // namespace
@@ -304,25 +289,26 @@ Outcome<void> restore(const ParsedOptions& parsed) {
   const std::string output = parsed.text("output-dir");
   const bool chooses = names_backups(source);
   TRY_ASSIGN(const kv::backup::Target target, read_target(parsed));
-  const Failure needs_output_dir{kExitUsage,
-                                 "--archive, --at, --rev and directories of backups restore several members "
-                                 "only with --output-dir, so that all get the same state"};
-  std::unique_ptr<Input> input;
-  const auto read_header = [&]() -> Outcome<kv::SnapshotHeader> {
-    if (chooses || target.is_set()) return refuse(needs_output_dir);
-    TRY_ASSIGN(input, open_snapshot(parsed, source));
-    return input->header();
-  };
-  TRY_ASSIGN(const NewCluster cluster, new_cluster(parsed, read_header));
-  if ((chooses || target.is_set()) && output.empty() && cluster.initial.size() > 1)
-    return refuse(needs_output_dir);
-  if (!chooses && parsed.is_set("history"))
-    return refuse_usage("--history needs a directory of backups, or a remote");
-  if (!chooses && !input) {
-    TRY_ASSIGN(input, open_snapshot(parsed, source));
+  TRY(check_directories(parsed));
+  TRY_ASSIGN(const InitialCluster members, read_members(parsed));
+  TRY_ASSIGN(std::uint64_t id, read_cluster_id(parsed));
+  const bool is_one_of_several = members.size() > 1 && output.empty();
+  if (is_one_of_several && (chooses || target.is_set())) {
+    return refuse_usage("--archive, --at, --rev and directories of backups restore several members "
+                        "only with --output-dir, so that all get the same state");
   }
-  TRY_ASSIGN(std::optional<NewDirectory> log, make_log_directory(parsed));
-  TRY_ASSIGN(NewDirectory directory, NewDirectory::make(output.empty() ? parsed.text("data-dir") : output));
+  std::unique_ptr<Input> input;
+  if (!chooses) {
+    if (parsed.is_set("history")) return refuse_usage("--history needs a directory of backups, or a remote");
+    TRY_ASSIGN(input, open_snapshot(parsed, source));
+    TRY_ASSIGN(const kv::SnapshotHeader old, input->header());
+    if (is_one_of_several && parsed.text("cluster-id").empty()) id = derive_cluster_id(parsed, members, old);
+  }
+  const NewCluster cluster = new_cluster(parsed, members, id);
+  NewDirectory log;
+  TRY(create_log_directory(parsed, log));
+  NewDirectory directory;
+  TRY(directory.create(output.empty() ? parsed.text("data-dir") : output));
   const std::string work = directory.partial() + "/.work";
   // Declared after the directories, so that its database is closed before they are removed.
   std::unique_ptr<Input> state;
@@ -335,13 +321,13 @@ Outcome<void> restore(const ParsedOptions& parsed) {
   }
   TRY_ASSIGN(const kv::SnapshotHeader header,
              create_members(*state, parsed, cluster, directories_in(directory.partial(), parsed, cluster),
-                            log ? log->partial() : ""));
+                            log.partial()));
   state.reset();
   std::error_code ignored;
   std::filesystem::remove_all(work, ignored);
   // The log comes first, because the data directory counts as complete once it is there.
-  if (log) {
-    TRY(log->finish());
+  if (!log.partial().empty()) {
+    TRY(log.finish());
     const kv::DataDirectory restored(directory.partial());
     TRY(restored.record_log_place(parsed.text("data-dir"), parsed.text("wal-dir")));
   }

@@ -1,16 +1,25 @@
-#include "tools/kvsnap/uploader.h"
-
+// kvsnap upload: carries out the plan for a remote (libkv/backup/remote_plan.h).
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <fstream>
+#include <future>
+#include <iostream>
+#include <map>
 #include <mutex>
+#include <set>
+#include <thread>
 
 #include "libkv/backup/remote_plan.h"
+#include "libraft/base/checksum.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/backups.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/text.h"
+#include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {
 
@@ -37,6 +46,90 @@ constexpr auto kDeleteAgainAfter = 1h;
 constexpr const char* kBranchNote = "/branch";
 /// The cluster, the branch, the key and the last entry of the newest piece that was sent.
 constexpr const char* kSentNote = "/sent";
+
+struct UploadSettings {
+  std::string recipients;  ///< as Recipients::read() takes them
+  std::optional<std::uint64_t> keep_days;
+  std::chrono::milliseconds interval{0};
+  std::string work;  ///< a directory for files that are about to be uploaded
+};
+
+/// Sends the files of one history. Each thread has a copy.
+struct Sender {
+  Remote remote;
+  Recipients recipients;
+  BackupDirectory directory;
+  std::string work;
+  History own;
+  std::uint64_t branch = 1;   ///< on the remote
+  Catalog local;  ///< as remote_plan.h defines it, like the next one
+  Catalog stored;
+
+  /// Both return a catalog with the new file. A piece can end before the range does, unless `is_whole`.
+  /// `name` tells apart the files of threads in `work`.
+  [[nodiscard]] Outcome<Catalog> send(Backup backup) const;
+  [[nodiscard]] Outcome<Catalog> send(const IndexSet::Range& range,
+                                                  const std::string& name, bool is_whole = false) const;
+};
+
+/// The calling thread only uploads the newest entries. Three others list the remote, upload backups and older
+/// entries, and merge and delete files, so that none of this delays the rest. Thread: one.
+class Uploader {
+ public:
+  Uploader(const std::string& directory, Remote remote, UploadSettings settings);
+
+  /// Makes the remote complete, and checks that in a new listing. Returns the number of new files.
+  Outcome<std::uint64_t> run_once();
+  /// Uploads the newest entries, and keeps the other threads busy until the next round. Their failures are
+  /// printed.
+  Outcome<void> run_round();
+  /// When the remote will be an interval behind.
+  [[nodiscard]] std::chrono::steady_clock::time_point next_round() const { return next_round_; }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  /// Reads the directory and the keys, and chooses the branches.
+  Outcome<void> look();
+  [[nodiscard]] Sender sender_for(std::uint64_t cluster) const;
+  [[nodiscard]] std::uint64_t cutoff_for(std::uint64_t cluster) const;
+  void take_listing(Catalog listing);
+  void add_sent(const Catalog& files);
+  Outcome<void> send_newest();
+  /// Returns false if the remote lacks no backup and no older entry.
+  bool start_older();
+  Outcome<void> finish_older();
+  void start_tidying();
+  void keep_listing();
+  void note_progress();
+
+  BackupDirectory directory_;
+  const Remote remote_;
+  const UploadSettings settings_;
+  Recipients recipients_;
+  Catalog local_;
+  std::uint64_t cluster_ = 0;  // of the newest history in the directory
+  std::map<History, std::uint64_t> branches_;  // on the remote, for the histories in the directory
+  int rounds_behind_ = 0;          // for which the remote has had later entries
+  Catalog stored_;     // the last listing, and what was sent since it began
+  Catalog others_;     // in that listing, and not sent by this process
+  Catalog recent_;     // sent since the newest listing began
+  std::set<std::string> sent_;     // the paths in stored_ that this process has sent
+  std::set<std::string> damaged_;  // backups that are not uploaded
+  std::string sending_;            // the backup that is being uploaded
+  std::uint64_t files_ = 0;
+  std::optional<Clock::time_point> listed_;  // when the last successful listing began
+  std::optional<Clock::time_point> listing_began_;
+  Clock::time_point next_listing_;
+  Clock::time_point next_round_;
+  Clock::time_point resumed_until_;  // an earlier process has sent files, so backups wait for a listing
+  bool needs_tidying_ = false;
+  std::optional<Clock::time_point> deletion_refused_;  // only used by the thread of tidying_
+  // Last, because their threads use the other fields.
+  std::future<Outcome<Catalog>> listing_;
+  std::future<Outcome<Catalog>> older_;
+  std::future<bool> tidying_;  // whether pieces were merged
+};
 
 template <class T>
 bool is_ready(const std::future<T>& future) {
@@ -75,8 +168,7 @@ Outcome<Mark> write_piece(const Archive& archive, const SegmentId& id, const Ind
   return mark_of(run.back());
 }
 
-}  // namespace
-
+/// Prints a warning, but one about the same topic at most once a minute. Thread: any.
 void warn_rarely(const std::string& topic, const std::string& text) {
   static std::mutex mutex;
   static std::map<std::string, std::chrono::steady_clock::time_point> next;
@@ -390,6 +482,77 @@ void Uploader::note_progress() {
   const std::chrono::milliseconds age(now - std::min(now, until));
   if (age < kRoundsPerListing * settings_.interval)  // otherwise the archiver is not running
     next_round_ = std::min(next_round_, Clock::now() + settings_.interval - age);
+}
+
+/// Members that share a directory take turns. The lock is held until the process ends.
+class WorkDirectory {
+ public:
+  explicit WorkDirectory(std::string path) : path_(std::move(path)) {}
+
+  /// Creates and locks the directory, also again after it was deleted.
+  Outcome<void> claim(bool waits) {
+    const std::string lock = path_ + "/lock";
+    struct stat held{};
+    struct stat found{};
+    if (::fstat(fd_, &held) == 0 && ::stat(lock.c_str(), &found) == 0 && held.st_ino == found.st_ino &&
+        held.st_dev == found.st_dev)
+      return {};
+    if (fd_ >= 0) ::close(fd_);
+    ::mkdir(path_.c_str(), S_IRWXU);
+    fd_ = ::open(lock.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    if (fd_ < 0) return refuse_errno(kExitCantCreate, lock);
+    if (::flock(fd_, waits ? LOCK_EX : LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return {};
+    return refuse(kExitTemporary, path_ + ": another process is uploading to this remote");
+  }
+
+ private:
+  const std::string path_;
+  int fd_ = -1;
+};
+
+/// The remote counts as incomplete until the opposite is noted, even if this process fails.
+Outcome<void> announce_remote(const std::string& directory) {
+  const std::string note = BackupDirectory(directory).archive() + kUploadedFile;
+  return kv::read_note(note, 2) ? Outcome<void>() : outcome_of(kv::write_note(note, {0, 0}));
+}
+
+}  // namespace
+
+Outcome<void> upload(const ParsedOptions& parsed) {
+  const std::string& directory = parsed.arguments().front();
+  const Remote remote(parsed.text("remote"));
+  if (remote.place().empty())
+    return refuse_usage("--remote is missing: a path of rclone, such as s3:bucket/kvd");
+  if (parsed.milliseconds("interval").count() <= 0) return refuse_usage("--interval must be at least 1ms");
+  TRY(check_readable(directory));
+  UploadSettings settings{
+      .recipients = parsed.text("encrypt-to"),
+      .keep_days = {},
+      .interval = parsed.milliseconds("interval"),
+      .work = BackupDirectory(directory).root() + "/.upload-" + id_text(raft::checksum(remote.place()))};
+  if (parsed.is_set("keep-days")) settings.keep_days = static_cast<std::uint64_t>(parsed.number("keep-days"));
+  const bool follows = parsed.is_on("follow");
+  WorkDirectory work(settings.work);
+  TRY(work.claim(follows));
+  if (follows) TRY(announce_remote(directory));
+  // A wrong key is reported at once.
+  TRY_ASSIGN(const Recipients recipients, Recipients::read(settings.recipients));
+  if (recipients.encrypts()) TRY(recipients.encrypt(settings.work + "/lock", settings.work + "/piece.age"));
+  Uploader uploader(directory, remote, settings);
+  if (!follows) {
+    TRY_ASSIGN(const std::uint64_t files, uploader.run_once());
+    std::cout << remote.place() << ": " << files << " new files\n";
+    return {};
+  }
+  for (bool has_failed = false;;) {
+    const auto earliest = std::chrono::steady_clock::now() + settings.interval / 2;
+    Outcome<void> done = work.claim(true);
+    if (done) done = announce_remote(directory);
+    if (done) done = uploader.run_round();
+    if (!done) warn_rarely("upload", done.error().text + "; it is tried again");
+    if (std::exchange(has_failed, !done) && done) std::cerr << remote.place() << ": uploads work again\n";
+    std::this_thread::sleep_until(std::max(earliest, uploader.next_round()));
+  }
 }
 
 }  // namespace tools::kvsnap

@@ -12,6 +12,7 @@
 
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
+#include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 
 namespace kv::backup {
@@ -212,13 +213,8 @@ class Assembly {
 raft::Result<std::vector<fs::path>> files_in(const std::vector<std::string>& directories) {
   std::vector<fs::path> paths;
   for (const std::string& directory : directories) {
-    std::error_code error;
-    for (fs::directory_iterator file(directory, error), end; !error && file != end; file.increment(error))
-      paths.push_back(file->path());
-    if (!error) continue;
-    const bool missing = error == std::errc::no_such_file_or_directory;
-    return raft::fail(missing ? raft::ErrorCode::kNotFound : raft::ErrorCode::kIo, directory,
-                      error.message());
+    ASSIGN_OR_RETURN(const raft::Paths found, raft::list_directory(directory, raft::ErrorCode::kNotFound));
+    paths.insert(paths.end(), found.begin(), found.end());
   }
   return paths;
 }

@@ -25,13 +25,8 @@ namespace {
 constexpr std::string_view kPartSuffix = ".part";
 constexpr std::string_view kHistoryPrefix = "history-";
 
-std::vector<std::filesystem::path> paths_in(const std::string& directory) {
-  std::vector<std::filesystem::path> paths;
-  std::error_code error;
-  for (std::filesystem::directory_iterator file(directory, error), end; !error && file != end;
-       file.increment(error))
-    paths.push_back(file->path());
-  return paths;
+raft::Paths paths_in(const std::string& directory) {
+  return raft::list_directory(directory).value_or(raft::Paths());
 }
 
 std::string subdirectory_name(const History& history) {

@@ -13,6 +13,7 @@
 #include <sstream>
 
 #include "libraft/base/checksum.h"
+#include "libraft/base/durable_file.h"
 
 namespace kv {
 namespace {
@@ -73,10 +74,7 @@ raft::Result<void> write_archiver_report(const std::string& data_dir, std::strin
 
 std::optional<ArchiverReport> slowest_archiver(const std::string& data_dir, std::uint64_t cluster) {
   std::optional<ArchiverReport> slowest;
-  std::error_code error;
-  for (std::filesystem::directory_iterator file(data_dir, error), end; !error && file != end;
-       file.increment(error)) {
-    const std::filesystem::path& path = file->path();
+  for (const auto& path : raft::list_directory(data_dir).value_or(raft::Paths())) {
     if (!path.filename().string().starts_with(kArchiverPrefix) || path.has_extension()) continue;
     const auto note = read_note(path.string(), 5);
     if (!note || (*note)[0] != cluster) continue;

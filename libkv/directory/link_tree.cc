@@ -35,24 +35,21 @@ raft::Result<void> link_tree(const std::string& from, const std::string& to) {
   if (!fs::is_directory(from, error)) return link_file(from, to);
   fs::create_directory(to, error);
   if (error) return link_error(to, error);
-  fs::directory_iterator entry(from, error);
-  for (; !error && entry != fs::directory_iterator(); entry.increment(error)) {
-    const std::string name = entry->path().filename().string();
-    if (!is_left_out(name)) RETURN_IF_ERROR(link_tree(entry->path().string(), to + "/" + name));
+  ASSIGN_OR_RETURN(const raft::Paths paths, raft::list_directory(from));
+  for (const fs::path& path : paths) {
+    if (!is_left_out(path.filename())) RETURN_IF_ERROR(link_tree(path, to / path.filename()));
   }
-  if (error) return link_error(from, error);
   return raft::sync_path(to);
 }
 
 raft::Result<void> move_log_files(const std::string& from, const std::string& to) {
   RETURN_IF_ERROR(raft::create_directories_durably(to));
-  std::error_code error;
-  for (fs::directory_iterator file(from, error), end; !error && file != end; file.increment(error)) {
-    const std::string name = file->path().filename().string();
+  ASSIGN_OR_RETURN(const raft::Paths paths, raft::list_directory(from));
+  for (const fs::path& path : paths) {
+    const std::string name = path.filename().string();
     if (name != "lost+found" && !name.starts_with("wal.") && !name.ends_with(".wal"))
-      RETURN_IF_ERROR(raft::rename_durably(file->path().string(), (fs::path(to) / name).string()));
+      RETURN_IF_ERROR(raft::rename_durably(path.string(), (fs::path(to) / name).string()));
   }
-  if (error) return link_error(from, error);
   return raft::sync_path(from);
 }
 

@@ -11,6 +11,7 @@
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/fields.h"
 #include "libraft/base/bytes.h"
+#include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/crc32c.h"
 
@@ -57,12 +58,10 @@ std::optional<Segment> parse_name(const std::filesystem::path& path) {
 /// Returns the files that can contain entries after `index`, in order.
 raft::Result<std::vector<Segment>> segments_after(const std::string& directory, std::uint64_t index) {
   std::vector<Segment> segments;
-  std::error_code error;
-  for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
-       at.increment(error)) {
-    if (auto segment = parse_name(at->path())) segments.push_back(std::move(*segment));
+  ASSIGN_OR_RETURN(const raft::Paths paths, raft::list_directory(directory));
+  for (const auto& path : paths) {
+    if (auto segment = parse_name(path)) segments.push_back(std::move(*segment));
   }
-  if (error) return fail(ErrorCode::kIo, directory, error.message());
   if (segments.empty()) return fail(ErrorCode::kNotFound, directory, "contains no log of etcd");
   std::ranges::sort(segments, {}, &Segment::number);
   while (segments.size() > 1 && segments[1].first_index <= index + 1) segments.erase(segments.begin());

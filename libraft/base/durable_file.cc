@@ -7,7 +7,6 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <filesystem>
 
 namespace raft {
 namespace {
@@ -72,6 +71,15 @@ bool write_all(int fd, std::string_view bytes) {
     if (count > 0) bytes.remove_prefix(static_cast<std::size_t>(count));
   }
   return true;
+}
+
+Result<Paths> list_directory(const std::string& path, ErrorCode if_missing) {
+  Paths paths;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(path, error), end; !error && at != end; at.increment(error))
+    paths.push_back(at->path());
+  if (!error) return paths;
+  return fail(error == std::errc::no_such_file_or_directory ? if_missing : ErrorCode::kIo, path, error.message());
 }
 
 }  // namespace raft

@@ -1,8 +1,10 @@
-// Files and directories that must survive a power failure.
+// Operations on files and directories, above all those whose result must survive a power failure.
 #pragma once
 
+#include <filesystem>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "libraft/base/result.h"
 
@@ -24,5 +26,9 @@ RAFT_EXPORT Result<void> sync_path(const std::string& path);
 
 /// Writes all of `bytes` to a file descriptor. Returns false if that fails; errno then has the reason.
 [[nodiscard]] RAFT_EXPORT bool write_all(int fd, std::string_view bytes);
+
+using Paths = std::vector<std::filesystem::path>;
+/// Returns the entries of a directory, in no order. Errors: `if_missing`, kIo.
+RAFT_EXPORT Result<Paths> list_directory(const std::string& path, ErrorCode if_missing = ErrorCode::kIo);
 
 }  // namespace raft

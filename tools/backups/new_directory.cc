@@ -37,11 +37,10 @@ Outcome<void> create_private_directory(const std::string& path) {
 }
 
 Outcome<std::vector<std::string>> names_in(const std::string& directory) {
+  const auto paths = raft::list_directory(directory);
+  if (!paths) return refuse(kExitCantCreate, paths.error().text());
   std::vector<std::string> names;
-  std::error_code error;
-  for (fs::directory_iterator file(directory, error), end; !error && file != end; file.increment(error))
-    names.push_back(file->path().filename().string());
-  if (error) return refuse(kExitCantCreate, directory + ": " + error.message());
+  for (const fs::path& path : *paths) names.push_back(path.filename().string());
   return names;
 }
 

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "libkv/backup/backup_directory.h"
+#include "libraft/base/durable_file.h"
 #include "tools/common/process/child.h"
 
 namespace tools::kvwal {
@@ -32,11 +33,9 @@ bool has_base_backup(const ArchivePlaces& places, std::uint64_t last) {
 std::set<std::string> backups_and_segments(const std::string& archive) {
   std::set<std::string> paths;
   for (const std::string& directory : {archive, BackupDirectory(archive).root()}) {
-    std::error_code error;
-    for (std::filesystem::directory_iterator file(directory, error), end; !error && file != end;
-         file.increment(error)) {
-      const std::string name = file->path().filename().string();
-      if (parse_backup_name(name) || parse_segment_name(name)) paths.insert(file->path().string());
+    for (const auto& file : raft::list_directory(directory).value_or(raft::Paths())) {
+      const std::string name = file.filename().string();
+      if (parse_backup_name(name) || parse_segment_name(name)) paths.insert(file.string());
     }
   }
   return paths;

@@ -9,6 +9,7 @@
 #include "libkv/etcd/buckets.h"
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/fields.h"
+#include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/crc32c.h"
 
@@ -31,11 +32,10 @@ struct RaftSnapshot {
 
 raft::Result<RaftSnapshot> read_raft_snapshot(const std::string& states) {
   std::string newest;  // the names consist of the term and the index
-  std::error_code error;
-  for (std::filesystem::directory_iterator at(states, error), end; !error && at != end; at.increment(error)) {
-    if (at->path().extension() == ".snap") newest = std::max(newest, at->path().string());
+  ASSIGN_OR_RETURN(const raft::Paths paths, raft::list_directory(states));
+  for (const auto& path : paths) {
+    if (path.extension() == ".snap") newest = std::max(newest, path.string());
   }
-  if (error) return fail(ErrorCode::kIo, states, error.message());
   if (newest.empty()) return RaftSnapshot();
   ASSIGN_OR_RETURN(const auto file, bbolt::open_file(newest));
   ASSIGN_OR_RETURN(const std::string bytes,

@@ -1,5 +1,4 @@
-#include "libkv/backup/writer.h"
-
+// Writes the entries of one member to an archive.
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -9,6 +8,7 @@
 #include <cstring>
 #include <utility>
 
+#include "libkv/backup/archive.h"
 #include "libraft/base/durable_file.h"
 
 namespace kv::backup {

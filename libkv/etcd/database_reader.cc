@@ -10,7 +10,7 @@
 #include "libkv/api/proto/kv.pb.h"
 #include "libkv/api/proto/lease.pb.h"
 #include "libkv/auth/auth_rows.h"
-#include "libkv/etcd/buckets.h"
+#include "libkv/etcd/format.h"
 #include "libkv/lease/lease_row.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/mvcc/rows/etcd_row.h"

@@ -4,7 +4,7 @@
 
 #include "libkv/api/proto/auth.pb.h"
 #include "libkv/api/proto/lease.pb.h"
-#include "libkv/etcd/buckets.h"
+#include "libkv/etcd/format.h"
 #include "libkv/lease/lease_row.h"
 #include "libkv/mvcc/rows/etcd_row.h"
 #include "libkv/mvcc/rows/record.h"

@@ -7,9 +7,8 @@
 #include <optional>
 #include <set>
 
-#include "libkv/etcd/buckets.h"
 #include "libkv/etcd/database_reader.h"
-#include "libkv/etcd/fields.h"
+#include "libkv/etcd/format.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "libkv/etcd/move/move_files.h"
+#include "libkv/etcd/move/move.h"
 #include "libkv/machine/tables/ids.h"
 #include "libkv/member/first_start.h"
 #include "libkv/member/last_start.h"

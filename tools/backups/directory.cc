@@ -1,10 +1,10 @@
-#include "tools/backups/directory.h"
-
+// Reads the state of a member as a snapshot.
 #include <leveldb/env.h>
 
 #include <optional>
 #include <utility>
 
+#include "tools/backups/input.h"
 #include "libkv/directory/data_directory.h"
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/machine/states/state_directory.h"

@@ -14,7 +14,6 @@
 #include "libkv/etcd/log_reader.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/node/snapshot.h"
-#include "tools/backups/directory.h"
 #include "tools/common/cluster/connection.h"
 #include "tools/common/output/progress.h"
 

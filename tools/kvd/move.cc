@@ -14,7 +14,7 @@
 #include <map>
 #include <thread>
 
-#include "libkv/etcd/move/move_files.h"
+#include "libkv/etcd/move/move.h"
 #include "libkv/member/move.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/url.h"

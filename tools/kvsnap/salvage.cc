@@ -8,7 +8,6 @@
 
 #include "libkv/backup/archive.h"
 #include "libkv/salvage/state_salvager.h"
-#include "tools/backups/directory.h"
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "libkv/backup/backup_directory.h"
-#include "libkv/backup/writer.h"
 #include "libkv/directory/data_directory.h"
 #include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"

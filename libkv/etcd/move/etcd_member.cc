@@ -1,14 +1,13 @@
-#include "libkv/etcd/move/etcd_member.h"
-
+// Reads the files of a member of etcd.
 #include <algorithm>
 #include <boost/json.hpp>
 #include <charconv>
 #include <filesystem>
 #include <set>
 
-#include "libkv/etcd/buckets.h"
+#include "libkv/etcd/move/move.h"
 #include "libkv/etcd/database_reader.h"
-#include "libkv/etcd/fields.h"
+#include "libkv/etcd/format.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/crc32c.h"

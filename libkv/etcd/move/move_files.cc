@@ -1,5 +1,4 @@
-#include "libkv/etcd/move/move_files.h"
-
+// The files of a move from etcd in a data directory, and the way back.
 #include <fcntl.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -10,7 +9,8 @@
 #include <cstring>
 #include <filesystem>
 
-#include "libkv/etcd/buckets.h"
+#include "libkv/etcd/move/move.h"
+#include "libkv/etcd/format.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"

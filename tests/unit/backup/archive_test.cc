@@ -8,7 +8,6 @@
 #include <iterator>
 #include <set>
 
-#include "libkv/backup/writer.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
 #include "tests/support/temporary_directory.h"

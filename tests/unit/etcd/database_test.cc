@@ -1,5 +1,5 @@
 // States become databases of etcd, and databases of etcd become states.
-#include "libkv/etcd/buckets.h"
+#include "libkv/etcd/format.h"
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/database_writer.h"
 #include "libkv/mvcc/rows/etcd_row.h"

@@ -2,7 +2,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "libkv/etcd/buckets.h"
+#include "libkv/etcd/format.h"
 #include "libkv/etcd/log_reader.h"
 #include "libraft/base/bytes.h"
 #include "libraft/disk/crc32c.h"

@@ -17,33 +17,6 @@ std::uint64_t fnv1a(std::string_view bytes) {
   return hash;
 }
 
-/// The fixed part of an entry.
-struct ElementFields {
-  std::uint32_t flags = 0;
-  std::uint32_t position = 0;  // of the key, relative to the fixed part
-  std::uint32_t key_bytes = 0;
-  std::uint32_t value_bytes = 0;
-  PageId child = 0;
-};
-
-std::size_t offset_of(std::size_t index) {
-  return kPageHeaderBytes + index * kElementBytes;
-}
-
-ElementFields read_fields(std::string_view page, std::size_t index, PageType type) {
-  raft::ByteReader reader(page.substr(offset_of(index), kElementBytes));
-  ElementFields fields;
-  if (type == PageType::kLeaf) fields.flags = reader.u32();
-  fields.position = reader.u32();
-  fields.key_bytes = reader.u32();
-  if (type == PageType::kLeaf) {
-    fields.value_bytes = reader.u32();
-  } else {
-    fields.child = reader.u64();
-  }
-  return fields;
-}
-
 }  // namespace
 
 void append_page_header(std::string& out, const PageHeader& header) {
@@ -116,28 +89,28 @@ raft::Result<Page> Page::decode(std::string bytes, const std::string& where) {
   if (header.type != PageType::kLeaf && header.type != PageType::kBranch) {
     return corrupt(where, "is neither a branch nor a leaf page");
   }
-  if (bytes.size() < offset_of(header.count)) {
+  if (bytes.size() < kPageHeaderBytes + header.count * kElementBytes) {
     return corrupt(where, "is too short for " + std::to_string(header.count) + " entries");
   }
+  Page page;
+  page.is_leaf_ = header.type == PageType::kLeaf;
+  page.bytes_ = std::make_unique<const std::string>(std::move(bytes));
   for (std::size_t i = 0; i < header.count; ++i) {
-    const ElementFields fields = read_fields(bytes, i, header.type);
-    const std::uint64_t end =
-        std::uint64_t{offset_of(i)} + fields.position + fields.key_bytes + fields.value_bytes;
-    if (fields.key_bytes == 0 || end > bytes.size()) {
+    const auto rest = std::string_view(*page.bytes_).substr(kPageHeaderBytes + i * kElementBytes);
+    raft::ByteReader reader(rest);
+    const std::uint32_t flags = page.is_leaf_ ? reader.u32() : 0;
+    const std::uint64_t position = reader.u32();  // of the key, relative to the fixed part
+    const std::uint64_t key_bytes = reader.u32();
+    const std::uint64_t value_bytes = page.is_leaf_ ? reader.u32() : 0;
+    if (key_bytes == 0 || position + key_bytes + value_bytes > rest.size()) {
       return corrupt(where, "entry " + std::to_string(i) + " has an invalid position or size");
     }
+    page.elements_.push_back({.key = rest.substr(position, key_bytes),
+                              .value = rest.substr(position + key_bytes, value_bytes),
+                              .child = page.is_leaf_ ? 0 : reader.u64(),
+                              .is_bucket = (flags & kBucketFlag) != 0});
   }
-  return Page(header, std::move(bytes));
-}
-
-Element Page::at(std::size_t index) const {
-  const std::string_view page = bytes_;
-  const ElementFields fields = read_fields(page, index, header_.type);
-  const std::size_t key = offset_of(index) + fields.position;
-  return {.key = page.substr(key, fields.key_bytes),
-          .value = page.substr(key + fields.key_bytes, fields.value_bytes),
-          .child = fields.child,
-          .is_bucket = (fields.flags & kBucketFlag) != 0};
+  return page;
 }
 
 }  // namespace kv::bbolt

@@ -3,9 +3,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "libkv/export.h"
 #include "libraft/base/result.h"
@@ -39,8 +41,6 @@ struct PageHeader {
   PageType type = PageType::kLeaf;
   std::uint16_t count = 0;     ///< number of entries
   std::uint32_t overflow = 0;  ///< number of pages after this one that belong to it
-
-  bool operator==(const PageHeader&) const = default;
 };
 
 /// Describes the database after a transaction.
@@ -50,8 +50,6 @@ struct Meta {
   PageId freelist = kNoFreelist;  ///< lists the pages that are not used
   PageId pages = 0;               ///< number of pages in the database
   std::uint64_t transaction = 0;  ///< the meta page with the higher number is valid
-
-  bool operator==(const Meta&) const = default;
 };
 
 inline std::unexpected<raft::Error> corrupt(std::string where, std::string what) {
@@ -83,16 +81,15 @@ class Page {
   /// a branch nor a leaf page, or if an entry is not within the page. `where` is the location for the error.
   static raft::Result<Page> decode(std::string bytes, const std::string& where);
 
-  [[nodiscard]] bool is_leaf() const { return header_.type == PageType::kLeaf; }
-  [[nodiscard]] std::size_t count() const { return header_.count; }
+  [[nodiscard]] bool is_leaf() const { return is_leaf_; }
+  [[nodiscard]] std::size_t count() const { return elements_.size(); }
   /// Requires index < count().
-  [[nodiscard]] Element at(std::size_t index) const;
+  [[nodiscard]] Element at(std::size_t index) const { return elements_[index]; }
 
  private:
-  Page(PageHeader header, std::string bytes) : header_(header), bytes_(std::move(bytes)) {}
-
-  PageHeader header_;
-  std::string bytes_;
+  bool is_leaf_ = false;
+  std::unique_ptr<const std::string> bytes_;  // so that the elements stay valid when the page is moved
+  std::vector<Element> elements_;
 };
 
 }  // namespace kv::bbolt

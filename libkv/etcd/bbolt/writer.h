@@ -27,8 +27,6 @@
 
 namespace kv::bbolt {
 
-/// The size of the meta pages at the beginning.
-inline constexpr std::size_t kMetaPagesBytes = 2 * kPageBytes;
 /// Limits of bbolt.
 inline constexpr std::size_t kKeyBytesMax = 32768;
 inline constexpr std::size_t kValueBytesMax = (std::size_t{1} << 31U) - 2;

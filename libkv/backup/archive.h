@@ -99,7 +99,8 @@ class KV_EXPORT Archive {
   ArchiveFiles files_;  // with at least one segment
 };
 
-/// Writes the entries of one member. Creates its own segments, and never changes those of others. Thread: one.
+/// Writes the entries of one member. Creates its own segments, and never changes those of others. Thread:
+/// one.
 class KV_EXPORT ArchiveWriter {
  public:
   /// `directory` must exist.

@@ -308,7 +308,10 @@ raft::Result<std::optional<std::int64_t>> earlier_revision(const KvStateMachine&
 
 }  // namespace
 
-raft::Result<std::unique_ptr<raft::SnapshotSource>> open_target_state(KvStateMachine& machine, std::uint64_t cluster, const Target& target, const Observer& observer) {
+raft::Result<std::unique_ptr<raft::SnapshotSource>> open_target_state(KvStateMachine& machine,
+                                                                      std::uint64_t cluster,
+                                                                      const Target& target,
+                                                                      const Observer& observer) {
   const WorkingState state{.machine = machine, .cluster = cluster, .last = machine.applied()};
   Evidence evidence{.clock_faults = target.clock_faults};
   if (target.backup_time <= evidence.latest) evidence.from = evidence.until = target.backup_time.value_or(0);

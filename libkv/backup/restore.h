@@ -41,9 +41,12 @@ struct Observer {
 
 /// Returns the state of the target. `machine` has that of a snapshot of `cluster`; it is changed, and must
 /// outlive the result. Without a time or revision, the target is the newest state in the archive. Errors:
-/// kCorruption if the archive has a gap before the target, kNotFound if it has nothing of this cluster, kLimit
-/// if the recorded times and revisions do not show that the target is reached.
-KV_EXPORT raft::Result<std::unique_ptr<raft::SnapshotSource>> open_target_state(KvStateMachine& machine, std::uint64_t cluster, const Target& target, const Observer& observer);
+/// kCorruption if the archive has a gap before the target, kNotFound if it has nothing of this cluster,
+/// kLimit if the recorded times and revisions do not show that the target is reached.
+KV_EXPORT raft::Result<std::unique_ptr<raft::SnapshotSource>> open_target_state(KvStateMachine& machine,
+                                                                                std::uint64_t cluster,
+                                                                                const Target& target,
+                                                                                const Observer& observer);
 
 /// Checks that the archive continues from a snapshot whose last entry is `last`, without a gap. Returns what
 /// it contains, as a sentence.

@@ -79,7 +79,8 @@ Result<Paths> list_directory(const std::string& path, ErrorCode if_missing) {
   for (std::filesystem::directory_iterator at(path, error), end; !error && at != end; at.increment(error))
     paths.push_back(at->path());
   if (!error) return paths;
-  return fail(error == std::errc::no_such_file_or_directory ? if_missing : ErrorCode::kIo, path, error.message());
+  return fail(error == std::errc::no_such_file_or_directory ? if_missing : ErrorCode::kIo, path,
+              error.message());
 }
 
 }  // namespace raft

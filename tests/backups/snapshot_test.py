@@ -429,6 +429,13 @@ class Restore(Snapshots):
         self.assertFalse(old.is_healthy())
         old.wait_for_log("restored or recovered, delete the data directories")
 
+    def test_a_list_without_members_or_with_the_same_urls_twice_is_refused(self):
+        self.save()
+        restored = self.directory / "restored"
+        for members in (",", "a=http://127.0.0.1:2380,b=http://127.0.0.1:2380"):
+            run("kvsnap", "restore", self.file, "--output-dir", restored, "--initial-cluster", members, code=USAGE)
+        self.assertFalse(restored.exists())
+
     def test_every_restore_creates_another_cluster(self):
         self.save()
         clusters = set()

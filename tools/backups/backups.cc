@@ -117,8 +117,7 @@ Outcome<Target> read_target(const ParsedOptions& parsed) {
   return target;
 }
 
-Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, Target target,
-                                                  const std::string& work) {
+Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, Target target, const std::string& work) {
   target.backup_time = parse_backup_name(std::filesystem::path(snapshot.name()).filename().string());
   auto state = std::make_unique<StateInput>(snapshot.name());
   TRY(state->open(snapshot, target, work + "/state"));
@@ -144,9 +143,8 @@ bool names_backups(const std::string& location) {
   return !catalog.backups.empty() || !catalog.damage.empty() || !histories_in(directory.archive()).empty();
 }
 
-Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location,
-                                                        const ParsedOptions& parsed, Target target,
-                                                        const std::string& work) {
+Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, const ParsedOptions& parsed,
+                                                  Target target, const std::string& work) {
   if (!target.archive.empty())
     return refuse_usage("--archive needs the file of a backup; a directory of backups has its own archive");
   PrivateKey key(parsed.text("identity"));

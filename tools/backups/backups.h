@@ -30,7 +30,7 @@ Outcome<kv::backup::Target> read_target(const ParsedOptions& parsed);
 /// Returns the state of the target as a snapshot. It is built in the directory `work`, which must not exist,
 /// and has to be removed when the result is not used any more. Fails like open_target_state().
 Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, kv::backup::Target target,
-                                                  const std::string& work);
+                                            const std::string& work);
 
 inline constexpr OptionSpec kIdentityOption =
     text_option("identity", "FILE", "private key of age, for encrypted backups on a remote");
@@ -41,9 +41,8 @@ inline constexpr OptionSpec kHistoryOption =
 bool names_backups(const std::string& location);
 
 /// Like open_target(), but chooses the files, also by the two options above.
-Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location,
-                                                        const ParsedOptions& parsed,
-                                                        kv::backup::Target target, const std::string& work);
+Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, const ParsedOptions& parsed,
+                                                  kv::backup::Target target, const std::string& work);
 
 /// Reads all of a backup in `directory`, and sets `changed`. Fails with kExitData if it is damaged.
 Outcome<void> inspect_backup(const kv::backup::BackupDirectory& directory, kv::backup::Backup& backup);

@@ -4,7 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "tools/backups/input.h"
 #include "libkv/directory/data_directory.h"
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/machine/states/state_directory.h"
@@ -16,6 +15,7 @@
 #include "libraft/disk/read_only.h"
 #include "libraft/log/inspect.h"
 #include "libraft/node/snapshot.h"
+#include "tools/backups/input.h"
 #include "tools/backups/new_directory.h"
 #include "tools/common/cli/outcome.h"
 
@@ -38,7 +38,7 @@ struct OpenState {
   std::unique_ptr<leveldb::Env> disk = raft::make_posix_env({});
   raft::OverlayEnv files{disk.get(), raft::OverlayWork::kRun};  // as they were at one moment
   raft::OverlayEnv applied{&files, raft::OverlayWork::kRun};    // with the entries of the log
-  NewDirectory work;                             // for a state that is built again
+  NewDirectory work;                                            // for a state that is built again
   std::unique_ptr<leveldb::Env> work_disk = raft::make_disk_env({});
   std::unique_ptr<kv::KvStateMachine> machine;
   std::string warning;

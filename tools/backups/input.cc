@@ -146,8 +146,7 @@ Outcome<std::unique_ptr<raft::SnapshotSource>> open_etcd_source(const std::strin
 
 class EtcdInput final : public Input {
  public:
-  EtcdInput(std::unique_ptr<raft::SnapshotSource> source, std::string path)
-      : Input(std::move(path)), source_(std::move(source)) {}
+  using Input::Input;
 
   Outcome<std::string> next() override { return outcome_of(source_->read(kReadBytes)); }
   Outcome<void> rewind() override {
@@ -162,11 +161,12 @@ class EtcdInput final : public Input {
 /// Changes no file. Exit codes of failures: 65 if it is damaged or if the log of the
 /// member has requests that its database may lack, 69 if etcd is running.
 Outcome<std::unique_ptr<Input>> open_etcd(const std::string& path) {
-  TRY_ASSIGN(auto source, open_etcd_source(path));
+  auto input = std::make_unique<EtcdInput>(path);
+  TRY(input->rewind());
   if (is_copied_etcd_database(path))
     print_warning(
         path + ": has no checksum, so it is not a snapshot; if etcd was killed, it may lack the last writes");
-  return std::make_unique<EtcdInput>(std::move(source), path);
+  return input;
 }
 
 }  // namespace
@@ -192,7 +192,8 @@ Outcome<void> read_pieces(Input& input, const std::string& activity,
   }
 }
 
-Outcome<kv::SnapshotHeader> write_state(Input& input, const std::string& activity, const kv::StateSinkOptions& options) {
+Outcome<kv::SnapshotHeader> write_state(Input& input, const std::string& activity,
+                                        const kv::StateSinkOptions& options) {
   const auto failure = [&](const raft::Error& error) {
     return refuse(error.where.starts_with(options.path) ? failure_of(error) : failure_in(input, error));
   };

@@ -38,7 +38,7 @@ struct RowVisitor {
   std::function<raft::Result<void>(const kv::SnapshotHeader&)> header;
   std::function<raft::Result<void>(std::string_view key, std::string_view value)> row;
   std::string activity = "reading";  ///< for the progress
-  AtomicFile* copy = nullptr;  ///< receives the bytes of the snapshot
+  AtomicFile* copy = nullptr;        ///< receives the bytes of the snapshot
 };
 
 /// Reads the whole snapshot and verifies all checksums. `visit` receives the rows while they are read, before

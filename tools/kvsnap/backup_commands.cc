@@ -41,12 +41,11 @@ Outcome<kv::Confirmation> confirm_member(const std::string& data_dir, const Pars
 }
 
 Outcome<std::unique_ptr<Input>> open_current_state(const std::string& data_dir,
-                                                         const kv::Confirmation& confirmed) {
+                                                   const kv::Confirmation& confirmed) {
   for (int attempt = 1; attempt <= kReadAttemptsMax; ++attempt) {
     TRY_ASSIGN(auto input, open_input(data_dir));
     TRY_ASSIGN(const kv::SnapshotHeader header, input->header());
-    if (header.cluster_id == confirmed.cluster && header.last.index.value() >= confirmed.index)
-      return input;
+    if (header.cluster_id == confirmed.cluster && header.last.index.value() >= confirmed.index) return input;
     std::this_thread::sleep_for(kReadAgainAfter);
   }
   return refuse(kExitTemporary, data_dir + ": its files lack entry " + std::to_string(confirmed.index) +

@@ -83,11 +83,13 @@ Outcome<InitialCluster> read_members(const ParsedOptions& parsed) {
   if (parsed.text("initial-cluster").empty()) return InitialCluster{{name, texts(*advertised)}};
   auto members = parse_initial_cluster(parsed.text("initial-cluster"));
   if (!members) return refuse_usage("--initial-cluster " + members.error().what);
+  if (members->empty()) return refuse_usage("--initial-cluster: contains no member");
   std::set<std::vector<std::string>> seen;
   for (const auto& [each, urls] : *members) {
     if (restores_all(parsed) && !is_directory_name(each))
       return refuse_usage("--initial-cluster: '" + each + "' cannot be the name of a directory");
-    if (!seen.insert(sorted(urls)).second) return refuse_usage("--initial-cluster: two members have the same URLs");
+    if (!seen.insert(sorted(urls)).second)
+      return refuse_usage("--initial-cluster: two members have the same URLs");
   }
   if (restores_all(parsed)) return std::move(*members);
   const auto own = members->find(name);
@@ -274,8 +276,7 @@ Outcome<void> create_log_directory(const ParsedOptions& parsed, NewDirectory& di
         .string();
   };
   const std::string log = parsed.text("wal-dir");
-  if (log.empty() || normal(log) == normal(kv::DataDirectory(parsed.text("data-dir")).log()))
-    return {};
+  if (log.empty() || normal(log) == normal(kv::DataDirectory(parsed.text("data-dir")).log())) return {};
   if (normal(log).starts_with(normal(parsed.text("data-dir"))) ||
       normal(parsed.text("data-dir")).starts_with(normal(log)))
     return refuse_usage("--wal-dir and --data-dir must not contain each other");
@@ -294,8 +295,9 @@ Outcome<void> restore(const ParsedOptions& parsed) {
   TRY_ASSIGN(std::uint64_t id, read_cluster_id(parsed));
   const bool is_one_of_several = members.size() > 1 && output.empty();
   if (is_one_of_several && (chooses || target.is_set())) {
-    return refuse_usage("--archive, --at, --rev and directories of backups restore several members "
-                        "only with --output-dir, so that all get the same state");
+    return refuse_usage(
+        "--archive, --at, --rev and directories of backups restore several members "
+        "only with --output-dir, so that all get the same state");
   }
   std::unique_ptr<Input> input;
   if (!chooses) {

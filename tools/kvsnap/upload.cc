@@ -61,15 +61,15 @@ struct Sender {
   BackupDirectory directory;
   std::string work;
   History own;
-  std::uint64_t branch = 1;   ///< on the remote
-  Catalog local;  ///< as remote_plan.h defines it, like the next one
+  std::uint64_t branch = 1;  ///< on the remote
+  Catalog local;             ///< as remote_plan.h defines it, like the next one
   Catalog stored;
 
   /// Both return a catalog with the new file. A piece can end before the range does, unless `is_whole`.
   /// `name` tells apart the files of threads in `work`.
   [[nodiscard]] Outcome<Catalog> send(Backup backup) const;
-  [[nodiscard]] Outcome<Catalog> send(const IndexSet::Range& range,
-                                                  const std::string& name, bool is_whole = false) const;
+  [[nodiscard]] Outcome<Catalog> send(const IndexSet::Range& range, const std::string& name,
+                                      bool is_whole = false) const;
 };
 
 /// The calling thread only uploads the newest entries. Three others list the remote, upload backups and older
@@ -108,15 +108,15 @@ class Uploader {
   const UploadSettings settings_;
   Recipients recipients_;
   Catalog local_;
-  std::uint64_t cluster_ = 0;  // of the newest history in the directory
+  std::uint64_t cluster_ = 0;                  // of the newest history in the directory
   std::map<History, std::uint64_t> branches_;  // on the remote, for the histories in the directory
-  int rounds_behind_ = 0;          // for which the remote has had later entries
-  Catalog stored_;     // the last listing, and what was sent since it began
-  Catalog others_;     // in that listing, and not sent by this process
-  Catalog recent_;     // sent since the newest listing began
-  std::set<std::string> sent_;     // the paths in stored_ that this process has sent
-  std::set<std::string> damaged_;  // backups that are not uploaded
-  std::string sending_;            // the backup that is being uploaded
+  int rounds_behind_ = 0;                      // for which the remote has had later entries
+  Catalog stored_;                             // the last listing, and what was sent since it began
+  Catalog others_;                             // in that listing, and not sent by this process
+  Catalog recent_;                             // sent since the newest listing began
+  std::set<std::string> sent_;                 // the paths in stored_ that this process has sent
+  std::set<std::string> damaged_;              // backups that are not uploaded
+  std::string sending_;                        // the backup that is being uploaded
   std::uint64_t files_ = 0;
   std::optional<Clock::time_point> listed_;  // when the last successful listing began
   std::optional<Clock::time_point> listing_began_;

@@ -1,16 +1,17 @@
 // Converts the database and the log of a member of etcd to a state of kvd.
+#include "libkv/api/kv/convert.h"
+
 #include <leveldb/env.h>
 
 #include <algorithm>
 #include <set>
 #include <unordered_map>
 
-#include "libkv/etcd/move/move.h"
-#include "libkv/api/kv/convert.h"
 #include "libkv/auth/auth_table.h"
 #include "libkv/etcd/bbolt/database.h"
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/format.h"
+#include "libkv/etcd/move/move.h"
 #include "libkv/machine/state_machine.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/machine/tables/member_table.h"

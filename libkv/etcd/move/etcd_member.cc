@@ -5,9 +5,9 @@
 #include <filesystem>
 #include <set>
 
-#include "libkv/etcd/move/move.h"
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/format.h"
+#include "libkv/etcd/move/move.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/crc32c.h"

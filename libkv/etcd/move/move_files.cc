@@ -9,8 +9,8 @@
 #include <cstring>
 #include <filesystem>
 
-#include "libkv/etcd/move/move.h"
 #include "libkv/etcd/format.h"
+#include "libkv/etcd/move/move.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"

@@ -1,7 +1,7 @@
 // States become databases of etcd, and databases of etcd become states.
-#include "libkv/etcd/format.h"
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/database_writer.h"
+#include "libkv/etcd/format.h"
 #include "libkv/mvcc/rows/etcd_row.h"
 #include "tests/unit/etcd/bbolt/database_fixture.h"
 #include "tests/unit/snapshot/snapshot_fixture.h"

@@ -37,11 +37,10 @@ Outcome<void> create_private_directory(const std::string& path) {
 }
 
 Outcome<std::vector<std::string>> names_in(const std::string& directory) {
+  const auto paths = raft::list_directory(directory);
+  if (!paths) return refuse(kExitCantCreate, paths.error().text());
   std::vector<std::string> names;
-  std::error_code error;
-  for (fs::directory_iterator file(directory, error), end; !error && file != end; file.increment(error))
-    names.push_back(file->path().filename().string());
-  if (error) return refuse(kExitCantCreate, directory + ": " + error.message());
+  for (const fs::path& path : *paths) names.push_back(path.filename().string());
   return names;
 }
 
@@ -83,18 +82,12 @@ Outcome<void> give_to_owner_of(const std::string& path, const std::string& parti
 
 }  // namespace
 
-NewDirectory::NewDirectory(std::string path, std::string partial)
-    : path_(std::move(path)), partial_(std::move(partial)) {}
-
-NewDirectory::NewDirectory(NewDirectory&& other) noexcept
-    : path_(std::move(other.path_)), partial_(std::exchange(other.partial_, {})) {}
-
 NewDirectory::~NewDirectory() {
   std::error_code ignored;
   if (!partial_.empty()) fs::remove_all(partial_, ignored);
 }
 
-Outcome<NewDirectory> NewDirectory::make(const std::string& path) {
+Outcome<void> NewDirectory::create(const std::string& path) {
   std::error_code error;
   std::string plain = path;
   while (plain.size() > 1 && plain.ends_with('/')) plain.pop_back();
@@ -113,7 +106,9 @@ Outcome<NewDirectory> NewDirectory::make(const std::string& path) {
     if (error) return refuse(kExitIo, partial + ": " + error.message());
   }
   TRY(create_private_directory(partial));
-  return NewDirectory(std::move(plain), std::move(partial));
+  path_ = std::move(plain);
+  partial_ = std::move(partial);
+  return {};
 }
 
 Outcome<void> NewDirectory::move_up() {

@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
-#include <functional>
 #include <iostream>
+#include <set>
 #include <sstream>
 #include <string>
 #include <vector>
@@ -19,7 +19,6 @@
 #include "libkv/machine/tables/ids.h"
 #include "libkv/machine/tables/member_table.h"
 #include "libkv/snapshot/format.h"
-#include "libkv/snapshot/state_sink.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/core/membership.h"
 #include "libraft/disk/disk_env.h"
@@ -50,7 +49,6 @@ struct NewCluster {
 };
 
 using kv::backup::kFixedIncrease;
-using ReadHeader = std::function<Outcome<kv::SnapshotHeader>()>;
 
 std::int64_t fixed_increase(const ParsedOptions& parsed) {
   return parsed.is_set("bump-revision") ? parsed.number("bump-revision") : kFixedIncrease;
@@ -85,13 +83,15 @@ Outcome<InitialCluster> read_members(const ParsedOptions& parsed) {
   if (parsed.text("initial-cluster").empty()) return InitialCluster{{name, texts(*advertised)}};
   auto members = parse_initial_cluster(parsed.text("initial-cluster"));
   if (!members) return refuse_usage("--initial-cluster " + members.error().what);
-  if (restores_all(parsed)) {
-    for (const auto& [each, urls] : *members) {
-      if (!is_directory_name(each))
-        return refuse_usage("--initial-cluster: '" + each + "' cannot be the name of a directory");
-    }
-    return std::move(*members);
+  if (members->empty()) return refuse_usage("--initial-cluster: contains no member");
+  std::set<std::vector<std::string>> seen;
+  for (const auto& [each, urls] : *members) {
+    if (restores_all(parsed) && !is_directory_name(each))
+      return refuse_usage("--initial-cluster: '" + each + "' cannot be the name of a directory");
+    if (!seen.insert(sorted(urls)).second)
+      return refuse_usage("--initial-cluster: two members have the same URLs");
   }
+  if (restores_all(parsed)) return std::move(*members);
   const auto own = members->find(name);
   if (own == members->end()) {
     return refuse_usage("--initial-cluster must contain this member's name, '" + name + "'");
@@ -119,30 +119,19 @@ std::uint64_t derive_cluster_id(const ParsedOptions& parsed, const InitialCluste
   return kv::member_id(peers, state.str());
 }
 
-Outcome<std::uint64_t> read_cluster_id(const ParsedOptions& parsed, const InitialCluster& members,
-                                       const ReadHeader& read_header) {
+/// Returns the ID in --cluster-id, or else a random one.
+Outcome<std::uint64_t> read_cluster_id(const ParsedOptions& parsed) {
   const std::string text = parsed.text("cluster-id");
-  if (text.empty()) {
-    if (members.size() == 1 || restores_all(parsed)) return kv::draw_id();
-    TRY_ASSIGN(const kv::SnapshotHeader backup, read_header());
-    return derive_cluster_id(parsed, members, backup);
-  }
+  if (text.empty()) return kv::draw_id();
   const std::uint64_t id = parse_number<std::uint64_t>(text, 16).value_or(0);
   if (id == 0) return refuse_usage("--cluster-id must be a hexadecimal number of up to 16 digits, and not 0");
   return id;
 }
 
-/// Reads the options about the members. The cluster has the ID in --cluster-id, or else a random one. If only
-/// one of several members is restored, the others need the same ID: it then follows from the options and the
-/// header of the backup, and a warning is printed. Exit code for invalid options: 64.
-Outcome<NewCluster> new_cluster(const ParsedOptions& parsed, const ReadHeader& read_header) {
-  TRY(check_directories(parsed));
-  NewCluster cluster;
-  TRY_ASSIGN(cluster.initial, read_members(parsed));
-  TRY_ASSIGN(cluster.id, read_cluster_id(parsed, cluster.initial, read_header));
-  for (const auto& [name, urls] : cluster.initial) {
+NewCluster new_cluster(const ParsedOptions& parsed, const InitialCluster& members, std::uint64_t cluster_id) {
+  NewCluster cluster{.id = cluster_id, .initial = members};
+  for (const auto& [name, urls] : members) {
     const raft::NodeId id(cluster.member_id(name));
-    if (cluster.membership.has(id)) return refuse_usage("--initial-cluster: two members have the same URLs");
     // A member announces its name through the log once it has started.
     cluster.members.push_back({.id = id, .name = "", .peer_urls = urls});
     cluster.membership.voters.push_back(id);
@@ -189,22 +178,6 @@ kv::SnapshotRewriter rewriter_for(const ParsedOptions& parsed, const NewCluster&
   return rewriter;
 }
 
-/// Writes the state in `options.path` from the snapshot in `input`.
-Outcome<kv::SnapshotHeader> write_state(Input& input, const kv::StateSinkOptions& options) {
-  const auto failure = [&](const raft::Error& error) {
-    return refuse(error.where.starts_with(options.path) ? failure_of(error) : failure_in(input, error));
-  };
-  kv::StateSink sink(options);
-  TRY(read_pieces(input, "restoring", [&](std::string_view bytes) {
-    const auto written = sink.write(bytes);
-    return written ? Outcome<void>() : failure(written.error());
-  }));
-  const auto header = sink.finish();
-  if (!header) return failure(header.error());
-  sink.take().reset();
-  return *header;
-}
-
 Outcome<void> create_member(const NewCluster& cluster, const std::string& name,
                             const std::string& directory) {
   TRY(kv::DataDirectory(directory).claim({cluster.id, cluster.member_id(name)}));
@@ -213,9 +186,10 @@ Outcome<void> create_member(const NewCluster& cluster, const std::string& name,
 }
 
 /// Writes the state and the log, which are the same for all members.
-Outcome<kv::SnapshotHeader> write_databases(PeekedInput& input, const ParsedOptions& parsed,
+Outcome<kv::SnapshotHeader> write_databases(Input& input, const ParsedOptions& parsed,
                                             const NewCluster& cluster, const kv::DataDirectory& directory) {
-  if (input.header().cluster_id == cluster.id)
+  TRY_ASSIGN(const kv::SnapshotHeader old, input.header());
+  if (old.cluster_id == cluster.id)
     return refuse_usage("--cluster-id is the ID of the old cluster; choose a new one");
   const auto env = raft::make_disk_env({});
   const std::string snap = directory.states();
@@ -224,8 +198,8 @@ Outcome<kv::SnapshotHeader> write_databases(PeekedInput& input, const ParsedOpti
                                    .path = kv::state_path(snap, kv::kBootstrapEntry.index),
                                    .cluster_id = cluster.id,
                                    .file_checksum = kv::FileChecksum::kAllowed,
-                                   .rewriter = rewriter_for(parsed, cluster, input.header().revision)};
-  TRY_ASSIGN(kv::SnapshotHeader header, write_state(input, state));
+                                   .rewriter = rewriter_for(parsed, cluster, old.revision)};
+  TRY_ASSIGN(kv::SnapshotHeader header, write_state(input, "restoring", state));
   // The member begins segments itself, if the command version of the state allows it.
   const auto no_segments = [] { return false; };
   TRY(raft::open_log_store({.env = env.get(),
@@ -237,7 +211,7 @@ Outcome<kv::SnapshotHeader> write_databases(PeekedInput& input, const ParsedOpti
 
 /// Creates the directories of all members in `directories`, which correspond to `cluster.restored`.
 /// `log` is the directory for the log of a single member, or empty.
-Outcome<kv::SnapshotHeader> create_members(PeekedInput& input, const ParsedOptions& parsed,
+Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& parsed,
                                            const NewCluster& cluster,
                                            const std::vector<std::string>& directories,
                                            const std::string& log) {
@@ -283,7 +257,7 @@ void print_result(const ParsedOptions& parsed, const NewCluster& cluster, const 
     std::printf("  %s\n", start_command(cluster, cluster.restored[i], directories[i]).c_str());
 }
 
-Outcome<std::unique_ptr<PeekedInput>> open_snapshot(const ParsedOptions& parsed, const std::string& path) {
+Outcome<std::unique_ptr<Input>> open_snapshot(const ParsedOptions& parsed, const std::string& path) {
   if (!parsed.is_on("skip-hash-check") && is_copied_etcd_database(path)) {
     return refuse(
         kExitData,
@@ -291,24 +265,22 @@ Outcome<std::unique_ptr<PeekedInput>> open_snapshot(const ParsedOptions& parsed,
             ": has no checksum, so it is a copy of etcd's database, which lacks the last writes if etcd "
             "was killed; restore the data directory or a snapshot instead, or add --skip-hash-check");
   }
-  return PeekedInput::open(open_input(path));
+  return open_input(path);
 }
 
-/// The directory for --wal-dir; nothing if the log is in the data directory.
-Outcome<std::optional<NewDirectory>> make_log_directory(const ParsedOptions& parsed) {
+/// Creates the directory for --wal-dir, unless the log is in the data directory.
+Outcome<void> create_log_directory(const ParsedOptions& parsed, NewDirectory& directory) {
   const auto normal = [](const std::string& path) {
     std::error_code ignored;
     return (std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored) / "")
         .string();
   };
   const std::string log = parsed.text("wal-dir");
-  if (log.empty() || normal(log) == normal(kv::DataDirectory(parsed.text("data-dir")).log()))
-    return std::optional<NewDirectory>();
+  if (log.empty() || normal(log) == normal(kv::DataDirectory(parsed.text("data-dir")).log())) return {};
   if (normal(log).starts_with(normal(parsed.text("data-dir"))) ||
       normal(parsed.text("data-dir")).starts_with(normal(log)))
     return refuse_usage("--wal-dir and --data-dir must not contain each other");
-  TRY_ASSIGN(NewDirectory directory, NewDirectory::make(log));
-  return std::optional<NewDirectory>(std::move(directory));
+  return directory.create(log);
 }
 
 }  // namespace
@@ -318,28 +290,30 @@ Outcome<void> restore(const ParsedOptions& parsed) {
   const std::string output = parsed.text("output-dir");
   const bool chooses = names_backups(source);
   TRY_ASSIGN(const kv::backup::Target target, read_target(parsed));
-  const Failure needs_output_dir{kExitUsage,
-                                 "--archive, --at, --rev and directories of backups restore several members "
-                                 "only with --output-dir, so that all get the same state"};
-  std::unique_ptr<PeekedInput> input;
-  const auto read_header = [&]() -> Outcome<kv::SnapshotHeader> {
-    if (chooses || target.is_set()) return refuse(needs_output_dir);
-    TRY_ASSIGN(input, open_snapshot(parsed, source));
-    return input->header();
-  };
-  TRY_ASSIGN(const NewCluster cluster, new_cluster(parsed, read_header));
-  if ((chooses || target.is_set()) && output.empty() && cluster.initial.size() > 1)
-    return refuse(needs_output_dir);
-  if (!chooses && parsed.is_set("history"))
-    return refuse_usage("--history needs a directory of backups, or a remote");
-  if (!chooses && !input) {
-    TRY_ASSIGN(input, open_snapshot(parsed, source));
+  TRY(check_directories(parsed));
+  TRY_ASSIGN(const InitialCluster members, read_members(parsed));
+  TRY_ASSIGN(std::uint64_t id, read_cluster_id(parsed));
+  const bool is_one_of_several = members.size() > 1 && output.empty();
+  if (is_one_of_several && (chooses || target.is_set())) {
+    return refuse_usage(
+        "--archive, --at, --rev and directories of backups restore several members "
+        "only with --output-dir, so that all get the same state");
   }
-  TRY_ASSIGN(std::optional<NewDirectory> log, make_log_directory(parsed));
-  TRY_ASSIGN(NewDirectory directory, NewDirectory::make(output.empty() ? parsed.text("data-dir") : output));
+  std::unique_ptr<Input> input;
+  if (!chooses) {
+    if (parsed.is_set("history")) return refuse_usage("--history needs a directory of backups, or a remote");
+    TRY_ASSIGN(input, open_snapshot(parsed, source));
+    TRY_ASSIGN(const kv::SnapshotHeader old, input->header());
+    if (is_one_of_several && parsed.text("cluster-id").empty()) id = derive_cluster_id(parsed, members, old);
+  }
+  const NewCluster cluster = new_cluster(parsed, members, id);
+  NewDirectory log;
+  TRY(create_log_directory(parsed, log));
+  NewDirectory directory;
+  TRY(directory.create(output.empty() ? parsed.text("data-dir") : output));
   const std::string work = directory.partial() + "/.work";
   // Declared after the directories, so that its database is closed before they are removed.
-  std::unique_ptr<PeekedInput> state;
+  std::unique_ptr<Input> state;
   if (chooses) {
     TRY_ASSIGN(state, open_from_backups(source, parsed, target, work));
   } else if (target.is_set()) {
@@ -349,13 +323,13 @@ Outcome<void> restore(const ParsedOptions& parsed) {
   }
   TRY_ASSIGN(const kv::SnapshotHeader header,
              create_members(*state, parsed, cluster, directories_in(directory.partial(), parsed, cluster),
-                            log ? log->partial() : ""));
+                            log.partial()));
   state.reset();
   std::error_code ignored;
   std::filesystem::remove_all(work, ignored);
   // The log comes first, because the data directory counts as complete once it is there.
-  if (log) {
-    TRY(log->finish());
+  if (!log.partial().empty()) {
+    TRY(log.finish());
     const kv::DataDirectory restored(directory.partial());
     TRY(restored.record_log_place(parsed.text("data-dir"), parsed.text("wal-dir")));
   }

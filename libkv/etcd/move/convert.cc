@@ -1,4 +1,5 @@
-#include "libkv/etcd/move/convert.h"
+// Converts the database and the log of a member of etcd to a state of kvd.
+#include "libkv/api/kv/convert.h"
 
 #include <leveldb/env.h>
 
@@ -9,9 +10,9 @@
 #include "libkv/api/kv/decode.h"
 #include "libkv/auth/auth_table.h"
 #include "libkv/etcd/bbolt/database.h"
-#include "libkv/etcd/buckets.h"
 #include "libkv/etcd/database_reader.h"
-#include "libkv/etcd/fields.h"
+#include "libkv/etcd/format.h"
+#include "libkv/etcd/move/move.h"
 #include "libkv/machine/state_machine.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/machine/tables/member_table.h"

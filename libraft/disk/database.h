@@ -1,6 +1,7 @@
 // Opens LevelDB databases with safe options, and converts LevelDB's errors.
 #pragma once
 
+#include <leveldb/env.h>
 #include <leveldb/options.h>
 #include <leveldb/status.h>
 

@@ -23,6 +23,7 @@ from api import Api, rpc_pb2  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from ports import free_port  # noqa: E402
 from server import Server  # noqa: E402
+from waiting import wait_until  # noqa: E402
 
 OK, NO, USAGE, DATA, NO_INPUT, UNAVAILABLE, CANT_CREATE, NO_PERMISSION, LIMIT = 0, 1, 64, 65, 66, 69, 73, 77, 79
 BUMP = 1_000_000_000
@@ -162,6 +163,18 @@ class Backup(Snapshots):
         self.assertLessEqual(max(len(m.blob) for m in messages), 32768)
         self.assertEqual((len(messages[-1].blob), messages[-1].remaining_bytes), (32, 0))
         self.assertFalse(any(m.HasField("header") for m in messages))
+
+    def test_programs_that_cannot_read_compressed_values_get_the_format_of_etcd(self):
+        wait_until(lambda: self.server.metric("kvd_command_version") >= 7, "values are compressed")
+        for agent, is_kvds in (("kvd-client/0.1", False), ("kvd-client/0.2", True), ("kvd-client/0.10", True)):
+            with self.subTest(agent), Api(self.server.endpoint) as api:
+                api.channel.close()
+                api.use_channel(grpc.insecure_channel(self.server.endpoint, options=[("grpc.primary_user_agent", agent)]))
+                api.put(b"zeros", bytes(4096))
+                parts = api.maintenance.Snapshot(rpc_pb2.SnapshotRequest(), metadata=[("snapshot-format", "kvd")], timeout=20)
+                self.file.write_bytes(b"".join(part.blob for part in parts))
+                self.assertEqual(self.file.read_bytes().startswith(b"kvd-snap"), is_kvds)
+                self.assertIn(bytes(4096), run("kvsnap", "get", self.file, "zeros"))
 
     def test_a_damaged_file_is_refused_and_the_position_named(self):
         fill(self.server, 50)

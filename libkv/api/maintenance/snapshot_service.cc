@@ -13,6 +13,7 @@
 #include "libkv/api/context.h"
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/etcd/database_writer.h"
+#include "libkv/machine/command_version.h"
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/format.h"
 #include "libkv/snapshot/state_source.h"
@@ -29,11 +30,20 @@ constexpr std::chrono::milliseconds kPollInterval{5};
 
 constexpr std::string_view kFormatMetadata = "snapshot-format";
 
+/// The programs with this user agent verify each record, and reject those with a compressed value. If they
+/// ask for a format, they also accept etcd's.
+constexpr std::string_view kAgentWithoutCompression = "kvd-client/0.1";
+
 /// Clients can ask for a format. By default, kvd's own programs get kvd's, as some of them are older than
 /// this choice, and all others get etcd's.
-std::string_view format_of(const rpc::ServerCall& call) {
-  if (const auto format = rpc::find(call.metadata(), kFormatMetadata)) return *format;
-  return rpc::find(call.metadata(), "user-agent") ? "kvd" : "etcd";
+std::string_view format_of(const rpc::ServerCall& call, const KvServer& server) {
+  const auto agent = rpc::find(call.metadata(), "user-agent");
+  const auto format = rpc::find(call.metadata(), kFormatMetadata);
+  if (!format) return agent ? "kvd" : "etcd";
+  const bool is_unreadable = format == "kvd" && agent &&
+                             agent->substr(0, agent->find(' ')) == kAgentWithoutCompression &&
+                             server.status().command_version >= kCompressionVersion;
+  return is_unreadable ? "etcd" : *format;
 }
 
 /// The snapshot for one client. Used on the sending thread only.
@@ -148,7 +158,7 @@ void SnapshotStreams::run(const std::stop_token& stop) {
 
 void serve_stream(const Context& context, const rpc::CallPtr& call,
                   etcdserverpb::SnapshotRequest& /*request*/, SharedState& state) {
-  const std::string_view format = format_of(*call);
+  const std::string_view format = format_of(*call, context.server);
   if (format != "etcd" && format != "kvd") {
     return refuse(call,
                   {rpc::Code::kInvalidArgument, "kvd: the metadata snapshot-format must be etcd or kvd"});

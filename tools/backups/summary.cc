@@ -37,10 +37,11 @@ Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit) {
                              return visit.row ? visit.row(key, value) : raft::Result<void>();
                            }},
                           kv::FileChecksum::kAllowed);
-  TRY(read_pieces(input, visit.activity, [&](std::string_view bytes) -> Outcome<void> {
+  const auto take = [&](std::string_view bytes) -> Outcome<void> {
     if (visit.copy != nullptr) TRY(visit.copy->write(bytes));
     return outcome_in(input, reader.push(bytes));
-  }));
+  };
+  TRY(read_pieces(input, visit.activity, take));
   TRY_ASSIGN(found.totals, outcome_in(input, reader.finish()));
   found.header = *reader.header();
   found.bytes = reader.bytes();

@@ -1,6 +1,4 @@
 // Converts the database and the log of a member of etcd to a state of kvd.
-#include "libkv/api/kv/convert.h"
-
 #include <leveldb/env.h>
 
 #include <algorithm>

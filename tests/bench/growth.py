@@ -120,6 +120,7 @@ def large_store(members: int, kind: str, settings) -> Iterator[Figure]:
         server.kill()
         yield Figure("start after kill -9", objects.seconds_to_start(server), "s")
         yield join(cluster, 30 + 30 * settings.gigabytes)
+        yield Figure("its floor", objects.floor_seconds(cluster, **load) * load["objects"], "s")
         backup = cluster.directory / "backup"
         yield timed("backup", lambda: kvctl(cluster.leader(), "snapshot", "save", backup))
         for server in cluster.servers:

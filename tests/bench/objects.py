@@ -153,10 +153,14 @@ def other_values(kind: str, settings) -> Iterator[Figure]:
             yield from steady_state(cluster, name, **load)
 
 
-def floor(cluster: Cluster, name: str, **load) -> Figure:
-    """The processor time of TLS, one write and one sync for each member, without a server (clients/objects/floor.go)."""
+def floor_seconds(cluster: Cluster, **load) -> float:
+    """The processor time of TLS, a write and a sync for one value, without a server (clients/objects/floor.go)."""
     found = run(cluster, "floor", **load | {"directory": cluster.directory, "duration": "1s"})
-    return Figure(f"{name}: floor of that time", 1e6 * len(cluster.servers) * found["own_cpu"] / found["updates"], "us")
+    return found["own_cpu"] / found["updates"]
+
+
+def floor(cluster: Cluster, name: str, **load) -> Figure:
+    return Figure(f"{name}: floor of that time", 1e6 * len(cluster.servers) * floor_seconds(cluster, **load), "us")
 
 
 def highest_rate(cluster: Cluster, kib: int, settings) -> Iterator[Figure]:

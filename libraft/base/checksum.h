@@ -2,10 +2,8 @@
 // contain a SHA-256 hash.
 #pragma once
 
+// Not xxh_x86dispatch.h: it chooses AVX-512 where it can, which slows down all other code on many Xeons.
 #include <xxhash.h>
-#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
-#include <xxh_x86dispatch.h>  // lets the functions use AVX2 where the processor has it
-#endif
 
 #include <cstdint>
 #include <string_view>

@@ -66,23 +66,29 @@ def watches(client, step) -> int:
     start = etcd.get_response("pw/a").header.revision + 1
     one, all_of_them = etcd.watch("pw/w/a"), etcd.watch_prefix_response("pw/w/")
     called = []
-    third = threading.Event()
+    responses = threading.Semaphore(0)
 
     def callback(response) -> None:
         called.append(response_text(response))
-        if len(called) == 3:
-            third.set()
+        responses.release()
+
+    def has_responded() -> bool:
+        return responses.acquire(timeout=WATCH_SECONDS * testenv.time_scale())
 
     number = etcd.add_watch_prefix_callback("pw/w/", callback, prev_kv=True)
+    # A new watch may still be catching up, and would then send several revisions in one response.
     client("put", "pw/w/a", "1")
+    step("the callback gets the first put", has_responded)
     client("put", "pw/w/b", "2", lease=None)
+    step("the callback gets the second put", has_responded)
     ops = etcd.transactions
     etcd.transaction(compare=[], success=[ops.put("pw/w/a", "3"), ops.delete("pw/w/b"), ops.put("pw/w/c", "4")],
                      failure=[])
+    step("the callback gets the transaction", has_responded)
     client("delete_prefix", "pw/w/")
     step("watch one key", lambda: first(3, one))
     step("watch a prefix, answer by answer", lambda: first(4, all_of_them, response_text))
-    step("watch with a callback", lambda: third.wait(WATCH_SECONDS * testenv.time_scale()) and "\n".join(called[:3]))
+    step("watch with a callback", lambda: "\n".join(called[:3]))
     step("cancel the callback", lambda: etcd.cancel_watch(number))
     step("cancel what is not there", lambda: etcd.cancel_watch(4242))
     prefix = etcd.watch_prefix

@@ -2,7 +2,7 @@ find_package(ZLIB REQUIRED GLOBAL)
 
 kvd_module(kv_rpc
   SOURCES
-    server.cc status.cc
+    metadata.cc rate_limiter.cc server.cc status.cc
     client/channel.cc client/client_connection.cc client/client_socket.cc
     grpc/grpc_call.cc grpc/grpc_frame.cc grpc/grpc_headers.cc grpc/gzip.cc
     http/http1_server.cc http/http_exchange.cc http/http_get.cc http/http_text.cc http/request_head.cc

@@ -20,11 +20,6 @@ using Metadata = std::vector<std::pair<std::string, std::string>>;
 inline constexpr std::string_view kOwnUserAgent = "kvd-client/";
 
 /// Returns the first value with this name.
-inline std::optional<std::string_view> find(const Metadata& metadata, std::string_view name) {
-  for (const auto& [key, value] : metadata) {
-    if (key == name) return value;
-  }
-  return std::nullopt;
-}
+KV_EXPORT std::optional<std::string_view> find(const Metadata& metadata, std::string_view name);
 
 }  // namespace kv::rpc

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include <boost/asio/ip/v6_only.hpp>
-#include <boost/asio/local/stream_protocol.hpp>
 #include <boost/asio/post.hpp>
 #include <cstring>
 #include <utility>
@@ -123,23 +122,42 @@ Result<std::vector<tcp::acceptor>> listen(asio::io_context& io, Addresses addres
   return acceptors;
 }
 
-/// The file of a bound Unix domain socket. The destructor removes it, unless another server has replaced it
-/// in the meantime.
-class Listener::UnixSocketFile {
- public:
-  explicit UnixSocketFile(std::string path) : path_(std::move(path)) { ::lstat(path_.c_str(), &made_); }
-  UnixSocketFile(const UnixSocketFile&) = delete;
-  UnixSocketFile& operator=(const UnixSocketFile&) = delete;
-  ~UnixSocketFile() {
-    struct stat found{};
-    if (::lstat(path_.c_str(), &found) != 0) return;
-    if (found.st_dev == made_.st_dev && found.st_ino == made_.st_ino) ::unlink(path_.c_str());
-  }
+UnixSocketFile::UnixSocketFile(std::string path) : path_(std::move(path)) {
+  struct stat made{};
+  if (::lstat(path_.c_str(), &made) != 0) return;
+  device_ = made.st_dev;
+  inode_ = made.st_ino;
+}
 
- private:
-  const std::string path_;
-  struct stat made_{};
-};
+UnixSocketFile::~UnixSocketFile() {
+  struct stat found{};
+  if (::lstat(path_.c_str(), &found) != 0) return;
+  if (found.st_dev == device_ && found.st_ino == inode_) ::unlink(path_.c_str());
+}
+
+Result<UnixListener> listen_unix(asio::io_context& io, const std::string& path) {
+  const auto refuse = [&path](const std::string& why) { return fail(ErrorCode::kUnavailable, path, why); };
+  if (path.size() > kPathBytesMax) {
+    return refuse("is too long for the path of a unix socket; the limit is " + std::to_string(kPathBytesMax) +
+                  " bytes");
+  }
+  const stream_protocol::endpoint address(path);
+  stream_protocol::acceptor acceptor(io);
+  error_code error;
+  acceptor.open(stream_protocol(), error);
+  if (!error) acceptor.bind(address, error);
+  if (error == asio::error::address_in_use) {
+    if (!is_socket(path)) return refuse("cannot listen: the file exists and is not a socket");
+    if (!is_stale(io, address)) return refuse("cannot listen: another process is listening on it");
+    ::unlink(path.c_str());
+    acceptor.bind(address, error);
+  }
+  if (error) return refuse("cannot listen: " + error.message());
+  auto file = std::make_unique<UnixSocketFile>(path);
+  acceptor.listen(asio::socket_base::max_listen_connections, error);
+  if (error) return refuse("cannot listen: " + error.message());
+  return UnixListener{std::move(acceptor), std::move(file)};
+}
 
 Listener::Listener(boost::asio::io_context& io, ListenerOptions options)
     : io_(io), options_(std::move(options)) {
@@ -168,28 +186,9 @@ Result<std::uint16_t> Listener::listen(const Endpoint& endpoint) {
 }
 
 Result<void> Listener::listen_unix(const std::string& path) {
-  const auto refuse = [&path](const std::string& why) { return fail(ErrorCode::kUnavailable, path, why); };
-  if (path.size() > kPathBytesMax) {
-    return refuse("is too long for the path of a unix socket; the limit is " + std::to_string(kPathBytesMax) +
-                  " bytes");
-  }
-  const stream_protocol::endpoint address(path);
-  stream_protocol::acceptor acceptor(io_);
-  error_code error;
-  acceptor.open(stream_protocol(), error);
-  if (!error) acceptor.bind(address, error);
-  if (error == asio::error::address_in_use) {
-    if (!is_socket(path)) return refuse("cannot listen: the file exists and is not a socket");
-    if (!is_stale(io_, address)) return refuse("cannot listen: another process is listening on it");
-    ::unlink(path.c_str());
-    acceptor.bind(address, error);
-  }
-  if (error) return refuse("cannot listen: " + error.message());
-  auto file = std::make_unique<UnixSocketFile>(path);
-  acceptor.listen(asio::socket_base::max_listen_connections, error);
-  if (error) return refuse("cannot listen: " + error.message());
-  accept_loops_.push_back(std::make_unique<AcceptLoop>(io_, std::move(acceptor)));
-  files_.push_back(std::move(file));
+  ASSIGN_OR_RETURN(UnixListener bound, raft::listen_unix(io_, path));
+  accept_loops_.push_back(std::make_unique<AcceptLoop>(io_, std::move(bound.acceptor)));
+  files_.push_back(std::move(bound.file));
   return {};
 }
 

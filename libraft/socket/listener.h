@@ -4,6 +4,7 @@
 
 #include <boost/asio/basic_socket_acceptor.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/local/stream_protocol.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <cstddef>
@@ -34,6 +35,31 @@ namespace raft {
 RAFT_EXPORT Result<std::vector<boost::asio::ip::tcp::acceptor>> listen(boost::asio::io_context& io,
                                                                        Addresses addresses,
                                                                        const LogSink& log);
+
+/// The file of a bound Unix domain socket. The destructor removes it, unless another server has replaced it
+/// in the meantime.
+class RAFT_EXPORT UnixSocketFile {
+ public:
+  explicit UnixSocketFile(std::string path);
+  UnixSocketFile(const UnixSocketFile&) = delete;
+  UnixSocketFile& operator=(const UnixSocketFile&) = delete;
+  ~UnixSocketFile();
+
+ private:
+  const std::string path_;
+  dev_t device_ = 0;
+  ino_t inode_ = 0;
+};
+
+struct UnixListener {
+  boost::asio::local::stream_protocol::acceptor acceptor;
+  std::unique_ptr<UnixSocketFile> file;
+};
+
+/// Creates a socket at `path` and listens on it. Replaces a socket file that was left behind by a killed
+/// server. kUnavailable if another process is listening on it, if the file is not a socket, or if the socket
+/// cannot be created.
+RAFT_EXPORT Result<UnixListener> listen_unix(boost::asio::io_context& io, const std::string& path);
 
 struct ListenerOptions {
   std::optional<TlsContext> tls;  ///< none: connections are not encrypted
@@ -73,9 +99,7 @@ class RAFT_EXPORT Listener {
   /// Binds all addresses of `endpoint` and returns the port. Until start(), new connections wait in the
   /// kernel. kUnavailable names the address that cannot be used.
   Result<std::uint16_t> listen(const Endpoint& endpoint);
-  /// Creates a Unix domain socket at `path`, which stop() removes. Replaces a socket file that was left
-  /// behind by a killed server. kUnavailable if another process is listening on it, if the file is not a
-  /// socket, or if the socket cannot be created.
+  /// The same for a Unix domain socket. Its file is removed by stop().
   Result<void> listen_unix(const std::string& path);
 
   void start(ChooseContext choose_context, AcceptHandler on_accepted);
@@ -83,7 +107,6 @@ class RAFT_EXPORT Listener {
   void stop();
 
  private:
-  class UnixSocketFile;
   using Acceptor = boost::asio::basic_socket_acceptor<boost::asio::generic::stream_protocol>;
   struct AcceptLoop {
     AcceptLoop(boost::asio::io_context& io, Acceptor bound) : acceptor(std::move(bound)), retry_timer(io) {}

@@ -1,9 +1,7 @@
 #include <gtest/gtest.h>
 
-#include <boost/asio/local/stream_protocol.hpp>
 #include <filesystem>
 #include <fstream>
-#include <memory>
 #include <optional>
 #include <string>
 
@@ -28,13 +26,8 @@ class UnixSocketTest : public ::testing::Test {
     stream_protocol::socket(io_).connect(stream_protocol::endpoint(path_), error);
     return !error;
   }
-  Result<std::unique_ptr<Listener>> listen_at_path() {
-    auto listener = std::make_unique<Listener>(io_, ListenerOptions());
-    RETURN_IF_ERROR(listener->listen_unix(path_));
-    return listener;
-  }
   std::string listen_error() {
-    const auto refused = listen_at_path();
+    const auto refused = listen_unix(io_, path_);
     return refused ? "" : refused.error().text();
   }
 
@@ -45,7 +38,7 @@ class UnixSocketTest : public ::testing::Test {
 
 TEST_F(UnixSocketTest, TheFileIsRemovedWithTheListener) {
   {
-    const auto listener = listen_at_path();
+    const auto listener = listen_unix(io_, path_);
     ASSERT_TRUE(listener) << listener.error().text();
     EXPECT_TRUE(accepts_connections());
   }
@@ -55,13 +48,13 @@ TEST_F(UnixSocketTest, TheFileIsRemovedWithTheListener) {
 TEST_F(UnixSocketTest, TheFileOfAKilledServerIsReplaced) {
   leave_stale_file();
   EXPECT_FALSE(accepts_connections());
-  const auto listener = listen_at_path();
+  const auto listener = listen_unix(io_, path_);
   ASSERT_TRUE(listener) << listener.error().text();
   EXPECT_TRUE(accepts_connections());
 }
 
 TEST_F(UnixSocketTest, TheFileOfARunningServerIsNotReplaced) {
-  const auto first = listen_at_path();
+  const auto first = listen_unix(io_, path_);
   ASSERT_TRUE(first);
   EXPECT_EQ(listen_error(), path_ + ": cannot listen: another process is listening on it");
   EXPECT_TRUE(accepts_connections());
@@ -84,12 +77,12 @@ TEST_F(UnixSocketTest, AFileThatIsNotASocketIsNotReplaced) {
 }
 
 TEST_F(UnixSocketTest, TheFileOfALaterServerIsNotRemoved) {
-  const auto first = listen_at_path();
+  auto first = listen_unix(io_, path_);
   ASSERT_TRUE(first);
   fs::rename(path_, path_ + ".old");  // so that its inode number is not used again
-  const auto second = listen_at_path();
+  const auto second = listen_unix(io_, path_);
   ASSERT_TRUE(second);
-  (*first)->stop();
+  first->file.reset();
   EXPECT_TRUE(accepts_connections());
 }
 

@@ -23,8 +23,10 @@ constexpr std::size_t kChunkBytesMin = 4U << 10U;
 
 class StateSource final : public raft::SnapshotSource {
  public:
-  StateSource(std::unique_ptr<DatabaseSnapshot> rows, const SnapshotHeader& header, const EndMark& mark)
+  StateSource(std::unique_ptr<DatabaseSnapshot> rows, const SnapshotHeader& header, const EndMark& mark,
+              bool has_plain_values)
       : rows_(std::move(rows)),
+        has_plain_values_(has_plain_values),
         info_{.last = header.last, .configuration = header.configuration},
         mark_(mark),
         check_(mark.revision, mark.compacted),
@@ -65,22 +67,34 @@ class StateSource final : public raft::SnapshotSource {
       return {};
     }
     ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
-    if (!parsed.is_mark) {
-      writer_.add(key, value);
-      return {};
-    }
-    ASSIGN_OR_RETURN(const EndMark mark, decode_mark(value));
+    if (!parsed.is_mark) return take_record(parsed.revision, key, value);
+    ASSIGN_OR_RETURN(EndMark mark, decode_mark(value));
     // An end mark that has come back can be equal to the last one.
-    if (mark == mark_ && !std::exchange(marked_, true))
-      writer_.add(mark_key(mark.revision, kOnlyBatch), value);
+    if (mark != mark_ || std::exchange(marked_, true)) return {};
+    // Readers verify the chain as long as they have all records.
+    if (has_plain_values_ && mark.compacted == kNeverCompacted) mark.chain = plain_chain_;
+    writer_.add(mark_key(mark.revision, kOnlyBatch), encode_mark(mark));
+    return {};
+  }
+
+  raft::Result<void> take_record(const Revision& revision, std::string_view key, std::string_view value) {
+    std::string plain;
+    if (has_plain_values_) {
+      ASSIGN_OR_RETURN(DecodedRecord decoded, decode_record(revision, value));
+      decoded.record.compressed = {};
+      plain_chain_ = extend_chain(plain_chain_, encode_record(revision, decoded.record, plain));
+    }
+    writer_.add(key, has_plain_values_ ? plain : value);
     return {};
   }
 
   const std::unique_ptr<DatabaseSnapshot> rows_;
+  const bool has_plain_values_;
   const raft::SnapshotInfo info_;
   const EndMark mark_;
   Recovery check_;  // a damaged state does not become a complete snapshot
   StreamWriter writer_;
+  std::uint64_t plain_chain_ = 0;
   bool marked_ = false;
   bool finished_ = false;
 };
@@ -117,10 +131,17 @@ raft::Result<SnapshotHeader> read_snapshot_header(const DatabaseSnapshot& rows, 
 }
 
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
-                                                                      std::uint64_t cluster_id) {
+                                                                      std::uint64_t cluster_id,
+                                                                      bool has_plain_values) {
   ASSIGN_OR_RETURN(const SnapshotHeader header, read_snapshot_header(*rows, cluster_id));
   ASSIGN_OR_RETURN(const EndMark mark, last_mark(*rows));
-  return std::unique_ptr<raft::SnapshotSource>(std::make_unique<StateSource>(std::move(rows), header, mark));
+  return std::unique_ptr<raft::SnapshotSource>(
+      std::make_unique<StateSource>(std::move(rows), header, mark, has_plain_values));
+}
+
+raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
+                                                                      std::uint64_t cluster_id) {
+  return open_state_source(std::move(rows), cluster_id, false);
 }
 
 }  // namespace kv

@@ -19,5 +19,9 @@ raft::Result<SnapshotHeader> read_snapshot_header(const DatabaseSnapshot& rows, 
 /// Damage that is found later is returned by SnapshotSource::read().
 KV_EXPORT raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(
     std::unique_ptr<DatabaseSnapshot> rows, std::uint64_t cluster_id);
+/// With `has_plain_values`, compressed values are decompressed, for programs that do not know them.
+raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
+                                                                      std::uint64_t cluster_id,
+                                                                      bool has_plain_values);
 
 }  // namespace kv

@@ -164,17 +164,29 @@ class Backup(Snapshots):
         self.assertEqual((len(messages[-1].blob), messages[-1].remaining_bytes), (32, 0))
         self.assertFalse(any(m.HasField("header") for m in messages))
 
-    def test_programs_that_cannot_read_compressed_values_get_the_format_of_etcd(self):
+    def rows_for(self, agent: str, metadata: list) -> int:
+        """Saves the snapshot that a program with this user agent gets, and returns the size of its rows."""
+        with Api(self.server.endpoint) as api:
+            api.channel.close()
+            api.use_channel(grpc.insecure_channel(self.server.endpoint, options=[("grpc.primary_user_agent", agent)]))
+            parts = api.maintenance.Snapshot(rpc_pb2.SnapshotRequest(), metadata=metadata, timeout=20)
+            self.file.write_bytes(b"".join(part.blob for part in parts))
+        self.assertTrue(self.file.read_bytes().startswith(b"kvd-snap"))
+        run("kvsnap", "verify", self.file)
+        self.assertIn(bytes(60000), run("kvsnap", "get", self.file, "zeros"))
+        return json.loads(run("kvsnap", "info", self.file, "-w", "json"))["row_bytes"]
+
+    def test_programs_that_cannot_read_compressed_values_get_plain_ones(self):
         wait_until(lambda: self.server.metric("kvd_command_version") >= 7, "values are compressed")
-        for agent, is_kvds in (("kvd-client/0.1", False), ("kvd-client/0.2", True), ("kvd-client/0.10", True)):
-            with self.subTest(agent), Api(self.server.endpoint) as api:
-                api.channel.close()
-                api.use_channel(grpc.insecure_channel(self.server.endpoint, options=[("grpc.primary_user_agent", agent)]))
-                api.put(b"zeros", bytes(4096))
-                parts = api.maintenance.Snapshot(rpc_pb2.SnapshotRequest(), metadata=[("snapshot-format", "kvd")], timeout=20)
-                self.file.write_bytes(b"".join(part.blob for part in parts))
-                self.assertEqual(self.file.read_bytes().startswith(b"kvd-snap"), is_kvds)
-                self.assertIn(bytes(4096), run("kvsnap", "get", self.file, "zeros"))
+        with Api(self.server.endpoint) as api:
+            revision = api.put(b"zeros", bytes(60000)).header.revision
+            for is_compacted in (False, True):
+                if is_compacted:
+                    api.kv.Compact(rpc_pb2.CompactionRequest(revision=revision, physical=True), timeout=20)
+                for agent, is_plain in (("kvd-client/0.1", True), ("kvd-client/0.2", False), ("kvd-client/0.10", False)):
+                    for metadata in ([], [("snapshot-format", "kvd")]):
+                        with self.subTest(agent, is_compacted=is_compacted, metadata=metadata):
+                            self.assertEqual(self.rows_for(agent, metadata) > 60000, is_plain)
 
     def test_a_damaged_file_is_refused_and_the_position_named(self):
         fill(self.server, 50)

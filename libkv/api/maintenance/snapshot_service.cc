@@ -13,7 +13,6 @@
 #include "libkv/api/context.h"
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/etcd/database_writer.h"
-#include "libkv/machine/command_version.h"
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/format.h"
 #include "libkv/snapshot/state_source.h"
@@ -30,20 +29,17 @@ constexpr std::chrono::milliseconds kPollInterval{5};
 
 constexpr std::string_view kFormatMetadata = "snapshot-format";
 
-/// The programs with this user agent verify each record, and reject those with a compressed value. If they
-/// ask for a format, they also accept etcd's.
-constexpr std::string_view kAgentWithoutCompression = "kvd-client/0.1";
-
 /// Clients can ask for a format. By default, kvd's own programs get kvd's, as some of them are older than
 /// this choice, and all others get etcd's.
-std::string_view format_of(const rpc::ServerCall& call, const KvServer& server) {
-  const auto agent = rpc::find(call.metadata(), "user-agent");
-  const auto format = rpc::find(call.metadata(), kFormatMetadata);
-  if (!format) return agent ? "kvd" : "etcd";
-  const bool is_unreadable = format == "kvd" && agent &&
-                             agent->substr(0, agent->find(' ')) == kAgentWithoutCompression &&
-                             server.status().command_version >= kCompressionVersion;
-  return is_unreadable ? "etcd" : *format;
+std::string_view format_of(const rpc::ServerCall& call) {
+  if (const auto format = rpc::find(call.metadata(), kFormatMetadata)) return *format;
+  return rpc::find(call.metadata(), "user-agent") ? "kvd" : "etcd";
+}
+
+/// The programs with this user agent reject a record with a compressed value.
+bool needs_plain_values(const rpc::ServerCall& call) {
+  const std::string_view agent = rpc::find(call.metadata(), "user-agent").value_or("");
+  return agent.substr(0, agent.find(' ')) == "kvd-client/0.1";
 }
 
 /// The snapshot for one client. Used on the sending thread only.
@@ -83,7 +79,8 @@ class SnapshotSender : private SnapshotCall {
     if (has_etcd_format) {
       ASSIGN_OR_RETURN(etcd_, EtcdSnapshotStream::open(server.open_rows()));
     } else {
-      ASSIGN_OR_RETURN(own_, open_state_source(server.open_rows(), server.origin().cluster_id));
+      ASSIGN_OR_RETURN(
+          own_, open_state_source(server.open_rows(), server.origin().cluster_id, needs_plain_values(*call)));
       own_bytes_left_ = std::max<std::uint64_t>(server.bytes_in_use(), 1);
     }
     return {};
@@ -158,7 +155,7 @@ void SnapshotStreams::run(const std::stop_token& stop) {
 
 void serve_stream(const Context& context, const rpc::CallPtr& call,
                   etcdserverpb::SnapshotRequest& /*request*/, SharedState& state) {
-  const std::string_view format = format_of(*call, context.server);
+  const std::string_view format = format_of(*call);
   if (format != "etcd" && format != "kvd") {
     return refuse(call,
                   {rpc::Code::kInvalidArgument, "kvd: the metadata snapshot-format must be etcd or kvd"});

@@ -143,10 +143,7 @@ void FileLog::initialise() {
   state_.hard_state.term = options_.first_base.term;
   state_.base = options_.first_base;
   state_.last = options_.first_base.index;
-  initial_state_.hard_state = state_.hard_state;
-  initial_state_.base = state_.base;
-  initial_state_.last = state_.last;
-  initial_state_.commit = state_.last;
+  initial_state_ = log_without_entries(state_).state;
 }
 
 /// LevelDB copies the log files to a table, which makes them durable even if the last process has not synced

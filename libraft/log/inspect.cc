@@ -34,7 +34,8 @@ class Salvage {
         return false;
       });
     }
-    begin();
+    found_.log = log_without_entries(found_.log.record);
+    hash_ = found_.log.record.base_hash;
     for (std::size_t i = 0; i < databases.size(); ++i) {
       read_entries(databases[i]->database(), ends[i + 1], [&](const EntryRecord& record) {
         if (record.entry.index > found_.log.record.base.index) add(record);
@@ -74,16 +75,6 @@ class Salvage {
     return last;
   }
 
-  void begin() {
-    const StateRecord& record = found_.log.record;
-    LogState& state = found_.log.state;
-    state.hard_state = record.hard_state;
-    state.base = record.base;
-    state.last = record.base.index;
-    state.commit = std::max(record.base.index, record.commit.value_or(Index()));
-    hash_ = record.base_hash;
-  }
-
   void add(const EntryRecord& record) {
     const Entry& entry = record.entry;
     LogState& state = found_.log.state;
@@ -92,15 +83,7 @@ class Salvage {
     miss(state.last.next(), entry.index.previous());
     if (entry.index == state.last.next() && record.previous_hash != hash_) found_.end_is_known = false;
     hash_ = record.hash;
-    if (state.runs.empty() || state.runs.back().term != entry.term)
-      state.runs.push_back({entry.index, entry.term});
-    if (entry.type == EntryType::kConfiguration) {
-      if (auto members = decode_membership(entry.bytes()))
-        state.configurations.push_back({entry.index, std::move(*members)});
-    }
-    state.last = entry.index;
-    state.payload_bytes += entry.bytes().size();
-    ++found_.log.entries;
+    static_cast<void>(note_entry(found_.log, entry));  // an invalid configuration is only left out
     visit_(entry);
   }
 

@@ -75,97 +75,53 @@ void enter_term_of_base(StateRecord& record) {
   if (record.hard_state.term < record.base.term) record.hard_state = {record.base.term, std::nullopt};
 }
 
+std::unexpected<Error> damaged_entry(Index index, std::string what) {
+  return fail(ErrorCode::kCorruption, describe_entry(index), std::move(what));
+}
+
+/// Verifies that `record` continues `log`, whose last entry has this `hash`.
+Result<void> verify_next(const LogState& log, std::uint64_t hash, const EntryRecord& record) {
+  const Index index = record.entry.index;
+  if (index != log.last.next())
+    return damaged_entry(log.last.next(),
+                         "is missing; the next entry found is " + std::to_string(index.value()));
+  if (record.previous_hash != hash) return damaged_entry(index, "does not follow the previous entry");
+  if (record.entry.term < (log.runs.empty() ? log.base.term : log.runs.back().term))
+    return damaged_entry(index, "has a lower term than the previous entry");
+  return {};
+}
+
+/// Verifies that `log`, whose last entry has this `hash`, ends as `record` says.
+Result<void> verify_end(const LogState& log, std::uint64_t hash, const StateRecord& record) {
+  if (log.last > record.last)
+    return damaged_entry(record.last.next(),
+                         "exists, but the log ends before it according to the state record");
+  if (log.last < record.last) {
+    return damaged_entry(log.last.next(), "is missing; according to the state record, the last entry is " +
+                                              std::to_string(record.last.value()));
+  }
+  if (hash != record.last_hash) return damaged_entry(log.last, "does not match the state record");
+  if (log.commit <= log.last) return {};
+  return damaged_entry(log.last,
+                       "is the last one, but the commit index is " + std::to_string(log.commit.value()));
+}
+
 /// Verifies the hash chain from the base to the last entry.
-class ChainVerifier {
- public:
-  explicit ChainVerifier(const StateRecord& record) : hash_(record.base_hash) {
-    found_.record = record;
-    found_.state.hard_state = record.hard_state;
-    found_.state.base = record.base;
-    found_.state.last = record.base.index;
-  }
-
-  Result<void> verify_next(const EntryRecord& record) {
-    const Index expected = found_.state.last.next();
-    if (record.entry.index != expected) {
-      return fail(ErrorCode::kCorruption, describe_entry(expected),
-                  "is missing; the next entry found is " + std::to_string(record.entry.index.value()));
-    }
-    if (record.previous_hash != hash_) {
-      return fail(ErrorCode::kCorruption, describe_entry(expected), "does not follow the previous entry");
-    }
-    RETURN_IF_ERROR(check_term(record.entry));
-    RETURN_IF_ERROR(add_configuration(record.entry));
-    found_.state.last = expected;
-    hash_ = record.hash;
-    ++found_.entries;
-    found_.state.payload_bytes += record.entry.bytes().size();
-    found_.state.newest_time = record.entry.time;
-    return {};
-  }
-
-  [[nodiscard]] Index next() const { return found_.state.last.next(); }
-
-  Result<RecoveredLog> finish() {
-    const Index last = found_.state.last;
-    const Index expected = found_.record.last;
-    if (last > expected) {
-      return fail(ErrorCode::kCorruption, describe_entry(expected.next()),
-                  "exists, but the log ends before it according to the state record");
-    }
-    if (last < expected) {
-      return fail(
-          ErrorCode::kCorruption, describe_entry(last.next()),
-          "is missing; according to the state record, the last entry is " + std::to_string(expected.value()));
-    }
-    if (hash_ != found_.record.last_hash) {
-      return fail(ErrorCode::kCorruption, describe_entry(last), "does not match the state record");
-    }
-    found_.state.commit = std::max(found_.state.base.index, found_.record.commit.value_or(Index()));
-    if (found_.state.commit > last) {
-      return fail(ErrorCode::kCorruption, describe_entry(last),
-                  "is the last one, but the commit index is " + std::to_string(found_.state.commit.value()));
-    }
-    return std::move(found_);
-  }
-
- private:
-  Result<void> check_term(const Entry& entry) {
-    auto& runs = found_.state.runs;
-    const Term before = runs.empty() ? found_.state.base.term : runs.back().term;
-    if (entry.term < before) {
-      return fail(ErrorCode::kCorruption, describe_entry(entry.index),
-                  "has a lower term than the previous entry");
-    }
-    if (runs.empty() || entry.term != before) runs.push_back({entry.index, entry.term});
-    return {};
-  }
-
-  Result<void> add_configuration(const Entry& entry) {
-    if (entry.type != EntryType::kConfiguration) return {};
-    auto members = decode_membership(entry.bytes());
-    if (!members) return fail(members.error().code, describe_entry(entry.index), members.error().text());
-    found_.state.configurations.push_back({entry.index, std::move(*members)});
-    return {};
-  }
-
-  RecoveredLog found_;
-  std::uint64_t hash_;
-};
-
-/// Verifies all entries after the base.
 Result<RecoveredLog> verify_entries(const LogFiles& files, const StateRecord& state,
                                     const EntryVisitor& visit) {
-  ChainVerifier verifier(state);
-  while (const auto next = files.find(verifier.next())) {
-    ASSIGN_OR_RETURN(const std::vector<EntryRecord> records,
-                     files.read(*next, Index(kCountMax), kPieceBytes));
+  RecoveredLog log = log_without_entries(state);
+  std::uint64_t hash = state.base_hash;
+  while (const auto next = files.find(log.state.last.next())) {
+    ASSIGN_OR_RETURN(const auto records, files.read(*next, Index(kCountMax), kPieceBytes));
     for (const EntryRecord& record : records) {
-      RETURN_IF_ERROR(verifier.verify_next(record));
+      RETURN_IF_ERROR(verify_next(log.state, hash, record));
+      RETURN_IF_ERROR(note_entry(log, record.entry));
+      hash = record.hash;
       if (visit) visit(record.entry);
     }
   }
-  return verifier.finish();
+  RETURN_IF_ERROR(verify_end(log.state, hash, state));
+  return log;
 }
 
 /// Reads the databases of a log, oldest first.
@@ -274,6 +230,29 @@ class LogLoader {
 };
 
 }  // namespace
+
+RecoveredLog log_without_entries(const StateRecord& record) {
+  return {.state = {.hard_state = record.hard_state,
+                    .base = record.base,
+                    .last = record.base.index,
+                    .commit = std::max(record.base.index, record.commit.value_or(Index()))},
+          .record = record};
+}
+
+Result<void> note_entry(RecoveredLog& log, const Entry& entry) {
+  LogState& state = log.state;
+  ++log.entries;
+  state.last = entry.index;
+  state.payload_bytes += entry.bytes().size();
+  state.newest_time = entry.time;
+  if (state.runs.empty() || state.runs.back().term != entry.term)
+    state.runs.push_back({entry.index, entry.term});
+  if (entry.type != EntryType::kConfiguration) return {};
+  auto members = decode_membership(entry.bytes());
+  if (!members) return fail(members.error().code, describe_entry(entry.index), members.error().text());
+  state.configurations.push_back({entry.index, std::move(*members)});
+  return {};
+}
 
 Result<LoadedLog> load_log(leveldb::Env& env, const std::string& path, const EntryVisitor& visit) {
   auto log = LogLoader(env, path).load(visit);

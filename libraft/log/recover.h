@@ -27,6 +27,11 @@ struct RecoveredLog {
   std::vector<TruncatedFile> truncated_files;
 };
 
+/// Returns the log that `record` describes, before any of its entries were read.
+RecoveredLog log_without_entries(const StateRecord& record);
+/// Makes `entry` the last one of `log`. If it has an invalid configuration, that is left out and reported.
+Result<void> note_entry(RecoveredLog& log, const Entry& entry);
+
 using EntryVisitor = std::function<void(const Entry&)>;
 
 /// Verifies the log in the directory `path`: every record, the hash chain, the order of indexes and terms,

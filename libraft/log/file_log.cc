@@ -33,11 +33,6 @@ constexpr std::size_t kRootBufferSegments = 4;
 /// lends it to LevelDB.
 class LockedEnv final : public leveldb::EnvWrapper {
  public:
-  static Result<std::unique_ptr<LockedEnv>> take(leveldb::Env& env, const std::string& directory) {
-    leveldb::FileLock* lock = nullptr;
-    RETURN_IF_ERROR(to_result(env.LockFile(directory + "/LOCK", &lock), directory));
-    return std::make_unique<LockedEnv>(env, lock);
-  }
   LockedEnv(leveldb::Env& env, leveldb::FileLock* lock) : leveldb::EnvWrapper(&env), lock_(lock) {}
   ~LockedEnv() override { target()->UnlockFile(lock_); }
 
@@ -53,8 +48,8 @@ class LockedEnv final : public leveldb::EnvWrapper {
 
 class FileLog final : public LogStore {
  public:
-  FileLog(std::unique_ptr<leveldb::Env> owned_env, LogOptions options, std::unique_ptr<LockedEnv> root_env)
-      : owned_env_(std::move(owned_env)), options_(std::move(options)), root_env_(std::move(root_env)) {}
+  FileLog(std::unique_ptr<leveldb::Env> owned_env, LogOptions options, leveldb::FileLock* lock)
+      : owned_env_(std::move(owned_env)), options_(std::move(options)), root_env_(*options_.env, lock) {}
 
   /// Verifies the log or creates it, and prepares it for the first write.
   Result<void> start();
@@ -66,10 +61,8 @@ class FileLog final : public LogStore {
   [[nodiscard]] Result<void> truncate_prefix(EntryId base) override;
 
  private:
-  [[nodiscard]] std::unexpected<Error> fail_with_path(Error error) const {
-    return fail(error.code, options_.path + ": " + error.where, std::move(error.what));
-  }
-  [[nodiscard]] Result<EntryRecord> read_one(Index index) const;
+  [[nodiscard]] Result<std::vector<EntryRecord>> read_records(Index first, Index last,
+                                                              std::size_t bytes) const;
   Result<LoadedLog> load();
   void initialise();
   Result<void> open_root();
@@ -88,7 +81,7 @@ class FileLog final : public LogStore {
 
   const std::unique_ptr<leveldb::Env> owned_env_;  // null if the caller provides the Env
   const LogOptions options_;
-  const std::unique_ptr<LockedEnv> root_env_;
+  LockedEnv root_env_;
   std::unique_ptr<leveldb::DB> root_;  // null if the log did not need it when it was opened
   std::unique_ptr<LogFiles> files_;
   LogState initial_state_;
@@ -150,7 +143,7 @@ void FileLog::initialise() {
 /// them.
 Result<void> FileLog::open_root() {
   root_.reset();
-  leveldb::Options options = database_options(root_env_.get());
+  leveldb::Options options = database_options(&root_env_);
   options.write_buffer_size = kRootBufferSegments * options_.file_bytes;
   ASSIGN_OR_RETURN(root_, open_database(options, options_.path, LogRecoveryMode::kTolerateTornTail));
   return {};
@@ -179,10 +172,9 @@ Result<void> FileLog::start_segment(std::uint64_t last_written) {
   const auto first =
       last_written == kRootSegment ? std::nullopt : files_->first_in(last_written, state_.base.index);
   for (Index next = first.value_or(state_.last.next()); next <= state_.last;) {
-    const auto records = files_->read(next, state_.last, kReadBytesMax);
-    if (!records) return fail_with_path(records.error());
-    for (const EntryRecord& record : *records) add_entry(record.entry, record.previous_hash);
-    next = next + records->size();
+    ASSIGN_OR_RETURN(const auto records, read_records(next, state_.last, kReadBytesMax));
+    for (const EntryRecord& record : records) add_entry(record.entry, record.previous_hash);
+    next = next + records.size();
   }
   files_->begin_file(segment_->number(), segment_->content());
   RETURN_IF_ERROR(commit(state_));
@@ -245,10 +237,10 @@ void FileLog::prepare_segment_if_due() {
   if (is_due) worker_->prepare(state_.sequence);
 }
 
-Result<EntryRecord> FileLog::read_one(Index index) const {
-  auto records = files_->read(index, index, 0);
-  if (!records) return fail_with_path(std::move(records.error()));
-  return std::move(records->front());
+Result<std::vector<EntryRecord>> FileLog::read_records(Index first, Index last, std::size_t bytes) const {
+  auto records = files_->read(first, last, bytes);
+  if (!records) records.error().where.insert(0, options_.path + ": ");
+  return records;
 }
 
 void FileLog::remove_entries(Index first, Index last) {
@@ -273,8 +265,8 @@ Result<void> FileLog::replace_suffix(Index first, StateRecord& state) {
     state.last_hash = state.base_hash;
     return {};
   }
-  ASSIGN_OR_RETURN(const EntryRecord kept, read_one(state.last));
-  state.last_hash = kept.hash;
+  ASSIGN_OR_RETURN(const auto kept, read_records(state.last, state.last, 0));
+  state.last_hash = kept.front().hash;
   return {};
 }
 
@@ -342,9 +334,9 @@ Result<std::vector<Entry>> FileLog::read(Index first, Index last, std::size_t by
   std::size_t bytes = 0;
   std::optional<std::uint64_t> previous_hash;
   for (Index next = first; next <= last;) {
-    auto records = files_->read(next, last, std::clamp(bytes_max, kReadBytesMin, kReadBytesMax));
-    if (!records) return fail_with_path(std::move(records.error()));
-    for (EntryRecord& record : *records) {
+    ASSIGN_OR_RETURN(auto records,
+                     read_records(next, last, std::clamp(bytes_max, kReadBytesMin, kReadBytesMax)));
+    for (EntryRecord& record : records) {
       if (previous_hash && record.previous_hash != *previous_hash) {
         return fail(ErrorCode::kCorruption, options_.path + ": entry " + std::to_string(next.value()),
                     "does not follow the previous entry");
@@ -367,10 +359,10 @@ Result<void> FileLog::truncate_prefix(EntryId base) {
   state.base = base;
   bool kept = false;  // the base is an entry of this log, so the entries after it are kept
   if (base.index <= state.last) {
-    auto entry = read_one(base.index);
+    auto entry = read_records(base.index, base.index, 0);
     if (!entry) return remember_error(fail(std::move(entry.error())));
-    kept = entry->entry.term == base.term;
-    state.base_hash = entry->hash;
+    kept = entry->front().entry.term == base.term;
+    state.base_hash = entry->front().hash;
   }
   if (!kept) {
     // A snapshot replaces the whole log, and a new hash chain begins after it.
@@ -399,8 +391,9 @@ Result<std::unique_ptr<LogStore>> open_log_store(const LogOptions& given) {
   }
   options.file_bytes = std::min<std::size_t>(options.file_bytes, Segment::kBytesMax / 2);
   RETURN_IF_ERROR(to_result(options.env->CreateDir(options.path), options.path));
-  ASSIGN_OR_RETURN(auto root_env, LockedEnv::take(*options.env, options.path));
-  auto log = std::make_unique<FileLog>(std::move(env), std::move(options), std::move(root_env));
+  leveldb::FileLock* lock = nullptr;
+  RETURN_IF_ERROR(to_result(options.env->LockFile(options.path + "/LOCK", &lock), options.path));
+  auto log = std::make_unique<FileLog>(std::move(env), std::move(options), lock);
   RETURN_IF_ERROR(log->start());
   return log;
 }

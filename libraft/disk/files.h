@@ -1,8 +1,9 @@
-// The file operations of the Env in disk_env.cc, and the logger of all Envs.
+// The file operations of the Env in disk_env.cc, a file in memory, and the logger of all Envs.
 #pragma once
 
 #include <leveldb/env.h>
 
+#include <algorithm>
 #include <cstdarg>
 #include <cstdint>
 #include <optional>
@@ -50,6 +51,20 @@ leveldb::Status open_writable(const std::string& path, FileUse use, const DiskOp
 /// Opens `path` for reading with pread. A disk error is then returned as a status, whereas it would end the
 /// process if the file were mapped into memory (libraft/disk/README.md#f7).
 leveldb::Status open_random(const std::string& path, leveldb::RandomAccessFile** file);
+
+class MemoryRandomFile final : public leveldb::RandomAccessFile {
+ public:
+  explicit MemoryRandomFile(std::shared_ptr<std::string> bytes) : bytes_(std::move(bytes)) {}
+
+  leveldb::Status Read(std::uint64_t offset, std::size_t n, leveldb::Slice* result,
+                       char* scratch) const override {
+    *result = {scratch, bytes_->copy(scratch, n, std::min<std::size_t>(offset, bytes_->size()))};
+    return leveldb::Status::OK();
+  }
+
+ private:
+  const std::shared_ptr<std::string> bytes_;  // shared with the writer of the file
+};
 
 /// Discards LevelDB's own LOG, which contains nothing that its error codes do not report.
 class NoLogger final : public leveldb::Logger {

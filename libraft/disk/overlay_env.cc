@@ -8,6 +8,7 @@
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/files.h"
 #include "libraft/disk/log_format.h"
+#include "libraft/disk/tables.h"
 
 namespace raft {
 namespace {
@@ -15,19 +16,6 @@ namespace {
 using leveldb::Slice;
 using leveldb::Status;
 using Bytes = std::shared_ptr<std::string>;
-
-class MemoryRandomFile final : public leveldb::RandomAccessFile {
- public:
-  explicit MemoryRandomFile(Bytes bytes) : bytes_(std::move(bytes)) {}
-
-  Status Read(std::uint64_t offset, std::size_t n, Slice* result, char* scratch) const override {
-    *result = Slice(scratch, bytes_->copy(scratch, n, std::min<std::size_t>(offset, bytes_->size())));
-    return Status::OK();
-  }
-
- private:
-  const Bytes bytes_;
-};
 
 /// One of several readers of an open file.
 class SharedFile final : public leveldb::SequentialFile, public leveldb::RandomAccessFile {
@@ -102,10 +90,6 @@ Status read_log(leveldb::Env& env, const std::string& path, std::string& bytes) 
   }
 }
 
-bool is_table(const std::string& name) {
-  return name.ends_with(".ldb") || name.ends_with(".sst");
-}
-
 /// Returns the number of the newest log file, to which a member may be writing; 0 if there is none.
 std::uint64_t newest_log(const std::vector<std::string>& names) {
   std::uint64_t newest = 0;
@@ -160,7 +144,7 @@ Status OverlayEnv::read_files(const std::string& directory, Writer writer, Files
       status = is_growing ? read_log(*target(), path, *bytes)
                           : leveldb::ReadFileToString(target(), path, bytes.get());
       if (status.ok()) file = in_memory(std::move(bytes));
-    } else if (log || is_table(name)) {
+    } else if (log || table_number(name)) {
       status = open_file(path, file);
     } else {
       continue;

@@ -19,6 +19,7 @@
 #include "libraft/base/bytes.h"
 #include "libraft/disk/crc32c.h"
 #include "libraft/disk/database.h"
+#include "libraft/disk/files.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/disk/read_only.h"
 #include "libraft/disk/tables.h"
@@ -69,44 +70,34 @@ std::optional<std::string_view> find_block(std::string_view file, std::size_t of
   return std::nullopt;
 }
 
-/// A table with a single block, so that LevelDB decompresses and parses it.
-class TableOfBlock final : public leveldb::RandomAccessFile {
- public:
-  explicit TableOfBlock(std::string_view block) : bytes_(block) {
-    constexpr std::uint64_t kFooterConstant = 0xdb4775248b80fb57;
-    std::string handle(1, '\0');
-    ByteWriter(handle).varint(block.size() - kTrailerBytes);
-    ByteWriter writer(bytes_);
-    bytes_.append(2, '\0');  // the index has one entry, with an empty key
-    writer.bytes(handle);
-    writer.u32(0);  // its position
-    writer.u32(1);
-    const std::size_t index_end = bytes_.size();
-    bytes_.append(kTrailerBytes + 2, '\0');  // the CRC and the metaindex are not read
-    writer.varint(block.size());
-    writer.varint(index_end - block.size());
-    bytes_.resize(index_end + kTrailerBytes + kTableFooterBytes - sizeof kFooterConstant);
-    writer.u64(kFooterConstant);
-  }
-
-  [[nodiscard]] std::size_t size() const { return bytes_.size(); }
-  leveldb::Status Read(std::uint64_t offset, std::size_t n, leveldb::Slice* result,
-                       char* scratch) const override {
-    *result = {scratch, bytes_.copy(scratch, n, offset)};
-    return leveldb::Status::OK();
-  }
-
- private:
-  std::string bytes_;
-};
+/// Returns a table with a single block, so that LevelDB decompresses and parses it.
+std::string table_of_block(std::string_view block) {
+  constexpr std::uint64_t kFooterConstant = 0xdb4775248b80fb57;
+  std::string handle(1, '\0');
+  ByteWriter(handle).varint(block.size() - kTrailerBytes);
+  std::string table(block);
+  ByteWriter writer(table);
+  table.append(2, '\0');  // the index has one entry, with an empty key
+  writer.bytes(handle);
+  writer.u32(0);  // its position
+  writer.u32(1);
+  const std::size_t index_end = table.size();
+  table.append(kTrailerBytes + 2, '\0');  // the CRC and the metaindex are not read
+  writer.varint(block.size());
+  writer.varint(index_end - block.size());
+  table.resize(index_end + kTrailerBytes + kTableFooterBytes - sizeof kFooterConstant);
+  writer.u64(kFooterConstant);
+  return table;
+}
 
 /// Calls `visit` for each entry of an intact block, in order. The keys are those that LevelDB uses
 /// internally: a key of the database, followed by 8 bytes. Stops at the first entry that is malformed.
 void for_each_entry(std::string_view block,
                     const std::function<void(std::string_view key, std::string_view value)>& visit) {
-  TableOfBlock file(block);
+  const auto bytes = std::make_shared<std::string>(table_of_block(block));
+  MemoryRandomFile file(bytes);
   leveldb::Table* opened = nullptr;
-  if (!leveldb::Table::Open({}, &file, file.size(), &opened).ok()) return;
+  if (!leveldb::Table::Open({}, &file, bytes->size(), &opened).ok()) return;
   const std::unique_ptr<leveldb::Table> table(opened);
   const std::unique_ptr<leveldb::Iterator> rows(table->NewIterator({}));
   for (rows->SeekToFirst(); rows->Valid(); rows->Next()) visit(as_view(rows->key()), as_view(rows->value()));

@@ -16,6 +16,8 @@ namespace {
 using Time = std::chrono::sys_seconds;
 using File = std::unique_ptr<BIO, decltype(&BIO_free)>;
 
+template <typename Item>
+using Owned = std::unique_ptr<Item, void (*)(Item*)>;
 /// OpenSSL's functions for an item in PEM format have this signature.
 template <typename Item>
 using ReadPem = Item* (*)(BIO*, Item**, pem_password_cb*, void*);
@@ -32,10 +34,11 @@ Result<File> open(const std::string& path) {
 
 /// Returns all items in PEM format up to the end of the file. An incomplete item is an error, because the
 /// file may still be being written.
-template <typename Owner, typename Item>
-Result<std::vector<Owner>> read_all(const std::string& path, BIO& file, ReadPem<Item> read) {
-  std::vector<Owner> items;
-  while (Item* const item = read(&file, nullptr, nullptr, nullptr)) items.emplace_back(item);
+template <typename Item>
+Result<std::vector<Owned<Item>>> read_all(const std::string& path, BIO& file, ReadPem<Item> read,
+                                          void (*release)(Item*)) {
+  std::vector<Owned<Item>> items;
+  while (Item* const item = read(&file, nullptr, nullptr, nullptr)) items.emplace_back(item, release);
   const unsigned long error = ERR_peek_last_error();
   const bool at_end = ERR_GET_LIB(error) == ERR_LIB_PEM && ERR_GET_REASON(error) == PEM_R_NO_START_LINE;
   ERR_clear_error();
@@ -67,27 +70,12 @@ Validity validity_of(const X509_CRL* list) {
 
 }  // namespace
 
-void FreeCertificate::operator()(x509_st* certificate) const {
-  X509_free(certificate);
-}
-
-void FreeCertificate::operator()(X509_crl_st* list) const {
-  X509_CRL_free(list);
-}
-
-Result<std::vector<Certificate>> read_certificates(const std::string& path) {
-  ASSIGN_OR_RETURN(const File file, open(path));
-  ASSIGN_OR_RETURN(auto certificates, (read_all<Certificate, X509>(path, *file, PEM_read_bio_X509)));
-  if (certificates.empty()) return fail(ErrorCode::kInvalidArgument, path, "contains no certificate");
-  return certificates;
-}
-
 Result<std::vector<RevocationList>> read_revocation_lists(const std::string& path) {
   ASSIGN_OR_RETURN(const File file, open(path));
-  ASSIGN_OR_RETURN(auto lists, (read_all<RevocationList, X509_CRL>(path, *file, PEM_read_bio_X509_CRL)));
+  ASSIGN_OR_RETURN(auto lists, read_all<X509_CRL>(path, *file, PEM_read_bio_X509_CRL, X509_CRL_free));
   if (!lists.empty()) return lists;
   static_cast<void>(BIO_reset(file.get()));
-  lists.emplace_back(d2i_X509_CRL_bio(file.get(), nullptr));
+  lists.emplace_back(d2i_X509_CRL_bio(file.get(), nullptr), X509_CRL_free);
   ERR_clear_error();
   if (!lists.front())
     return fail(ErrorCode::kInvalidArgument, path, "contains no certificate revocation list");
@@ -100,8 +88,10 @@ Result<Validity> validity_of(const std::string& file, CertificateUse use) {
     ASSIGN_OR_RETURN(const auto lists, read_revocation_lists(file));
     for (const RevocationList& list : lists) all.push_back(validity_of(list.get()));
   } else {
-    ASSIGN_OR_RETURN(const auto certificates, read_certificates(file));
-    for (const Certificate& certificate : certificates) all.push_back(validity_of(certificate.get()));
+    ASSIGN_OR_RETURN(const File opened, open(file));
+    ASSIGN_OR_RETURN(const auto certificates, read_all<X509>(file, *opened, PEM_read_bio_X509, X509_free));
+    if (certificates.empty()) return fail(ErrorCode::kInvalidArgument, file, "contains no certificate");
+    for (const auto& certificate : certificates) all.push_back(validity_of(certificate.get()));
   }
   return use == CertificateUse::kAuthorities ? std::ranges::max(all, {}, &Validity::until)
                                              : std::ranges::min(all, {}, &Validity::until);

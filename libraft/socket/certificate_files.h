@@ -9,22 +9,15 @@
 #include "libraft/base/result.h"
 #include "libraft/export.h"
 
-// OpenSSL's X509 and X509_CRL. Its headers are not needed here.
-struct x509_st;
+// OpenSSL's X509_CRL. Its headers are not needed here.
 struct X509_crl_st;
 
 namespace raft {
 
-struct FreeCertificate {
-  void operator()(x509_st* certificate) const;
-  void operator()(X509_crl_st* list) const;
-};
-using Certificate = std::unique_ptr<x509_st, FreeCertificate>;
-using RevocationList = std::unique_ptr<X509_crl_st, FreeCertificate>;
+using RevocationList = std::unique_ptr<X509_crl_st, void (*)(X509_crl_st*)>;
 
-/// Return the content of a file, which is never empty. kInvalidArgument names the file if it cannot be read,
+/// Returns the content of a file, which is never empty. kInvalidArgument names the file if it cannot be read,
 /// or has something else in it.
-Result<std::vector<Certificate>> read_certificates(const std::string& file);
 Result<std::vector<RevocationList>> read_revocation_lists(const std::string& file);
 
 /// What the certificates or lists in a file are used for.

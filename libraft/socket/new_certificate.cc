@@ -9,11 +9,10 @@
 
 #include <memory>
 
-#include "libraft/socket/certificate_files.h"
-
 namespace raft {
 namespace {
 
+using Certificate = std::unique_ptr<X509, decltype(&X509_free)>;
 using Key = std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)>;
 using Buffer = std::unique_ptr<BIO, decltype(&BIO_free)>;
 
@@ -104,8 +103,8 @@ std::unexpected<Error> openssl_error() {
 Result<NewCertificate> create_certificate(const CertificateSubject& subject, std::chrono::days validity,
                                           const NewCertificate* issuer) {
   const Key key(EVP_EC_gen("P-256"), EVP_PKEY_free);
-  const Certificate certificate(X509_new());
-  Certificate issuer_certificate;
+  const Certificate certificate(X509_new(), X509_free);
+  Certificate issuer_certificate(nullptr, X509_free);
   Key issuer_key(nullptr, EVP_PKEY_free);
   if (issuer != nullptr) {
     issuer_certificate.reset(

@@ -22,39 +22,8 @@ constexpr std::size_t kBufferBytesBusy = 256U << 10U;
 /// frame.
 constexpr std::size_t kBufferBytesKept = 4U << 20U;
 
-struct Header {
-  std::uint8_t type;
-  std::uint32_t length;
-  std::uint64_t checksum;
-};
-
 std::uint64_t frame_checksum(std::string_view checked_header, std::string_view body) {
   return checksum(body, checksum(checked_header));
-}
-
-bool is_known_type(std::uint8_t type) {
-  return type >= static_cast<std::uint8_t>(FrameType::kHello) &&
-         type <= static_cast<std::uint8_t>(FrameType::kProgress);
-}
-
-/// Decodes a frame header. `bytes` must contain at least kFrameHeaderBytes and begin with the magic number.
-Result<Header> read_header(std::string_view bytes, std::size_t body_bytes_max) {
-  ByteReader from(bytes.substr(kMagic.size(), kFrameHeaderBytes - kMagic.size()));
-  Header header{};
-  header.type = from.u8();
-  const bool reserved_is_zero = (from.u8() | from.u8() | from.u8()) == 0;
-  header.length = from.u32();
-  header.checksum = from.u64();
-  if (!is_known_type(header.type)) {
-    return fail(ErrorCode::kCorruption, "frame", "unknown type " + std::to_string(header.type));
-  }
-  if (!reserved_is_zero) return fail(ErrorCode::kCorruption, "frame", "reserved bytes are not zero");
-  if (header.length > body_bytes_max) {
-    return fail(ErrorCode::kLimit, "frame",
-                "a body of " + std::to_string(header.length) + " bytes is over the limit of " +
-                    std::to_string(body_bytes_max));
-  }
-  return header;
 }
 
 }  // namespace
@@ -121,15 +90,26 @@ Result<std::optional<Frame>> FrameReader::next() {
                 "it does not begin with the magic number of the peer protocol");
   }
   if (bytes.size() < kFrameHeaderBytes) return std::nullopt;
-  ASSIGN_OR_RETURN(const Header header, read_header(bytes, body_bytes_max_));
-  if (bytes.size() < kFrameHeaderBytes + header.length) return std::nullopt;
+  ByteReader header(bytes.substr(kMagic.size()));
+  const auto type = static_cast<FrameType>(header.u8());
+  const bool reserved_is_zero = (header.u8() | header.u8() | header.u8()) == 0;
+  const std::uint32_t length = header.u32();
+  if (type < FrameType::kHello || type > FrameType::kProgress)
+    return fail(ErrorCode::kCorruption, "frame", "unknown type " + std::to_string(static_cast<int>(type)));
+  if (!reserved_is_zero) return fail(ErrorCode::kCorruption, "frame", "reserved bytes are not zero");
+  if (length > body_bytes_max_) {
+    return fail(ErrorCode::kLimit, "frame",
+                "a body of " + std::to_string(length) + " bytes is over the limit of " +
+                    std::to_string(body_bytes_max_));
+  }
 
-  const std::string_view body = bytes.substr(kFrameHeaderBytes, header.length);
-  if (frame_checksum(bytes.substr(0, kCheckedHeaderBytes), body) != header.checksum) {
+  if (bytes.size() < kFrameHeaderBytes + length) return std::nullopt;
+  const std::string_view body = bytes.substr(kFrameHeaderBytes, length);
+  if (frame_checksum(bytes.substr(0, kCheckedHeaderBytes), body) != header.u64()) {
     return fail(ErrorCode::kCorruption, "frame", "wrong checksum");
   }
-  buffer_.consume(kFrameHeaderBytes + header.length);
-  return Frame{static_cast<FrameType>(header.type), body};
+  buffer_.consume(kFrameHeaderBytes + length);
+  return Frame{type, body};
 }
 
 }  // namespace raft

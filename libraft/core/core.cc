@@ -26,12 +26,8 @@ void fail_local_reads(std::vector<PendingRead>& reads, std::vector<std::uint64_t
 
 }  // namespace
 
-Core::Core(CoreStart start)
-    : shared_(start.self, start.options, std::move(start.configurations), start.hard_state,
-              std::move(start.log), start.applied, start.seed) {
-  RAFT_CHECK(start.options.validate().empty());
-  shared_.newest_time = start.newest_time;
-  shared_.commit_to(start.commit);
+Core::Core(CoreStart start) : shared_(std::move(start)) {
+  RAFT_CHECK(shared_.options.validate().empty());
   Follower follower = make_follower(shared_, std::nullopt);
   // A member that has just started does not know a leader, and the pre-vote protects a working one. So the
   // first election needs to wait only for the random part of the timeout.

@@ -77,17 +77,8 @@ std::string describe(NodeId id) {
 }
 
 std::string_view name(RoleName role) {
-  switch (role) {
-    case RoleName::kFollower:
-      return "follower";
-    case RoleName::kPreCandidate:
-      return "pre-candidate";
-    case RoleName::kCandidate:
-      return "candidate";
-    case RoleName::kLeader:
-      return "leader";
-  }
-  return "unknown";
+  constexpr std::string_view kNames[] = {"follower", "pre-candidate", "candidate", "leader"};
+  return role <= RoleName::kLeader ? kNames[static_cast<std::size_t>(role)] : "unknown";
 }
 
 std::string describe(const Message& message) {

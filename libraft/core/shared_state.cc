@@ -23,22 +23,21 @@ bool merge_replies(Message& earlier, const Message& later) {
 
 }  // namespace
 
-SharedState::SharedState(NodeId self_id, CoreOptions core_options,
-                         std::vector<Configuration> configurations_found, HardState found, LogView log_found,
-                         Index applied, std::uint64_t seed)
-    : self(self_id),
-      options(core_options),
-      configurations(std::move(configurations_found)),
-      log(std::move(log_found)),
-      commit(applied),
+SharedState::SharedState(CoreStart start)
+    : self(start.self),
+      options(start.options),
+      configurations(std::move(start.configurations)),
+      log(std::move(start.log)),
       durable(log.last().index),
-      random(seed),
-      hard_state_(found) {
-  RAFT_CHECK(log.base().index <= applied && applied <= log.last().index);
+      random(start.seed),
+      newest_time(start.newest_time),
+      hard_state_(start.hard_state) {
+  RAFT_CHECK(log.base().index <= start.applied && start.applied <= log.last().index);
   RAFT_CHECK(log.last().term <= hard_state_.term);
-  out.apply = applied;
+  out.apply = start.applied;
+  commit_to(std::max(start.applied, start.commit));
   // A member that has never taken part in the cluster cannot have confirmed a lease.
-  if (options.lease_reads && found.term > Term()) granted_lease_ticks = options.election_ticks;
+  if (options.lease_reads && term() > Term()) granted_lease_ticks = options.election_ticks;
 }
 
 void SharedState::enter_term(Term term) {
@@ -175,10 +174,7 @@ Effects SharedState::finish_step() {
   }
   queued_messages_.clear();
   out.apply = std::max(out.apply, std::min(commit, durable));
-  const Index apply = out.apply;
-  Effects effects = std::exchange(out, {});
-  out.apply = apply;
-  return effects;
+  return std::exchange(out, Effects{.apply = out.apply});
 }
 
 std::uint32_t SharedState::election_duration() const {

@@ -75,9 +75,23 @@ enum class When : std::uint8_t {
   kDurable,  ///< after all writes so far are durable; for votes and acknowledgements
 };
 
+/// The initial state of a core, as it was found on disk.
+struct CoreStart {
+  NodeId self;
+  CoreOptions options;
+  /// The configuration that the state machine has applied last, followed by the later ones in the log,
+  /// ascending.
+  std::vector<Configuration> configurations;
+  HardState hard_state;
+  LogView log;
+  Index applied;  ///< the last entry that the state machine has applied; must be in the log or its base
+  Index commit;   ///< the commit index in the log; may be lower than `applied`
+  std::uint64_t newest_time = 0;  ///< of the last entry in the log
+  std::uint64_t seed = 0;         ///< for election timeouts
+};
+
 struct SharedState {
-  SharedState(NodeId self_id, CoreOptions core_options, std::vector<Configuration> configurations_found,
-              HardState found, LogView log_found, Index applied, std::uint64_t seed);
+  explicit SharedState(CoreStart start);
 
   const NodeId self;
   const CoreOptions options;

@@ -66,8 +66,10 @@ bool responds(const Progress& peer, const SharedState& shared);
 void advance_membership(Leader& leader, SharedState& shared);
 /// True if the log of `id` is known to be at most options.caught_up_entries behind the leader's.
 bool in_sync(const Leader& leader, const SharedState& shared, NodeId id);
-/// True if `id` is in sync and has responded since the last quorum check.
-bool caught_up(const Leader& leader, const SharedState& shared, NodeId id);
+/// Whether the leader may propose a new configuration. Only one change may be in progress, and an entry of
+/// the current term must be committed first. Otherwise two majorities without a common member could each
+/// commit a change.
+bool may_change_membership(const Leader& leader, const SharedState& shared);
 /// Adds and removes peers so that they match the current configuration.
 void update_peers(Leader& leader, SharedState& shared);
 /// True if the current configuration is committed and this leader is not a voter in it. It must then step

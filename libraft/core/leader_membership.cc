@@ -66,14 +66,6 @@ std::optional<Membership> next_membership(const Membership& now, const Membershi
   return Membership{voters, now.voters, sorted(std::move(learners))};
 }
 
-/// Whether the leader may propose a new configuration. Only one change may be in progress, and an entry of
-/// the current term must be committed first. Otherwise two majorities without a common member could each
-/// commit a change.
-bool may_change_membership(const Leader& leader, const SharedState& shared) {
-  const bool own_commit = shared.commit >= leader.first_of_term;
-  return !leader.transfer && own_commit && shared.configurations.newest().index <= shared.commit;
-}
-
 /// Whether the state machine has applied everything that earlier leaders have committed. Until then, its
 /// target may be older than the current configuration, for example after a restart, and would undo a change
 /// of members.
@@ -104,9 +96,9 @@ bool in_sync(const Leader& leader, const SharedState& shared, NodeId id) {
   return peer->second.match() + shared.options.caught_up_entries >= shared.log.last().index;
 }
 
-bool caught_up(const Leader& leader, const SharedState& shared, NodeId id) {
-  if (id == shared.self) return true;
-  return in_sync(leader, shared, id) && leader.peers.at(id).active;
+bool may_change_membership(const Leader& leader, const SharedState& shared) {
+  const bool own_commit = shared.commit >= leader.first_of_term;
+  return !leader.transfer && own_commit && shared.configurations.newest().index <= shared.commit;
 }
 
 void advance_membership(Leader& leader, SharedState& shared) {
@@ -115,8 +107,9 @@ void advance_membership(Leader& leader, SharedState& shared) {
   if (shared.membership().joint()) {
     next = leave_joint(shared.membership());
   } else if (is_target_current(leader, shared)) {
-    next = next_membership(shared.membership(), *shared.target,
-                           [&](NodeId id) { return caught_up(leader, shared, id); });
+    next = next_membership(shared.membership(), *shared.target, [&](NodeId id) {
+      return in_sync(leader, shared, id) && (id == shared.self || leader.peers.at(id).active);
+    });
   }
   if (!next) return;
   shared.append_new(EntryType::kConfiguration, std::make_shared<const std::string>(encode_membership(*next)));

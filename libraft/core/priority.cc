@@ -41,13 +41,6 @@ bool can_elect_in_time(const Leader& leader, const SharedState& shared) {
   });
 }
 
-/// Whether the leadership may be transferred: no transfer or membership change is in progress, and the first
-/// entry of this term is committed.
-bool may_transfer(const Leader& leader, const SharedState& shared) {
-  return !leader.transfer && shared.commit >= leader.first_of_term && !shared.membership().joint() &&
-         shared.configurations.newest().index <= shared.commit;
-}
-
 /// Returns the voter with the highest priority above this member's own whose log has caught up.
 std::optional<NodeId> find_preferred_voter(const Leader& leader, const SharedState& shared) {
   std::optional<NodeId> best;
@@ -60,13 +53,6 @@ std::optional<NodeId> find_preferred_voter(const Leader& leader, const SharedSta
     highest = priority;
   }
   return best;
-}
-
-std::uint64_t transfer_wait_ticks(const SharedState& shared) {
-  const Priorities& known = shared.priorities;
-  const std::uint64_t election = shared.options.election_ticks;
-  const bool is_reset = shared.tick - known.last_transfer_at > kWaitReset * election;
-  return election * (kInitialWait << (is_reset ? 0 : std::min(known.transfers, kDoublingsMax)));
 }
 
 }  // namespace
@@ -104,18 +90,20 @@ void suspend_priority(SharedState& shared) {
 
 std::optional<NodeId> preferred_successor(Leader& leader, SharedState& shared) {
   if (shared.priorities.announced.empty()) return std::nullopt;
-  const auto successor = may_transfer(leader, shared) ? find_preferred_voter(leader, shared) : std::nullopt;
+  const bool may_transfer = may_change_membership(leader, shared) && !shared.membership().joint();
+  const auto successor = may_transfer ? find_preferred_voter(leader, shared) : std::nullopt;
   const bool same = successor && successor == leader.preferred_leader;
   leader.preferred_leader = successor;
   leader.preferred_leader_ticks = same ? leader.preferred_leader_ticks + 1 : 0;
+  Priorities& known = shared.priorities;
+  const std::uint64_t election = shared.options.election_ticks;
+  if (shared.tick - known.last_transfer_at > kWaitReset * election) known.transfers = 0;
+  const std::uint64_t wait_ticks = election * (kInitialWait << std::min(known.transfers, kDoublingsMax));
   // The successor must be responding now, because proposals are rejected during the transfer.
-  if (!successor || leader.preferred_leader_ticks < transfer_wait_ticks(shared) ||
+  if (!successor || leader.preferred_leader_ticks < wait_ticks ||
       !responds(leader.peers.at(*successor), shared) || !can_elect_in_time(leader, shared))
     return std::nullopt;
-  Priorities& known = shared.priorities;
-  known.transfers = shared.tick - known.last_transfer_at > kWaitReset * shared.options.election_ticks
-                        ? 1
-                        : known.transfers + 1;
+  ++known.transfers;
   known.last_transfer_at = shared.tick;
   leader.preferred_leader_ticks = 0;
   return successor;

@@ -13,24 +13,6 @@ void Inbox::wake() {
   waiter_.wake();
 }
 
-bool Inbox::propose(SharedBytes payload) {
-  bool is_accepted = false;
-  add([&](ReplicaInput& input) {
-    is_accepted = !closed_ && input.proposals.size() < items_max_;
-    if (is_accepted) input.proposals.push_back(std::move(payload));
-  });
-  return is_accepted;
-}
-
-bool Inbox::read(std::uint64_t ticket) {
-  bool is_accepted = false;
-  add([&](ReplicaInput& input) {
-    is_accepted = !closed_ && input.read_tickets.size() < items_max_;
-    if (is_accepted) input.read_tickets.push_back(ticket);
-  });
-  return is_accepted;
-}
-
 void Inbox::receive(NodeId from, std::vector<Message> messages) {
   add([&](ReplicaInput& input) {
     if (messages_ + messages.size() > items_max_) return;

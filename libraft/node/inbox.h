@@ -19,8 +19,10 @@ class Inbox final : public WakeableQueue {
   Inbox(std::size_t items_max, Waiter& waiter) : items_max_(items_max), waiter_(waiter) {}
 
   /// Returns false if the inbox is full; the client then gets the error "too many requests".
-  [[nodiscard]] bool propose(SharedBytes payload);
-  [[nodiscard]] bool read(std::uint64_t ticket);
+  [[nodiscard]] bool propose(SharedBytes payload) {
+    return add_request(input_.proposals, std::move(payload));
+  }
+  [[nodiscard]] bool read(std::uint64_t ticket) { return add_request(input_.read_tickets, ticket); }
   /// Messages beyond the limit are dropped. Raft tolerates lost messages.
   void receive(NodeId from, std::vector<Message> messages);
   /// Lets `change` add to the input, with the lock held and without a limit, and wakes the raft thread.
@@ -43,6 +45,17 @@ class Inbox final : public WakeableQueue {
   bool take(ReplicaInput& input, std::chrono::nanoseconds limit);
 
  private:
+  /// `list` is a part of input_.
+  template <class Request>
+  bool add_request(std::vector<Request>& list, Request request) {
+    bool is_accepted = false;
+    add([&](ReplicaInput&) {
+      is_accepted = !closed_ && list.size() < items_max_;
+      if (is_accepted) list.push_back(std::move(request));
+    });
+    return is_accepted;
+  }
+
   const std::size_t items_max_;
   Waiter& waiter_;
   std::mutex mutex_;  // guards everything below

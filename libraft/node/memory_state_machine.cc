@@ -17,13 +17,6 @@ constexpr std::uint32_t kFormat = 1;
 /// Only used after the members were changed, because older versions cannot read it.
 constexpr std::uint32_t kFormatWithMembers = 2;
 
-std::string state_path(const std::string& directory) {
-  return directory + "/state";
-}
-std::string received_path(const std::string& directory) {
-  return directory + "/state.received";
-}
-
 std::string encode_state(const SnapshotInfo& info, const MemberTable& members, std::string_view state) {
   std::string file;
   ByteWriter writer(file);
@@ -154,19 +147,17 @@ Result<std::unique_ptr<MemoryStateMachine>> MemoryStateMachine::open(MemoryState
 /// Loads the state. A received snapshot is valid if the log has accepted it as its new base. Otherwise the
 /// old state is valid, and the file of the received one may be incomplete.
 Result<void> MemoryStateMachine::load() {
-  const std::string path = state_path(options_.directory);
-  const std::string received = received_path(options_.directory);
-  if (options_.env->FileExists(path)) {
-    ASSIGN_OR_RETURN(const std::string kept, read_file(*options_.env, path));
-    RETURN_IF_ERROR(take(kept, path));
+  if (options_.env->FileExists(path_)) {
+    ASSIGN_OR_RETURN(const std::string kept, read_file(*options_.env, path_));
+    RETURN_IF_ERROR(take(kept, path_));
   }
-  if (!options_.env->FileExists(received)) return {};
-  ASSIGN_OR_RETURN(const std::string newer, read_file(*options_.env, received));
+  if (!options_.env->FileExists(received_path_)) return {};
+  ASSIGN_OR_RETURN(const std::string newer, read_file(*options_.env, received_path_));
   if (position_.last.index >= options_.log_base.index) {
-    return to_result(options_.env->RemoveFile(received), received);
+    return to_result(options_.env->RemoveFile(received_path_), received_path_);
   }
-  RETURN_IF_ERROR(take(newer, received));
-  return to_result(options_.env->RenameFile(received, path), path);
+  RETURN_IF_ERROR(take(newer, received_path_));
+  return to_result(options_.env->RenameFile(received_path_, path_), path_);
 }
 
 Result<void> MemoryStateMachine::take(std::string_view file, const std::string& path) {
@@ -235,8 +226,7 @@ Result<void> MemoryStateMachine::apply(std::span<const Entry> entries) {
 Result<void> MemoryStateMachine::sync() {
   ASSIGN_OR_RETURN(const auto source, open_snapshot());
   ASSIGN_OR_RETURN(const std::string file, source->read(std::string::npos));
-  const std::string path = state_path(options_.directory);
-  return replace_file(*options_.env, path, path + ".new", file);
+  return replace_file(*options_.env, path_, path_ + ".new", file);
 }
 
 Result<std::unique_ptr<SnapshotSource>> MemoryStateMachine::open_snapshot() {
@@ -246,16 +236,15 @@ Result<std::unique_ptr<SnapshotSource>> MemoryStateMachine::open_snapshot() {
 
 Result<std::unique_ptr<SnapshotSink>> MemoryStateMachine::receive_snapshot(
     const IncomingSnapshot& /*snapshot*/) {
-  return std::make_unique<MemorySnapshotSink>(*options_.env, received_path(options_.directory));
+  return std::make_unique<MemorySnapshotSink>(*options_.env, received_path_);
 }
 
 Result<void> MemoryStateMachine::install(std::unique_ptr<SnapshotSink> received) {
   auto* const text = dynamic_cast<MemorySnapshotSink*>(received.get());
   RAFT_CHECK(text != nullptr);
-  const std::string path = state_path(options_.directory);
   std::lock_guard lock(mutex_);
-  RETURN_IF_ERROR(take(text->keep_file(), path));
-  return to_result(options_.env->RenameFile(received_path(options_.directory), path), path);
+  RETURN_IF_ERROR(take(text->keep_file(), path_));
+  return to_result(options_.env->RenameFile(received_path_, path_), path_);
 }
 
 }  // namespace raft

@@ -73,6 +73,8 @@ class MemoryStateMachine final : public StateMachine {
   Result<void> take(std::string_view file, const std::string& path);
 
   const MemoryStateMachineOptions options_;
+  const std::string path_ = options_.directory + "/state";
+  const std::string received_path_ = path_ + ".received";
   const Applied applied_;
   mutable std::mutex mutex_;  // guards the members below
   MemoryState& state_;

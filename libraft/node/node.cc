@@ -88,8 +88,7 @@ class PendingRequests {
   }
 
   void expire(Clock::time_point now) {
-    fail_while({ErrorCode::kTimeout, "raft", "not completed in time; a command may still be applied"},
-               [now](const Request& request) { return request.deadline <= now; });
+    fail_until(now, {ErrorCode::kTimeout, "raft", "not completed in time; a command may still be applied"});
   }
 
   /// Fails all pending and all later requests with `why`. Only the first call determines the error.
@@ -98,7 +97,7 @@ class PendingRequests {
       std::lock_guard lock(mutex_);
       if (!closed_) closed_ = why;
     }
-    fail_while(why, [](const Request&) { return true; });
+    fail_until(Clock::time_point::max(), why);
   }
 
  private:
@@ -107,13 +106,12 @@ class PendingRequests {
     Node::Done done;
   };
 
-  /// Fails requests, starting with the oldest, as long as `condition` is true.
-  template <class Condition>
-  void fail_while(const Error& why, Condition condition) {
+  /// Fails the requests whose deadlines are not after `time`, starting with the oldest.
+  void fail_until(Clock::time_point time, const Error& why) {
     std::vector<Request> ended;
     {
       std::lock_guard lock(mutex_);
-      while (!requests_.empty() && condition(requests_.begin()->second)) {
+      while (!requests_.empty() && requests_.begin()->second.deadline <= time) {
         ended.push_back(std::move(requests_.begin()->second));
         requests_.erase(requests_.begin());
       }

@@ -170,7 +170,7 @@ Result<void> FileLog::start_segment(std::uint64_t last_written) {
   // Segments that are dropped here may have deleted entries of older ones that remain.
   batch_->Delete(entry_key(state_.last.next()));
   const auto first =
-      last_written == kRootSegment ? std::nullopt : files_->first_in(last_written, state_.base.index);
+      last_written == kRootSegment ? std::nullopt : files_->find(state_.base.index.next(), last_written);
   for (Index next = first.value_or(state_.last.next()); next <= state_.last;) {
     ASSIGN_OR_RETURN(const auto records, read_records(next, state_.last, kReadBytesMax));
     for (const EntryRecord& record : records) add_entry(record.entry, record.previous_hash);

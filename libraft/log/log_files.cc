@@ -44,7 +44,7 @@ std::vector<std::uint64_t> LogFiles::remove_files(Index base, bool only_oldest) 
   std::vector<std::uint64_t> removed;
   const std::vector<std::uint64_t> all = numbers();
   for (const std::uint64_t number : all) {
-    const bool remains = number == all.back() || first_in(number, base);
+    const bool remains = number == all.back() || find(base.next(), number);
     if (remains && only_oldest) break;
     if (!remains) removed.push_back(number);
   }
@@ -71,18 +71,10 @@ std::vector<std::uint64_t> LogFiles::numbers() const {
   return found;
 }
 
-std::optional<Index> LogFiles::first_in(std::uint64_t number, Index base) const {
+std::optional<Index> LogFiles::find(Index index, std::optional<std::uint64_t> segment) const {
   const std::lock_guard lock(mutex_);
   for (const Run& run : runs_) {
-    if (run.file == number && !run.places.empty() && run.end() > base.next())
-      return std::max(base.next(), run.first);
-  }
-  return std::nullopt;
-}
-
-std::optional<Index> LogFiles::find(Index index) const {
-  const std::lock_guard lock(mutex_);
-  for (const Run& run : runs_) {
+    if (segment && run.file != *segment) continue;
     if (!run.places.empty() && run.end() > index) return std::max(index, run.first);
   }
   return std::nullopt;

@@ -50,10 +50,8 @@ class LogFiles {
 
   /// The numbers of all segments, in ascending order.
   [[nodiscard]] std::vector<std::uint64_t> numbers() const;
-  /// Returns the first entry after `base` in the segment `number`.
-  [[nodiscard]] std::optional<Index> first_in(std::uint64_t number, Index base) const;
-  /// Returns the first entry at or after `index`.
-  [[nodiscard]] std::optional<Index> find(Index index) const;
+  /// Returns the first entry at or after `index`, in `segment` if that is given.
+  [[nodiscard]] std::optional<Index> find(Index index, std::optional<std::uint64_t> segment = {}) const;
   /// Reads and decodes the entries from `first` to `last`, but stops earlier after about `bytes_max` bytes,
   /// or at the end of a file. Returns at least one entry. kCorruption, with the entry as location, if one is
   /// damaged or missing.

@@ -22,10 +22,24 @@
 
 namespace kv {
 
+/// What all PublishedTables have in common, whatever their content.
+class AnyTable {
+ public:
+  virtual ~AnyTable() = default;
+  [[nodiscard]] virtual raft::Result<void> load(const Store& from) = 0;
+  /// Passes the content to readers on other threads if it has changed. Returns whether it has.
+  virtual bool publish() = 0;
+};
+
 /// A table that is copied for its readers after each batch that has changed it.
 template <class Content>
-class PublishedTable {
+class PublishedTable final : public AnyTable {
  public:
+  using Loader = raft::Result<Content> (*)(const Store&);
+
+  /// Adds itself to `tables`.
+  PublishedTable(std::vector<AnyTable*>& tables, Loader loader) : loader_(loader) { tables.push_back(this); }
+
   const Content& operator*() const { return content_; }
   const Content* operator->() const { return &content_; }
   /// The content, to change it.
@@ -35,18 +49,27 @@ class PublishedTable {
   }
   /// The content after the last batch. Thread: any.
   [[nodiscard]] std::shared_ptr<const Content> published() const { return published_.load(); }
-  /// Passes the content to readers on other threads if it has changed. Returns whether it has.
-  bool publish() {
+  [[nodiscard]] raft::Result<void> load(const Store& from) override {
+    ASSIGN_OR_RETURN(change(), loader_(from));
+    return {};
+  }
+  bool publish() override {
     if (!std::exchange(changed_, false)) return false;
     published_.store(std::make_shared<const Content>(content_));
     return true;
   }
 
  private:
+  const Loader loader_;
   Content content_{};
   bool changed_ = false;
   Published<Content> published_;
 };
+
+inline raft::Result<AlarmTable> load_alarms(const Store& store) {
+  ASSIGN_OR_RETURN(const auto rows, store.rows(kAlarmPrefix));
+  return AlarmTable::from_rows(rows);
+}
 
 inline raft::Result<LeaseTable> load_leases(const Store& store) {
   LeaseTable table;
@@ -73,7 +96,7 @@ inline raft::Result<AuthTable> load_auth(const Store& store) {
 /// - the type of its content, and a function that loads it from its rows (libkv/mvcc/table_row.h),
 /// - a function for each of its commands, which changes the content and, with Store::put_row() and
 ///   Store::remove_row(), the rows (apply_entry.cc calls it),
-/// - its member here, and a line in load_tables() and in publish_tables().
+/// - its PublishedTable here.
 ///
 /// Thread: the apply thread. Others may only use `view`, the published content of tables, and `auth_enabled`.
 struct ReplicatedState {
@@ -87,17 +110,12 @@ struct ReplicatedState {
   /// Loads all tables. Fails with kCorruption at the first damaged row, and with kMismatch if the cluster
   /// uses commands that this program does not support.
   [[nodiscard]] raft::Result<void> load_tables(const Store& from) {
-    ASSIGN_OR_RETURN(members.change(), load_members(from));
-    ASSIGN_OR_RETURN(auto rows, from.rows(kAlarmPrefix));
-    ASSIGN_OR_RETURN(alarms.change(), AlarmTable::from_rows(rows));
-    ASSIGN_OR_RETURN(configuration.change(), load_configuration(from));
+    for (AnyTable* table : tables) RETURN_IF_ERROR(table->load(from));
     ASSIGN_OR_RETURN(LeaseTable granted, load_leases(from));
     leases.replace(std::move(granted));
-    ASSIGN_OR_RETURN(rows, from.rows(kSessionPrefix));
+    ASSIGN_OR_RETURN(const auto rows, from.rows(kSessionPrefix));
     ASSIGN_OR_RETURN(sessions,
                      SessionTable::from_rows(rows, from.applied().index.value(), sessions.limits()));
-    ASSIGN_OR_RETURN(auth.change(), load_auth(from));
-    ASSIGN_OR_RETURN(command_version.change(), load_command_version(from));
     return check_supported(*command_version, supported_version);
   }
   /// Publishes users and roles. Must be called before the keys are published, so that a user who has lost a
@@ -105,11 +123,9 @@ struct ReplicatedState {
   void publish_auth() {
     if (auth.publish()) auth_enabled.store(auth->enabled());
   }
+  /// Publishes the other tables. Must follow publish_auth().
   void publish_tables() {
-    members.publish();
-    alarms.publish();
-    configuration.publish();
-    command_version.publish();
+    for (AnyTable* table : tables) table->publish();
   }
 
   std::unique_ptr<Store> store;
@@ -117,13 +133,15 @@ struct ReplicatedState {
   const PublishedView view;
   const std::uint32_t supported_version;  ///< the newest command version that this program supports
 
-  PublishedTable<MemberTable> members;
-  PublishedTable<AlarmTable> alarms;
-  PublishedTable<raft::Configuration> configuration;
+  std::vector<AnyTable*> tables;  ///< the following ones, so it must be declared first
+  PublishedTable<MemberTable> members{tables, load_members};
+  PublishedTable<AlarmTable> alarms{tables, load_alarms};
+  PublishedTable<raft::Configuration> configuration{tables, load_configuration};
+  PublishedTable<AuthTable> auth{tables, load_auth};
+  PublishedTable<std::uint32_t> command_version{tables, load_command_version};
+
   SharedLeaseTable leases;  ///< not copied for readers, who lock the table instead
   SessionTable sessions;    ///< only the apply thread reads them, so they are not published
-  PublishedTable<AuthTable> auth;
-  PublishedTable<std::uint32_t> command_version;
 
   PublishedFlag auth_enabled = false;      ///< auth.published()->enabled(), for every request
   Published<std::uint64_t> retired_bytes;  ///< of the states that were replaced, but are not deleted yet

@@ -202,9 +202,7 @@ struct OperationApplier {
   /// Removes a lease and deletes its keys, in ascending order and in one revision.
   [[nodiscard]] Applied end_lease(std::int64_t id, bool expired) const {
     if (!state.leases.table().exists(id)) return refuse(KvError::kLeaseNotFound);
-    state.store->begin_request();
     for (const std::string& key : state.leases.table().keys_of(id)) state.store->delete_range(key, {});
-    state.store->end_request();
     state.leases.change([id](LeaseTable& table) { table.remove(id); });
     state.store->remove_row(lease_key(id));
     return LeaseRevokeResult{.lease = id, .expired = expired};
@@ -313,7 +311,9 @@ raft::Result<AppliedCommand> apply_command(ReplicatedState& state, const raft::E
   const std::size_t stored_bytes_max = state.sessions.limits().result_bytes_max;
   ResultReader results(store, *command, is_awaited,
                        command->session ? std::optional(stored_bytes_max) : std::nullopt);
+  store.begin_request();
   Applied result = apply_operation(state, entry.term, *command, results);
+  store.end_request();
   unread = results.take_unread();
   update_lease_keys(store, state.leases);
   if (!result && result.error().storage_error) return raft::fail(std::move(*result.error().storage_error));

@@ -19,9 +19,9 @@ raft::Result<AppliedCommand> apply_command(ReplicatedState& state, const raft::E
 /// membership itself.
 raft::Result<void> apply_configuration(ReplicatedState& state, const raft::Entry& entry);
 
-// The operations on keys, in apply_kv.cc.
+// The operations on keys, in apply_kv.cc. They require a request (Store::begin_request).
 
-/// For separate requests (ETCD_API.md#put and #deleterange). If the result is an error, nothing was changed.
+/// See ETCD_API.md#put and #deleterange. If the result is an error, nothing was changed.
 std::expected<PutResult, ReadFault> apply_put(Store& store, const LeaseTable& leases, PutOp&& op,
                                               ResultReader& results);
 std::expected<DeleteRangeResult, ReadFault> apply_delete_range(Store& store, const DeleteRangeOp& op,

@@ -185,18 +185,6 @@ std::expected<PutResult, ReadFault> put_step(Store& store, PutOp&& op, ResultRea
   return result;
 }
 
-std::expected<DeleteRangeResult, ReadFault> delete_range_step(Store& store, const DeleteRangeOp& op,
-                                                              ResultReader& results) {
-  results.begin_step();
-  DeleteRangeResult result;
-  if (op.prev_kv) {
-    ASSIGN_OR_RETURN(RangeResult found, results.read({.key = op.key, .range_end = op.range_end}));
-    result.previous = std::move(found.kvs);
-  }
-  result.deleted = store.delete_range(op.key, op.range_end);
-  return result;
-}
-
 /// Executes the branches that plan_txn() has chosen. Only a disk error can stop it.
 class Execution {
  public:
@@ -222,7 +210,7 @@ class Execution {
     return answer(results_.read(op));
   }
   Response run(PutOp& op) { return answer(put_step(store_, std::move(op), results_)); }
-  Response run(DeleteRangeOp& op) { return answer(delete_range_step(store_, op, results_)); }
+  Response run(DeleteRangeOp& op) { return answer(apply_delete_range(store_, op, results_)); }
   Response run(TxnOp& op) {
     auto response = answer(txn(op));
     // ETCD_API.md#response-headers: the header of a nested Txn has no revision
@@ -248,17 +236,18 @@ std::expected<PutResult, ReadFault> apply_put(Store& store, const LeaseTable& le
                                               ResultReader& results) {
   if (!leases.can_attach(op.lease)) return refuse(KvError::kLeaseNotFound);
   if ((op.ignore_value || op.ignore_lease) && !store.exists(op.key)) return refuse(KvError::kKeyNotFound);
-  store.begin_request();
-  auto result = put_step(store, std::move(op), results);
-  store.end_request();
-  return result;
+  return put_step(store, std::move(op), results);
 }
 
 std::expected<DeleteRangeResult, ReadFault> apply_delete_range(Store& store, const DeleteRangeOp& op,
                                                                ResultReader& results) {
-  store.begin_request();
-  auto result = delete_range_step(store, op, results);
-  store.end_request();
+  results.begin_step();
+  DeleteRangeResult result;
+  if (op.prev_kv) {
+    ASSIGN_OR_RETURN(RangeResult found, results.read({.key = op.key, .range_end = op.range_end}));
+    result.previous = std::move(found.kvs);
+  }
+  result.deleted = store.delete_range(op.key, op.range_end);
   return result;
 }
 
@@ -267,10 +256,7 @@ std::expected<TxnResult, ReadFault> apply_txn(Store& store, const LeaseTable& le
   ASSIGN_OR_RETURN(const TxnPath path,
                    plan_txn(store.context(), &leases, txn,
                             command_version >= kKeptValuesVersion ? kKeptValueBytesMax : UINT64_MAX));
-  store.begin_request();
-  auto result = Execution(store, path, results).txn(txn);
-  store.end_request();
-  return result;
+  return Execution(store, path, results).txn(txn);
 }
 
 bool is_read_only(const TxnOp& txn) {

@@ -57,16 +57,6 @@ bool Store::is_compacted(std::string_view key, std::int64_t mod_revision) const 
   return !kept || kept->main != mod_revision;
 }
 
-raft::Result<std::optional<KeyValue>> Store::get(std::string_view key) const {
-  const Entry* const entry = core_->index.view().find(key);
-  if (entry == nullptr || entry->deleted != 0) return std::optional<KeyValue>();
-  KeyValueView found{.key = key};
-  RecordMemory memory;
-  const WantedRecord wanted{.revision = entry->revision(), .key = key, .out = &found};
-  RETURN_IF_ERROR(context().records.read({&wanted, 1}, memory));
-  return std::optional<KeyValue>(found.copy());
-}
-
 void Store::begin_request() {
   RAFT_CHECK(!in_request_);
   in_request_ = true;

@@ -88,8 +88,6 @@ class Store {
   [[nodiscard]] ReadContext context() const;
   /// The revision that the next change of the current request gets.
   [[nodiscard]] Revision next_change() const { return {metadata_.mark.revision + 1, changes_}; }
-  /// Returns the newest version; nothing if the key does not exist.
-  [[nodiscard]] raft::Result<std::optional<KeyValue>> get(std::string_view key) const;
   [[nodiscard]] bool exists(std::string_view key) const;
   /// Whether a compaction has discarded this version of a key, even if its record is still stored.
   [[nodiscard]] bool is_compacted(std::string_view key, std::int64_t mod_revision) const;

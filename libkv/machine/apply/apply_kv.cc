@@ -175,11 +175,10 @@ std::expected<PutResult, ReadFault> put_step(Store& store, PutOp&& op, ResultRea
     if (!found.kvs.empty()) result.previous = std::move(found.kvs.front());
   }
   if (op.ignore_value || op.ignore_lease) {
-    auto before = store.get(op.key);
-    if (!before) return storage_error(std::move(before.error()));
-    RAFT_CHECK(before->has_value());
-    if (op.ignore_lease) op.lease = (*before)->lease;
-    if (op.ignore_value) op.value = std::move((*before)->value);
+    ASSIGN_OR_RETURN(RangeResult before, store.range({.key = op.key, .range_end = {}}));
+    RAFT_CHECK(before.kvs.size() == 1);
+    if (op.ignore_lease) op.lease = before.kvs.front().lease;
+    if (op.ignore_value) op.value = std::move(before.kvs.front().value);
   }
   store.put(op.key, std::move(op.value), op.lease, op.ignore_value ? std::string_view() : op.compressed);
   return result;

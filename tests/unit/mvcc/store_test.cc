@@ -60,7 +60,6 @@ TEST_F(StoreWrites, ARequestSeesItsOwnChangesAndViewsDoNot) {
   EXPECT_EQ(store_->revision(), 3);
   EXPECT_EQ(store_->range(one("a"))->kvs[0], (KeyValue{"a", "2", 2, 3, 2, 0}));
   EXPECT_EQ(store_->range(one("a", 2))->kvs[0].value, "1");
-  EXPECT_EQ((*store_->get("a"))->value, "2");
   EXPECT_EQ(range(one("a")).kvs[0].value, "1");
   store_->delete_range("a", "");
   EXPECT_FALSE(store_->exists("a"));
@@ -75,7 +74,7 @@ TEST_F(StoreWrites, WorksWithoutTheCache) {
   reopen();
   store_->begin_request();
   store_->put("a", "1", 0);
-  EXPECT_EQ((*store_->get("a"))->value, "1") << "written in this batch, not on disk yet";
+  EXPECT_EQ(store_->range(one("a"))->kvs[0].value, "1") << "written in this batch, not on disk yet";
   store_->end_request();
   commit();
   EXPECT_EQ(range(one("a")).kvs[0].value, "1");

@@ -44,14 +44,15 @@ void IndexCursor::push(const Node* node, std::size_t at) {
   path_[depth_++] = {node, at};
 }
 
-void IndexCursor::advance_to_entry(std::optional<std::int64_t> revision) {
+template <class Skips>
+void IndexCursor::advance_to_entry(const Skips& skips) {
   while (depth_ != 0) {
     Step& step = path_[depth_ - 1];
     if (step.node->leaf) {
       if (step.at < as_leaf(*step.node).size()) return;
     } else if (step.at < as_inner(*step.node).size) {
       const Inner& inner = as_inner(*step.node);
-      if (revision && inner.totals[step.at].live_at(*revision) == 0) {
+      if (skips(inner.totals[step.at])) {
         ++step.at;
       } else {
         push(inner.children[step.at], 0);
@@ -66,7 +67,7 @@ void IndexCursor::advance_to_entry(std::optional<std::int64_t> revision) {
 void IndexCursor::next(std::optional<std::int64_t> revision) {
   RAFT_CHECK(valid());
   ++path_[depth_ - 1].at;
-  advance_to_entry(revision);
+  advance_to_entry([revision](const Totals& subtree) { return revision && subtree.live_at(*revision) == 0; });
 }
 
 const Entry* IndexView::find(std::string_view key) const {
@@ -97,29 +98,15 @@ IndexCursor IndexView::seek(std::string_view key) const {
     node = inner.children[at];
   }
   cursor.push(node, as_leaf(*node).keys.lower_bound(key));
-  cursor.advance_to_entry();
+  cursor.advance_to_entry([](const Totals&) { return false; });
   return cursor;
 }
 
 IndexCursor IndexView::seek_compactable(std::string_view key) const {
   IndexCursor cursor = seek(key);
   while (cursor.valid() && !cursor.entry().is_compactable()) {
-    IndexCursor::Step& leaf_step = cursor.path_[cursor.depth_ - 1];
-    const Leaf& leaf = as_leaf(*leaf_step.node);
-    while (leaf_step.at < leaf.size() && !leaf.entries[leaf_step.at].is_compactable()) ++leaf_step.at;
-    if (leaf_step.at < leaf.size()) break;
-    // This leaf has no more compactable entries. Go up, skip all children without such entries, and descend
-    // into the first one that has some.
-    --cursor.depth_;
-    while (cursor.depth_ != 0) {
-      IndexCursor::Step& step = cursor.path_[cursor.depth_ - 1];
-      const Inner& inner = as_inner(*step.node);
-      do ++step.at;
-      while (step.at < inner.size && inner.totals[step.at].compactable == 0);
-      if (step.at < inner.size) break;
-      --cursor.depth_;
-    }
-    cursor.advance_to_entry();
+    ++cursor.path_[cursor.depth_ - 1].at;
+    cursor.advance_to_entry([](const Totals& subtree) { return subtree.compactable == 0; });
   }
   return cursor;
 }

@@ -34,8 +34,10 @@ class IndexCursor {
   };
 
   void push(const Node* node, std::size_t at);
-  /// Leaves the nodes that have no more entries, and descends to the next entry.
-  void advance_to_entry(std::optional<std::int64_t> revision = std::nullopt);
+  /// Leaves the nodes that have no more entries, and descends to the next entry. Does not enter a subtree if
+  /// `skips` returns true for its Totals.
+  template <class Skips>
+  void advance_to_entry(const Skips& skips);
   [[nodiscard]] const Step& top() const { return path_[depth_ - 1]; }
   [[nodiscard]] const Leaf& leaf() const { return as_leaf(*top().node); }
 

@@ -21,20 +21,9 @@ bool is_root(const User& user) {
   return std::ranges::binary_search(user.roles, kRootRole);
 }
 
-bool before(const Permission& permission, std::string_view key, std::string_view range_end) {
-  return permission.key != key ? permission.key < key : permission.range_end < range_end;
-}
-
-/// Returns the position of the permission, or the position at which it would have to be inserted.
-std::vector<Permission>::iterator find_permission(std::vector<Permission>& permissions, std::string_view key,
-                                                  std::string_view range_end) {
-  return std::ranges::find_if_not(permissions,
-                                  [&](const Permission& other) { return before(other, key, range_end); });
-}
-
-bool is_at(const std::vector<Permission>& permissions, std::vector<Permission>::const_iterator at,
-           std::string_view key, std::string_view range_end) {
-  return at != permissions.end() && at->key == key && at->range_end == range_end;
+/// Identifies a permission of a role, and determines its position.
+std::pair<std::string_view, std::string_view> range_of(const Permission& permission) {
+  return {permission.key, permission.range_end};
 }
 
 raft::Result<void> damaged(std::string_view what) {
@@ -86,10 +75,7 @@ raft::Result<AuthTable> AuthTable::from_rows(const std::vector<TableRow>& rows, 
 raft::Result<void> AuthTable::check_consistency() const {
   for (const auto& [name, known] : roles_) {
     const std::vector<Permission>& permissions = known->role.permissions;
-    const auto in_order = [](const Permission& a, const Permission& b) {
-      return before(a, b.key, b.range_end);
-    };
-    if (std::ranges::adjacent_find(permissions, std::not_fn(in_order)) != permissions.end()) {
+    if (std::ranges::adjacent_find(permissions, std::greater_equal<>(), range_of) != permissions.end()) {
       return damaged("the permissions of a role are not in order");
     }
   }
@@ -227,8 +213,8 @@ AuthTable::ChangeResult AuthTable::grant_permission(std::string_view role, const
   const Role* const known = find_role(role);
   if (known == nullptr) return reject(KvError::kRoleNotFound);
   Role granted = *known;
-  const auto position = find_permission(granted.permissions, permission.key, permission.range_end);
-  if (is_at(granted.permissions, position, permission.key, permission.range_end)) {
+  const auto position = std::ranges::lower_bound(granted.permissions, range_of(permission), {}, range_of);
+  if (position != granted.permissions.end() && range_of(*position) == range_of(permission)) {
     position->type = permission.type;
   } else {
     if (granted.permissions.size() >= limits_.permissions_per_role_max) return reject(KvError::kAuthLimit);
@@ -242,8 +228,8 @@ AuthTable::ChangeResult AuthTable::revoke_permission(std::string_view role, std:
   const Role* const known = find_role(role);
   if (known == nullptr) return reject(KvError::kRoleNotFound);
   Role left = *known;
-  const auto position = find_permission(left.permissions, key, range_end);
-  if (!is_at(left.permissions, position, key, range_end)) return reject(KvError::kPermissionNotGranted);
+  const auto position = std::ranges::find(left.permissions, std::pair(key, range_end), range_of);
+  if (position == left.permissions.end()) return reject(KvError::kPermissionNotGranted);
   left.permissions.erase(position);
   return change(auth_bytes(*known), std::move(left));
 }

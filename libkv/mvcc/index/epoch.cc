@@ -45,9 +45,7 @@ void EpochList::reassign_or_free(std::vector<Retired>& items, std::size_t at) {
 
 std::int64_t EpochList::oldest_compacted() const {
   RAFT_CHECK(!live_.empty());
-  std::int64_t oldest = live_.front().compacted;
-  for (const LiveEpoch& epoch : live_) oldest = std::min(oldest, epoch.compacted);
-  return oldest;
+  return std::ranges::min_element(live_, {}, &LiveEpoch::compacted)->compacted;
 }
 
 std::size_t EpochList::retired_count() const {

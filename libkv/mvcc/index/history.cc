@@ -52,8 +52,7 @@ std::optional<OldVersion> version_at(const Entry& entry, std::int64_t main) {
   for_each_chunk(entry, [&](const HistoryChunk& chunk, std::uint32_t count) {
     const OldVersion* const first = chunk.versions.get();
     if (first->main > main) return false;
-    const auto* const after = std::upper_bound(
-        first, first + count, main, [](std::int64_t wanted, const OldVersion& v) { return wanted < v.main; });
+    const auto* const after = std::ranges::upper_bound(first, first + count, main, {}, &OldVersion::main);
     found = *(after - 1);
     return true;
   });
@@ -71,8 +70,7 @@ std::vector<OldVersion> all_versions(const Entry& entry) {
 }
 
 std::size_t count_removable(const std::vector<OldVersion>& versions, std::int64_t compacted) {
-  const auto above = std::upper_bound(versions.begin(), versions.end(), compacted,
-                                      [](std::int64_t main, const OldVersion& v) { return main < v.main; });
+  const auto above = std::ranges::upper_bound(versions, compacted, {}, &OldVersion::main);
   if (above == versions.begin()) return 0;
   const OldVersion& kept = *(above - 1);
   const auto before_kept = static_cast<std::size_t>(above - versions.begin()) - 1;

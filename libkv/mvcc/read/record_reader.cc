@@ -100,17 +100,12 @@ raft::Result<void> RecordReader::read_previous(std::span<const std::pair<std::si
 }
 
 bool RecordReader::find_pending(const WantedRecord& wanted) const {
-  if (pending_ != nullptr && !pending_->empty() && wanted.revision >= pending_->front().revision) {
-    const auto at =
-        std::lower_bound(pending_->begin(), pending_->end(), wanted.revision,
-                         [](const PendingRecord& item, const Revision& r) { return item.revision < r; });
-    if (at != pending_->end() && at->revision == wanted.revision) {
-      copy_numbers(at->record, wanted);
-      wanted.out->value = at->record.value;
-      return true;
-    }
-  }
-  return false;
+  if (pending_ == nullptr || pending_->empty() || wanted.revision < pending_->front().revision) return false;
+  const auto at = std::ranges::lower_bound(*pending_, wanted.revision, {}, &PendingRecord::revision);
+  if (at == pending_->end() || at->revision != wanted.revision) return false;
+  copy_numbers(at->record, wanted);
+  wanted.out->value = at->record.value;
+  return true;
 }
 
 bool RecordReader::find_cached(const WantedRecord& wanted, RecordMemory& memory) const {
@@ -168,8 +163,7 @@ raft::Result<void> RecordReader::read_scattered(std::vector<WantedRecord>& wante
 
 raft::Result<void> RecordReader::read_in_order(std::vector<WantedRecord>& wanted,
                                                RecordMemory& memory) const {
-  std::sort(wanted.begin(), wanted.end(),
-            [](const WantedRecord& a, const WantedRecord& b) { return a.revision < b.revision; });
+  std::ranges::sort(wanted, {}, &WantedRecord::revision);
   if (wanted.back().revision.main - wanted.front().revision.main >
       kRevisionsPerRecordMax * std::ssize(wanted)) {
     return read_scattered(wanted, memory);

@@ -380,7 +380,8 @@ raft::Result<FoundingResponse> decode_founding_response(std::string_view bytes) 
   if (format == kMemberListFormat) {
     response.member_list = bytes;
     response.replacement =
-        "a member that runs an older version of kvd cannot do this; run kvctl member replace";
+        "a member that runs an older version of kvd cannot do this; stop this member, run kvctl member "
+        "replace, and start this member with the settings that the command prints";
     return response;
   }
   response.report.sender = read_founder(from);

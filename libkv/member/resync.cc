@@ -48,8 +48,11 @@ raft::Result<void> order_resync(const Config& config, raft::NodeId self,
                 "an earlier diverged state is still here; find out why it diverged, remove this directory, "
                 "and restart this member");
   }
-  if (!config.replace_lost_members)
-    return fail(ErrorCode::kInvalidArgument, "--replace-lost-members", "is false; run kvctl member replace");
+  if (!config.replace_lost_members) {
+    return fail(ErrorCode::kInvalidArgument, "--replace-lost-members",
+                "is false; stop this member, move its data away, run kvctl member replace, and start this "
+                "member with the settings that the command prints");
+  }
   const MemberInfo* const found = find_lost_member(members, texts(config.initial_advertise_peer_urls));
   if (found == nullptr || found->id != self) {
     return fail(ErrorCode::kMismatch, "--initial-advertise-peer-urls",

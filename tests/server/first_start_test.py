@@ -167,7 +167,7 @@ class FirstStart(unittest.TestCase):
             ident = kvctl.members()[lost.name]["id"]
             lose_disk(lost)
             start(lost)
-            lost.wait_for_log(f"run kvctl member replace {ident} NAME")
+            lost.wait_for_log(f"stop this member, run kvctl member replace {ident} NAME", "and start this member with the settings")
 
     def test_a_restored_cluster_does_not_mix_with_an_old_member(self):
         with prepared_cluster(3) as (cluster, kvctl):

@@ -208,7 +208,7 @@ class LostData(unittest.TestCase):
             server.terminate()
             server.data_dir.rename(old)
             start(server)
-            server.wait_for_log("run kvctl member replace")
+            server.wait_for_log("stop this member, run kvctl member replace", "start this member with the settings that the command prints")
             server.terminate()
             printed = kvctl("member", "replace", server.name, server.name, urls)
             server.initial_cluster = printed.split('ETCD_INITIAL_CLUSTER="')[1].split('"')[0]

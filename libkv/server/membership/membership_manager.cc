@@ -197,10 +197,11 @@ std::string MembershipManager::replace_lost(raft::NodeId lost, std::uint64_t non
   const std::vector<std::string>& peer_urls = find_member(members, lost)->peer_urls;
   const auto* const add = std::get_if<AddMemberOp>(&*op);
   if (!options_.replace_lost_members) {
-    return "the leader has --replace-lost-members=false; run kvctl member " +
-           (add == nullptr ? "remove " + raft::describe(lost)
-                           : "replace " + raft::describe(lost) +
-                                 " NAME --peer-urls=" + raft::shell_word(raft::comma_list(peer_urls)));
+    const std::string reason = "the leader has --replace-lost-members=false; ";
+    if (add == nullptr) return reason + "run kvctl member remove " + raft::describe(lost);
+    return reason + "stop this member, run kvctl member replace " + raft::describe(lost) +
+           " NAME --peer-urls=" + raft::shell_word(raft::comma_list(peer_urls)) +
+           " and start this member with the settings that the command prints";
   }
   if (context_.connected(lost)) return "that member is running, with another data directory";
   // A member that was added and has not joined yet has no vote, so the majority does not depend on it.

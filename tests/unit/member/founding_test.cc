@@ -105,6 +105,7 @@ TEST(FoundingMessage, AnOlderVersionRespondsWithItsListOfMembers) {
   EXPECT_EQ(response->report.cluster, 9U);
   EXPECT_EQ(response->member_list, bytes);
   EXPECT_TRUE(response->replacement.contains("older version"));
+  EXPECT_TRUE(response->replacement.ends_with("start this member with the settings that the command prints"));
   EXPECT_FALSE(decode_founding_response(std::string("\x03\x09\0\0\0\0\0\0\0\0", 10)));
 }
 

@@ -130,7 +130,9 @@ TEST_F(LostMember, IsNotReplacedWhileItIsConnected) {
 TEST_F(LostMember, IsNotReplacedIfThatIsDisabled) {
   start_three(false);
   TestMember& leader = leader_without_the_lost_one();
-  EXPECT_TRUE(ask(leader).contains("run kvctl member replace 3 NAME --peer-urls=http://c:1"));
+  EXPECT_EQ(ask(leader),
+            "the leader has --replace-lost-members=false; stop this member, run kvctl member replace 3 NAME "
+            "--peer-urls=http://c:1 and start this member with the settings that the command prints");
   EXPECT_EQ(leader.server->members().size(), 3U);
 }
 

@@ -355,13 +355,11 @@ std::string Participant::status_line() const {
 
 /// Describes why there is no leader, as far as this member can tell.
 std::string Participant::election_line() const {
-  std::size_t voters = 0;
-  std::size_t connected = 0;
-  for (const kv::MemberInfo& member : server_->members()) {
-    if (member.learner) continue;
-    ++voters;
-    if (member.id == list_.self || transport_->connected(member.id)) ++connected;
-  }
+  const std::vector<MemberInfo> members = server_->members();
+  const std::size_t voters = count_voters(members);
+  const std::size_t connected = count_voters(members, [this](const MemberInfo& one) {
+    return one.id == list_.self || transport_->connected(one.id);
+  });
   if (voters == 0) return "waiting for the leader of the cluster to connect";
   return (connected > voters / 2 ? "waiting for the election of a leader: "
                                  : "waiting for a majority of the members: ") +

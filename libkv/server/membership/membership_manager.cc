@@ -220,14 +220,11 @@ std::string MembershipManager::replace_lost(raft::NodeId lost, std::uint64_t non
 }
 
 bool MembershipManager::quorum_connected() const {
-  std::size_t voters = 0;
-  std::size_t connected = 0;
-  for (const MemberInfo& member : context_.members()) {
-    if (member.learner) continue;
-    ++voters;
-    if (member.id == context_.self() || context_.connected(member.id)) ++connected;
-  }
-  return 2 * connected > voters;
+  const std::vector<MemberInfo> members = context_.members();
+  const std::size_t connected = count_voters(members, [this](const MemberInfo& member) {
+    return member.id == context_.self() || context_.connected(member.id);
+  });
+  return 2 * connected > count_voters(members);
 }
 
 }  // namespace kv

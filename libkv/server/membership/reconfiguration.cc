@@ -24,29 +24,23 @@ struct ReconfigurationCheck {
   const std::vector<MemberInfo>& members;
   const ConnectionStateOf& connection_state;
 
-  template <class Condition>
-  [[nodiscard]] std::size_t count_voters(Condition condition) const {
-    const auto counts = [&](const MemberInfo& member) { return !member.learner && condition(member); };
-    return static_cast<std::size_t>(std::ranges::count_if(members, counts));
-  }
-  [[nodiscard]] std::size_t voters() const {
-    return count_voters([](const MemberInfo&) { return true; });
-  }
+  [[nodiscard]] std::size_t voters() const { return count_voters(members); }
   [[nodiscard]] std::size_t connected_voters() const {
-    return count_voters([this](const MemberInfo& member) {
+    return count_voters(members, [this](const MemberInfo& member) {
       return connection_state(member.id) != ConnectionState::kDisconnected;
     });
   }
   [[nodiscard]] std::size_t active_voters() const {
-    return count_voters(
-        [this](const MemberInfo& member) { return connection_state(member.id) == ConnectionState::kActive; });
+    return count_voters(members, [this](const MemberInfo& member) {
+      return connection_state(member.id) == ConnectionState::kActive;
+    });
   }
 
   std::optional<ServerError> operator()(const AddMemberOp& op) const {
     // Replacing a member does not increase the size of the majority. The replaced member is usually not
     // connected.
     const std::size_t size = op.member.replaces ? voters() : voters() + 1;
-    const std::size_t started = count_voters(has_started);
+    const std::size_t started = count_voters(members, has_started);
     // A single member that has started can always be joined by a second one. A cluster that was restored as
     // one member grows again this way.
     const bool first_to_join = started == 1 && size == 2;
@@ -63,9 +57,9 @@ struct ReconfigurationCheck {
     const MemberInfo* const leaving = find_member(members, op.member);
     if (leaving != nullptr && leaving->learner) return std::nullopt;
     const auto stays = [&op](const MemberInfo& member) { return member.id != op.member; };
-    const std::size_t size = count_voters(stays);
+    const std::size_t size = count_voters(members, stays);
     const std::size_t started =
-        count_voters([&](const MemberInfo& member) { return stays(member) && has_started(member); });
+        count_voters(members, [&](const MemberInfo& member) { return stays(member) && has_started(member); });
     if (started < majority_of(size)) return ServerError::kNotEnoughStarted;
     if (connection_state(op.member) == ConnectionState::kDisconnected)
       return std::nullopt;  // it does not contribute to the quorum
@@ -78,7 +72,8 @@ struct ReconfigurationCheck {
     if (learner == nullptr) return std::nullopt;
     if (!has_started(*learner)) return ServerError::kLearnerNotReady;  // etcd checks this first
     if (!learner->learner) return std::nullopt;
-    if (count_voters(has_started) + 1 < majority_of(voters() + 1)) return ServerError::kNotEnoughStarted;
+    if (count_voters(members, has_started) + 1 < majority_of(voters() + 1))
+      return ServerError::kNotEnoughStarted;
     return std::nullopt;
   }
 

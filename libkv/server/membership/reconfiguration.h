@@ -2,6 +2,7 @@
 // its quorum, before they are proposed.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -49,6 +50,13 @@ class ConnectionTracker {
 
 /// The member with this ID, or null.
 const MemberInfo* find_member(const std::vector<MemberInfo>& members, raft::NodeId id);
+
+/// The number of voters that meet the condition; by default, of all voters.
+inline std::size_t count_voters(const std::vector<MemberInfo>& members,
+                                const std::function<bool(const MemberInfo&)>& condition = nullptr) {
+  const auto counts = [&](const MemberInfo& one) { return !one.learner && (!condition || condition(one)); };
+  return static_cast<std::size_t>(std::ranges::count_if(members, counts));
+}
 
 /// The error with which the change is rejected, or nullopt. Operations that do not change the voters are
 /// never rejected. Errors such as an unknown ID are left to the member table, which checks them when the

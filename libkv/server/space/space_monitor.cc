@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "libkv/machine/tables/alarm_table.h"
+#include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/thread_name.h"
 #include "libraft/base/units.h"
 #include "libraft/base/wall_clock.h"
@@ -164,24 +165,20 @@ void SpaceMonitor::check_disks(bool is_own_full, Clock::time_point now) {
   if (is_own_full) {
     context_.send_to_others(members, {.kind = ComponentMessageKind::kDiskNearlyFull, .body = {}});
   }
-  std::size_t voters = 0;
-  std::size_t with_space = 0;
-  {
-    const std::lock_guard lock(full_disks_mutex_);
-    std::erase_if(full_disks_, [&](const auto& one) { return now - one.second > report_lifetime_; });
-    for (const MemberInfo& member : members) {
-      if (member.learner) continue;
-      ++voters;
-      if (!(member.id == context_.self() ? is_own_full : full_disks_.contains(member.id))) ++with_space;
-    }
-  }
-  const bool are_full = voters > 0 && 2 * with_space <= voters;
+  std::unique_lock lock(full_disks_mutex_);
+  std::erase_if(full_disks_, [&](const auto& one) { return now - one.second > report_lifetime_; });
+  const std::size_t full = count_voters(members, [&](const MemberInfo& member) {
+    return member.id == context_.self() ? is_own_full : full_disks_.contains(member.id);
+  });
+  lock.unlock();
+  const std::size_t voters = count_voters(members);
+  const bool are_full = voters > 0 && 2 * full >= voters;
   if (disks_are_full_.exchange(are_full, std::memory_order_relaxed) == are_full) return;
   if (!are_full)
     return context_.report(raft::LogLevel::kInfo, "disks-have-space",
                            {{"action", "clients can add data again"}});
   context_.report(raft::LogLevel::kError, "disks-full",
-                  {{"error", "No space left: the disks of " + std::to_string(voters - with_space) + " of " +
+                  {{"error", "No space left: the disks of " + std::to_string(full) + " of " +
                                  std::to_string(voters) + " voting members are nearly full"},
                    {"action", "clients can read and delete, but not add data"}});
 }

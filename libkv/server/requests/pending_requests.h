@@ -38,8 +38,8 @@ class PendingRequests {
       std::lock_guard lock(mutex_);
       if (!closed_) {
         const std::uint64_t ticket = next_++;
-        waiting_.emplace(ticket, Waiting{std::move(done), now});
-        expiries_.push_back({now + limit_, ticket});
+        waiting_.emplace(ticket, std::move(done));
+        added_.emplace_back(now, ticket);
         return ticket;
       }
     }
@@ -53,10 +53,7 @@ class PendingRequests {
     std::vector<Done> dones(answers.size());
     {
       std::lock_guard lock(mutex_);
-      for (std::size_t i = 0; i < answers.size(); ++i) {
-        auto node = waiting_.extract(answers[i].first);
-        if (!node.empty()) dones[i] = std::move(node.mapped().done);
-      }
+      for (std::size_t i = 0; i < answers.size(); ++i) dones[i] = take(answers[i].first);
     }
     const raft::DelayedWakeups wakeups;  // the threads of the clients get all answers at once
     for (std::size_t i = 0; i < answers.size(); ++i) {
@@ -66,41 +63,37 @@ class PendingRequests {
 
   /// Fails a request that was not proposed.
   void refuse(std::uint64_t ticket, ServerError error) {
-    Done done;
-    {
-      std::lock_guard lock(mutex_);
-      auto node = waiting_.extract(ticket);
-      if (!node.empty()) done = std::move(node.mapped().done);
-    }
+    std::unique_lock lock(mutex_);
+    const Done done = take(ticket);
+    lock.unlock();
     if (done) done(std::unexpected(RequestFailure{error, Stage::kQueued}));
   }
 
   /// Fails the requests whose deadline has passed. `timeout_error` returns the error, given the time when the
   /// request was added.
   void expire(Clock::time_point now, const TimeoutError& timeout_error) {
-    std::vector<Waiting> expired;
+    std::vector<std::pair<Clock::time_point, Done>> expired;
     {
       std::lock_guard lock(mutex_);
-      while (!expiries_.empty() && expiries_.front().at <= now) {
-        auto node = waiting_.extract(expiries_.front().ticket);
-        expiries_.pop_front();
-        if (!node.empty()) expired.push_back(std::move(node.mapped()));
+      for (; !added_.empty() && added_.front().first + limit_ <= now; added_.pop_front()) {
+        const auto [since, ticket] = added_.front();
+        if (Done done = take(ticket)) expired.emplace_back(since, std::move(done));
       }
     }
-    for (Waiting& one : expired)
-      one.done(std::unexpected(RequestFailure{timeout_error(one.since), Stage::kProposed}));
+    for (const auto& [since, done] : expired)
+      done(std::unexpected(RequestFailure{timeout_error(since), Stage::kProposed}));
   }
 
   /// Fails all waiting and future requests.
   void fail_all(ServerError error) {
-    std::unordered_map<std::uint64_t, Waiting> all;
+    std::unordered_map<std::uint64_t, Done> all;
     {
       std::lock_guard lock(mutex_);
       closed_ = true;
       all.swap(waiting_);
-      expiries_.clear();
+      added_.clear();
     }
-    for (auto& [ticket, one] : all) one.done(std::unexpected(RequestFailure{error, Stage::kProposed}));
+    for (auto& [ticket, done] : all) done(std::unexpected(RequestFailure{error, Stage::kProposed}));
   }
 
   [[nodiscard]] bool contains(std::uint64_t ticket) const {
@@ -117,21 +110,19 @@ class PendingRequests {
   }
 
  private:
-  struct Waiting {
-    Done done;
-    Clock::time_point since;
-  };
-  struct Expiry {
-    Clock::time_point at;
-    std::uint64_t ticket;
-  };
+  /// Returns null if the request is no longer waiting. Requires the lock.
+  Done take(std::uint64_t ticket) {
+    auto node = waiting_.extract(ticket);
+    return node.empty() ? Done() : std::move(node.mapped());
+  }
 
   const Clock::duration limit_;
   mutable std::mutex mutex_;  // guards the following members
   std::uint64_t next_;
   bool closed_ = false;
-  std::unordered_map<std::uint64_t, Waiting> waiting_;
-  std::deque<Expiry> expiries_;  // in ascending order; requests that were completed earlier are skipped
+  std::unordered_map<std::uint64_t, Done> waiting_;
+  /// Times and tickets, in ascending order; requests that were completed earlier are skipped.
+  std::deque<std::pair<Clock::time_point, std::uint64_t>> added_;
 };
 
 }  // namespace kv

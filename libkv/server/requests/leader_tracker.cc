@@ -57,16 +57,6 @@ void LeaderTracker::wait_for_another(raft::NodeId self, std::chrono::millisecond
   leader_changed_.wait_for(lock, limit, [&] { return leader_ && leader_ != self; });
 }
 
-std::uint64_t LeaderTracker::changes() const {
-  std::lock_guard lock(mutex_);
-  return changes_;
-}
-
-std::uint64_t LeaderTracker::heartbeats_late() const {
-  std::lock_guard lock(mutex_);
-  return heartbeats_late_;
-}
-
 bool LeaderTracker::changed_since(Clock::time_point then) const {
   std::lock_guard lock(mutex_);
   return changed_at_ >= then;

@@ -1,6 +1,7 @@
 // Keeps track of the current leader, and of requests that wait for another one.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -32,10 +33,10 @@ class LeaderTracker final : public MemberComponent {
   void wait_for_another(raft::NodeId self, std::chrono::milliseconds limit);
 
   /// How often a new leader was found.
-  [[nodiscard]] std::uint64_t changes() const;
+  [[nodiscard]] std::uint64_t changes() const { return changes_; }
   [[nodiscard]] bool changed_since(Clock::time_point then) const;
   /// How often this member, as the leader, was delayed by more than two heartbeat intervals.
-  [[nodiscard]] std::uint64_t heartbeats_late() const;
+  [[nodiscard]] std::uint64_t heartbeats_late() const { return heartbeats_late_; }
 
  private:
   struct PendingTransfer {
@@ -48,15 +49,15 @@ class LeaderTracker final : public MemberComponent {
 
   const Clock::duration limit_;
   const Clock::duration heartbeat_interval_;
+  std::atomic<std::uint64_t> changes_ = 0;
+  std::atomic<std::uint64_t> heartbeats_late_ = 0;
   mutable std::mutex mutex_;  // guards the following members
   std::condition_variable leader_changed_;
   std::optional<raft::NodeId> leader_;
-  std::uint64_t changes_ = 0;
   Clock::time_point changed_at_;
   bool leads_ = false;
   bool is_stopped_ = false;
   std::optional<Clock::time_point> ticked_at_;
-  std::uint64_t heartbeats_late_ = 0;
   std::vector<PendingTransfer> transfers_;
 };
 

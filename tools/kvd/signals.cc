@@ -7,28 +7,18 @@
 #include <ctime>
 #include <utility>
 
+#include "tools/common/process/signals.h"
+
 namespace tools::kvd {
 namespace {
 
-sigset_t ending_signals() {
-  sigset_t set;
-  sigemptyset(&set);
-  sigaddset(&set, SIGTERM);
-  sigaddset(&set, SIGINT);
-  return set;
-}
-
-sigset_t all_signals() {
-  sigset_t set = ending_signals();
-  sigaddset(&set, SIGHUP);
-  return set;
-}
+const sigset_t kEndingSignals = signal_set({SIGTERM, SIGINT});
+const sigset_t kAllSignals = signal_set({SIGTERM, SIGINT, SIGHUP});
 
 }  // namespace
 
 void block_signals() {
-  const sigset_t set = all_signals();
-  pthread_sigmask(SIG_BLOCK, &set, nullptr);
+  pthread_sigmask(SIG_BLOCK, &kAllSignals, nullptr);
   std::signal(SIGPIPE, SIG_IGN);
   // The first process of a container becomes the parent of orphaned processes. When SIGCHLD is ignored, the
   // kernel removes them.
@@ -36,22 +26,20 @@ void block_signals() {
 }
 
 std::optional<int> wait_for_signal(std::chrono::milliseconds limit) {
-  const sigset_t set = all_signals();
   const timespec wait{.tv_sec = limit.count() / 1000, .tv_nsec = (limit.count() % 1000) * 1000000};
-  const int signal = sigtimedwait(&set, nullptr, &wait);
+  const int signal = sigtimedwait(&kAllSignals, nullptr, &wait);
   if (signal < 0) return std::nullopt;
   return signal;
 }
 
 ExitOnSignal::ExitOnSignal(std::function<void(int signal)> before_exit, std::function<void()> every_second)
     : waiter_([before_exit = std::move(before_exit), every_second = std::move(every_second)] {
-        const sigset_t set = ending_signals();
         const timespec second{.tv_sec = 1, .tv_nsec = 0};
         siginfo_t info{};
         int signal = -1;
         while (signal < 0) {
           every_second();
-          signal = sigtimedwait(&set, &info, &second);
+          signal = sigtimedwait(&kEndingSignals, &info, &second);
         }
         if (info.si_pid == getpid()) return;  // sent by the destructor
         before_exit(signal);
@@ -68,8 +56,7 @@ void exit_on_next_signal() {
   // itself.
   const auto action = getpid() == 1 ? [](int) { std::_Exit(0); } : SIG_DFL;
   for (int signal : {SIGTERM, SIGINT}) std::signal(signal, action);
-  const sigset_t set = ending_signals();
-  pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
+  pthread_sigmask(SIG_UNBLOCK, &kEndingSignals, nullptr);
 }
 
 void exit_by_signal(int signal) {

@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "libraft/base/durable_file.h"
+#include "tools/common/process/signals.h"
 
 namespace tools {
 namespace {
@@ -21,9 +22,7 @@ namespace {
 class TerminalWithoutEcho {
  public:
   TerminalWithoutEcho() {
-    sigset_t ending_signals;
-    sigemptyset(&ending_signals);
-    for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGQUIT}) sigaddset(&ending_signals, number);
+    const sigset_t ending_signals = signal_set({SIGINT, SIGTERM, SIGHUP, SIGQUIT});
     signals_ = signalfd(-1, &ending_signals, SFD_CLOEXEC);
     sigset_t blocked_signals = ending_signals;
     sigaddset(&blocked_signals, SIGTSTP);  // if the process were stopped now, the shell would have no echo

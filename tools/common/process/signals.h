@@ -5,6 +5,7 @@
 
 #include <condition_variable>
 #include <deque>
+#include <initializer_list>
 #include <mutex>
 #include <optional>
 #include <stop_token>
@@ -15,6 +16,14 @@
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
+
+/// Allocates no memory, so it may be called after fork().
+inline sigset_t signal_set(std::initializer_list<int> numbers) {
+  sigset_t set;
+  sigemptyset(&set);
+  for (const int number : numbers) sigaddset(&set, number);
+  return set;
+}
 
 /// Lets one thread wait for a lost lease, a signal, or the end of a child process. What its conditions read
 /// is written with `mutex` held, and `changed` is notified afterwards. Must outlive all threads that notify

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "tools/common/cli/outcome.h"
+#include "tools/common/process/signals.h"
 
 namespace tools {
 namespace {
@@ -100,8 +101,7 @@ bool has_own_proc() {
     if (sigaction(number, nullptr, &action) == 0 && action.sa_handler != SIG_IGN) signal(number, SIG_DFL);
   }
   for (const int number : inheritance.ignored_signals) signal(number, SIG_IGN);
-  sigset_t none;
-  sigemptyset(&none);
+  const sigset_t none = signal_set({});
   sigprocmask(SIG_SETMASK, &none, nullptr);
   execvpe(plan.words[0], plan.words, plan.environment);
   fail_to_start(plan);
@@ -114,9 +114,7 @@ class Supervisor {
       : plan_(plan), command_(command), group_(group), own_group_(own_group), deadline_(plan.deadline) {}
 
   void run() {
-    sigset_t child_ended;
-    sigemptyset(&child_ended);
-    sigaddset(&child_ended, SIGCHLD);
+    const sigset_t child_ended = signal_set({SIGCHLD});
     const int children = signalfd(-1, &child_ended, SFD_NONBLOCK);
     while (reap() && BootClock::now() < deadline_) {
       const auto wait = std::min<BootClock::duration>(deadline_ - BootClock::now(), kSupervisorWaitMax);

@@ -57,19 +57,27 @@ std::unique_ptr<BenchResult> LoopRecords::sum(SteadyTime measure_from) const {
   return total;
 }
 
-BenchDriver::BenchDriver(const kv::client::Settings& settings, std::size_t threads) : settings_(settings) {
-  for (std::size_t i = 0; i < threads; ++i) loops_.push_back(kv::rpc::ClientLoop::create());
+BenchDriver::BenchDriver(const kv::client::Settings& settings, const BenchPlan& plan)
+    : settings_(settings), channels_(plan.connections) {
+  for (std::size_t i = 0; i < plan.threads; ++i) loops_.push_back(kv::rpc::ClientLoop::create());
 }
 
-Outcome<std::shared_ptr<kv::rpc::Channel>> BenchDriver::connect(std::size_t number, std::size_t thread,
-                                                                bool waits) {
+Outcome<void> BenchDriver::connect() {
+  for (std::size_t i = 0; i < channels_.size(); ++i) TRY(dial(i, true));
+  return {};
+}
+
+Outcome<void> BenchDriver::dial(std::size_t number, bool waits) {
   const Endpoint& endpoint = settings_.endpoints[number % settings_.endpoints.size()];
   for (const SteadyTime began = SteadyTime::clock::now();;) {
-    auto channel = kv::rpc::Channel::connect(*loops_[thread],
-                                             channel_options(settings_, endpoint, settings_.dial_timeout));
-    if (channel) return std::move(*channel);
-    if (!waits || !await_restart(settings_, began, channel.error().what))
-      return refuse(kExitUnavailable, endpoint.text + ": could not connect: " + channel.error().what);
+    auto opened = kv::rpc::Channel::connect(*loops_[number % loops_.size()],
+                                            channel_options(settings_, endpoint, settings_.dial_timeout));
+    if (opened) {
+      channels_[number] = std::move(*opened);
+      return {};
+    }
+    if (!waits || !await_restart(settings_, began, opened.error().what))
+      return refuse(kExitUnavailable, endpoint.text + ": could not connect: " + opened.error().what);
   }
 }
 

@@ -27,6 +27,11 @@ struct BenchResult {
   std::map<std::string, std::uint64_t> failure_texts;
   std::chrono::duration<double> elapsed{};  ///< without the warm-up
 
+  void add_failure(const std::string& text) {
+    constexpr std::size_t kFailureTextsMax = 32;
+    ++failures;
+    if (failure_texts.size() < kFailureTextsMax || failure_texts.contains(text)) ++failure_texts[text];
+  }
   [[nodiscard]] double per_second() const {
     return elapsed.count() > 0 ? static_cast<double>(latency_ns.count()) / elapsed.count() : 0;
   }
@@ -148,23 +153,31 @@ inline std::string failure_text(const kv::rpc::Status& status) {
 /// The main thread of a benchmark. It connects the clients, and waits while event loops make their calls.
 class BenchDriver {
  public:
-  /// `threads` is the number of event loops. `settings` must outlive this object.
-  BenchDriver(const kv::client::Settings& settings, std::size_t threads);
+  /// `settings` must outlive this object.
+  BenchDriver(const kv::client::Settings& settings, const BenchPlan& plan);
 
-  /// Opens a connection, which the event loop number `thread` serves. Consecutive numbers connect to the
-  /// endpoints in turn. `waits`: for a server that is restarting, if the settings say so.
-  Outcome<std::shared_ptr<kv::rpc::Channel>> connect(std::size_t number, std::size_t thread,
-                                                     bool waits = true);
+  /// Opens all connections of the plan. They use the endpoints and the event loops in turn.
+  Outcome<void> connect();
+  /// Opens or replaces one connection. `waits`: for a server that is restarting, if the settings say so.
+  Outcome<void> dial(std::size_t number, bool waits);
+  /// After the last connection, the numbers continue with the first one.
+  [[nodiscard]] kv::rpc::Channel& channel(std::size_t number) {
+    return *channels_[number % channels_.size()];
+  }
   /// Calls `step` every 10 ms until `done` returns true. `step` returns a number that changes with each
   /// response. Fails if `step` fails, or if no response arrives within settings.timeout.
   Outcome<void> wait_until(const std::function<bool()>& done,
                            const std::function<Outcome<std::uint64_t>()>& step) const;
   /// Cancels all calls and ends the event loops.
-  void stop() { loops_.clear(); }
+  void stop() {
+    channels_.clear();
+    loops_.clear();
+  }
 
  private:
   const kv::client::Settings& settings_;
   std::vector<std::unique_ptr<kv::rpc::ClientLoop>> loops_;
+  std::vector<std::shared_ptr<kv::rpc::Channel>> channels_;  // shared with their calls
 };
 
 }  // namespace tools::kvctl

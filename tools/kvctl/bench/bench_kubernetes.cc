@@ -63,7 +63,7 @@ struct DueCall {
 class ControlPlane {
  public:
   ControlPlane(const BenchPlan& plan, Client& client)
-      : plan_(plan), token_(client), driver_(client.settings(), plan.threads) {}
+      : plan_(plan), token_(client), driver_(client.settings(), plan) {}
 
   /// Opens the connections and the watches, and grants the lease of the events with `client`.
   Outcome<void> connect(Client& client);
@@ -119,18 +119,14 @@ class ControlPlane {
   PlaneClock::time_point measure_from_;
 
   BenchDriver driver_;  // its destructor cancels calls, which use the members above
-  std::vector<std::shared_ptr<kv::rpc::Channel>> channels_;  // shared with their calls
   std::vector<std::shared_ptr<kv::rpc::ClientStream>> watches_;
 };
 
 Outcome<void> ControlPlane::connect(Client& client) {
   TRY(token_.renew());
-  for (std::size_t i = 0; i < plan_.connections; ++i) {
-    TRY_ASSIGN(channels_.emplace_back(), driver_.connect(i, i % plan_.threads));
-  }
-  for (const std::string_view resource : kResources) {
-    watch(*channels_[watches_.size() % channels_.size()], prefix_of(resource));
-  }
+  TRY(driver_.connect());
+  for (const std::string_view resource : kResources)
+    watch(driver_.channel(watches_.size()), prefix_of(resource));
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(kEventTtl);
   const auto lease = client.call(request, {}, kv::Idempotency::kIdempotent);
@@ -261,9 +257,9 @@ void ControlPlane::send(const DueCall& due) {
                                 : due.call == kCompact     ? etcdserverpb::KV::Compact.path
                                 : due.call == kRecordEvent ? etcdserverpb::KV::Put.path
                                                            : etcdserverpb::KV::Txn.path;
-  channels_[next_channel_++ % channels_.size()]->unary(
-      path, std::move(request), token_.options(),
-      [this, due](const kv::rpc::UnaryResult& result) { on_response(due, result); });
+  driver_.channel(next_channel_++)
+      .unary(path, std::move(request), token_.options(),
+             [this, due](const kv::rpc::UnaryResult& result) { on_response(due, result); });
 }
 
 std::string ControlPlane::key_of(const DueCall& due) const {
@@ -397,12 +393,8 @@ void ControlPlane::on_events(const std::string& bytes) {
 void ControlPlane::record(ControlPlaneCall call, PlaneClock::time_point due, const std::string& failure) {
   if (!result_ || due < measure_from_) return;
   BenchResult& result = result_->calls[static_cast<std::size_t>(call)];
-  if (failure.empty()) {
-    result.latency_ns.record(static_cast<std::uint64_t>((PlaneClock::now() - due).count()));
-  } else {
-    ++result.failures;
-    ++result.failure_texts[failure];
-  }
+  if (!failure.empty()) return result.add_failure(failure);
+  result.latency_ns.record(static_cast<std::uint64_t>((PlaneClock::now() - due).count()));
 }
 
 std::string in_ms(std::uint64_t nanoseconds) {

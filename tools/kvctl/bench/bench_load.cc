@@ -124,67 +124,154 @@ std::unique_ptr<BenchCaller> make_bench_caller(const BenchState& state, BenchCal
 
 using Clock = std::chrono::steady_clock;
 
-constexpr std::size_t kFailureTextsMax = 32;
-
-class Bench;
-
-/// Makes one call after the other. Runs on the thread of its event loop, or on the main thread while it is
+/// Makes one call after the other. Used by the thread of its event loop, or by the main thread while it is
 /// parked after a failure.
-class Stream {
- public:
-  Stream(Bench& bench, BenchState& state, LoopRecord& record, std::size_t connection, std::uint64_t seed,
-         const MakeCaller& make_caller)
-      : bench_(bench),
-        state_(state),
-        record_(record),
-        connection_(connection),
-        random_(seed),
-        caller_(make_caller([this](const Status& status) { finish_call(status); })) {}
-
-  void start(const std::shared_ptr<kv::rpc::Channel>& channel);
-  /// Makes the next call, which was due at this time.
-  void issue(Clock::time_point due);
-  [[nodiscard]] std::size_t connection() const { return connection_; }
-
- private:
-  void finish_call(const kv::rpc::Status& status);
-  void record_failure(const kv::rpc::Status& status);
-
-  Bench& bench_;
-  BenchState& state_;
-  LoopRecord& record_;
-  const std::size_t connection_;
-  raft::Random random_;
-  const std::unique_ptr<BenchCaller> caller_;
-  kv::rpc::Channel* channel_ = nullptr;
-  Clock::time_point issued_;
+struct Stream {
+  std::size_t connection;
+  LoopRecord& record;
+  raft::Random keys;
+  std::unique_ptr<BenchCaller> caller;
+  Channel* channel = nullptr;
+  Clock::time_point issued;
 };
 
-/// Owns the connections and streams. Used by the main thread, except for park() and finish_stream().
+/// Owns the connections and streams. The main thread calls its public methods.
 class Bench {
  public:
-  Bench(BenchState& state, const Client& client) : state_(state), driver_(client.settings(), plan_.threads) {}
+  Bench(BenchState& state, const Client& client) : state_(state), driver_(client.settings(), plan_) {}
   ~Bench() { stop_ = true; }
 
-  Outcome<void> connect(const MakeCaller& make_caller);
-  Outcome<std::unique_ptr<BenchResult>> run(const BenchStep& step);
+  Outcome<void> connect(const MakeCaller& make_caller) {
+    TRY(state_.token.renew());
+    // Neither two streams nor two runs may draw the same keys: the server would find them in its caches.
+    raft::Random seeds(std::random_device{}());
+    for (std::size_t i = 0; i < plan_.connections; ++i) {
+      for (std::size_t j = 0; j < plan_.streams; ++j) {
+        Stream& stream =
+            streams_.emplace_back(Stream{i, records_.loops[i % plan_.threads], raft::Random(seeds.next())});
+        stream.caller = make_caller([this, &stream](const Status& status) { finish_call(stream, status); });
+      }
+    }
+    return driver_.connect();
+  }
 
-  // Called by the streams.
-  void park(Stream& stream);
-  void issue_next(Stream& stream, Clock::time_point now);
-  void finish_stream() { running_.fetch_sub(1, std::memory_order_acq_rel); }
-  [[nodiscard]] bool is_stopping() const { return stop_.load(std::memory_order_relaxed); }
+  Outcome<std::unique_ptr<BenchResult>> run(const BenchStep& step) {
+    state_.start();
+    running_ = streams_.size();
+    next_due_ = Clock::now();
+    std::jthread pacer;  // ends after the streams
+    if (plan_.rate != 0) pacer = std::jthread([this](const std::stop_token& stop) { issue_due_calls(stop); });
+    for (Stream& stream : streams_) start(stream);
+    const auto supervise = [&]() -> Outcome<std::uint64_t> {
+      TRY_ASSIGN(const std::uint64_t responses, step(records_.done()));
+      TRY(resume_parked());
+      return responses;
+    };
+    TRY(driver_.wait_until([this] { return running_.load(std::memory_order_acquire) == 0; }, supervise));
+    return records_.sum(state_.measure_from);
+  }
 
  private:
-  Outcome<void> dial(std::size_t connection, bool waits);
-  Outcome<void> resume_parked();
-  void issue_due_calls(const std::stop_token& stop);
+  void start(Stream& stream) {
+    stream.channel = &driver_.channel(stream.connection);
+    issue_next(stream, Clock::now());
+  }
+
+  /// Makes the next call of the stream: at once, or when the rate allows it.
+  void issue_next(Stream& stream, Clock::time_point now) {
+    if (plan_.rate == 0) return issue(stream, now);
+    const std::lock_guard lock(mutex_);
+    idle_.push_back(&stream);
+  }
+
+  /// Makes the next call, which was due at this time, or ends the stream.
+  void issue(Stream& stream, Clock::time_point due) {
+    if (stop_ || !state_.reserve_call(due)) {
+      running_.fetch_sub(1, std::memory_order_acq_rel);
+      return;
+    }
+    stream.issued = due;
+    const std::uint64_t key = plan_.sequential ? state_.next_key() : stream.keys.below(plan_.key_space);
+    stream.caller->call(*stream.channel, key, due);
+  }
+
+  void finish_call(Stream& stream, const Status& status) {
+    LoopRecord& record = stream.record;
+    const Clock::time_point now = Clock::now();
+    const bool late = plan_.total == 0 && now > state_.end;
+    // A call that failed because of its token does not count, and is repeated with a new token.
+    const bool again = state_.token.mark_if_refused(status);
+    if (again && stream.issued >= state_.measure_from)
+      state_.calls_left.fetch_add(1, std::memory_order_relaxed);
+    if (stream.issued >= state_.measure_from && !late && !again && !stop_) {
+      record.last = now;
+      if (status.ok()) {
+        record.result.latency_ns.record(static_cast<std::uint64_t>((now - stream.issued).count()));
+      } else {
+        record.result.add_failure(failure_text(status));
+      }
+    }
+    record.done.store(record.done.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+    // After a failure the main thread decides when to continue, so that a broken server is not called in a
+    // tight loop.
+    if (!status.ok()) return park(stream);
+    issue_next(stream, now);
+  }
+
+  void park(Stream& stream) {
+    const std::lock_guard lock(mutex_);
+    parked_.push_back(&stream);
+  }
+
+  Outcome<void> resume_parked() {
+    TRY(state_.token.renew());
+    std::vector<Stream*> streams;
+    {
+      const std::lock_guard lock(mutex_);
+      streams.swap(parked_);
+    }
+    std::vector<bool> tried(plan_.connections);
+    for (Stream* stream : streams) {
+      const std::size_t i = stream->connection;
+      if (!driver_.channel(i).connected() && !tried[i]) {
+        tried[i] = true;
+        static_cast<void>(driver_.dial(i, false));
+      }
+      if (driver_.channel(i).connected() || state_.is_over(Clock::now())) {
+        start(*stream);
+      } else {
+        park(*stream);
+      }
+    }
+    return {};
+  }
+
+  /// Begins calls at the rate of the plan. If no stream is idle, a call begins later, and this delay is part
+  /// of its latency.
+  void issue_due_calls(const std::stop_token& stop) {
+    constexpr std::chrono::microseconds kPacingStep{200};
+    const auto interval = std::chrono::nanoseconds(std::chrono::seconds(1)) / plan_.rate;
+    while (!stop.stop_requested()) {
+      std::vector<std::pair<Stream*, Clock::time_point>> due;
+      {
+        const std::lock_guard lock(mutex_);
+        const auto now = Clock::now();
+        const bool over = state_.is_over(now);  // all streams can finish
+        for (; (over || next_due_ <= now) && !idle_.empty(); next_due_ += interval) {
+          due.emplace_back(idle_.front(), over ? now : next_due_);
+          idle_.pop_front();
+        }
+      }
+      for (const auto& [stream, time] : due) issue(*stream, time);
+      std::this_thread::sleep_for(kPacingStep);
+    }
+  }
 
   BenchState& state_;
   const BenchPlan& plan_ = state_.plan;
   std::atomic<bool> stop_{false};
   LoopRecords records_{plan_.threads};
-  std::vector<std::unique_ptr<Stream>> streams_;
+  std::deque<Stream> streams_;
   std::atomic<std::size_t> running_{0};  // number of streams that have not finished
 
   std::mutex mutex_;  // guards parked_, idle_ and next_due_
@@ -193,139 +280,7 @@ class Bench {
   Clock::time_point next_due_;
 
   BenchDriver driver_;  // its destructor cancels calls, which use the members above
-  std::vector<std::shared_ptr<kv::rpc::Channel>> channels_;  // shared with their calls
 };
-
-void Stream::start(const std::shared_ptr<kv::rpc::Channel>& channel) {
-  channel_ = channel.get();
-  bench_.issue_next(*this, Clock::now());
-}
-
-void Stream::issue(Clock::time_point due) {
-  if (bench_.is_stopping() || !state_.reserve_call(due)) return bench_.finish_stream();
-  issued_ = due;
-  caller_->call(*channel_, state_.plan.sequential ? state_.next_key() : random_.below(state_.plan.key_space),
-                due);
-}
-
-void Stream::record_failure(const kv::rpc::Status& status) {
-  ++record_.result.failures;
-  auto& texts = record_.result.failure_texts;
-  const std::string text = failure_text(status);
-  if (texts.size() < kFailureTextsMax || texts.contains(text)) ++texts[text];
-}
-
-void Stream::finish_call(const kv::rpc::Status& status) {
-  const Clock::time_point now = Clock::now();
-  const bool late = state_.plan.total == 0 && now > state_.end;
-  // A call that failed because of its token does not count, and is repeated with a new token.
-  const bool again = state_.token.mark_if_refused(status);
-  if (again && issued_ >= state_.measure_from) state_.calls_left.fetch_add(1, std::memory_order_relaxed);
-  if (issued_ >= state_.measure_from && !late && !again && !bench_.is_stopping()) {
-    record_.last = now;
-    if (status.ok()) {
-      record_.result.latency_ns.record(static_cast<std::uint64_t>((now - issued_).count()));
-    } else {
-      record_failure(status);
-    }
-  }
-  record_.done.store(record_.done.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
-  // After a failure the main thread decides when to continue, so that a broken server is not called in a
-  // tight loop.
-  if (!status.ok()) return bench_.park(*this);
-  bench_.issue_next(*this, now);
-}
-
-void Bench::park(Stream& stream) {
-  const std::lock_guard lock(mutex_);
-  parked_.push_back(&stream);
-}
-
-/// Makes the next call of the stream: at once, or when the rate allows it.
-void Bench::issue_next(Stream& stream, Clock::time_point now) {
-  if (plan_.rate == 0) return stream.issue(now);
-  const std::lock_guard lock(mutex_);
-  idle_.push_back(&stream);
-}
-
-/// Begins calls at the rate of the plan. If no stream is idle, a call begins later, and this delay is part of
-/// its latency.
-void Bench::issue_due_calls(const std::stop_token& stop) {
-  constexpr std::chrono::microseconds kPacingStep{200};
-  const auto interval = std::chrono::nanoseconds(std::chrono::seconds(1)) / plan_.rate;
-  while (!stop.stop_requested()) {
-    std::vector<std::pair<Stream*, Clock::time_point>> due;
-    {
-      const std::lock_guard lock(mutex_);
-      const auto now = Clock::now();
-      const bool over = state_.is_over(now);  // all streams can finish
-      for (; (over || next_due_ <= now) && !idle_.empty(); next_due_ += interval) {
-        due.emplace_back(idle_.front(), over ? now : next_due_);
-        idle_.pop_front();
-      }
-    }
-    for (const auto& [stream, time] : due) stream->issue(time);
-    std::this_thread::sleep_for(kPacingStep);
-  }
-}
-
-Outcome<void> Bench::dial(std::size_t connection, bool waits) {
-  TRY_ASSIGN(channels_[connection], driver_.connect(connection, connection % plan_.threads, waits));
-  return {};
-}
-
-Outcome<void> Bench::connect(const MakeCaller& make_caller) {
-  TRY(state_.token.renew());
-  channels_.resize(plan_.connections);
-  // Neither two streams nor two runs may draw the same keys: the server would find them in its caches.
-  raft::Random seeds(std::random_device{}());
-  for (std::size_t i = 0; i < plan_.connections; ++i) {
-    TRY(dial(i, true));
-    for (std::size_t j = 0; j < plan_.streams; ++j)
-      streams_.push_back(std::make_unique<Stream>(*this, state_, records_.loops[i % plan_.threads], i,
-                                                  seeds.next(), make_caller));
-  }
-  return {};
-}
-
-Outcome<void> Bench::resume_parked() {
-  TRY(state_.token.renew());
-  std::vector<Stream*> streams;
-  {
-    const std::lock_guard lock(mutex_);
-    streams.swap(parked_);
-  }
-  std::vector<bool> tried(channels_.size());
-  for (Stream* stream : streams) {
-    const std::size_t i = stream->connection();
-    if (!channels_[i]->connected() && !tried[i]) {
-      tried[i] = true;
-      static_cast<void>(dial(i, false));
-    }
-    if (channels_[i]->connected() || state_.is_over(Clock::now())) {
-      stream->start(channels_[i]);
-    } else {
-      park(*stream);
-    }
-  }
-  return {};
-}
-
-Outcome<std::unique_ptr<BenchResult>> Bench::run(const BenchStep& step) {
-  state_.start();
-  running_ = streams_.size();
-  next_due_ = Clock::now();
-  std::jthread pacer;  // ends after the streams
-  if (plan_.rate != 0) pacer = std::jthread([this](const std::stop_token& stop) { issue_due_calls(stop); });
-  for (const auto& stream : streams_) stream->start(channels_[stream->connection()]);
-  const auto supervise = [&]() -> Outcome<std::uint64_t> {
-    TRY_ASSIGN(const std::uint64_t responses, step(records_.done()));
-    TRY(resume_parked());
-    return responses;
-  };
-  TRY(driver_.wait_until([this] { return running_.load(std::memory_order_acquire) == 0; }, supervise));
-  return records_.sum(state_.measure_from);
-}
 
 }  // namespace
 

@@ -5,7 +5,6 @@
 #include <mutex>
 #include <random>
 #include <utility>
-#include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/client.h"
@@ -168,10 +167,10 @@ class WatchBench {
 
   Outcome<void> open_watches() {
     TRY(shared_.token.renew());
+    TRY(driver_.connect());
     for (std::size_t i = 0; i < plan_.connections; ++i) {
-      TRY_ASSIGN(channels_.emplace_back(), driver_.connect(i, i % plan_.threads));
       for (std::size_t j = 0; j < plan_.streams; ++j)
-        watchers_.emplace_back(shared_, received_.loops[i % plan_.threads]).open(*channels_[i]);
+        watchers_.emplace_back(shared_, received_.loops[i % plan_.threads]).open(driver_.channel(i));
     }
     TRY(driver_.wait_until([this] { return shared_.created_watches == watchers_.size(); },
                            [this] { return supervise(shared_.created_watches); }));
@@ -205,7 +204,6 @@ class WatchBench {
 
   std::unique_ptr<BenchResult> collect(std::uint64_t expected) {
     const std::uint64_t received = received_.done();
-    channels_.clear();
     driver_.stop();
     auto result = received_.sum(shared_.measure_from);
     if (received < expected) result->failure_texts["events that were not received"] = expected - received;
@@ -221,8 +219,7 @@ class WatchBench {
   WatchBenchState shared_{writes_, client_};
   LoopRecords received_{plan_.threads};
   std::deque<BenchWatcher> watchers_;
-  BenchDriver driver_{client_.settings(), plan_.threads};    // its calls use the members above
-  std::vector<std::shared_ptr<kv::rpc::Channel>> channels_;  // shared with their calls
+  BenchDriver driver_{client_.settings(), plan_};  // its calls use the members above
 };
 
 }  // namespace

@@ -3,7 +3,6 @@
 #include <ostream>
 
 #include "tools/common/output/format.h"
-#include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/bench/bench_driver.h"
 #include "tools/kvctl/bench/bench_kubernetes.h"
@@ -64,31 +63,17 @@ void print_json(std::ostream& out, const BenchPlan& plan, const Settings& settin
   out << json.end_object().end_object().text() << '\n';
 }
 
-Outcome<ExitCode> measure_kubernetes(Context& context, const BenchPlan& plan) {
-  std::unique_ptr<ControlPlaneResult> result;
-  {
-    Progress progress(context.progress(), "measuring", "nodes");
-    TRY_ASSIGN(result, run_kubernetes_bench(plan, context.client,
-                                            [&](std::uint64_t nodes) { progress.update(nodes, 0); }));
-  }
-  print(context.io.out, context.settings, *result);
-  return result->is_served_well() ? kExitOk : kExitNo;
-}
-
 Outcome<ExitCode> measure(Context& context) {
   TRY_ASSIGN(const BenchPlan plan, read_bench_plan(context.options));
-  if (plan.operation == BenchOperation::kKubernetes) return measure_kubernetes(context, plan);
+  if (plan.operation == BenchOperation::kKubernetes) {
+    TRY_ASSIGN(const auto served, run_kubernetes_bench(plan, context.client, context.progress()));
+    print(context.io.out, context.settings, *served);
+    return served->is_served_well() ? kExitOk : kExitNo;
+  }
   TRY(require_format("kvctl bench", context.settings.format,
                      {Format::kSimple, Format::kJson, Format::kJsonl}));
-  std::unique_ptr<BenchResult> result;
-  {
-    Progress progress(context.progress(), "measuring", std::string(unit_name(plan.operation)));
-    // The number of events is not known in advance, so the progress of a watch benchmark has no total.
-    const bool watch = plan.operation == BenchOperation::kWatches;
-    const std::uint64_t total = watch ? 0 : plan.total;
-    const auto run = watch ? run_watch_bench : run_bench;
-    TRY_ASSIGN(result, run(plan, context.client, [&](std::uint64_t done) { progress.update(done, total); }));
-  }
+  const auto benchmark = plan.operation == BenchOperation::kWatches ? run_watch_bench : run_bench;
+  TRY_ASSIGN(const auto result, benchmark(plan, context.client, context.progress()));
   if (context.settings.format == Format::kSimple) {
     print_simple(context.io.out, plan, *result);
   } else {

@@ -16,6 +16,7 @@
 #include "libkv/client/settings.h"
 #include "libkv/rpc/client.h"
 #include "tools/common/output/histogram.h"
+#include "tools/common/output/progress.h"
 #include "tools/kvctl/bench/bench_plan.h"
 #include "tools/kvctl/settings.h"
 
@@ -37,19 +38,18 @@ struct BenchResult {
   }
 };
 
-/// Runs the benchmark on its own connections, with the endpoints, TLS settings and user of `client`. Calls
-/// `progress` regularly with the number of calls made so far. Fails if a connection cannot be established, or
-/// if no response arrives within the timeout of `client`.
+/// Runs the benchmark on its own connections, with the endpoints, TLS settings and user of `client`. Shows
+/// the number of calls made so far on `progress`, unless that is null. Fails if a connection cannot be
+/// established, or if no response arrives within the timeout of `client`.
 Outcome<std::unique_ptr<BenchResult>> run_bench(const BenchPlan& plan, Client& client,
-                                                const std::function<void(std::uint64_t)>& progress);
+                                                std::ostream* progress);
 
 /// Opens `streams` watches of the whole prefix on each connection, each on a gRPC stream of its own, and
 /// keeps `writers` puts in progress. The latency of an event is the time from the start of its put until a
 /// watcher receives it. Events that a watcher did not receive, or received more than once, count as failures.
-/// Calls `progress` regularly with the number of events received so far. Fails like run_bench, and if a watch
-/// is refused.
+/// Shows the number of events received so far on `progress`. Fails like run_bench, and if a watch is refused.
 Outcome<std::unique_ptr<BenchResult>> run_watch_bench(const BenchPlan& plan, Client& client,
-                                                      const std::function<void(std::uint64_t)>& progress);
+                                                      std::ostream* progress);
 
 /// One token for all calls. Does nothing if no user is set. Thread-safe, except for renew().
 class BenchToken {

@@ -490,11 +490,12 @@ Outcome<std::unique_ptr<ControlPlaneResult>> find_most_nodes(std::uint64_t first
   return best;
 }
 
-Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(
-    const BenchPlan& plan, Client& client, const std::function<void(std::uint64_t)>& progress) {
+Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(const BenchPlan& plan, Client& client,
+                                                                  std::ostream* progress) {
+  Progress line(progress, "measuring", "nodes");
   bool is_first = true;
   const auto trial = [&](std::uint64_t nodes) -> Outcome<std::unique_ptr<ControlPlaneResult>> {
-    progress(nodes);
+    line.update(nodes, 0);
     if (!std::exchange(is_first, false)) TRY(remove_objects(plan, client));
     ControlPlane plane(plan, client);
     TRY(plane.connect(client));

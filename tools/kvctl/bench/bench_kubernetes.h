@@ -48,10 +48,10 @@ Outcome<std::unique_ptr<ControlPlaneResult>> find_most_nodes(std::uint64_t first
                                                              const ControlPlaneTrial& trial);
 
 /// Plays the control plane of `plan.nodes` nodes for `plan.duration`, or with `plan.find_max`, of those that
-/// find_most_nodes() tries. Calls `progress` with each number of nodes before it is tried. The keys of the
+/// find_most_nodes() tries. Shows each number of nodes on `progress` before it is tried. The keys of the
 /// last trial remain in the store. Fails like run_bench.
-Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(
-    const BenchPlan& plan, Client& client, const std::function<void(std::uint64_t nodes)>& progress);
+Outcome<std::unique_ptr<ControlPlaneResult>> run_kubernetes_bench(const BenchPlan& plan, Client& client,
+                                                                  std::ostream* progress);
 
 void print(std::ostream& out, const Settings& settings, const ControlPlaneResult& result);
 

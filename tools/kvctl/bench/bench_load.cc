@@ -292,11 +292,12 @@ Outcome<std::unique_ptr<BenchResult>> run_calls(BenchState& state, const Client&
 }
 
 Outcome<std::unique_ptr<BenchResult>> run_bench(const BenchPlan& plan, Client& client,
-                                                const std::function<void(std::uint64_t)>& progress) {
+                                                std::ostream* progress) {
+  Progress line(progress, "measuring", "calls");
   BenchState state(plan, client);
   return run_calls(state, client, std::bind_front(make_bench_caller, std::cref(state)),
                    [&](std::uint64_t done) {
-                     progress(done);
+                     line.update(done, plan.total);
                      return done;
                    });
 }

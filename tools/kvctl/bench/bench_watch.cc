@@ -177,9 +177,9 @@ class WatchBench {
     return shared_.first_error.check();
   }
 
-  Outcome<std::unique_ptr<BenchResult>> run(const std::function<void(std::uint64_t)>& progress) {
+  Outcome<std::unique_ptr<BenchResult>> run(Progress& progress) {
     const auto step = [&] {
-      progress(received_.done());
+      progress.update(received_.done(), 0);  // the number of events is not known in advance
       return supervise(received_.done());
     };
     const auto make_writer = [this](auto done) {
@@ -225,15 +225,16 @@ class WatchBench {
 }  // namespace
 
 Outcome<std::unique_ptr<BenchResult>> run_watch_bench(const BenchPlan& plan, Client& client,
-                                                      const std::function<void(std::uint64_t)>& progress) {
+                                                      std::ostream* progress) {
   if (plan.value_bytes < sizeof(Stamp)) {
     return refuse_usage("invalid value " + std::to_string(plan.value_bytes) +
                         " for --val-size: must be at least " + std::to_string(sizeof(Stamp)) +
                         " for the watch benchmark");
   }
+  Progress line(progress, "measuring", "events");
   WatchBench bench(plan, client);
   TRY(bench.open_watches());
-  return bench.run(progress);
+  return bench.run(line);
 }
 
 }  // namespace tools::kvctl

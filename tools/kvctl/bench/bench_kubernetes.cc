@@ -304,10 +304,8 @@ std::string ControlPlane::request_for(const DueCall& due) {
   const auto& revisions = revisions_of(due);
   const auto known = revisions.find(due.object);
   const auto bytes = due.call == kRenewLease ? kLeaseBytes : due.call == kUpdateNode ? kNodeBytes : kPodBytes;
-  Txn txn;
-  txn.when(mod_revision_of(key) == (known == revisions.end() ? 0 : known->second));
-  txn.then(due.call == kDeletePod ? remove_op({key}) : put_op(key, make_object(bytes)));
-  return txn.otherwise(get_op({key})).request.SerializeAsString();
+  return guarded_write(key, known == revisions.end() ? 0 : known->second,
+                       due.call == kDeletePod ? remove_op({key}) : put_op(key, make_object(bytes)));
 }
 
 void ControlPlane::on_response(const DueCall& due, const kv::rpc::UnaryResult& result) {
@@ -337,16 +335,10 @@ std::string ControlPlane::parse_update(const DueCall& due, const std::string& re
   etcdserverpb::TxnResponse txn;
   if (!txn.ParseFromString(response)) return std::string(kInvalidResponse);
   newest_revision_ = std::max(newest_revision_, txn.header().revision());
-  auto& revisions = revisions_of(due);
-  if (txn.succeeded()) {
-    revisions[due.object] = txn.header().revision();
-    if (due.call == kDeletePod) revisions.erase(due.object);
-    return {};
-  }
-  const auto& found =
-      txn.responses().empty() ? etcdserverpb::RangeResponse() : txn.responses(0).response_range();
-  revisions[due.object] = found.kvs().empty() ? 0 : found.kvs(0).mod_revision();
-  return "the object was changed by somebody else";
+  revisions_of(due)[due.object] = revision_after(txn);
+  if (!txn.succeeded()) return "the object was changed by somebody else";
+  if (due.call == kDeletePod) revisions_of(due).erase(due.object);
+  return {};
 }
 
 void ControlPlane::schedule_next(const DueCall& due) {

@@ -42,13 +42,7 @@ class UpdateCaller final : public BenchCaller {
     etcdserverpb::TxnResponse response;
     if (!response.ParseFromString(result.response))
       return done_({kv::rpc::Code::kInternal, std::string(kInvalidResponse)});
-    std::int64_t revision = response.header().revision();
-    if (!response.succeeded()) {
-      const bool found =
-          !response.responses().empty() && !response.responses(0).response_range().kvs().empty();
-      revision = found ? response.responses(0).response_range().kvs(0).mod_revision() : 0;
-    }
-    request_.mutable_compare(0)->set_mod_revision(revision);
+    request_.mutable_compare(0)->set_mod_revision(revision_after(response));
     done_({});
   }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/txn.h"
 #include "libraft/base/random.h"
 #include "tools/kvctl/settings.h"
@@ -95,14 +94,6 @@ std::string make_value(std::size_t size) {
   return value;
 }
 
-/// Returns the transaction with which the API server of Kubernetes creates or updates an object: it writes
-/// the key if it has a certain modification revision, 0 for a new one, and reads it otherwise.
-std::string conditional_put(const BenchPlan& plan, const std::string& key) {
-  Txn txn;
-  txn.when(mod_revision_of(key) == 0).then(put_op(key, make_value(plan.value_bytes)));
-  return txn.otherwise(get_op({key})).request.SerializeAsString();
-}
-
 std::string serialize(const BenchPlan& plan, const std::string& key) {
   if (plan.operation == BenchOperation::kLeaseGrants || plan.operation == BenchOperation::kLeaseKeepAlives) {
     etcdserverpb::LeaseGrantRequest request;
@@ -119,7 +110,7 @@ std::string serialize(const BenchPlan& plan, const std::string& key) {
     return txn.request.SerializeAsString();
   }
   if (plan.operation == BenchOperation::kCreates || plan.operation == BenchOperation::kUpdates) {
-    return conditional_put(plan, key);
+    return guarded_write(key, 0, put_op(key, make_value(plan.value_bytes)));
   }
   etcdserverpb::RangeRequest request;
   request.set_key(key);
@@ -183,6 +174,18 @@ Outcome<BenchPlan> read_bench_plan(const ParsedOptions& options) {
                         " digits of --key-space");
   }
   return plan;
+}
+
+std::string guarded_write(const std::string& key, std::int64_t revision, etcdserverpb::RequestOp write) {
+  Txn txn;
+  txn.when(mod_revision_of(key) == revision).then(std::move(write)).otherwise(get_op({key}));
+  return txn.request.SerializeAsString();
+}
+
+std::int64_t revision_after(const etcdserverpb::TxnResponse& response) {
+  if (response.succeeded()) return response.header().revision();
+  const bool found = !response.responses().empty() && !response.responses(0).response_range().kvs().empty();
+  return found ? response.responses(0).response_range().kvs(0).mod_revision() : 0;
 }
 
 RequestTemplate::RequestTemplate(const BenchPlan& plan)

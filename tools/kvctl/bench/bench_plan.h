@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 
@@ -55,6 +56,12 @@ Outcome<BenchPlan> read_bench_plan(const ParsedOptions& options);
 std::string_view name(BenchOperation operation);
 /// The unit in which the benchmark counts: "calls" or "events".
 std::string_view unit_name(BenchOperation operation);
+
+/// Returns the transaction with which the API server of Kubernetes writes an object: it runs `write` if the
+/// key has a certain modification revision, 0 for a new one, and reads the key otherwise.
+std::string guarded_write(const std::string& key, std::int64_t revision, etcdserverpb::RequestOp write);
+/// The modification revision that the key has according to the response to such a transaction.
+std::int64_t revision_after(const etcdserverpb::TxnResponse& response);
 
 /// The requests of a benchmark. They are serialized once; make() copies the result and replaces only the key.
 /// Keep-alive requests and those of the watch and Kubernetes benchmarks are created elsewhere. Thread-safe.

@@ -1,9 +1,6 @@
 #include "tools/backups/summary.h"
 
-#include <optional>
-
 #include "libkv/machine/tables/member_table.h"
-#include "libkv/snapshot/stream_reader.h"
 
 namespace tools {
 namespace {
@@ -48,25 +45,31 @@ Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit) {
   return found;
 }
 
-Outcome<SnapshotSummary> HistoryVerifier::verify(Input& input, AtomicFile* copy) {
-  std::optional<kv::Recovery> recovery;
-  const auto begin = [&](const kv::SnapshotHeader& header) -> raft::Result<void> {
-    recovery.emplace(header.revision, header.compacted, index_);
+kv::StreamVisitor HistoryVerifier::visitor() {
+  const auto begin = [this](const kv::SnapshotHeader& header) -> raft::Result<void> {
+    recovery_.emplace(header.revision, header.compacted, index_);
     return {};
   };
-  const auto row = [&](std::string_view key, std::string_view value) {
-    return key.starts_with(kv::kRecordPrefix) ? recovery->add_row(key, value) : raft::Result<void>();
+  const auto row = [this](std::string_view key, std::string_view value) {
+    return key.starts_with(kv::kRecordPrefix) ? recovery_->add_row(key, value) : raft::Result<void>();
   };
+  return {.header = begin, .row = row};
+}
+
+raft::Result<kv::StoreMetadata> HistoryVerifier::finish(const kv::SnapshotHeader& header) {
+  ASSIGN_OR_RETURN(kv::StoreMetadata metadata, recovery_->finish());
+  const kv::EndMark& mark = metadata.mark;
+  if (mark.applied != header.last || mark.revision != header.revision || mark.compacted != header.compacted)
+    return raft::fail(raft::ErrorCode::kCorruption, "the end mark", "does not match the header");
+  return metadata;
+}
+
+Outcome<SnapshotSummary> HistoryVerifier::verify(Input& input, AtomicFile* copy) {
+  const auto [begin, row] = visitor();
   TRY_ASSIGN(SnapshotSummary found,
              read_summary(input, {.header = begin, .row = row, .activity = "verifying", .copy = copy}));
-  const auto metadata = recovery->finish();
-  if (!metadata) return refuse(failure_in(input, metadata.error()));
-  if (metadata->mark.applied != found.header.last || metadata->mark.revision != found.header.revision ||
-      metadata->mark.compacted != found.header.compacted) {
-    return refuse(
-        failure_in(input, {raft::ErrorCode::kCorruption, "the end mark", "does not match the header"}));
-  }
-  found.newest_time = metadata->newest_time;
+  TRY_ASSIGN(const kv::StoreMetadata metadata, outcome_in(input, finish(found.header)));
+  found.newest_time = metadata.newest_time;
   if (copy == nullptr) TRY(input.verify_rest());
   return found;
 }

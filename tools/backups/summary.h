@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "libkv/mvcc/rows/recover.h"
 #include "libkv/snapshot/format.h"
 #include "libkv/snapshot/live_keys.h"
+#include "libkv/snapshot/stream_reader.h"
 #include "libraft/base/result.h"
 #include "tools/backups/input.h"
 #include "tools/common/cli/options.h"
@@ -52,12 +54,17 @@ class HistoryVerifier {
   /// `copy`, writes the snapshot to it, and ignores damage that does not affect it (Input::verify_rest()).
   Outcome<SnapshotSummary> verify(Input& input, AtomicFile* copy = nullptr);
 
+  /// The steps of verify(), for a caller that reads the snapshot itself. finish() follows the last row.
+  [[nodiscard]] kv::StreamVisitor visitor();
+  raft::Result<kv::StoreMetadata> finish(const kv::SnapshotHeader& header);
+
   /// The versions of all keys, after verify().
   [[nodiscard]] kv::IndexView keys() const { return index_.view(); }
 
  private:
   kv::NodePool pool_;
   kv::KeyIndex index_{pool_};
+  std::optional<kv::Recovery> recovery_;
 };
 
 /// Does that for what open_input() opens.

@@ -2,7 +2,6 @@
 #include <cstdint>
 #include <filesystem>
 #include <fstream>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -10,9 +9,9 @@
 #include "libkv/client/snapshot.h"
 #include "libkv/etcd/bbolt/format.h"
 #include "libkv/etcd/database_reader.h"
-#include "libkv/mvcc/rows/recover.h"
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/stream_reader.h"
+#include "tools/backups/summary.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/common/output/format.h"
@@ -24,20 +23,16 @@
 namespace tools::kvctl {
 namespace {
 
-enum class SnapshotFormat : std::uint8_t { kUnknown, kKvd, kEtcd };
-
 /// Recognises the format, and verifies what a restore verifies. Of a snapshot of etcd, only the checksum at
 /// its end is verified. Thread: one.
 class SnapshotVerifier {
  public:
   Outcome<void> push(std::string_view bytes) {
     if (bytes.empty()) return {};
-    if (format_ == SnapshotFormat::kUnknown) {
-      // If it is neither, the error of kvd's reader says so.
-      format_ = kv::bbolt::decode_meta_page(bytes) ? SnapshotFormat::kEtcd : SnapshotFormat::kKvd;
-    }
+    // If it is neither, the error of kvd's reader says so.
+    if (bytes_ == 0) is_etcd_ = kv::bbolt::decode_meta_page(bytes).has_value();
     bytes_ += bytes.size();
-    if (format_ == SnapshotFormat::kKvd) return outcome_of(reader_.push(bytes));
+    if (!is_etcd_) return outcome_of(reader_.push(bytes));
     checksum_ += bytes;
     if (checksum_.size() > kv::kDigestBytes) {
       const std::size_t before = checksum_.size() - kv::kDigestBytes;
@@ -47,50 +42,29 @@ class SnapshotVerifier {
     return {};
   }
 
-  /// Has to be called after the last byte.
-  Outcome<void> finish() {
-    if (format_ != SnapshotFormat::kEtcd) {
+  /// Has to be called after the last byte. The result describes the state only for kvd's format.
+  Outcome<kv::EndMark> finish() {
+    if (!is_etcd_) {
       TRY(reader_.finish());
-      if (!history_) return refuse(kExitData, "the snapshot is empty");
-      TRY_ASSIGN(const kv::StoreMetadata found, history_->finish());
-      mark_ = found.mark;
-      const kv::SnapshotHeader& header = *reader_.header();
-      if (mark_.applied != header.last || mark_.revision != header.revision ||
-          mark_.compacted != header.compacted)
-        return refuse(kExitData, "the end mark does not match the header");
-      return {};
+      TRY_ASSIGN(const kv::StoreMetadata found, history_.finish(*reader_.header()));
+      return found.mark;
     }
     if (digest_.value() != checksum_)
       return refuse(kExitData, "the checksum at the end of the snapshot is wrong");
-    return {};
+    return kv::EndMark();
   }
 
-  /// kUnknown until push() was called.
-  [[nodiscard]] SnapshotFormat format() const { return format_; }
-  /// Describes the state. Only for kvd's format.
-  [[nodiscard]] const kv::EndMark& mark() const { return mark_; }
+  [[nodiscard]] bool is_etcd() const { return is_etcd_; }
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
 
  private:
-  raft::Result<void> row(std::string_view key, std::string_view value) {
-    if (!history_) history_.emplace(reader_.header()->revision, reader_.header()->compacted, index_);
-    return history_->add_row(key, value);
-  }
-
-  SnapshotFormat format_ = SnapshotFormat::kUnknown;
+  bool is_etcd_ = false;
   std::uint64_t bytes_ = 0;
-  kv::EndMark mark_;
-  kv::NodePool pool_;
-  kv::KeyIndex index_{pool_};
-  std::optional<kv::Recovery> history_;
-  kv::StreamReader reader_{
-      {.header = {}, .row = [this](std::string_view key, std::string_view value) { return row(key, value); }},
-      kv::FileChecksum::kAllowed};
+  HistoryVerifier history_;
+  kv::StreamReader reader_{history_.visitor(), kv::FileChecksum::kAllowed};
   kv::Digest digest_;     // of all bytes of an etcd snapshot except `checksum_`
   std::string checksum_;  // the last bytes, which are the checksum if nothing follows
 };
-
-constexpr std::size_t kSnapshotChunkBytes = 1U << 20U;
 
 constexpr std::array kSaveOptions = {
     choice_option("format", "FORMAT", "kvd|etcd", "kvd, or etcd for a file that etcd's tools can read",
@@ -119,7 +93,7 @@ Outcome<ExitCode> run_save(Context& context) {
     }
   }
   TRY(verifier.finish());
-  if (format == "etcd" && verifier.format() != SnapshotFormat::kEtcd) {
+  if (format == "etcd" && !verifier.is_etcd()) {
     return refuse(kExitProtocol,
                   "this server does not support --format etcd; save the snapshot without it, and "
                   "convert it: kvsnap convert --format etcd");
@@ -148,8 +122,8 @@ void print_snapshot_status(std::ostream& out, Format format, const kv::EtcdStatu
 }
 
 /// Reads and verifies a whole snapshot.
-Outcome<void> read_snapshot(std::istream& in, SnapshotVerifier& verifier) {
-  std::string chunk(kSnapshotChunkBytes, '\0');
+Outcome<kv::EndMark> read_snapshot(std::istream& in, SnapshotVerifier& verifier) {
+  std::string chunk(kReadBytes, '\0');
   while (in) {
     in.read(chunk.data(), static_cast<std::streamsize>(chunk.size()));
     TRY(verifier.push(std::string_view(chunk).substr(0, static_cast<std::size_t>(in.gcount()))));
@@ -173,15 +147,13 @@ Outcome<ExitCode> run_snapshot_status(Context& context) {
   }
   SnapshotVerifier verifier;
   const std::string name = path == "-" ? "standard input" : path;
-  if (auto read = read_snapshot(path == "-" ? context.io.in : file, verifier); !read) {
-    return refuse(read.error().exit, name + ": " + read.error().text);
-  }
-  const kv::EndMark& mark = verifier.mark();
-  kv::EtcdStatus status{.hash = static_cast<std::uint32_t>(mark.chain),
-                        .revision = mark.revision,
-                        .keys = mark.live_keys,
+  const auto mark = read_snapshot(path == "-" ? context.io.in : file, verifier);
+  if (!mark) return refuse(mark.error().exit, name + ": " + mark.error().text);
+  kv::EtcdStatus status{.hash = static_cast<std::uint32_t>(mark->chain),
+                        .revision = mark->revision,
+                        .keys = mark->live_keys,
                         .bytes = verifier.bytes()};
-  if (verifier.format() == SnapshotFormat::kEtcd) {
+  if (verifier.is_etcd()) {
     TRY_ASSIGN(status, kv::read_etcd_status(path));
   }
   print_snapshot_status(context.io.out, context.settings.format, status);

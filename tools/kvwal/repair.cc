@@ -46,15 +46,9 @@ struct RepairPlan {
   [[nodiscard]] bool is_only_voter() const { return members.voters.size() == 1 && members.outgoing.empty(); }
 };
 
-/// What the database of the member contains.
-struct StoredPosition {
-  raft::EntryId applied;
-  raft::Membership members;
-};
-
-/// Opens the database as a member would, but changes no file.
-Outcome<StoredPosition> read_database(const std::string& data_dir, const kv::Identity& identity,
-                                      raft::Index log_base) {
+/// Opens the database as a member would, but changes no file. Sets `base` and `members` of the result.
+Outcome<RepairPlan> read_database(const std::string& data_dir, const kv::Identity& identity,
+                                  raft::Index log_base) {
   const std::string states = kv::DataDirectory(data_dir).states();
   const auto disk = raft::make_posix_env({});
   raft::OverlayEnv env(disk.get(), raft::OverlayWork::kRun);
@@ -71,7 +65,7 @@ Outcome<StoredPosition> read_database(const std::string& data_dir, const kv::Ide
                       "; without its database, the log cannot be repaired; replace this member with "
                       "kvctl member replace, or restore a backup with kvsnap restore");
   }
-  return StoredPosition{.applied = (*machine)->applied(), .members = (*machine)->configuration().members};
+  return RepairPlan{.base = (*machine)->applied(), .members = (*machine)->configuration().members};
 }
 
 /// The directory of the newest state, for a log that does not say where it begins.
@@ -83,17 +77,14 @@ Outcome<raft::Index> newest_state(const std::string& data_dir) {
 
 Outcome<RepairPlan> make_plan(const std::string& data_dir, const std::string& wal,
                               const kv::Identity& identity) {
-  RepairPlan plan;
   TRY_ASSIGN(const raft::InspectedLog log, inspect(wal));
   const raft::StateRecord& record = log.log.record;
-  plan.stores_commit = record.commit.has_value();
   raft::Index log_base = log.log.state.base.index;
   if (record.sequence == 0) {
     TRY_ASSIGN(log_base, newest_state(data_dir));
   }
-  TRY_ASSIGN(const StoredPosition database, read_database(data_dir, identity, log_base));
-  plan.base = database.applied;
-  plan.members = database.members;
+  TRY_ASSIGN(RepairPlan plan, read_database(data_dir, identity, log_base));
+  plan.stores_commit = record.commit.has_value();
   if (log.damage) plan.problem = log.damage->text();
   if (!log.damage && log.log.state.last < plan.base.index) {
     plan.problem = wal + ": ends with entry " + std::to_string(log.log.state.last.value()) +

@@ -1,5 +1,4 @@
 // The benchmark of calls: a closed loop on many streams.
-#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <deque>

@@ -23,7 +23,6 @@ using etcdserverpb::DowngradeRequest;
 using etcdserverpb::Member;
 using etcdserverpb::MemberAddRequest;
 using etcdserverpb::MemberAddResponse;
-using etcdserverpb::MemberListResponse;
 
 /// Formats an ID like Go's %16x, with leading spaces.
 std::string padded(std::uint64_t id) {
@@ -211,47 +210,42 @@ Outcome<ExitCode> run_promote(Context& context) {
   return change_member(context, etcdserverpb::MemberPromoteRequest(), "promoted in");
 }
 
-struct Leader {
-  std::uint64_t id = 0;
-  std::vector<Endpoint> endpoints;  ///< possible addresses, the most likely first
-};
-
-/// Asks an endpoint which member is the leader, and gets the client URLs of this member from the member list.
-Outcome<Leader> find_leader(Context& context, const etcdserverpb::MemberListResponse& members) {
-  TRY_ASSIGN(const auto status, context.client.call(etcdserverpb::StatusRequest()));
-  if (status.leader() == 0) return refuse(kExitTemporary, "the cluster has no leader; try again later");
-  Leader leader{.id = status.leader(), .endpoints = {}};
+/// Returns the possible addresses of the leader, the most likely first.
+std::vector<Endpoint> leader_endpoints(const Context& context,
+                                       const etcdserverpb::MemberListResponse& members,
+                                       std::uint64_t leader) {
+  std::vector<Endpoint> endpoints;
   for (const auto& member : members.members()) {
-    if (member.id() != leader.id) continue;
+    if (member.id() != leader) continue;
     for (const std::string& url : member.clienturls()) {
-      if (auto endpoint = parse_endpoint(url)) leader.endpoints.push_back(std::move(*endpoint));
+      if (auto endpoint = parse_endpoint(url)) endpoints.push_back(std::move(*endpoint));
     }
   }
   // The leader may have no client URLs, or none that can be reached from here. It may still be one of the
   // given endpoints.
-  const auto& given = context.settings.endpoints;
-  leader.endpoints.insert(leader.endpoints.end(), given.begin(), given.end());
-  return leader;
+  endpoints.insert(endpoints.end(), context.settings.endpoints.begin(), context.settings.endpoints.end());
+  return endpoints;
 }
 
 /// Finds the leader first, because only the leader can transfer its leadership.
 Outcome<ExitCode> run_move_leader(Context& context) {
   TRY_ASSIGN(const auto members, context.client.call(etcdserverpb::MemberListRequest()));
   TRY_ASSIGN(const auto target, find_member(members, context.options.arguments()[0]));
-  TRY_ASSIGN(const Leader leader, find_leader(context, members));
-  for (const Endpoint& endpoint : leader.endpoints) {
+  TRY_ASSIGN(const auto cluster, context.client.call(etcdserverpb::StatusRequest()));
+  const std::uint64_t leader = cluster.leader();
+  if (leader == 0) return refuse(kExitTemporary, "the cluster has no leader; try again later");
+  for (const Endpoint& endpoint : leader_endpoints(context, members, leader)) {
     Client client = without_waiting(context.client).at(endpoint);
     const auto status = client.call(etcdserverpb::StatusRequest());
-    if (!status || status->header().member_id() != leader.id) continue;
+    if (!status || status->header().member_id() != leader) continue;
     etcdserverpb::MoveLeaderRequest request;
     request.set_targetid(target.id());
     TRY(client.call(request));
-    context.io.out << "Leadership transferred from " << id_text(leader.id) << " to " << id_text(target.id())
+    context.io.out << "Leadership transferred from " << id_text(leader) << " to " << id_text(target.id())
                    << '\n';
     return kExitOk;
   }
-  return refuse(kExitUnavailable,
-                "the leader " + id_text(leader.id) + " could not be reached at any endpoint");
+  return refuse(kExitUnavailable, "the leader " + id_text(leader) + " could not be reached at any endpoint");
 }
 
 Outcome<ExitCode> run_downgrade_cancel(Context& context) {

@@ -46,13 +46,11 @@ Result<etcdserverpb::MemberListResponse> current_members(Client& client) {
 
 Outcome<std::vector<Endpoint>> endpoints_to_query(Context& context) {
   if (!context.options.is_on("cluster")) return context.settings.endpoints;
-  etcdserverpb::MemberListRequest request;
-  TRY_ASSIGN(const auto members, context.client.call(request));
+  TRY_ASSIGN(const auto members, context.client.call(etcdserverpb::MemberListRequest()));
   std::vector<Endpoint> endpoints;
   for (const auto& member : members.members()) {
     for (const std::string& url : member.clienturls()) {
-      TRY_ASSIGN(Endpoint endpoint, parse_endpoint(url));
-      endpoints.push_back(std::move(endpoint));
+      TRY_ASSIGN(endpoints.emplace_back(), parse_endpoint(url));
     }
   }
   if (endpoints.empty()) return refuse(kExitUnavailable, "no member has published its client URLs");

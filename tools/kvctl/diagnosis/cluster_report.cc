@@ -12,7 +12,6 @@ namespace tools::kvctl {
 namespace {
 
 using etcdserverpb::Member;
-using etcdserverpb::StatusResponse;
 
 constexpr std::string_view kNoneReached = "no endpoint could be reached: ";
 

@@ -64,7 +64,7 @@ class Statistics {
     }
     print_rows("type", sorted(types_));
     print_rows("key", sorted(keys_));
-    print_rows("prefix", sorted(prefixes()));
+    print_rows("prefix", sorted(prefixes_));
   }
 
   void print_json() const {
@@ -77,15 +77,18 @@ class Statistics {
     }
     write_rows(json, "types", "type", sorted(types_));
     write_rows(json, "keys", "key", sorted(keys_));
-    write_rows(json, "prefixes", "prefix", sorted(prefixes()));
+    write_rows(json, "prefixes", "prefix", sorted(prefixes_));
     std::printf("%s\n", json.end_object().text().c_str());
   }
 
  private:
   /// Counts the keys that are written, also those in both branches of transactions.
   void count_puts(const auto& operation) {
-    if (const auto* put = std::get_if<kv::PutOp>(&operation))
-      keys_[put->key].add(put->key.size() + put->value.size());
+    if (const auto* put = std::get_if<kv::PutOp>(&operation)) {
+      const std::size_t bytes = put->key.size() + put->value.size();
+      keys_[put->key].add(bytes);
+      prefixes_[put->key.substr(0, put->key.rfind('/') + 1)].add(bytes);
+    }
     if (const auto* txn = std::get_if<kv::TxnOp>(&operation)) {
       for (const kv::Op& op : txn->success) count_puts(op.value);
       for (const kv::Op& op : txn->failure) count_puts(op.value);
@@ -93,17 +96,6 @@ class Statistics {
   }
 
   [[nodiscard]] double seconds() const { return static_cast<double>(end_ - begin_) / 1000; }
-
-  /// The keys up to their last slash.
-  [[nodiscard]] Totals prefixes() const {
-    Totals found;
-    for (const auto& [key, total] : keys_) {
-      Total& prefix = found[key.substr(0, key.rfind('/') + 1)];
-      prefix.count += total.count;
-      prefix.bytes += total.bytes;
-    }
-    return found;
-  }
 
   /// The largest totals first.
   static std::vector<Row> sorted(const Totals& totals) {
@@ -140,6 +132,7 @@ class Statistics {
   std::uint64_t largest_ = 0;
   Totals types_;
   Totals keys_;
+  Totals prefixes_;  // the keys up to their last slash
 };
 
 }  // namespace

@@ -28,19 +28,53 @@ constexpr int kAttempts = 3;
 
 /// The files of a member and its complete state. The fields are in the order of creation, as each needs those
 /// before it.
-struct OpenState {
-  OpenState(const kv::DataDirectory& directory, const kv::Identity& identity)
-      : paths{.states = directory.states(), .log = directory.log()},
-        initial_members(kv::member::members_of_first_state(directory, identity)) {}
+struct DirectoryInput final : Input {
+  DirectoryInput(const std::string& root, const kv::Identity& owner)
+      : Input(root), directory(kv::DataDirectory::find(root)), identity(owner) {}
 
-  kv::MemberPaths paths;
-  std::vector<kv::MemberInfo> initial_members;
+  Outcome<std::string> next() override { return outcome_of(source->read(kReadBytes)); }
+  Outcome<void> verify_rest() override {
+    const raft::Result<void> log = log_fault ? raft::fail(*log_fault) : verify_files(paths.log);
+    // The log can be elsewhere (--wal-dir of kvd). The warning says that it was not found.
+    if (!log && log.error().code != raft::ErrorCode::kNotFound) return refuse(damage_in(name(), log.error()));
+    if (const auto own = log ? directory.check_log(identity) : raft::Result<void>(); !own)
+      return refuse(kExitData, own.error().text());
+    TRY_ASSIGN(const auto states, kv::stored_states(files, paths.states));
+    for (const kv::StoredState& one : states) {
+      const auto whole = verify_files(one.path);
+      if (whole) continue;
+      Failure failure = failure_of(whole.error());
+      failure.text += "; nothing is missing, because the log has the entries, but check the disk";
+      return refuse(std::move(failure));
+    }
+    return {};
+  }
+  Outcome<void> rewind() override {
+    TRY_ASSIGN(source, machine->open_snapshot());
+    return {};
+  }
+
+  raft::Result<void> verify_files(const std::string& path) {
+    ASSIGN_OR_RETURN(const auto state, kv::Database::open(&files, path, kv::Database::Access::kRead));
+    for (const std::string& part : state->directories()) {
+      ASSIGN_OR_RETURN(const auto database,
+                       raft::ReadOnlyDatabase::open(files, part, raft::LogRecoveryMode::kPointInTime));
+      RETURN_IF_ERROR(database->verify());
+    }
+    return {};
+  }
+
+  kv::DataDirectory directory;
+  kv::Identity identity;
+  kv::MemberPaths paths{.states = directory.states(), .log = directory.log()};
+  std::vector<kv::MemberInfo> initial_members = kv::member::members_of_first_state(directory, identity);
   std::unique_ptr<leveldb::Env> disk = raft::make_posix_env({});
   raft::OverlayEnv files{disk.get(), raft::OverlayWork::kRun};  // as they were at one moment
   raft::OverlayEnv applied{&files, raft::OverlayWork::kRun};    // with the entries of the log
   NewDirectory work;                                            // for a state that is built again
   std::unique_ptr<leveldb::Env> work_disk = raft::make_disk_env({});
   std::unique_ptr<kv::KvStateMachine> machine;
+  std::unique_ptr<raft::SnapshotSource> source;  // opened by rewind()
   std::string warning;
   std::optional<raft::Error> log_fault;  // why the log could not be applied
 };
@@ -52,12 +86,12 @@ std::string describe_rest(const kv::CompleteState& state) {
          "if all other members are lost, kvd recover includes them";
 }
 
-raft::Result<void> open_machine(OpenState& state, const kv::Identity& identity) {
+raft::Result<void> open_machine(DirectoryInput& state) {
   RETURN_IF_ERROR(kv::pin_member(state.files, state.paths));
   const kv::CompleteStateOptions options{.env = &state.applied,
                                          .paths = state.paths,
-                                         .cluster_id = identity.cluster,
-                                         .self = raft::NodeId(identity.member),
+                                         .cluster_id = state.identity.cluster,
+                                         .self = raft::NodeId(state.identity.member),
                                          .initial_members = state.initial_members};
   auto complete = kv::open_complete_state(options);
   if (complete) {
@@ -75,11 +109,11 @@ raft::Result<void> open_machine(OpenState& state, const kv::Identity& identity) 
   return {};
 }
 
-raft::Result<std::unique_ptr<OpenState>> open_state(const std::string& directory,
-                                                    const kv::Identity& identity) {
+raft::Result<std::unique_ptr<DirectoryInput>> open_state(const std::string& directory,
+                                                         const kv::Identity& identity) {
   for (int attempt = 1;; ++attempt) {
-    auto state = std::make_unique<OpenState>(kv::DataDirectory::find(directory), identity);
-    const auto opened = open_machine(*state, identity);
+    auto state = std::make_unique<DirectoryInput>(directory, identity);
+    const auto opened = open_machine(*state);
     const auto fault = opened ? state->log_fault : std::optional(opened.error());
     if (fault && fault->code == raft::ErrorCode::kCorruption && attempt < kAttempts) continue;
     if (!opened) return raft::fail(opened.error());
@@ -87,54 +121,8 @@ raft::Result<std::unique_ptr<OpenState>> open_state(const std::string& directory
   }
 }
 
-class DirectoryInput final : public Input {
- public:
-  DirectoryInput(std::unique_ptr<OpenState> state, std::unique_ptr<raft::SnapshotSource> source,
-                 std::string name)
-      : Input(std::move(name)), state_(std::move(state)), source_(std::move(source)) {}
-
-  Outcome<std::string> next() override { return outcome_of(source_->read(kReadBytes)); }
-  Outcome<void> verify_rest() override {
-    const raft::Result<void> log =
-        state_->log_fault ? raft::fail(*state_->log_fault) : verify_files(state_->paths.log);
-    // The log can be elsewhere (--wal-dir of kvd). The warning says that it was not found.
-    if (!log && log.error().code != raft::ErrorCode::kNotFound) return refuse(damage_in(name(), log.error()));
-    const auto directory = kv::DataDirectory::find(name());
-    if (const auto identity = directory.identity(); identity && log) {
-      if (const auto own = directory.check_log(*identity); !own) return refuse(kExitData, own.error().text());
-    }
-    TRY_ASSIGN(const auto states, kv::stored_states(state_->files, state_->paths.states));
-    for (const kv::StoredState& one : states) {
-      const auto whole = verify_files(one.path);
-      if (whole) continue;
-      Failure failure = failure_of(whole.error());
-      failure.text += "; nothing is missing, because the log has the entries, but check the disk";
-      return refuse(std::move(failure));
-    }
-    return {};
-  }
-  Outcome<void> rewind() override {
-    TRY_ASSIGN(source_, state_->machine->open_snapshot());
-    return {};
-  }
-
- private:
-  raft::Result<void> verify_files(const std::string& path) {
-    ASSIGN_OR_RETURN(const auto state, kv::Database::open(&state_->files, path, kv::Database::Access::kRead));
-    for (const std::string& part : state->directories()) {
-      ASSIGN_OR_RETURN(const auto database, raft::ReadOnlyDatabase::open(
-                                                state_->files, part, raft::LogRecoveryMode::kPointInTime));
-      RETURN_IF_ERROR(database->verify());
-    }
-    return {};
-  }
-
-  const std::unique_ptr<OpenState> state_;
-  std::unique_ptr<raft::SnapshotSource> source_;
-};
-
 /// Says what is lost of a log whose entries up to `applied` are in the saved state.
-std::string describe_log_loss(OpenState& state, raft::Index applied) {
+std::string describe_log_loss(DirectoryInput& state, raft::Index applied) {
   const auto log = raft::inspect_log(state.files, state.paths.log);
   if (log && log->end_is_known && log->log.state.last == applied) return "";
   return "the log is included up to entry " + std::to_string(applied.value()) +
@@ -145,10 +133,10 @@ std::string describe_log_loss(OpenState& state, raft::Index applied) {
 }
 
 /// Builds a new state in `state.work`.
-Outcome<void> rebuild(OpenState& state, const kv::Identity& identity, SalvagedDirectory& salvaged) {
+Outcome<void> rebuild(DirectoryInput& state, SalvagedDirectory& salvaged) {
   TRY(kv::pin_member(state.files, state.paths));
-  auto rebuilt =
-      kv::rebuild_state(state.files, state.paths, identity.cluster, *state.work_disk, state.work.partial());
+  auto rebuilt = kv::rebuild_state(state.files, state.paths, state.identity.cluster, *state.work_disk,
+                                   state.work.partial());
   if (rebuilt) {
     state.machine = std::move(rebuilt->machine);
     salvaged.rebuilt = std::move(rebuilt->content);
@@ -158,7 +146,7 @@ Outcome<void> rebuild(OpenState& state, const kv::Identity& identity, SalvagedDi
   // The log may still begin with the first entry of the cluster.
   TRY_ASSIGN(state.machine, kv::open_state_for_log({.env = state.work_disk.get(),
                                                     .paths = {.states = state.work.partial() + "/first"},
-                                                    .cluster_id = identity.cluster,
+                                                    .cluster_id = state.identity.cluster,
                                                     .initial_members = state.initial_members},
                                                    kv::kBootstrapEntry.index));
   TRY(kv::apply_damaged_log(*state.machine, state.files, state.paths.log));
@@ -174,10 +162,10 @@ Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory) {
   if (!identity) return refuse(damage_in(directory, identity.error()));
   auto state = open_state(directory, *identity);
   if (!state) return refuse(damage_in(directory, state.error()));
-  TRY_ASSIGN(auto source, (*state)->machine->open_snapshot());
+  TRY((*state)->rewind());
   if (const std::string& warning = (*state)->warning; !warning.empty())
     print_warning(directory + ": " + warning);
-  return std::make_unique<DirectoryInput>(std::move(*state), std::move(source), directory);
+  return std::move(*state);
 }
 
 Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, const std::string& work) {
@@ -189,20 +177,20 @@ Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, 
   auto state = open_state(directory, known);
   if (!state) {
     salvaged.damage.push_back(state.error().text());
-    state = std::make_unique<OpenState>(kv::DataDirectory::find(directory), known);
+    state = std::make_unique<DirectoryInput>(directory, known);
     TRY((*state)->work.create(work));
-    TRY(rebuild(**state, known, salvaged));
+    TRY(rebuild(**state, salvaged));
   } else if ((*state)->log_fault) {
     salvaged.damage.push_back((*state)->log_fault->text());
   }
-  OpenState& open = **state;
+  DirectoryInput& open = **state;
   const raft::Index before = open.machine->applied().index;
   if (!salvaged.damage.empty() && before.value() > 0)
     TRY(kv::apply_damaged_log(*open.machine, open.files, open.paths.log));
   salvaged.log_loss =
       salvaged.damage.empty() ? open.warning : describe_log_loss(open, open.machine->applied().index);
-  TRY_ASSIGN(auto source, open.machine->open_snapshot());
-  salvaged.input = std::make_unique<DirectoryInput>(std::move(*state), std::move(source), directory);
+  TRY(open.rewind());
+  salvaged.input = std::move(*state);
   return salvaged;
 }
 

@@ -104,6 +104,106 @@ std::optional<std::uint64_t> archived_time(const BackupDirectory& directory, con
   return entry ? std::optional(entry->time) : std::nullopt;
 }
 
+Outcome<std::string> fetch(const Backups& backups, const Backup& backup, PrivateKey& key,
+                           const std::string& work) {
+  std::string file = backups.remote ? work + "/" + backup_name(backup.time) : backup.path;
+  if (backups.remote) {
+    TRY(raft::create_directories_durably(work));
+    TRY(backups.remote->download({backup.path}, work));
+    TRY(key.unpack(work + "/" + backup.path, file));
+  }
+  if (backups.remote || !backup.changed) TRY(verify_path(file));
+  return file;
+}
+
+Outcome<void> fetch_log(const Backups& backups, const Backup& backup, Target& target, PrivateKey& key,
+                        const std::string& work) {
+  std::vector<Piece> pieces = part_of(backups.catalog, backup.cluster, backup.branch).pieces;
+  const std::uint64_t promised = last_mark(pieces).index;
+  if (promised < backup.index) return {};
+  // The last entry of the backup shows whether the pieces continue it.
+  Mark end{.index = backup.index - (IndexSet(pieces).reach(backup.index - 1) >= backup.index ? 1 : 0)};
+  std::set<std::string> failed;
+  std::set<std::uint64_t> wrong_keys;
+  std::optional<Failure> unreadable;
+  for (int relistings = 0; !target.time || end.time <= *target.time;) {
+    std::erase_if(
+        pieces, [&](const Piece& one) { return failed.contains(one.path) || wrong_keys.contains(one.key); });
+    const std::vector<Piece> chosen = choose_pieces(pieces, end.index, target.time);
+    if (chosen.empty() && end.index >= backup.index) break;
+    end.index += chosen.empty() ? 1 : 0;
+    std::vector<std::string> names;
+    for (const Piece& piece : chosen) {
+      if (::access((work + "/" + piece.path).c_str(), F_OK) != 0) names.push_back(piece.path);
+    }
+    TRY(backups.remote->download(names, work));
+    for (const Piece& piece : chosen) {
+      const bool is_gone = ::access((work + "/" + piece.path).c_str(), F_OK) != 0;
+      if (is_gone && relistings++ < kRelistingsMax) {
+        TRY_ASSIGN(const Catalog listing, backups.remote->list());
+        pieces = part_of(listing, backup.cluster, backup.branch).pieces;
+        break;
+      }
+      const Outcome<Mark> added = add_piece(backups.catalog, piece, end, key, work);
+      if (added) {
+        end = *added;
+        target.archive = work + "/log";
+        continue;
+      }
+      // Its entries are a gap, unless they are in another piece or are not needed.
+      const ExitCode exit = added.error().exit;
+      if (exit != kExitData && exit != kExitNoPermission && exit != kExitUsage) return refuse(added.error());
+      print_warning(added.error().text);
+      failed.insert(piece.path);
+      if (exit != kExitData) unreadable = added.error();
+      if (exit != kExitData && piece.key != 0) wrong_keys.insert(piece.key);
+      break;
+    }
+  }
+  if (end.index >= promised || (target.time && end.time > *target.time)) return {};
+  if (unreadable && !target.revision && !target.time) return refuse(*unreadable);
+  target.archive_end = raft::Index(promised);
+  return {};
+}
+
+/// Returns the file of the best intact backup for `target`, and sets the archive and the evidence of the
+/// target. `history` is as --history takes it. Files of a remote are stored in `work`.
+Outcome<std::string> prepare(Backups& backups, Target& target, const std::string& history, PrivateKey& key,
+                             const std::string& work) {
+  for (Backup& one : backups.catalog.backups) {
+    // Only its content shows whether it has the state at this time. Damage is reported if it is chosen.
+    const bool is_close = one.time <= target.time && target.time <= one.time + kClockSlack;
+    if (backups.directory && (is_close || !backups.catalog.is_past(one.time)))
+      static_cast<void>(inspect_backup(*backups.directory, one));
+  }
+  for (const std::string& damage : backups.catalog.damage) print_warning(damage);
+  TRY_ASSIGN(const WantedState wanted, wanted_state(target, history));
+  TRY_ASSIGN(const std::vector<Backup> candidates, choose_backups(backups.catalog, wanted));
+  std::set<std::uint64_t> wrong_keys;
+  Outcome<std::string> file = std::string();
+  for (const Backup& backup : candidates) {
+    if (wrong_keys.contains(backup.key)) continue;
+    if (!file) print_warning(file.error().text + "; another backup is tried");
+    file = fetch(backups, backup, key, work);
+    if (!file && file.error().exit == kExitData) continue;
+    if (!file && file.error().exit != kExitNoPermission && file.error().exit != kExitUsage) return file;
+    if (!file && backup.key != 0) wrong_keys.insert(backup.key);
+    if (!file) continue;
+    std::fprintf(stderr, "%s: restoring this backup of cluster %s\n", backup.path.c_str(),
+                 history_name(backups.catalog, history_of(backup)).c_str());
+    const Catalog part = part_of(backups.catalog, backup.cluster, backup.branch);
+    target.confirmations = confirmations_of(part);
+    target.clock_faults = clock_faults_of(part);
+    if (backups.remote) {
+      TRY(fetch_log(backups, backup, target, key, work));
+    } else if (!part.pieces.empty()) {
+      target.archive = backups.directory->archive_of(history_of(backup));
+    }
+    break;
+  }
+  return file;
+}
+
 }  // namespace
 
 Outcome<Target> read_target(const ParsedOptions& parsed) {
@@ -150,31 +250,31 @@ Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, c
   PrivateKey key(parsed.text("identity"));
   TRY_ASSIGN(Backups backups, Backups::open(location));
   TRY_ASSIGN(const std::string file,
-             backups.prepare(target, parsed.text("history"), key, work + "/download"));
+             prepare(backups, target, parsed.text("history"), key, work + "/download"));
   TRY_ASSIGN(auto snapshot, open_input(file));
   if (!target.is_set()) return snapshot;
   auto state = open_target(*snapshot, target, work);
   if (!state && state.error().exit == kExitLimit)
-    state.error().text += "; " + describe_periods(backups.catalog());
+    state.error().text += "; " + describe_periods(backups.catalog);
   return state;
 }
 
 Outcome<Backups> Backups::open(const std::string& location) {
   Backups backups;
   if (location.starts_with(kRemotePrefix)) {
-    TRY_ASSIGN(backups.catalog_, backups.remote_.emplace(location).list());
+    TRY_ASSIGN(backups.catalog, backups.remote.emplace(location).list());
   } else {
-    TRY(check_readable(backups.directory_.emplace(location).archive()));
-    TRY_ASSIGN(backups.catalog_, backups.directory_->read());
+    TRY(check_readable(backups.directory.emplace(location).archive()));
+    TRY_ASSIGN(backups.catalog, backups.directory->read());
   }
   return backups;
 }
 
 Outcome<void> Backups::leave_out_damaged(std::optional<std::uint64_t> cutoff) {
-  if (remote_) return {};
+  if (remote) return {};
   for (Outcome<void> all;;) {
-    const std::vector<std::string> expired = expired_files(catalog_, cutoff.value_or(0));
-    Catalog kept = catalog_;
+    const std::vector<std::string> expired = expired_files(catalog, cutoff.value_or(0));
+    Catalog kept = catalog;
     std::erase_if(kept.backups,
                   [&](const Backup& one) { return std::ranges::count(expired, one.path) != 0; });
     std::set<std::string> needed;
@@ -182,114 +282,17 @@ Outcome<void> Backups::leave_out_damaged(std::optional<std::uint64_t> cutoff) {
       if (cutoff) period.first = 0;
       needed.insert({first_backup(kept, period)->path, newest_backup(kept, history_of(period))->path});
     }
-    const auto next = std::ranges::find_if(catalog_.backups, [&](const Backup& one) {
+    const auto next = std::ranges::find_if(catalog.backups, [&](const Backup& one) {
       // If its name is earlier than its last entry, its content shows whether a clock was wrong.
       return !one.changed && (needed.contains(one.path) ||
-                              (!cutoff && archived_time(*directory_, one) > one.time + kClockSlack));
+                              (!cutoff && archived_time(*directory, one) > one.time + kClockSlack));
     });
-    if (next == catalog_.backups.end()) return all;
-    if (const Outcome<void> intact = inspect_backup(*directory_, *next); !intact) {
+    if (next == catalog.backups.end()) return all;
+    if (const Outcome<void> intact = inspect_backup(*directory, *next); !intact) {
       if (all) all = intact;
-      catalog_.backups.erase(next);
+      catalog.backups.erase(next);
     }
   }
-}
-
-Outcome<std::string> Backups::prepare(Target& target, const std::string& history, PrivateKey& key,
-                                      const std::string& work) {
-  for (Backup& one : catalog_.backups) {
-    // Only its content shows whether it has the state at this time. Damage is reported if it is chosen.
-    const bool is_close = one.time <= target.time && target.time <= one.time + kClockSlack;
-    if (directory_ && (is_close || !catalog_.is_past(one.time)))
-      static_cast<void>(inspect_backup(*directory_, one));
-  }
-  for (const std::string& damage : catalog_.damage) print_warning(damage);
-  TRY_ASSIGN(const WantedState wanted, wanted_state(target, history));
-  TRY_ASSIGN(const std::vector<Backup> candidates, choose_backups(catalog_, wanted));
-  std::set<std::uint64_t> wrong_keys;
-  Outcome<std::string> file = std::string();
-  for (const Backup& backup : candidates) {
-    if (wrong_keys.contains(backup.key)) continue;
-    if (!file) print_warning(file.error().text + "; another backup is tried");
-    file = fetch(backup, key, work);
-    if (!file && file.error().exit == kExitData) continue;
-    if (!file && file.error().exit != kExitNoPermission && file.error().exit != kExitUsage) return file;
-    if (!file && backup.key != 0) wrong_keys.insert(backup.key);
-    if (!file) continue;
-    std::fprintf(stderr, "%s: restoring this backup of cluster %s\n", backup.path.c_str(),
-                 history_name(catalog_, history_of(backup)).c_str());
-    const Catalog part = part_of(catalog_, backup.cluster, backup.branch);
-    target.confirmations = confirmations_of(part);
-    target.clock_faults = clock_faults_of(part);
-    if (remote_) {
-      TRY(fetch_log(backup, target, key, work));
-    } else if (!part.pieces.empty()) {
-      target.archive = directory_->archive_of(history_of(backup));
-    }
-    break;
-  }
-  return file;
-}
-
-Outcome<std::string> Backups::fetch(const Backup& backup, PrivateKey& key, const std::string& work) const {
-  std::string file = remote_ ? work + "/" + backup_name(backup.time) : backup.path;
-  if (remote_) {
-    TRY(raft::create_directories_durably(work));
-    TRY(remote_->download({backup.path}, work));
-    TRY(key.unpack(work + "/" + backup.path, file));
-  }
-  if (remote_ || !backup.changed) TRY(verify_path(file));
-  return file;
-}
-
-Outcome<void> Backups::fetch_log(const Backup& backup, Target& target, PrivateKey& key,
-                                 const std::string& work) const {
-  std::vector<Piece> pieces = part_of(catalog_, backup.cluster, backup.branch).pieces;
-  const std::uint64_t promised = last_mark(pieces).index;
-  if (promised < backup.index) return {};
-  // The last entry of the backup shows whether the pieces continue it.
-  Mark end{.index = backup.index - (IndexSet(pieces).reach(backup.index - 1) >= backup.index ? 1 : 0)};
-  std::set<std::string> failed;
-  std::set<std::uint64_t> wrong_keys;
-  std::optional<Failure> unreadable;
-  for (int relistings = 0; !target.time || end.time <= *target.time;) {
-    std::erase_if(
-        pieces, [&](const Piece& one) { return failed.contains(one.path) || wrong_keys.contains(one.key); });
-    const std::vector<Piece> chosen = choose_pieces(pieces, end.index, target.time);
-    if (chosen.empty() && end.index >= backup.index) break;
-    end.index += chosen.empty() ? 1 : 0;
-    std::vector<std::string> names;
-    for (const Piece& piece : chosen) {
-      if (::access((work + "/" + piece.path).c_str(), F_OK) != 0) names.push_back(piece.path);
-    }
-    TRY(remote_->download(names, work));
-    for (const Piece& piece : chosen) {
-      const bool is_gone = ::access((work + "/" + piece.path).c_str(), F_OK) != 0;
-      if (is_gone && relistings++ < kRelistingsMax) {
-        TRY_ASSIGN(const Catalog listing, remote_->list());
-        pieces = part_of(listing, backup.cluster, backup.branch).pieces;
-        break;
-      }
-      const Outcome<Mark> added = add_piece(catalog_, piece, end, key, work);
-      if (added) {
-        end = *added;
-        target.archive = work + "/log";
-        continue;
-      }
-      // Its entries are a gap, unless they are in another piece or are not needed.
-      const ExitCode exit = added.error().exit;
-      if (exit != kExitData && exit != kExitNoPermission && exit != kExitUsage) return refuse(added.error());
-      print_warning(added.error().text);
-      failed.insert(piece.path);
-      if (exit != kExitData) unreadable = added.error();
-      if (exit != kExitData && piece.key != 0) wrong_keys.insert(piece.key);
-      break;
-    }
-  }
-  if (end.index >= promised || (target.time && end.time > *target.time)) return {};
-  if (unreadable && !target.revision && !target.time) return refuse(*unreadable);
-  target.archive_end = raft::Index(promised);
-  return {};
 }
 
 }  // namespace tools

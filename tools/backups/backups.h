@@ -47,34 +47,19 @@ Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, c
 /// Reads all of a backup in `directory`, and sets `changed`. Fails with kExitData if it is damaged.
 Outcome<void> inspect_backup(const kv::backup::BackupDirectory& directory, kv::backup::Backup& backup);
 
-class Backups {
- public:
+/// Has either a remote or a directory.
+struct Backups {
   static Outcome<Backups> open(const std::string& location);
-
-  [[nodiscard]] const kv::backup::Catalog& catalog() const { return catalog_; }
-  [[nodiscard]] bool is_remote() const { return remote_.has_value(); }
-  /// Only if it is not remote.
-  [[nodiscard]] const kv::backup::BackupDirectory& directory() const { return *directory_; }
 
   /// Inspects the newest backup of each history, and the first one of each period. With a `cutoff`, the
   /// latter is only the one that replaces the expired backups. Leaves damaged ones out of the catalog, and
   /// returns the first failure. Without a `cutoff`, also inspects those that are named earlier than their
   /// last entry. Backups on a remote are not read.
   Outcome<void> leave_out_damaged(std::optional<std::uint64_t> cutoff = {});
-  /// Returns the file of the best intact backup for `target`, and sets the archive and the evidence of the
-  /// target. `history` is as --history takes it. Files of a remote are stored in `work`.
-  Outcome<std::string> prepare(kv::backup::Target& target, const std::string& history, PrivateKey& key,
-                               const std::string& work);
 
- private:
-  [[nodiscard]] Outcome<std::string> fetch(const kv::backup::Backup& backup, PrivateKey& key,
-                                           const std::string& work) const;
-  [[nodiscard]] Outcome<void> fetch_log(const kv::backup::Backup& backup, kv::backup::Target& target,
-                                        PrivateKey& key, const std::string& work) const;
-
-  std::optional<Remote> remote_;
-  std::optional<kv::backup::BackupDirectory> directory_;
-  kv::backup::Catalog catalog_;
+  std::optional<Remote> remote;
+  std::optional<kv::backup::BackupDirectory> directory;
+  kv::backup::Catalog catalog;
 };
 
 }  // namespace tools

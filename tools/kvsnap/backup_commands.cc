@@ -56,9 +56,8 @@ Outcome<std::unique_ptr<Input>> open_current_state(const std::string& data_dir,
 Outcome<void> prune_directory(const std::string& directory, std::int64_t keep_days,
                               std::optional<std::uint64_t> cluster) {
   TRY_ASSIGN(Backups backups, Backups::open(directory));
-  if (backups.is_remote())
-    return refuse_usage("kvsnap upload --keep-days deletes the expired files of a remote");
-  const auto own_files = [&] { return cluster ? part_of(backups.catalog(), *cluster) : backups.catalog(); };
+  if (backups.remote) return refuse_usage("kvsnap upload --keep-days deletes the expired files of a remote");
+  const auto own_files = [&] { return cluster ? part_of(backups.catalog, *cluster) : backups.catalog; };
   const std::uint64_t cutoff = expiry_cutoff(own_files(), static_cast<std::uint64_t>(keep_days));
   Outcome<void> intact = backups.leave_out_damaged(cutoff);
   for (const std::string& path : expired_files(own_files(), cutoff)) {
@@ -93,7 +92,7 @@ struct Risk {
 
 Risk assess(const Backups& backups, const History& history, const std::optional<kv::Confirmation>& member,
             std::uint64_t now, const ParsedOptions& parsed) {
-  const Catalog& catalog = backups.catalog();
+  const Catalog& catalog = backups.catalog;
   const auto since = [now](std::uint64_t time) { return milliseconds(now - std::min(now, time)); };
   Risk risk{.history = history, .name = history_name(catalog, history)};
   const auto period = newest_period(catalog, history);
@@ -101,8 +100,8 @@ Risk assess(const Backups& backups, const History& history, const std::optional<
   if (period && member && period->last >= member->index) risk.loss = milliseconds(0);
   risk.loss_max = catalog.pieces.empty() ? milliseconds(kLossWithoutArchive) : milliseconds(kLossWithArchive);
   if (parsed.is_set("max-loss")) risk.loss_max = parsed.milliseconds("max-loss");
-  if (backups.is_remote()) return risk;
-  if (const auto uploaded = kv::read_note(backups.directory().archive() + kUploadedFile, 2)) {
+  if (backups.remote) return risk;
+  if (const auto uploaded = kv::read_note(backups.directory->archive() + kUploadedFile, 2)) {
     risk.has_remote = true;
     if (period && (*uploaded)[0] == history.cluster && (*uploaded)[1] != 0 && catalog.is_past((*uploaded)[1]))
       risk.remote_loss = since((*uploaded)[1]);
@@ -163,20 +162,20 @@ Outcome<void> restore_and_verify(const std::string& location, const std::string&
 /// Returns the history that the cluster of `member` is writing, or without one the newest.
 Outcome<History> live_history(const Backups& backups, const std::optional<kv::Confirmation>& member,
                               const std::string& data_dir) {
-  const Catalog& catalog = backups.catalog();
+  const Catalog& catalog = backups.catalog;
   if (!member) return newest_history(catalog);
-  History history = backups.is_remote()
+  History history = backups.remote
                         ? History{member->cluster, newest_history(part_of(catalog, member->cluster)).branch}
-                        : backups.directory().current(member->cluster);
+                        : backups.directory->current(member->cluster);
   const Catalog part = part_of(catalog, history.cluster, history.branch);
   // A file from before the question can only be ahead of the answer if the cluster has gone back.
   const bool is_behind = std::ranges::any_of(part.backups, [&](const Backup& one) {
-    const std::uint64_t written = backups.is_remote() ? one.time + kClockSlack : file_state(one.path).written;
+    const std::uint64_t written = backups.remote ? one.time + kClockSlack : file_state(one.path).written;
     return one.index > member->index && written < member->time;
   });
-  TRY_ASSIGN(const bool has_left, backups.is_remote()
+  TRY_ASSIGN(const bool has_left, backups.remote
                                       ? has_left_pieces(data_dir, part.pieces)
-                                      : has_left_archive(data_dir, backups.directory(), history.cluster));
+                                      : has_left_archive(data_dir, *backups.directory, history.cluster));
   if (is_behind || has_left) ++history.branch;
   return history;
 }
@@ -195,7 +194,7 @@ Outcome<void> report_status(const ParsedOptions& parsed, Format format, std::str
   const std::uint64_t now = raft::wall_clock_now();
   TRY_ASSIGN(Backups backups, Backups::open(location));
   if (auto intact = backups.leave_out_damaged(); !intact) result = std::move(intact);
-  const Catalog& catalog = backups.catalog();
+  const Catalog& catalog = backups.catalog;
   for (const std::string& damage : catalog.damage) print_warning(damage);
   TRY_ASSIGN(const History live, live_history(backups, member, parsed.text("data-dir")));
   const Risk risk = assess(backups, live, member, now, parsed);

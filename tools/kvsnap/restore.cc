@@ -1,12 +1,12 @@
 // kvsnap restore: creates the data directories of a new cluster from a snapshot.
 #include <leveldb/env.h>
 
-#include <algorithm>
 #include <cinttypes>
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
 #include <iostream>
+#include <map>
 #include <set>
 #include <sstream>
 #include <string>
@@ -20,7 +20,6 @@
 #include "libkv/machine/tables/member_table.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/wall_clock.h"
-#include "libraft/core/membership.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "tools/backups/backups.h"
@@ -37,10 +36,8 @@ namespace {
 
 struct NewCluster {
   std::uint64_t id = 0;
-  InitialCluster initial;               ///< the names and the peer URLs of all members
-  std::vector<kv::MemberInfo> members;  ///< in ascending order of IDs
-  raft::Membership membership;          ///< all of them are voters
-  std::vector<std::string> restored;    ///< the names of the members whose directories are to be created
+  InitialCluster initial;             ///< the names and the peer URLs of all members
+  std::vector<std::string> restored;  ///< the names of the members whose directories are to be created
 
   [[nodiscard]] std::uint64_t member_id(const std::string& name) const {
     // The IDs differ from those of the old cluster, although the URLs may be the same.
@@ -128,27 +125,13 @@ Outcome<std::uint64_t> read_cluster_id(const ParsedOptions& parsed) {
   return id;
 }
 
-NewCluster new_cluster(const ParsedOptions& parsed, const InitialCluster& members, std::uint64_t cluster_id) {
-  NewCluster cluster{.id = cluster_id, .initial = members};
-  for (const auto& [name, urls] : members) {
-    const raft::NodeId id(cluster.member_id(name));
-    // A member announces its name through the log once it has started.
-    cluster.members.push_back({.id = id, .name = "", .peer_urls = urls});
-    cluster.membership.voters.push_back(id);
-    if (restores_all(parsed) || name == parsed.text("name")) cluster.restored.push_back(name);
-  }
-  std::ranges::sort(cluster.membership.voters);
-  std::ranges::sort(cluster.members, {}, &kv::MemberInfo::id);
-  return cluster;
-}
-
 /// Returns by how much a restore increases `revision`. `now` is in milliseconds since 1970. Warns if a later
 /// restore could hand out the same revisions.
 std::int64_t revision_increase(const ParsedOptions& parsed, const NewCluster& cluster, std::int64_t revision,
                                std::uint64_t now) {
   if (parsed.is_set("bump-revision")) return fixed_increase(parsed);
   const auto by_clock = kv::backup::increase_by_clock(revision, now);
-  const bool is_alone = cluster.restored.size() == cluster.members.size();
+  const bool is_alone = cluster.restored.size() == cluster.initial.size();
   if (by_clock && is_alone) return *by_clock;
   std::cerr
       << "kvsnap: warning: the revision is increased by " << kFixedIncrease << ", because "
@@ -168,21 +151,19 @@ std::string start_command(const NewCluster& cluster, const std::string& name, co
 
 kv::SnapshotRewriter rewriter_for(const ParsedOptions& parsed, const NewCluster& cluster,
                                   std::int64_t revision) {
-  kv::SnapshotRewriter rewriter{
-      .first = kv::kBootstrapEntry,
-      .configuration = {.index = kv::kBootstrapEntry.index, .members = cluster.membership},
-      .members = {},
-      .bump = revision_increase(parsed, cluster, revision, raft::wall_clock_now()),
-      .mark_compacted = parsed.is_on("mark-compacted")};
-  for (const kv::MemberInfo& info : cluster.members) rewriter.members.push_back(kv::member_row(info));
+  kv::SnapshotRewriter rewriter{.first = kv::kBootstrapEntry,
+                                .configuration = {.index = kv::kBootstrapEntry.index},
+                                .members = {},
+                                .bump = revision_increase(parsed, cluster, revision, raft::wall_clock_now()),
+                                .mark_compacted = parsed.is_on("mark-compacted")};
+  std::map<raft::NodeId, std::vector<std::string>> by_id;
+  for (const auto& [name, urls] : cluster.initial) by_id[raft::NodeId(cluster.member_id(name))] = urls;
+  for (const auto& [id, urls] : by_id) {
+    rewriter.configuration.members.voters.push_back(id);
+    // A member announces its name through the log once it has started.
+    rewriter.members.push_back(kv::member_row({.id = id, .name = "", .peer_urls = urls}));
+  }
   return rewriter;
-}
-
-Outcome<void> create_member(const NewCluster& cluster, const std::string& name,
-                            const std::string& directory) {
-  TRY(kv::DataDirectory(directory).claim({cluster.id, cluster.member_id(name)}));
-  TRY(kv::DataDirectory(directory).lock_out_etcd());
-  return {};
 }
 
 /// Writes the state and the log, which are the same for all members.
@@ -209,52 +190,50 @@ Outcome<kv::SnapshotHeader> write_databases(Input& input, const ParsedOptions& p
   return header;
 }
 
-/// Creates the directories of all members in `directories`, which correspond to `cluster.restored`.
-/// `log` is the directory for the log of a single member, or empty.
+/// `parent` is the directory of --data-dir or --output-dir.
+std::string directory_of(const std::string& name, const std::string& parent, const ParsedOptions& parsed) {
+  return restores_all(parsed) ? parent + "/" + name : parent;
+}
+
+/// Creates the directories of the members in `cluster.restored`. `log` is the directory for the log of a
+/// single member, or empty.
 Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& parsed,
-                                           const NewCluster& cluster,
-                                           const std::vector<std::string>& directories,
+                                           const NewCluster& cluster, const std::string& parent,
                                            const std::string& log) {
-  const kv::DataDirectory first(directories.front(), log);
-  TRY(create_member(cluster, cluster.restored.front(), first.root()));
-  TRY_ASSIGN(kv::SnapshotHeader header, write_databases(input, parsed, cluster, first));
-  for (std::size_t i = 1; i < directories.size(); ++i) {
-    TRY(create_member(cluster, cluster.restored[i], directories[i]));
-    const kv::DataDirectory other(directories[i]);
-    TRY(kv::link_tree(first.states(), other.states()));
-    TRY(kv::link_tree(first.log(), other.log()));
+  const kv::DataDirectory first(directory_of(cluster.restored.front(), parent, parsed), log);
+  kv::SnapshotHeader header;
+  for (const std::string& name : cluster.restored) {
+    const kv::DataDirectory directory(directory_of(name, parent, parsed));
+    TRY(directory.claim({cluster.id, cluster.member_id(name)}));
+    TRY(directory.lock_out_etcd());
+    if (name == cluster.restored.front()) {
+      TRY_ASSIGN(header, write_databases(input, parsed, cluster, first));
+    } else {
+      TRY(kv::link_tree(first.states(), directory.states()));
+      TRY(kv::link_tree(first.log(), directory.log()));
+    }
   }
-  for (std::size_t i = 0; i < directories.size(); ++i) {
-    const kv::Identity owner{cluster.id, cluster.member_id(cluster.restored[i])};
-    TRY(kv::DataDirectory(directories[i], log).record_log(owner));
+  for (const std::string& name : cluster.restored) {
+    const kv::Identity owner{cluster.id, cluster.member_id(name)};
+    TRY(kv::DataDirectory(directory_of(name, parent, parsed), log).record_log(owner));
   }
   return header;
 }
 
-/// Returns the directory of each member that is restored.
-std::vector<std::string> directories_in(const std::string& parent, const ParsedOptions& parsed,
-                                        const NewCluster& cluster) {
-  if (!restores_all(parsed)) return {parent};
-  std::vector<std::string> directories;
-  for (const std::string& name : cluster.restored) directories.push_back(parent + "/" + name);
-  return directories;
-}
-
-void print_result(const ParsedOptions& parsed, const NewCluster& cluster, const kv::SnapshotHeader& header) {
-  const std::string output = parsed.text("output-dir");
-  const auto directories = directories_in(output.empty() ? parsed.text("data-dir") : output, parsed, cluster);
-  for (std::size_t i = 0; i < directories.size(); ++i) {
-    std::printf("%s: member %s of cluster %s, revision %" PRId64 "%s\n", directories[i].c_str(),
-                id_text(cluster.member_id(cluster.restored[i])).c_str(), id_text(cluster.id).c_str(),
-                header.revision,
+void print_result(const ParsedOptions& parsed, const NewCluster& cluster, const std::string& parent,
+                  const kv::SnapshotHeader& header) {
+  for (const std::string& name : cluster.restored) {
+    std::printf("%s: member %s of cluster %s, revision %" PRId64 "%s\n",
+                directory_of(name, parent, parsed).c_str(), id_text(cluster.member_id(name)).c_str(),
+                id_text(cluster.id).c_str(), header.revision,
                 header.compacted == header.revision ? ", older revisions marked as compacted" : "");
   }
-  if (output.empty()) return;
+  if (!restores_all(parsed)) return;
   std::printf(
       "\nMove each directory to the machine of its member, and start kvd there with its usual settings, "
       "or with these:\n");
-  for (std::size_t i = 0; i < directories.size(); ++i)
-    std::printf("  %s\n", start_command(cluster, cluster.restored[i], directories[i]).c_str());
+  for (const std::string& name : cluster.restored)
+    std::printf("  %s\n", start_command(cluster, name, directory_of(name, parent, parsed)).c_str());
 }
 
 Outcome<std::unique_ptr<Input>> open_snapshot(const ParsedOptions& parsed, const std::string& path) {
@@ -287,13 +266,17 @@ Outcome<void> create_log_directory(const ParsedOptions& parsed, NewDirectory& di
 
 Outcome<void> restore(const ParsedOptions& parsed) {
   const std::string& source = parsed.arguments().front();
-  const std::string output = parsed.text("output-dir");
+  const std::string parent = parsed.text(restores_all(parsed) ? "output-dir" : "data-dir");
   const bool chooses = names_backups(source);
   TRY_ASSIGN(const kv::backup::Target target, read_target(parsed));
   TRY(check_directories(parsed));
-  TRY_ASSIGN(const InitialCluster members, read_members(parsed));
-  TRY_ASSIGN(std::uint64_t id, read_cluster_id(parsed));
-  const bool is_one_of_several = members.size() > 1 && output.empty();
+  NewCluster cluster;
+  TRY_ASSIGN(cluster.initial, read_members(parsed));
+  TRY_ASSIGN(cluster.id, read_cluster_id(parsed));
+  for (const auto& [name, urls] : cluster.initial) {
+    if (restores_all(parsed) || name == parsed.text("name")) cluster.restored.push_back(name);
+  }
+  const bool is_one_of_several = cluster.restored.size() < cluster.initial.size();
   if (is_one_of_several && (chooses || target.is_set())) {
     return refuse_usage(
         "--archive, --at, --rev and directories of backups restore several members "
@@ -304,13 +287,13 @@ Outcome<void> restore(const ParsedOptions& parsed) {
     if (parsed.is_set("history")) return refuse_usage("--history needs a directory of backups, or a remote");
     TRY_ASSIGN(input, open_snapshot(parsed, source));
     TRY_ASSIGN(const kv::SnapshotHeader old, input->header());
-    if (is_one_of_several && parsed.text("cluster-id").empty()) id = derive_cluster_id(parsed, members, old);
+    if (is_one_of_several && parsed.text("cluster-id").empty())
+      cluster.id = derive_cluster_id(parsed, cluster.initial, old);
   }
-  const NewCluster cluster = new_cluster(parsed, members, id);
   NewDirectory log;
   TRY(create_log_directory(parsed, log));
   NewDirectory directory;
-  TRY(directory.create(output.empty() ? parsed.text("data-dir") : output));
+  TRY(directory.create(parent));
   const std::string work = directory.partial() + "/.work";
   // Declared after the directories, so that its database is closed before they are removed.
   std::unique_ptr<Input> state;
@@ -322,8 +305,7 @@ Outcome<void> restore(const ParsedOptions& parsed) {
     state = std::move(input);
   }
   TRY_ASSIGN(const kv::SnapshotHeader header,
-             create_members(*state, parsed, cluster, directories_in(directory.partial(), parsed, cluster),
-                            log.partial()));
+             create_members(*state, parsed, cluster, directory.partial(), log.partial()));
   state.reset();
   std::error_code ignored;
   std::filesystem::remove_all(work, ignored);
@@ -334,7 +316,7 @@ Outcome<void> restore(const ParsedOptions& parsed) {
     TRY(restored.record_log_place(parsed.text("data-dir"), parsed.text("wal-dir")));
   }
   TRY(directory.finish());
-  print_result(parsed, cluster, header);
+  print_result(parsed, cluster, parent, header);
   return {};
 }
 

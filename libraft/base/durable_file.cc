@@ -73,6 +73,17 @@ bool write_all(int fd, std::string_view bytes) {
   return true;
 }
 
+Result<std::string> read_at(int fd, std::uint64_t offset, std::size_t bytes, const std::string& path) {
+  std::string data(bytes, '\0');
+  for (std::size_t done = 0; done < data.size();) {
+    const ssize_t count = ::pread(fd, data.data() + done, bytes - done, static_cast<off_t>(offset + done));
+    if (count < 0 && errno != EINTR) return fail(ErrorCode::kIo, path, std::strerror(errno));
+    if (count == 0) data.resize(done);
+    if (count > 0) done += static_cast<std::size_t>(count);
+  }
+  return data;
+}
+
 Result<Paths> list_directory(const std::string& path, ErrorCode if_missing) {
   Paths paths;
   std::error_code error;

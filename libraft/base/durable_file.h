@@ -1,6 +1,7 @@
 // Operations on files and directories, above all those whose result must survive a power failure.
 #pragma once
 
+#include <cstdint>
 #include <filesystem>
 #include <string>
 #include <string_view>
@@ -26,6 +27,10 @@ RAFT_EXPORT Result<void> sync_path(const std::string& path);
 
 /// Writes all of `bytes` to a file descriptor. Returns false if that fails; errno then has the reason.
 [[nodiscard]] RAFT_EXPORT bool write_all(int fd, std::string_view bytes);
+
+/// Reads `bytes` bytes of the open file `path` from `offset`, or fewer at its end. Errors: kIo.
+RAFT_EXPORT Result<std::string> read_at(int fd, std::uint64_t offset, std::size_t bytes,
+                                        const std::string& path);
 
 using Paths = std::vector<std::filesystem::path>;
 /// Returns the entries of a directory, in no order. Errors: `if_missing`, kIo.

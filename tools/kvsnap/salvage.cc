@@ -1,13 +1,13 @@
 // kvsnap salvage: saves what is readable of a damaged snapshot or data directory.
 #include <unistd.h>
 
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <iostream>
+#include <memory>
 
 #include "libkv/backup/archive.h"
 #include "libkv/salvage/state_salvager.h"
+#include "libraft/base/durable_file.h"
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
@@ -17,37 +17,6 @@
 
 namespace tools::kvsnap {
 namespace {
-
-/// A file that can be read at any position, and shows how far it has been read.
-class DamagedFile {
- public:
-  DamagedFile(int fd, std::string path) : fd_(fd), path_(std::move(path)) {}
-  ~DamagedFile() { ::close(fd_); }
-  DamagedFile(const DamagedFile&) = delete;
-  DamagedFile& operator=(const DamagedFile&) = delete;
-
-  raft::Result<std::string> read(std::uint64_t offset, std::size_t bytes_max) {
-    std::string bytes(bytes_max, '\0');
-    std::size_t done = 0;
-    while (done < bytes_max) {
-      const ssize_t count =
-          ::pread(fd_, bytes.data() + done, bytes_max - done, static_cast<off_t>(offset + done));
-      if (count < 0 && errno == EINTR) continue;
-      if (count < 0) return raft::fail(raft::ErrorCode::kIo, path_, std::strerror(errno));
-      if (count == 0) break;
-      done += static_cast<std::size_t>(count);
-    }
-    bytes.resize(done);
-    progress_.update(offset, bytes_);
-    return bytes;
-  }
-
- private:
-  const int fd_;
-  const std::string path_;
-  const std::uint64_t bytes_ = kv::backup::file_state(path_).bytes;
-  Progress progress_{"salvaging", "bytes"};
-};
 
 std::string describe(const kv::MissingRevisions& missing) {
   const std::string first = std::to_string(missing.first);
@@ -79,9 +48,12 @@ void print_losses(std::ostream& report, const kv::SalvagedState& state) {
 
 Outcome<void> salvage_file(const std::string& path, AtomicFile& output, std::ostream& report) {
   TRY_ASSIGN(const int fd, open_for_reading(path));
-  DamagedFile file(fd, path);
+  const std::shared_ptr<void> closer(nullptr, [fd](void*) { ::close(fd); });
+  const std::uint64_t size = kv::backup::file_state(path).bytes;
+  Progress progress("salvaging", "bytes");
   const kv::ReadFileAt read = [&](std::uint64_t offset, std::size_t bytes) {
-    return file.read(offset, bytes);
+    progress.update(offset, size);
+    return raft::read_at(fd, offset, bytes, path);
   };
   TRY_ASSIGN(auto header, kv::read_intact_header(read));
   kv::DamagedSnapshot found;

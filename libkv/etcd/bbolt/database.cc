@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "libraft/base/bytes.h"
+#include "libraft/base/durable_file.h"
 
 namespace kv::bbolt {
 namespace {
@@ -28,16 +29,8 @@ class File final : public RandomAccessBytes {
 
   [[nodiscard]] std::uint64_t size() const override { return size_; }
   [[nodiscard]] raft::Result<std::string> read(std::uint64_t offset, std::size_t count) const override {
-    std::string bytes(count, '\0');
-    for (std::size_t done = 0; done < count;) {
-      const ssize_t got = ::pread(fd_, bytes.data() + done, count - done, static_cast<off_t>(offset + done));
-      if (got < 0 && errno == EINTR) continue;
-      if (got <= 0) {
-        return raft::fail(raft::ErrorCode::kIo, path_,
-                          got < 0 ? std::strerror(errno) : "was truncated while it was read");
-      }
-      done += static_cast<std::size_t>(got);
-    }
+    ASSIGN_OR_RETURN(std::string bytes, raft::read_at(fd_, offset, count, path_));
+    if (bytes.size() < count) return raft::fail(ErrorCode::kIo, path_, "was truncated while it was read");
     return bytes;
   }
   [[nodiscard]] const std::string& name() const override { return path_; }

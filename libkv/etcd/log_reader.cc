@@ -36,34 +36,23 @@ enum class LogRecordType : std::uint8_t {
   kSnapshot = 5
 };
 
-/// A file of the log, whose name contains its number and the index of its first entry.
-struct Segment {
-  std::uint64_t number = 0;
-  std::uint64_t first_index = 0;
-  std::string path;
-};
-
-std::optional<Segment> parse_name(const std::filesystem::path& path) {
+/// The name of a file of the log has its number and the index of its first entry, which is returned.
+std::optional<std::uint64_t> first_index_of(const std::filesystem::path& path) {
   const std::string name = path.filename().string();
   constexpr std::size_t kNumberDigits = 16;
-  if (name.size() != 2 * kNumberDigits + 5 || name[kNumberDigits] != '-' || !name.ends_with(".wal"))
+  if (name.size() != 2 * kNumberDigits + 5 || name[kNumberDigits] != '-' || !name.ends_with(".wal") ||
+      !raft::parse_number<std::uint64_t>(name.substr(0, kNumberDigits), 16))
     return {};
-  const auto number = raft::parse_number<std::uint64_t>(name.substr(0, kNumberDigits), 16);
-  const auto first = raft::parse_number<std::uint64_t>(name.substr(kNumberDigits + 1, kNumberDigits), 16);
-  if (!number || !first) return {};
-  return Segment{.number = *number, .first_index = *first, .path = path.string()};
+  return raft::parse_number<std::uint64_t>(name.substr(kNumberDigits + 1, kNumberDigits), 16);
 }
 
 /// Returns the files that can contain entries after `index`, in order.
-raft::Result<std::vector<Segment>> segments_after(const std::string& directory, std::uint64_t index) {
-  std::vector<Segment> segments;
-  ASSIGN_OR_RETURN(const raft::Paths paths, raft::list_directory(directory));
-  for (const auto& path : paths) {
-    if (auto segment = parse_name(path)) segments.push_back(std::move(*segment));
-  }
+raft::Result<raft::Paths> segments_after(const std::string& directory, std::uint64_t index) {
+  ASSIGN_OR_RETURN(raft::Paths segments, raft::list_directory(directory));
+  std::erase_if(segments, [](const std::filesystem::path& path) { return !first_index_of(path); });
   if (segments.empty()) return fail(ErrorCode::kNotFound, directory, "contains no log of etcd");
-  std::ranges::sort(segments, {}, &Segment::number);
-  while (segments.size() > 1 && segments[1].first_index <= index + 1) segments.erase(segments.begin());
+  std::ranges::sort(segments);
+  while (segments.size() > 1 && *first_index_of(segments[1]) <= index + 1) segments.erase(segments.begin());
   return segments;
 }
 
@@ -181,10 +170,10 @@ bool has_etcd_log(const std::string& directory) {
 
 raft::Result<EtcdLog> read_etcd_log(const std::string& directory, std::uint64_t requests_after,
                                     std::uint64_t changes_after) {
-  ASSIGN_OR_RETURN(const std::vector<Segment> segments,
+  ASSIGN_OR_RETURN(const raft::Paths segments,
                    segments_after(directory, std::min(requests_after, changes_after)));
   EtcdLogReader reader(requests_after, changes_after);
-  for (const Segment& segment : segments) RETURN_IF_ERROR(reader.read(segment.path));
+  for (const auto& segment : segments) RETURN_IF_ERROR(reader.read(segment.string()));
   return reader.take();
 }
 

@@ -210,29 +210,18 @@ class Assembly {
   bool stopped_ = false;
 };
 
-raft::Result<std::vector<fs::path>> files_in(const std::vector<std::string>& directories) {
-  std::vector<fs::path> paths;
-  for (const std::string& directory : directories) {
-    ASSIGN_OR_RETURN(const raft::Paths found, raft::list_directory(directory, raft::ErrorCode::kNotFound));
+/// `list` is a directory, or several that are separated by commas.
+raft::Result<raft::Paths> files_in(const std::string& list) {
+  std::error_code ignored;
+  if (!list.contains(',') || fs::exists(list, ignored))
+    return raft::list_directory(list, raft::ErrorCode::kNotFound);
+  raft::Paths paths;
+  std::istringstream parts(list);
+  for (std::string part; std::getline(parts, part, ',');) {
+    ASSIGN_OR_RETURN(const raft::Paths found, raft::list_directory(part, raft::ErrorCode::kNotFound));
     paths.insert(paths.end(), found.begin(), found.end());
   }
   return paths;
-}
-
-std::vector<std::string> split_directories(const std::string& list) {
-  std::error_code ignored;
-  if (!list.contains(',') || fs::exists(list, ignored)) return {list};
-  std::vector<std::string> directories;
-  std::istringstream parts(list);
-  for (std::string part; std::getline(parts, part, ',');) directories.push_back(part);
-  return directories;
-}
-
-/// Returns 0 if it is not known.
-std::uint64_t time_of_first_entry(const StoredSegment& segment) {
-  SegmentReader reader(segment);
-  const auto entries = reader.open() && reader.next() ? reader.entries() : std::nullopt;
-  return entries ? entries->front().time : 0;
 }
 
 /// Only the first entries of a log can lack a time. Returns whether the run has one with a time.
@@ -258,9 +247,8 @@ Mark mark_of(const raft::Entry& entry) {
 }
 
 raft::Result<ArchiveFiles> list_archive(const std::string& directory) {
-  const std::vector<std::string> directories = split_directories(directory);
   ArchiveFiles files;
-  ASSIGN_OR_RETURN(const auto before, files_in(directories));
+  ASSIGN_OR_RETURN(const auto before, files_in(directory));
   for (const fs::path& path : before) {
     if (const auto note = path.extension() == kClockFaultSuffix ? read_note(path.string(), 3) : std::nullopt)
       files.clock_faults.push_back({.cluster = (*note)[0], .seen = (*note)[1], .until = (*note)[2]});
@@ -268,7 +256,7 @@ raft::Result<ArchiveFiles> list_archive(const std::string& directory) {
     if (const auto confirmed = read_confirmation(path.string())) files.confirmations.push_back(*confirmed);
   }
   // Listed again, because a confirmation can be about a segment that has just been created.
-  ASSIGN_OR_RETURN(const auto paths, files_in(directories));
+  ASSIGN_OR_RETURN(const auto paths, files_in(directory));
   for (const fs::path& path : paths) {
     if (const auto id = parse_segment_name(path.filename().string()))
       files.segments.push_back({*id, path.string()});
@@ -295,7 +283,8 @@ std::vector<std::uint64_t> histories_in(const std::string& directory) {
   std::map<std::uint64_t, std::uint64_t> begins;
   for (const StoredSegment& segment : files->segments) {
     if (!begins.contains(segment.id.cluster)) clusters.push_back(segment.id.cluster);
-    if (begins[segment.id.cluster] == 0) begins[segment.id.cluster] = time_of_first_entry(segment);
+    std::uint64_t& begin = begins[segment.id.cluster];
+    if (begin == 0) begin = mark_in(segment, segment.id.first).value_or(Mark()).time;
   }
   std::ranges::sort(clusters, {}, [&](std::uint64_t cluster) { return begins.at(cluster); });
   return clusters;

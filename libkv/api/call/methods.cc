@@ -61,6 +61,8 @@ template <class Request>
 concept UsesState = requires { static_cast<ServeWithState<Request>*>(serve); };
 template <class Request>
 concept UsesCaller = requires { static_cast<ServeCaller<Request>*>(serve); };
+template <class Request>
+concept NeedsEnd = requires { static_cast<ServeUntilEnd<Request>*>(serve_until_end); };
 
 template <Steps kSteps, class Request>
 void add_unary(const Method& method, rpc::Server& server, const Context& context, const StatePtr& state) {
@@ -81,40 +83,55 @@ void add_unary(const Method& method, rpc::Server& server, const Context& context
   server.add_unary(std::string(method.path), after_election(context, handler));
 }
 
-/// A call with one request and several responses. Further requests are ignored.
-template <class Request>
+/// A streaming call with one request. Further requests end a call of serve_until_end(); others ignore them.
+template <Steps kSteps, class Request>
 class ServerStream final : public rpc::StreamHandler {
  public:
-  ServerStream(const Context& context, LearnerPolicy learners, SharedState& state, CallPtr call)
-      : context_(context), learners_(learners), state_(state), call_(std::move(call)) {}
+  ServerStream(const Context& context, LearnerPolicy learners, bool is_stream, SharedState& state,
+               CallPtr call)
+      : context_(context),
+        learners_(learners),
+        is_stream_(is_stream),
+        state_(state),
+        call_(std::move(call)) {}
 
   void on_message(std::string_view bytes) override {
+    if (on_end_) return refuse(call_, {rpc::Code::kInternal, "grpc: more than one request message"});
     if (std::exchange(asked_, true)) return;
-    prepare<Steps::kCheckAndDecode, Request>(
-        context_, call_, bytes, learners_,
-        [this](Request& request) { serve_stream(context_, call_, request, state_); }, true);
+    const auto start = [this](Request& request) {
+      if constexpr (NeedsEnd<Request>) {
+        on_end_ = serve_until_end(context_, call_, request);
+      } else {
+        serve_stream(context_, call_, request, state_);
+      }
+    };
+    prepare<kSteps, Request>(context_, call_, bytes, learners_, start, is_stream_);
   }
   void on_half_close() override {
     if (!asked_) refuse(call_, status_of(errors::kBadMessage));
   }
-  void on_done() override {}
+  void on_done() override {
+    if (on_end_) on_end_();
+  }
 
  private:
   const Context& context_;
   const LearnerPolicy learners_;
+  const bool is_stream_;  // according to the .proto file
   SharedState& state_;
   const CallPtr call_;
   bool asked_ = false;
+  std::function<void()> on_end_;
 };
 
-template <class Request>
+template <Steps kSteps, class Request>
 void add_server_stream(const Method& method, rpc::Server& server, const Context& context,
                        const StatePtr& state) {
-  server.add_stream(
-      std::string(method.path),
-      streams_after_election(context, [&context, learners = method.learners, state](const CallPtr& call) {
-        return std::make_unique<ServerStream<Request>>(context, learners, *state, call);
-      }));
+  const bool is_stream = definition_of(method.path).server_streaming();
+  const auto factory = [&context, learners = method.learners, is_stream, state](const CallPtr& call) {
+    return std::make_unique<ServerStream<kSteps, Request>>(context, learners, is_stream, *state, call);
+  };
+  server.add_stream(std::string(method.path), streams_after_election(context, factory));
 }
 
 template <OpenCall* kOpen>
@@ -134,11 +151,11 @@ constexpr Method unary(RpcMethod<Request, Response> name, Access access, std::st
   return {name, access, route, learners, add_unary<kSteps, Request>};
 }
 
-/// One request and several responses: serve_stream().
-template <class Request, class Response>
+/// One request, and serve_stream() or serve_until_end().
+template <Steps kSteps = Steps::kCheckAndDecode, class Request, class Response>
 constexpr Method server_stream(RpcMethod<Request, Response> name, Access access, std::string_view route = {},
                                LearnerPolicy learners = LearnerPolicy::kRefuse) {
-  return {name, access, route, learners, add_server_stream<Request>};
+  return {name, access, route, learners, add_server_stream<kSteps, Request>};
 }
 
 /// Calls are handled by the object that `kOpen` creates.
@@ -193,13 +210,13 @@ constexpr auto make_table() {
       unary(etcdserverpb::Auth::RoleGrantPermission, kPerRequest, "/auth/role/grant"),
       unary(etcdserverpb::Auth::RoleRevokePermission, kPerRequest, "/auth/role/revoke"),
 
-      stream<open_lock>(v3lockpb::Lock::Lock, kPerRequest, "/lock/lock"),
+      server_stream(v3lockpb::Lock::Lock, kPerRequest, "/lock/lock"),
       unary(v3lockpb::Lock::Unlock, kPerRequest, "/lock/unlock"),
-      stream<open_campaign>(v3electionpb::Election::Campaign, kPerRequest, "/election/campaign"),
+      server_stream(v3electionpb::Election::Campaign, kPerRequest, "/election/campaign"),
       unary(v3electionpb::Election::Proclaim, kPerRequest, "/election/proclaim"),
       unary(v3electionpb::Election::Resign, kPerRequest, "/election/resign"),
       unary(v3electionpb::Election::Leader, kPerRequest, "/election/leader"),
-      stream<open_observe>(v3electionpb::Election::Observe, kPerRequest, "/election/observe"),
+      server_stream<kDecodeAndCheck>(v3electionpb::Election::Observe, kPerRequest, "/election/observe"),
 
       unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberAdd, kAdmin, "/cluster/member/add"),
       unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberRemove, kAdmin, "/cluster/member/remove"),
@@ -220,7 +237,7 @@ constexpr auto make_table() {
 
       unary<kDecode>(grpc::health::v1::Health::Check, kEveryone, {}, kServe),
       unary<kDecode>(grpc::health::v1::Health::List, kEveryone, {}, kServe),
-      stream<open_health_watch>(grpc::health::v1::Health::Watch, kEveryone, {}, kServe),
+      server_stream<kDecode>(grpc::health::v1::Health::Watch, kEveryone, {}, kServe),
   });
 }
 

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <memory>
 #include <mutex>
@@ -132,17 +133,25 @@ ServeWithState<etcdserverpb::HashRequest> serve;
 ServeWithState<etcdserverpb::HashKVRequest> serve;
 ServeWithState<etcdserverpb::SnapshotRequest> serve_stream;
 ServeWithState<etcdserverpb::RangeRequest> serve_stream;
+ServeWithState<grpc::health::v1::HealthCheckRequest> serve_stream;
 
-/// Creates the handler of a call that receives several requests, or must be told when the client goes away.
+/// The same for methods that must be told when the call ends. The returned function is called then, on the
+/// call's thread. Lock and Campaign are unary, but handled like streams, because only streams are notified
+/// when the client goes away.
+template <class Request>
+using ServeUntilEnd = std::function<void()>(const Context& context, const rpc::CallPtr& call,
+                                            const Request& request);
+
+ServeUntilEnd<v3lockpb::LockRequest> serve_until_end;
+ServeUntilEnd<v3electionpb::CampaignRequest> serve_until_end;
+ServeUntilEnd<v3electionpb::LeaderRequest> serve_until_end;
+
+/// Creates the handler of a call that receives several requests.
 using OpenCall = std::unique_ptr<rpc::StreamHandler>(const Context& context, const rpc::CallPtr& call,
                                                      SharedState& state);
 
 OpenCall open_watch;
 OpenCall open_keep_alive;
-OpenCall open_lock;
-OpenCall open_campaign;
-OpenCall open_observe;
-OpenCall open_health_watch;
 
 /// Lets a call share its handler with pending callbacks, which may outlive the call.
 class SharedHandler final : public rpc::StreamHandler {

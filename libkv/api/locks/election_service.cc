@@ -78,25 +78,18 @@ void answer_leader(const Context& context, const CallPtr& call, const Caller& ca
 
 /// Sends a LeaderResponse with the current leader's key, and another one whenever its value or the leader
 /// changes, until the call ends. Used on the call's thread only.
-class ElectionObserver final : public rpc::StreamHandler,
-                               public std::enable_shared_from_this<ElectionObserver> {
+class ElectionObserver final : public std::enable_shared_from_this<ElectionObserver> {
  public:
-  ElectionObserver(const Context& context, rpc::CallPtr call) : context_(context), call_(std::move(call)) {}
+  ElectionObserver(const Context& context, rpc::CallPtr call, std::string name)
+      : context_(context), call_(std::move(call)), name_(std::move(name)) {}
 
-  void on_message(std::string_view bytes) override {
-    if (asked_) return refuse(call_, {rpc::Code::kInternal, "grpc: more than one request message"});
-    v3electionpb::LeaderRequest request;
-    if (!parse(call_, bytes, request)) return;
-    if (auto refusal = intercept(context_, *call_)) return refuse(call_, std::move(*refusal));
-    asked_ = true;
-    name_ = request.name();
+  void start() {
     with_caller(context_, call_, [self = shared_from_this()](Caller caller) {
       self->caller_ = std::move(caller);
       self->read_leader();
     });
   }
-  void on_half_close() override {}
-  void on_done() override {
+  void on_done() {
     stream_.reset();
     leader_watch_.reset();
   }
@@ -182,8 +175,7 @@ class ElectionObserver final : public rpc::StreamHandler,
   const Context& context_;
   const rpc::CallPtr call_;
   LeaderWatch leader_watch_ = end_without_leader(context_, call_);
-  bool asked_ = false;
-  std::string name_;
+  const std::string name_;
   Caller caller_;
 
   std::unique_ptr<WatchStream> stream_;
@@ -193,9 +185,11 @@ class ElectionObserver final : public rpc::StreamHandler,
 
 }  // namespace
 
-std::unique_ptr<rpc::StreamHandler> open_observe(const Context& context, const CallPtr& call,
-                                                 SharedState& /*state*/) {
-  return std::make_unique<SharedHandler>(std::make_shared<ElectionObserver>(context, call));
+std::function<void()> serve_until_end(const Context& context, const CallPtr& call,
+                                      const v3electionpb::LeaderRequest& request) {
+  const auto observer = std::make_shared<ElectionObserver>(context, call, request.name());
+  observer->start();
+  return [observer] { observer->on_done(); };
 }
 
 void serve(const Context& context, const CallPtr& call, const v3electionpb::ProclaimRequest& request,

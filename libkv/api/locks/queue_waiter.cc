@@ -58,14 +58,6 @@ rpc::Status session_expired() {
   return {rpc::Code::kUnknown, "mutex: session is expired"};
 }
 
-struct WaitRequest {
-  std::string name;
-  std::int64_t lease = 0;  ///< 0: the server grants one
-  /// The value of the key; it replaces the value of an existing key. Nothing: the key is created with an
-  /// empty value, and an existing value is not changed.
-  std::optional<std::string> value;
-};
-
 /// The caller's entry in the queue.
 struct QueueEntry {
   std::string key;
@@ -73,29 +65,37 @@ struct QueueEntry {
   std::int64_t revision = 0;  ///< create revision of the key
   std::int64_t joined_revision =
       0;  ///< revision of the store when the key was created, or found to exist already
-  std::int64_t acquired_revision = 0;  ///< revision of the store when the entry became the first one
+};
+
+struct WaitRequest {
+  std::string name;
+  std::int64_t lease = 0;  ///< 0: the server grants one
+  /// The value of the key; it replaces the value of an existing key. Nothing: the key is created with an
+  /// empty value, and an existing value is not changed.
+  std::optional<std::string> value;
+  /// Answers the call when the entry has become the first one, at `revision` of the store.
+  std::function<void(const QueueEntry& entry, std::int64_t revision)> answer;
 };
 
 /// Does not poll: the waiter is woken when its predecessor's key or its own key is deleted. If the call ends
 /// before that, the key is deleted. Used on the call's thread, except for the results of writes.
-/// Lock and Campaign are unary, but handled like streams, because only streams are notified when the client
-/// goes away.
-class QueueWaiter : public rpc::StreamHandler, public std::enable_shared_from_this<QueueWaiter> {
+class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
  public:
-  QueueWaiter(const Context& context, rpc::CallPtr call) : context_(context), call_(std::move(call)) {}
+  QueueWaiter(const Context& context, rpc::CallPtr call, WaitRequest request)
+      : context_(context), call_(std::move(call)), request_(std::move(request)) {}
 
-  void on_message(std::string_view bytes) override {
-    if (std::exchange(asked_, true)) {
-      return refuse(call_, {rpc::Code::kInternal, "grpc: more than one request message"});
-    }
-    if (auto refusal = intercept(context_, *call_)) return refuse(call_, std::move(*refusal));
-    on_request(bytes);
-  }
-  void on_half_close() override {
-    if (!asked_) refuse(call_, {rpc::Code::kInternal, "grpc: no request message"});
+  /// Returns the function to call when the call has ended.
+  std::function<void()> start() {
+    with_caller(context_, call_, [this, self = shared_from_this()](Caller caller) {
+      caller_ = std::move(caller);
+      with_lease(context_, call_, caller_, request_.lease,
+                 [self](std::int64_t lease) { self->join_queue(lease); });
+    });
+    return [self = shared_from_this()] { self->on_done(); };
   }
 
-  void on_done() override {
+ private:
+  void on_done() {
     stream_.reset();
     {
       const std::lock_guard lock(mutex_);
@@ -105,26 +105,6 @@ class QueueWaiter : public rpc::StreamHandler, public std::enable_shared_from_th
     leave_queue(entry_);
   }
 
- protected:
-  /// Parses the request, and calls start() unless it has answered the call with an error.
-  virtual void on_request(std::string_view bytes) = 0;
-  /// Answers the call when the caller holds the lock or is the leader.
-  virtual void answer(const QueueEntry& entry) = 0;
-
-  void start(WaitRequest request) {
-    request_ = std::move(request);
-    with_caller(context_, call_, [this, self = shared_from_this()](Caller caller) {
-      caller_ = std::move(caller);
-      with_lease(context_, call_, caller_, request_.lease,
-                 [self](std::int64_t lease) { self->join_queue(lease); });
-    });
-  }
-
-  const Context& context_;
-  const rpc::CallPtr call_;
-  WaitRequest request_;
-
- private:
   void join_queue(std::int64_t lease) {
     const std::string key = queue_key(request_.name, lease);
     {
@@ -219,12 +199,8 @@ class QueueWaiter : public rpc::StreamHandler, public std::enable_shared_from_th
   }
 
   void acquire(std::int64_t revision) {
-    {
-      const std::lock_guard lock(mutex_);
-      acquired_ = true;
-      entry_.acquired_revision = revision;
-    }
-    answer(entry_);
+    acquired_ = true;
+    request_.answer(entry_, revision);
   }
 
   /// on_done() follows.
@@ -242,60 +218,46 @@ class QueueWaiter : public rpc::StreamHandler, public std::enable_shared_from_th
                  std::move(next));
   }
 
-  bool asked_ = false;
+  const Context& context_;
+  const rpc::CallPtr call_;
+  const WaitRequest request_;
   Caller caller_;
+  bool acquired_ = false;
 
-  std::mutex mutex_;         // guards the next three members: a write may complete while the call ends
+  std::mutex mutex_;         // guards the next two members: a write may complete while the call ends
   QueueEntry entry_;         // revision 0: not in the queue yet
   bool call_ended_ = false;  // the call has ended
-  bool acquired_ = false;
 
   std::unique_ptr<WatchStream> stream_;
   std::uint64_t wait_number_ = 0;  // number of waits so far; events of earlier waits are ignored
 };
 
-class LockCall final : public QueueWaiter {
-  using QueueWaiter::QueueWaiter;
+}  // namespace
 
-  void on_request(std::string_view bytes) override {
-    v3lockpb::LockRequest request;
-    if (parse(call_, bytes, request)) start({request.name(), request.lease(), std::nullopt});
-  }
-  void answer(const QueueEntry& entry) override {
-    auto response = response_at<v3lockpb::LockResponse>(context_, entry.acquired_revision);
+std::function<void()> serve_until_end(const Context& context, const rpc::CallPtr& call,
+                                      const v3lockpb::LockRequest& request) {
+  const auto answer = [&context, call](const QueueEntry& entry, std::int64_t revision) {
+    auto response = response_at<v3lockpb::LockResponse>(context, revision);
     response.set_key(entry.key);
-    reply(call_, response);
-  }
-};
+    reply(call, response);
+  };
+  WaitRequest wait{request.name(), request.lease(), std::nullopt, answer};
+  return std::make_shared<QueueWaiter>(context, call, std::move(wait))->start();
+}
 
-class CampaignCall final : public QueueWaiter {
-  using QueueWaiter::QueueWaiter;
-
-  void on_request(std::string_view bytes) override {
-    v3electionpb::CampaignRequest request;
-    if (parse(call_, bytes, request)) start({request.name(), request.lease(), request.value()});
-  }
-  void answer(const QueueEntry& entry) override {
-    auto response = response_at<v3electionpb::CampaignResponse>(context_, entry.joined_revision);
+std::function<void()> serve_until_end(const Context& context, const rpc::CallPtr& call,
+                                      const v3electionpb::CampaignRequest& request) {
+  const auto answer = [&context, call, name = request.name()](const QueueEntry& entry, std::int64_t) {
+    auto response = response_at<v3electionpb::CampaignResponse>(context, entry.joined_revision);
     auto& leader = *response.mutable_leader();
-    leader.set_name(request_.name);
+    leader.set_name(name);
     leader.set_key(entry.key);
     leader.set_rev(entry.revision);
     leader.set_lease(entry.lease);
-    reply(call_, response);
-  }
-};
-
-}  // namespace
-
-std::unique_ptr<rpc::StreamHandler> open_lock(const Context& context, const rpc::CallPtr& call,
-                                              SharedState& /*state*/) {
-  return std::make_unique<SharedHandler>(std::make_shared<LockCall>(context, call));
-}
-
-std::unique_ptr<rpc::StreamHandler> open_campaign(const Context& context, const rpc::CallPtr& call,
-                                                  SharedState& /*state*/) {
-  return std::make_unique<SharedHandler>(std::make_shared<CampaignCall>(context, call));
+    reply(call, response);
+  };
+  WaitRequest wait{request.name(), request.lease(), request.value(), answer};
+  return std::make_shared<QueueWaiter>(context, call, std::move(wait))->start();
 }
 
 void serve(const Context& context, const rpc::CallPtr& call, v3lockpb::UnlockRequest& request) {

@@ -19,34 +19,17 @@ HealthCheckResponse::ServingStatus serving_status(const Context& context) {
   return context.server.has_state() ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING;
 }
 
-/// Answers once and keeps the stream open: a server that serves does so until it ends. Otherwise the stream
-/// ends, and the client asks again.
-class HealthWatch final : public rpc::StreamHandler {
- public:
-  HealthWatch(const Context& context, rpc::CallPtr call) : context_(context), call_(std::move(call)) {}
-
-  void on_message(std::string_view bytes) override {
-    HealthCheckRequest request;
-    if (!parse(call_, bytes, request)) return;
-    const auto status =
-        request.service().empty() ? serving_status(context_) : HealthCheckResponse::SERVICE_UNKNOWN;
-    call_->send(answer(status));
-    if (status == HealthCheckResponse::NOT_SERVING)
-      call_->finish({rpc::Code::kUnavailable, std::string(kWaitsForState)});
-  }
-  void on_half_close() override {}
-  void on_done() override {}
-
- private:
-  const Context& context_;
-  const rpc::CallPtr call_;
-};
-
 }  // namespace
 
-std::unique_ptr<rpc::StreamHandler> open_health_watch(const Context& context, const rpc::CallPtr& call,
-                                                      SharedState& /*state*/) {
-  return std::make_unique<HealthWatch>(context, call);
+/// Answers once and keeps the stream open: a server that serves does so until it ends. Otherwise the stream
+/// ends, and the client asks again.
+void serve_stream(const Context& context, const rpc::CallPtr& call, HealthCheckRequest& request,
+                  SharedState& /*state*/) {
+  const auto status =
+      request.service().empty() ? serving_status(context) : HealthCheckResponse::SERVICE_UNKNOWN;
+  call->send(answer(status));
+  if (status == HealthCheckResponse::NOT_SERVING)
+    call->finish({rpc::Code::kUnavailable, std::string(kWaitsForState)});
 }
 
 void serve(const Context& context, const rpc::CallPtr& call, HealthCheckRequest& request) {

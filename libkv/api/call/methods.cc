@@ -1,5 +1,7 @@
 #include "libkv/api/call/methods.h"
 
+#include <google/protobuf/arena.h>
+
 #include <algorithm>
 #include <array>
 #include <string>
@@ -33,8 +35,9 @@ enum class Steps : std::uint8_t {
 template <Steps kSteps, class Request, class Next>
 void prepare(const Context& context, const CallPtr& call, std::string_view bytes, LearnerPolicy learners,
              const Next& next, bool is_stream = false) {
-  MessageArena arena;
-  auto& request = arena.make<Request>();
+  alignas(8) char block[2048];  // on the stack, so that small messages need no heap allocation
+  google::protobuf::Arena arena(block, sizeof(block));
+  auto& request = *google::protobuf::Arena::CreateMessage<Request>(&arena);
   constexpr bool kDecodesFirst = kSteps == Steps::kDecodeAndCheck || kSteps == Steps::kDecode;
   if (kDecodesFirst && !parse(call, bytes, request)) return;
   if constexpr (kSteps != Steps::kDecode) {

@@ -1,7 +1,6 @@
 // Helpers for all methods: check and parse a request, send a response or an error.
 #pragma once
 
-#include <google/protobuf/arena.h>
 #include <google/protobuf/io/coded_stream.h>
 
 #include <cstdint>
@@ -31,20 +30,6 @@ std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCa
                                      LearnerPolicy learners, bool is_stream = false);
 /// The same with the policy that the table of methods has for this call.
 std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCall& call);
-
-/// An arena whose first block is on the stack, so that small messages need no heap allocation.
-class MessageArena {
- public:
-  MessageArena() : arena_(block_, sizeof(block_)) {}
-  template <class Message>
-  Message& make() {
-    return *google::protobuf::Arena::CreateMessage<Message>(&arena_);
-  }
-
- private:
-  alignas(8) char block_[2048];
-  google::protobuf::Arena arena_;
-};
 
 /// Maximum nesting of protobuf messages. Each nested transaction takes two levels, and the log accepts no
 /// deeper ones.

@@ -2,7 +2,6 @@
 
 #include <openssl/rand.h>
 
-#include <cstring>
 #include <string_view>
 #include <utility>
 
@@ -16,7 +15,6 @@
 namespace kv::api {
 namespace {
 
-constexpr std::string_view kMetadataPrefix = "kvd-";
 constexpr std::size_t kNumberDigits = 16;
 
 std::unexpected<rpc::Status> malformed(std::string text) {
@@ -37,23 +35,6 @@ std::optional<ParsedSession> parse_session(std::string_view text) {
   return ParsedSession{.cluster = *cluster, .session = {.opened_index = *opened_index, .nonce = *nonce}};
 }
 
-/// Finds the three values in one pass over the metadata. Most calls have none of them.
-struct SessionMetadata {
-  std::optional<std::string_view> session;
-  std::optional<std::string_view> sequence;
-  std::optional<std::string_view> acknowledged;
-
-  explicit SessionMetadata(const rpc::Metadata& metadata) {
-    for (const auto& [name, value] : metadata) {
-      if (!name.starts_with(kMetadataPrefix)) continue;
-      const std::string_view rest = std::string_view(name).substr(kMetadataPrefix.size());
-      if (rest == "session") session = value;
-      if (rest == "sequence") sequence = value;
-      if (rest == "acknowledged") acknowledged = value;
-    }
-  }
-};
-
 }  // namespace
 
 std::string session_text(std::uint64_t cluster, const SessionId& session) {
@@ -63,18 +44,25 @@ std::string session_text(std::uint64_t cluster, const SessionId& session) {
 
 std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Metadata& metadata,
                                                                  std::uint64_t cluster) {
-  const SessionMetadata values(metadata);
-  if (!values.session) {
-    if (!values.sequence && !values.acknowledged) return std::nullopt;
+  // One pass finds the three values. Most calls have none of them.
+  std::optional<std::string_view> session, sequence_text, acknowledged_text;
+  for (const auto& entry : metadata) {
+    const std::string_view name = entry.first;
+    if (name == "kvd-session") session = entry.second;
+    if (name == "kvd-sequence") sequence_text = entry.second;
+    if (name == "kvd-acknowledged") acknowledged_text = entry.second;
+  }
+  if (!session) {
+    if (!sequence_text && !acknowledged_text) return std::nullopt;
     return malformed("kvd: kvd-sequence and kvd-acknowledged require kvd-session");
   }
-  const auto parsed = parse_session(*values.session);
+  const auto parsed = parse_session(*session);
   if (!parsed) return malformed("kvd: kvd-session is not a session returned by kvd.Sessions/Open");
-  const auto sequence = raft::parse_number<std::uint64_t>(values.sequence.value_or(""), 10);
+  const auto sequence = raft::parse_number<std::uint64_t>(sequence_text.value_or(""), 10);
   if (!sequence || *sequence == 0) {
     return malformed("kvd: kvd-session requires kvd-sequence, a number of at least 1");
   }
-  const auto acknowledged = raft::parse_number<std::uint64_t>(values.acknowledged.value_or("0"), 10);
+  const auto acknowledged = raft::parse_number<std::uint64_t>(acknowledged_text.value_or("0"), 10);
   if (!acknowledged || *acknowledged >= *sequence) {
     return malformed("kvd: kvd-acknowledged must be a number below kvd-sequence");
   }
@@ -91,10 +79,8 @@ void serve(const Context& context, const rpc::CallPtr& call, const kvd::OpenSess
                   {rpc::Code::kUnimplemented, "kvd: not every member of this cluster supports sessions"});
   }
   SessionId session{.opened_index = status.applied.value()};
-  unsigned char random_bytes[sizeof(session.nonce)];
-  if (RAND_bytes(random_bytes, sizeof(random_bytes)) != 1)
+  if (RAND_bytes(reinterpret_cast<unsigned char*>(&session.nonce), sizeof(session.nonce)) != 1)
     return refuse(call, status_of(ServerError::kNoRandomNumbers));
-  std::memcpy(&session.nonce, random_bytes, sizeof(random_bytes));
   kvd::OpenSessionResponse response;
   response.set_session(session_text(context.server.origin().cluster_id, session));
   reply(call, response);

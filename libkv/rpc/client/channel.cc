@@ -47,29 +47,13 @@ class ChannelImpl final : public Channel {
 
  private:
   std::shared_ptr<ClientCall> start(ClientRequest request) {
-    auto call = std::make_shared<ClientCall>(connection_, std::move(request),
-                                             connection_->receive_message_bytes_max());
+    auto call = std::make_shared<ClientCall>(connection_, std::move(request));
     call->start();
     return call;
   }
 
   std::shared_ptr<ClientConnection> connection_;  // shared with the event loop and with calls
 };
-
-/// Waits for the server's SETTINGS frame. The error says why it did not arrive.
-raft::Result<void> wait_until_ready(ClientConnection& connection, std::future<bool> ready,
-                                    const std::string& where, SteadyClock::time_point limit) {
-  const bool in_time = ready.wait_until(limit) == std::future_status::ready;
-  if (in_time && ready.get()) return {};
-  std::promise<std::string> reason;
-  auto text = reason.get_future();
-  const auto give_up = [&connection, &reason] {
-    connection.disconnect({Code::kUnavailable, "the server did not respond in time"});
-    reason.set_value(connection.lost_status().message);
-  };
-  if (!connection.inbox()->post(give_up)) reason.set_value("the client loop has ended");
-  return raft::fail(raft::ErrorCode::kUnavailable, where, text.get());
-}
 
 raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, const ChannelOptions& options,
                                                   const std::optional<raft::TlsContext>& tls,
@@ -78,11 +62,8 @@ raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, c
   auto stream = std::make_unique<raft::Stream>(std::move(socket));
   if (tls) stream->use_tls(*tls, host_of(options));
   auto transport = std::make_shared<Transport>(client_loop.loop(), std::move(stream));
-  auto ready_promise = std::make_shared<std::promise<bool>>();  // shared with a callback that may run later
-  auto future = ready_promise->get_future();
-  auto connection =
-      std::make_shared<ClientConnection>(client_loop, options, std::move(transport),
-                                         [ready_promise](bool ready) { ready_promise->set_value(ready); });
+  auto connection = std::make_shared<ClientConnection>(client_loop, options, std::move(transport));
+  std::future<Status> ready = connection->ready();
   const auto start = [&client_loop, connection] {
     client_loop.add(connection);
     connection->start();
@@ -90,7 +71,11 @@ raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, c
   if (!client_loop.loop().inbox()->post(start)) {
     return raft::fail(raft::ErrorCode::kCancelled, where, "the client loop has ended");
   }
-  RETURN_IF_ERROR(wait_until_ready(*connection, std::move(future), where, limit));
+  const bool in_time = ready.wait_until(limit) == std::future_status::ready;
+  if (!in_time && !connection->inbox()->post([connection] { connection->end_handshake(); }))
+    return raft::fail(raft::ErrorCode::kUnavailable, where, "the client loop has ended");
+  const Status status = ready.get();
+  if (!status.ok()) return raft::fail(raft::ErrorCode::kUnavailable, where, status.message);
   return std::make_shared<ChannelImpl>(std::move(connection));
 }
 

@@ -26,7 +26,7 @@ std::string name_of(const ChannelOptions& options) {
 }
 
 ClientConnection::ClientConnection(ClientLoopImpl& client_loop, ChannelOptions options,
-                                   std::shared_ptr<Transport> transport, std::function<void(bool)> ready)
+                                   std::shared_ptr<Transport> transport)
     : client_loop_(client_loop),
       loop_(client_loop.loop()),
       inbox_(loop_.inbox()),
@@ -34,7 +34,6 @@ ClientConnection::ClientConnection(ClientLoopImpl& client_loop, ChannelOptions o
       name_(name_of(options_)),
       authority_(options_.unix_path.empty() ? name_ : host_of(options_)),
       transport_(std::move(transport)),
-      ready_(std::move(ready)),
       session_(H2Side::kClient, *this),
       keepalive_(options_.keepalive_interval, options_.keepalive_timeout, {}),
       keepalive_timer_([this] { check_keepalive(); }) {}
@@ -158,26 +157,24 @@ void ClientConnection::disconnect(Status status) {
     loop_.retire(calls_.remove(*call));
     call->finish(lost_status_);
   }
-  notify_ready(false);
+  notify_ready(lost_status_);
   client_loop_.remove(*this);
 }
 
-void ClientConnection::notify_ready(bool is_ready) {
-  if (ready_) std::exchange(ready_, nullptr)(is_ready);
+void ClientConnection::notify_ready(const Status& status) {
+  if (ready_) std::exchange(ready_, std::nullopt)->set_value(status);
 }
 
-void ClientConnection::on_header(std::string_view name, std::string_view value) {
-  if (headers_call_ != nullptr) headers_call_->on_header(name, value);
+void ClientConnection::on_header(H2Stream* stream, std::string_view name, std::string_view value) {
+  if (stream != nullptr) static_cast<ClientCall*>(stream)->on_header(name, value);
 }
 
 void ClientConnection::on_headers_end(std::int32_t, H2Stream* stream, bool trailers) {
-  headers_call_ = nullptr;
   if (stream != nullptr && !trailers) static_cast<ClientCall*>(stream)->on_headers_end();
 }
 
 void ClientConnection::on_stream_closed(H2Stream& stream, std::uint32_t error) {
   auto& call = static_cast<ClientCall&>(stream);
-  if (headers_call_ == &call) headers_call_ = nullptr;
   call.on_stream_closed(error);
   if (call.index != H2Stream::kNoIndex) loop_.retire(calls_.remove(call));
   if (released_ && calls_.size() == 0) loop_.flush_soon(*this);
@@ -189,9 +186,10 @@ void ClientConnection::on_goaway(std::uint32_t error, std::string_view text) {
   violation_ = "GOAWAY " + h2_error_name(error) + " \"" + std::string(text) + "\"";
 }
 
-ClientCall::ClientCall(std::shared_ptr<ClientConnection> connection, ClientRequest request,
-                       std::size_t message_bytes_max)
-    : connection_(std::move(connection)), request_(std::move(request)), reader_(message_bytes_max) {}
+ClientCall::ClientCall(std::shared_ptr<ClientConnection> connection, ClientRequest request)
+    : connection_(std::move(connection)),
+      request_(std::move(request)),
+      reader_(connection_->receive_message_bytes_max()) {}
 
 /// Thread-safe.
 void ClientCall::pass_to_loop(InboxItem&& item) {

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <functional>
+#include <future>
 #include <memory>
 #include <optional>
 #include <span>
@@ -39,8 +40,7 @@ class ClientCall final : public ClientStream,
                          public Timer,
                          public std::enable_shared_from_this<ClientCall> {
  public:
-  ClientCall(std::shared_ptr<ClientConnection> connection, ClientRequest request,
-             std::size_t message_bytes_max);
+  ClientCall(std::shared_ptr<ClientConnection> connection, ClientRequest request);
 
   // ClientStream: thread-safe.
   void send(std::string message) override { pass_to_loop(SendMessage{std::move(message)}); }
@@ -98,11 +98,15 @@ std::string name_of(const ChannelOptions& options);
 /// connected() and receive_message_bytes_max(), which are thread-safe.
 class ClientConnection final : public Flushable, private TransportEvents, private H2Events {
  public:
-  /// `ready` is called once: with true when the server's SETTINGS frame arrives, or with false if the
-  /// connection fails before that.
-  ClientConnection(ClientLoopImpl& client_loop, ChannelOptions options, std::shared_ptr<Transport> transport,
-                   std::function<void(bool)> ready);
+  ClientConnection(ClientLoopImpl& client_loop, ChannelOptions options, std::shared_ptr<Transport> transport);
 
+  /// The result is OK when the server's SETTINGS frame arrives, or says why the connection has failed before
+  /// that. Called once, on any thread, before start().
+  std::future<Status> ready() { return ready_->get_future(); }
+  /// Closes the connection unless that frame has arrived.
+  void end_handshake() {
+    if (ready_) disconnect({Code::kUnavailable, "the server did not respond in time"});
+  }
   /// False if the connection was lost, or if the server announced that it will close it.
   [[nodiscard]] bool connected() const { return connected_.load(std::memory_order_acquire); }
 
@@ -134,15 +138,14 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
   void on_writable() override { loop_.flush_soon(*this); }
   void on_closed(std::string_view reason) override;
   // H2Events
-  void on_headers_begin(H2Stream* stream) override { headers_call_ = static_cast<ClientCall*>(stream); }
-  void on_header(std::string_view name, std::string_view value) override;
+  void on_header(H2Stream* stream, std::string_view name, std::string_view value) override;
   void on_headers_end(std::int32_t id, H2Stream* stream, bool trailers) override;
   void on_stream_closed(H2Stream& stream, std::uint32_t error) override;
-  void on_settings() override { notify_ready(true); }
+  void on_settings() override { notify_ready({}); }
   void on_goaway(std::uint32_t error, std::string_view text) override;
   void on_violation(std::string_view what) override { violation_ = what; }
 
-  void notify_ready(bool is_ready);
+  void notify_ready(const Status& status);
   void check_keepalive();
 
   ClientLoopImpl& client_loop_;
@@ -155,11 +158,10 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
 
   std::shared_ptr<Transport>
       transport_;  // shared with pending I/O operations; null after the connection was lost
-  std::function<void(bool)> ready_;
+  std::optional<std::promise<Status>> ready_{std::in_place};  // until it has its value
   H2Session session_;
   std::vector<Header> headers_;  // of the current request; a member to reuse its memory
   StreamTable<ClientCall> calls_;
-  ClientCall* headers_call_ = nullptr;  // the call whose headers are being received
   Keepalive keepalive_;
   CallbackTimer keepalive_timer_;
   bool ping_overdue_ = false;  // the response to a ping has not arrived in time

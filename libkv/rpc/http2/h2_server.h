@@ -85,8 +85,10 @@ class H2Server final : public Protocol, private H2Events {
   void drop_tasks(ServerStream& stream);
 
  private:
-  void on_headers_begin(H2Stream*) override { head_.reset(); }
-  void on_header(std::string_view name, std::string_view value) override { head_.add(name, value); }
+  void on_headers_begin() override { head_.reset(); }
+  void on_header(H2Stream*, std::string_view name, std::string_view value) override {
+    head_.add(name, value);
+  }
   void on_headers_end(std::int32_t id, H2Stream* stream, bool trailers) override;
   void on_empty_data() override;
   void on_stream_closed(H2Stream& stream, std::uint32_t) override {

@@ -96,13 +96,14 @@ struct H2Callbacks {
   static int begin_headers(nghttp2_session*, const nghttp2_frame* frame, void* user) {
     H2Session& self = session_of(user);
     self.headers_stream_ = self.find(frame->hd.stream_id);
-    self.events_.on_headers_begin(self.headers_stream_);
+    self.events_.on_headers_begin();
     return 0;
   }
 
   static int header(nghttp2_session*, const nghttp2_frame*, const std::uint8_t* name, std::size_t name_size,
                     const std::uint8_t* value, std::size_t value_size, std::uint8_t, void* user) {
-    session_of(user).events_.on_header(view(name, name_size), view(value, value_size));
+    H2Session& self = session_of(user);
+    self.events_.on_header(self.headers_stream_, view(name, name_size), view(value, value_size));
     return 0;
   }
 

@@ -114,8 +114,8 @@ class H2Events {
  public:
   virtual ~H2Events() = default;
   /// The beginning of a header block. Its headers follow immediately.
-  virtual void on_headers_begin(H2Stream* stream) = 0;
-  virtual void on_header(std::string_view name, std::string_view value) = 0;
+  virtual void on_headers_begin() {}
+  virtual void on_header(H2Stream* stream, std::string_view name, std::string_view value) = 0;
   virtual void on_headers_end(std::int32_t id, H2Stream* stream, bool trailers) = 0;
   /// An empty DATA frame that does not end the stream.
   virtual void on_empty_data() {}

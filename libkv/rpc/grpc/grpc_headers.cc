@@ -5,9 +5,11 @@
 #include <charconv>
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "libkv/rpc/http/http_text.h"
 #include "libkv/rpc/http2/h2_session.h"
+#include "libraft/base/text.h"
 #include "libraft/base/units.h"
 
 namespace kv::rpc {
@@ -21,42 +23,22 @@ constexpr std::int64_t kValueMax = 99999999;
 constexpr std::string_view kUnitLetters = "HMSmun";
 constexpr std::array<std::chrono::nanoseconds, kUnitLetters.size()> kUnits = {1h, 1min, 1s, 1ms, 1us, 1ns};
 
-constexpr std::string_view kHex = "0123456789ABCDEF";
+/// All other statuses of HTTP mean kUnknown.
+constexpr std::pair<int, Code> kHttpCodes[] = {{400, Code::kInternal},         {401, Code::kUnauthenticated},
+                                               {403, Code::kPermissionDenied}, {404, Code::kUnimplemented},
+                                               {429, Code::kUnavailable},      {502, Code::kUnavailable},
+                                               {503, Code::kUnavailable},      {504, Code::kUnavailable}};
 
-Code code_of_http(int status) {
-  switch (status) {
-    case 400:
-      return Code::kInternal;
-    case 401:
-      return Code::kUnauthenticated;
-    case 403:
-      return Code::kPermissionDenied;
-    case 404:
-      return Code::kUnimplemented;
-    case 429:
-    case 502:
-    case 503:
-    case 504:
-      return Code::kUnavailable;
-    default:
-      return Code::kUnknown;
-  }
-}
+/// All other errors of HTTP/2 mean kInternal.
+constexpr std::pair<H2Error, Code> kResetCodes[] = {{H2Error::kRefusedStream, Code::kUnavailable},
+                                                    {H2Error::kCancel, Code::kCancelled},
+                                                    {H2Error::kEnhanceYourCalm, Code::kResourceExhausted},
+                                                    {H2Error::kInadequateSecurity, Code::kPermissionDenied}};
 
-Code code_of_reset(std::uint32_t h2_error) {
-  constexpr std::uint32_t kInadequateSecurity = 12;
-  switch (h2_error) {
-    case static_cast<std::uint32_t>(H2Error::kRefusedStream):
-      return Code::kUnavailable;
-    case static_cast<std::uint32_t>(H2Error::kCancel):
-      return Code::kCancelled;
-    case static_cast<std::uint32_t>(H2Error::kEnhanceYourCalm):
-      return Code::kResourceExhausted;
-    case kInadequateSecurity:
-      return Code::kPermissionDenied;
-    default:
-      return Code::kInternal;
-  }
+template <class Key>
+Code code_in(const auto& table, Key key, Code otherwise) {
+  const auto found = std::ranges::find(table, key, &std::pair<Key, Code>::first);
+  return found == std::end(table) ? otherwise : found->second;
 }
 
 }  // namespace
@@ -87,11 +69,9 @@ std::string percent_encode(std::string_view text) {
     const auto byte = static_cast<unsigned char>(c);
     if (byte >= 0x20 && byte <= 0x7E && c != '%') {
       out.push_back(c);
-      continue;
+    } else {
+      out += '%' + raft::upper_case(raft::format_hex(byte, 2));
     }
-    out.push_back('%');
-    out.push_back(kHex[byte >> 4]);
-    out.push_back(kHex[byte & 0xF]);
   }
   return out;
 }
@@ -112,12 +92,13 @@ std::string percent_decode(std::string_view text) {
 Status status_of_http(std::string_view http_status) {
   int number = 0;
   std::from_chars(http_status.data(), http_status.data() + http_status.size(), number);
-  return {code_of_http(number), "unexpected HTTP status code received from server: " +
-                                    std::string(http_status) + " (" + std::string(http_reason(number)) + ")"};
+  return {code_in(kHttpCodes, number, Code::kUnknown),
+          "unexpected HTTP status code received from server: " + std::string(http_status) + " (" +
+              std::string(http_reason(number)) + ")"};
 }
 
 Status status_of_reset(std::uint32_t h2_error) {
-  return {code_of_reset(h2_error),
+  return {code_in(kResetCodes, static_cast<H2Error>(h2_error), Code::kInternal),
           "stream terminated by RST_STREAM with error code: " + h2_error_name(h2_error)};
 }
 

@@ -90,6 +90,7 @@ enum class H2Error : std::uint32_t {
   kRefusedStream = 7,
   kCancel = 8,
   kEnhanceYourCalm = 11,
+  kInadequateSecurity = 12,
 };
 
 /// The name of a code in RFC 9113.

@@ -49,16 +49,10 @@ void ServerConnection::start_protocol(bool is_http2) {
 void ServerConnection::on_bytes(std::string_view bytes) {
   if (lingering_ || closed_) return;
   if (protocol_) return receive(bytes);
-  detect_protocol(bytes);
-}
-
-void ServerConnection::detect_protocol(std::string_view bytes) {
-  first_bytes_.append(bytes);
-  const std::size_t compared = std::min(first_bytes_.size(), kPreface.size());
-  const bool preface = std::string_view(first_bytes_).substr(0, compared) == kPreface.substr(0, compared);
-  if (preface && compared < kPreface.size()) return;
-  start_protocol(preface);
-  receive(std::exchange(first_bytes_, {}));
+  input_.append(bytes);
+  if (input_.size() < kPreface.size() && kPreface.starts_with(input_)) return;  // it may be either protocol
+  start_protocol(input_.starts_with(kPreface));
+  receive(std::exchange(input_, {}));
 }
 
 /// Processes as much as possible in the time of one turn. flush() continues with the rest in the next one.

@@ -112,7 +112,6 @@ class ServerConnection final : public Flushable, private TransportEvents {
   void on_refused(std::string_view reason) override;
   void on_closed(std::string_view reason) override { close(reason); }
 
-  void detect_protocol(std::string_view bytes);
   void start_protocol(bool is_http2);
   void receive(std::string_view bytes);
   [[nodiscard]] bool has_time() const;
@@ -125,8 +124,7 @@ class ServerConnection final : public Flushable, private TransportEvents {
   const std::string peer_;
   const std::shared_ptr<const void> counted_;  // shared by the connections from the same address
   std::unique_ptr<Protocol> protocol_;
-  std::string first_bytes_;  // received so far, while the protocol is not known
-  std::string input_;        // received, but not processed yet
+  std::string input_;  // received, but not processed yet
   std::size_t sent_bytes_ = 0;
   std::optional<WriteSize> write_size_;  // only for HTTP/2
   std::size_t unsent_bytes_max_ = 0;     // as set in the socket

@@ -9,16 +9,8 @@
 namespace kv {
 
 JsonWriter& JsonWriter::key(std::string_view name) {
-  comma();
-  append_string(name);
-  out_ += ':';
+  string(name).out_ += ':';
   first_ = true;
-  return *this;
-}
-
-JsonWriter& JsonWriter::string(std::string_view text) {
-  comma();
-  append_string(text);
   return *this;
 }
 
@@ -36,9 +28,7 @@ JsonWriter& JsonWriter::real(double value, int digits) {
 }
 
 JsonWriter& JsonWriter::open(char bracket) {
-  comma();
-  out_ += bracket;
-  first_ = true;
+  raw({&bracket, 1}).first_ = true;
   return *this;
 }
 
@@ -49,14 +39,9 @@ JsonWriter& JsonWriter::close(char bracket) {
 }
 
 JsonWriter& JsonWriter::raw(std::string_view text) {
-  comma();
+  if (!std::exchange(first_, false)) out_ += ',';
   out_ += text;
   return *this;
-}
-
-void JsonWriter::comma() {
-  if (!first_) out_ += ',';
-  first_ = false;
 }
 
 void JsonWriter::append_ascii(char c) {
@@ -77,8 +62,8 @@ void JsonWriter::append_ascii(char c) {
   }
 }
 
-void JsonWriter::append_string(std::string_view text) {
-  out_ += '"';
+JsonWriter& JsonWriter::string(std::string_view text) {
+  raw("\"");
   while (!text.empty()) {
     const std::size_t length = raft::utf8_length(text);
     const std::string_view sequence = text.substr(0, std::max<std::size_t>(length, 1));
@@ -95,6 +80,7 @@ void JsonWriter::append_string(std::string_view text) {
     text.remove_prefix(sequence.size());
   }
   out_ += '"';
+  return *this;
 }
 
 JsonWriter& JsonWriter::member(std::string_view name, std::string_view bytes) {

@@ -59,8 +59,6 @@ class KV_EXPORT JsonWriter {
   JsonWriter& open(char bracket);
   JsonWriter& close(char bracket);
   JsonWriter& raw(std::string_view text);
-  void comma();
-  void append_string(std::string_view text);
   void append_ascii(char c);
 
   JsonEscapes escapes_;

@@ -9,19 +9,13 @@
 #include "libkv/rpc/grpc/grpc_frame.h"
 
 namespace kv::gateway {
-namespace {
-
-boost::json::parse_options parser_options() {
-  boost::json::parse_options options;
-  options.max_depth = kJsonDepthMax;
-  return options;
-}
-
-}  // namespace
 
 RequestReader::RequestReader(const google::protobuf::Descriptor& type, std::size_t bytes_max,
                              rpc::Code if_malformed)
-    : type_(type), bytes_max_(bytes_max), if_malformed_(if_malformed), parser_({}, parser_options()) {}
+    : type_(type),
+      bytes_max_(bytes_max),
+      if_malformed_(if_malformed),
+      parser_({}, boost::json::parse_options{.max_depth = kJsonDepthMax}) {}
 
 void RequestReader::add(std::string_view text, bool is_last) {
   text_.erase(0, std::exchange(used_, 0));

@@ -37,21 +37,6 @@ bool is_connection_specific(std::string_view name) {
 
 }  // namespace
 
-void RequestHead::reset() {
-  has_content_length_ = false;
-  path_.clear();
-  method_.clear();
-  authority_.clear();
-  content_type_.clear();
-  encoding_.clear();
-  timeout_.reset();
-  metadata_.clear();
-  fault_.clear();
-  pseudo_seen_ = 0;
-  authority_seen_ = regular_seen_ = is_grpc_ = is_post_ = malformed_ = false;
-  bytes_ = 0;
-}
-
 void RequestHead::add(std::string_view name, std::string_view value) {
   bytes_ += name.size() + value.size() + kHeaderOverheadBytes;
   if (too_large()) return;

@@ -17,7 +17,7 @@ namespace kv::rpc {
 /// object for all its requests.
 class RequestHead {
  public:
-  void reset();
+  void reset() { *this = RequestHead(); }  // the strings keep their memory
   void add(std::string_view name, std::string_view value);
 
   /// Whether the headers violate HTTP/2 (RFC 9113 section 8), so that the stream must be reset. nghttp2 does

@@ -305,8 +305,7 @@ void GrpcCall::begin_pieces(std::shared_ptr<ResponsePieces> pieces) {
   response_bytes_ += unmade_bytes_;
   method_.observer->sent();
   server_->reserve(*this, kPieceBytes + pieces->memory_bytes());
-  const auto prefix = frame_prefix(unmade_bytes_);
-  queue_bytes({prefix.data(), prefix.size()});
+  queue_bytes(frame_prefix(unmade_bytes_));
   pieces_ = std::move(pieces);
   make_next_piece();
 }

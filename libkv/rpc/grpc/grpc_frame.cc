@@ -17,7 +17,7 @@ std::uint32_t read_length(std::string_view prefix) {
 
 }  // namespace
 
-std::array<char, kFramePrefixBytes> frame_prefix(std::size_t size) {
+std::string frame_prefix(std::size_t size) {
   RAFT_CHECK(size <= 0xFFFFFFFFU);
   return {0, static_cast<char>(size >> 24), static_cast<char>(size >> 16), static_cast<char>(size >> 8),
           static_cast<char>(size)};

@@ -15,7 +15,7 @@ namespace kv::rpc {
 constexpr std::size_t kFramePrefixBytes = 5;
 
 /// Returns the prefix of an uncompressed message. Requires size < 2^32.
-std::array<char, kFramePrefixBytes> frame_prefix(std::size_t size);
+std::string frame_prefix(std::size_t size);
 
 /// The status of a call whose message exceeds the limit.
 Status message_too_large(std::size_t size, std::size_t limit);

@@ -13,20 +13,15 @@ constexpr std::size_t kTakenItemsMax = 64;  // sent items are erased when there 
 
 }  // namespace
 
-void SendQueue::push_prefix(std::size_t message_bytes) {
-  const auto prefix = frame_prefix(message_bytes);
-  push_raw({prefix.data(), prefix.size()});
-}
-
 void SendQueue::push_message(std::string message) {
-  push_prefix(message.size());
+  push_raw(frame_prefix(message.size()));
   push_raw(std::move(message));
 }
 
 void SendQueue::push_message(std::vector<std::shared_ptr<const std::string>> parts) {
   std::size_t bytes = 0;
   for (const auto& part : parts) bytes += part->size();
-  push_prefix(bytes);
+  push_raw(frame_prefix(bytes));
   size_ += bytes;
   for (auto& part : parts) items_.push_back({{}, std::move(part)});
 }

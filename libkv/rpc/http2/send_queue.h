@@ -31,7 +31,6 @@ class SendQueue {
     std::string bytes;
     std::shared_ptr<const std::string> shared;  // instead of `bytes`
   };
-  void push_prefix(std::size_t message_bytes);
   void drop_taken();
 
   boost::container::small_vector<Item, 2> items_;  // one message and its prefix need no allocation

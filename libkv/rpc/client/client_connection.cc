@@ -228,13 +228,12 @@ void ClientCall::submit() {
     output.push_message(std::move(request_.message));
     output_ended = true;
   }
-  started_ = connection_->submit(shared_from_this(), headers);
-  if (!started_) finish(connection_->lost_status());
+  if (!connection_->submit(shared_from_this(), headers)) finish(connection_->lost_status());
 }
 
 void ClientCall::abort(Status status) {
   if (finished_) return;
-  if (started_) connection_->reset(id);
+  if (index != kNoIndex) connection_->reset(id);
   finish(std::move(status));
 }
 
@@ -303,7 +302,6 @@ Status ClientCall::final_status() const {
 }
 
 void ClientCall::on_stream_closed(std::uint32_t h2_error) {
-  started_ = false;
   if (finished_) return;
   if (h2_error == static_cast<std::uint32_t>(H2Error::kRefusedStream)) sent_ = false;
   if (!sent_) return finish({Code::kUnavailable, "the server no longer accepts requests on this connection"});

@@ -82,7 +82,6 @@ class ClientCall final : public ClientStream,
   std::string content_type_;
   std::optional<Code> code_;
   std::string message_;
-  bool started_ = false;   // the HTTP/2 stream is open
   bool sent_ = false;      // the server may have received the request
   bool received_ = false;  // the response of a unary call has arrived
   bool finished_ = false;

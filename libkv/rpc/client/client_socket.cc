@@ -14,13 +14,6 @@ using boost::system::error_code;
 
 constexpr std::chrono::milliseconds kUnacknowledgedMax{20000};
 
-raft::Result<ServerAddress> unix_address(const ChannelOptions& options) {
-  if (options.unix_path.size() < sizeof(sockaddr_un::sun_path))
-    return boost::asio::local::stream_protocol::endpoint(options.unix_path);
-  return raft::fail(raft::ErrorCode::kInvalidArgument, name_of(options),
-                    "is too long for a Unix domain socket");
-}
-
 }  // namespace
 
 raft::Result<std::optional<raft::TlsContext>> load_tls(const ChannelOptions& options, const char* protocols) {
@@ -64,8 +57,10 @@ raft::Result<void> try_addresses(
     const ChannelOptions& options, SteadyClock::time_point limit,
     const std::function<raft::Result<void>(const ServerAddress&, SteadyClock::time_point)>& attempt) {
   if (!options.unix_path.empty()) {
-    ASSIGN_OR_RETURN(const ServerAddress address, unix_address(options));
-    return attempt(address, limit);
+    if (options.unix_path.size() < sizeof(sockaddr_un::sun_path))
+      return attempt(boost::asio::local::stream_protocol::endpoint(options.unix_path), limit);
+    return raft::fail(raft::ErrorCode::kInvalidArgument, name_of(options),
+                      "is too long for a Unix domain socket");
   }
   ASSIGN_OR_RETURN(const raft::Addresses addresses,
                    raft::Lookups::of_process().resolve({options.host, options.port}, limit));

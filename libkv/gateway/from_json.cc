@@ -27,21 +27,13 @@ std::unexpected<JsonError> unmarshal_error(std::string_view what, std::string_vi
                          std::string(type));
 }
 
+/// Accepts integers as JSON numbers and as strings. `type` is the name of Number in Go.
 template <class Number>
-constexpr std::string_view go_name() {
-  if constexpr (std::is_same_v<Number, std::int64_t>) return "int64";
-  if constexpr (std::is_same_v<Number, std::uint64_t>) return "uint64";
-  if constexpr (std::is_same_v<Number, std::int32_t>) return "int32";
-  return "uint32";
-}
-
-/// Accepts integers as JSON numbers and as strings.
-template <class Number>
-std::expected<Number, JsonError> read_number(const json::value& value) {
+std::expected<Number, JsonError> read_number(const json::value& value, std::string_view type) {
   if (value.is_string()) {
     const std::string_view text(value.get_string().data(), value.get_string().size());
     if (const auto number = raft::parse_number<Number>(text)) return *number;
-    return unmarshal_error("number " + std::string(text), go_name<Number>());
+    return unmarshal_error("number " + std::string(text), type);
   }
   if (value.is_int64() || value.is_uint64()) {
     boost::system::error_code error;
@@ -49,9 +41,9 @@ std::expected<Number, JsonError> read_number(const json::value& value) {
     if (!error) return number;
     const std::string text =
         value.is_int64() ? std::to_string(value.get_int64()) : std::to_string(value.get_uint64());
-    return unmarshal_error("number " + text, go_name<Number>());
+    return unmarshal_error("number " + text, type);
   }
-  return unmarshal_error(kind_name(value), go_name<Number>());
+  return unmarshal_error(kind_name(value), type);
 }
 
 class Reader {
@@ -128,7 +120,8 @@ class Reader {
 
   template <class Number, class Setter>
   ReadResult number(const FieldDescriptor& field, const json::value& value, Setter set, Setter add) {
-    ASSIGN_OR_RETURN(const Number read, read_number<Number>(value));
+    const char* const type = field.enum_type() != nullptr ? "int32" : field.cpp_type_name();
+    ASSIGN_OR_RETURN(const Number read, read_number<Number>(value, type));
     return store(field, set, add, read);
   }
 

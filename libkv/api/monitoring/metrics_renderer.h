@@ -29,12 +29,7 @@ class MetricsRenderer {
   explicit MetricsRenderer(std::function<std::string()> render)
       : render_(std::move(render)), thread_([this] { run(); }) {}
   /// Waits until all requests have received their page.
-  ~MetricsRenderer() {
-    waiting_.close();
-    thread_.join();
-  }
-  MetricsRenderer(const MetricsRenderer&) = delete;
-  MetricsRenderer& operator=(const MetricsRenderer&) = delete;
+  ~MetricsRenderer() { waiting_.close(); }
 
   /// Calls `receive` on the thread with a page that was rendered after this call. Requests that wait at the
   /// same time share it. `gzip`: the page is compressed. Returns false if too many are waiting.
@@ -73,7 +68,7 @@ class MetricsRenderer {
 
   const std::function<std::string()> render_;
   raft::BatchQueue<Request> waiting_{kPageRequestsMax};
-  std::thread thread_;
+  std::jthread thread_;  // last, because it uses the other members
 };
 
 }  // namespace kv::api

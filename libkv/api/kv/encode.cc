@@ -146,9 +146,13 @@ std::expected<std::string, ReadFault> encode_range(const Header& header, const R
   std::string bytes = encode_message([&](auto& sink) { embed<1>(header, sink); });
   const auto result = view.append_range(op, bytes);
   if (!result) return std::unexpected(result.error());
-  bytes += encode_message([&](auto& sink) { describe_body(*result, sink); });
+  bytes += encode_range_end(*result);
   if (bytes.size() > kMessageBytesMax) bytes.clear();
   return bytes;
+}
+
+std::string encode_range_end(const RangeResult& summary) {
+  return encode_message([&](auto& sink) { describe_body(summary, sink); });
 }
 
 std::string nested_prefix(std::size_t field, std::size_t size) {

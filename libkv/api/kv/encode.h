@@ -32,6 +32,8 @@ std::string encode(const Header& header, const OpResult& result);
 std::expected<std::string, ReadFault> encode_range(const Header& header, const ReadView& view,
                                                    const RangeOp& op);
 
+/// The fields of a RangeResponse that follow its keys. `summary` has no keys.
+std::string encode_range_end(const RangeResult& summary);
 /// The tag and the size that precede a nested message.
 std::string nested_prefix(std::size_t field, std::size_t size);
 

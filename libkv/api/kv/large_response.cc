@@ -1,7 +1,6 @@
 #include "libkv/api/kv/large_response.h"
 
 #include <algorithm>
-#include <array>
 #include <deque>
 #include <string>
 #include <utility>
@@ -9,7 +8,6 @@
 #include "libkv/api/call/errors.h"
 #include "libkv/mvcc/read/range_reader.h"
 #include "libkv/mvcc/read/range_wire.h"
-#include "libkv/mvcc/read/wire_sink.h"
 #include "libraft/base/check.h"
 
 namespace kv::api {
@@ -18,15 +16,6 @@ namespace {
 // Field numbers (ETCD_API.md#messages).
 constexpr std::uint32_t kDeletePreviousField = 3;
 constexpr std::uint32_t kTxnResponsesField = 3;
-
-/// The fields of a RangeResponse that follow its keys.
-std::string range_suffix(const RangeResult& result) {
-  std::array<char, 16> bytes{};
-  WriteSink sink(bytes.data());
-  sink.number<3>(result.more ? 1 : 0);
-  sink.number<4>(static_cast<std::uint64_t>(result.count));
-  return {bytes.data(), static_cast<std::size_t>(sink.end() - bytes.data())};
-}
 
 /// A response as a list of segments: bytes that are ready, and rests of ranges of which only the size is
 /// known.
@@ -95,7 +84,7 @@ class LargeResponse final : public rpc::ResponsePieces {
         add_rows(unread_->ranges[next_range_++], is_delete ? kDeletePreviousField : kRangeKvsField, summary);
     if (!rows) return rows;
     const bool is_range = std::holds_alternative<RangeResult>(result.value);
-    return known + *rows + (is_range ? add_ready(range_suffix(summary)) : 0);
+    return known + *rows + (is_range ? add_ready(encode_range_end(summary)) : 0);
   }
 
   Size add_txn(const Header& header, const TxnResult& txn) {

@@ -38,15 +38,6 @@ RangeOp range_of_predecessor(const std::string& name, std::int64_t revision) {
   return op;
 }
 
-/// A range with `key`, if it still has the create revision `revision`.
-RangeOp range_of_own_key(const std::string& key, std::int64_t revision) {
-  return {.key = key,
-          .range_end = {},
-          .keys_only = true,
-          .min_create_revision = revision,
-          .max_create_revision = revision};
-}
-
 /// Returns the first key-value pair of one response in a transaction's result; null if there is none.
 const KeyValue* first_kv(const TxnResult& result, std::size_t response) {
   if (response >= result.responses.size()) return nullptr;
@@ -154,13 +145,19 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
     check_queue();
   }
 
+  /// Returns whether our key still exists, with the same create revision. Otherwise the call fails.
+  bool check_own_key(const ReadView& view) {
+    const auto own = view.range({.key = entry_.key, .range_end = {}, .keys_only = true});
+    if (own && !own->kvs.empty() && own->kvs.front().create_revision == entry_.revision) return true;
+    fail(own ? session_expired() : status_of(own.error()));
+    return false;
+  }
+
   /// This member has applied the creation of our key, so its local view contains all older keys that still
   /// exist. No older key can be added later, so a linearizable read is not needed.
   void check_queue() {
     const ReadView view = context_.server.local_view();
-    const auto own = view.range(range_of_own_key(entry_.key, entry_.revision));
-    if (!own) return fail(status_of(own.error()));
-    if (own->kvs.empty()) return fail(session_expired());
+    if (!check_own_key(view)) return;
     const auto before = view.range(range_of_predecessor(request_.name, entry_.revision));
     if (!before) return fail(status_of(before.error()));
     if (before->kvs.empty()) return confirm_own_key();
@@ -190,10 +187,7 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
     context_.server.read([self = shared_from_this()](const auto& view) {
       if (!view) return self->fail(status_of(view.error().error));
       self->call_->post_urgent([self, view = *view] {
-        const auto own = view.range(range_of_own_key(self->entry_.key, self->entry_.revision));
-        if (!own) return self->fail(status_of(own.error()));
-        if (own->kvs.empty()) return self->fail(session_expired());
-        self->acquire(view.revision());
+        if (self->check_own_key(view)) self->acquire(view.revision());
       });
     });
   }

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <condition_variable>
+#include <future>
 #include <mutex>
 #include <optional>
 
@@ -285,6 +286,18 @@ TEST_F(LockElectionTest, ObserversReceiveEachLeaderAndEachValue) {
   stream->cancel();
   wait_for("over");
   EXPECT_EQ(seen, (std::vector<std::string>{"e/1=one", "e/1=one again", "e/2=two", "over"}));
+}
+
+TEST_F(LockElectionTest, CallsWithoutARequestFail) {
+  for (const char* path : {kLock, kCampaign, "/v3electionpb.Election/Observe"}) {
+    const auto done = std::make_shared<std::promise<Code>>();
+    const auto stream =
+        channel_->stream(path, {.timeout = raft::testing::kWaitLimit, .metadata = {}},
+                         {.on_message = nullptr,
+                          .on_done = [done](const rpc::Status& status) { done->set_value(status.code); }});
+    stream->half_close();
+    EXPECT_EQ(done->get_future().get(), Code::kInternal) << path;
+  }
 }
 
 }  // namespace

@@ -60,8 +60,7 @@ class Generations {
   [[nodiscard]] raft::Result<bool> copy_some(const GoOn& go_on, double dead_share_max,
                                              std::uint64_t ignored_from = UINT64_MAX);
   [[nodiscard]] std::uint64_t next_number() const { return next_number_; }
-  /// Removes the replaced generations that nobody reads. If that fails for one, it is left for the next call,
-  /// and the error is returned after the others were removed.
+  /// Removes the replaced generations that nobody reads.
   [[nodiscard]] raft::Result<void> remove_replaced();
   /// Of those that are left, up to this number.
   [[nodiscard]] std::uint64_t replaced_bytes(std::uint64_t last = UINT64_MAX) const;

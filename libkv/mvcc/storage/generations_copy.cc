@@ -159,18 +159,11 @@ raft::Result<void> Generations::remove_replaced() {
       (is_read || (is_root_read && is_root(one.generation)) ? replaced_ : unread).push_back(std::move(one));
     }
   }
-  raft::Result<void> result;
-  for (Replaced& one : unread) {
-    one.generation.rows.reset();
-    if (is_root(one.generation)) continue;
-    const auto removed = remove_database(*env_, directory(one.generation));
-    if (removed) continue;
-    if (result) result = removed;
-    const std::lock_guard lock(mutex_);
-    replaced_.push_back(std::move(one));
+  for (auto& [generation, bytes] : unread) {
+    generation.rows.reset();
+    if (!is_root(generation)) RETURN_IF_ERROR(remove_database(*env_, directory(generation)));
   }
-  if (root_has_copied_rows_ && !is_root_read) RETURN_IF_ERROR(delete_copied_from_root());
-  return result;
+  return root_has_copied_rows_ && !is_root_read ? delete_copied_from_root() : raft::Result<void>();
 }
 
 raft::Result<void> Generations::delete_copied_from_root() {

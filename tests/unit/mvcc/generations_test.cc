@@ -251,44 +251,6 @@ TEST_F(GenerationsTest, TakeOverTheHistoryOfTheRootButNotFromItsReader) {
   expect_model();
 }
 
-/// Refuses to remove the files of the first generation, and unlike FailStopEnv goes on afterwards.
-struct RefusingEnv final : leveldb::EnvWrapper {
-  using EnvWrapper::EnvWrapper;
-
-  leveldb::Status RemoveFile(const std::string& path) override {
-    if (refuses && path.starts_with(directory)) return leveldb::Status::IOError(path, "refused");
-    return target()->RemoveFile(path);
-  }
-
-  const std::string directory = generation_path("/state", 1) + "/";
-  std::atomic<bool> refuses = false;
-};
-
-TEST_F(GenerationsTest, AFailedRemovalDoesNotStopTheOthersAndIsRepeated) {
-  RefusingEnv env(&disk_);
-  database_.reset();
-  database_ = Database::open(&env, "/state", write_buffer_bytes_).value();
-  begin();
-  append(100);
-  auto reader = database_->snapshot();
-  remove_records(1);
-  EXPECT_TRUE(database_->reclaim(always));
-  EXPECT_GT(database_->size().unused, 50'000U);
-  reader.reset();
-
-  env.refuses = true;
-  EXPECT_FALSE(database_->remove_replaced_tables());
-  EXPECT_FALSE(files_with("VALUE").empty());
-  for (const std::string& path : files_with("VALUE")) EXPECT_TRUE(path.starts_with(env.directory)) << path;
-  EXPECT_FALSE(database_->remove_replaced_tables()) << "the generation is not forgotten";
-
-  env.refuses = false;
-  EXPECT_EQ(database_->remove_replaced_tables().value_or(1), 0U);
-  EXPECT_TRUE(files_with("VALUE").empty());
-  expect_model();
-  database_.reset();  // before its Env
-}
-
 TEST_F(GenerationsTest, ReclaimLeavesNoDeletedValueOfAnyTableInAnyFile) {
   append(1, "SECRET in the root");
   begin();

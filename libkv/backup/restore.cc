@@ -7,6 +7,7 @@
 
 #include "libkv/backup/archive.h"
 #include "libkv/machine/state_machine.h"
+#include "libkv/machine/states/complete_state.h"
 #include "libkv/machine/states/past_state.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/timestamp.h"
@@ -16,9 +17,8 @@
 namespace kv::backup {
 namespace {
 
-/// How much of the log is applied at once.
-constexpr std::size_t kBatchBytes = 4U << 20U;
-constexpr std::size_t kBatchEntries = 4096;
+/// At most so many entries are applied at once.
+constexpr std::int64_t kBatchEntries = 4096;
 /// So many entries before the end of a snapshot are searched for its last write.
 constexpr std::uint64_t kComparedEntries = 4096;
 
@@ -34,58 +34,6 @@ struct WorkingState {
   KvStateMachine& machine;
   std::uint64_t cluster = 0;
   raft::EntryId last;  // of the snapshot
-};
-
-/// Applies entries up to the target.
-class RollForward {
- public:
-  RollForward(KvStateMachine& machine, const Target& target) : machine_(machine), target_(target) {}
-
-  /// Returns false when the target is reached, or the entry cannot be applied.
-  bool add(const raft::Entry& entry) {
-    reached_ = target_.time && entry.time > *target_.time;
-    if (reached_) return false;
-    time_ = entry.time;
-    bytes_ += entry.bytes().size();
-    batch_.push_back(entry);
-    // An entry creates at most one revision, so this never goes beyond the target.
-    const bool full = bytes_ >= kBatchBytes || batch_.size() >= kBatchEntries;
-    const bool close = target_.revision && missing_revisions() <= static_cast<std::int64_t>(batch_.size());
-    if (full || close) apply();
-    reached_ = fault_ || (target_.revision && missing_revisions() <= 0);
-    return !reached_;
-  }
-
-  raft::Result<void> finish() {
-    apply();
-    return fault_ ? raft::fail(*fault_) : raft::Result<void>();
-  }
-
-  /// Whether the archive has later entries than the target.
-  [[nodiscard]] bool is_reached() const { return reached_; }
-  /// When the last applied entry was appended; 0 if unknown.
-  [[nodiscard]] std::uint64_t time() const { return time_; }
-
- private:
-  [[nodiscard]] std::int64_t missing_revisions() const {
-    return *target_.revision - machine_.view().revision();
-  }
-
-  void apply() {
-    if (!batch_.empty() && !fault_) {
-      if (const auto applied = machine_.apply(batch_); !applied) fault_ = applied.error();
-    }
-    batch_.clear();
-    bytes_ = 0;
-  }
-
-  KvStateMachine& machine_;
-  const Target& target_;
-  std::vector<raft::Entry> batch_;
-  std::size_t bytes_ = 0;
-  std::uint64_t time_ = 0;
-  bool reached_ = false;
-  std::optional<raft::Error> fault_;
 };
 
 /// Returns what is missing or damaged in the archive after the entries that were read; empty if nothing is.
@@ -202,47 +150,62 @@ raft::Result<void> roll_forward(const WorkingState& state, const Target& target,
   warn_of_later_history(target.archive, state.cluster, observer);
   std::ranges::copy(archive.clock_faults(), std::back_inserter(evidence.clock_faults));
   RETURN_IF_ERROR(check_last_write(archive, target.archive, state, evidence));
-  RollForward roll(state.machine, target);
-  std::uint64_t done = 0;
+  const auto missing_revisions = [&] {
+    return target.revision ? *target.revision - state.machine.view().revision() : INT64_MAX;
+  };
+  LogApplier applier(state.machine);
+  raft::Result<void> applied;
+  std::uint64_t applied_time = 0;  // of the last entry that was applied; 0: unknown
+  bool has_stopped = false;        // at the target, before the end of the archive
   const auto visit = [&](const raft::Entry& entry) {
-    observer.progress(++done);
+    observer.progress(entry.index.value() - state.last.index.value());
     evidence.add_entry(entry.time);
-    if (target.time && entry.time > *target.time) evidence.next = entry.time;
-    return roll.add(entry);
+    if (target.time && entry.time > *target.time) {
+      evidence.next = entry.time;
+      has_stopped = true;
+      return false;
+    }
+    applied_time = entry.time;
+    applier.add(entry);
+    // An entry creates at most one revision, so a batch never goes beyond the target.
+    const std::uint64_t waiting = entry.index.value() - state.machine.applied().index.value();
+    if (std::cmp_greater_equal(waiting, std::min(kBatchEntries, missing_revisions())))
+      applied = applier.flush();
+    has_stopped = missing_revisions() <= 0;
+    return applied && !has_stopped;
   };
   std::uint64_t snapshot_time = 0;
   ASSIGN_OR_RETURN(ArchiveContent content,
                    read_after(archive, target.archive, state.last, visit, &snapshot_time));
-  RETURN_IF_ERROR(roll.finish());
-  if (target.archive_end > content.last && !content.after_gap && !roll.is_reached())
+  RETURN_IF_ERROR(applied ? applier.flush() : applied);
+  if (target.archive_end > content.last && !content.after_gap && !has_stopped)
     content.after_gap = target.archive_end.next();
   if (evidence.next > target.time.value_or(0) + kClockSlack) {
     if (const auto fault = fault_in_next_term(archive, state.machine.applied(), *target.time))
       evidence.clock_faults.push_back(*fault);
   }
   const bool has_moved = state.machine.applied() != state.last;
-  const std::uint64_t last_time = has_moved ? roll.time() : snapshot_time;
+  const std::uint64_t last_time = has_moved ? applied_time : snapshot_time;
   evidence.is_from_log = has_moved || (last_time != 0 && last_time <= target.time);
   if (evidence.is_from_log || evidence.from == 0) evidence.from = last_time;
   evidence.add_entry(snapshot_time);
   evidence.add(archive.confirmations(), state);
   evidence.add(target.confirmations, state);
-  const ReadView view = state.machine.view();
-  const bool is_reached = roll.is_reached() || (target.revision && *target.revision <= view.revision()) ||
-                          (target.time && *target.time <= evidence.until);
+  const bool is_reached =
+      has_stopped || missing_revisions() <= 0 || (target.time && *target.time <= evidence.until);
   const std::string problem = describe_problem(target.archive, content);
   if (content.is_incomplete() && !is_reached) {
     return raft::fail(raft::ErrorCode::kCorruption, "",
                       problem + "; to restore a later state, use a backup that was made after entry " +
                           number(content.after_gap.value_or(content.last.next()).previous()) +
                           "; to restore the last state before it, add --rev " +
-                          std::to_string(view.revision()));
+                          std::to_string(state.machine.view().revision()));
   }
   if (!problem.empty()) observer.warning(problem);
   observer.notice(target.archive + ": continued from entry " + number(state.last.index) + " to entry " +
                   number(state.machine.applied().index) +
-                  (roll.time() == 0 ? "" : " of " + raft::format_timestamp(roll.time())) +
-                  (roll.is_reached() ? "" : ", the last one"));
+                  (applied_time == 0 ? "" : " of " + raft::format_timestamp(applied_time)) +
+                  (has_stopped ? "" : ", the last one"));
   return {};
 }
 

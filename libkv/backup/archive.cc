@@ -46,7 +46,7 @@ class SegmentReader {
   /// cannot be found. Must not be called again then.
   std::optional<RunHead> next() {
     if (!in_) return std::nullopt;
-    at_ = offset_;
+    at_ = in_.tellg();
     const std::string bytes = take(kRunHeadBytes);
     if (bytes.size() < kRunHeadBytes) return std::nullopt;
     const raft::Index expected = head_ ? head_->last().next() : id_.first;
@@ -55,10 +55,7 @@ class SegmentReader {
     return head_;
   }
 
-  void skip() {
-    in_.seekg(head_->compressed, std::ios::cur);
-    offset_ += head_->compressed;
-  }
+  void skip() { in_.seekg(head_->compressed, std::ios::cur); }
 
   /// Returns the entries of the run, or nothing if they are damaged or incomplete.
   std::optional<std::vector<raft::Entry>> entries() {
@@ -86,7 +83,6 @@ class SegmentReader {
     std::string buffer(bytes, '\0');
     in_.read(buffer.data(), static_cast<std::streamsize>(bytes));
     buffer.resize(static_cast<std::size_t>(in_.gcount()));
-    offset_ += buffer.size();
     return buffer;
   }
 
@@ -98,8 +94,7 @@ class SegmentReader {
   const SegmentId id_;
   const std::string path_;
   std::ifstream in_;
-  std::uint64_t offset_ = 0;
-  std::uint64_t at_ = 0;  // of the current run
+  std::streamoff at_ = 0;  // of the current run
   std::optional<RunHead> head_;
   raft::Index damaged_until_;
   std::vector<std::string> damage_;

@@ -32,45 +32,30 @@ void put(TableRows& rows, TableRow row) {
   rows[std::move(row.first)] = std::move(row.second);
 }
 
-/// Returns the users. Removes rows that cannot be decoded.
-std::vector<User> load_users(TableRows& rows) {
-  std::vector<User> users;
+/// Removes users that cannot be decoded, revokes roles that are missing, and changes whether authentication
+/// is enabled if nobody could administrate the cluster otherwise. `may_lack_state` tells that the row with
+/// the state of authentication can be missing. Then authentication is enabled if that is possible, with
+/// `revision` as auth revision, which must be at least the old one. Returns a sentence for each change.
+std::vector<std::string> repair_auth(TableRows& rows, bool may_lack_state, std::uint64_t revision) {
+  std::vector<std::string> changes;
+  std::size_t revoked = 0;
+  bool has_root = false;
   for (auto row = rows.lower_bound(std::string(kUserPrefix));
        row != rows.end() && row->first.starts_with(kUserPrefix);) {
     auto user = decode_user(row->first, row->second);
-    if (user) users.push_back(std::move(*user));
     row = user ? std::next(row) : rows.erase(row);
-  }
-  return users;
-}
-
-/// Returns how many roles were revoked.
-std::size_t revoke_missing_roles(TableRows& rows, std::vector<User>& users) {
-  std::size_t revoked = 0;
-  for (User& user : users) {
-    const std::size_t missing = std::erase_if(user.roles, [&](const std::string& role) {
+    if (!user) continue;
+    const std::size_t missing = std::erase_if(user->roles, [&](const std::string& role) {
       return role != kRootRole && !rows.contains(role_key(role));
     });
-    if (missing > 0) put(rows, user_row(user));
+    if (missing > 0) put(rows, user_row(*user));
     revoked += missing;
+    if (user->name == kRootUser) has_root = std::ranges::count(user->roles, kRootRole) != 0;
   }
-  return revoked;
-}
-
-/// Revokes roles that are missing, and changes whether authentication is enabled if nobody could administrate
-/// the cluster otherwise. `may_lack_state` tells that the row with the state of authentication can be
-/// missing. Then authentication is enabled if that is possible, with `revision` as auth revision, which must
-/// be at least the old one. Returns a sentence for each change.
-std::vector<std::string> repair_auth(TableRows& rows, bool may_lack_state, std::uint64_t revision) {
-  std::vector<std::string> changes;
-  std::vector<User> users = load_users(rows);
-  if (const std::size_t revoked = revoke_missing_roles(rows, users); revoked > 0) {
+  if (revoked > 0) {
     changes.push_back("roles are missing: " + std::to_string(revoked) +
                       " grants of them were removed from the users who had them");
   }
-  const bool has_root = std::ranges::any_of(users, [](const User& user) {
-    return user.name == kRootUser && std::ranges::find(user.roles, kRootRole) != user.roles.end();
-  });
   const auto row = rows.find(std::string(kAuthStateKey));
   const auto found = row == rows.end() ? std::nullopt : std::optional(decode_auth_state(row->second));
   if (found && *found) {
@@ -236,10 +221,7 @@ void StateSalvager::restore_leases() {
     if (entry.deleted == 0 && entry.lease != 0 && !tables_.contains(lease_key(entry.lease)))
       missing.insert(entry.lease);
   }
-  for (const std::int64_t id : missing) {
-    auto [key, value] = lease_row({.id = id, .ttl = kRestoredLeaseTtl});
-    tables_.emplace(std::move(key), std::move(value));
-  }
+  for (const std::int64_t id : missing) put(tables_, lease_row({.id = id, .ttl = kRestoredLeaseTtl}));
   if (missing.empty()) return;
   found_.changes.push_back(std::to_string(missing.size()) +
                            " leases of existing keys are missing: they were created again with a TTL of " +

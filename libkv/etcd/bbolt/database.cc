@@ -108,8 +108,7 @@ class PageCheck {
   raft::Result<void> visit(PageId id) {
     ASSIGN_OR_RETURN(std::string bytes, take(id));
     ASSIGN_OR_RETURN(const Page page, Page::decode(std::move(bytes), database_.location_of(id)));
-    for (std::size_t i = 0; i < page.count(); ++i) {
-      const Element element = page.at(i);
+    for (const Element& element : page.elements()) {
       if (!page.is_leaf()) {
         todo_.push_back(element.child);
       } else if (element.is_bucket) {
@@ -192,8 +191,8 @@ raft::Result<std::optional<Bucket>> Database::find(std::string_view name) const 
 raft::Result<std::optional<std::string>> Database::last_key(const Bucket& bucket) const {
   auto page = load_root(bucket);
   for (std::size_t depth = 0; page && depth < kDepthMax; ++depth) {
-    if (page->count() == 0) return std::optional<std::string>();
-    const Element last = page->at(page->count() - 1);
+    if (page->elements().empty()) return std::optional<std::string>();
+    const Element last = page->elements().back();
     if (page->is_leaf()) return std::optional(std::string(last.key));
     page = load(last.child);
   }
@@ -250,11 +249,11 @@ raft::Result<bool> Cursor::next() {
   }
   while (!path_.empty()) {
     Level& level = path_.back();
-    if (level.next == level.page.count()) {
+    if (level.next == level.page.elements().size()) {
       path_.pop_back();
       continue;
     }
-    entry_ = level.page.at(level.next++);
+    entry_ = level.page.elements()[level.next++];
     if (!level.page.is_leaf()) {
       RETURN_IF_ERROR(enter(entry_.child));
       continue;

@@ -82,9 +82,7 @@ class Page {
   static raft::Result<Page> decode(std::string bytes, const std::string& where);
 
   [[nodiscard]] bool is_leaf() const { return is_leaf_; }
-  [[nodiscard]] std::size_t count() const { return elements_.size(); }
-  /// Requires index < count().
-  [[nodiscard]] Element at(std::size_t index) const { return elements_[index]; }
+  [[nodiscard]] const std::vector<Element>& elements() const { return elements_; }
 
  private:
   bool is_leaf_ = false;

@@ -29,12 +29,13 @@ void expect_two_children(const Database& database, PageId id) {
   const auto page = database.load(id);
   ASSERT_TRUE(page) << page.error().text();
   if (page->is_leaf()) return;
-  EXPECT_GE(page->count(), 2U);
-  for (std::size_t i = 0; i < page->count(); ++i) {
-    const auto child = database.load(page->at(i).child);
+  EXPECT_GE(page->elements().size(), 2U);
+  for (std::size_t i = 0; i < page->elements().size(); ++i) {
+    const auto child = database.load(page->elements().at(i).child);
     ASSERT_TRUE(child) << child.error().text();
-    EXPECT_EQ(child->at(0).key, page->at(i).key) << "a branch page has the first key of each child";
-    expect_two_children(database, page->at(i).child);
+    EXPECT_EQ(child->elements().at(0).key, page->elements().at(i).key)
+        << "a branch page has the first key of each child";
+    expect_two_children(database, page->elements().at(i).child);
   }
 }
 

@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 
+#include "libkv/machine/encoding/fields.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/membership.h"
 #include "tools/common/output/format.h"
@@ -49,8 +50,7 @@ class JsonOperations {
     value(op.value);
     if (op.lease != 0) json_.key("lease").number(op.lease);
   }
-  void operator()(const kv::DeleteRangeOp& op) { key_range(op); }
-  void operator()(const kv::RangeOp& op) { key_range(op); }
+  void operator()(const kv::Is<kv::DeleteRangeOp, kv::RangeOp> auto& op) { key_range(op); }
   void operator()(const kv::TxnOp& op) {
     json_.key("compares").begin_array();
     for (const kv::Compare& compare : op.compares) {
@@ -82,12 +82,13 @@ class JsonOperations {
     if (op.member.promote_when_caught_up) json_.key("promote_when_caught_up").boolean(true);
     if (op.member.replaces) json_.key("replaces").string(raft::describe(*op.member.replaces));
   }
-  void operator()(const kv::RemoveMemberOp& op) { json_.key("member").string(raft::describe(op.member)); }
+  void operator()(const kv::Is<kv::RemoveMemberOp, kv::PromoteMemberOp> auto& op) {
+    json_.key("member").string(raft::describe(op.member));
+  }
   void operator()(const kv::UpdateMemberOp& op) {
     json_.key("member").string(raft::describe(op.member));
     json_.strings("peer_urls", op.peer_urls);
   }
-  void operator()(const kv::PromoteMemberOp& op) { json_.key("member").string(raft::describe(op.member)); }
   void operator()(const kv::LeaseGrantOp& op) {
     json_.key("lease").number(op.lease);
     json_.key("ttl").number(op.ttl);
@@ -115,24 +116,19 @@ class JsonOperations {
     json_.strings("members", op.members, kNodeText);
   }
 
-  void operator()(const kv::AuthEnableOp&) {}
-  void operator()(const kv::AuthDisableOp&) {}
+  void operator()(const kv::Is<kv::AuthEnableOp, kv::AuthDisableOp> auto&) {}
   void operator()(const kv::UserAddOp& op) {
     json_.member("user", op.name);
     if (op.no_password) json_.key("no_password").boolean(true);
   }
-  void operator()(const kv::UserDeleteOp& op) { json_.member("user", op.name); }
-  void operator()(const kv::UserChangePasswordOp& op) { json_.member("user", op.name); }
-  void operator()(const kv::UserGrantRoleOp& op) {
+  void operator()(const kv::Is<kv::UserDeleteOp, kv::UserChangePasswordOp> auto& op) {
+    json_.member("user", op.name);
+  }
+  void operator()(const kv::Is<kv::UserGrantRoleOp, kv::UserRevokeRoleOp> auto& op) {
     json_.member("user", op.user);
     json_.member("role", op.role);
   }
-  void operator()(const kv::UserRevokeRoleOp& op) {
-    json_.member("user", op.user);
-    json_.member("role", op.role);
-  }
-  void operator()(const kv::RoleAddOp& op) { json_.member("role", op.name); }
-  void operator()(const kv::RoleDeleteOp& op) { json_.member("role", op.name); }
+  void operator()(const kv::Is<kv::RoleAddOp, kv::RoleDeleteOp> auto& op) { json_.member("role", op.name); }
   void operator()(const kv::RoleGrantPermissionOp& op) {
     json_.member("role", op.role);
     json_.key("permission").string(kv::describe(op.permission.type));

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <string>
 #include <thread>
@@ -110,9 +111,8 @@ class RevisionFinder {
     const kv::Operation& operation = entry.command->operation;
     if (!next_ || next_->time > time || !can_make_all(operation, next_->changes)) {
       // Of a time before the oldest revision that was not compacted, nothing is known.
-      const std::int64_t oldest = std::max(mark_.compacted, kv::kRevisionOfEmptyStore) + 1;
       const bool compacted = mark_.compacted != kv::kNeverCompacted &&
-                             (next_ ? next_->revision == oldest : mark_.revision < oldest);
+                             (next_ ? next_->revision == oldest_ : mark_.revision < oldest_);
       return {.nothing = !compacted};
     }
     Effect effect{.revision = next_->revision};
@@ -135,17 +135,11 @@ class RevisionFinder {
 
   /// Moves to the first revision that was not created before `time`.
   void seek(std::uint64_t time) {
-    std::int64_t first = std::max(mark_.compacted, kv::kRevisionOfEmptyStore) + 1;
-    std::int64_t end = mark_.revision + 1;
-    while (first < end) {
-      const std::int64_t middle = first + (end - first) / 2;
-      if (time_of(middle) < time) {
-        first = middle + 1;
-      } else {
-        end = middle;
-      }
-    }
-    rows_->seek(kv::record_key({.main = first, .sub = 0}));
+    const std::int64_t end = std::max(oldest_, mark_.revision + 1);
+    const auto revisions = std::views::iota(oldest_, end);
+    const auto is_earlier = [&](std::int64_t revision) { return time_of(revision) < time; };
+    const auto first = std::ranges::partition_point(revisions, is_earlier);
+    rows_->seek(kv::record_key({.main = first == revisions.end() ? end : *first, .sub = 0}));
     read_next();
   }
 
@@ -176,6 +170,7 @@ class RevisionFinder {
   const std::unique_ptr<leveldb::Env> env_;
   const std::unique_ptr<kv::Database> database_;
   const kv::EndMark mark_;
+  const std::int64_t oldest_ = std::max(mark_.compacted, kv::kRevisionOfEmptyStore) + 1;  // not compacted
   const std::unique_ptr<kv::DatabaseSnapshot> rows_;
   std::optional<Group> next_;  // the oldest revision that belongs to no entry yet; empty at the end
   bool began_ = false;

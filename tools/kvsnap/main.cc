@@ -16,13 +16,8 @@ namespace {
 constexpr auto kCommon = std::to_array<OptionSpec>({
     {.name = "help", .letter = 'h', .help = "print help and exit"},
     {.name = "version", .help = "print the version and exit"},
-    {.name = "write-out",
-     .letter = 'w',
-     .kind = ValueKind::kChoice,
-     .placeholder = "FORMAT",
-     .help = "output format: simple, table, json, jsonl or raw",
-     .default_value = "simple",
-     .choices = "simple|table|json|jsonl|raw"},
+    with_letter('w', choice_option("write-out", "FORMAT", "simple|table|json|jsonl|raw",
+                                   "output format: simple, table, json, jsonl or raw", "simple")),
     {.name = "output", .help = "the same as --write-out", .alias_of = "write-out"},
 });
 
@@ -40,12 +35,8 @@ constexpr std::array kDiff = {kPrefix, kRevision, kDecodeOption[0],
                               OptionSpec{.name = "values", .help = "simple format: also print the values"}};
 constexpr std::array kHash = {kRevision};
 
-constexpr std::array kConvert = {OptionSpec{.name = "format",
-                                            .kind = ValueKind::kChoice,
-                                            .placeholder = "FORMAT",
-                                            .help = "format of the file: kvd, or etcd for etcd's tools",
-                                            .default_value = "kvd",
-                                            .choices = "kvd|etcd"}};
+constexpr std::array kConvert = {choice_option("format", "FORMAT", "kvd|etcd",
+                                               "format of the file: kvd, or etcd for etcd's tools", "kvd")};
 
 constexpr std::array kVerify = {kArchiveOption};
 constexpr OptionSpec kKeepDays =

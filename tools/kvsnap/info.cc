@@ -132,11 +132,7 @@ Outcome<void> hash(const ParsedOptions& parsed) {
   TRY(input->rewind());
   kv::HistoryHasher hasher(verifier.keys(), found.header.compacted, revision);
   const auto row = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
-    if (!key.starts_with(kv::kRecordPrefix)) return {};
-    ASSIGN_OR_RETURN(const kv::ParsedKey place, kv::parse_key(key));
-    if (place.is_mark) return {};
-    ASSIGN_OR_RETURN(const kv::DecodedRecord decoded, kv::decode_record(place.revision, value));
-    hasher.add(place.revision, decoded.record);
+    if (key.starts_with(kv::kRecordPrefix)) RETURN_IF_ERROR(hasher.add_row(key, value));
     return {};
   };
   TRY(read_summary(*input, {.header = {}, .row = row, .activity = "hashing"}));

@@ -28,11 +28,8 @@ raft::Result<std::optional<HistoryHash>> hash_history(const Database& database, 
   bool cancelled = false;
   for (std::uint64_t count = 1; rows.valid(); rows.next(), ++count) {
     cancelled = count % kRowsPerCancelCheck == 0 && is_cancelled();
-    ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(rows.key()));
-    if (cancelled || parsed.revision.main > revision) break;
-    if (parsed.is_mark) continue;
-    ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(parsed.revision, rows.value()));
-    hasher.add(parsed.revision, decoded.record);
+    ASSIGN_OR_RETURN(const bool is_included, hasher.add_row(rows.key(), rows.value()));
+    if (cancelled || !is_included) break;
   }
   RETURN_IF_ERROR(rows.status());
   if (cancelled) return std::optional<HistoryHash>();
@@ -50,12 +47,17 @@ HistoryHasher::HistoryHasher(IndexView index, std::int64_t compacted, std::int64
       retained_at_(has_keys(index, revision) ? revision : compacted),
       crc_(raft::crc32c("key")) {}
 
-void HistoryHasher::add(const Revision& revision, const Record& record) {
-  if (revision.main > revision_ || !is_retained(revision, record)) return;
+raft::Result<bool> HistoryHasher::add_row(std::string_view key, std::string_view value) {
+  ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
+  if (parsed.revision.main > revision_) return false;
+  if (parsed.is_mark) return true;
+  ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(parsed.revision, value));
+  if (!is_retained(parsed.revision, decoded.record)) return true;
   row_.clear();
-  append_etcd_key(row_, revision, record.deleted);
-  append_etcd_value(row_, revision, record);
+  append_etcd_key(row_, parsed.revision, decoded.record.deleted);
+  append_etcd_value(row_, parsed.revision, decoded.record);
   crc_ = raft::crc32c_extend(crc_, row_);
+  return true;
 }
 
 bool HistoryHasher::is_retained(const Revision& revision, const Record& record) const {

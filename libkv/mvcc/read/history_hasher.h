@@ -18,8 +18,8 @@ class KV_EXPORT HistoryHasher {
   /// include. It must not be below `compacted`, the compacted revision of the state.
   HistoryHasher(IndexView index, std::int64_t compacted, std::int64_t revision);
 
-  /// Adds the next record, in order of revision.
-  void add(const Revision& revision, const Record& record);
+  /// Adds the next row under kRecordPrefix. Returns false if it is after the last revision to include.
+  raft::Result<bool> add_row(std::string_view key, std::string_view value);
   [[nodiscard]] std::uint32_t hash() const { return crc_; }
 
  private:

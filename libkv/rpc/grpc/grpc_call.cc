@@ -251,6 +251,8 @@ void GrpcCall::deliver(InboxItem&& item) {
     finish_on_loop({});
   } else if (auto* urgent = std::get_if<UrgentWork>(&item)) {
     if (!is_over()) server_->run_urgent(*this, std::move(urgent->work));
+  } else if (auto* work = std::get_if<Work>(&item)) {
+    if (!is_over()) server_->run(*this, std::move(*work));
   } else if (auto* message = std::get_if<SendMessage>(&item)) {
     queue(message->bytes.size(), std::move(message->bytes));
   } else if (auto* shared = std::get_if<SendParts>(&item)) {
@@ -258,10 +260,6 @@ void GrpcCall::deliver(InboxItem&& item) {
   } else if (auto* status = std::get_if<Status>(&item)) {
     finish_on_loop(std::move(*status));
   }
-}
-
-void GrpcCall::run(Work&& work) {
-  if (!is_over()) server_->run(*this, std::move(work));
 }
 
 template <class Message>

@@ -74,7 +74,6 @@ class GrpcCall final : public ServerCall,
   void on_output_taken(std::size_t count) override;
   // InboxReceiver
   void deliver(InboxItem&& item) override;
-  void run(Work&& work) override;
   // Timer
   void on_timer() override;
 

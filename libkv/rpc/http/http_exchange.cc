@@ -86,8 +86,10 @@ void HttpExchangeImpl::post_urgent(std::function<void()> work) {
 }
 
 void HttpExchangeImpl::deliver(InboxItem&& item) {
-  Work& work = std::get<UrgentWork>(item).work;
-  writer_ != nullptr ? writer_->run_urgent(std::move(work)) : work();
+  auto* const urgent = std::get_if<UrgentWork>(&item);
+  Work& work = urgent != nullptr ? urgent->work : std::get<Work>(item);
+  if (writer_ == nullptr) return work();
+  urgent != nullptr ? writer_->run_urgent(std::move(work)) : writer_->run(std::move(work));
 }
 
 void HttpExchangeImpl::post(std::function<void()> work) {

@@ -79,7 +79,6 @@ class HttpExchangeImpl final : public InboxReceiver,
   void with_writer(std::function<void(HttpResponseWriter&)> work);
   void make_next_piece();
   void deliver(InboxItem&& item) override;
-  void run(Work&& work) override { writer_ != nullptr ? writer_->run(std::move(work)) : work(); }
 
   HttpResponseWriter*
       writer_;  // null after the response is complete or the connection was closed; event loop's thread only

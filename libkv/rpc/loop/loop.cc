@@ -40,11 +40,7 @@ void Inbox::deliver_all() {
     is_woken_ = false;
   }
   for (Envelope& envelope : batch_) {
-    if (auto* work = std::get_if<Work>(&envelope.item)) {
-      envelope.to ? envelope.to->run(std::move(*work)) : (*work)();
-    } else {
-      envelope.to->deliver(std::move(envelope.item));
-    }
+    envelope.to ? envelope.to->deliver(std::move(envelope.item)) : std::get<Work>(envelope.item)();
   }
   batch_.clear();
 }

@@ -52,8 +52,6 @@ class InboxReceiver {
  public:
   virtual ~InboxReceiver() = default;
   virtual void deliver(InboxItem&& item) = 0;
-  /// Runs a task that was pushed for this object. Implementations may run it later.
-  virtual void run(Work&& work) { work(); }
 };
 
 /// Passes messages and tasks from other threads to an I/O thread, in batches with one wake-up each.

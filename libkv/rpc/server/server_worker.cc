@@ -12,8 +12,8 @@ void Registry::add(Method method) {
   RAFT_CHECK(method.path.starts_with('/'));
   RAFT_CHECK(slash != 0);
   services_.insert(method.path.substr(1, slash - 1));
-  std::string path = method.path;
-  const bool added = methods_.emplace(std::move(path), std::make_unique<Method>(std::move(method))).second;
+  auto owned = std::make_unique<Method>(std::move(method));
+  const bool added = methods_.try_emplace(owned->path, std::move(owned)).second;
   RAFT_CHECK(added);
 }
 
@@ -36,10 +36,6 @@ Status Registry::unimplemented_status(std::string_view path) const {
 ServerWorker::ServerWorker(const ServerShared& shared, std::string name, std::function<void()> progress)
     : shared_(shared), progress_(std::move(progress)), loop_(std::move(name)) {}
 
-ServerWorker::~ServerWorker() {
-  loop_.stop([this] { close_all(); });
-}
-
 void ServerWorker::add(std::shared_ptr<Transport> transport, std::string peer,
                        std::shared_ptr<const void> counted) {
   if (closed_) return;
@@ -49,7 +45,6 @@ void ServerWorker::add(std::shared_ptr<Transport> transport, std::string peer,
       std::make_shared<ServerConnection>(*this, std::move(transport), std::move(peer), std::move(counted));
   connections_.insert(connection);
   connection->start();
-  if (draining_) connection->shut_down(&Protocol::drain);
 }
 
 void ServerWorker::remove(ServerConnection& connection) {

@@ -33,11 +33,7 @@ class Registry {
   [[nodiscard]] Status unimplemented_status(std::string_view path) const;
 
  private:
-  struct Hash {
-    using is_transparent = void;
-    std::size_t operator()(std::string_view text) const { return std::hash<std::string_view>()(text); }
-  };
-  std::unordered_map<std::string, std::unique_ptr<Method>, Hash, std::equal_to<>> methods_;
+  std::unordered_map<std::string_view, std::unique_ptr<Method>> methods_;  // by their own paths
   std::unordered_set<std::string> services_;
 };
 
@@ -74,10 +70,9 @@ class ServerConnection;
 /// Used on the event loop's thread only, unless stated otherwise.
 class ServerWorker {
  public:
-  /// `shared` must outlive the worker. During a drain, `progress` is called whenever the number of open calls
-  /// or connections decreases.
+  /// `shared` must outlive the worker, and its loop must be stopped before it is destroyed. During a drain,
+  /// `progress` is called whenever the number of open calls or connections decreases.
   ServerWorker(const ServerShared& shared, std::string name, std::function<void()> progress);
-  ~ServerWorker();
 
   [[nodiscard]] Loop& loop() { return loop_; }
   [[nodiscard]] const ServerShared& shared() const { return shared_; }

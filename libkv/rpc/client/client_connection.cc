@@ -51,9 +51,7 @@ void ClientConnection::check_keepalive() {
   if (verdict.action == Keepalive::Action::kDrop) {
     // If the event loop was blocked, the response to the ping may have arrived without having been read. So
     // the connection is only closed when the timer expires a second time.
-    if (std::exchange(ping_overdue_, true)) {
-      return disconnect({Code::kUnavailable, name_ + ": no response to a keepalive ping"});
-    }
+    if (std::exchange(ping_overdue_, true)) return disconnect(unavailable("no response to a keepalive ping"));
     verdict.next_check = now + options_.keepalive_timeout;
   }
   if (verdict.action == Keepalive::Action::kPing) {
@@ -80,7 +78,7 @@ std::vector<Header>& ClientConnection::common_headers(std::string_view path) {
 }
 
 bool ClientConnection::submit(const std::shared_ptr<ClientCall>& call, std::span<const Header> headers) {
-  if (lost_ || !connected() || !session_.request(*call, headers)) return false;
+  if (!connected() || !session_.request(*call, headers)) return false;
   calls_.add(call);
   loop_.flush_soon(*this);
   return true;
@@ -98,12 +96,6 @@ void ClientConnection::reset(std::int32_t id) {
   loop_.flush_soon(*this);
 }
 
-Status ClientConnection::lost_status() const {
-  if (!lost_)
-    return {Code::kUnavailable, name_ + ": the server no longer accepts requests on this connection"};
-  return lost_status_;
-}
-
 void ClientConnection::flush() {
   if (lost_ || !transport_->writable()) return;
   std::string& out = loop_.output();
@@ -113,8 +105,7 @@ void ClientConnection::flush() {
   if (!transport_->writable()) return;
   if (released_ && calls_.size() == 0) return release();
   if (session_.finished()) {
-    disconnect(
-        {Code::kUnavailable, name_ + ": connection closed" + (violation_.empty() ? "" : ": " + violation_)});
+    disconnect(unavailable("connection closed" + (violation_.empty() ? "" : ": " + violation_)));
   } else if (!out.empty() && session_.wants_write()) {
     loop_.flush_next_turn(*this);
   }
@@ -122,26 +113,24 @@ void ClientConnection::flush() {
 
 void ClientConnection::on_ready() {
   if (options_.tls && transport_->stream().protocol() != "h2") {
-    return disconnect({Code::kUnavailable, name_ + ": the server does not speak HTTP/2 (ALPN)"});
+    return disconnect(unavailable("the server does not speak HTTP/2 (ALPN)"));
   }
   loop_.flush_soon(*this);
 }
 
 void ClientConnection::on_bytes(std::string_view bytes) {
-  if (lost_) return;
   keepalive_.on_data_received(loop_.now());
   ping_overdue_ = false;
   if (const auto reason = ready_ ? parse_h2_refusal(bytes) : std::nullopt)
-    return disconnect({Code::kUnavailable, name_ + ": refused by the server: " + std::string(*reason)});
+    return disconnect(unavailable("refused by the server: " + std::string(*reason)));
   if (!session_.receive(bytes)) {
-    return disconnect(
-        {Code::kUnavailable, name_ + ": not an HTTP/2 server, or a protocol error: " + violation_});
+    return disconnect(unavailable("not an HTTP/2 server, or a protocol error: " + violation_));
   }
   loop_.flush_soon(*this);
 }
 
 void ClientConnection::on_closed(std::string_view reason) {
-  disconnect({Code::kUnavailable, name_ + ": connection lost: " + std::string(reason)});
+  disconnect(unavailable("connection lost: " + std::string(reason)));
 }
 
 void ClientConnection::disconnect(Status status) {

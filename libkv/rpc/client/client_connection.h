@@ -128,7 +128,8 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
   void resume(ClientCall& call);
   void consume(ClientCall& call, std::size_t bytes) { session_.consume(call, bytes); }
   void reset(std::int32_t id);
-  [[nodiscard]] Status lost_status() const;
+  /// Why submit() has failed.
+  [[nodiscard]] const Status& lost_status() const { return lost_status_; }
 
  private:
   // TransportEvents
@@ -144,6 +145,9 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
   void on_goaway(std::uint32_t error, std::string_view text) override;
   void on_violation(std::string_view what) override { violation_ = what; }
 
+  [[nodiscard]] Status unavailable(const std::string& why) const {
+    return {Code::kUnavailable, name_ + ": " + why};
+  }
   void notify_ready(const Status& status);
   void check_keepalive();
 
@@ -165,7 +169,7 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
   CallbackTimer keepalive_timer_;
   bool ping_overdue_ = false;  // the response to a ping has not arrived in time
   std::string violation_;      // the last protocol error, for the status of open calls
-  Status lost_status_{};
+  Status lost_status_ = unavailable("the server no longer accepts requests on this connection");
   bool lost_ = false;
   bool released_ = false;
 };

@@ -112,7 +112,6 @@ void ServerConnection::flush() {
 }
 
 void ServerConnection::on_writable() {
-  if (closed_) return;
   transport_->resume();
   worker_.loop().flush_soon(*this);
 }

@@ -13,13 +13,12 @@
 namespace kv::rpc {
 namespace {
 
-/// HTTP/2 requires header names in lower case. `texts` owns the converted ones, and the date.
-std::vector<Header> header_list(const HttpResponse& response, const std::string& status,
-                                std::vector<std::string>& texts) {
-  texts.reserve(response.headers.size() + 1);
-  texts.push_back(current_http_date());
+/// HTTP/2 requires header names in lower case. `texts` owns the converted ones, the status and the date.
+std::vector<Header> header_list(const HttpResponse& response, std::vector<std::string>& texts) {
+  texts = {std::to_string(response.status), current_http_date()};
+  texts.reserve(texts.size() + response.headers.size());
   std::vector<Header> headers{
-      {":status", status}, {"content-type", response.content_type}, {"date", texts.front()}};
+      {":status", texts[0]}, {"content-type", response.content_type}, {"date", texts[1]}};
   for (const auto& [name, value] : response.headers) {
     texts.push_back(raft::lower_case(name));
     headers.push_back({texts.back(), value, false, false});
@@ -30,7 +29,7 @@ std::vector<Header> header_list(const HttpResponse& response, const std::string&
 /// Used on the event loop's thread only. The handler may answer on any thread.
 class H2HttpStream final : public ServerStream, private HttpResponseWriter {
  public:
-  explicit H2HttpStream(H2Server& server) : server_(&server) {}
+  explicit H2HttpStream(H2Server& server) : server_(server) {}
 
   void open(RequestHead& head) override {
     request_.method = head.method();
@@ -40,29 +39,29 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
     // First, because it has precedence over a header of this name (RFC 9113 section 8.3.1).
     if (!head.authority().empty())
       request_.headers.emplace(request_.headers.begin(), "host", head.authority());
-    request_.client = server_->connection_info()->remote.address;
-    request_.has_tls = server_->connection_info()->remote.has_tls;
+    request_.client = server_.connection_info()->remote.address;
+    request_.has_tls = server_.connection_info()->remote.has_tls;
     if (!head.content_type().empty()) request_.headers.emplace_back("content-type", head.content_type());
     if (head.too_large()) return respond(plain_response(431));
-    const auto is_streamed = server_->worker().options().has_streamed_body;
+    const auto is_streamed = server_.worker().options().has_streamed_body;
     has_streamed_body_ = request_.body_continues =
         is_streamed != nullptr && is_streamed(request_.target) && !head.has_content_length();
-    if (has_streamed_body_) server_->run_handler(*this, [this] { serve(); });
+    if (has_streamed_body_) server_.run_handler(*this, [this] { serve(); });
   }
 
  private:
   void on_data(std::string_view bytes) override {
-    if (answered_ && !exchange_) return server_->session().consume(*this, bytes.size());
+    if (answered_ && !exchange_) return server_.session().consume(*this, bytes.size());
     if (has_streamed_body_) {
       unread_body_.append(bytes);
       resume_body();
     } else {
-      const std::size_t limit = server_->worker().options().http_body_bytes_max;
+      const std::size_t limit = server_.worker().options().http_body_bytes_max;
       if (request_.body.size() + bytes.size() > limit) return refuse_at_limit("body_size", 413);
       request_.body.append(bytes);
-      if (request_.body.size() > kRequestWindowBytes / 2) server_->expect_request(*this, limit);
+      if (request_.body.size() > kRequestWindowBytes / 2) server_.expect_request(*this, limit);
     }
-    if (!server_->hold_request(*this, held_bytes + bytes.size())) refuse_at_limit("request_memory", 429);
+    if (!server_.hold_request(*this, held_bytes + bytes.size())) refuse_at_limit("request_memory", 429);
   }
 
   void on_peer_end() override {
@@ -70,103 +69,98 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
       has_unread_end_ = true;
       resume_body();
     } else if (!answered_) {
-      server_->run_handler(*this, [this] { serve(); });
+      server_.run_handler(*this, [this] { serve(); });
     }
   }
 
-  void on_closed() override {
-    abandon();
-    server_ = nullptr;
-  }
+  void on_closed() override { abandon(); }
 
   void resume_input() override {
     const auto exchange = exchange_;
     if (!exchange || !exchange->wants_body() || (unread_body_.empty() && !has_unread_end_)) return;
     const std::string piece = std::exchange(unread_body_, {});
-    server_->session().consume(*this, piece.size());
-    static_cast<void>(server_->hold_request(*this, held_bytes - piece.size()));
+    server_.session().consume(*this, piece.size());
+    static_cast<void>(server_.hold_request(*this, held_bytes - piece.size()));
     exchange->on_body(piece, std::exchange(has_unread_end_, false));
-    server_->flush();  // sends the window update
+    server_.flush();  // sends the window update
   }
 
   [[nodiscard]] bool has_more_pieces() const override { return exchange_ && share.reserved > 0; }
 
   void abandon() override {
     answered_ = true;
-    server_->drop_tasks(*this);
+    server_.drop_tasks(*this);
     if (const auto exchange = std::exchange(exchange_, nullptr)) exchange->disconnect();
   }
 
   void on_shutdown() override {
-    if (answered_ && exchange_) return server_->session().reset(id, H2Error::kCancel);
+    if (answered_ && exchange_) return server_.session().reset(id, H2Error::kCancel);
     respond(plain_response(503));
   }
 
   void on_output_taken(std::size_t count) override {
-    server_->output_taken(*this, count);
+    server_.output_taken(*this, count);
     if (exchange_) exchange_->on_sent(count);
   }
 
   void respond(HttpResponse response) override {
     if (const auto exchange = std::exchange(exchange_, nullptr)) exchange->complete();
-    if (server_ == nullptr || std::exchange(answered_, true)) return;
-    const std::string status = std::to_string(response.status);
+    if (std::exchange(answered_, true)) return;
     const std::string length = std::to_string(response.body.size());
     std::vector<std::string> texts;
-    std::vector<Header> headers = header_list(response, status, texts);
+    std::vector<Header> headers = header_list(response, texts);
     headers.push_back({"content-length", length});
     if (is_head_ || response.body.empty()) {
-      server_->session().respond_without_body(id, headers);
+      server_.session().respond_without_body(id, headers);
     } else {
-      server_->output_queued(*this, response.body.size());
+      server_.output_queued(*this, response.body.size());
       output.push_raw(std::move(response.body));
       output_ended = true;
-      server_->session().respond(*this, headers);
+      server_.session().respond(*this, headers);
     }
-    server_->flush();
+    server_.flush();
   }
 
   void begin(const HttpResponse& head) override {
     if (std::exchange(answered_, true)) return;
-    const std::string status = std::to_string(head.status);
     std::vector<std::string> texts;
     if (share.kind == OutputShare::Kind::kReply)
-      server_->set_share(*this, {.kind = OutputShare::Kind::kStream});
-    server_->session().respond(*this, header_list(head, status, texts));
+      server_.set_share(*this, {.kind = OutputShare::Kind::kStream});
+    server_.session().respond(*this, header_list(head, texts));
     stream(head.body);
   }
 
   void stream(std::string_view piece) override {
     if (!piece.empty()) {
-      server_->output_queued(*this, piece.size());
+      server_.output_queued(*this, piece.size());
       output.push_raw(std::string(piece));
-      server_->session().resume(*this);
+      server_.session().resume(*this);
     }
-    server_->flush();
+    server_.flush();
   }
 
   void finish_stream() override {
     output_ended = true;
     if (const auto exchange = std::exchange(exchange_, nullptr)) exchange->complete();
-    server_->session().resume(*this);
-    server_->flush();
+    server_.session().resume(*this);
+    server_.flush();
   }
 
-  void run(Work&& task) override { server_->run(*this, std::move(task)); }
-  void run_slow(Work&& task) override { server_->run_slow(*this, std::move(task)); }
-  void run_urgent(Work&& task) override { server_->run_urgent(*this, std::move(task)); }
-  [[nodiscard]] bool congested() const override { return server_->congested(); }
-  void report_limit(std::string_view limit) override { server_->report_limit(limit); }
-  void await_reader() override { server_->reserve(*this, kPieceBytes); }
-  void resume_body() override { server_->resume_input_later(*this); }
+  void run(Work&& task) override { server_.run(*this, std::move(task)); }
+  void run_slow(Work&& task) override { server_.run_slow(*this, std::move(task)); }
+  void run_urgent(Work&& task) override { server_.run_urgent(*this, std::move(task)); }
+  [[nodiscard]] bool congested() const override { return server_.congested(); }
+  void report_limit(std::string_view limit) override { server_.report_limit(limit); }
+  void await_reader() override { server_.reserve(*this, kPieceBytes); }
+  void resume_body() override { server_.resume_input_later(*this); }
 
   void serve() {
     if (answered_) return;
-    const HttpHandler& handler = server_->worker().shared().http;
+    const HttpHandler& handler = server_.worker().shared().http;
     if (!handler) return respond(plain_response(404));
     exchange_ = std::make_shared<HttpExchangeImpl>(static_cast<HttpResponseWriter&>(*this),
-                                                   server_->connection_info()->inbox,
-                                                   *server_->worker().shared().slow_tasks);
+                                                   server_.connection_info()->inbox,
+                                                   *server_.worker().shared().slow_tasks);
     request_.exchange = exchange_;
     // `this` is still valid when the handler answers: the StreamTable owns the stream until it is closed, and
     // on_closed() notifies the exchange.
@@ -175,13 +169,13 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   }
 
   void refuse_at_limit(std::string_view limit, int status) {
-    server_->report_limit(limit);
+    server_.report_limit(limit);
     if (!answered_ && !exchange_) return respond(plain_response(status));
     abandon();
-    server_->session().reset(id, H2Error::kInternal);
+    server_.session().reset(id, H2Error::kInternal);
   }
 
-  H2Server* server_;     // null after the stream was closed
+  H2Server& server_;     // not used after on_closed()
   HttpRequest request_;  // until it is moved to the handler
   bool is_head_ = false;
   std::shared_ptr<HttpExchangeImpl>

@@ -58,14 +58,13 @@ void RequestHead::add_pseudo(std::string_view name, std::string_view value) {
     path_ = value;
   } else if (name == ":method") {
     mark_seen(kMethod);
-    is_post_ = value == "POST";
-    if (is_post_) return;
-    if (!is_field_name(raft::lower_case(std::string(value)))) malformed_ = true;
     method_ = value;
+    if (!is_post() && !is_field_name(raft::lower_case(method_))) malformed_ = true;
   } else if (name == ":scheme") {
     mark_seen(kScheme);
   } else if (name == ":authority") {
-    if (std::exchange(authority_seen_, true) || !is_field_value(value)) malformed_ = true;
+    mark_seen(kAuthority);
+    if (!is_field_value(value)) malformed_ = true;
     authority_ = value;
   } else {
     malformed_ = true;

@@ -22,18 +22,18 @@ class RequestHead {
 
   /// Whether the headers violate HTTP/2 (RFC 9113 section 8), so that the stream must be reset. nghttp2 does
   /// not check this.
-  [[nodiscard]] bool malformed() const { return malformed_ || pseudo_seen_ != kPseudoAll; }
+  [[nodiscard]] bool malformed() const { return malformed_ || (pseudo_seen_ & kRequired) != kRequired; }
   /// The first error in gRPC's headers; OK if there is none.
   [[nodiscard]] Status fault() const;
   [[nodiscard]] bool is_grpc() const { return is_grpc_; }
-  [[nodiscard]] bool is_post() const { return is_post_; }
+  [[nodiscard]] bool is_post() const { return method() == "POST"; }
   [[nodiscard]] bool has_content_length() const { return has_content_length_; }
   [[nodiscard]] bool too_large() const { return bytes_ > kHeaderListBytesMax; }
   /// The size of all headers, as HTTP/2 defines it.
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
   [[nodiscard]] std::string_view path() const { return path_; }
-  [[nodiscard]] std::string_view method() const { return is_post_ ? "POST" : std::string_view(method_); }
+  [[nodiscard]] std::string_view method() const { return method_; }
   /// The host and port that the request is addressed to; empty if the client has not sent them.
   [[nodiscard]] std::string_view authority() const { return authority_; }
   /// Empty for gRPC requests.
@@ -43,7 +43,7 @@ class RequestHead {
   Metadata& metadata() { return metadata_; }
 
  private:
-  enum Pseudo : unsigned { kMethod = 1, kScheme = 2, kPath = 4, kPseudoAll = 7 };
+  enum Pseudo : unsigned { kMethod = 1, kScheme = 2, kPath = 4, kRequired = 7, kAuthority = 8 };
 
   void add_pseudo(std::string_view name, std::string_view value);
   void mark_seen(Pseudo pseudo);
@@ -61,10 +61,8 @@ class RequestHead {
   std::string fault_;
   std::size_t bytes_ = 0;
   unsigned pseudo_seen_ = 0;  // set of Pseudo values
-  bool authority_seen_ = false;
   bool regular_seen_ = false;
   bool is_grpc_ = false;
-  bool is_post_ = false;
   bool has_content_length_ = false;
   bool malformed_ = false;
 };

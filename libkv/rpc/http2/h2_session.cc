@@ -93,17 +93,16 @@ bool opens_stream(const nghttp2_frame& frame) {
 
 /// The callbacks, with the signatures that nghttp2 requires. `user` is the H2Session.
 struct H2Callbacks {
-  static int begin_headers(nghttp2_session*, const nghttp2_frame* frame, void* user) {
-    H2Session& self = session_of(user);
-    self.headers_stream_ = self.find(frame->hd.stream_id);
-    self.events_.on_headers_begin();
+  static int begin_headers(nghttp2_session*, const nghttp2_frame*, void* user) {
+    session_of(user).events_.on_headers_begin();
     return 0;
   }
 
-  static int header(nghttp2_session*, const nghttp2_frame*, const std::uint8_t* name, std::size_t name_size,
-                    const std::uint8_t* value, std::size_t value_size, std::uint8_t, void* user) {
+  static int header(nghttp2_session*, const nghttp2_frame* frame, const std::uint8_t* name,
+                    std::size_t name_size, const std::uint8_t* value, std::size_t value_size, std::uint8_t,
+                    void* user) {
     H2Session& self = session_of(user);
-    self.events_.on_header(self.headers_stream_, view(name, name_size), view(value, value_size));
+    self.events_.on_header(self.find(frame->hd.stream_id), view(name, name_size), view(value, value_size));
     return 0;
   }
 
@@ -114,7 +113,7 @@ struct H2Callbacks {
       case NGHTTP2_HEADERS: {
         const bool trailers = self.side_ == H2Side::kServer ? frame->headers.cat != NGHTTP2_HCAT_REQUEST
                                                             : frame->headers.cat != NGHTTP2_HCAT_RESPONSE;
-        self.events_.on_headers_end(id, self.headers_stream_, trailers);
+        self.events_.on_headers_end(id, self.find(id), trailers);
         break;
       }
       case NGHTTP2_DATA:
@@ -156,7 +155,6 @@ struct H2Callbacks {
 
   static int stream_closed(nghttp2_session*, std::int32_t id, std::uint32_t error, void* user) {
     H2Session& self = session_of(user);
-    if (self.headers_stream_ != nullptr && self.headers_stream_->id == id) self.headers_stream_ = nullptr;
     if (error != NGHTTP2_NO_ERROR) self.events_.on_stream_error(self.find(id), error);
     if (H2Stream* stream = self.find(id)) self.events_.on_stream_closed(*stream, error);
     self.found_id_ = 0;

@@ -190,7 +190,6 @@ class H2Session {
   H2Events& events_;
   H2Side side_;
   nghttp2_session* session_ = nullptr;  // owned; freed by the destructor
-  H2Stream* headers_stream_ = nullptr;  // the stream whose headers are being received
   std::string* out_ = nullptr;          // the output of produce()
   std::size_t out_bytes_max_ = 0;
   // The result of the last look-up. Consecutive callbacks often refer to the same stream.

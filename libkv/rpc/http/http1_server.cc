@@ -66,6 +66,7 @@ class Http1Server final : public Protocol, private HttpResponseWriter {
   void count_output();
   void on_timeout();
   void write_head(const HttpResponse& response, const std::string& framing, bool keep);
+  void end_response();
   void next_request();
   void parse();
   bool advance();
@@ -252,15 +253,19 @@ void Http1Server::dispatch() {
 }
 
 void Http1Server::respond(HttpResponse response) {
-  if (exchange_) exchange_->complete();
-  exchange_.reset();
   const bool keep = keep_alive_ && !closing_ && !body_continues_;
   write_head(response, "Content-Length: " + std::to_string(response.body.size()) + "\r\n", keep);
   if (!head_only_) output_.push_raw(std::move(response.body));
-  closing_ = !keep;
+  end_response();
+}
+
+void Http1Server::end_response() {
+  if (exchange_) exchange_->complete();
+  exchange_.reset();
   count_output();
   worker_.loop().flush_soon(connection_);
-  if (keep) next_request();
+  closing_ = closing_ || !keep_alive_ || body_continues_;
+  if (!closing_) next_request();
 }
 
 /// `framing` is the header line that tells how the body ends; empty if the end of the connection ends it.
@@ -295,12 +300,7 @@ void Http1Server::finish_stream() {
   if (chunked_ && !head_only_) output_.push_raw("0\r\n\r\n");
   streaming_ = awaits_reader_ = false;
   timer_.disarm();
-  exchange_->complete();
-  exchange_.reset();
-  count_output();
-  worker_.loop().flush_soon(connection_);
-  closing_ = closing_ || !keep_alive_ || body_continues_;
-  if (!closing_) next_request();
+  end_response();
 }
 
 void Http1Server::on_connection_lost() {

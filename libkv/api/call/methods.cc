@@ -90,13 +90,13 @@ void add_unary(const Method& method, rpc::Server& server, const Context& context
 template <Steps kSteps, class Request>
 class ServerStream final : public rpc::StreamHandler {
  public:
-  ServerStream(const Context& context, LearnerPolicy learners, bool is_stream, SharedState& state,
-               CallPtr call)
-      : context_(context),
-        learners_(learners),
-        is_stream_(is_stream),
-        state_(state),
-        call_(std::move(call)) {}
+  ServerStream(const Context& context, CallPtr call, SharedState& state)
+      : context_(context), state_(state), call_(std::move(call)) {}
+
+  static std::unique_ptr<rpc::StreamHandler> open(const Context& context, const CallPtr& call,
+                                                  SharedState& state) {
+    return std::make_unique<ServerStream>(context, call, state);
+  }
 
   void on_message(std::string_view bytes) override {
     if (on_end_) return refuse(call_, {rpc::Code::kInternal, "grpc: more than one request message"});
@@ -108,7 +108,8 @@ class ServerStream final : public rpc::StreamHandler {
         serve_stream(context_, call_, request, state_);
       }
     };
-    prepare<kSteps, Request>(context_, call_, bytes, learners_, start, is_stream_);
+    const bool is_stream = definition_of(call_->path()).server_streaming();
+    prepare<kSteps, Request>(context_, call_, bytes, find_method(call_->path())->learners, start, is_stream);
   }
   void on_half_close() override {
     if (!asked_) refuse(call_, status_of(errors::kBadMessage));
@@ -119,23 +120,11 @@ class ServerStream final : public rpc::StreamHandler {
 
  private:
   const Context& context_;
-  const LearnerPolicy learners_;
-  const bool is_stream_;  // according to the .proto file
   SharedState& state_;
   const CallPtr call_;
   bool asked_ = false;
   std::function<void()> on_end_;
 };
-
-template <Steps kSteps, class Request>
-void add_server_stream(const Method& method, rpc::Server& server, const Context& context,
-                       const StatePtr& state) {
-  const bool is_stream = definition_of(method.path).server_streaming();
-  const auto factory = [&context, learners = method.learners, is_stream, state](const CallPtr& call) {
-    return std::make_unique<ServerStream<kSteps, Request>>(context, learners, is_stream, *state, call);
-  };
-  server.add_stream(std::string(method.path), streams_after_election(context, factory));
-}
 
 template <OpenCall* kOpen>
 void add_stream(const Method& method, rpc::Server& server, const Context& context, const StatePtr& state) {
@@ -158,7 +147,7 @@ constexpr Method unary(RpcMethod<Request, Response> name, Access access, std::st
 template <Steps kSteps = Steps::kCheckAndDecode, class Request, class Response>
 constexpr Method server_stream(RpcMethod<Request, Response> name, Access access, std::string_view route = {},
                                LearnerPolicy learners = LearnerPolicy::kRefuse) {
-  return {name, access, route, learners, add_server_stream<kSteps, Request>};
+  return {name, access, route, learners, add_stream<ServerStream<kSteps, Request>::open>};
 }
 
 /// Calls are handled by the object that `kOpen` creates.

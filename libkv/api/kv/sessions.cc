@@ -21,18 +21,10 @@ std::unexpected<rpc::Status> malformed(std::string text) {
   return std::unexpected(rpc::Status{rpc::Code::kInvalidArgument, std::move(text)});
 }
 
-struct ParsedSession {
-  std::uint64_t cluster = 0;
-  SessionId session;
-};
-
-std::optional<ParsedSession> parse_session(std::string_view text) {
+/// Returns one of the three numbers of a session_text(); nothing if the text is malformed.
+std::optional<std::uint64_t> session_part(std::string_view text, std::size_t index) {
   if (text.size() != 3 * kNumberDigits) return std::nullopt;
-  const auto cluster = raft::parse_number<std::uint64_t>(text.substr(0, kNumberDigits), 16);
-  const auto opened_index = raft::parse_number<std::uint64_t>(text.substr(kNumberDigits, kNumberDigits), 16);
-  const auto nonce = raft::parse_number<std::uint64_t>(text.substr(2 * kNumberDigits), 16);
-  if (!cluster || !opened_index || !nonce) return std::nullopt;
-  return ParsedSession{.cluster = *cluster, .session = {.opened_index = *opened_index, .nonce = *nonce}};
+  return raft::parse_number<std::uint64_t>(text.substr(index * kNumberDigits, kNumberDigits), 16);
 }
 
 }  // namespace
@@ -56,8 +48,11 @@ std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Meta
     if (!sequence_text && !acknowledged_text) return std::nullopt;
     return malformed("kvd: kvd-sequence and kvd-acknowledged require kvd-session");
   }
-  const auto parsed = parse_session(*session);
-  if (!parsed) return malformed("kvd: kvd-session is not a session returned by kvd.Sessions/Open");
+  const auto issuer = session_part(*session, 0);
+  const auto opened_index = session_part(*session, 1);
+  const auto nonce = session_part(*session, 2);
+  if (!issuer || !opened_index || !nonce)
+    return malformed("kvd: kvd-session is not a session returned by kvd.Sessions/Open");
   const auto sequence = raft::parse_number<std::uint64_t>(sequence_text.value_or(""), 10);
   if (!sequence || *sequence == 0) {
     return malformed("kvd: kvd-session requires kvd-sequence, a number of at least 1");
@@ -66,8 +61,8 @@ std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Meta
   if (!acknowledged || *acknowledged >= *sequence) {
     return malformed("kvd: kvd-acknowledged must be a number below kvd-sequence");
   }
-  if (parsed->cluster != cluster) return std::unexpected(status_of(KvError::kSessionExpired));
-  return SessionTag{.session = parsed->session, .sequence = *sequence, .acknowledged = *acknowledged};
+  if (*issuer != cluster) return std::unexpected(status_of(KvError::kSessionExpired));
+  return SessionTag{.session = {*opened_index, *nonce}, .sequence = *sequence, .acknowledged = *acknowledged};
 }
 
 /// The service kvd.Sessions, an extension of the etcd API.

@@ -95,29 +95,6 @@ class ElectionObserver final : public std::enable_shared_from_this<ElectionObser
   }
 
  private:
-  /// Forwards the events of the newest watch to the call's thread.
-  class Sink final : public RecipeSink {
-   public:
-    Sink(ElectionObserver& observer, std::function<void()> lost)
-        : RecipeSink(observer.call_, std::move(lost)),
-          observer_(observer.weak_from_this()),
-          number_(observer.watch_number_) {}
-
-    void events(const WatchEvents& events) override {
-      std::vector<mvccpb::Event> copied;
-      for (const Event* event : events.events)
-        copied.emplace_back().ParseFromString(std::string(event->message(false)));
-      call_->post_urgent(
-          [weak = observer_, number = number_, copied = std::move(copied), revision = events.revision] {
-            if (const auto observer = weak.lock()) observer->on_events(number, copied, revision);
-          });
-    }
-
-   private:
-    const std::weak_ptr<ElectionObserver> observer_;
-    const std::uint64_t number_;
-  };
-
   /// Reads the current leader, and continues with a watch from that revision.
   void read_leader() {
     stream_.reset();
@@ -145,10 +122,10 @@ class ElectionObserver final : public std::enable_shared_from_this<ElectionObser
   }
 
   void watch(WatchRequest request) {
-    const auto lost = [weak = weak_from_this(), number = ++watch_number_] {
-      if (const auto self = weak.lock()) self->on_watch_lost(number);
+    const auto wake = [weak = weak_from_this(), number = ++watch_number_](const auto&... news) {
+      if (const auto self = weak.lock()) self->on_events(number, news...);
     };
-    stream_ = context_.server.watches().open(std::make_shared<Sink>(*this, lost), {});
+    stream_ = context_.server.watches().open(std::make_shared<RecipeSink>(call_, wake), {});
     if (!stream_->create(std::move(request))) {
       refuse(call_, recipe_error(status_of(ServerError::kTooManyRequests)));
     }
@@ -156,8 +133,8 @@ class ElectionObserver final : public std::enable_shared_from_this<ElectionObser
 
   void on_events(std::uint64_t number, const std::vector<mvccpb::Event>& events, std::int64_t revision) {
     if (number != watch_number_ || stream_ == nullptr) return;
-    // There was no leader before. Read again instead of using the event: the leader may have changed since.
-    if (!has_leader_) return read_leader();
+    // If there was no leader before, read again instead of using the event: it may have changed since.
+    if (events.empty() || !has_leader_) return read_leader();
     if (auto status = queue_access_error(context_, caller_, name_)) return refuse(call_, std::move(*status));
     for (const auto& event : events) {
       if (event.type() == mvccpb::Event::DELETE) return read_leader();
@@ -165,9 +142,6 @@ class ElectionObserver final : public std::enable_shared_from_this<ElectionObser
     }
   }
 
-  void on_watch_lost(std::uint64_t number) {
-    if (number == watch_number_ && stream_ != nullptr) read_leader();
-  }
   void send_leader(mvccpb::KeyValue kv, std::int64_t revision) {
     call_->send(leader_response(context_, revision, std::move(kv)).SerializeAsString());
   }

@@ -165,7 +165,7 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
   }
 
   void wait_for_predecessor(const std::string& before, std::int64_t revision) {
-    const auto wake = [weak = weak_from_this(), number = ++wait_number_] {
+    const auto wake = [weak = weak_from_this(), number = ++wait_number_](const auto&...) {
       if (const auto self = weak.lock()) self->on_woken(number);
     };
     stream_ = context_.server.watches().open(std::make_shared<RecipeSink>(call_, wake), {});

@@ -9,9 +9,11 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "libkv/api/call/caller.h"
 #include "libkv/api/context.h"
+#include "libkv/api/proto/kv.pb.h"
 #include "libkv/machine/command.h"
 #include "libkv/mvcc/range.h"
 #include "libkv/watch/watches.h"
@@ -43,17 +45,24 @@ using LeaseReady = std::function<void(std::int64_t lease)>;
 void with_lease(const Context& context, const rpc::CallPtr& call, const Caller& caller, std::int64_t lease,
                 LeaseReady ready);
 
-/// Runs `wake` on the call's thread when a watch has events or is lost. Called on the thread of all watches.
-class RecipeSink : public WatchSink {
+/// Runs `wake` on the call's thread when a watch has events, or without events when it is lost. Called on the
+/// thread of all watches.
+class RecipeSink final : public WatchSink {
  public:
-  RecipeSink(rpc::CallPtr call, std::function<void()> wake)
-      : call_(std::move(call)), wake_(std::move(wake)) {}
+  using Wake = std::function<void(const std::vector<mvccpb::Event>& events, std::int64_t revision)>;
+
+  RecipeSink(rpc::CallPtr call, Wake wake) : call_(std::move(call)), wake_(std::move(wake)) {}
 
   void created(const WatchCreated& created) override {
-    if (created.refused) call_->post_urgent(wake_);
+    if (created.refused) wake({}, 0);
   }
-  void events(const WatchEvents&) override { call_->post_urgent(wake_); }
-  void canceled(const WatchCanceled&) override { call_->post_urgent(wake_); }
+  void events(const WatchEvents& events) override {
+    std::vector<mvccpb::Event> copied;
+    for (const Event* event : events.events)
+      copied.emplace_back().ParseFromString(std::string(event->message(false)));
+    wake(std::move(copied), events.revision);
+  }
+  void canceled(const WatchCanceled&) override { wake({}, 0); }
   void progress(std::int64_t, std::int64_t) override {}
   void ended(WatchEnd why) override {
     const auto error =
@@ -62,11 +71,13 @@ class RecipeSink : public WatchSink {
   }
   [[nodiscard]] std::size_t queued_bytes() const override { return call_->queued_bytes(); }
 
- protected:
-  const rpc::CallPtr call_;
-
  private:
-  const std::function<void()> wake_;
+  void wake(std::vector<mvccpb::Event> events, std::int64_t revision) const {
+    call_->post_urgent(std::bind_front(wake_, std::move(events), revision));
+  }
+
+  const rpc::CallPtr call_;
+  const Wake wake_;
 };
 
 }  // namespace kv::api

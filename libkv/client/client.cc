@@ -289,17 +289,12 @@ Client::Attempt Client::attempt(CallState& state, std::size_t index, std::size_t
                            std::string(advice(tls, error.what)) + advice(settings_, error.what)};
   }
   Attempt outcome = send_to(**channel, state, endpoints_left);
-  if (outcome.description.empty()) {
-    const bool named = outcome.status.message.starts_with(endpoint.text + ": ");
-    outcome.description = (named ? "" : endpoint.text + ": ") + outcome.status.message;
-  } else {
-    outcome.description = endpoint.text + ": " + outcome.description;
-  }
+  const std::string prefix = endpoint.text + ": ";
+  if (!outcome.description.starts_with(prefix)) outcome.description.insert(0, prefix);
   return outcome;
 }
 
-/// Sends the request and classifies the result. The description remains empty if the status message is
-/// sufficient.
+/// Sends the request and classifies the result. The description need not name the endpoint.
 Client::Attempt Client::send_to(rpc::Channel& channel, const CallState& state, std::size_t endpoints_left) {
   rpc::CallOptions options;
   if (state.until.deadline != SteadyTime::max()) options.timeout = attempt_timeout(state, endpoints_left);
@@ -311,10 +306,10 @@ Client::Attempt Client::send_to(rpc::Channel& channel, const CallState& state, s
   const auto timeout = options.timeout;
   rpc::UnaryResult result =
       channel.cancellable_call(state.path, state.request, std::move(options), state.until.stop);
-  Attempt outcome{.status = std::move(result.status),
+  Attempt outcome{.status = result.status,
                   .response = std::move(result.response),
                   .sent = result.sent,
-                  .description = {}};
+                  .description = result.status.message};
   outcome.error_class = classify(outcome.status, outcome.sent, state.idempotency);
   outcome.uncertain =
       state.idempotency != Idempotency::kIdempotent && outcome.error_class.code == ErrorCode::kOutcomeUnknown;

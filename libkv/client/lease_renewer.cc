@@ -8,7 +8,7 @@ using etcdserverpb::LeaseKeepAliveResponse;
 
 Result<LeaseKeepAliveResponse> LeaseRenewer::send_request(std::int64_t lease,
                                                           std::chrono::milliseconds timeout,
-                                                          const Until& until) {
+                                                          const Until& until, bool may_repeat) {
   const std::string& endpoint = connection_.endpoint().text;
   const auto left = std::chrono::floor<std::chrono::milliseconds>(until.deadline - SteadyTime::clock::now());
   const auto channel = connection_.connect(std::min(timeout, left));
@@ -22,10 +22,9 @@ Result<LeaseKeepAliveResponse> LeaseRenewer::send_request(std::int64_t lease,
   const auto [bytes, end] = connection_.receive(until);
   // Only now: the gRPC proxy of etcd cancels a call as soon as the client has closed its half.
   connection_.half_close();
-  if (end) {
-    token_refused_ = connection_.discard_refused_token(end->message);
-    return fail(classify(*end, true, Idempotency::kIdempotent).code, endpoint + ": " + end->message);
-  }
+  if (end && connection_.discard_refused_token(end->message) && may_repeat)
+    return send_request(lease, timeout, until, false);
+  if (end) return fail(classify(*end, true, Idempotency::kIdempotent).code, endpoint + ": " + end->message);
   if (!bytes) return fail(ErrorCode::kTimeout, endpoint + ": no response");
   LeaseKeepAliveResponse response;
   if (!response.ParseFromString(*bytes)) return fail(ErrorCode::kProtocol, kInvalidResponse);
@@ -39,9 +38,7 @@ Result<LeaseKeepAliveResponse> LeaseRenewer::renew(std::int64_t lease, std::chro
                                          std::chrono::milliseconds(100));
   Result<LeaseKeepAliveResponse> outcome = fail(ErrorCode::kUnreachable, "no endpoint");
   for (std::size_t i = 0; i < count && !until.is_over(); ++i) {
-    token_refused_ = false;
     outcome = send_request(lease, endpoint_timeout, until);
-    if (!outcome && token_refused_) outcome = send_request(lease, endpoint_timeout, until);
     if (outcome) return outcome;
     connection_.next_endpoint();
   }

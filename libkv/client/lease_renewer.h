@@ -23,13 +23,13 @@ class LeaseRenewer {
                                                                const Until& until);
 
  private:
+  /// With `may_repeat`, a request whose token is refused is sent once more, with a new one.
   Result<etcdserverpb::LeaseKeepAliveResponse> send_request(std::int64_t lease,
                                                             std::chrono::milliseconds timeout,
-                                                            const Until& until);
+                                                            const Until& until, bool may_repeat = true);
 
   const Settings& settings_;
   StreamConnection connection_;
-  bool token_refused_ = false;  // the last request failed because of its token
 };
 
 }  // namespace kv::client

@@ -18,10 +18,6 @@ std::optional<KvError> may_read(const Context&, const AuthTable&, const Principa
 
 /// The search reads from disk.
 bool fits(const ReadView& /*view*/, const RevisionAtOp& /*op*/, ReadBudget& /*budget*/) {
-  return true;
-}
-
-bool is_fast(const ReadView&, const RevisionAtOp&) {
   return false;
 }
 

@@ -44,7 +44,8 @@ inline bool is_fast(const ReadView& view, const RangeOp& op) {
   return op.range_end.empty() || view.fits(op, budget);
 }
 
-inline bool is_fast(const ReadView& view, const TxnOp& op) {
+template <class ReadOp>
+bool is_fast(const ReadView& view, const ReadOp& op) {
   ReadBudget budget = kFastRead;
   return fits(view, op, budget);
 }

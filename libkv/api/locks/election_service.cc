@@ -133,8 +133,9 @@ class ElectionObserver final : public std::enable_shared_from_this<ElectionObser
 
   void on_events(std::uint64_t number, const std::vector<mvccpb::Event>& events, std::int64_t revision) {
     if (number != watch_number_ || stream_ == nullptr) return;
-    // If there was no leader before, read again instead of using the event: it may have changed since.
-    if (events.empty() || !has_leader_) return read_leader();
+    if (events.empty()) return read_leader();  // the watch was lost
+    // There was no leader before. Read again instead of using the event: the leader may have changed since.
+    if (!has_leader_) return read_leader();
     if (auto status = queue_access_error(context_, caller_, name_)) return refuse(call_, std::move(*status));
     for (const auto& event : events) {
       if (event.type() == mvccpb::Event::DELETE) return read_leader();

@@ -16,10 +16,11 @@ struct AwaitedResets {
   static constexpr std::size_t kLeasesMax = 1000;
 
   void operator()(const std::expected<Outcome, RequestFailure>& outcome) const {
-    for (const auto& done : waiting) done(outcome && outcome->result);
+    if (!outcome || !outcome->result) return;
+    for (const auto& done : waiting) done();
   }
 
-  std::vector<std::function<void(bool is_applied)>> waiting;
+  std::vector<std::function<void()>> waiting;
 };
 
 }  // namespace
@@ -44,54 +45,44 @@ void LeaseService::answer(const LeaseMessage& request, Reply reply) {
   }
   context_.read(
       [this, kind = request.kind, lease = request.lease, reply = std::move(reply)](const auto& view) {
-        if (!view) return reply(std::nullopt);
+        if (!view) return;
         if (kind == LeaseRequestKind::kKeepAlive) return renew(lease, reply);
-        reply(local_ttl(lease));
+        if (const auto ttl = local_ttl(lease)) reply(*ttl);
       });
 }
 
 /// The TTL begins now, because clients count it from the response.
 void LeaseService::renew(std::int64_t lease, Reply reply) {
-  std::optional<LeaseTtl> response;
-  {
-    const std::lock_guard lock(mutex_);
-    const auto now = Clock::now();
-    switch (timers_.renew(lease, timers_.active_time(now), now)) {
-      case Renewal::kRenewed: {
-        const auto info = leases_.read([&](const LeaseTable& table) { return table.find(lease); });
-        const std::int64_t ttl = info ? info->ttl : 0;
-        ++counts_.renewed;
-        response = LeaseTtl{.ttl = ttl, .granted = ttl};
-        break;
-      }
-      case Renewal::kUnknown:
-        response = LeaseTtl{};
-        break;
-      case Renewal::kExpired: {
-        auto& waiting = awaiting_revoke_[lease];
-        if (waiting.size() < kAwaitingRevokeMax) {
-          waiting.push_back(std::move(reply));
-          return;
-        }
-        break;
-      }
-      case Renewal::kNeedsCheckpoint: {
-        const auto* const last =
-            proposals_.empty() ? nullptr : proposals_.back().second.target<AwaitedResets>();
-        if (last == nullptr || last->waiting.size() == AwaitedResets::kLeasesMax)
-          proposals_.emplace_back(LeaseCheckpointOp{.term = term_, .leases = {}}, AwaitedResets());
-        auto& [checkpoint, done] = proposals_.back();  // the next tick proposes it
-        std::get<LeaseCheckpointOp>(checkpoint).leases.push_back({lease, 0});
-        done.target<AwaitedResets>()->waiting.emplace_back([this, lease, reply](bool is_applied) {
-          is_applied ? renew(lease, reply) : reply(std::nullopt);
-        });
-        break;
-      }
-      case Renewal::kNotLeader:
-        break;
+  std::unique_lock lock(mutex_);
+  const auto now = Clock::now();
+  std::int64_t ttl = 0;
+  switch (timers_.renew(lease, timers_.active_time(now), now)) {
+    case Renewal::kRenewed:
+      if (const auto info = leases_.read([&](const LeaseTable& table) { return table.find(lease); }))
+        ttl = info->ttl;
+      ++counts_.renewed;
+      break;
+    case Renewal::kUnknown:
+      break;
+    case Renewal::kExpired:
+      if (auto& waiting = awaiting_revoke_[lease]; waiting.size() < kAwaitingRevokeMax)
+        waiting.push_back(std::move(reply));
+      return;
+    case Renewal::kNeedsCheckpoint: {
+      const auto* const last =
+          proposals_.empty() ? nullptr : proposals_.back().second.target<AwaitedResets>();
+      if (last == nullptr || last->waiting.size() == AwaitedResets::kLeasesMax)
+        proposals_.emplace_back(LeaseCheckpointOp{.term = term_, .leases = {}}, AwaitedResets());
+      auto& [checkpoint, done] = proposals_.back();  // the next tick proposes it
+      std::get<LeaseCheckpointOp>(checkpoint).leases.push_back({lease, 0});
+      done.target<AwaitedResets>()->waiting.emplace_back([this, lease, reply] { renew(lease, reply); });
+      return;
     }
+    case Renewal::kNotLeader:
+      return;
   }
-  if (response) reply(response);
+  lock.unlock();
+  reply({.ttl = ttl, .granted = ttl});
 }
 
 std::optional<LeaseTtl> LeaseService::local_ttl(std::int64_t lease) const {
@@ -104,20 +95,16 @@ std::optional<LeaseTtl> LeaseService::local_ttl(std::int64_t lease) const {
 }
 
 void LeaseService::on_status_changed(const raft::CoreStatus& status) {
-  std::unordered_map<std::int64_t, std::vector<Reply>> released;
   {
     const std::lock_guard lock(mutex_);
     const bool leads = status.role == raft::RoleName::kLeader;
     if (leads != leads_ || status.term != term_) {
       timers_.become_follower();
       probe_.reset();
-      released.swap(awaiting_revoke_);
+      awaiting_revoke_.clear();
     }
     leads_ = leads;
     term_ = status.term;
-  }
-  for (auto& [lease, replies] : released) {
-    for (Reply& reply : replies) reply(std::nullopt);
   }
   requests_.on_status_changed(status);  // last, because this member may answer them now
 }

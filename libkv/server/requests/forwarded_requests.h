@@ -37,9 +37,8 @@ class ForwardedRequests {
   using Clock = std::chrono::steady_clock;
   using Answer = typename decltype(Message::answer)::value_type;
   using Done = std::function<void(std::expected<Answer, ServerError>)>;
-  /// Called with nullopt, or not at all, if this member is no longer the leader. The requesting member then
-  /// sends the request again.
-  using Reply = std::function<void(const std::optional<Answer>&)>;
+  /// Not called if this member is no longer the leader. The requesting member then sends the request again.
+  using Reply = std::function<void(const Answer&)>;
 
   struct Callbacks {
     std::string (*encode)(const Message&);
@@ -143,8 +142,7 @@ class ForwardedRequests {
 
   void process(raft::NodeId from, const Message& message) {
     if (message.answer) return complete(message.ticket, *message.answer);
-    callbacks_.answer(message, [this, from, response = message](const std::optional<Answer>& answer) mutable {
-      if (!answer) return;
+    callbacks_.answer(message, [this, from, response = message](const Answer& answer) mutable {
       response.answer = answer;
       send(from, response);
     });

@@ -45,7 +45,7 @@ class ForwardedRequestsTest : public ::testing::Test {
       {.encode = encode_promotion_message,
        .decode = decode_promotion_message,
        .answer = [this](const PromotionMessage& /*request*/, const auto& reply) {
-         reply(is_leader_ ? std::optional(PromotionVerdict::kAllowed) : std::nullopt);
+         if (is_leader_) reply(PromotionVerdict::kAllowed);
        }}};
   const std::chrono::steady_clock::time_point now_ = std::chrono::steady_clock::now();
 };

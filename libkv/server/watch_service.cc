@@ -83,12 +83,13 @@ bool WatchService::wants_history() const {
 void WatchService::stop_threads() {
   {
     const std::lock_guard lock(mutex_);
-    stopping_ = true;
+    stopped_ = true;
     changed_.notify_all();
   }
   if (reader_) reader_->stop();
   if (sender_.joinable()) sender_.join();
-  finish();
+  for (Message& message : take({})) handle(message);  // also those that open a stream
+  hub_.stop(WatchEnd::kStopped);
 }
 
 std::unique_ptr<WatchStream> WatchService::open(std::shared_ptr<WatchSink> sink,
@@ -165,7 +166,7 @@ void WatchService::run_sender() {
         has_more_history_ ? Clock::time_point() : ticked_at_ + hub_.time_to_next_tick().value_or(kSleepMax));
     process(std::move(messages));
     const std::lock_guard lock(mutex_);
-    if (stopping_) return;
+    if (stopped_) return;
   }
 }
 
@@ -176,7 +177,7 @@ std::deque<WatchService::Message> WatchService::take(Clock::time_point until) {
   counts_ = hub_.counts();
   taken_events_ = 0;
   if (until != Clock::time_point())
-    changed_.wait_until(lock, until, [this] { return stopping_ || !inbox_.empty(); });
+    changed_.wait_until(lock, until, [this] { return stopped_ || !inbox_.empty(); });
   inbox_bytes_ = 0;
   taken_events_ = std::exchange(inbox_events_, 0);
   return std::exchange(inbox_, {});
@@ -208,18 +209,6 @@ void WatchService::handle(Message& message) {
   } else {
     std::get<Task>(message)(hub_);
   }
-}
-
-/// Ends all streams, including those that were opened while the threads were stopping.
-void WatchService::finish() {
-  std::deque<Message> messages;
-  {
-    const std::lock_guard lock(mutex_);
-    if (std::exchange(stopped_, true)) return;
-    messages.swap(inbox_);
-  }
-  for (Message& message : messages) handle(message);
-  hub_.stop(WatchEnd::kStopped);
 }
 
 void WatchService::read_history() {

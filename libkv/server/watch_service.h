@@ -75,13 +75,12 @@ class WatchService final : public Watches, public MemberComponent {
 
   /// Must be called before the changes are added that follow a change of permissions.
   void check_permissions();
-  /// Returns false if the threads have stopped.
+  /// Returns false once stop_threads() has been called.
   bool push(Message message);
   [[nodiscard]] std::deque<Message> take(Hub::Clock::time_point until);
   void handle(Message& message);
   void run_sender();
   void process(std::deque<Message> messages);
-  void finish();
 
   const WatchServiceCallbacks callbacks_;
   Hub hub_;  // this and the next two members are only for the thread that sends events
@@ -97,8 +96,7 @@ class WatchService final : public Watches, public MemberComponent {
   std::size_t inbox_events_ = 0;  // the number of events in inbox_
   std::size_t taken_events_ = 0;  // events that were taken from inbox_ and are not included in counts_ yet
   bool watching_ = false;         // the sending thread must be woken for new changes
-  bool stopping_ = false;
-  bool stopped_ = false;  // no more messages are accepted
+  bool stopped_ = false;          // the threads end, and no more messages are accepted
   WatchCounts counts_;
   std::optional<ChangesOp> requested_read_;
   std::thread sender_;

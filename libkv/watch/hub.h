@@ -15,7 +15,6 @@
 #include <cstdint>
 #include <expected>
 #include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -124,7 +123,7 @@ class Hub {
   struct LargeRevision {
     ChangesOp next_read;
     Slice slice;
-    std::list<RevisionEvents> parts = {};
+    std::vector<std::shared_ptr<const RevisionEvents>> parts = {};  ///< those of `slice`
   };
 
   HubStream* find(StreamId id);
@@ -139,8 +138,8 @@ class Hub {
   void add_revision(RevisionEvents revision, bool with_previous);
   void match_synced(const RevisionEvents& revision);
   void send_events(Watcher& watcher, std::int64_t revision);
-  void unsync_all(std::int64_t next);
-  void unsync_readers();
+  void skip_to(std::int64_t revision);
+  void restart_readers(std::int64_t compacted);
   void make_unsynced(Watcher& watcher, std::int64_t next);
   void serve_from_memory(const Watcher& first);
   void serve_from_history(const HistorySlice& history);

@@ -31,9 +31,7 @@ void Hub::applied(AppliedChanges batch) {
   RAFT_CHECK(batch.revision >= current_);
   if (batch.revision > current_) {
     if (batch.collected.how == Collect::kNothing) {
-      unsync_all(current_ + 1);
-      current_ = batch.revision;
-      recent_.restart(current_ + 1);
+      skip_to(batch.revision);
     } else {
       const bool with_previous = batch.collected.how == Collect::kWithPrevious;
       for (RevisionEvents& revision : to_events(std::move(batch.collected.changes))) {
@@ -50,28 +48,28 @@ void Hub::applied(AppliedChanges batch) {
 /// If the new state is older than the previous one, watchers do not receive any event twice, because each of
 /// them knows its next revision.
 void Hub::installed(std::int64_t revision, std::int64_t compacted) {
-  unsync_all(current_ + 1);
-  current_ = revision;
-  recent_.restart(revision + 1);
+  skip_to(revision);
   history_.clear();
   large_.reset();
   reading_replaced_ = reading_.has_value();
-  unsync_readers();
-  compacted_ = std::max(compacted_, compacted);
-  cancel_compacted_watchers();
+  restart_readers(compacted);
 }
 
-/// Makes all synced watchers unsynced. They still need the revisions from `next` on, which are not in memory.
-void Hub::unsync_all(std::int64_t next) {
+/// Makes all synced watchers unsynced. They still need the revisions in between, which are not in memory.
+void Hub::skip_to(std::int64_t revision) {
   const WatcherList synced = groups_.at(WatcherState::kSynced);
-  for (Watcher* watcher : synced) make_unsynced(*watcher, std::max(watcher->next, next));
+  for (Watcher* watcher : synced) make_unsynced(*watcher, std::max(watcher->next, current_ + 1));
+  current_ = revision;
+  recent_.restart(revision + 1);
 }
 
 /// Makes all watchers unsynced that wait for a read, because the history that they need may have become
-/// available in memory.
-void Hub::unsync_readers() {
+/// available in memory. Cancels the watchers whose history is gone.
+void Hub::restart_readers(std::int64_t compacted) {
   const WatcherList waiting = groups_.at(WatcherState::kReadingDisk);
   for (Watcher* watcher : waiting) groups_.move(*watcher, WatcherState::kUnsynced);
+  compacted_ = std::max(compacted_, compacted);
+  cancel_compacted_watchers();
 }
 
 void Hub::make_unsynced(Watcher& watcher, std::int64_t next) {
@@ -196,9 +194,7 @@ void Hub::complete_read(HistoryRead read, std::int64_t compacted) {
   }
   // The revisions have been compacted during the read, or the state has been replaced. Watchers whose next
   // revision still exists try again.
-  compacted_ = std::max(compacted_, compacted);
-  unsync_readers();
-  cancel_compacted_watchers();
+  restart_readers(compacted);
 }
 
 void Hub::add_part(const ChangesOp& op, ChangesResult read) {
@@ -210,7 +206,7 @@ void Hub::add_part(const ChangesOp& op, ChangesResult read) {
     large_->slice.large_read = large_reads_;
     large_->next_read.to = op.from;
   }
-  RevisionEvents& kept = large_->parts.emplace_back(RevisionEvents{.revision = op.from, .events = {}});
+  RevisionEvents kept{.revision = op.from, .events = {}};
   for (RevisionEvents& part : to_events(std::move(read.changes))) {
     counts_.encoded += part.events.size();
     for (Event& event : part.events) {
@@ -226,13 +222,9 @@ void Hub::add_part(const ChangesOp& op, ChangesResult read) {
     }
   }
   kept.events.shrink_to_fit();
+  large_->slice.revisions.push_back(large_->parts.emplace_back(share(std::move(kept))).get());
   large_->next_read.from_sub = read.next_sub;
-  if (read.next_sub != 0) return;
-  LargeRevision whole = *std::exchange(large_, std::nullopt);
-  std::vector<std::shared_ptr<const RevisionEvents>> parts;
-  for (RevisionEvents& part : whole.parts)
-    whole.slice.revisions.push_back(parts.emplace_back(share(std::move(part))).get());
-  serve(whole.slice);
+  if (read.next_sub == 0) serve(std::exchange(large_, std::nullopt)->slice);
 }
 
 bool Hub::Slice::serves(const Watcher& watcher) const {

@@ -55,18 +55,12 @@ bool PeerDirectory::is_member(raft::NodeId id) const {
 
 std::vector<MemberInfo> PeerDirectory::all() const {
   const std::lock_guard lock(mutex_);
-  return list();
+  return peers_;
 }
 
 /// Requires the lock.
 bool PeerDirectory::is_configured(raft::NodeId id) const {
   return membership_.has(id) || applied_.configuration.has(id);
-}
-
-/// Requires the lock.
-std::vector<MemberInfo> PeerDirectory::list() const {
-  const auto members = std::views::values(peers_);
-  return {members.begin(), members.end()};
 }
 
 /// Members that were removed from the table remain peers while they are part of the current or the last
@@ -78,15 +72,18 @@ void PeerDirectory::notify() {
   });
   std::map<raft::NodeId, MemberInfo> peers;
   for (const MemberInfo& member : applied_.members) peers.emplace(member.id, member);
-  for (const auto& [id, member] : peers_) {
-    if (is_configured(id)) peers.emplace(id, member);
+  for (const MemberInfo& member : peers_) {
+    if (is_configured(member.id)) peers.emplace(member.id, member);
   }
   for (const auto& [id, urls] : reported_urls_) {
     std::vector<std::string>& known = peers.try_emplace(id, MemberInfo{.id = id}).first->second.peer_urls;
     std::erase_if(known, [&](const std::string& url) { return std::ranges::find(urls, url) != urls.end(); });
     known.insert(known.begin(), urls.begin(), urls.end());
   }
-  if (peers != std::exchange(peers_, peers) && peers_changed_) peers_changed_(list());
+  const auto members = std::views::values(peers);
+  if (std::ranges::equal(members, peers_)) return;
+  peers_.assign(members.begin(), members.end());
+  if (peers_changed_) peers_changed_(peers_);
 }
 
 }  // namespace kv

@@ -50,7 +50,6 @@ class PeerDirectory {
  private:
   void notify();
   [[nodiscard]] bool is_configured(raft::NodeId id) const;
-  [[nodiscard]] std::vector<MemberInfo> list() const;
 
   const raft::NodeId self_;
   const PeersChanged peers_changed_;
@@ -60,7 +59,7 @@ class PeerDirectory {
   AppliedState applied_;
   std::map<raft::NodeId, std::vector<std::string>> reported_urls_;  // at most kMembersMax
   raft::Membership membership_;
-  std::map<raft::NodeId, MemberInfo> peers_;  // as last reported to the owner
+  std::vector<MemberInfo> peers_;  // as last reported to the owner
 };
 
 }  // namespace kv

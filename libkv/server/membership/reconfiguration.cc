@@ -25,15 +25,9 @@ struct ReconfigurationCheck {
   const ConnectionStateOf& connection_state;
 
   [[nodiscard]] std::size_t voters() const { return count_voters(members); }
-  [[nodiscard]] std::size_t connected_voters() const {
-    return count_voters(members, [this](const MemberInfo& member) {
-      return connection_state(member.id) != ConnectionState::kDisconnected;
-    });
-  }
-  [[nodiscard]] std::size_t active_voters() const {
-    return count_voters(members, [this](const MemberInfo& member) {
-      return connection_state(member.id) == ConnectionState::kActive;
-    });
+  [[nodiscard]] std::size_t voters_at_least(ConnectionState state) const {
+    return count_voters(members,
+                        [&](const MemberInfo& member) { return connection_state(member.id) >= state; });
   }
 
   std::optional<ServerError> operator()(const AddMemberOp& op) const {
@@ -49,7 +43,8 @@ struct ReconfigurationCheck {
     }
     // New connections count as well, unlike in etcd, for example those of a voter that was just promoted. A
     // new member becomes a voter only when it has caught up, so it cannot cost the cluster its quorum.
-    if (voters() > 1 && connected_voters() < majority_of(size)) return ServerError::kUnhealthy;
+    if (voters() > 1 && voters_at_least(ConnectionState::kRecent) < majority_of(size))
+      return ServerError::kUnhealthy;
     return std::nullopt;
   }
 
@@ -63,7 +58,8 @@ struct ReconfigurationCheck {
     if (started < majority_of(size)) return ServerError::kNotEnoughStarted;
     if (connection_state(op.member) == ConnectionState::kDisconnected)
       return std::nullopt;  // it does not contribute to the quorum
-    if (active_voters() < 1 + majority_of(voters() - 1)) return ServerError::kUnhealthy;
+    if (voters_at_least(ConnectionState::kActive) < 1 + majority_of(voters() - 1))
+      return ServerError::kUnhealthy;
     return std::nullopt;
   }
 

@@ -21,7 +21,7 @@ namespace kv {
 /// The time for which a member must have been connected to count as active.
 inline constexpr std::chrono::seconds kActiveAfter{5};
 
-/// The connection of this member to another one.
+/// The connection of this member to another one, from the worst to the best.
 enum class ConnectionState : std::uint8_t {
   kDisconnected,  ///< not connected
   kRecent,        ///< connected for less than kActiveAfter

@@ -66,17 +66,6 @@ bool same_address(const Url& a, const Url& b) {
 
 }  // namespace
 
-void ClientServers::HttpServer::set_pages(kv::rpc::HttpHandler handler) {
-  auto shared = std::make_shared<const kv::rpc::HttpHandler>(std::move(handler));
-  const std::lock_guard lock(mutex);
-  pages.swap(shared);
-}
-
-std::shared_ptr<const kv::rpc::HttpHandler> ClientServers::HttpServer::current_pages() {
-  const std::lock_guard lock(mutex);
-  return pages;
-}
-
 ClientServers::ClientServers(const Config& config, kv::api::Metrics& metrics, raft::LogSink log)
     : config_(config),
       audit_(config.audit_log ? std::make_unique<kv::api::AuditLog>(*config.audit_log, log) : nullptr),
@@ -93,12 +82,11 @@ raft::Result<void> ClientServers::serve_probes() {
 raft::Result<void> ClientServers::start(HttpServer& http, const char* option, const std::vector<Url>& urls,
                                         kv::api::Pages pages) {
   if (urls.empty()) return {};
-  http.set_pages(kv::api::pages_while_starting());
   http.server = kv::rpc::Server::create(rpc_options(config_, pages), metrics_.observer(), log_);
-  http.server->set_http(
-      [&http](kv::rpc::HttpRequest request, std::function<void(kv::rpc::HttpResponse)> answer) {
-        (*http.current_pages())(std::move(request), std::move(answer));
-      });
+  http.server->set_http([&http, starting = kv::api::pages_while_starting()](
+                            kv::rpc::HttpRequest request, std::function<void(kv::rpc::HttpResponse)> answer) {
+    (http.has_pages ? http.pages : starting)(std::move(request), std::move(answer));
+  });
   RETURN_IF_ERROR(bind(*http.server, option, urls));
   http.server->start();
   return {};

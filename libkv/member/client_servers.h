@@ -2,10 +2,10 @@
 // set.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <vector>
 
@@ -35,14 +35,16 @@ class ClientServers {
   void drain(std::chrono::milliseconds limit);
 
  private:
-  /// A server without gRPC, whose pages are replaced while it runs.
+  /// A server without gRPC, which gets its pages once while it runs.
   struct HttpServer {
-    void set_pages(kv::rpc::HttpHandler handler);
-    std::shared_ptr<const kv::rpc::HttpHandler> current_pages();
+    void set_pages(kv::rpc::HttpHandler handler) {
+      pages = std::move(handler);
+      has_pages = true;
+    }
 
-    std::mutex mutex;                                   // guards pages
-    std::shared_ptr<const kv::rpc::HttpHandler> pages;  // shared with the threads that are calling it
-    std::unique_ptr<kv::rpc::Server> server;            // null if there are no URLs
+    kv::rpc::HttpHandler pages;  // read by the threads of the server once has_pages is set
+    std::atomic<bool> has_pages = false;
+    std::unique_ptr<kv::rpc::Server> server;  // null if there are no URLs
   };
 
   raft::Result<void> start(HttpServer& http, const char* option, const std::vector<Url>& urls,

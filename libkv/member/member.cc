@@ -76,16 +76,9 @@ class BackupSupport {
     if (now < next_poll_) return;
     next_poll_ = now + kNotesInterval;
     const auto archiver = slowest_archiver(data_dir_, cluster_);
-    std::optional<Confirmation> answer;
     {
       const std::lock_guard lock(mutex_);
       archiver_ = archiver;
-      answer = std::exchange(answer_, std::nullopt);
-    }
-    if (answer) {
-      answer->index = server.status().applied.value();
-      // If the disk is full, the tool gets no answer, and reports that.
-      [[maybe_unused]] const auto written = write_confirmation(data_dir_ + kConfirmationFile, *answer);
     }
     confirm_if_asked(server);
     if (now >= next_clock_check_) check_clock(server, now);
@@ -109,16 +102,17 @@ class BackupSupport {
 
  private:
   void confirm_if_asked(KvServer& server) {
-    if (::unlink((data_dir_ + kConfirmRequestFile).c_str()) != 0) return;
-    {
-      const std::lock_guard lock(mutex_);
-      if (std::exchange(is_reading_, true)) return;
+    if (read_.valid() && raft::is_ready(read_) && read_.get()) {
+      const Confirmation answer{
+          .cluster = cluster_, .index = server.status().applied.value(), .time = read_at_};
+      // If the disk is full, the tool gets no answer, and reports that.
+      [[maybe_unused]] const auto written = write_confirmation(data_dir_ + kConfirmationFile, answer);
     }
-    server.read([this, time = raft::wall_clock_now()](const std::expected<ReadView, RequestFailure>& view) {
-      const std::lock_guard lock(mutex_);
-      is_reading_ = false;
-      if (view) answer_ = Confirmation{.cluster = cluster_, .time = time};
-    });
+    if (::unlink((data_dir_ + kConfirmRequestFile).c_str()) != 0 || read_.valid()) return;
+    const auto succeeded = std::make_shared<std::promise<bool>>();
+    read_ = succeeded->get_future();
+    read_at_ = raft::wall_clock_now();
+    server.read([succeeded](const auto& view) { succeeded->set_value(view.has_value()); });
   }
 
   /// The archiver may only copy the entries when their times have passed.
@@ -137,11 +131,11 @@ class BackupSupport {
   std::chrono::steady_clock::time_point next_poll_;
   std::chrono::steady_clock::time_point next_clock_check_;
   backup::ClockWatch clock_;
+  std::future<bool> read_;  // whether the read for a confirmation succeeds; valid until that is written
+  std::uint64_t read_at_ = 0;
   mutable std::mutex mutex_;  // guards the following fields
   std::optional<ArchiverReport> archiver_;
   std::uint64_t retained_bytes_max_ = kRetainedBytesMax;
-  bool is_reading_ = false;
-  std::optional<Confirmation> answer_;  // that still lacks its index, and is not written yet
 };
 
 /// Adds to a participant the ports for clients, certificates, metrics and the monitoring of the disk.

@@ -100,26 +100,24 @@ raft::Result<void> ClientServers::listen(kv::KvServer& server,
                                                                       .metrics = &metrics_,
                                                                       .audit = audit_.get(),
                                                                       .requests = &requests_});
-  peers_ = std::move(peers);
   clients_ = kv::rpc::Server::create(rpc_options(config_, kClient), metrics_.observer(), log_);
   kv::api::register_services(*clients_, context);
-  if (!http_.server) clients_->set_http(client_pages(context));
+  auto pages = kv::api::http_pages(context, metrics_, peers, kClient);
+  if (config_.enable_grpc_gateway)
+    pages = kv::gateway::with_gateway(*clients_, {message_bytes_max(config_)}, std::move(pages));
+  http_.pages = kv::api::with_http_access({.origins = config_.cors_origins, .hosts = config_.host_whitelist},
+                                          std::move(pages));
+  if (!http_.server) clients_->set_http(std::exchange(http_.pages, nullptr));
   RETURN_IF_ERROR(bind(*clients_, "listen-client-urls", config_.listen_client_urls));
-  if (monitoring_.server) monitoring_.set_pages(kv::api::http_pages(context, metrics_, peers_, kMetrics));
+  if (monitoring_.server)
+    monitoring_.pages = kv::api::http_pages(context, metrics_, std::move(peers), kMetrics);
+  monitoring_.has_pages = true;
   return {};
 }
 
 void ClientServers::serve_clients() {
   clients_->start();
-  if (http_.server && context_) http_.set_pages(client_pages(*context_));
-}
-
-kv::rpc::HttpHandler ClientServers::client_pages(const kv::api::Context& context) {
-  auto http = kv::api::http_pages(context, metrics_, peers_, kv::api::Pages::kClient);
-  if (config_.enable_grpc_gateway)
-    http = kv::gateway::with_gateway(*clients_, {message_bytes_max(config_)}, std::move(http));
-  return kv::api::with_http_access({.origins = config_.cors_origins, .hosts = config_.host_whitelist},
-                                   std::move(http));
+  http_.has_pages = true;
 }
 
 raft::Result<void> ClientServers::bind(kv::rpc::Server& rpc_server, const char* option,

@@ -35,14 +35,9 @@ class ClientServers {
   void drain(std::chrono::milliseconds limit);
 
  private:
-  /// A server without gRPC, which gets its pages once while it runs.
+  /// A server without gRPC. It says that the member is starting until `has_pages` is set.
   struct HttpServer {
-    void set_pages(kv::rpc::HttpHandler handler) {
-      pages = std::move(handler);
-      has_pages = true;
-    }
-
-    kv::rpc::HttpHandler pages;  // read by the threads of the server once has_pages is set
+    kv::rpc::HttpHandler pages;  // does not change after that
     std::atomic<bool> has_pages = false;
     std::unique_ptr<kv::rpc::Server> server;  // null if there are no URLs
   };
@@ -52,7 +47,6 @@ class ClientServers {
   raft::Result<void> bind(kv::rpc::Server& rpc_server, const char* option,
                           const std::vector<Url>& urls) const;
   raft::Result<void> bind(kv::rpc::Server& rpc_server, const Url& url, bool with_and_without_tls) const;
-  kv::rpc::HttpHandler client_pages(const kv::api::Context& context);
 
   const Config& config_;
   const std::unique_ptr<kv::api::AuditLog> audit_;  // null unless --audit-log is set
@@ -60,7 +54,6 @@ class ClientServers {
   kv::api::Metrics& metrics_;
   const raft::LogSink log_;
   std::optional<kv::api::Context> context_;
-  std::function<std::vector<kv::api::PeerMetrics>()> peers_;
   std::unique_ptr<kv::rpc::Server> clients_;
   HttpServer http_;  // its gateway calls the methods of clients_
   HttpServer monitoring_;

@@ -118,7 +118,8 @@ void FirstStart::add_peer(const std::string& name, const std::vector<std::string
     peers_.push_back(std::move(peer));
 }
 
-raft::Result<MemberList> FirstStart::wait(const std::stop_token& stop) {
+raft::Result<MemberList> FirstStart::run(const std::stop_token& stop) {
+  RETURN_IF_ERROR(open());
   if (initial_.members.size() == 1 && !config_.joins && !etcd_) {
     // Members on other machines cannot have had a peer with one of these addresses.
     const auto is_local = [](const Url& url) {

@@ -44,13 +44,10 @@ class FirstStart {
   /// `waiting` is called with a description of what this member waits for. `config` must exist longer than
   /// this object. With `etcd`, only members that move from the same cluster of etcd found the cluster.
   FirstStart(const Config& config, raft::LogSink log, Progress waiting, std::optional<EtcdOrigin> etcd = {});
-  /// Opens the peer port. Errors: kUnavailable (the port is in use), kMismatch (the data directory is not
-  /// empty), kInvalidArgument (certificates).
-  raft::Result<void> open();
-
-  /// Returns the member that the data directory belongs to from now on. Waits for the other members as long
-  /// as necessary. Fails only if the disk does, or `stop` is requested.
-  raft::Result<MemberList> wait(const std::stop_token& stop);
+  /// Opens the peer port, waits for the other members as long as necessary, and returns the member that the
+  /// data directory belongs to from now on. Errors: kUnavailable (the port is in use), kMismatch (the data
+  /// directory is not empty), kInvalidArgument (certificates), kCancelled (`stop`), and those of the disk.
+  raft::Result<MemberList> run(const std::stop_token& stop);
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -71,6 +68,7 @@ class FirstStart {
     std::string replacement = {};      // what it said about the replacement of this member
   };
 
+  raft::Result<void> open();
   void add_peer(const std::string& name, const std::vector<std::string>& urls,
                 std::optional<raft::NodeId> member);
   void ask_peers();

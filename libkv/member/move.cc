@@ -152,8 +152,7 @@ raft::Result<void> finish_move(const Config& config, const raft::LogSink& log, c
   if (!directory.read(directory.identity_file())) {
     ASSIGN_OR_RETURN(const Config of_etcd, founding_config(config, founding));
     FirstStart first_start(of_etcd, log, progress.waiting, founding.etcd);
-    RETURN_IF_ERROR(first_start.open());
-    RETURN_IF_ERROR(first_start.wait(stop));
+    RETURN_IF_ERROR(first_start.run(stop));
     ASSIGN_OR_RETURN(founding, read_founding_of_move(directory));
   }
   ASSIGN_OR_RETURN(const Identity identity, directory.identity());

@@ -73,8 +73,7 @@ raft::Result<void> Participant::start(const std::stop_token& stop) {
   }
   if (founds || list_.is_lost) {
     first_start.emplace(config_, log_, progress_.waiting);
-    RETURN_IF_ERROR(first_start->open());
-    ASSIGN_OR_RETURN(list_, first_start->wait(stop));
+    ASSIGN_OR_RETURN(list_, first_start->run(stop));
   }
   if (const auto lost = directory_.read(own_file(kLostHistoryFile)))
     return raft::fail(raft::ErrorCode::kCorruption, own_file(kLostHistoryFile), *lost);

@@ -292,11 +292,9 @@ void Authenticator::process_outcomes(std::span<const AppliedCommand> outcomes, r
 
 /// The snapshot may contain changes that invalidated tokens, so all tokens are removed.
 void Authenticator::on_snapshot_installed() {
-  const raft::Index last = context_.applied().index;
   tokens_.clear();
   revision_.store(context_.auth()->revision(), std::memory_order_release);
-  applied_.store(last.value());
-  release(last);
+  process_outcomes({}, context_.applied().index);
 }
 
 void Authenticator::release(raft::Index applied) {

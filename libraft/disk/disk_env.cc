@@ -3,9 +3,7 @@
 #include <leveldb/env.h>
 
 #include <algorithm>
-#include <chrono>
 #include <filesystem>
-#include <thread>
 #include <vector>
 
 #include "libraft/base/thread_name.h"
@@ -25,27 +23,6 @@ constexpr std::uint64_t kNearlyFullBytesMax = 64U << 20U;
 constexpr std::uint64_t kLowShare = 10;
 constexpr std::uint64_t kLowBytesMax = 1U << 30U;
 
-/// How long to wait for a free file descriptor, and how often to look for one.
-constexpr std::chrono::seconds kDescriptorWaitMax{30};
-constexpr std::chrono::milliseconds kDescriptorPollInterval{10};
-
-/// Returns whether a file could not be opened because the process or the system has too many open files.
-bool is_out_of_descriptors(const Status& status) {
-  return status.IsIOError() && status.ToString().find("Too many open files") != std::string::npos;
-}
-
-/// Calls `open` until there is a free file descriptor. Nothing is wrong with the disk if there is none, and
-/// nothing has happened yet, so the call can be repeated, unlike after other errors.
-template <class Open>
-Status with_descriptor(Open open) {
-  const auto limit = std::chrono::steady_clock::now() + kDescriptorWaitMax;
-  for (;;) {
-    Status status = open();
-    if (!is_out_of_descriptors(status) || std::chrono::steady_clock::now() >= limit) return status;
-    std::this_thread::sleep_for(kDescriptorPollInterval);
-  }
-}
-
 /// Uses LevelDB's default Env for everything else: threads, time, sequential reads and locks.
 class PosixEnv final : public leveldb::EnvWrapper {
  public:
@@ -56,19 +33,10 @@ class PosixEnv final : public leveldb::EnvWrapper {
     return with_descriptor([&] { return target()->NewSequentialFile(path, file); });
   }
   Status NewRandomAccessFile(const std::string& path, leveldb::RandomAccessFile** file) override {
-    return with_descriptor([&] { return open_random(path, file); });
+    return open_random(path, file);
   }
   Status NewWritableFile(const std::string& path, leveldb::WritableFile** file) override {
-    const FileUse use = path.ends_with(".log")   ? FileUse::kLog
-                        : path.ends_with(".ldb") ? FileUse::kTable
-                                                 : FileUse::kOther;
-    leveldb::WritableFile* opened = nullptr;
-    *file = nullptr;
-    Status status = with_descriptor([&] { return open_writable(path, use, options_, &opened); });
-    std::unique_ptr<leveldb::WritableFile> owned(opened);
-    if (status.ok()) status = sync_parent(path);
-    if (status.ok()) *file = owned.release();
-    return status;
+    return open_writable(path, options_, file);
   }
   Status GetChildren(const std::string& directory, std::vector<std::string>* names) override {
     return with_descriptor([&] { return target()->GetChildren(directory, names); });
@@ -81,18 +49,18 @@ class PosixEnv final : public leveldb::EnvWrapper {
   }
   Status RemoveFile(const std::string& path) override {
     const int held = GradualRelease::hold(path);
-    Status status = changed_directory(path, [&] { return target()->RemoveFile(path); });
+    Status status = sync_parent_after(target()->RemoveFile(path), path);
     gradual_release_.release(held);
     return status;
   }
   Status DeleteFile(const std::string& path) override { return RemoveFile(path); }
   Status RenameFile(const std::string& from, const std::string& to) override {
-    return changed_directory(to, [&] { return target()->RenameFile(from, to); });
+    return sync_parent_after(target()->RenameFile(from, to), to);
   }
   Status CreateDir(const std::string& path) override {
     std::error_code ignored;
     if (std::filesystem::is_directory(path, ignored)) return Status::OK();
-    return changed_directory(path, [&] { return target()->CreateDir(path); });
+    return sync_parent_after(target()->CreateDir(path), path);
   }
   /// LevelDB's error only names the failed system call. This one adds that another process uses the
   /// directory.
@@ -109,13 +77,8 @@ class PosixEnv final : public leveldb::EnvWrapper {
   }
 
  private:
-  template <class Change>
-  static Status changed_directory(const std::string& path, Change change) {
-    Status status = change();
-    return status.ok() ? sync_parent(path) : status;
-  }
-  static Status sync_parent(const std::string& path) {
-    return with_descriptor([&] { return sync_directory(parent_of(path)); });
+  static Status sync_parent_after(const Status& change, const std::string& path) {
+    return change.ok() ? sync_parent_directory(path) : change;
   }
 
   const DiskOptions options_;

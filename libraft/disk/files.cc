@@ -7,10 +7,12 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstring>
 #include <filesystem>
 #include <memory>
 #include <system_error>
+#include <thread>
 #include <utility>
 
 #include "libraft/disk/file_names.h"
@@ -35,13 +37,33 @@ constexpr std::uint64_t kSmallWriteBytesMax = 32U << 10U;
 /// Few compactions rewrite more than this. LevelDB merges the newest tables when there are four of them,
 /// together with the older ones that overlap them.
 constexpr std::uint64_t kCompactionBytesMax = 384U << 20U;
+/// How long to wait for a free file descriptor, and how often to look for one.
+constexpr std::chrono::seconds kDescriptorWaitMax{30};
+constexpr std::chrono::milliseconds kDescriptorPollInterval{10};
+
+Status errno_status(const std::string& path, int error) {
+  const std::string text = std::strerror(error);
+  return error == ENOENT ? Status::NotFound(path, text) : Status::IOError(path, text);
+}
+
+std::string parent_of(const std::string& path) {
+  const std::string parent = std::filesystem::path(path).parent_path().string();
+  return parent.empty() ? "." : parent;
+}
+
+Status open_descriptor(const std::string& path, int flags, int& fd) {
+  return with_descriptor([&] {
+    fd = ::open(path.c_str(), flags | O_CLOEXEC, 0600);
+    return fd < 0 ? errno_status(path, errno) : Status::OK();
+  });
+}
 
 /// Buffers appended data and writes it with pwrite, so that it goes before the preallocated space. No method
 /// may be called after one has failed; FailStopEnv ensures that.
 class PosixWritableFile final : public leveldb::WritableFile {
  public:
-  PosixWritableFile(std::string path, int fd, FileUse use, const DiskOptions& options)
-      : path_(std::move(path)), fd_(fd), use_(use), options_(options) {
+  PosixWritableFile(std::string path, int fd, const DiskOptions& options)
+      : path_(std::move(path)), fd_(fd), options_(options) {
     buffer_.reserve(kBufferBytes);
   }
   ~PosixWritableFile() override {
@@ -66,9 +88,8 @@ class PosixWritableFile final : public leveldb::WritableFile {
   /// LevelDB calls this after each block of a table. In a log, it does so after appending the header and the
   /// payload of each fragment, but nobody can use a record before its last one.
   Status Flush() override {
-    const bool record_continues =
-        use_ == FileUse::kLog && (fragment_type_ == kFirst || fragment_type_ == kMiddle);
-    return use_ == FileUse::kTable || record_continues ? Status::OK() : write_buffer();
+    const bool record_continues = is_log_ && (fragment_type_ == kFirst || fragment_type_ == kMiddle);
+    return is_table_ || record_continues ? Status::OK() : write_buffer();
   }
 
   Status Sync() override {
@@ -84,7 +105,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
     Status status = write_buffer();
     // Remove the preallocated space. It does not matter if a crash restores it, because zeros mark the end of
     // a log.
-    if (status.ok() && use_ == FileUse::kLog && allocated_ > written_) {
+    if (status.ok() && is_log_ && allocated_ > written_) {
       if (::ftruncate(fd_, static_cast<off_t>(written_)) != 0) status = errno_status(path_, errno);
     }
     if (::close(std::exchange(fd_, -1)) != 0 && status.ok()) status = errno_status(path_, errno);
@@ -121,8 +142,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
   /// The first write to preallocated space changes metadata, which the sync then has to write as well. So if
   /// a log file is synced after small writes, space for many of them is filled with zeros at once.
   Status write_zeros() {
-    if (use_ != FileUse::kLog || written_ - synced_ > kSmallWriteBytesMax ||
-        written_ + kSmallWriteBytesMax <= zeroed_) {
+    if (!is_log_ || written_ - synced_ > kSmallWriteBytesMax || written_ + kSmallWriteBytesMax <= zeroed_) {
       return Status::OK();
     }
     static const std::string zeros(kZeroedBytes, '\0');
@@ -139,9 +159,8 @@ class PosixWritableFile final : public leveldb::WritableFile {
     const auto from = static_cast<off_t>(writeback_from_);
     // The kernel reports an error of the disk only once for each open file. So if this call reports one,
     // Sync() would succeed although data is lost. A sandbox may forbid the call, which does no harm.
-    if (use_ == FileUse::kTable && from > 0 &&
-        ::sync_file_range(fd_, 0, from, SYNC_FILE_RANGE_WAIT_BEFORE) != 0 && errno != ENOSYS &&
-        errno != EPERM) {
+    if (is_table_ && from > 0 && ::sync_file_range(fd_, 0, from, SYNC_FILE_RANGE_WAIT_BEFORE) != 0 &&
+        errno != ENOSYS && errno != EPERM) {
       return errno_status(path_, errno);
     }
     // Does not wait, so Sync() reports the errors.
@@ -152,7 +171,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
 
   Status make_room(std::size_t bytes) {
     const std::uint64_t needed = written_ + bytes;
-    if (use_ != FileUse::kLog || needed <= allocated_) return Status::OK();
+    if (!is_log_ || needed <= allocated_) return Status::OK();
     const std::uint64_t target = needed + options_.log_preallocation_bytes;
     const std::uint64_t added = target - allocated_;
     *options_.open_log_bytes += added;
@@ -173,9 +192,12 @@ class PosixWritableFile final : public leveldb::WritableFile {
   }
 
   const std::string path_;
+  // A log file grows for a long time and is synced often, so its space is preallocated. A table is read only
+  // after it is complete and synced, so its parts are written when the buffer is full.
+  const bool is_log_ = path_.ends_with(".log");
+  const bool is_table_ = path_.ends_with(".ldb");
   const bool is_cached_ = is_cached_log(path_);
   int fd_;
-  const FileUse use_;
   const DiskOptions options_;
   std::string buffer_;
   std::uint64_t written_ = 0;         // size of the written part
@@ -236,19 +258,20 @@ bool ReadAhead::is_active() {
   return reads_ahead;
 }
 
-Status errno_status(const std::string& path, int error) {
-  const std::string text = std::strerror(error);
-  return error == ENOENT ? Status::NotFound(path, text) : Status::IOError(path, text);
+Status with_descriptor(const std::function<Status()>& open) {
+  const auto limit = std::chrono::steady_clock::now() + kDescriptorWaitMax;
+  for (;;) {
+    Status status = open();
+    const bool lacks_descriptor = status.IsIOError() && status.ToString().contains("Too many open files");
+    if (!lacks_descriptor || std::chrono::steady_clock::now() >= limit) return status;
+    std::this_thread::sleep_for(kDescriptorPollInterval);
+  }
 }
 
-std::string parent_of(const std::string& path) {
-  const std::string parent = std::filesystem::path(path).parent_path().string();
-  return parent.empty() ? "." : parent;
-}
-
-Status sync_directory(const std::string& directory) {
-  const int fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return errno_status(directory, errno);
+Status sync_parent_directory(const std::string& path) {
+  const std::string directory = parent_of(path);
+  int fd = -1;
+  if (Status status = open_descriptor(directory, O_RDONLY | O_DIRECTORY, fd); !status.ok()) return status;
   const int error = ::fsync(fd) != 0 ? errno : 0;
   ::close(fd);
   return error == 0 ? Status::OK() : errno_status(directory, error);
@@ -284,21 +307,21 @@ std::optional<std::uint64_t> first_hole(const std::string& path) {
   return hole < 0 ? std::nullopt : std::optional<std::uint64_t>(hole);
 }
 
-Status open_writable(const std::string& path, FileUse use, const DiskOptions& options,
-                     leveldb::WritableFile** file) {
+Status open_writable(const std::string& path, const DiskOptions& options, leveldb::WritableFile** file) {
   *file = nullptr;
-  const int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (fd < 0) return errno_status(path, errno);
-  *file = std::make_unique<PosixWritableFile>(path, fd, use, options).release();
-  return Status::OK();
+  int fd = -1;
+  if (Status status = open_descriptor(path, O_RDWR | O_CREAT | O_TRUNC, fd); !status.ok()) return status;
+  auto opened = std::make_unique<PosixWritableFile>(path, fd, options);
+  Status status = sync_parent_directory(path);
+  if (status.ok()) *file = opened.release();
+  return status;
 }
 
 Status open_random(const std::string& path, leveldb::RandomAccessFile** file) {
-  *file = nullptr;
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return errno_status(path, errno);
-  *file = std::make_unique<PosixRandomFile>(path, fd).release();
-  return Status::OK();
+  int fd = -1;
+  Status status = open_descriptor(path, O_RDONLY, fd);
+  *file = status.ok() ? std::make_unique<PosixRandomFile>(path, fd).release() : nullptr;
+  return status;
 }
 
 }  // namespace raft

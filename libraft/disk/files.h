@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdarg>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -13,11 +14,12 @@
 
 namespace raft {
 
-/// Converts an errno value to a LevelDB status. ENOENT becomes NotFound.
-leveldb::Status errno_status(const std::string& path, int error);
+/// Calls `open` until there is a free file descriptor. Nothing is wrong with the disk if there is none, and
+/// nothing has happened yet, so the call can be repeated, unlike after other errors.
+leveldb::Status with_descriptor(const std::function<leveldb::Status()>& open);
 
-/// Syncs a directory, which makes the creation, renaming and removal of files in it durable.
-leveldb::Status sync_directory(const std::string& directory);
+/// Syncs the directory that contains `path`, which makes its creation, renaming or removal durable.
+leveldb::Status sync_parent_directory(const std::string& path);
 
 struct FileSystemSpace {
   std::uint64_t free = 0;
@@ -31,21 +33,12 @@ std::optional<FileSystemSpace> space_at(const std::string& path);
 /// the open log files, which the next start makes, and for a compaction, which copies tables.
 std::uint64_t space_to_keep(const std::string& directory, const DiskOptions& options);
 
-/// Returns the directory that contains `path`.
-std::string parent_of(const std::string& path);
-
-enum class FileUse {
-  kLog,    ///< grows for a long time and is synced often, so its space is preallocated
-  kTable,  ///< read only after it is complete and synced, so its parts are written when the buffer is full
-  kOther,  ///< written once, not preallocated
-};
-
 /// Returns the offset of the first hole in a file, with the precision of a page. In a preallocated log file,
 /// the written part ends there. Returns nullopt if the offset cannot be determined.
 std::optional<std::uint64_t> first_hole(const std::string& path);
 
-/// Opens `path` for writing. Creates the file, or truncates it if it exists.
-leveldb::Status open_writable(const std::string& path, FileUse use, const DiskOptions& options,
+/// Opens `path` for writing. Creates the file durably, or truncates it if it exists.
+leveldb::Status open_writable(const std::string& path, const DiskOptions& options,
                               leveldb::WritableFile** file);
 
 /// Opens `path` for reading with pread. A disk error is then returned as a status, whereas it would end the

@@ -75,13 +75,11 @@ class FailStopWritableFile final : public leveldb::WritableFile {
   bool closed_ = false;
 };
 
-/// The common part of all functions that open a file: remembers an error, or wraps the opened file.
-template <class Wrapper, class File, class... Extra>
-Status wrap(Status status, const std::shared_ptr<FirstError>& first_error, File* target, File** file,
-            Extra... extra) {
-  if (first_error->remember(status).ok())
-    *file = std::make_unique<Wrapper>(target, extra..., first_error).release();
-  return status;
+/// The common part of all functions that open a file: if the target has opened `*file`, wraps it.
+template <class Wrapper, class File>
+Status wrap(Status opened, File** file, const auto&... arguments) {
+  *file = opened.ok() ? std::make_unique<Wrapper>(*file, arguments...).release() : nullptr;
+  return opened;
 }
 
 }  // namespace
@@ -102,27 +100,19 @@ std::optional<Error> FailStopEnv::first_error() const {
 }
 
 Status FailStopEnv::NewSequentialFile(const std::string& path, leveldb::SequentialFile** file) {
-  *file = nullptr;
-  if (first_error_->failed()) return first_error_->status();
-  leveldb::SequentialFile* opened = nullptr;
-  Status status = target()->NewSequentialFile(path, &opened);
-  return wrap<FailStopSequentialFile>(status, first_error_, opened, file);
+  const Status opened = first_error_->guard([&] { return target()->NewSequentialFile(path, file); });
+  return wrap<FailStopSequentialFile>(opened, file, first_error_);
 }
 
 Status FailStopEnv::NewRandomAccessFile(const std::string& path, leveldb::RandomAccessFile** file) {
-  *file = nullptr;
-  leveldb::RandomAccessFile* opened = nullptr;
-  Status status = target()->NewRandomAccessFile(path, &opened);
-  return wrap<FailStopRandomFile>(status, first_error_, opened, file);
+  const Status opened = first_error_->remember(target()->NewRandomAccessFile(path, file));
+  return wrap<FailStopRandomFile>(opened, file, first_error_);
 }
 
 Status FailStopEnv::NewWritableFile(const std::string& path, leveldb::WritableFile** file) {
-  *file = nullptr;
-  if (first_error_->failed()) return first_error_->status();
-  leveldb::WritableFile* opened = nullptr;
-  Status status = target()->NewWritableFile(path, &opened);
-  return wrap<FailStopWritableFile>(status, first_error_, opened, file,
-                                    path.ends_with(".log") && !is_cached_log(path));
+  const Status opened = first_error_->guard([&] { return target()->NewWritableFile(path, file); });
+  const bool is_log = path.ends_with(".log") && !is_cached_log(path);
+  return wrap<FailStopWritableFile>(opened, file, is_log, first_error_);
 }
 
 Status FailStopEnv::NewAppendableFile(const std::string& path, leveldb::WritableFile** file) {

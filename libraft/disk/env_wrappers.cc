@@ -14,14 +14,6 @@ namespace {
 using leveldb::Slice;
 using leveldb::Status;
 
-class DiscardingFile final : public leveldb::WritableFile {
- public:
-  Status Append(const Slice& /*data*/) override { return Status::OK(); }
-  Status Flush() override { return Status::OK(); }
-  Status Sync() override { return Status::OK(); }
-  Status Close() override { return Status::OK(); }
-};
-
 class LoglessEnv final : public leveldb::EnvWrapper {
  public:
   using EnvWrapper::EnvWrapper;
@@ -30,7 +22,7 @@ class LoglessEnv final : public leveldb::EnvWrapper {
     Status status = target()->NewWritableFile(path, file);
     if (!status.ok() || !path.ends_with(".log")) return status;
     const std::unique_ptr<leveldb::WritableFile> empty(*file);
-    *file = std::make_unique<DiscardingFile>().release();
+    *file = std::make_unique<MemoryWritableFile>(nullptr).release();
     return status;
   }
 };

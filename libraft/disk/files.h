@@ -1,4 +1,4 @@
-// The file operations of the Env in disk_env.cc, a file in memory, and the logger of all Envs.
+// The file operations of the Env in disk_env.cc, files in memory, and the logger of all Envs.
 #pragma once
 
 #include <leveldb/env.h>
@@ -57,6 +57,23 @@ class MemoryRandomFile final : public leveldb::RandomAccessFile {
 
  private:
   const std::shared_ptr<std::string> bytes_;  // shared with the writer of the file
+};
+
+/// Needs no lock, because LevelDB opens a file for reading only after it has closed it for writing.
+class MemoryWritableFile final : public leveldb::WritableFile {
+ public:
+  explicit MemoryWritableFile(std::shared_ptr<std::string> bytes) : bytes_(std::move(bytes)) {}
+
+  leveldb::Status Append(const leveldb::Slice& data) override {
+    if (bytes_) bytes_->append(data.data(), data.size());
+    return leveldb::Status::OK();
+  }
+  leveldb::Status Close() override { return leveldb::Status::OK(); }
+  leveldb::Status Flush() override { return leveldb::Status::OK(); }
+  leveldb::Status Sync() override { return leveldb::Status::OK(); }
+
+ private:
+  const std::shared_ptr<std::string> bytes_;  // shared with the readers of the file; null: data is discarded
 };
 
 /// Discards LevelDB's own LOG, which contains nothing that its error codes do not report.

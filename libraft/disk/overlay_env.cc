@@ -15,7 +15,6 @@ namespace {
 
 using leveldb::Slice;
 using leveldb::Status;
-using Bytes = std::shared_ptr<std::string>;
 
 /// One of several readers of an open file.
 class SharedFile final : public leveldb::SequentialFile, public leveldb::RandomAccessFile {
@@ -38,23 +37,6 @@ class SharedFile final : public leveldb::SequentialFile, public leveldb::RandomA
  private:
   const std::shared_ptr<leveldb::RandomAccessFile> file_;  // shared with the Env
   std::uint64_t at_ = 0;
-};
-
-/// Needs no lock, because LevelDB opens a file for reading only after it has closed it for writing.
-class MemoryWritableFile final : public leveldb::WritableFile {
- public:
-  explicit MemoryWritableFile(Bytes bytes) : bytes_(std::move(bytes)) {}
-
-  Status Append(const Slice& data) override {
-    bytes_->append(data.data(), data.size());
-    return Status::OK();
-  }
-  Status Close() override { return Status::OK(); }
-  Status Flush() override { return Status::OK(); }
-  Status Sync() override { return Status::OK(); }
-
- private:
-  const Bytes bytes_;
 };
 
 class NoLock final : public leveldb::FileLock {};
@@ -123,7 +105,7 @@ void OverlayEnv::unpin(const std::string& directory) {
   std::erase_if(files_, [&](const auto& file) { return file.first.starts_with(prefix); });
 }
 
-OverlayEnv::File OverlayEnv::in_memory(Bytes bytes) {
+OverlayEnv::File OverlayEnv::in_memory(std::shared_ptr<std::string> bytes) {
   return {.reader = std::make_shared<MemoryRandomFile>(bytes), .memory = std::move(bytes)};
 }
 
@@ -268,12 +250,6 @@ Status OverlayEnv::RemoveFile(const std::string& path) {
 Status OverlayEnv::CreateDir(const std::string& path) {
   std::lock_guard lock(mutex_);
   removed_.erase(path);
-  return Status::OK();
-}
-
-Status OverlayEnv::RemoveDir(const std::string& path) {
-  std::lock_guard lock(mutex_);
-  removed_.insert(path);
   return Status::OK();
 }
 

@@ -54,7 +54,7 @@ class RAFT_EXPORT OverlayEnv final : public leveldb::EnvWrapper {
   leveldb::Status RemoveFile(const std::string& path) override;
   leveldb::Status DeleteFile(const std::string& path) override { return RemoveFile(path); }
   leveldb::Status CreateDir(const std::string& path) override;
-  leveldb::Status RemoveDir(const std::string& path) override;
+  leveldb::Status RemoveDir(const std::string& path) override { return RemoveFile(path); }
   leveldb::Status RenameFile(const std::string& from, const std::string& to) override;
   leveldb::Status LockFile(const std::string& path, leveldb::FileLock** lock) override;
   leveldb::Status UnlockFile(leveldb::FileLock* lock) override;

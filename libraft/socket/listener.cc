@@ -234,11 +234,7 @@ void Listener::on_accept(AcceptLoop& loop, const error_code& error, StreamSocket
     set_tcp_options(socket, options_.timeouts);
     auto stream = std::make_unique<Stream>(std::move(socket));
     if (handshakes_) stream->share_handshake_threads(handshakes_, source_of(remote));
-    if (options_.tls && options_.tls_is_optional) {
-      stream->use_tls_if_offered(*options_.tls);
-    } else if (options_.tls) {
-      stream->use_tls(*options_.tls, "");
-    }
+    if (options_.tls) stream->use_tls(*options_.tls, "", options_.tls_is_optional);
     on_accepted_(std::move(stream), std::move(remote));
   }
   accept(loop);

@@ -101,14 +101,10 @@ Stream::~Stream() {
   client_has_answered();
 }
 
-void Stream::use_tls(const TlsContext& tls, const std::string& host) {
+void Stream::use_tls(const TlsContext& tls, const std::string& host, bool is_optional) {
   tls_context_ = tls;
   host_ = host;
-}
-
-void Stream::use_tls_if_offered(const TlsContext& tls) {
-  use_tls(tls, "");
-  tls_is_optional_ = true;
+  tls_is_optional_ = is_optional;
 }
 
 void Stream::share_handshake_threads(std::shared_ptr<Handshakes> handshakes, std::string source) {

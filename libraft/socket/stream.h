@@ -45,10 +45,9 @@ class RAFT_EXPORT Stream {
   ~Stream();
 
   /// Encrypts the connection. `host` is the name or address that the certificate of the server must contain;
-  /// empty for servers.
-  void use_tls(const TlsContext& tls, const std::string& host);
-  /// Lets the client choose: the connection is only encrypted if it begins with a TLS handshake.
-  void use_tls_if_offered(const TlsContext& tls);
+  /// empty for servers. With `is_optional`, the client chooses: the connection is only encrypted if it begins
+  /// with a TLS handshake.
+  void use_tls(const TlsContext& tls, const std::string& host, bool is_optional = false);
   /// Makes the server's part of the handshake on the threads of `handshakes`. `source` is the source_of() the
   /// client.
   void share_handshake_threads(std::shared_ptr<Handshakes> handshakes, std::string source);

@@ -13,6 +13,7 @@
 #include <memory>
 #include <mutex>
 #include <new>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -28,7 +29,6 @@ namespace {
 
 using AsioTlsContext = boost::asio::ssl::context;
 using boost::system::error_code;
-using NativeContext = std::unique_ptr<SSL_CTX, FreeTls>;
 
 constexpr std::chrono::seconds kFileCheckInterval{1};
 /// A longer list is not sent, because Java refuses handshake messages of more than 32 KiB.
@@ -108,13 +108,7 @@ void name_authorities(SSL_CTX* context, const std::string& ca_file) {
   if (bytes > kAuthorityNamesBytesMax) SSL_CTX_set_client_CA_list(context, nullptr);
 }
 
-/// Returns OpenSSL's part.
-NativeContext take(AsioTlsContext& context) {
-  SSL_CTX_up_ref(context.native_handle());
-  return NativeContext(context.native_handle());
-}
-
-Result<NativeContext> load_server(const TlsOptions& options, const char* protocols) {
+Result<AsioTlsContext> load_server(const TlsOptions& options, const char* protocols) {
   AsioTlsContext context(AsioTlsContext::tls_server);
   SSL_CTX* const native = context.native_handle();
   RETURN_IF_ERROR(apply(options.policy, native));
@@ -132,10 +126,10 @@ Result<NativeContext> load_server(const TlsOptions& options, const char* protoco
     SSL_CTX_set_verify(native, SSL_VERIFY_PEER | required, nullptr);
   }
   RETURN_IF_ERROR(add_certificate_rules(native, options));
-  return take(context);
+  return context;
 }
 
-Result<NativeContext> load_client(const TlsOptions& options, const char* protocols) {
+Result<AsioTlsContext> load_client(const TlsOptions& options, const char* protocols) {
   AsioTlsContext context(AsioTlsContext::tls_client);
   SSL_CTX* const native = context.native_handle();
   RETURN_IF_ERROR(apply(options.policy, native));
@@ -153,7 +147,7 @@ Result<NativeContext> load_client(const TlsOptions& options, const char* protoco
   }
   SSL_CTX_set_verify(native, options.skip_verification ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nullptr);
   RETURN_IF_ERROR(add_certificate_rules(native, options));
-  return take(context);
+  return context;
 }
 
 /// The cipher suites with certificates that both OpenSSL and Go support.
@@ -171,10 +165,6 @@ bool has_name(const SSL_CIPHER* cipher, std::string_view name) {
 
 }  // namespace
 
-void FreeTls::operator()(ssl_ctx_st* context) const {
-  SSL_CTX_free(context);
-}
-
 void FreeTls::operator()(ssl_st* connection) const {
   SSL_free(connection);
 }
@@ -182,7 +172,7 @@ void FreeTls::operator()(ssl_st* connection) const {
 /// The files, as they were when they were last loaded.
 class TlsContext::Loaded {
  public:
-  using Load = Result<NativeContext> (*)(const TlsOptions& options, const char* protocols);
+  using Load = Result<AsioTlsContext> (*)(const TlsOptions& options, const char* protocols);
 
   Loaded(Load loader, TlsOptions options, const char* protocols, LogSink log)
       : load_(loader),
@@ -197,7 +187,7 @@ class TlsContext::Loaded {
   /// Loads the files for the first time.
   Result<void> load() {
     states_ = current_states(files_);  // first, so that later changes are noticed
-    ASSIGN_OR_RETURN(native_, load_(options_, protocols_));
+    ASSIGN_OR_RETURN(context_, load_(options_, protocols_));
     next_check_ = Clock::now() + kFileCheckInterval;
     return {};
   }
@@ -211,7 +201,7 @@ class TlsContext::Loaded {
       check_.wait_for(wait_max);
       finish_check();
     }
-    return TlsConnection(SSL_new(native_.get()));
+    return TlsConnection(SSL_new(context_->native_handle()));
   }
 
  private:
@@ -237,14 +227,14 @@ class TlsContext::Loaded {
 
   struct Check {
     std::vector<FileState> states;
-    Result<NativeContext> loaded;  // null if the files are unchanged
+    std::optional<Result<AsioTlsContext>> loaded;  // none if the files are unchanged
   };
 
   /// The files may be on a network file system that hangs, and the caller serves other connections as well.
   void begin_check() {
     check_ = run_detached("certificates", [loader = load_, options = options_, protocols = protocols_,
                                            files = files_, known = states_] {
-      Check check{.states = current_states(files), .loaded = NativeContext()};
+      Check check{.states = current_states(files)};
       if (check.states != known) check.loaded = loader(options, protocols);
       return check;
     });
@@ -254,9 +244,9 @@ class TlsContext::Loaded {
   void finish_check() {
     if (!check_.valid() || !is_ready(check_)) return;
     Check check = check_.get();
-    if (!check.loaded) return report(check.loaded.error().text());
-    if (!*check.loaded) return;
-    native_ = std::move(*check.loaded);
+    if (!check.loaded) return;
+    if (!*check.loaded) return report(check.loaded->error().text());
+    context_ = std::move(**check.loaded);
     states_ = std::move(check.states);
     failures_ = 0;
     log_event(log_, LogLevel::kInfo, "certificates-reloaded", {{"files", joined(files_, ",")}});
@@ -277,7 +267,7 @@ class TlsContext::Loaded {
   const LogSink log_;
   std::vector<std::string> files_;  // constant after the constructor
   std::mutex mutex_;                // guards the following members after the first load()
-  NativeContext native_;
+  std::optional<AsioTlsContext> context_;
   std::vector<FileState> states_;
   Clock::time_point next_check_;
   std::future<Check> check_;  // valid while a check is in progress
@@ -317,7 +307,7 @@ TlsConnection TlsContext::begin(const std::string& host, Clock::time_point now,
 }
 
 Result<std::string> openssl_ciphers(std::span<const std::string_view> suites) {
-  const std::unique_ptr<SSL_CTX, FreeTls> context(SSL_CTX_new(TLS_method()));
+  const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context(SSL_CTX_new(TLS_method()), SSL_CTX_free);
   RAFT_CHECK(context != nullptr && SSL_CTX_set_cipher_list(context.get(), kKnownCiphers) == 1);
   const STACK_OF(SSL_CIPHER)* const stack = SSL_CTX_get_ciphers(context.get());
   std::vector<const SSL_CIPHER*> known;

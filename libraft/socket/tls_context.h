@@ -11,14 +11,12 @@
 #include "libraft/export.h"
 #include "libraft/socket/tls_options.h"
 
-// OpenSSL's SSL_CTX and SSL. Its headers are not needed here.
-struct ssl_ctx_st;
+// OpenSSL's SSL. Its headers are not needed here.
 struct ssl_st;
 
 namespace raft {
 
 struct RAFT_EXPORT FreeTls {
-  void operator()(ssl_ctx_st* context) const;
   void operator()(ssl_st* connection) const;
 };
 using TlsConnection = std::unique_ptr<ssl_st, FreeTls>;

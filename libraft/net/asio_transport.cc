@@ -57,8 +57,9 @@ class AsioTransport::Impl {
   Impl(AsioTransportOptions options, std::optional<TlsContext> client_tls,
        std::optional<TlsContext> server_tls)
       : context{std::move(options), std::move(client_tls), draw_process_number(),
-                [this](const Stream& stream) { return is_member_certificate(stream); }},
-        listener(io, context, std::move(server_tls), [this](NodeId peer) { on_peer_connected(peer); }) {}
+                [this](const Stream& stream) { return is_member_certificate(stream); },
+                [this](NodeId peer) { on_peer_connected(peer); }},
+        listener(io, context, std::move(server_tls)) {}
 
   /// The connections to one member. Snapshots have a separate connection, which is opened when the first one
   /// is sent: behind a chunk of a megabyte, a heartbeat would arrive too late.

@@ -59,6 +59,7 @@ struct NetContext : AsioTransportOptions {
   std::uint64_t process = 0;             ///< see Hello
   /// Returns whether the certificate of an incoming connection may be that of a member.
   std::function<bool(const Stream&)> is_member_certificate;
+  std::function<void(NodeId)> on_peer_connected;  ///< a connection from this peer was accepted
   ReceiveHandler receive;
   DisconnectHandler disconnected;
   DeduplicatedLog event_log{log};

@@ -73,10 +73,9 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
     if (listener_ == nullptr) return;
     if (closing_after_write_) return close_and_report();
     if (!peer_) return close_with_error("no handshake within " + describe(context_.limits.handshake_timeout));
-    if (reader_.has_partial_frame() && reads_ == reads_at_last_check_) {
+    const bool is_stalled = !std::exchange(has_read_, false) && reader_.has_partial_frame();
+    if (is_stalled)
       return close_with_error("incomplete frame: no data for " + describe(context_.limits.stall_timeout));
-    }
-    reads_at_last_check_ = reads_;
     start_timer(context_.limits.stall_timeout);
   }
 
@@ -97,7 +96,7 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
     if (error) return close_and_report();  // the member that opened the connection logs the reason
     // It has connected while the member was down, which is back now.
     if (stats_ && stats_->is_other_process(process_)) return close_and_report();
-    ++reads_;
+    has_read_ = true;
     if (stats_) stats_->bytes_received += count;
     reader_.commit(count);
     on_frames();
@@ -151,7 +150,7 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
                        .sender = context_.self,
                        .receiver = *peer_,
                        .process = context_.process}));
-    listener_->on_accepted(*this, *peer_);
+    listener_->on_accepted(*this);
   }
 
   [[nodiscard]] std::string describe_foreign_certificate() const {
@@ -280,15 +279,12 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   bool pong_due_ = false;
   std::optional<std::chrono::milliseconds> progress_interval_;  // as the last ping has asked for
   std::chrono::steady_clock::time_point responded_;
-  std::uint64_t reads_ = 0;
-  std::uint64_t reads_at_last_check_ = 0;  // value of reads_ when on_timer last ran
+  bool has_read_ = false;  // since on_timer last ran
 };
 
-PeerListener::PeerListener(boost::asio::io_context& io, NetContext& context, std::optional<TlsContext> tls,
-                           std::function<void(NodeId)> on_peer_connected)
+PeerListener::PeerListener(boost::asio::io_context& io, NetContext& context, std::optional<TlsContext> tls)
     : io_(io),
       context_(context),
-      on_peer_connected_(std::move(on_peer_connected)),
       listener_(io, {.tls = std::move(tls),
                      .timeouts = context.tcp_timeouts(),
                      .clients = "connections from other members",
@@ -308,9 +304,7 @@ Result<void> PeerListener::open(const std::vector<Endpoint>& endpoints) {
 
 void PeerListener::start() {
   listener_.start([this]() -> boost::asio::io_context& { return io_; },
-                  [this](std::unique_ptr<Stream> stream, const std::string& remote) {
-                    admit(std::move(stream), remote);
-                  });
+                  std::bind_front(&PeerListener::admit, this));
 }
 
 void PeerListener::stop() {
@@ -358,9 +352,9 @@ bool PeerListener::make_room() {
 
 /// A peer that connects again has given up its old connection, even if this side has not noticed it yet. The
 /// old connection is closed, so that messages in transit there cannot arrive after newer ones.
-void PeerListener::on_accepted(const IncomingConnection& connection, NodeId peer) {
+void PeerListener::on_accepted(const IncomingConnection& connection) {
   close_if([&](const auto& old) { return &old != &connection && old.is_tied_to(connection); });
-  if (connection.kind() != ConnectionKind::kEntries) on_peer_connected_(peer);
+  if (connection.kind() != ConnectionKind::kEntries) context_.on_peer_connected(*connection.peer());
 }
 
 void PeerListener::on_ended(const IncomingConnection& connection) {

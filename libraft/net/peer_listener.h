@@ -21,10 +21,8 @@ class IncomingConnection;
 /// except bound_ports.
 class PeerListener {
  public:
-  /// Without `tls`, connections are not encrypted. `on_peer_connected` is called with the ID of every peer
-  /// whose connection was accepted.
-  PeerListener(boost::asio::io_context& io, NetContext& context, std::optional<TlsContext> tls,
-               std::function<void(NodeId)> on_peer_connected);
+  /// Without `tls`, connections are not encrypted.
+  PeerListener(boost::asio::io_context& io, NetContext& context, std::optional<TlsContext> tls);
 
   /// Binds all addresses of each endpoint and listens on them. Until start(), new connections wait in the
   /// kernel. kUnavailable names the address that cannot be used.
@@ -38,8 +36,8 @@ class PeerListener {
   /// Closes all sockets and connections.
   void stop();
 
-  /// The handshake of `connection` is complete. No message from `peer` has been delivered yet.
-  void on_accepted(const IncomingConnection& connection, NodeId peer);
+  /// The handshake of `connection` is complete. No message from its peer has been delivered yet.
+  void on_accepted(const IncomingConnection& connection);
   /// Closes `connection`, which has ended. This is the last call for it.
   void on_ended(const IncomingConnection& connection);
 
@@ -50,7 +48,6 @@ class PeerListener {
 
   boost::asio::io_context& io_;
   NetContext& context_;
-  const std::function<void(NodeId)> on_peer_connected_;
   Listener listener_;
   std::vector<std::uint16_t> ports_;
   // Oldest first. Shared with their own pending operations.

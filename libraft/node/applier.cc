@@ -15,10 +15,10 @@ constexpr std::size_t kEntriesAtOnce = 64;
 
 }  // namespace
 
-Applier::Applier(StateMachine& machine, SnapshotWorker& snapshot_worker, Events events, LogSink log)
+Applier::Applier(StateMachine& machine, SnapshotWorker& snapshot_worker, Inbox& inbox, LogSink log)
     : machine_(machine),
       snapshot_worker_(snapshot_worker),
-      events_(std::move(events)),
+      inbox_(inbox),
       log_(std::move(log)),
       applied_(machine.applied().index.value()) {}
 
@@ -60,7 +60,7 @@ Result<void> Applier::continue_sync() {
   if (!wants_sync_) return {};
   ASSIGN_OR_RETURN(const auto durable, machine_.try_sync());
   wants_sync_ = !durable;
-  if (durable) events_.synced(*durable);
+  if (durable) inbox_.add([&](ReplicaInput& input) { input.synced = durable; });
   return {};
 }
 
@@ -76,11 +76,11 @@ Result<void> Applier::install(TransferId transfer) {
   return {};
 }
 
-void Applier::serve_reads() {
+void Applier::serve_reads(const std::function<void(std::span<const std::uint64_t>)>& ready) {
   const Index done = applied();
   std::erase_if(waiting_, [&](const ReadyReads& reads) {
     if (reads.index > done) return false;
-    events_.reads_ready(reads.tickets);
+    ready(reads.tickets);
     return true;
   });
 }

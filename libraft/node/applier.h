@@ -11,7 +11,7 @@
 
 #include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
-#include "libraft/node/replica.h"
+#include "libraft/node/inbox.h"
 #include "libraft/node/snapshot_worker.h"
 #include "libraft/node/state_machine.h"
 
@@ -28,22 +28,16 @@ using ApplyItem = std::variant<std::vector<Entry>, ReadyReads, SyncState, Instal
 /// Thread: one, except for applied() and batches(), which any thread may call.
 class Applier {
  public:
-  /// They must not block.
-  struct Events {
-    std::function<void(std::span<const std::uint64_t> tickets)> reads_ready;
-    std::function<void(Index upto)> synced;
-  };
-
-  /// `machine` and `snapshot_worker` must outlive the applier.
-  Applier(StateMachine& machine, SnapshotWorker& snapshot_worker, Events events, LogSink log);
+  /// `machine`, `snapshot_worker` and `inbox`, which learns of completed syncs, must outlive the applier.
+  Applier(StateMachine& machine, SnapshotWorker& snapshot_worker, Inbox& inbox, LogSink log);
 
   /// Processes items in order. Consecutive entries are applied in batches, and clients are answered after
   /// each of them. An error is final.
   [[nodiscard]] Result<void> process(std::vector<ApplyItem>& items);
   /// Asks the state machine again if it has postponed a sync. An error is final.
   [[nodiscard]] Result<void> continue_sync();
-  /// Reports the reads whose index has been applied by now.
-  void serve_reads();
+  /// Passes the reads whose index has been applied by now to `ready`.
+  void serve_reads(const std::function<void(std::span<const std::uint64_t> tickets)>& ready);
 
   [[nodiscard]] Index applied() const { return Index(applied_.load(std::memory_order_acquire)); }
   /// The number of batches of entries that were applied.
@@ -56,7 +50,7 @@ class Applier {
 
   StateMachine& machine_;
   SnapshotWorker& snapshot_worker_;
-  const Events events_;
+  Inbox& inbox_;
   const LogSink log_;
   std::atomic<std::uint64_t> applied_;
   std::atomic<std::uint64_t> batches_ = 0;

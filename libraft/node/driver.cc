@@ -99,7 +99,6 @@ Result<std::unique_ptr<Driver>> Driver::start(const ReplicaOptions& options, Dri
   set_default(events.membership_changed);
   set_default(events.ticked);
   set_default(events.failed);
-  set_default(log);
   ASSIGN_OR_RETURN(
       Replica replica,
       Replica::create(options, *parts.log, {parts.machine->applied(), parts.machine->configuration()}));
@@ -415,7 +414,7 @@ BackgroundWork Driver::Impl::apply(std::vector<ApplyItem>& items) {
   } else if (const auto synced = applier.continue_sync(); !synced) {
     fail_stop(synced.error());
   }
-  applier.serve_reads();
+  applier.serve_reads(events.reads_ready);
   return remaining.value_or(BackgroundWork::kNone);
 }
 

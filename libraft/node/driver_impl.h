@@ -68,12 +68,7 @@ struct Driver::Impl {
   BatchQueue<ApplyItem> apply_items{kQueuedItemsMax};
   BatchQueue<SnapshotJob> snapshot_jobs{kQueuedItemsMax};
   SnapshotWorker snapshot_worker{*parts.machine};
-  Applier applier{
-      *parts.machine,
-      snapshot_worker,
-      {.reads_ready = events.reads_ready,
-       .synced = [this](Index upto) { inbox->add([&](ReplicaInput& input) { input.synced = upto; }); }},
-      log};
+  Applier applier{*parts.machine, snapshot_worker, *inbox, log};
 
   std::mutex status_mutex;  // guards the next four members
   CoreStatus status = replica.status();

@@ -20,10 +20,7 @@ constexpr std::uint64_t kGrowthDivisor = 8;
 CompactionPolicy::CompactionPolicy(const CompactionOptions& options, Index base, Index applied,
                                    std::uint64_t bytes)
     : options_(options), base_(base) {
-  if (applied > base) {
-    pieces_.push_back({applied, bytes});
-    bytes_ = bytes;
-  }
+  if (applied > base) add_entries(applied, bytes);
 }
 
 void CompactionPolicy::add_entries(Index last, std::size_t bytes) {

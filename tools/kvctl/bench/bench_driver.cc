@@ -11,12 +11,7 @@ namespace tools::kvctl {
 
 Outcome<void> BenchToken::renew() {
   if (!needed_ || !stale_.load(std::memory_order_relaxed)) return {};
-  std::string before;
-  {
-    const std::lock_guard lock(mutex_);
-    before = token_;
-  }
-  client_.forget_token(before);
+  client_.forget_token(token_);  // needs no lock, because only this thread changes it
   TRY_ASSIGN(std::string token, client_.token());
   const std::lock_guard lock(mutex_);
   token_ = std::move(token);

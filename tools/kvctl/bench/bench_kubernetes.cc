@@ -69,6 +69,7 @@ class ControlPlane {
   Outcome<void> connect(Client& client);
   /// Creates the objects that a cluster with this number of nodes has.
   Outcome<void> fill(std::uint64_t nodes);
+  /// May be called only once.
   Outcome<std::unique_ptr<ControlPlaneResult>> run(std::uint64_t nodes);
 
  private:
@@ -181,7 +182,6 @@ Outcome<void> ControlPlane::fill(std::uint64_t nodes) {
 /// Spreads the reports of the nodes evenly over their intervals.
 void ControlPlane::schedule_start(std::uint64_t nodes) {
   const auto now = PlaneClock::now();
-  due_ = {};
   for (std::uint64_t node = 0; node < nodes; ++node) {
     due_.push({now + std::chrono::nanoseconds(kLeaseInterval) * node / nodes, kRenewLease, node});
     due_.push({now + std::chrono::nanoseconds(kNodeInterval) * node / nodes, kUpdateNode, node});
@@ -192,7 +192,6 @@ void ControlPlane::schedule_start(std::uint64_t nodes) {
   due_.push({now, kCreatePod, next_pod_++});
   due_.push({now + plan_.warm_up, kListPods, 0});
   list_from_ = prefix_of("pods");
-  list_revision_ = 0;
   measure_from_ = now + plan_.warm_up;
 }
 

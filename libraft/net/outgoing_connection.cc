@@ -71,7 +71,7 @@ std::chrono::milliseconds OutgoingConnection::check_interval() const {
 }
 
 void OutgoingConnection::check_connection() {
-  stalled_ = writing_ ? stalled_ + check_interval() : std::chrono::milliseconds();
+  stalled_ = is_writing() ? stalled_ + check_interval() : std::chrono::milliseconds();
   if (stalled_ > context_.limits.stall_timeout) {
     return close_with_error("no data could be sent for " + describe(context_.limits.stall_timeout));
   }
@@ -92,7 +92,7 @@ void OutgoingConnection::check_connection() {
 }
 
 void OutgoingConnection::ping() {
-  ping_waits_ = writing_;
+  ping_waits_ = is_writing();
   if (ping_waits_) return;
   std::string frame = ping_frame(check_interval());
   static_cast<void>(write(frame));
@@ -149,7 +149,6 @@ bool OutgoingConnection::write(std::string& frame) {
 }
 
 void OutgoingConnection::write_more() {
-  writing_ = true;
   stream_.async_write_some(
       std::string_view(output_).substr(output_written_),
       [self = shared_from_this()](const error_code& error, std::size_t n) { self->on_written(error, n); });
@@ -163,10 +162,8 @@ void OutgoingConnection::on_written(const error_code& error, std::size_t count) 
   output_written_ += count;
   if (output_written_ < output_.size()) return write_more();
   output_.clear();
-  output_written_ = 0;
-  writing_ = false;
   if (ping_waits_) ping();
-  if (writing_) return;
+  if (is_writing()) return;
   if (established_) return events_.written();
   if (hello_received_) establish();
 }
@@ -217,7 +214,7 @@ void OutgoingConnection::on_hello(std::string_view body) {
     return close_with_error("a second process responds as this member");
   version_ = std::min(hello->newest, kPeerProtocolNewest);
   hello_received_ = true;
-  if (!writing_) establish();
+  if (!is_writing()) establish();
 }
 
 void OutgoingConnection::establish() {

@@ -97,7 +97,7 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   /// Otherwise the rest is sent later and on_written is called; `frame` is swapped with an old buffer.
   /// Requires may_write().
   [[nodiscard]] bool write(std::string& frame);
-  [[nodiscard]] bool may_write() const { return established_ && !writing_; }
+  [[nodiscard]] bool may_write() const { return established_ && !is_writing(); }
   /// The address of the peer. Valid if the connection is established.
   [[nodiscard]] const boost::asio::ip::tcp::endpoint& address() const {
     return target_.addresses[addresses_tried_ - 1];
@@ -112,6 +112,7 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
  private:
   using error_code = boost::system::error_code;
 
+  [[nodiscard]] bool is_writing() const { return !output_.empty(); }
   void start_timer(std::chrono::steady_clock::duration after);
   void on_timer();
   [[nodiscard]] std::chrono::milliseconds check_interval() const;
@@ -143,12 +144,11 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   bool connected_ = false;
   Stream stream_;
   FrameReader reader_{kHandshakeBodyBytesMax};
-  std::string output_;
+  std::string output_;  // empty unless it is being written
   std::size_t output_written_ = 0;
   std::uint32_t version_ = kPeerProtocolOldest;
   bool hello_received_ = false;  // a valid hello of the peer was received
   bool established_ = false;
-  bool writing_ = false;
   std::chrono::milliseconds stalled_{};  // time in which a write was in progress, and nothing moved
   std::optional<Liveness> liveness_;     // none if the version of the peer has no pings
   bool ping_waits_ = false;              // for the end of the frame that is being written

@@ -69,8 +69,6 @@ void SendQueue::open() {
   std::lock_guard lock(mutex_);
   RAFT_CHECK(items_.empty());
   open_ = true;
-  reader_active_ = false;
-  bytes_ = messages_ = 0;
 }
 
 std::size_t SendQueue::close() {

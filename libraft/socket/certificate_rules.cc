@@ -21,11 +21,6 @@ namespace {
 
 constexpr std::size_t kSubjectBytesMax = 256;
 
-/// OpenSSL's functions do not change a certificate, but their parameters are not const.
-X509* mutable_x509(const X509* certificate) {
-  return const_cast<X509*>(certificate);
-}
-
 /// `pattern` may begin with "*.", which stands for exactly one label.
 bool matches_name(std::string_view pattern, std::string_view host) {
   const auto lower = [](char c) { return std::tolower(static_cast<unsigned char>(c)); };
@@ -186,7 +181,8 @@ bool is_valid_for_host(const X509* certificate, const std::string& host) {
   constexpr int kNotAnAddress = -2;
   const bool in_brackets = host.starts_with('[') && host.ends_with(']');
   const std::string address = in_brackets ? host.substr(1, host.size() - 2) : host;
-  const int as_address = X509_check_ip_asc(mutable_x509(certificate), address.c_str(), 0);
+  // The function does not change the certificate, although its parameter is not const.
+  const int as_address = X509_check_ip_asc(const_cast<X509*>(certificate), address.c_str(), 0);
   if (as_address != kNotAnAddress) return as_address == 1;
   // X509_check_host() would refuse "*.svc" and underscores, and take ".example.com" for all its subdomains.
   const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> names(

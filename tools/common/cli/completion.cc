@@ -98,11 +98,9 @@ class Completer {
       if (option != nullptr) suggest_value(*option, equals + 1);
       return;
     }
-    for (const auto table : {options().own(), options().common()}) {
-      for (const OptionSpec& option : table) {
-        if (option.alias_of.empty() && option.support == Support::kSupported)
-          add("--" + std::string(option.name), option.help);
-      }
+    for (const OptionTables tables = options(); const OptionSpec& option : tables.all()) {
+      if (option.alias_of.empty() && option.support == Support::kSupported)
+        add("--" + std::string(option.name), option.help);
     }
   }
 

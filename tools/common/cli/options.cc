@@ -157,25 +157,21 @@ ArgumentCount count_arguments(std::string_view usage) {
 }  // namespace
 
 const OptionSpec* OptionTables::find(std::string_view name) const {
-  for (const auto table : {own_, common_}) {
-    const auto found =
-        std::ranges::find_if(table, [name](const OptionSpec& spec) { return has_name(spec, name); });
-    if (found != table.end()) return &*found;
+  for (const OptionSpec& spec : all()) {
+    if (has_name(spec, name)) return &spec;
   }
   return nullptr;
 }
 
 const OptionSpec* OptionTables::find(char letter) const {
-  for (const auto table : {own_, common_}) {
-    const auto found = std::ranges::find(table, letter, &OptionSpec::letter);
-    if (letter != 0 && found != table.end()) return &*found;
+  for (const OptionSpec& spec : all()) {
+    if (letter != 0 && spec.letter == letter) return &spec;
   }
   return nullptr;
 }
 
 bool OptionTables::has_letters() const {
-  const auto has_letter = [](const OptionSpec& spec) { return spec.letter != 0; };
-  return std::ranges::any_of(own_, has_letter) || std::ranges::any_of(common_, has_letter);
+  return std::ranges::any_of(all(), [](const OptionSpec& spec) { return spec.letter != 0; });
 }
 
 const OptionSpec& OptionTables::resolve(const OptionSpec& spec) const {
@@ -185,8 +181,7 @@ const OptionSpec& OptionTables::resolve(const OptionSpec& spec) const {
 
 std::vector<std::string_view> OptionTables::names() const {
   std::vector<std::string_view> names;
-  for (const OptionSpec& spec : own_) names.push_back(spec.name);
-  for (const OptionSpec& spec : common_) {
+  for (const OptionSpec& spec : all()) {
     if (find(spec.name) == &spec) names.push_back(spec.name);
   }
   return names;
@@ -267,11 +262,9 @@ std::optional<Setting> find_variable(const Environment& environment,
 ParsedOptions::ParsedOptions(Settings settings, const OptionTables& tables,
                              std::vector<std::string> arguments)
     : settings_(std::move(settings)), arguments_(std::move(arguments)) {
-  for (const auto table : {tables.own(), tables.common()}) {
-    for (const OptionSpec& spec : table) {
-      if (!spec.alias_of.empty()) continue;
-      settings_.try_emplace(std::string(spec.name), Setting{std::string(spec.default_value), ""});
-    }
+  for (const OptionSpec& spec : tables.all()) {
+    if (!spec.alias_of.empty()) continue;
+    settings_.try_emplace(std::string(spec.name), Setting{std::string(spec.default_value), ""});
   }
 }
 

@@ -11,6 +11,7 @@
 #include <limits>
 #include <map>
 #include <optional>
+#include <ranges>
 #include <span>
 #include <string>
 #include <string_view>
@@ -155,8 +156,7 @@ std::optional<Setting> find_variable(const Environment& environment,
 /// a common option with the same name.
 class OptionTables {
  public:
-  OptionTables(std::span<const OptionSpec> own, std::span<const OptionSpec> common)
-      : own_(own), common_(common) {}
+  OptionTables(std::span<const OptionSpec> own, std::span<const OptionSpec> common) : tables_{own, common} {}
 
   [[nodiscard]] const OptionSpec* find(std::string_view name) const;
   [[nodiscard]] const OptionSpec* find(char letter) const;
@@ -170,12 +170,12 @@ class OptionTables {
   }
   [[nodiscard]] std::vector<std::string_view> names() const;
 
-  [[nodiscard]] std::span<const OptionSpec> own() const { return own_; }
-  [[nodiscard]] std::span<const OptionSpec> common() const { return common_; }
+  [[nodiscard]] std::span<const OptionSpec> own() const { return tables_[0]; }
+  [[nodiscard]] std::span<const OptionSpec> common() const { return tables_[1]; }
+  [[nodiscard]] auto all() const { return std::views::join(tables_); }
 
  private:
-  std::span<const OptionSpec> own_;
-  std::span<const OptionSpec> common_;
+  std::array<std::span<const OptionSpec>, 2> tables_;
 };
 
 /// An option of a command line with its value, or an argument.

@@ -218,7 +218,7 @@ Outcome<ExitCode> print_help(std::ostream& out, const std::vector<std::string>& 
   for (const Command& command : commands()) {
     if (command.group != group) out << "\n" + std::string(command.group) + ":\n";
     group = command.group;
-    out << command_line(command.spec.name, command.spec.summary);
+    out << help_line(command.spec.name, command.spec.summary);
   }
   out << "\nOptions:\n" + option_list(common_options());
   out << "\nOptions can also be set in the environment: KVCTL_ENDPOINTS for --endpoints, and so on.\n"

@@ -1,5 +1,6 @@
 // Generates --help and the shell completion from the table of options.
-#include <algorithm>
+#include "tools/common/cli/help.h"
+
 #include <array>
 #include <string>
 
@@ -20,11 +21,9 @@ constexpr auto kMoveOptions = std::to_array<OptionSpec>({
 });
 
 std::string line_of(const OptionSpec& option) {
-  std::string line = "  --" + std::string(option.name);
-  line.resize(std::max(line.size() + 2, kColumn), ' ');
-  line += option.help;
-  if (!option.default_value.empty()) line += " [" + std::string(option.default_value) + "]";
-  return line + "\n";
+  std::string text(option.help);
+  if (!option.default_value.empty()) text += " [" + std::string(option.default_value) + "]";
+  return help_line("--" + std::string(option.name), text, kColumn);
 }
 
 }  // namespace

@@ -9,7 +9,6 @@ namespace tools {
 namespace {
 
 constexpr std::size_t kColumnMax = 28;
-constexpr std::size_t kCommandColumn = 26;
 
 /// Formats a section of a help page: its title, and its lines indented by two spaces.
 std::string section(std::string_view title, std::string_view lines) {
@@ -56,11 +55,8 @@ std::string option_list(std::span<const OptionSpec> options) {
   for (const OptionSpec& option : options) width = std::max(width, option_heading(option).size());
   width = std::min(width, kColumnMax);
   std::string out;
-  for (const OptionSpec& option : options) {
-    std::string line = "  " + option_heading(option);
-    line.resize(std::max(line.size() + 2, width + 4), ' ');
-    out += line + explanation(option) + '\n';
-  }
+  for (const OptionSpec& option : options)
+    out += help_line(option_heading(option), explanation(option), width + 4);
   return out;
 }
 
@@ -76,9 +72,9 @@ std::string command_help(std::string_view program, const CommandSpec& command, s
   return out;
 }
 
-std::string command_line(std::string_view name, std::string_view summary) {
+std::string help_line(std::string_view name, std::string_view summary, std::size_t column) {
   std::string line = "  " + std::string(name);
-  line.resize(std::max(line.size() + 2, kCommandColumn), ' ');
+  line.resize(std::max(line.size() + 2, column), ' ');
   return line + std::string(summary) + '\n';
 }
 

@@ -20,8 +20,7 @@ namespace {
 
 std::string program_help(const Program& program) {
   std::string text = std::string(program.usage) + "\nCommands:\n";
-  for (const Command& command : program.commands)
-    text += command_line(command.spec.name, command.spec.summary);
+  for (const Command& command : program.commands) text += help_line(command.spec.name, command.spec.summary);
   return text + "\nOptions:\n" + option_list(program.common) + "\nRun \"" + std::string(program.name) +
          " COMMAND --help\" for the options of a command.\n";
 }

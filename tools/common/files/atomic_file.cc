@@ -58,10 +58,6 @@ AtomicFile::~AtomicFile() {
   ::close(fd_);
 }
 
-Failure AtomicFile::failure(ExitCode code) const {
-  return {code, (path_ == "-" ? "standard output" : path_) + ": " + std::strerror(errno)};
-}
-
 Outcome<void> AtomicFile::open() {
   const fs::path target = follow_links(path_);
   const auto open = path_ == "-" ? std::optional<int>(STDOUT_FILENO) : own_descriptor(target);
@@ -73,14 +69,14 @@ Outcome<void> AtomicFile::open() {
     target_ = target.string();
     return open_partial();
   }
-  if (fd_ < 0) return refuse(failure(kExitCantCreate));
+  if (fd_ < 0) return refuse_errno(kExitCantCreate, name_);
   return {};
 }
 
 Outcome<void> AtomicFile::open_partial() {
   const std::string partial = target_ + ".part";
   const int fd = ::open(partial.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd < 0) return refuse(failure(kExitCantCreate));
+  if (fd < 0) return refuse_errno(kExitCantCreate, name_);
   // The lock is held until the file has been renamed. A process that gets the lock after that has opened a
   // file that is no longer the partial one.
   const bool locked_by_another = ::flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
@@ -92,21 +88,21 @@ Outcome<void> AtomicFile::open_partial() {
   partial_ = partial;
   // A file that an interrupted process has left may be readable by others.
   if (::fchmod(fd_, S_IRUSR | S_IWUSR) != 0 || ::ftruncate(fd_, 0) != 0)
-    return refuse(failure(kExitCantCreate));
+    return refuse_errno(kExitCantCreate, name_);
   return {};
 }
 
 Outcome<void> AtomicFile::write(std::string_view bytes) {
-  if (!raft::write_all(fd_, bytes)) return refuse(failure(kExitIo));
+  if (!raft::write_all(fd_, bytes)) return refuse_errno(kExitIo, name_);
   return {};
 }
 
 Outcome<void> AtomicFile::finish() {
   // Pipes and terminals do not support fsync.
   const bool synced = ::fsync(fd_) == 0 || (is_stream() && (errno == EINVAL || errno == EROFS));
-  if (!synced) return refuse(failure(kExitIo));
+  if (!synced) return refuse_errno(kExitIo, name_);
   if (is_stream()) return {};
-  if (std::rename(partial_.c_str(), target_.c_str()) != 0) return refuse(failure(kExitIo));
+  if (std::rename(partial_.c_str(), target_.c_str()) != 0) return refuse_errno(kExitIo, name_);
   ::close(std::exchange(fd_, -1));
   const std::string parent = fs::path(target_).parent_path().string();
   const auto durable = raft::sync_path(parent.empty() ? "." : parent);

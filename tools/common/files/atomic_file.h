@@ -32,10 +32,10 @@ class AtomicFile {
   [[nodiscard]] bool is_stream() const { return partial_.empty(); }
 
  private:
-  [[nodiscard]] Failure failure(ExitCode code) const;
   Outcome<void> open_partial();
 
   const std::string path_;
+  const std::string name_ = path_ == "-" ? "standard output" : path_;
   std::string target_;   // path_ after following symbolic links
   std::string partial_;  // empty if the data is written directly
   int fd_ = -1;

@@ -12,6 +12,8 @@
 #include <cerrno>
 #include <system_error>
 
+#include "libraft/base/durable_file.h"
+
 namespace tools {
 namespace {
 
@@ -72,13 +74,9 @@ std::string MemoryFile::path() const {
 }
 
 std::string MemoryFile::text() const {
-  std::string all;
-  std::array<char, 16384> buffer{};
-  for (;;) {
-    const ssize_t count = ::pread(fd_, buffer.data(), buffer.size(), static_cast<off_t>(all.size()));
-    if (count <= 0) return all;
-    all.append(buffer.data(), static_cast<std::size_t>(count));
-  }
+  struct stat file{};
+  if (::fstat(fd_, &file) != 0) return "";
+  return raft::read_at(fd_, 0, static_cast<std::size_t>(file.st_size), path()).value_or("");
 }
 
 bool fits_environment(const std::string& value) {

@@ -11,6 +11,8 @@ namespace {
 
 using etcdserverpb::Compare;
 using etcdserverpb::RangeRequest;
+using etcdserverpb::RequestOp;
+using etcdserverpb::ResponseOp;
 using etcdserverpb::TxnResponse;
 
 const std::string kZero(1, '\0');
@@ -43,15 +45,22 @@ Failure conflict(const std::string& key, const TxnResponse& response) {
   return {kExitConflict, text};
 }
 
-Outcome<TxnResponse> commit_if(Client& client, const std::string& key, std::vector<Compare> compares,
-                               etcdserverpb::RequestOp write) {
+/// `request_in` and `response_in` select the kind of write in a transaction.
+template <class Request, class Response>
+Outcome<Response> commit_if(Client& client, std::vector<Compare> compares, Request request,
+                            Request* (RequestOp::*request_in)(), Response* (ResponseOp::*response_in)()) {
+  if (compares.empty()) return outcome_of(client.call(request));
+  const std::string key = request.key();
   Txn txn;
   for (Compare& condition : compares) txn.when(std::move(condition));
-  txn.then(std::move(write)).otherwise(get_op({key}));
+  *std::invoke(request_in, txn.request.add_success()) = std::move(request);
+  txn.otherwise(get_op({key}));
   txn.request.mutable_failure(0)->mutable_request_range()->set_keys_only(true);
-  TRY_ASSIGN(TxnResponse response, client.call(txn.request));
-  if (!response.succeeded()) return refuse(conflict(key, response));
-  if (response.responses_size() != 1) return refuse(kExitProtocol, kInvalidResponse);
+  TRY_ASSIGN(TxnResponse result, client.call(txn.request));
+  if (!result.succeeded()) return refuse(conflict(key, result));
+  if (result.responses_size() != 1) return refuse(kExitProtocol, kInvalidResponse);
+  Response response = std::move(*std::invoke(response_in, result.mutable_responses(0)));
+  *response.mutable_header() = result.header();
   return response;
 }
 
@@ -177,26 +186,14 @@ std::vector<Compare> conditions(const ParsedOptions& options, const std::string&
 
 Outcome<etcdserverpb::PutResponse> write_if(Client& client, std::vector<Compare> compares,
                                             etcdserverpb::PutRequest request) {
-  if (compares.empty()) return outcome_of(client.call(request));
-  const std::string key = request.key();
-  etcdserverpb::RequestOp write;
-  *write.mutable_request_put() = std::move(request);
-  TRY_ASSIGN(TxnResponse transaction, commit_if(client, key, std::move(compares), std::move(write)));
-  auto response = std::move(*transaction.mutable_responses(0)->mutable_response_put());
-  *response.mutable_header() = transaction.header();
-  return response;
+  return commit_if(client, std::move(compares), std::move(request), &RequestOp::mutable_request_put,
+                   &ResponseOp::mutable_response_put);
 }
 
 Outcome<etcdserverpb::DeleteRangeResponse> write_if(Client& client, std::vector<Compare> compares,
                                                     etcdserverpb::DeleteRangeRequest request) {
-  if (compares.empty()) return outcome_of(client.call(request));
-  const std::string key = request.key();
-  etcdserverpb::RequestOp write;
-  *write.mutable_request_delete_range() = std::move(request);
-  TRY_ASSIGN(TxnResponse transaction, commit_if(client, key, std::move(compares), std::move(write)));
-  auto response = std::move(*transaction.mutable_responses(0)->mutable_response_delete_range());
-  *response.mutable_header() = transaction.header();
-  return response;
+  return commit_if(client, std::move(compares), std::move(request), &RequestOp::mutable_request_delete_range,
+                   &ResponseOp::mutable_response_delete_range);
 }
 
 }  // namespace tools::kvctl

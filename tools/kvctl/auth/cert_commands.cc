@@ -178,8 +178,8 @@ Outcome<std::vector<CertifiedMember>> read_members(const std::string& list) {
   return members;
 }
 
-/// Returns the members that the configuration files in `directory` list.
-std::vector<CertifiedMember> known_members(const fs::path& directory) {
+/// Returns the members that the configuration files in `directory` list, by name.
+std::map<std::string, CertifiedMember> known_members(const fs::path& directory) {
   constexpr std::string_view kSetting = "initial-cluster = ";
   std::map<std::string, CertifiedMember> known;
   std::error_code error;
@@ -194,9 +194,7 @@ std::vector<CertifiedMember> known_members(const fs::path& directory) {
       }
     }
   }
-  std::vector<CertifiedMember> members;
-  for (auto& [name, member] : known) members.push_back(std::move(member));
-  return members;
+  return known;
 }
 
 std::string initial_cluster_of(const std::vector<CertifiedMember>& members) {
@@ -238,14 +236,14 @@ Outcome<ExitCode> run_create(Context& context) {
       (fs::absolute(context.options.text("output-dir"), error) / "").lexically_normal().parent_path();
   if (error) return refuse_usage("--output-dir: " + error.message());
   const bool is_new_cluster = !fs::exists(directory / "ca.crt", error);
-  const std::vector<CertifiedMember> known = known_members(directory);
+  const auto known = known_members(directory);
   if (members.empty() && (known.empty() || !context.options.is_set("client")))
     return refuse_usage(
         "--initial-cluster is missing: list the members, for example n1=https://10.0.0.1:2380");
   std::vector<CertifiedMember> cluster = members;
-  std::ranges::copy_if(known, std::back_inserter(cluster), [&](const CertifiedMember& member) {
-    return std::ranges::count(members, member.name, &CertifiedMember::name) == 0;
-  });
+  for (const auto& [name, member] : known) {
+    if (std::ranges::count(members, name, &CertifiedMember::name) == 0) cluster.push_back(member);
+  }
 
   std::vector<Identity> identities;
   std::string steps;
@@ -255,9 +253,8 @@ Outcome<ExitCode> run_create(Context& context) {
         raft::CertificateSubject{.common_name = member.name, .hosts = member.hosts()});
     if (fs::exists(identity.directory, error)) continue;
     const std::string urls = comma_list(texts(member.peer_urls));
-    const bool is_renewal = std::ranges::any_of(known, [&](const CertifiedMember& other) {
-      return other.name == member.name && comma_list(texts(other.peer_urls)) == urls;
-    });
+    const bool is_renewal =
+        known.contains(member.name) && known.at(member.name).peer_urls == member.peer_urls;
     if (is_new_cluster) {
       identity.server_settings = configuration(member, list);
     } else if (!is_renewal && cluster.size() > 1) {

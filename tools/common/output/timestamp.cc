@@ -236,19 +236,27 @@ constexpr auto kTimeZones = std::to_array<TimeZone>({{"z", 0},
                                                      {"mdt", -6},
                                                      {"pdt", -7}});
 
+std::tm local_time(std::time_t time) {
+  ::tzset();
+  std::tm parts{};
+  ::localtime_r(&time, &parts);
+  return parts;
+}
+
+/// Returns the offset to UTC, in seconds, if the time has one or a zone that is known.
+std::optional<std::int64_t> written_offset(const WrittenTime& time) {
+  if (time.offset) return *time.offset * 60;
+  const auto* const zone = std::ranges::find(kTimeZones, time.zone, &TimeZone::name);
+  return zone == kTimeZones.end() ? std::nullopt : std::optional(zone->hours * 3600);
+}
+
 /// Returns the offsets to UTC, in seconds, with which the local clocks have shown the time, and its zone if
 /// it has one. `shown` is the time as if it were UTC. When the clocks are changed, there are none or two.
 std::vector<std::int64_t> local_offsets(std::time_t shown, const std::string& zone) {
-  ::tzset();
-  const auto local = [](std::time_t time) {
-    std::tm parts{};
-    ::localtime_r(&time, &parts);
-    return parts;
-  };
   std::vector<std::int64_t> offsets;
   for (const std::time_t day : {-86400, 86400}) {
-    const std::int64_t offset = local(shown + day).tm_gmtoff;
-    const std::tm then = local(shown - offset);
+    const std::int64_t offset = local_time(shown + day).tm_gmtoff;
+    const std::tm then = local_time(shown - offset);
     if (then.tm_gmtoff == offset && (zone.empty() || zone == raft::lower_case(then.tm_zone)) &&
         std::ranges::count(offsets, offset) == 0)
       offsets.push_back(offset);
@@ -262,9 +270,7 @@ Outcome<std::int64_t> resolve(const WrittenTime& time) {
   const std::int64_t shown =
       day.time_since_epoch().count() + (time.hour * 3600 + time.minute * 60 + time.second);
   const auto with_offset = [&](std::int64_t seconds) { return (shown - seconds) * 1000 + time.millisecond; };
-  if (time.offset) return with_offset(std::int64_t{*time.offset} * 60);
-  const auto* const known = std::ranges::find(kTimeZones, time.zone, &TimeZone::name);
-  if (known != kTimeZones.end()) return with_offset(std::int64_t{known->hours} * 3600);
+  if (const auto offset = written_offset(time)) return with_offset(*offset);
   const std::vector<std::int64_t> offsets = local_offsets(shown, time.zone);
   if (offsets.size() == 1) return with_offset(offsets[0]);
   const std::string problem = !offsets.empty()    ? "occurred twice, because the clocks were set back"
@@ -282,16 +288,9 @@ std::optional<WrittenTime> parse_recent(std::string_view text, std::uint64_t now
   if (text.starts_with(' ')) text.remove_prefix(1);
   auto time = parse_date(text.empty() ? "2000-01-01" : "2000-01-01 " + std::string(text));
   if (!time) return std::nullopt;
-  ::tzset();
   const auto seconds = static_cast<std::time_t>(now / 1000);
-  std::tm local{};
-  ::localtime_r(&seconds, &local);
   // Today is the day in the zone of the time.
-  const auto* const zone = std::ranges::find(kTimeZones, time->zone, &TimeZone::name);
-  const std::int64_t offset = time->offset               ? std::int64_t{*time->offset} * 60
-                              : zone != kTimeZones.end() ? std::int64_t{zone->hours} * 3600
-                                                         : local.tm_gmtoff;
-  const std::int64_t shown = seconds + offset;
+  const std::int64_t shown = seconds + written_offset(*time).value_or(local_time(seconds).tm_gmtoff);
   const bool is_ahead = time->hour * 3600 + time->minute * 60 + time->second > shown % 86400;
   const std::chrono::year_month_day date(std::chrono::sys_days(
       std::chrono::days(shown / 86400 - (is_yesterday || (!has_day && is_ahead) ? 1 : 0))));

@@ -25,34 +25,6 @@
 namespace tools::kvctl {
 namespace {
 
-/// A screen of text, which is replaced again and again until the user quits.
-/// Uses the second screen buffer of the terminal, so that the first one reappears afterwards. Catches
-/// signals, so it must be created before any thread. Not thread-safe.
-class TerminalScreen {
- public:
-  enum class Event { kTime, kResized, kQuit };
-
-  /// `out` writes to the terminal. Keys are read from standard input, if that is a terminal too.
-  explicit TerminalScreen(std::ostream& out);
-  ~TerminalScreen();
-  TerminalScreen(const TerminalScreen&) = delete;
-  TerminalScreen& operator=(const TerminalScreen&) = delete;
-
-  /// Replaces what is shown. What does not fit is cut off, and control characters are replaced.
-  void show(const std::vector<std::string>& lines);
-
-  /// Waits until `time`, or until the size of the terminal changes, the user presses q or Ctrl-C, or a signal
-  /// asks the program to end. Such a signal has its effect once the screen is closed.
-  Event wait_until(std::chrono::steady_clock::time_point time);
-
- private:
-  std::ostream& out_;
-  termios settings_before_{};
-  const bool has_keys_;  // its initializer fills settings_before_
-  sigset_t signals_before_{};
-  int signals_ = -1;  // a signalfd
-};
-
 // Control sequences of ECMA-48 and xterm.
 constexpr std::string_view kEnter = "\x1b[?1049h\x1b[?25l";  // second buffer, no cursor
 constexpr std::string_view kLeave = "\x1b[?25h\x1b[?1049l";
@@ -79,59 +51,81 @@ std::string fit(std::string_view line, std::size_t columns) {
   return text;
 }
 
-TerminalScreen::TerminalScreen(std::ostream& out)
-    : out_(out), has_keys_(tcgetattr(STDIN_FILENO, &settings_before_) == 0) {
-  sigset_t caught;
-  sigemptyset(&caught);
-  sigaddset(&caught, SIGWINCH);
-  for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM}) {
-    struct sigaction action{};
-    if (sigaction(number, nullptr, &action) == 0 && action.sa_handler != SIG_IGN) sigaddset(&caught, number);
-  }
-  pthread_sigmask(SIG_BLOCK, &caught, &signals_before_);
-  signals_ = signalfd(-1, &caught, SFD_CLOEXEC | SFD_NONBLOCK);
-  if (has_keys_) {
-    termios settings = settings_before_;
-    settings.c_lflag &= ~static_cast<tcflag_t>(ICANON | ECHO | ISIG);
-    tcsetattr(STDIN_FILENO, TCSANOW, &settings);
-  }
-  out_ << kEnter << std::flush;
-}
+/// A screen of text, which is replaced again and again until the user quits.
+/// Uses the second screen buffer of the terminal, so that the first one reappears afterwards. Catches
+/// signals, so it must be created before any thread. Not thread-safe.
+class TerminalScreen {
+ public:
+  enum class Event { kTime, kResized, kQuit };
 
-TerminalScreen::~TerminalScreen() {
-  out_ << kLeave << std::flush;
-  if (has_keys_) tcsetattr(STDIN_FILENO, TCSANOW, &settings_before_);
-  close(signals_);
-  pthread_sigmask(SIG_SETMASK, &signals_before_, nullptr);
-}
-
-void TerminalScreen::show(const std::vector<std::string>& lines) {
-  const winsize size = terminal_size();
-  const std::size_t count = std::min<std::size_t>(lines.size(), size.ws_row);
-  out_ << kToTop;
-  for (std::size_t i = 0; i < count; ++i)
-    out_ << (i == 0 ? "" : "\r\n") << fit(lines[i], size.ws_col) << kClearLine;
-  out_ << kClearBelow << std::flush;
-}
-
-TerminalScreen::Event TerminalScreen::wait_until(std::chrono::steady_clock::time_point time) {
-  for (;;) {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(time - std::chrono::steady_clock::now());
-    if (left.count() <= 0) return Event::kTime;
-    std::array<pollfd, 2> sources = {{{signals_, POLLIN, 0}, {has_keys_ ? STDIN_FILENO : -1, POLLIN, 0}}};
-    poll(sources.data(), sources.size(), static_cast<int>(std::min<std::int64_t>(left.count(), 60000)));
-    signalfd_siginfo caught{};
-    if (sources[0].revents != 0 && read(signals_, &caught, sizeof(caught)) == sizeof(caught)) {
-      if (caught.ssi_signo == SIGWINCH) return Event::kResized;
-      raise(static_cast<int>(caught.ssi_signo));  // stays pending while it is blocked
-      return Event::kQuit;
+  /// `out` writes to the terminal. Keys are read from standard input, if that is a terminal too.
+  explicit TerminalScreen(std::ostream& out)
+      : out_(out), has_keys_(tcgetattr(STDIN_FILENO, &settings_before_) == 0) {
+    sigset_t caught;
+    sigemptyset(&caught);
+    sigaddset(&caught, SIGWINCH);
+    for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM}) {
+      struct sigaction action{};
+      if (sigaction(number, nullptr, &action) == 0 && action.sa_handler != SIG_IGN)
+        sigaddset(&caught, number);
     }
-    char key = 0;
-    // The end of the input means that the terminal is gone.
-    if (sources[1].revents != 0 && (read(STDIN_FILENO, &key, 1) <= 0 || key == 'q' || key == kControlC))
-      return Event::kQuit;
+    pthread_sigmask(SIG_BLOCK, &caught, &signals_before_);
+    signals_ = signalfd(-1, &caught, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (has_keys_) {
+      termios settings = settings_before_;
+      settings.c_lflag &= ~static_cast<tcflag_t>(ICANON | ECHO | ISIG);
+      tcsetattr(STDIN_FILENO, TCSANOW, &settings);
+    }
+    out_ << kEnter << std::flush;
   }
-}
+
+  ~TerminalScreen() {
+    out_ << kLeave << std::flush;
+    if (has_keys_) tcsetattr(STDIN_FILENO, TCSANOW, &settings_before_);
+    close(signals_);
+    pthread_sigmask(SIG_SETMASK, &signals_before_, nullptr);
+  }
+  TerminalScreen(const TerminalScreen&) = delete;
+  TerminalScreen& operator=(const TerminalScreen&) = delete;
+
+  /// Replaces what is shown. What does not fit is cut off, and control characters are replaced.
+  void show(const std::vector<std::string>& lines) {
+    const winsize size = terminal_size();
+    const std::size_t count = std::min<std::size_t>(lines.size(), size.ws_row);
+    out_ << kToTop;
+    for (std::size_t i = 0; i < count; ++i)
+      out_ << (i == 0 ? "" : "\r\n") << fit(lines[i], size.ws_col) << kClearLine;
+    out_ << kClearBelow << std::flush;
+  }
+
+  /// Waits until `time`, or until the size of the terminal changes, the user presses q or Ctrl-C, or a signal
+  /// asks the program to end. Such a signal has its effect once the screen is closed.
+  Event wait_until(std::chrono::steady_clock::time_point time) {
+    for (;;) {
+      const auto left = std::chrono::ceil<std::chrono::milliseconds>(time - std::chrono::steady_clock::now());
+      if (left.count() <= 0) return Event::kTime;
+      std::array<pollfd, 2> sources = {{{signals_, POLLIN, 0}, {has_keys_ ? STDIN_FILENO : -1, POLLIN, 0}}};
+      poll(sources.data(), sources.size(), static_cast<int>(std::min<std::int64_t>(left.count(), 60000)));
+      signalfd_siginfo caught{};
+      if (sources[0].revents != 0 && read(signals_, &caught, sizeof(caught)) == sizeof(caught)) {
+        if (caught.ssi_signo == SIGWINCH) return Event::kResized;
+        raise(static_cast<int>(caught.ssi_signo));  // stays pending while it is blocked
+        return Event::kQuit;
+      }
+      char key = 0;
+      // The end of the input means that the terminal is gone.
+      if (sources[1].revents != 0 && (read(STDIN_FILENO, &key, 1) <= 0 || key == 'q' || key == kControlC))
+        return Event::kQuit;
+    }
+  }
+
+ private:
+  std::ostream& out_;
+  termios settings_before_{};
+  const bool has_keys_;  // its initializer fills settings_before_
+  sigset_t signals_before_{};
+  int signals_ = -1;  // a signalfd
+};
 
 constexpr std::size_t kPrefixesShown = 10;
 constexpr std::int64_t kSampledRevisionsMax = 256;

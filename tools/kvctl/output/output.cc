@@ -6,6 +6,10 @@
 namespace tools::kvctl {
 namespace {
 
+std::string_view event_type(const mvccpb::Event& event) {
+  return event.type() == mvccpb::Event::DELETE ? "DELETE" : "PUT";
+}
+
 void write_number(JsonWriter& json, std::string_view name, std::int64_t value) {
   if (value != 0) json.key(name).number(value);
 }
@@ -184,10 +188,6 @@ std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode) {
     json.end_object();
   }
   return json.end_object().take();
-}
-
-std::string_view event_type(const mvccpb::Event& event) {
-  return event.type() == mvccpb::Event::DELETE ? "DELETE" : "PUT";
 }
 
 EnvironmentVariables event_variables(const mvccpb::Event& event, std::int64_t revision) {

@@ -88,8 +88,6 @@ std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_option
 /// Returns one JSON object without a newline: {"type":"PUT",…} with the members of kv_json, and with the
 /// previous key-value pair as "prev".
 std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode = false);
-std::string_view event_type(const mvccpb::Event& event);
-
 /// Returns the environment variables for the command of a watch. ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
 /// ETCD_WATCH_KEY and ETCD_WATCH_VALUE are those of etcdctl, and the last three are quoted as in Go. KV_TYPE,
 /// KV_KEY, KV_VALUE, KV_PREV_VALUE and KV_REV are not quoted. `revision` is the revision in the header of the

@@ -10,7 +10,8 @@ void track_request(const Context& context, rpc::ServerCall& call, std::size_t by
                    std::string_view range_end) {
   if (context.requests == nullptr) return;
   key = key.substr(0, RequestLog::kKeyBytesMax);
-  std::string keys = std::string(key).append(range_end.substr(0, RequestLog::kKeyBytesMax));
+  std::string keys(key);
+  keys += range_end.substr(0, RequestLog::kKeyBytesMax);
   call.on_end = [&context, bytes, keys = std::move(keys), split = key.size()](const rpc::ServerCall& ended,
                                                                               const rpc::CallEnd& end) {
     if (!context.requests->wants(end.took, bytes + end.response_bytes)) return;

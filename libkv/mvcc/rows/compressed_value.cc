@@ -3,7 +3,7 @@
 #include <lz4.h>
 
 #include <algorithm>
-#include <array>
+#include <memory>
 
 #include "libraft/base/bytes.h"
 
@@ -36,15 +36,15 @@ Parts parts_of(std::string_view compressed) {
 
 std::string compress_value(std::string_view value) {
   if (value.size() < kPlainBytesMin || value.size() > kPlainBytesMax) return {};
-  const auto block_bytes_max = static_cast<int>(value.size() - value.size() / 8);
-  std::array<char, kPlainBytesMax> block;
-  const int block_bytes =
-      LZ4_compress_default(value.data(), block.data(), static_cast<int>(value.size()), block_bytes_max);
+  const std::size_t block_bytes_max = value.size() - value.size() / 8;
+  const auto block = std::make_unique_for_overwrite<char[]>(block_bytes_max);
+  const int block_bytes = LZ4_compress_default(value.data(), block.get(), static_cast<int>(value.size()),
+                                               static_cast<int>(block_bytes_max));
   if (block_bytes == 0) return {};  // it saves less than an eighth
   std::string compressed;
   raft::ByteWriter writer(compressed);
   writer.varint(value.size());
-  writer.bytes({block.data(), static_cast<std::size_t>(block_bytes)});
+  writer.bytes({block.get(), static_cast<std::size_t>(block_bytes)});
   compressed.resize(std::max(compressed.size(), value.size() / kCompressionRatioMax), '\xff');
   return compressed;
 }

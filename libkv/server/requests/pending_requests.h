@@ -1,6 +1,7 @@
 // The requests that wait for a response from Raft, each with a deadline. Used for both writes and reads.
 #pragma once
 
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -8,7 +9,6 @@
 #include <functional>
 #include <mutex>
 #include <optional>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -86,7 +86,7 @@ class PendingRequests {
 
   /// Fails all waiting and future requests.
   void fail_all(ServerError error) {
-    std::unordered_map<std::uint64_t, Done> all;
+    boost::unordered_flat_map<std::uint64_t, Done> all;
     {
       std::lock_guard lock(mutex_);
       closed_ = true;
@@ -112,15 +112,18 @@ class PendingRequests {
  private:
   /// Returns null if the request is no longer waiting. Requires the lock.
   Done take(std::uint64_t ticket) {
-    auto node = waiting_.extract(ticket);
-    return node.empty() ? Done() : std::move(node.mapped());
+    const auto found = waiting_.find(ticket);
+    if (found == waiting_.end()) return {};
+    Done done = std::move(found->second);
+    waiting_.erase(found);
+    return done;
   }
 
   const Clock::duration limit_;
   mutable std::mutex mutex_;  // guards the following members
   std::uint64_t next_;
   bool closed_ = false;
-  std::unordered_map<std::uint64_t, Done> waiting_;
+  boost::unordered_flat_map<std::uint64_t, Done> waiting_;
   /// Times and tickets, in ascending order; requests that were completed earlier are skipped.
   std::deque<std::pair<Clock::time_point, std::uint64_t>> added_;
 };

@@ -484,22 +484,31 @@ void Uploader::note_progress() {
     next_round_ = std::min(next_round_, Clock::now() + settings_.interval - age);
 }
 
-/// Members that share a directory take turns. Creates and locks the work directory, also again after it was
-/// deleted. `fd` is the lock, at first -1; it is held until the process ends.
-Outcome<void> claim_work(const std::string& work, bool waits, int& fd) {
-  const std::string lock = work + "/lock";
-  struct stat held{};
-  struct stat found{};
-  if (::fstat(fd, &held) == 0 && ::stat(lock.c_str(), &found) == 0 && held.st_ino == found.st_ino &&
-      held.st_dev == found.st_dev)
-    return {};
-  if (fd >= 0) ::close(fd);
-  ::mkdir(work.c_str(), S_IRWXU);
-  fd = ::open(lock.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd < 0) return refuse_errno(kExitCantCreate, lock);
-  if (::flock(fd, waits ? LOCK_EX : LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return {};
-  return refuse(kExitTemporary, work + ": another process is uploading to this remote");
-}
+/// Members that share a directory take turns. The lock is held until the process ends.
+class WorkDirectory {
+ public:
+  explicit WorkDirectory(std::string path) : path_(std::move(path)) {}
+
+  /// Creates and locks the directory, also again after it was deleted.
+  Outcome<void> claim(bool waits) {
+    const std::string lock = path_ + "/lock";
+    struct stat held{};
+    struct stat found{};
+    if (::fstat(fd_, &held) == 0 && ::stat(lock.c_str(), &found) == 0 && held.st_ino == found.st_ino &&
+        held.st_dev == found.st_dev)
+      return {};
+    if (fd_ >= 0) ::close(fd_);
+    ::mkdir(path_.c_str(), S_IRWXU);
+    fd_ = ::open(lock.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    if (fd_ < 0) return refuse_errno(kExitCantCreate, lock);
+    if (::flock(fd_, waits ? LOCK_EX : LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return {};
+    return refuse(kExitTemporary, path_ + ": another process is uploading to this remote");
+  }
+
+ private:
+  const std::string path_;
+  int fd_ = -1;
+};
 
 /// The remote counts as incomplete until the opposite is noted, even if this process fails.
 Outcome<void> announce_remote(const std::string& directory) {
@@ -523,8 +532,8 @@ Outcome<void> upload(const ParsedOptions& parsed) {
       .work = BackupDirectory(directory).root() + "/.upload-" + id_text(raft::checksum(remote.place()))};
   if (parsed.is_set("keep-days")) settings.keep_days = static_cast<std::uint64_t>(parsed.number("keep-days"));
   const bool follows = parsed.is_on("follow");
-  int lock = -1;
-  TRY(claim_work(settings.work, follows, lock));
+  WorkDirectory work(settings.work);
+  TRY(work.claim(follows));
   if (follows) TRY(announce_remote(directory));
   // A wrong key is reported at once.
   TRY_ASSIGN(const Recipients recipients, Recipients::read(settings.recipients));
@@ -537,7 +546,7 @@ Outcome<void> upload(const ParsedOptions& parsed) {
   }
   for (bool has_failed = false;;) {
     const auto earliest = std::chrono::steady_clock::now() + settings.interval / 2;
-    Outcome<void> done = claim_work(settings.work, true, lock);
+    Outcome<void> done = work.claim(true);
     if (done) done = announce_remote(directory);
     if (done) done = uploader.run_round();
     if (!done) warn_rarely("upload", done.error().text + "; it is tried again");

@@ -5,49 +5,26 @@
 #include <algorithm>
 #include <utility>
 
-#include "libraft/base/thread_name.h"
-#include "libraft/base/thread_priority.h"
-
 namespace raft {
 
 Handshakes::Handshakes(std::size_t threads, std::size_t unanswered_max,
                        std::function<void(const std::string& source)> on_ended)
-    : unanswered_max_(unanswered_max), on_ended_(std::move(on_ended)) {
-  for (std::size_t i = 0; i < threads; ++i) threads_.emplace_back([this] { run(); });
-}
+    : unanswered_max_(unanswered_max),
+      on_ended_(std::move(on_ended)),
+      worker_({.name = "handshakes", .threads_max = threads, .has_low_priority = true}) {}
 
-Handshakes::~Handshakes() {
-  stop();
-}
-
+/// The worker gets a task for each step, but which step a task runs is decided when it starts.
 void Handshakes::add(const std::string& source, Step step, bool first) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (stopping_) return;
-    std::deque<Step>& steps = sources_[source].steps;
-    if (steps.empty()) turns_.push_back(source);
-    first ? steps.push_front(std::move(step)) : steps.push_back(std::move(step));
-  }
-  added_.notify_one();
+  const std::lock_guard lock(mutex_);
+  if (stopping_) return;
+  std::deque<Step>& steps = sources_[source].steps;
+  if (steps.empty()) turns_.push_back(source);
+  first ? steps.push_front(std::move(step)) : steps.push_back(std::move(step));
+  worker_.add({.run = [this](const std::stop_token&) { take_next()(); }});
 }
 
-void Handshakes::run() {
-  set_thread_name("tls-handshakes");
-  lower_thread_priority();
-  std::unique_lock lock(mutex_);
-  for (;;) {
-    added_.wait(lock, [this] { return stopping_ || !turns_.empty(); });
-    if (stopping_) return;
-    Step step = take_next();
-    lock.unlock();
-    step();
-    step = nullptr;  // frees what it holds without the lock
-    lock.lock();
-  }
-}
-
-/// Requires the lock.
 Handshakes::Step Handshakes::take_next() {
+  const std::lock_guard lock(mutex_);
   const auto source = sources_.find(turns_.front());
   turns_.pop_front();
   std::deque<Step>& steps = source->second.steps;
@@ -91,17 +68,11 @@ void Handshakes::answered(const std::string& source, std::uint64_t ticket) {
 }
 
 void Handshakes::stop() {
-  Sources dropped;
-  std::vector<std::jthread> threads;
-  {
-    const std::lock_guard lock(mutex_);
-    stopping_ = true;
-    dropped.swap(sources_);
-    turns_.clear();
-    threads.swap(threads_);
-  }
-  added_.notify_all();
-  threads.clear();  // joins them
+  worker_.stop();
+  Sources dropped;  // freed without the lock
+  const std::lock_guard lock(mutex_);
+  stopping_ = true;
+  dropped.swap(sources_);
 }
 
 }  // namespace raft

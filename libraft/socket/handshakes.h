@@ -1,7 +1,6 @@
 // Threads for the TLS handshakes of incoming connections.
 #pragma once
 
-#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -9,9 +8,8 @@
 #include <map>
 #include <mutex>
 #include <string>
-#include <thread>
-#include <vector>
 
+#include "libraft/base/worker.h"
 #include "libraft/export.h"
 
 namespace raft {
@@ -29,9 +27,7 @@ class RAFT_EXPORT Handshakes {
   /// thread; it must not block.
   Handshakes(std::size_t threads, std::size_t unanswered_max,
              std::function<void(const std::string& source)> on_ended);
-  ~Handshakes();
-  Handshakes(const Handshakes&) = delete;
-  Handshakes& operator=(const Handshakes&) = delete;
+  ~Handshakes() { stop(); }
 
   /// Runs the first step of a handshake on one of the threads. `source` is the source_of() the client.
   void begin(const std::string& source, Step step) { add(source, std::move(step), false); }
@@ -56,20 +52,18 @@ class RAFT_EXPORT Handshakes {
   using Sources = std::map<std::string, Source>;
 
   void add(const std::string& source, Step step, bool first);
-  void run();
   Step take_next();
   void forget_if_idle(Sources::iterator source);
 
   const std::size_t unanswered_max_;
   const std::function<void(const std::string&)> on_ended_;
   std::mutex mutex_;  // guards the members below
-  std::condition_variable added_;
   Sources sources_;
   std::deque<std::string> turns_;  // the sources that have steps, each of them once
   std::size_t unanswered_ = 0;
   std::uint64_t last_ticket_ = 0;
   bool stopping_ = false;
-  std::vector<std::jthread> threads_;
+  Worker worker_;
 };
 
 }  // namespace raft

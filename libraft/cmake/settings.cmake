@@ -69,7 +69,7 @@ add_library(kvd_flags INTERFACE)
 target_include_directories(kvd_flags INTERFACE ${KVD_ROOT})
 target_link_libraries(kvd_flags INTERFACE Threads::Threads)
 # Libraries and programs are compiled with the same options, so that they can share precompiled headers.
-target_compile_options(kvd_flags INTERFACE -fPIC $<$<CONFIG:Release>:-fno-semantic-interposition>)
+target_compile_options(kvd_flags INTERFACE -fPIC "$<$<CONFIG:Release>:-fno-semantic-interposition;-fno-plt>")
 # g++ spends about a tenth of its time on collecting garbage, unless it may use 2 GB.
 cmake_host_system_information(RESULT machine QUERY TOTAL_PHYSICAL_MEMORY NUMBER_OF_LOGICAL_CORES)
 list(JOIN machine " / " megabytes_per_core)

@@ -99,25 +99,20 @@ class StateSource final : public raft::SnapshotSource {
   bool finished_ = false;
 };
 
-raft::Result<EndMark> last_mark(const DatabaseSnapshot& rows) {
+raft::Result<EndMark> mark_of_state(const DatabaseSnapshot& rows) {
   ASSIGN_OR_RETURN(const auto format, rows.get(kFormatKey));
   if (!format) return raft::fail(ErrorCode::kCorruption, rows.path(), "contains no state");
   if (!is_known_format(*format)) {
     return raft::fail(ErrorCode::kMismatch, rows.path(),
                       "has a state format that this version does not support");
   }
-  ASSIGN_OR_RETURN(const auto last, rows.last(kRecordPrefix));
-  if (!last) return raft::fail(ErrorCode::kCorruption, rows.path(), "the end mark is missing");
-  ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(last->first));
-  if (!parsed.is_mark)
-    return raft::fail(ErrorCode::kCorruption, rows.path(), "the end mark of the last batch is missing");
-  return decode_mark(last->second);
+  return last_mark(rows);
 }
 
 }  // namespace
 
 raft::Result<SnapshotHeader> read_snapshot_header(const DatabaseSnapshot& rows, std::uint64_t cluster_id) {
-  ASSIGN_OR_RETURN(const EndMark mark, last_mark(rows));
+  ASSIGN_OR_RETURN(const EndMark mark, mark_of_state(rows));
   SnapshotHeader header{.cluster_id = cluster_id,
                         .last = mark.applied,
                         .revision = mark.revision,
@@ -134,7 +129,7 @@ raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::uniqu
                                                                       std::uint64_t cluster_id,
                                                                       bool has_plain_values) {
   ASSIGN_OR_RETURN(const SnapshotHeader header, read_snapshot_header(*rows, cluster_id));
-  ASSIGN_OR_RETURN(const EndMark mark, last_mark(*rows));
+  ASSIGN_OR_RETURN(const EndMark mark, mark_of_state(*rows));
   return std::unique_ptr<raft::SnapshotSource>(
       std::make_unique<StateSource>(std::move(rows), header, mark, has_plain_values));
 }

@@ -19,6 +19,7 @@
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/mvcc/database_snapshot.h"
 #include "libkv/mvcc/rows/record.h"
+#include "libkv/mvcc/rows/recover.h"
 #include "libkv/mvcc/storage/database.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/follower.h"
@@ -89,9 +90,7 @@ class RevisionFinder {
     if (usable == stored->rend()) return nullptr;
     auto database = kv::Database::open(env.get(), usable->path, kv::Database::Access::kRead);
     if (!database) return nullptr;
-    const auto last = (*database)->snapshot()->last(kv::kRecordPrefix);
-    if (!last || !*last) return nullptr;
-    const auto mark = kv::decode_mark((*last)->second);
+    const auto mark = kv::last_mark(*(*database)->snapshot());
     if (!mark) return nullptr;
     return std::make_unique<RevisionFinder>(std::move(env), std::move(*database), *mark);
   }

@@ -157,16 +157,16 @@ raft::Result<bool> is_new_state(const Database& database) {
   return true;
 }
 
-namespace {
-
-raft::Result<EndMark> last_mark(const Database& database) {
-  ASSIGN_OR_RETURN(const auto last_row, database.snapshot()->last(kRecordPrefix));
-  if (!last_row) return corrupt(database.path(), "contains no end mark");
+raft::Result<EndMark> last_mark(const DatabaseSnapshot& rows) {
+  ASSIGN_OR_RETURN(const auto last_row, rows.last(kRecordPrefix));
+  if (!last_row) return corrupt(rows.path(), "contains no end mark");
   ASSIGN_OR_RETURN(const ParsedKey last_key, parse_key(last_row->first));
   if (!last_key.is_mark)
     return corrupt(location_of(last_key.revision), "the end mark of the last batch is missing");
   return decode_mark(last_row->second);
 }
+
+namespace {
 
 raft::Result<StoreMetadata> add_rows(const Database& database, std::string_view from, Recovery& recovery) {
   RowCursor rows(database, kRecordPrefix, from);
@@ -178,13 +178,13 @@ raft::Result<StoreMetadata> add_rows(const Database& database, std::string_view 
 }  // namespace
 
 raft::Result<StoreMetadata> recover(const Database& database, KeyIndex& index) {
-  ASSIGN_OR_RETURN(const EndMark last, last_mark(database));
+  ASSIGN_OR_RETURN(const EndMark last, last_mark(*database.snapshot()));
   Recovery recovery(last.revision, last.compacted, index);
   return add_rows(database, kRecordPrefix, recovery);
 }
 
 raft::Result<StoreMetadata> recover_from(const Database& database, StoreMetadata saved, KeyIndex& index) {
-  ASSIGN_OR_RETURN(const EndMark last, last_mark(database));
+  ASSIGN_OR_RETURN(const EndMark last, last_mark(*database.snapshot()));
   const std::string from = mark_key(saved.mark.revision, 0);
   // The oldest end marks may have been deleted since, and must not be deleted twice. One that cannot be read
   // is left alone too.

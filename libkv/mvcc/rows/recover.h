@@ -17,6 +17,9 @@ namespace kv {
 /// kCorruption if there are rows but no format version. Changes nothing.
 raft::Result<bool> is_new_state(const Database& database);
 
+/// Returns the end mark with which the history ends, or kCorruption if it ends otherwise.
+KV_EXPORT raft::Result<EndMark> last_mark(const DatabaseSnapshot& rows);
+
 /// Reads all records and end marks in order, verifies them (libkv/mvcc/FORMAT.md#what-a-reader-verifies) and
 /// adds them to `index`. The first error is returned as kCorruption, with its location.
 raft::Result<StoreMetadata> recover(const Database& database, KeyIndex& index);

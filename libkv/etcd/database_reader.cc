@@ -55,18 +55,48 @@ void sort_permissions(std::vector<Permission>& permissions) {
   permissions = std::move(merged);
 }
 
+/// What the small buckets say about the whole state.
+struct EtcdState {
+  SnapshotHeader header;
+  AuthState auth;
+};
+
 std::uint64_t number_in(std::string_view value) {
   return value.size() == 8 ? raft::read_big_endian(value) : 0;
 }
 
+raft::Result<EtcdState> read_state(const bbolt::Database& database) {
+  EtcdState state;
+  SnapshotHeader& header = state.header;
+  ASSIGN_OR_RETURN(const EtcdPosition position, read_etcd_position(database));
+  header.last = {raft::Index(std::max<std::uint64_t>(position.index, 1)),
+                 raft::Term(std::max<std::uint64_t>(position.term, 1))};
+  header.compacted = position.compacted;
+  const auto read_auth = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
+    if (key == etcd::kAuthEnabled) state.auth.enabled = value == "\1";
+    if (key == etcd::kAuthRevision) state.auth.revision = std::max<std::uint64_t>(number_in(value), 1);
+    return {};
+  };
+  RETURN_IF_ERROR(for_each(database, etcd::kAuthBucket, read_auth));
+  ASSIGN_OR_RETURN(const auto keys, database.find(etcd::kKeyBucket));
+  if (!keys) return corrupt(database.file().name(), "is a bbolt database, but not one of etcd");
+  ASSIGN_OR_RETURN(const auto last, database.last_key(*keys));
+  header.revision = std::max(header.compacted, kRevisionOfEmptyStore);
+  if (last) {
+    ASSIGN_OR_RETURN(const EtcdKey newest, decode_etcd_key(*last));
+    header.revision = std::max(header.revision, newest.revision.main);
+  }
+  return state;
+}
+
 class EtcdStateSource final : public raft::SnapshotSource {
  public:
-  EtcdStateSource(bbolt::Database database, const SnapshotHeader& header, const AuthState& auth)
+  EtcdStateSource(bbolt::Database database, const EtcdState& state)
       : database_(std::move(database)),
-        header_(header),
+        header_(state.header),
         info_{.last = header_.last, .configuration = {}},
         writer_(header_) {
-    add_row(auth_state_row(auth));
+    add_row(auth_state_row(state.auth));
     // The members of the new cluster are as new as this program.
     add_row(command_version_row(kSupportedVersion));
   }
@@ -219,27 +249,8 @@ class EtcdStateSource final : public raft::SnapshotSource {
 }  // namespace
 
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_etcd_database(bbolt::Database database) {
-  SnapshotHeader header;
-  AuthState auth;
-  ASSIGN_OR_RETURN(const EtcdPosition position, read_etcd_position(database));
-  header.last = {raft::Index(std::max<std::uint64_t>(position.index, 1)),
-                 raft::Term(std::max<std::uint64_t>(position.term, 1))};
-  header.compacted = position.compacted;
-  const auto read_auth = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
-    if (key == etcd::kAuthEnabled) auth.enabled = value == "\1";
-    if (key == etcd::kAuthRevision) auth.revision = std::max<std::uint64_t>(number_in(value), 1);
-    return {};
-  };
-  RETURN_IF_ERROR(for_each(database, etcd::kAuthBucket, read_auth));
-  ASSIGN_OR_RETURN(const auto keys, database.find(etcd::kKeyBucket));
-  if (!keys) return corrupt(database.file().name(), "is a bbolt database, but not one of etcd");
-  ASSIGN_OR_RETURN(const auto last, database.last_key(*keys));
-  header.revision = std::max(header.compacted, kRevisionOfEmptyStore);
-  if (last) {
-    ASSIGN_OR_RETURN(const EtcdKey newest, decode_etcd_key(*last));
-    header.revision = std::max(header.revision, newest.revision.main);
-  }
-  return std::make_unique<EtcdStateSource>(std::move(database), header, auth);
+  ASSIGN_OR_RETURN(const EtcdState state, read_state(database));
+  return std::make_unique<EtcdStateSource>(std::move(database), state);
 }
 
 raft::Result<EtcdPosition> read_etcd_position(const bbolt::Database& database) {

@@ -24,6 +24,28 @@ raft::Result<void> read_rows(const Database& database, const DamagedStateVisitor
   return rows.status();
 }
 
+/// The ends of the history in a damaged database.
+struct HistoryEnd {
+  std::optional<EndMark> mark;
+  std::int64_t revision = 0;  // of the last record
+};
+
+raft::Result<HistoryEnd> find_end(const Database& database) {
+  HistoryEnd end;
+  const auto row = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
+    if (!key.starts_with(kRecordPrefix)) return {};
+    ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
+    if (parsed.is_mark) {
+      ASSIGN_OR_RETURN(end.mark, decode_mark(value));
+    } else {
+      end.revision = parsed.revision.main;
+    }
+    return {};
+  };
+  RETURN_IF_ERROR(read_rows(database, {.row = row, .gap = [] {}}));
+  return end;
+}
+
 /// Passes the entries of a damaged log that can be read to `visit`.
 raft::Result<void> read_entries(leveldb::Env& files, const std::string& log,
                                 const raft::EntryVisitor& visit) {
@@ -37,33 +59,21 @@ raft::Result<RebuiltState> rebuild_from(leveldb::Env& files, const std::string& 
                                         const std::string& work) {
   ASSIGN_OR_RETURN(const auto opened, Database::open(&files, path, Database::Access::kSalvage));
   const Database& database = *opened;
-  std::optional<EndMark> mark;     // the last one
-  std::int64_t last_revision = 0;  // of a record
-  const auto find_end = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
-    if (!key.starts_with(kRecordPrefix)) return {};
-    ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
-    if (parsed.is_mark) {
-      ASSIGN_OR_RETURN(mark, decode_mark(value));
-    } else {
-      last_revision = parsed.revision.main;
-    }
-    return {};
-  };
-  RETURN_IF_ERROR(read_rows(database, {.row = find_end, .gap = [] {}}));
+  ASSIGN_OR_RETURN(const HistoryEnd end, find_end(database));
   SnapshotHeader header{.cluster_id = cluster_id,
                         .revision = kRevisionOfEmptyStore,
                         .compacted = kNeverCompacted,
                         .configuration = {}};
   std::int64_t revision_max = std::numeric_limits<std::int64_t>::max();
-  if (mark) {
-    header.last = mark->applied;
-    header.revision = mark->revision;
-    header.compacted = mark->compacted;
+  if (end.mark) {
+    header.last = end.mark->applied;
+    header.revision = end.mark->revision;
+    header.compacted = end.mark->compacted;
     // The end marks of the last changes are missing. If the log has these changes, they must not be applied
     // twice.
-    if (last_revision > mark->revision) {
+    if (end.revision > end.mark->revision) {
       RETURN_IF_ERROR(read_entries(files, log, [&](const raft::Entry& entry) {
-        if (entry.index == mark->applied.index.next()) revision_max = mark->revision;
+        if (entry.index == end.mark->applied.index.next()) revision_max = end.mark->revision;
       }));
     }
   }

@@ -65,7 +65,8 @@ class AsioTransport::Impl {
   /// is sent: behind a chunk of a megabyte, a heartbeat would arrive too late.
   struct PeerConnections {
     PeerAddress address;
-    std::vector<std::shared_ptr<Peer>> opened;  // messages, then snapshots; shared with pending operations
+    std::shared_ptr<Peer> for_messages;  // both are shared with their pending operations
+    std::shared_ptr<Peer> for_snapshots;
   };
 
   void run();
@@ -148,7 +149,8 @@ void AsioTransport::Impl::close_everything() {
   {
     std::lock_guard lock(mutex);
     for (const auto& [id, connections] : peers) {
-      for (const auto& peer : connections.opened) peer->stop();
+      connections.for_messages->stop();
+      if (connections.for_snapshots) connections.for_snapshots->stop();
     }
   }
   // Stop without waiting for the handlers of cancelled operations.
@@ -184,10 +186,10 @@ std::shared_ptr<Peer> AsioTransport::Impl::connection_to(NodeId peer, Connection
   const std::lock_guard lock(mutex);
   const auto found = peers.find(peer);
   if (found == peers.end()) return nullptr;
-  auto& [address, opened] = found->second;
-  if (kind != ConnectionKind::kSnapshots) return opened.front();
-  if (opened.size() == 1) opened.push_back(make_peer(address, kind));
-  return opened.back();
+  PeerConnections& connections = found->second;
+  if (kind != ConnectionKind::kSnapshots) return connections.for_messages;
+  if (!connections.for_snapshots) connections.for_snapshots = make_peer(connections.address, kind);
+  return connections.for_snapshots;
 }
 
 Result<void> AsioTransport::set_peer(PeerAddress address) {
@@ -197,9 +199,11 @@ Result<void> AsioTransport::set_peer(PeerAddress address) {
   if (address.endpoints.empty()) return fail(ErrorCode::kInvalidArgument, where, "it has no endpoint");
   std::lock_guard lock(impl_->mutex);
   Impl::PeerConnections& connections = impl_->peers[address.id];
-  if (connections.opened.empty()) connections.opened = {impl_->make_peer(address, ConnectionKind::kMessages)};
-  for (const auto& peer : connections.opened)
-    asio::post(impl_->io, [peer, address] { peer->set_address(address); });
+  if (!connections.for_messages)
+    connections.for_messages = impl_->make_peer(address, ConnectionKind::kMessages);
+  for (const auto& peer : {connections.for_messages, connections.for_snapshots}) {
+    if (peer) asio::post(impl_->io, [peer, address] { peer->set_address(address); });
+  }
   connections.address = std::move(address);
   return {};
 }
@@ -208,7 +212,9 @@ void AsioTransport::remove_peer(NodeId id) {
   std::lock_guard lock(impl_->mutex);
   const auto found = impl_->peers.find(id);
   if (found == impl_->peers.end()) return;
-  for (const auto& peer : found->second.opened) asio::post(impl_->io, [peer] { peer->stop(); });
+  for (const auto& peer : {found->second.for_messages, found->second.for_snapshots}) {
+    if (peer) asio::post(impl_->io, [peer] { peer->stop(); });
+  }
   impl_->peers.erase(found);
   // The handshake is not repeated on an established connection. So the peer is disconnected, and learns that
   // it was removed when it connects again.
@@ -229,12 +235,15 @@ bool AsioTransport::Impl::is_member_certificate(const Stream& stream) const {
 }
 
 void AsioTransport::Impl::on_peer_connected(NodeId id) {
-  std::unique_lock lock(mutex);
-  const auto found = peers.find(id);
-  const auto opened = found == peers.end() ? std::vector<std::shared_ptr<Peer>>() : found->second.opened;
-  lock.unlock();
-  if (opened.empty()) report_unknown_peer();
-  for (const auto& peer : opened) peer->start();
+  PeerConnections connections;
+  {
+    std::lock_guard lock(mutex);
+    const auto found = peers.find(id);
+    if (found != peers.end()) connections = found->second;
+  }
+  if (!connections.for_messages) return report_unknown_peer();
+  connections.for_messages->start();
+  if (connections.for_snapshots) connections.for_snapshots->start();
 }
 
 AsioTransport::AsioTransport(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -268,9 +277,9 @@ bool AsioTransport::connected(NodeId peer) const {
 std::chrono::milliseconds AsioTransport::round_trip(NodeId peer) const {
   std::lock_guard lock(impl_->mutex);
   const auto found = impl_->peers.find(peer);
-  if (found == impl_->peers.end() || !found->second.opened.front()->connected())
+  if (found == impl_->peers.end() || !found->second.for_messages->connected())
     return std::chrono::milliseconds::max();
-  return std::chrono::floor<std::chrono::milliseconds>(found->second.opened.front()->delay());
+  return std::chrono::floor<std::chrono::milliseconds>(found->second.for_messages->delay());
 }
 
 std::vector<std::uint16_t> AsioTransport::bound_ports() const {

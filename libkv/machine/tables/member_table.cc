@@ -101,7 +101,16 @@ void MemberTable::publish(const PublishMemberOp& op) {
 }
 
 std::expected<MemberInfo, KvError> MemberTable::add(const AddMemberOp& op, bool inherits_urls) {
+  RETURN_IF_ERROR(may_add(op, inherits_urls));
   MemberInfo member = op.member;
+  if (member.replaces) prepare_replacement(member);
+  members_.insert(std::ranges::upper_bound(members_, member.id, {}, &MemberInfo::id), member);
+  changed_.insert(member.id);
+  return member;
+}
+
+std::expected<void, KvError> MemberTable::may_add(const AddMemberOp& op, bool inherits_urls) const {
+  const MemberInfo& member = op.member;
   if (removed_.contains(member.id)) return std::unexpected(KvError::kMemberNotFound);
   if (find(member.id) != nullptr) return std::unexpected(KvError::kMemberExists);
   const auto inherited = inherits_urls ? inherited_by(member) : std::nullopt;
@@ -114,10 +123,7 @@ std::expected<MemberInfo, KvError> MemberTable::add(const AddMemberOp& op, bool 
     return std::unexpected(KvError::kTooManyLearners);
   }
   if (members_.size() >= raft::kMembersMax) return std::unexpected(KvError::kTooManyMembers);
-  if (member.replaces) prepare_replacement(member);
-  members_.insert(std::ranges::upper_bound(members_, member.id, {}, &MemberInfo::id), member);
-  changed_.insert(member.id);
-  return member;
+  return {};
 }
 
 /// Prepares `incoming` to replace another member. A voter stays in the cluster until `incoming` can vote. A

@@ -86,6 +86,7 @@ class MemberTable {
   [[nodiscard]] std::optional<raft::NodeId> inherited_by(const MemberInfo& incoming) const;
   [[nodiscard]] bool url_taken(const MemberInfo& member,
                                std::optional<raft::NodeId> inherited = std::nullopt) const;
+  std::expected<void, KvError> may_add(const AddMemberOp& op, bool inherits_urls) const;
   void prepare_replacement(MemberInfo& incoming);
   void drop(raft::NodeId id);
 

@@ -40,12 +40,16 @@ Outcome<void> MirrorWriter::flush() {
   return write_first(pending_.size());
 }
 
+etcdserverpb::TxnRequest MirrorWriter::transaction(std::span<const Operation> part) const {
+  Txn txn;
+  for (const Operation& operation : part)
+    txn.when(mod_revision_of(operation.key) < known_revision_ + 1).then(operation.request);
+  return std::move(txn.request);
+}
+
 Outcome<void> MirrorWriter::write(std::span<const Operation> part) {
   for (bool done = false; !done;) {
-    Txn txn;
-    for (const Operation& operation : part)
-      txn.when(mod_revision_of(operation.key) < known_revision_ + 1).then(operation.request);
-    const auto response = client_.call(txn.request);
+    const auto response = client_.call(transaction(part));
     if (response) {
       // If the comparisons were false, the keys have been changed by another client or by an earlier attempt.
       // The next attempt takes these changes into account.

@@ -68,6 +68,7 @@ class MirrorWriter {
 
   Outcome<void> add(Operation operation);
   Outcome<void> write_first(std::size_t count);
+  [[nodiscard]] etcdserverpb::TxnRequest transaction(std::span<const Operation> part) const;
   Outcome<void> write(std::span<const Operation> part);
   /// Returns where to split a transaction: near its middle, and between two revisions if possible.
   static std::size_t cut(std::span<const Operation> part);

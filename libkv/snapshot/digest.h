@@ -1,6 +1,8 @@
 // Computes the SHA-256 digest of a stream.
 #pragma once
 
+#include <openssl/types.h>
+
 #include <memory>
 #include <string>
 #include <string_view>
@@ -12,17 +14,14 @@ namespace kv {
 class KV_EXPORT Digest {
  public:
   Digest();
-  ~Digest();
-  Digest(const Digest&) = delete;
-  Digest& operator=(const Digest&) = delete;
 
   void update(std::string_view bytes);
   /// Returns the digest (32 bytes) of all bytes so far. More bytes may follow.
   [[nodiscard]] std::string value() const;
 
  private:
-  class Impl;
-  const std::unique_ptr<Impl> impl_;
+  using Context = std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)>;
+  const Context context_;
 };
 
 }  // namespace kv

@@ -18,7 +18,7 @@ namespace kv::member {
 class Storage {
  public:
   /// Claims the data directory for the member in `list`, checks that all parts are there and belong to it,
-  /// replaces a diverged state if that was ordered, and opens both databases. `step` receives the progress.
+  /// and opens both databases. `step` receives the progress.
   /// Errors: kMismatch, kCorruption (a part is missing or damaged), and those of the disk.
   static raft::Result<std::unique_ptr<Storage>> open(const Config& config, const MemberList& list,
                                                      const Adjustments& adjust, const raft::LogSink& log,

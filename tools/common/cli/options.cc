@@ -44,9 +44,8 @@ class OptionReader {
       const bool has_value =
           rest.starts_with('=') || (spec != nullptr && tables_.takes_value(*spec) && !rest.empty());
       const auto value = has_value ? std::optional(rest.substr(rest.starts_with('=') ? 1 : 0)) : std::nullopt;
-      const std::string written = "-" + word.substr(i);
-      options.push_back(
-          read_value(written, spec == nullptr ? written : std::string(spec->name), spec, value, next));
+      const std::string name(spec == nullptr ? "" : spec->name);
+      options.push_back(read_value("-" + word.substr(i), name, spec, value, next));
       if (has_value || spec == nullptr) break;
     }
     return options;
@@ -55,7 +54,7 @@ class OptionReader {
   /// `value` is what follows the option in the same word. `spec` is null if there is no such option.
   po::option read_value(const std::string& word, const std::string& name, const OptionSpec* spec,
                         const std::optional<std::string>& value, std::vector<std::string>& next) const {
-    po::option option(name, {});
+    po::option option(spec == nullptr ? word : name, {});
     option.original_tokens = {word};
     if (value) {
       option.value = {*value};
@@ -218,20 +217,10 @@ std::expected<std::vector<CommandLineItem>, CommandLineError> read_command_line(
 std::vector<std::size_t> find_arguments(const std::vector<std::string>& words, const OptionTables& tables,
                                         std::size_t count_max) {
   std::vector<std::size_t> positions;
-  for (std::size_t i = 0; i < words.size() && positions.size() < count_max && words[i] != "--"; ++i) {
-    const std::string& word = words[i];
-    if (word.size() < 2 || word[0] != '-') {
-      positions.push_back(i);
-      continue;
-    }
-    const OptionSpec* spec = word[1] == '-' ? tables.find(std::string_view(word).substr(2)) : nullptr;
-    // Of several letters, only the last one can have its value in the next word.
-    for (std::size_t at = 1; word[1] != '-' && at < word.size(); ++at) {
-      const OptionSpec* letter = tables.find(word[at]);
-      if (at + 1 == word.size()) spec = letter;
-      if (letter == nullptr || tables.takes_value(*letter)) break;
-    }
-    if (spec != nullptr && tables.takes_value(*spec)) ++i;
+  for (auto rest = words; !rest.empty() && positions.size() < count_max && rest.front() != "--";) {
+    if (!OptionReader(tables)(rest).empty()) continue;
+    positions.push_back(words.size() - rest.size());
+    rest.erase(rest.begin());
   }
   return positions;
 }

@@ -1,6 +1,7 @@
 #include "libkv/member/move.h"
 
 #include <algorithm>
+#include <set>
 
 #include "libkv/etcd/move/move.h"
 #include "libkv/machine/tables/ids.h"
@@ -15,7 +16,7 @@ namespace {
 
 using move::MoveFiles;
 
-/// How often the files of a running etcd are read, until the result is certain.
+/// How often the files of a running etcd are read before an error counts.
 constexpr int kLiveReadsMax = 5;
 
 /// Returns the initial members of the new cluster, and this one among them.
@@ -37,24 +38,26 @@ raft::Result<FoundingFile> members_of(const move::EtcdMember& etcd, const Config
   return file;
 }
 
-/// Finds what the conversion would refuse. etcd changes its files while they are read, so an error only
-/// counts if it comes twice.
+/// Finds what the conversion would refuse. etcd reuses pages while they are read, which looks like damage,
+/// but each time in another place. So an error only counts if every read ends with it.
 raft::Result<void> check_running_member(const Config& config, const MoveFiles& files) {
+  bool is_voter = false;
   const auto check = [&]() -> raft::Result<void> {
     ASSIGN_OR_RETURN(const move::EtcdMember etcd, move::read_etcd_member(files.etcd_states, files.etcd_log));
     RETURN_IF_ERROR(members_of(etcd, config));
+    is_voter = true;
     return move::check_convertible(etcd);
   };
-  std::string previous;
+  std::set<std::string> errors;
+  raft::Result<void> checked;
   for (int attempt = 1; attempt <= kLiveReadsMax; ++attempt) {
-    auto checked = check();
-    if (checked || checked.error().text() == previous) return checked;
-    previous = checked.error().text();
+    checked = check();
+    if (checked) return {};
+    errors.insert(checked.error().text());
   }
   // So busy a database cannot be checked from outside. etcd can continue if the conversion refuses it.
-  ASSIGN_OR_RETURN(const move::EtcdMember etcd, move::read_etcd_member(files.etcd_states, files.etcd_log));
-  RETURN_IF_ERROR(members_of(etcd, config));
-  return {};
+  if (is_voter && errors.size() > 1) return {};
+  return checked;
 }
 
 /// Begins anew until the last step has locked etcd out, because etcd may have run in between.

@@ -188,6 +188,21 @@ class OneMember(unittest.TestCase):
             self.assertIn("bucket key", move_stopped(server, code=DATA))
             self.assertFalse((server.data_dir / "move-from-etcd").exists())
 
+    def test_pages_that_etcd_reuses_during_the_check_do_not_count_as_damage(self):
+        server = self.server
+        slow_move = [testenv.tool("strace", "strace"), "-o/dev/null", "--inject=pread64:delay_enter=2000",
+                     f"--trace-path={server.data_dir}/member/snap/db", testenv.binary("kvd"), "move"]
+        traced = testenv.environment() | {"LSAN_OPTIONS": "detect_leaks=0"}  # the search for leaks needs ptrace itself
+        with self.cluster, Api(server.endpoint) as api:
+            put(server, b"key" * 500, 300)
+            for _ in range(3):
+                with subprocess.Popen([*slow_move, *server.command()[1:]], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                                      text=True, env=traced) as move:
+                    while move.poll() is None:
+                        api.put(b"busy", b"v")
+                        time.sleep(0.01)
+                    self.assertIn("etcd is running", output_of(move))
+
     def test_etcd_does_not_start_empty_where_directories_cannot_be_swapped_at_once(self):
         server = self.server
         with self.cluster:

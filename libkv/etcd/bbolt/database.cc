@@ -245,7 +245,7 @@ raft::Result<Bucket> decode_bucket(std::string_view value, const std::string& wh
 raft::Result<bool> Cursor::next() {
   if (!std::exchange(started_, true)) {
     ASSIGN_OR_RETURN(Page root, database_.load_root(bucket_));
-    path_.push_back({.page = std::move(root)});
+    path_.push_back({.id = bucket_.root, .page = std::move(root)});
   }
   while (!path_.empty()) {
     Level& level = path_.back();
@@ -259,7 +259,7 @@ raft::Result<bool> Cursor::next() {
       continue;
     }
     if (entry_.key <= last_key_) {
-      return corrupt(database_.file().name(), "the keys of a bucket are not in ascending order");
+      return corrupt(database_.location_of(level.id), "the keys of a bucket are not in ascending order");
     }
     last_key_ = entry_.key;
     return true;
@@ -272,7 +272,7 @@ raft::Result<void> Cursor::enter(PageId id) {
     return corrupt(database_.location_of(id), "its pages refer to each other in a circle");
   }
   ASSIGN_OR_RETURN(Page page, database_.load(id));
-  path_.push_back({.page = std::move(page)});
+  path_.push_back({.id = id, .page = std::move(page)});
   return {};
 }
 

@@ -107,6 +107,7 @@ class KV_EXPORT Cursor {
 
  private:
   struct Level {
+    PageId id = 0;
     Page page;
     std::size_t next = 0;
   };

@@ -156,6 +156,14 @@ raft::Result<EtcdMember> read_etcd_member(const std::string& states, const std::
   ASSIGN_OR_RETURN(member.path, newest_database(states, snapshot.last.index.value()));
   ASSIGN_OR_RETURN(const bbolt::Database database, open_database(member.path, bbolt::Access::kBusy));
   ASSIGN_OR_RETURN(const EtcdPosition position, read_etcd_position(database));
+  // These rows are read before the log, which takes so long that a running etcd reuses their pages.
+  std::vector<std::pair<std::string, std::string>> rows;
+  for (const std::string_view bucket : {etcd::kMembersBucket, etcd::kRemovedMembersBucket}) {
+    RETURN_IF_ERROR(for_each(database, bucket, [&](std::string_view key, std::string_view value) {
+      rows.emplace_back(key, bucket == etcd::kMembersBucket ? value : "");
+      return raft::Result<void>();
+    }));
+  }
   // The last entry of the database is read too, because etcd 3.4 stores its term only in the log. A restored
   // member has the URLs only in its first entries, which precede the snapshot.
   const std::uint64_t before = std::max<std::uint64_t>(position.index, 1) - 1;
@@ -163,12 +171,7 @@ raft::Result<EtcdMember> read_etcd_member(const std::string& states, const std::
   const bool only_in_bucket =
       snapshot.voters.empty() && (found.entries.empty() || found.entries.front().index != 1);
   Membership membership(snapshot);
-  for (const std::string_view bucket : {etcd::kMembersBucket, etcd::kRemovedMembersBucket}) {
-    RETURN_IF_ERROR(for_each(database, bucket, [&](std::string_view key, std::string_view value) {
-      membership.add(key, bucket == etcd::kMembersBucket ? value : "", only_in_bucket);
-      return raft::Result<void>();
-    }));
-  }
+  for (const auto& [key, json] : rows) membership.add(key, json, only_in_bucket);
   member.cluster = found.cluster;
   member.id = found.member;
   member.last = {raft::Index(position.index), std::max(raft::Term(position.term), snapshot.last.term)};

@@ -389,9 +389,15 @@ TEST_F(DriverTest, AMemberThatNeedsRemovedEntriesIsSentASnapshot) {
   first.stop();
   Node& second = leader();
   for (int i = 0; i < 500; ++i) ASSERT_TRUE(second.driver->propose(bytes("entry " + std::to_string(i))));
+  // If a compaction had to keep entries, the next one only comes when the log has grown.
+  int added = 0;
+  ASSERT_TRUE(second.wait_until([&] {
+    const std::string more = "more " + std::to_string(++added);
+    return second.driver->propose(bytes(more)) && applied_everywhere(more) &&
+           second.driver->status().base > Index(400);
+  }));
   ASSERT_TRUE(second.driver->propose(bytes("after")));
   ASSERT_TRUE(applied_everywhere("after"));
-  ASSERT_TRUE(second.wait_until([&] { return second.driver->status().base > Index(400); }));
   first.start();
   ASSERT_TRUE(applied_everywhere("after"));
   EXPECT_GE(first.machine.installs_, 1);

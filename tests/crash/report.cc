@@ -14,8 +14,8 @@ constexpr std::uint64_t kLogFilesMin = 5;
 
 void report(std::string_view database, const SweepResults& counts, std::uint64_t states_min) {
   std::cout << database << ": " << counts.states << " states of " << counts.operations << " calls, "
-            << counts.nested << " after a crash in recovery, " << counts.failures << " errors, "
-            << counts.log_files << " log files\n";
+            << counts.repeated << " like an earlier one, " << counts.nested << " after a crash in recovery, "
+            << counts.failures << " errors, " << counts.log_files << " log files\n";
   EXPECT_EQ(counts.fault, "");
   EXPECT_GE(counts.states, states_min);
   if (counts.failures == 0) {

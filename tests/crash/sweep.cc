@@ -1,8 +1,10 @@
 #include "tests/crash/sweep.h"
 
 #include <array>
+#include <map>
 #include <set>
 
+#include "libraft/base/checksum.h"
 #include "libraft/base/random.h"
 
 namespace crash {
@@ -40,6 +42,17 @@ constexpr std::uint64_t kNestedCrashes = 5;
 
 void lose(FaultEnv& disk, const CrashKind& crash_kind, Random& random) {
   if (crash_kind.power) disk.power_on(crash_kind.loss, random, crash_kind.zeros);
+}
+
+/// Covers all that the result of a recovery depends on.
+std::uint64_t checksum_of(const FaultEnv& disk, const Progress& progress) {
+  const auto [durable, requested, log_base] = progress;
+  std::uint64_t sum = 0;
+  for (const std::uint64_t number : {durable, requested, log_base})
+    sum = raft::checksum(std::to_string(number), sum);
+  for (const auto& [path, state] : disk.current_state().files)
+    sum = raft::checksum(state.file->bytes, raft::checksum(path, sum));
+  return sum;
 }
 
 class Sweep {
@@ -105,13 +118,20 @@ class Sweep {
     return {disk.steps(), disk.reads()};
   }
 
-  RecoveryResult recover(FaultEnv& disk, const Case& at) {
+  /// Many crashes leave the same files, for example if all data was synced. Recoveries are deterministic, so
+  /// one that has passed is not repeated.
+  void recover(FaultEnv& disk, const Case& at) {
     const auto depth = counts_.states++ % kContinueWorkloadEvery == 0
                            ? DatabaseUnderTest::Depth::kContinueWorkload
                            : DatabaseUnderTest::Depth::kOpen;
-    RecoveryResult found = database_.recover(disk, at.progress, depth);
+    const auto [known, is_new] = passed_.try_emplace(checksum_of(disk, at.progress), depth);
+    if (!is_new && known->second >= depth) {
+      ++counts_.repeated;
+      return;
+    }
+    known->second = depth;
+    const RecoveryResult found = database_.recover(disk, at.progress, depth);
     if (!found.fault.empty()) counts_.fault = at.place + ": " + found.fault;
-    return found;
   }
 
   void crash(const FaultEnv::DiskState& state, const CrashKind& crash_kind, const Case& at, bool nested) {
@@ -180,6 +200,7 @@ class Sweep {
   DatabaseUnderTest& database_;
   Random random_;
   SweepResults counts_;
+  std::map<std::uint64_t, DatabaseUnderTest::Depth> passed_;  // by checksum_of()
 };
 
 }  // namespace

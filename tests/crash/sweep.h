@@ -11,6 +11,7 @@ namespace crash {
 struct SweepResults {
   std::uint64_t operations = 0;  ///< disk operations before which a crash was simulated
   std::uint64_t states = 0;      ///< disk states that were recovered
+  std::uint64_t repeated = 0;    ///< those that equal an earlier one, whose recovery counts for them
   std::uint64_t nested = 0;      ///< those with a crash during an earlier recovery
   std::uint64_t failures = 0;    ///< injected errors
   std::uint64_t log_files = 0;   ///< log files that the workload has begun

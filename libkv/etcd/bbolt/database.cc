@@ -259,7 +259,8 @@ raft::Result<bool> Cursor::next() {
       continue;
     }
     if (entry_.key <= last_key_) {
-      return corrupt(database_.location_of(level.id), "the keys of a bucket are not in ascending order");
+      const std::string where = level.id == 0 ? database_.file().name() : database_.location_of(level.id);
+      return corrupt(where, "the keys of a bucket are not in ascending order");
     }
     last_key_ = entry_.key;
     return true;

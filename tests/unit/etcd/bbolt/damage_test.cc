@@ -93,6 +93,13 @@ TEST(Damage, KeysOutOfOrder) {
   EXPECT_NE(error_of(other).what.find("ascending"), std::string::npos);
 }
 
+TEST(Damage, KeysOutOfOrderInABucketWithoutAPage) {
+  std::string bytes = write({{"small", {{"key 1", "v"}, {"key 2", "v"}}}});
+  bytes.at(bytes.find("key 2")) = 'a';
+  const std::string text = error_of(bytes).text();
+  EXPECT_TRUE(text.contains("ascending") && !text.contains("page 0")) << text;
+}
+
 TEST(Damage, PagesThatAreUsedTwiceOrNotAtAll) {
   const std::string bytes = sample();
   // The list of free pages contains a page that is in use, and one that does not exist.

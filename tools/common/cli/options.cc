@@ -123,7 +123,7 @@ Failure describe(const CommandLineError& error, const OptionTables& tables) {
   std::string text = "unknown option " + std::string(word);
   if (word.starts_with("--")) {
     const std::string_view near = nearest(word.substr(2), tables.names());
-    if (!near.empty()) text += "; did you mean --" + std::string(near) + "?";
+    if (!near.empty() && near != word.substr(2)) text += "; did you mean --" + std::string(near) + "?";
   } else {
     text += "; write -- before an argument that starts with -";
   }

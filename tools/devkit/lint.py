@@ -11,9 +11,10 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
-from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
 UNLINTED = "tests/tidy/unlinted"
@@ -21,13 +22,7 @@ FOLDERS = (".ci", "libraft", "libkv", "tools", "tests")
 # Version 22 does not examine system headers, and takes a fifth of the time.
 CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy-19"
 Command = list[str]
-
-
-class Check(NamedTuple):
-    """Most of clang-tidy's time goes to the same headers. If several sources pass as one file, they need no `commands`."""
-
-    commands: list[Command]
-    shortcut: Command | None = None
+Check = Callable[[], bool]
 
 
 def language(path: Path) -> str:
@@ -43,14 +38,35 @@ def exempt() -> set[Path]:
     return {Path(folder, name) for folder, *names in lines for name in names}
 
 
+def passes(command: Command) -> bool:
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    if done.returncode != 0:
+        print(done.stdout, flush=True)
+    return done.returncode == 0
+
+
 def groups(sources: list[str]) -> list[list[str]]:
-    """Returns the sources of each module together, and each program alone."""
+    """Returns the sources of each top folder together, and those of the unit tests, and each program alone. The largest come first."""
     found: dict[tuple[str, ...], list[str]] = {}
     for source in sources:
         parts = Path(source).parts
         is_program = "\nint main(" in Path(source).read_text(encoding="utf-8")
-        found.setdefault(parts if is_program else parts[: 3 if parts[1:2] == ("unit",) else 2], []).append(source)
-    return list(found.values())
+        found.setdefault(parts if is_program else parts[: 2 if parts[1:2] == ("unit",) else 1], []).append(source)
+    return sorted(found.values(), key=len, reverse=True)
+
+
+def pass_together(command: Callable[[str], Command], sources: list[str]) -> bool:
+    """Most of clang-tidy's time goes to the same headers, so it reads the sources as one file. If that fails, because of a finding or
+    of names that clash, it reads each half."""
+    if len(sources) == 1:
+        return passes(command(sources[0]))
+    with tempfile.NamedTemporaryFile("w", suffix=".cc", encoding="utf-8") as joined:
+        joined.writelines(Path(source).read_text(encoding="utf-8") for source in sources)
+        joined.flush()
+        if subprocess.run(command(joined.name), capture_output=True, check=False).returncode == 0:
+            return True
+    half = len(sources) // 2
+    return pass_together(command, sources[:half]) & pass_together(command, sources[half:])
 
 
 def clang_tidy(sources: list[str], headers: list[str], build: Path, scratch: Path) -> list[Check]:
@@ -66,12 +82,7 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path, scratch: Pat
     def command(source: str) -> Command:
         return [CLANG_TIDY, "--quiet", "--config-file=.clang-tidy", only, source, "--", *options]
 
-    checks = []
-    for number, group in enumerate(groups(sources)):
-        joined = scratch / f"group{number}.cc"
-        joined.write_text("".join(Path(source).read_text(encoding="utf-8") for source in group), encoding="utf-8")
-        checks.append(Check([command(source) for source in group], command(str(joined)) if len(group) > 1 else None))
-    return checks
+    return [partial(pass_together, command, group) for group in groups(sources)]
 
 
 def checks_of(files: list[Path], build: Path, scratch: Path) -> list[Check]:
@@ -82,20 +93,7 @@ def checks_of(files: list[Path], build: Path, scratch: Path) -> list[Check]:
         (["shellcheck", "--external-sources"], shell),
         ([sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent", "--cache-dir=/dev/null"], typed),
     )
-    return clang_tidy(sources, headers, build, scratch) + [Check([linter + names]) for linter, names in linters if names]
-
-
-def passes(command: Command) -> bool:
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-    if done.returncode != 0:
-        print(done.stdout, flush=True)
-    return done.returncode == 0
-
-
-def holds(check: Check) -> bool:
-    if check.shortcut and subprocess.run(check.shortcut, capture_output=True, check=False).returncode == 0:
-        return True
-    return all([passes(command) for command in check.commands])
+    return clang_tidy(sources, headers, build, scratch) + [partial(passes, linter + names) for linter, names in linters if names]
 
 
 def main(build: Path, *named: Path) -> int:
@@ -109,7 +107,7 @@ def main(build: Path, *named: Path) -> int:
             return 1
         files = sorted(found - exempt())
     with tempfile.TemporaryDirectory() as scratch, ThreadPoolExecutor(os.cpu_count()) as pool:
-        results = list(pool.map(holds, checks_of(files, build, Path(scratch))))
+        results = list(pool.map(lambda check: check(), checks_of(files, build, Path(scratch))))
     print(f"{results.count(False)} of {len(results)} runs of linters have findings")
     return 0 if all(results) else 1
 

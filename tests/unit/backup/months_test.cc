@@ -299,7 +299,7 @@ class Months {
     for (const Piece& piece : choose_pieces(part.pieces, backup.index, time)) {
       const std::uint64_t last = last_entries_.at(piece.path);
       EXPECT_EQ(ancestor(last, entries_[state].mark.index), state) << piece.path << " is of another history";
-      while (state != last && !testing::Test::HasFailure()) {
+      while (state != last && !::testing::Test::HasFailure()) {
         const std::uint64_t next = ancestor(last, entries_[state].mark.index + 1);
         if (time && entries_[next].mark.time > *time) return {state, next};
         state = next;

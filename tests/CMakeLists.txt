@@ -5,7 +5,8 @@ add_custom_target(unit_tests)      # unit tests without threads, for AddressSani
 add_custom_target(threaded_tests)  # unit tests with the label `threads`, for ThreadSanitizer
 add_custom_target(release_tests)     # simulator and crash tests, for the release build
 
-set(KVD_UNOPTIMISED -O0 -U_FORTIFY_SOURCE)  # _FORTIFY_SOURCE requires optimisation
+# _FORTIFY_SOURCE requires optimisation. The options for g++ save the code for std::move and for the ends of lifetimes.
+set(KVD_UNOPTIMISED -O0 -U_FORTIFY_SOURCE "$<$<CXX_COMPILER_ID:GNU>:-ffold-simple-inlines;-fstack-reuse=none;-fno-lifetime-dse>")
 kvd_precompiled(kvd_test_headers <gtest/gtest.h> ${KVD_HEADERS})
 target_link_libraries(kvd_test_headers PRIVATE GTest::gtest)
 target_compile_options(kvd_test_headers PRIVATE ${KVD_UNOPTIMISED})
@@ -29,11 +30,11 @@ endfunction()
 # GoogleTest. The modules under test are compiled with the options of the build. The sources of the tests are not optimised,
 # because this would take longer than it saves. OPTIMISED is for tests that compute for a long time.
 function(kvd_test name)
-  cmake_parse_arguments(TEST "OPTIMISED" "" "SOURCES;LINKS;LABELS;NO_UNITY_BUILD;SPARE_TIME" ${ARGN})
-  kvd_exclude_from_unity_build(${TEST_NO_UNITY_BUILD})
+  cmake_parse_arguments(TEST "OPTIMISED" "" "SOURCES;LINKS;LABELS;SPARE_TIME" ${ARGN})
   add_executable(${name} ${TEST_SOURCES})
   target_link_libraries(${name} PRIVATE kvd_flags kvd_warnings ${TEST_LINKS} GTest::gtest_main)
   if(TEST_OPTIMISED)
+    target_precompile_headers(${name} REUSE_FROM kvd_headers)
     kvd_optimise("" ${name})
     kvd_use_mimalloc(${name})
   else()
@@ -52,7 +53,7 @@ function(kvd_test name)
     add_dependencies(threaded_tests ${name})
   elseif("unit" IN_LIST TEST_LABELS)
     add_dependencies(unit_tests ${name})
-  else()
+  elseif(NOT "fuzz" IN_LIST TEST_LABELS)
     add_dependencies(release_tests ${name})
   endif()
 endfunction()

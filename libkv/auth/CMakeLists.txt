@@ -1,4 +1,3 @@
 kvd_module(kv_auth
   SOURCES auth_rows.cc auth_table.cc key_range_set.cc
-  NO_UNITY_BUILD auth_rows.cc
   LINKS raft_base kv_mvcc)

@@ -8,6 +8,5 @@ kvd_module(kv_mvcc
     rows/compressed_value.cc rows/configuration_row.cc rows/etcd_row.cc rows/record.cc rows/record_check.cc rows/recover.cc
     storage/catalog.cc storage/copy_plan.cc storage/database.cc storage/database_reclaim.cc storage/generations.cc
     storage/generations_copy.cc storage/generations_open.cc storage/state_iterator.cc
-  NO_UNITY_BUILD database_snapshot.cc
   LINKS raft_base raft_core raft_disk Boost::headers leveldb::leveldb PkgConfig::LZ4)
 kvd_optimise(thread kv_mvcc)

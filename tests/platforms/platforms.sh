@@ -12,8 +12,8 @@ platform_arm64() {
   step "arm64 archive and image" "$ROOT/tools/dev" image arm64
   step "arm64 in a mixed cluster" /usr/bin/python3 -B "$PLATFORMS/mixed_cluster.py"
   configure_cross arm64
-  step "arm64 build" compile arm64 unit_tests threaded_tests
-  step "arm64 unit tests" check arm64 -j "$(nproc)" -L unit
+  step "arm64 build" compile arm64 fuzz_test unit_tests threaded_tests
+  step "arm64 unit tests" check arm64 -j "$(nproc)" -L 'unit|fuzz'
 }
 
 # The user has Debian 12's usual Boost, which is too old and must stay.

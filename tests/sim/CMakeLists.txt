@@ -2,6 +2,7 @@
 add_library(sim_lib STATIC)
 target_link_libraries(sim_lib PUBLIC kvd_flags kv_member test_support
   PRIVATE kvd_warnings INTERFACE single_thread)
+target_precompile_headers(sim_lib REUSE_FROM kvd_headers)
 add_subdirectory(check)
 add_subdirectory(cluster)
 add_subdirectory(run)

@@ -112,8 +112,8 @@ TOOLS='kvd kvctl kvsnap kvwal'
 # targets PART: prints what to compile for the part: only what its tests need, because compiling takes longer than testing.
 targets() {
   case $1-$EVERY in
-    asan-no) echo "$TOOLS" alter_state peer_frame unit_tests ;;
-    asan-yes) echo "$TOOLS" alter_state peer_frame unit_tests threaded_tests ;;
+    asan-no) echo "$TOOLS" alter_state peer_frame fuzz_test unit_tests ;;
+    asan-yes) echo "$TOOLS" alter_state peer_frame fuzz_test unit_tests threaded_tests ;;
     quick-*) echo "$TOOLS" unit_tests threaded_tests release_tests ;;
     tsan-*) echo kvd kvctl threaded_tests ;;
     release-no) echo "$TOOLS" release_tests ;;
@@ -125,11 +125,11 @@ targets() {
 # selection PART: prints the arguments with which ctest selects the tests of the part by their labels.
 selection() {
   case $1-$EVERY in
-    asan-no) echo -L 'unit|conformance|server|backups|clients' -LE 'threads' ;;
-    asan-yes) echo -L 'unit|conformance|server|backups|clients|tools|differential' ;;
+    asan-no) echo -L 'unit|fuzz|conformance|server|backups|clients' -LE 'threads' ;;
+    asan-yes) echo -L 'unit|fuzz|conformance|server|backups|clients|tools|differential' ;;
     quick-*)
       echo -L 'unit|crash|tools|quick'
-      [[ $AFTER_FULL == no ]] || echo -LE "$RELEASE_LABELS"
+      [[ $AFTER_FULL == no ]] || echo -LE "$RELEASE_LABELS" -E sim_quick # its seeds are among those of sim
       ;;
     tsan-*) echo -L 'threads|chaos' ;;
     release-no) echo -L "$RELEASE_LABELS" ;;

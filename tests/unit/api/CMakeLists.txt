@@ -24,6 +24,5 @@ kvd_test(api_test
     snapshot_service_test.cc
     validate_test.cc
     watch_service_test.cc
-  NO_UNITY_BUILD validate_test.cc
   LINKS kv_api memenv
   LABELS unit threads)

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kv {
+namespace kv::key_range_set_test {
 namespace {
 
 using namespace std::string_literals;
@@ -80,4 +80,4 @@ TEST(KeyRangeSet, AnEmptyRangeIncludesNoKeys) {
 }
 
 }  // namespace
-}  // namespace kv
+}  // namespace kv::key_range_set_test

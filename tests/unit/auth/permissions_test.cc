@@ -3,7 +3,7 @@
 
 #include "libkv/auth/auth_table.h"
 
-namespace kv {
+namespace kv::permissions_test {
 namespace {
 
 using namespace std::string_literals;
@@ -140,4 +140,4 @@ TEST_F(Permissions, OnlyUsersWithTheRoleRootAreAdministrators) {
 }
 
 }  // namespace
-}  // namespace kv
+}  // namespace kv::permissions_test

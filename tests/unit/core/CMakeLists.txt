@@ -1,6 +1,5 @@
 kvd_test(core_test
   SOURCES handover_test.cc lease_test.cc lost_history_test.cc priority_test.cc scenarios_test.cc
-  NO_UNITY_BUILD handover_test.cc priority_test.cc
   LINKS core_support
   LABELS unit)
 # Millions of steps: in the optimised build this takes seconds.

@@ -5,7 +5,7 @@
 
 #include "tests/support/core_cluster.h"
 
-namespace raft {
+namespace raft::handover_test {
 namespace {
 
 using testing::CoreCluster;
@@ -167,4 +167,4 @@ TEST_F(Handover, RepeatedCrashesDoNotSlowDownElections) {
 }
 
 }  // namespace
-}  // namespace raft
+}  // namespace raft::handover_test

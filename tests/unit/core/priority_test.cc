@@ -3,7 +3,7 @@
 
 #include "tests/support/core_cluster.h"
 
-namespace raft {
+namespace raft::priority_test {
 namespace {
 
 using testing::CoreCluster;
@@ -117,4 +117,4 @@ TEST_F(ElectionPriority, FailedTransfersAreRepeatedLessAndLessOften) {
 }
 
 }  // namespace
-}  // namespace raft
+}  // namespace raft::priority_test

@@ -10,7 +10,7 @@
 #include "libkv/mvcc/index/epoch.h"
 #include "libraft/base/random.h"
 
-namespace kv {
+namespace kv::key_index_test {
 namespace {
 
 /// The expected contents of the index: the versions of each key, in ascending order.
@@ -280,4 +280,4 @@ TEST(KeyIndex, AReaderKeepsOnlyOneVersionOfTheTreeInMemory) {
 }
 
 }  // namespace
-}  // namespace kv
+}  // namespace kv::key_index_test

@@ -14,6 +14,5 @@ kvd_test(net_test
     send_queue_test.cc
     slow_link_test.cc
     tls_test.cc
-  NO_UNITY_BUILD raw_socket.cc
   LINKS raft_net certificate_support
   LABELS unit threads)

@@ -11,7 +11,7 @@
 #include "tests/support/invariants.h"
 #include "tests/support/memory_log.h"
 
-namespace raft {
+namespace raft::hostile_messages_test {
 namespace {
 
 const NodeId kSelf(1);
@@ -293,4 +293,4 @@ TEST(HostileMessage, WithOtherCommittedEntriesIsRejected) {
 }
 
 }  // namespace
-}  // namespace raft
+}  // namespace raft::hostile_messages_test

@@ -4,7 +4,7 @@
 
 #include "tests/support/memory_log.h"
 
-namespace raft {
+namespace raft::replica_test {
 namespace {
 
 ReplicaOptions single_member_options() {
@@ -285,4 +285,4 @@ TEST(Replica, LimitsTheEntriesThatWaitToBeApplied) {
 }
 
 }  // namespace
-}  // namespace raft
+}  // namespace raft::replica_test

@@ -34,6 +34,5 @@ kvd_test(server_test
     pending_requests_test.cc
     watch_service_test.cc
     write_load_test.cc
-  NO_UNITY_BUILD reconfiguration_test.cc pending_requests_test.cc watch_service_test.cc
   LINKS kv_server node_support test_support leveldb::leveldb memenv
   LABELS unit threads)

@@ -5,7 +5,7 @@
 #include <atomic>
 #include <thread>
 
-namespace kv {
+namespace kv::pending_requests_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -86,4 +86,4 @@ TEST(PendingRequests, EveryRequestIsCompletedOnceDespiteRaces) {
 }
 
 }  // namespace
-}  // namespace kv
+}  // namespace kv::pending_requests_test

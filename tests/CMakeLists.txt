@@ -90,6 +90,7 @@ set(KVD_OLDER_RELEASES 290e7366dc42f5d9989f43126c55bb21b50c33f2 588fb1c5dc542d19
 set(KVD_NEWEST_RELEASE fead8acc0eb50858d267879b6eecf24b31c35f68)  # from which chaos and soak upgrade
 
 add_subdirectory(support)
+add_subdirectory(sim)  # takes longest to compile, so it starts first
 add_subdirectory(unit)
 add_subdirectory(fuzz)
 add_subdirectory(conformance)
@@ -107,7 +108,6 @@ add_subdirectory(chaos)
 add_subdirectory(soak)
 add_subdirectory(tidy)
 add_subdirectory(bench)
-add_subdirectory(sim)
 
 add_dependencies(threaded_tests rpc_echo_server)
 add_dependencies(release_tests sim)

@@ -6,11 +6,17 @@ kvd_test(log_sweep
   SOURCES log_under_test.cc log_sweep_test.cc
   LINKS crash_support single_thread log_support
   LABELS crash
-  SPARE_TIME a 2002
+  SPARE_TIME b 2003
   OPTIMISED)
 kvd_test(state_sweep
   SOURCES state_script.cc state_machine_under_test.cc state_sweep_test.cc
   LINKS crash_support single_thread kv_machine test_support
   LABELS crash
-  SPARE_TIME a 2003
+  SPARE_TIME b 2004
   OPTIMISED)
+
+# The program has one thread, so a second process runs half of its tests.
+set_property(TEST state_sweep APPEND PROPERTY ENVIRONMENT GTEST_FILTER=-*Generations*)
+kvd_spare_time_test(generation_sweep a 2004
+  ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:state_sweep> --gtest_brief=1 --gtest_filter=*Generations*)
+set_tests_properties(generation_sweep PROPERTIES LABELS crash)

@@ -114,7 +114,7 @@ targets() {
   case $1-$EVERY in
     asan-no) echo "$TOOLS" alter_state peer_frame fuzz_test unit_tests ;;
     asan-yes) echo "$TOOLS" alter_state peer_frame fuzz_test unit_tests threaded_tests ;;
-    quick-*) echo "$TOOLS" unit_tests threaded_tests release_tests ;;
+    quick-*) echo "$TOOLS" unit_tests threaded_tests sim log_sweep state_sweep core_random_test ;;
     tsan-*) echo kvd kvctl threaded_tests ;;
     release-no) echo "$TOOLS" release_tests ;;
     release-yes) echo all ;;

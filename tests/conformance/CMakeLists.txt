@@ -32,4 +32,4 @@ set_tests_properties(policy conformance_users PROPERTIES COST 100)
 
 # `tools/dev test` runs these in the optimised build.
 set_property(TEST conformance_etcdctl conformance_members conformance_leases conformance_watch conformance_python
-  conformance_python_watches conformance_users gateway conformance_random APPEND PROPERTY LABELS quick)
+  conformance_python_watches gateway conformance_random APPEND PROPERTY LABELS quick)

@@ -40,7 +40,7 @@ void append_range(const kv::KvStateMachine& machine, std::int64_t revision, std:
   for (const kv::KeyValue& row : found->kvs) {
     text += "\n" + row.key + " " + std::to_string(row.create_revision) + " " +
             std::to_string(row.mod_revision) + " " + std::to_string(row.version) + " " +
-            std::to_string(row.lease) + " " + row.value;
+            std::to_string(row.lease) + " " + std::to_string(raft::checksum(row.value));
   }
 }
 

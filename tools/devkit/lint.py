@@ -107,7 +107,8 @@ def main(build: Path, *named: Path) -> int:
             return 1
         files = sorted(found - exempt())
     with tempfile.TemporaryDirectory() as scratch, ThreadPoolExecutor(os.cpu_count()) as pool:
-        results = list(pool.map(lambda check: check(), checks_of(files, build, Path(scratch))))
+        running = [pool.submit(check) for check in checks_of(files, build, Path(scratch))]
+        results = [check.result() for check in running]
     print(f"{results.count(False)} of {len(results)} runs of linters have findings")
     return 0 if all(results) else 1
 

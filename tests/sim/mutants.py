@@ -6,6 +6,7 @@ mutants.txt names."""
 import argparse
 import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -92,7 +93,8 @@ def build() -> None:
         content = (ROOT / file).read_bytes()
         here = [change for change in changes if change[1] == file]
         write(COPY / file, mutate(content.decode(), here).encode() if here else content)
-    subprocess.run(["bash", str(COPY / "tools/dev"), "build", "release", "sim", "sim_scenarios_test"], stdout=sys.stderr,
+        shutil.copymode(ROOT / file, COPY / file)
+    subprocess.run([str(COPY / "tools/dev"), "build", "release", "sim", "sim_scenarios_test"], stdout=sys.stderr,
                    check=True)
 
 

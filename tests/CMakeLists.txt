@@ -11,6 +11,12 @@ kvd_precompiled(kvd_test_headers <gtest/gtest.h> ${KVD_HEADERS})
 target_link_libraries(kvd_test_headers PRIVATE GTest::gtest)
 target_compile_options(kvd_test_headers PRIVATE ${KVD_UNOPTIMISED})
 
+# mold links a test in a fifth of the time that ld takes. The builds with sanitizers use lld.
+find_program(KVD_MOLD ld.mold)
+if(KVD_MOLD AND NOT KVD_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
+  set(KVD_TEST_LINKER -fuse-ld=mold)
+endif()
+
 # A test that takes more seconds than this hangs. Busy machines are several times slower than idle ones.
 set(KVD_TEST_TIMEOUT 900)
 if(KVD_SANITIZE)
@@ -40,6 +46,7 @@ function(kvd_test name)
   else()
     target_compile_options(${name} PRIVATE ${KVD_UNOPTIMISED})
     target_precompile_headers(${name} REUSE_FROM kvd_test_headers)
+    target_link_options(${name} PRIVATE ${KVD_TEST_LINKER})
   endif()
   if(TEST_SPARE_TIME)
     kvd_spare_time_test(${name} ${TEST_SPARE_TIME} ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${name}> --gtest_brief=1)

@@ -1,3 +1,4 @@
 # What takes only seconds. `tools/dev test platforms` runs the rest (platforms.sh).
 kvd_python_test(cmake SCRIPT cmake_test.py ARGUMENTS Configure LABELS release)
 kvd_python_test(scripts SCRIPT scripts_test.py LABELS release)
+kvd_python_test(compiler_cache SCRIPT cache_test.py LABELS release)

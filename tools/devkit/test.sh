@@ -62,7 +62,8 @@ step() {
 configure() {
   local strict=OFF
   ! grep -qsE '^VERSION_CODENAME=(bookworm|trixie)$' /etc/os-release || strict=ON
-  CMAKE_PREFIX_PATH=$DEPS/usr${CMAKE_PREFIX_PATH:+:$CMAKE_PREFIX_PATH} cmake -S "$ROOT" --preset "$1" -DKVD_WERROR=$strict "${@:2}"
+  CMAKE_PREFIX_PATH=$DEPS/usr${CMAKE_PREFIX_PATH:+:$CMAKE_PREFIX_PATH} cmake -S "$ROOT" --preset "$1" -DKVD_WERROR=$strict \
+    -DCMAKE_CXX_COMPILER_LAUNCHER="$ROOT/tools/devkit/cached.sh" "${@:2}"
 }
 
 # compile PRESET TARGET...

@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import signal
 import subprocess
 import termios
@@ -93,6 +94,9 @@ class Commands(ShellTestCase):
         shell.wait_for(rb"pid=\d+\.")
         shell.type(b"\x1a")
         shell.wait_for(rb"Stopped(?s:.*)prompt> ")
+        # The shell only waits for kvctl. Until the command has stopped too, it could read what is typed.
+        status = Path("/proc", re.search(rb"pid=(\d+)", shell.shown)[1].decode(), "status")
+        wait_until(lambda: "(stopped)" in status.read_text(), "the command has stopped")
         shell.type(b"fg\n")
         shell.wait_for(rb"fg\n(?s:.*)kvctl lock")
         shell.type(b"more\n")

@@ -190,14 +190,16 @@ raft::Result<std::optional<Bucket>> Database::find(std::string_view name) const 
 
 raft::Result<std::optional<std::string>> Database::last_key(const Bucket& bucket) const {
   auto page = load_root(bucket);
+  PageId id = bucket.root;
   for (std::size_t depth = 0; page && depth < kDepthMax; ++depth) {
     if (page->elements().empty()) return std::optional<std::string>();
     const Element last = page->elements().back();
     if (page->is_leaf()) return std::optional(std::string(last.key));
-    page = load(last.child);
+    id = last.child;
+    page = load(id);
   }
   if (!page) return raft::fail(std::move(page.error()));
-  return corrupt(location_of(bucket.root), "its pages refer to each other in a circle");
+  return corrupt(location_of(id), "its pages refer to each other in a circle");
 }
 
 raft::Result<Page> Database::load(PageId id) const {

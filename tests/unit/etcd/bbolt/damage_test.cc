@@ -84,6 +84,17 @@ TEST(Damage, PagesThatReferToThemselves) {
   EXPECT_FALSE(check_pages(*open(circle)));
 }
 
+TEST(Damage, ACircleBelowABucketWithoutAPageIsReportedWithOneOfItsPages) {
+  const auto whole = open(sample());
+  const PageId root = (*whole->find("big"))->root;
+  const std::size_t last_child = kPageHeaderBytes + 16 * whole->load(root)->elements().size() - 8;
+  const std::string circle = with(sample(), root, last_child, number(root));
+  const auto last = open(circle)->last_key({.inline_page = circle.substr(root * kPageBytes, kPageBytes)});
+  ASSERT_FALSE(last);
+  const std::string text = last.error().text();
+  EXPECT_TRUE(text.contains("circle") && text.contains("page " + std::to_string(root))) << text;
+}
+
 TEST(Damage, KeysOutOfOrder) {
   const std::string bytes = sample();
   const std::size_t at = bytes.find("key 1050");

@@ -45,7 +45,7 @@ class OptionReader {
           rest.starts_with('=') || (spec != nullptr && tables_.takes_value(*spec) && !rest.empty());
       const auto value = has_value ? std::optional(rest.substr(rest.starts_with('=') ? 1 : 0)) : std::nullopt;
       const std::string name(spec == nullptr ? "" : spec->name);
-      options.push_back(read_value("-" + word.substr(i), name, spec, value, next));
+      options.push_back(read_value(word[i] == '-' ? word : "-" + word.substr(i), name, spec, value, next));
       if (has_value || spec == nullptr) break;
     }
     return options;
@@ -123,7 +123,7 @@ Failure describe(const CommandLineError& error, const OptionTables& tables) {
   std::string text = "unknown option " + std::string(word);
   if (word.starts_with("--")) {
     const std::string_view near = nearest(word.substr(2), tables.names());
-    if (!near.empty() && near != word.substr(2)) text += "; did you mean --" + std::string(near) + "?";
+    if (!near.empty()) text += "; did you mean --" + std::string(near) + "?";
   } else {
     text += "; write -- before an argument that starts with -";
   }

@@ -40,7 +40,7 @@ raft::Result<FoundingFile> members_of(const move::EtcdMember& etcd, const Config
 
 /// Finds what the conversion would refuse. etcd reuses pages while they are read, which looks like damage,
 /// but each time in another place. So an error only counts if every read ends with it.
-raft::Result<void> check_running_member(const Config& config, const MoveFiles& files) {
+raft::Result<DataCheck> check_running_member(const Config& config, const MoveFiles& files) {
   bool is_voter = false;
   const auto check = [&]() -> raft::Result<void> {
     ASSIGN_OR_RETURN(const move::EtcdMember etcd, move::read_etcd_member(files.etcd_states, files.etcd_log));
@@ -52,12 +52,12 @@ raft::Result<void> check_running_member(const Config& config, const MoveFiles& f
   raft::Result<void> checked;
   for (int attempt = 1; attempt <= kLiveReadsMax; ++attempt) {
     checked = check();
-    if (checked) return {};
+    if (checked) return DataCheck::kPassed;
     errors.insert(checked.error().text());
   }
   // So busy a database cannot be checked from outside. etcd can continue if the conversion refuses it.
-  if (is_voter && errors.size() > 1) return {};
-  return checked;
+  if (is_voter && errors.size() > 1) return DataCheck::kTooBusy;
+  return raft::fail(checked.error());
 }
 
 /// Begins anew until the last step has locked etcd out, because etcd may have run in between.
@@ -111,7 +111,7 @@ raft::Result<FoundingFile> read_founding_of_move(const DataDirectory& directory)
 
 }  // namespace
 
-raft::Result<void> order_move(const Config& config) {
+raft::Result<DataCheck> order_move(const Config& config) {
   ASSIGN_OR_RETURN(const auto lock, move::lock_move(config.data_dir));
   const MoveFiles files(config.directory());
   if (!files.directory.has_etcd_database()) {
@@ -119,15 +119,16 @@ raft::Result<void> order_move(const Config& config) {
       return raft::fail(raft::ErrorCode::kNotFound, config.data_dir,
                         "contains no data of etcd; check --data-dir");
     RETURN_IF_ERROR(files.directory.lock_out_etcd());
-    return {};
+    return DataCheck::kPassed;
   }
   RETURN_IF_ERROR(remove_converted(files));  // an interrupted conversion must not count as used space
   RETURN_IF_ERROR(check_etcd_files(files));
   const auto converted = convert_member(config, files);
-  if (converted) return {};
+  if (converted) return DataCheck::kPassed;
   if (converted.error().code != raft::ErrorCode::kUnavailable) return raft::fail(converted.error());
-  RETURN_IF_ERROR(check_running_member(config, files));
-  return files.directory.write(files.directory.move_file(), "");
+  ASSIGN_OR_RETURN(const DataCheck check, check_running_member(config, files));
+  RETURN_IF_ERROR(files.directory.write(files.directory.move_file(), ""));
+  return check;
 }
 
 raft::Result<void> finish_move(const Config& config, const raft::LogSink& log, const StartProgress& progress,

@@ -7,11 +7,13 @@
 
 namespace kv::member {
 
+enum class DataCheck : std::uint8_t { kPassed, kTooBusy };
+
 /// Checks the data directory of etcd, and orders the move. If etcd is stopped, converts its data at once;
 /// otherwise the next start of the member does. Does nothing if the data is converted already. After an
 /// error, etcd can continue. Errors: kNotFound (no data of etcd), kMismatch (of another member, or of a
 /// learner), kCorruption, and those of the disk.
-KV_EXPORT raft::Result<void> order_move(const Config& config);
+KV_EXPORT raft::Result<DataCheck> order_move(const Config& config);
 
 /// If a move was ordered: converts the data, waits until a majority of etcd's members have done so, and makes
 /// the directory that of a member of their cluster. Continues after an interruption at any point.

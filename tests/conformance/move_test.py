@@ -203,6 +203,19 @@ class OneMember(unittest.TestCase):
                         time.sleep(0.01)
                     self.assertIn("etcd is running", output_of(move))
 
+    def test_it_is_said_if_every_check_has_found_another_page_overwritten(self):
+        server = self.server
+        overwriting = [testenv.tool("strace", "strace"), "-o/dev/null", f"--inject=pread64:poke_exit=@arg2={'ff' * 16}:when=90+60",
+                       f"--trace-path={server.data_dir}/member/snap/db", testenv.binary("kvd"), "move"]
+        with self.cluster:
+            put(server, b"key" * 500, 600)
+            server.terminate()  # so that all keys are in the database
+            server.start().wait_healthy()
+            self.assertNotIn("warning", move_stopped(server))
+            with subprocess.Popen([*overwriting, *server.command()[1:]], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                  env=testenv.environment() | {"LSAN_OPTIONS": "detect_leaks=0"}) as move:
+                self.assertIn("its data will only be checked when it is converted", output_of(move))
+
     def test_etcd_does_not_start_empty_where_directories_cannot_be_swapped_at_once(self):
         server = self.server
         with self.cluster:

@@ -157,7 +157,10 @@ raft::Result<void> move_back_command(const Config& config) {
 }
 
 raft::Result<void> move_command(const Config& config, const Manifest& manifest) {
-  RETURN_IF_ERROR(as_owner(config, [&] { return kv::member::order_move(config); }));
+  ASSIGN_OR_RETURN(const auto check, as_owner(config, [&] { return kv::member::order_move(config); }));
+  if (check == kv::member::DataCheck::kTooBusy)
+    std::fputs("kvd: warning: etcd is too busy; its data will only be checked when it is converted\n",
+               stderr);
   auto description = kv::move::describe_conversion(config.directory());
   if (manifest.path.empty()) {
     std::fputs(

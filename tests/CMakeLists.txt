@@ -11,7 +11,7 @@ kvd_precompiled(kvd_test_headers <gtest/gtest.h> ${KVD_HEADERS})
 target_link_libraries(kvd_test_headers PRIVATE GTest::gtest)
 target_compile_options(kvd_test_headers PRIVATE ${KVD_UNOPTIMISED})
 
-# mold links a test in a fifth of the time that ld takes. The builds with sanitizers use lld.
+# ld takes seconds to link a test, so mold does it. The builds with sanitizers use lld.
 find_program(KVD_MOLD ld.mold)
 if(KVD_MOLD AND NOT KVD_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   set(KVD_TEST_LINKER -fuse-ld=mold)

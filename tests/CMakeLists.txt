@@ -93,8 +93,10 @@ function(kvd_python_test name)
     ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE};PYTHONFAULTHANDLER=1;${TEST_ENVIRONMENT}")
 endfunction()
 
-set(KVD_OLDER_RELEASES 290e7366dc42f5d9989f43126c55bb21b50c33f2 588fb1c5dc542d193545e3f95a24a7433cf27487)
-set(KVD_NEWEST_RELEASE fead8acc0eb50858d267879b6eecf24b31c35f68)  # from which chaos and soak upgrade
+set(KVD_RELEASES 290e7366dc42f5d9989f43126c55bb21b50c33f2 588fb1c5dc542d193545e3f95a24a7433cf27487
+  fead8acc0eb50858d267879b6eecf24b31c35f68 4c9a7d458550d10d5192f79f177eab6126880f2f)
+# The only release that `tools/dev test full` compiles and upgrades from: the newest one whose data has to be migrated.
+set(KVD_BASELINE_RELEASE fead8acc0eb50858d267879b6eecf24b31c35f68)
 
 add_subdirectory(support)
 add_subdirectory(sim)  # takes longest to compile, so it starts first

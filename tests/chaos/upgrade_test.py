@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Upgrades a cluster under load from an older build, one member at a time, rolls it back, and upgrades it again.
 
-Then the upgrade is confirmed: the logs get segments if they had none, and the older build refuses to start.
+Then the upgrade is confirmed: the logs get segments if they had none, and the older build refuses to start. If both builds have
+the same command version, there is nothing to confirm, and the cluster is rolled back once more.
 
 Usage: upgrade_test.py --from KVD
 
@@ -85,18 +86,27 @@ def confirm(chaos_run: ChaosRun, old: str, version: int) -> None:
     server.start().wait_healthy(30)
 
 
+def agreed_version(cluster: Cluster) -> int:
+    wait_until(lambda: cluster.servers[0].metric(VERSION) > 1, "the members agree on a version", 10)
+    return cluster.servers[0].metric(VERSION)
+
+
 def run(old: str) -> None:
     new = testenv.binary("kvd")
+    with Cluster("kvd", 1) as cluster:
+        new_version = agreed_version(cluster)
     with Cluster("kvd", 3, flags=FLAGS, program=old) as cluster:
         chaos_run = ChaosRun(cluster)
         chaos_run.begin()
         try:
-            wait_until(lambda: cluster.servers[0].metric(VERSION) > 1, "the members agree on a version", 10)
-            version = cluster.servers[0].metric(VERSION)
+            version = agreed_version(cluster)
             replace_all(chaos_run, new, version, "upgrade")
             replace_all(chaos_run, old, version, "rollback")
             replace_all(chaos_run, new, version, "second upgrade")
-            confirm(chaos_run, old, version)
+            if version == new_version:
+                replace_all(chaos_run, old, version, "second rollback")
+            else:
+                confirm(chaos_run, old, version)
         finally:
             operations = chaos_run.end()
         for fault in check_results(chaos_run, operations)[:20]:

@@ -22,7 +22,7 @@ RELEASES = Path(__file__).resolve().parent / "releases"
 class Interface(unittest.TestCase):
     def test_all_that_was_recorded_still_holds(self):
         facts = observe()
-        for release in (Of290e736, Of588fb1c, OfFead8ac):
+        for release in (Of290e736, Of588fb1c, OfFead8ac, Of4c9a7d4):
             with self.subTest(release.commit):
                 recorded = (RELEASES / f"{release.commit}.txt").read_text().splitlines()
                 if lost := [fact for fact in recorded if fact not in facts and not is_hidden_option(fact)]:
@@ -110,6 +110,7 @@ class Of588fb1c(Of290e736):
 
 class OfFead8ac(Of588fb1c):
     commit = "fead8ac"
+    command_version = 6
 
     def test_the_log_keeps_its_format_until_the_upgrade_is_confirmed(self):
         """It has segments already. What this release could not read are the commands of a later version."""
@@ -117,13 +118,18 @@ class OfFead8ac(Of588fb1c):
         for _ in range(2):
             self.server.start().wait_healthy()
             self.do("kvctl put new 1")
-            self.assertEqual(self.server.metric("kvd_command_version"), 6)
+            self.assertEqual(self.server.metric("kvd_command_version"), self.command_version)
             self.server.terminate()
 
     def test_an_emptied_log_is_not_taken_for_a_new_one(self):
         for path in self.directory.glob("stopped/wal/segment-*/*.log"):
             path.write_bytes(b"")
         self.assertEqual(run("kvwal verify stopped", self.server).returncode, 65)
+
+
+class Of4c9a7d4(OfFead8ac):
+    commit = "4c9a7d4"
+    command_version = 7
 
 
 if __name__ == "__main__":

@@ -3,9 +3,9 @@ kvd_python_test(soak SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 9 11
 set_tests_properties(soak PROPERTIES TIMEOUT 1800 COST 900)
 
 # An upgrade with rollback, without the operations that provoke faults of the release itself.
-string(SUBSTRING ${KVD_NEWEST_RELEASE} 0 7 release)
+string(SUBSTRING ${KVD_BASELINE_RELEASE} 0 7 release)
 set(baseline ${CMAKE_SOURCE_DIR}/build/baseline-${release})
-kvd_command_test(soak_upgrade COMMAND ${KVD_ROOT}/tests/chaos/baseline.sh ${KVD_NEWEST_RELEASE} ${baseline}
+kvd_command_test(soak_upgrade COMMAND ${KVD_ROOT}/tests/chaos/baseline.sh ${KVD_BASELINE_RELEASE} ${baseline}
   ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/soak.py --from ${baseline} --seed 19 --seconds 20 --require upgrade=1
   --only upgrade kill pause cut-link compact hashes change-user local-backup)
 set_tests_properties(soak_upgrade PROPERTIES TIMEOUT 3000 LABELS soak FIXTURES_REQUIRED baseline_${release}

@@ -16,6 +16,7 @@ import floods
 import growth
 import impaired
 import leases
+import neighbours
 import objects
 import scale
 import testenv
@@ -140,6 +141,10 @@ def leader_failures(kind: str, settings: Settings) -> Iterator[Figure]:
 
 def impaired_member(kind: str, settings: Settings) -> Iterator[Figure]:
     return impaired.measure(kind, settings.etcd if kind == "etcd" else "")
+
+
+def greedy_neighbour(kind: str, settings: Settings) -> Iterator[Figure]:
+    return neighbours.measure(kind, settings.etcd if kind == "etcd" else "", 2 * settings.seconds)
 
 
 @cache
@@ -282,6 +287,8 @@ TABLES = {
     "disturbances": Table("Three members at half of the highest rate of puts of etcd", disturbances,
                           faster(2, "p99 of puts, during compactions", "p99 of puts, during snapshots",
                                  "p99 of puts, while a member catches up")),
+    "neighbours": Table("A modest client beside a greedy one with 32 calls at once; one member, etcd's Go client", greedy_neighbour,
+                        neighbours.TARGETS),
     "size": Table("One member with many objects", partial(growth.large_store, 1),
                   {"start after kill -9": 10, "a new member": 1.2, "restore": 1.1}, is_long=True),
     "size3": Table("Three members with many objects", partial(growth.large_store, 3), is_long=True),

@@ -11,7 +11,7 @@ from world import CALL_SECONDS, MAX_LAG
 DENIED = "etcdserver: permission denied"
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 # After these errors, a write has certainly not been applied.
-REFUSED = (DENIED, "etcdserver: requested lease not found", *TOKEN_REFUSED)
+REFUSED = (DENIED, "etcdserver: requested lease not found", "etcdserver: mvcc: database space exceeded", *TOKEN_REFUSED)
 
 
 def write(world, machine, puts=None, deletes=None, condition=None, reads=None, lease=0, api=None) -> Call:
@@ -32,6 +32,8 @@ def write(world, machine, puts=None, deletes=None, condition=None, reads=None, l
     if deletes:
         requests.add(request_delete_range={"key": deletes[0], "range_end": deletes[1]})
     world.record.calls.append(call)
+    size = transaction.ByteSize()
+    world.written_bytes += size
     try:
         if condition or len(requests) > 1:
             response = kv.Txn(transaction, timeout=CALL_SECONDS)
@@ -46,6 +48,7 @@ def write(world, machine, puts=None, deletes=None, condition=None, reads=None, l
             response = kv.Put(requests[0].request_put, timeout=CALL_SECONDS)
     except grpc.RpcError as error:
         call.is_refused = error.details() in REFUSED
+        world.written_bytes -= size * call.is_refused
         raise
     call.revision, call.done = response.header.revision, time.monotonic()
     world.acknowledged = max(world.acknowledged, call.revision)

@@ -8,12 +8,14 @@ from pathlib import Path
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("support", "chaos")]
 
 from api import kv_pb2  # noqa: E402
+from checkers.lists import check_sorted  # noqa: E402
+from checkers.losses import before_fork, check_losses, lost_writes  # noqa: E402
 from checkers.permissions import Account, check_attempt  # noqa: E402
 from checkers.record import check_calls, check_leases, check_lock, check_revision, difference, revisions_at  # noqa: E402
 from checkers.reports import check_doctor, check_hashes  # noqa: E402
 from checkers.watches import Stream, check_watches  # noqa: E402
-from findings import Finding, classify, excuse_loss  # noqa: E402
-from history import EVERYTHING, Call, Lease, Record, Row, fingerprint, only  # noqa: E402
+from findings import Finding, classify, unexplained  # noqa: E402
+from history import EVERYTHING, Call, Lease, Record, Reversion, Row, fingerprint, only  # noqa: E402
 from known_faults import KnownFault  # noqa: E402
 from watch_stream import WatchResponse  # noqa: E402
 
@@ -122,6 +124,64 @@ class Calls(RecordTest):
         self.assertEqual([revisions_at(self.record, moment) for moment in (2.5, 3.5)], [range(2, 3), range(2, 4)])
 
 
+class Losses(RecordTest):
+    def is_excused(self, *reversions) -> bool:
+        self.record.reversions = list(reversions)
+        return not list(check_losses(self.record))
+
+    def test_writes_that_were_overwritten_or_deleted_are_not_lost(self):
+        self.record.survivors = read({b"a": A_NEW}, 4)
+        self.assertEqual(lost_writes(self.record), [])
+
+    def test_only_writes_between_the_copy_and_its_start_can_be_forgotten(self):
+        self.record.calls.append(Call(7, {b"c": b"c1"}, done=8, revision=3))
+        self.assertTrue(self.is_excused(Reversion(2.5, 2, ended=6.5)))
+        self.assertEqual(lost_writes(self.record), [self.swap, self.delete])
+        self.assertFalse(self.is_excused())
+        self.assertFalse(self.is_excused(Reversion(4.5, 3, ended=6.5)), "the copy has the transaction")
+        self.assertFalse(self.is_excused(Reversion(2.5, 2, ended=4.5)), "the deletion came later")
+
+    def test_a_forgotten_write_does_not_excuse_another(self):
+        self.record.survivors = read({b"a": A_OLD}, 9)
+        self.assertTrue(self.is_excused(Reversion(2.5, 2, ended=4.5)))
+        self.assertEqual(lost_writes(self.record), [self.swap])
+        self.record.calls.append(Call(6, {b"cold/1": b"c1"}, done=7, revision=5))
+        self.assertFalse(self.is_excused(Reversion(2.5, 2, ended=4.5)))
+
+    def test_the_last_writes_are_lost(self):
+        self.record.survivors = read({b"a": A_NEW, b"b": B_NEW}, 3)
+        self.assertEqual(lost_writes(self.record), [self.delete])
+
+    def test_concurrent_writes_with_one_revision(self):
+        self.record.calls.append(other := Call(3, {b"c": b"c1"}, done=4, revision=3))
+        self.assertEqual(lost_writes(self.record), [other])
+
+    def test_the_record_before_a_fork_is_still_checked(self):
+        self.record.calls.append(read({}, 3, is_serializable=True))
+        self.assertEqual(kinds(check_calls(before_fork(self.record, 2))), set())
+        self.assertEqual(kinds(check_calls(before_fork(self.record, 3))), {"misread"})
+
+
+class SortedLists(unittest.TestCase):
+    A, B = (b"a", A_NEW), (b"b", B_NEW)
+
+    def is_accepted(self, rows, target="VERSION", order="ASCEND", limit=0, count=2, more=False) -> bool:
+        return not list(check_sorted(rows, count, more, dict((self.A, self.B)), target, order, limit))
+
+    def test_good_lists(self):
+        self.assertTrue(self.is_accepted([self.B, self.A]))
+        self.assertTrue(self.is_accepted([self.B], "KEY", "DESCEND", limit=1, more=True))
+        self.assertTrue(self.is_accepted([self.A, self.B], "MOD") and self.is_accepted([self.B, self.A], "MOD"))
+
+    def test_wrong_order_keys_and_counts(self):
+        self.assertFalse(self.is_accepted([self.A, self.B]))
+        self.assertFalse(self.is_accepted([self.A], limit=1, more=True))
+        self.assertFalse(self.is_accepted([self.A, self.A], "MOD"))
+        self.assertFalse(self.is_accepted([(b"a", A_OLD), self.B], "KEY"))
+        self.assertFalse(self.is_accepted([self.B], limit=1))
+        self.assertFalse(self.is_accepted([self.B, self.A], count=3))
+
+
 class Leases(RecordTest):
     def faults_of(self, **lease) -> set:
         self.record.leases = [Lease(b"b", **lease)]
@@ -197,13 +257,11 @@ class Verdict(unittest.TestCase):
         self.assertEqual(classify([self.KNOWN, self.STUCK, self.LOST], {"clone"}, self.TABLE)[0], [self.LOST])
         self.assertEqual(classify([self.STUCK], {"clone"}, self.TABLE)[0], [self.STUCK])
 
-    def test_a_loss_needs_a_cause_and_a_report(self):
-        report = "warning event=peer-lost-entries"
-        self.assertEqual(excuse_loss([self.LOST, self.STUCK], 3, report, has_witness=True), ([], True))
-        self.assertEqual(excuse_loss([self.LOST], 3, "", has_witness=False), ([], True))
-        self.assertEqual([one.kind for one in excuse_loss([self.LOST], 3, "", has_witness=True)[0]], ["silent-loss"])
-        for findings, since in (([self.LOST], None), ([self.LOST], 6), ([self.STUCK], 3)):
-            self.assertEqual(excuse_loss(findings, since, report, has_witness=True), (findings, False))
+    def test_a_fork_explains_only_its_signs(self):
+        signs = [Finding(5, "history", "forked", "text"), Finding(5, "servers", "ended", "the cluster has lost committed entries")]
+        others = [self.LOST, self.STUCK, Finding(5, "servers", "ended", "event=peer-lost-entries, then a crash")]
+        self.assertEqual(unexplained(signs + others, since=3), others)
+        self.assertEqual(unexplained(signs, since=6), signs)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,9 @@
-"""A file system on a loop device, whose power can be cut."""
+"""A file system on a loop device, whose power can be cut, and which can be filled."""
 
+import errno
 import fcntl
 import os
+import shutil
 import struct
 import subprocess
 import tempfile
@@ -13,6 +15,7 @@ from waiting import wait_until
 LOOP_MAJOR = 7
 SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2  # EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
 BYTES = 4 << 30  # sparse; with less free space, a member writes its state in another way
+FORMAT = ("-q", "-m", "0", "-N", "8192", "-E", "lazy_itable_init=1,lazy_journal_init=1")  # no blocks are reserved for root
 
 
 class LoopDisk:
@@ -21,8 +24,7 @@ class LoopDisk:
         path.mkdir(parents=True, exist_ok=True)
         with open(image, "wb") as file:
             file.truncate(BYTES)
-        subprocess.run([testenv.tool("mkfs.ext4", "e2fsprogs"), "-q", "-N", "8192", "-E", "lazy_itable_init=1,lazy_journal_init=1", image],
-                       check=True, capture_output=True)
+        subprocess.run([testenv.tool("mkfs.ext4", "e2fsprogs"), *FORMAT, image], check=True, capture_output=True)
         self.mount()
 
     def mount(self) -> None:
@@ -46,6 +48,38 @@ class LoopDisk:
             fcntl.ioctl(descriptor, SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))
         finally:
             os.close(descriptor)
+
+
+class Ballast:
+    """A file that takes all but `free` bytes of a disk. It takes no space in the image, and survives a power cut."""
+
+    def __init__(self, disk: LoopDisk, free: int):
+        if not disk.path.is_mount():
+            raise RuntimeError(f"{disk.path} is not mounted")
+        self.path, self.free, self.exists, self._given = disk.path / "ballast", free, True, 0
+        with open(self.path, "wb") as file:
+            try:
+                os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(disk.path).free - free if free else BYTES)
+            except OSError as error:
+                if error.errno != errno.ENOSPC:  # the file keeps what it has got
+                    raise
+            os.fsync(file.fileno())
+
+    def give_way(self, most: int) -> None:
+        """Shrinks until as much is free as at first, but by at most so many bytes in all."""
+        if self.exists and (step := min(self.free - shutil.disk_usage(self.path).free, most - self._given)) >= 1 << 20:
+            self._given += step
+            self._truncate(self.path.stat().st_size - step)
+
+    def remove(self) -> None:
+        if self.exists:
+            self._truncate(0)
+            self.exists = False
+
+    def _truncate(self, size: int) -> None:
+        with open(self.path, "r+b") as file:
+            file.truncate(size)
+            os.fsync(file.fileno())
 
 
 def has_loop_devices() -> bool:

@@ -6,7 +6,10 @@ from dataclasses import dataclass
 from known_faults import KNOWN_FAULTS, KnownFault
 
 # How a member says that the cluster has lost entries that were committed.
-LOSS_REPORT = re.compile("has lost committed entries|event=peer-lost-entries|event=state-diverged")
+LOSS_STOP = "has lost committed entries"
+LOSS_REPORT = re.compile(f"{LOSS_STOP}|event=peer-lost-entries|event=state-diverged")
+# How clients and operations notice that the history has forked: they compare one branch with the other.
+SIGNS_OF_A_FORK = ("forked", "misread", "stale", "hash", "compacted", "not-compacted", "restored-wrong", "permission")
 
 
 class Wrong(Exception):
@@ -44,17 +47,7 @@ def classify(findings: list, begun: set, table: tuple = KNOWN_FAULTS) -> tuple:
     return [finding for finding, fault in matches if not fault and not (is_broken and finding.kind == "stuck")], known
 
 
-def excuse_loss(findings: list, since: float | None, logs: str, has_witness: bool) -> tuple:
-    """Raft cannot prevent a loss after a member has forgotten what it had confirmed, which first happened at `since`.
-
-    Then the loss must be reported, unless a crash or a snapshot has left no member that knows of it. Returns the findings that remain, and
-    whether there was such a loss.
-    """
-    signs = [one for one in findings if since is not None and one.at >= since
-             and (one.kind in ("lost", "forked") or one.kind == "ended" and LOSS_REPORT.search(one.text))]
-    if not signs:
-        return findings, False
-    remaining = [one for one in findings if one.at < since or one.kind in ("leak", "sanitizer", "test-error")]
-    if has_witness and not LOSS_REPORT.search(logs):
-        remaining.append(Finding(signs[0].at, signs[0].source, "silent-loss", f"no member reports this: {signs[0].text}"))
-    return remaining, True
+def unexplained(findings: list, since: float) -> list:
+    """Returns the findings that do not follow from a fork of the history after this time."""
+    return [one for one in findings
+            if one.at < since or not (one.kind in SIGNS_OF_A_FORK or one.kind == "ended" and LOSS_STOP in one.text)]

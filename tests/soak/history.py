@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 EVERYTHING = (b"\0", b"\xff")
 LOCKS = b"lock/"  # the server writes these keys
+COLD = b"cold/"  # these are written once, and never deleted
 
 
 def fingerprint(value: bytes) -> bytes:
@@ -98,6 +99,16 @@ class Lease:
 
 
 @dataclass
+class Reversion:
+    """A member has run on an old copy of its data, or as a clone. It may have forgotten what it confirmed between the two times."""
+
+    copied: float
+    revision: int  # acknowledged before the copy was made
+    log_sizes: tuple = ()  # of all servers, at that time
+    ended: float = float("inf")
+
+
+@dataclass
 class Record:
     history: History = field(default_factory=History)
     began: float = 0  # the schedule
@@ -105,3 +116,5 @@ class Record:
     calls: list = field(default_factory=list)
     leases: list = field(default_factory=list)
     streams: list = field(default_factory=list)
+    reversions: list = field(default_factory=list)
+    survivors: Call | None = None  # a read of all keys, after a run with reversions was aborted

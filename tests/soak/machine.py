@@ -5,17 +5,19 @@ import shutil
 import signal
 import subprocess
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
 import testenv
-from disk import LoopDisk
+from disk import Ballast, LoopDisk
 from ports import free_port
 from server import Server
 from user_api import UserApi
 
 ROOT, PASSWORD = "root", "rootpw"
+DISK_ERROR_EXIT = 74
 # A child is killed when the thread that started it ends, so this one starts them all.
 LAUNCHER = ThreadPoolExecutor(1, "launcher")
 
@@ -35,7 +37,7 @@ def end(process: subprocess.Popen) -> None:
 
 
 class Machine(Server):
-    """Only the operation that has claimed a machine (World.claim) starts, stops or pauses its server, or changes its disk."""
+    """Only the operation that has claimed a machine (World.claim) starts, stops or pauses its server, or changes its data."""
 
     def __init__(self, directory: Path, flags: tuple = (), has_loop_disk: bool = False):
         flags = ("--bcrypt-cost=4", "--max-txn-ops=1000", *flags)
@@ -46,9 +48,12 @@ class Machine(Server):
         self.votes = False
         self.is_settled = False  # it has the cluster's state, and is neither joining nor leaving
         self.is_on = False  # its server is expected to run
+        self.is_held = False  # an operation has stopped or paused its server
+        self.started = 0.0
         self.disks = 0  # counts how often the data was replaced
-        self.lock = threading.RLock()  # guards is_on, process and _tools
+        self.lock = threading.RLock()  # guards is_on, is_held, process, _tools and _ballast
         self._tools, self._has_faked_time = [], False
+        self._ballast, self._was_full = None, False  # since the start of its server
 
     def __str__(self) -> str:
         return f"{self.name} on {self.directory.name}"
@@ -70,12 +75,14 @@ class Machine(Server):
             self._clean_up()
             LAUNCHER.submit(super().start).result()
             self.is_on, self._has_faked_time = True, "FAKETIME" in self.environment
+            self.is_held, self.started = False, time.monotonic()
+            self._was_full = self._is_filled() and self._ballast.free == 0
         return self
 
     def stop(self, number: int = signal.SIGKILL) -> None:
         """Sends a signal that ends the server, and waits for the end if it is SIGKILL."""
         with self.lock:
-            self.is_on = False
+            self.is_on, self.is_held = False, True
             if self.process:
                 self.process.send_signal(number)
                 if number == signal.SIGKILL:
@@ -83,11 +90,27 @@ class Machine(Server):
 
     def pause(self) -> None:
         with self.lock, suppress(ChildProcessError, ProcessLookupError):  # it has ended, which the run reports
+            self.is_held = True
             if self.is_running():
                 super().pause()
 
     def resume(self) -> None:
         self.process.send_signal(signal.SIGCONT)
+        self.is_held = False
+
+    def fill_disk(self, free: int) -> Ballast | None:
+        """Leaves so many bytes free, unless the disk is filled already. Hold the lock to use the result."""
+        with self.lock:
+            if self._is_filled() or not self.disk:
+                return None
+            self._was_full |= free == 0
+            self._ballast = Ballast(self.disk, free)
+            return self._ballast
+
+    def has_run_out_of_space(self) -> bool:
+        """Whether its server has ended because the disk was really full, and has said so."""
+        return (self._was_full and self.exit_status() == DISK_ERROR_EXIT
+                and "No space left on device" in self.log().rpartition("---- start")[2])
 
     def installed_snapshots(self) -> int:
         return self.log().count("event=snapshot-installed")
@@ -133,6 +156,8 @@ class Machine(Server):
             self.switch_off()
             self.disks += 1
             self._attach_disk()
+            if self._ballast:
+                self._ballast.remove()
             shutil.rmtree(self.data_dir, ignore_errors=True)
             if source:
                 copy(source, self.data_dir)
@@ -145,6 +170,9 @@ class Machine(Server):
         self.api.close()
         if self.disk:
             self.disk.unmount()
+
+    def _is_filled(self) -> bool:
+        return bool(self._ballast and self._ballast.exists)
 
     def _clean_up(self) -> None:
         """libfaketime leaves these files if a signal ends its process."""

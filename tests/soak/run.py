@@ -7,19 +7,22 @@ import threading
 import time
 import traceback
 
+from aftermath import cause_of_fork, examine, is_silent
 from api import grpc
+from checkers.losses import before_fork, check_losses, lost_writes
 from checkers.record import check_calls, check_leases
 from checkers.watches import check_watches
 from clients.keys import load
 from clients.watches import follow_history
 from ending import FINAL_CHECKS
-from findings import LOSS_REPORT, Finding, Wrong, excuse_loss, known_fault
+from findings import Finding, Wrong, known_fault, unexplained
 from operators.restarts import is_waiting_to_join, raised_version
 from operators.users import enable_logins
 from schedule import OPERATIONS
 from world import Aborted, Skipped, World
 
 MAX_FINDINGS_OF_A_CHECK = 5
+RESTART_SECONDS = 1
 
 
 class Run:
@@ -28,7 +31,7 @@ class Run:
         self.seconds, self.is_strict, self.required = options.seconds, options.strict, collections.Counter(dict(options.require))
         self.findings = []
         self.begun = collections.Counter()
-        self.has_lost = False  # rightly
+        self.forgotten = None  # the writes that are lost, if a reverted member has forked the history
         self._is_finished = threading.Event()
 
     def execute(self) -> None:
@@ -42,6 +45,8 @@ class Run:
                 for check in FINAL_CHECKS:
                     if not world.is_aborted.is_set():
                         self._supervise([self._thread(check.__name__.replace("_", "-"), self._attempt, check)])
+                if world.record.reversions and (self.findings or lost_writes(world.record)):
+                    examine(world)
             finally:
                 self._is_finished.set()
                 self._abort()
@@ -109,7 +114,17 @@ class Run:
             self._report("schedule", "stuck", f"this has not happened often enough: {self._missing()}")
 
     def _check_server(self, machine) -> None:
-        if not machine.is_on or machine.is_running():
+        if machine.is_running():
+            return
+        if machine.has_run_out_of_space():
+            if not machine.is_held and time.monotonic() > machine.started + RESTART_SECONDS:
+                is_on = machine.is_on  # one that is being removed is needed until it ends by itself
+                self.world.crashes.append(time.monotonic())
+                self.world.completed["out-of-space"] += 1
+                self.world.start(machine)
+                machine.is_on = is_on
+            return
+        if not machine.is_on:
             return
         if is_waiting_to_join(machine):
             self.world.start(machine)
@@ -164,38 +179,26 @@ class Run:
         self.world.note(f"FINDING {finding}")
         fault = known_fault(finding, set(self.begun))
         if breaks or self.is_strict or fault is None or fault.breaks_cluster:
-            self.world.is_over.set()
-            if kind != "stuck" and not breaks:
-                self._await_report_of_loss()
             self._abort()
-
-    def _await_report_of_loss(self) -> None:
-        """The finding may follow from a rightful loss. The member that knows of it may have to be started or reconnected first."""
-        world, until = self.world, time.monotonic() + self.world.patience
-        while world.amnesias and time.monotonic() < until and not LOSS_REPORT.search(self._logs()) and not world.is_aborted.is_set():
-            time.sleep(0.5)
-
-    def _logs(self) -> str:
-        return "".join(machine.log() for machine in self.world.servers)
 
     def _abort(self) -> None:
         self.world.is_aborted.set()
         self.world.is_over.set()
 
     def _check_record(self) -> None:
-        world, record = self.world, self.world.record
-        is_complete = not self.findings
-        found = [("record", *fault) for check in (check_calls, check_leases, check_watches)
-                 for fault in list(check(record))[:MAX_FINDINGS_OF_A_CHECK]]
-        if is_complete and not (any(call.rows for call in record.calls) and world.acknowledged > record.first_revision):
+        world, record, found = self.world, self.world.record, []
+        if not self.findings and not (any(call.rows for call in record.calls) and world.acknowledged > record.first_revision):
             found.append(("record", "test-error", "nothing was written or read"))
         for machine in world.servers:
             if report := machine.sanitizer_reports():
                 found.append(("servers", "sanitizer", report))
             if diverged := re.search(r".*event=state-diverged.*", machine.log()):
-                found.append(("servers", "forked", diverged[0]))
+                self.findings.append(Finding(world.now(), "servers", "forked", diverged[0]))
+        if cause := cause_of_fork(world):
+            self.forgotten, self.findings = lost_writes(record), unexplained(self.findings, cause.copied - world.began)
+            record = before_fork(record, cause.revision)
+            if is_silent(world, cause):
+                found.append(("servers", "silent-loss", f"no member reports the loss of {len(self.forgotten)} writes"))
+        found += [("record", *fault) for check in (check_losses, check_calls, check_leases, check_watches)
+                  for fault in list(check(record))[:MAX_FINDINGS_OF_A_CHECK]]
         self.findings += [Finding(world.now(), *one) for one in found]
-        since = world.amnesias[0][0] - world.began if world.amnesias else None
-        has_witness = not any(begin - 10 < crash < end for crash in world.crashes for begin, end in world.amnesias)
-        has_witness &= not any(machine.installed_snapshots() for machine in world.servers)
-        self.findings, self.has_lost = excuse_loss(self.findings, since, self._logs(), has_witness)

@@ -9,6 +9,7 @@ from pathlib import Path
 # The least and the most bytes of a value: names, settings, about one page of memory, objects of Kubernetes, and anything.
 VALUE_BYTES = ((10, 100), (100, 1500), (3950, 4100), (1000, 16000), (20, 60000))
 RARE_SECONDS = 20
+REVERTING_SHARE = 0.2  # of the seeds
 REVISIONS_KEPT = 1000  # by automatic compaction
 
 
@@ -32,6 +33,7 @@ class Activity:
     needs: tuple
     every: float = 0  # operations: the usual number of seconds between two of them; 0 for once in each run
     threads: int = 1  # clients
+    reverts: bool = False  # operations: a member forgets what it has confirmed, so that Raft may lose writes
 
 
 @dataclass(frozen=True, order=True)
@@ -57,9 +59,9 @@ def client(threads: int = 1, needs: tuple = ()):
     return _register(CLIENTS, needs, threads=threads)
 
 
-def operation(every: float, needs: tuple = ()):
+def operation(every: float, needs: tuple = (), reverts: bool = False):
     """Registers `function(world, random)`, which the schedule calls in a thread of its own."""
-    return _register(OPERATIONS, needs, every=every)
+    return _register(OPERATIONS, needs, every=every, reverts=reverts)
 
 
 def load_activities() -> None:
@@ -83,11 +85,14 @@ def choose_steps(seed: int, operations: list, seconds: float, omits: bool = True
     """Each operation has random numbers of its own, so its times stay the same when others are added or left out.
 
     With `omits`, a seed has only some of the rare operations: all of them together would never leave the cluster at work.
+    Only a few seeds have those that revert a member, so that nothing excuses a lost write in the others.
     """
     steps, share = [], random.Random(f"{seed} share").choice((0.2, 0.4, 0.7)) if omits else 1
     for one in operations:
         numbers = random.Random(f"{seed} {one.name}")
         is_chosen, pause = numbers.random() < share, one.every * numbers.choice((0.5, 1, 1, 2))
+        if one.reverts and omits:
+            is_chosen = random.Random(f"{seed} reverts").random() < REVERTING_SHARE
         if not one.every:
             steps.append(Step(0, one.name))
         elif is_chosen or one.every < RARE_SECONDS:

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """A seed always means the same schedule, and the seeds of continuous integration cover all operations."""
 
-import re
 import sys
 import unittest
 from pathlib import Path
@@ -9,6 +8,7 @@ from pathlib import Path
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("support", "chaos")]
 
 from known_faults import KNOWN_FAULTS  # noqa: E402
+from mutant import BUG, broken_source, seeds_of_ci  # noqa: E402
 from schedule import OPERATIONS, choose_settings, choose_steps, load_activities  # noqa: E402
 
 load_activities()
@@ -30,9 +30,17 @@ class Schedule(unittest.TestCase):
             self.assertEqual({step.name for step in choose_steps(seed, ALL, 5, omits=False)}, OPERATIONS.keys())
 
     def test_the_fixed_seeds_have_every_operation(self):
-        seeds, seconds = re.search(r"--seed ([\d ]+) --seconds (\d+)", (Path(__file__).parent / "CMakeLists.txt").read_text()).groups()
-        names = {step.name for seed in map(int, seeds.split()) for step in choose_steps(seed, ALL, int(seconds))}
+        seeds, seconds = seeds_of_ci()
+        names = {step.name for seed in seeds for step in choose_steps(seed, ALL, seconds)}
         self.assertEqual(OPERATIONS.keys() - names, set())
+
+    def test_nothing_excuses_a_lost_write_in_most_seeds(self):
+        for seeds, seconds in (seeds_of_ci(), (range(200), 45)):
+            reverting = [seed for seed in seeds if any(OPERATIONS[step.name].reverts for step in choose_steps(seed, ALL, seconds))]
+            self.assertLess(len(reverting), len(seeds) / 3)
+
+    def test_the_mutant_fits_the_sources(self):
+        self.assertIn(BUG, broken_source())
 
     def test_known_faults_name_operations(self):
         self.assertEqual({name for fault in KNOWN_FAULTS for name in fault.provoked_by} - OPERATIONS.keys(), set())

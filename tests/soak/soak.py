@@ -55,6 +55,7 @@ def parse_options() -> argparse.Namespace:
     add("--without", nargs="+", default=[], metavar="NAME", help="leave out these operations or clients")
     add("--require", nargs="+", default=[], type=requirement, metavar="NAME=N", help="go on until these have occurred N times")
     add("--strict", action="store_true", help="fail for known faults, too")
+    add("--expect", metavar="KIND", help="for a broken build: a seed passes only if it has a finding of this kind")
     add("--keep-going", action="store_true", help="run the remaining seeds after a failure")
     add("--patience", type=positive, default=120 * testenv.time_scale(), metavar="SECONDS",
         help="how long anything may take after the last fault (default: 120)")
@@ -119,7 +120,7 @@ def print_plan(seed: int, settings, steps: list) -> None:
 def repetition(seed: int, options) -> str:
     words = ["--seed", seed, "--seconds", f"{options.seconds:g}", "--bin", testenv.bin_dir()]
     lists = {"--from": options.old and [options.old], "--only": options.only, "--without": options.without,
-             "--require": [f"{name}={count}" for name, count in options.require]}
+             "--require": [f"{name}={count}" for name, count in options.require], "--expect": options.expect and [options.expect]}
     for name, values in lists.items():
         words += [name, *values] if values else []
     return shlex.join(["tools/dev", "soak", *map(str, words), *(["--strict"] if options.strict else [])])
@@ -138,13 +139,15 @@ def passes(seed: int, options, available: set) -> bool:
         raise SystemExit(f"seed {seed}: interrupted") from None
     release_ports()
     new, known = classify(run.findings, set(run.begun))
-    has_failed = bool(new or known and options.strict)
+    has_failed = all(one.kind != options.expect for one in new) if options.expect else bool(new or known and options.strict)
     calls = world.record.calls
     print(f"seed {seed}: {'FAILED' if has_failed else 'passed'} in {time.monotonic() - began:.0f} s; members: {settings.members}, "
           f"revisions: {world.history.revision}, calls: {len(calls)}, failed writes: {sum(one.done is None for one in calls)}")
     print("  completed of begun:", ", ".join(f"{name} {world.completed[name]}/{count}" for name, count in sorted(run.begun.items())))
-    if run.has_lost:
-        print("  a member has forgotten entries, and the cluster has lost them; what followed is not checked")
+    if options.expect:
+        print(f"  the expected finding '{options.expect}' is {'MISSING' if has_failed else 'there'}")
+    if run.forgotten is not None:
+        print(f"  the history has forked: {len(run.forgotten)} writes are lost, all of which a reverted member can have forgotten")
     for fault, finding in known.items():
         print(f"  known fault: {fault.seen}\n  {str(finding).splitlines()[0][:300]}")
     for finding in new:

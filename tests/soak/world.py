@@ -75,12 +75,12 @@ class World:
         self.record = Record()
         self.history = self.record.history
         self.acknowledged = self.compacted = 0  # the highest revision that a client was told, or that anyone tried to compact
+        self.written_bytes = 0  # of the writes that were sent, and not refused
         self.has_offline_tools = (testenv.bin_dir() / "kvsnap").exists()  # the build with ThreadSanitizer has none
         self.completed = collections.Counter()  # operations, and events of clients
         self.accounts = {}
         self.troubles = set()
         self.crashes = []  # times
-        self.amnesias = []  # periods in which a member may have forgotten what it had confirmed
         self.wrong_clocks = []  # periods
         self.began, self.ends_at = time.monotonic(), 0.0
         self.is_over, self.is_aborted = threading.Event(), threading.Event()  # the schedule; the whole run

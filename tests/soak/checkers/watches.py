@@ -11,11 +11,15 @@ class Stream(watch_checks.Stream):
     span: tuple = EVERYTHING
     compacted: int = 0  # events up to this revision may lack the previous value
 
+    def reached(self) -> int:
+        """Returns the revision up to which all events must have been delivered."""
+        return max((one.events[-1].kv.mod_revision if one.events else one.revision for one in self.answers), default=0)
+
 
 def check_watches(record: Record):
     history = record.history
     for stream in record.streams:
-        last = max((one.events[-1].kv.mod_revision if one.events else one.revision for one in stream.answers), default=0)
+        last = stream.reached()
         if not stream.start <= last <= history.revision:
             continue
         bare = {(change.revision, change.key) for answer in stream.answers for change in watch_checks.changes_in(answer)

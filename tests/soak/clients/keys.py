@@ -1,7 +1,7 @@
 """Clients that write, delete, read and list keys."""
 
 from calls import read, write
-from history import below, only
+from history import COLD, below, only
 from schedule import client, operation
 
 HOT_KEYS = [b"hot/%02d" % number for number in range(12)]
@@ -17,7 +17,7 @@ def write_batch(world, numbers) -> int:
     """Writes many keys in one transaction, and returns the size of their values."""
     count = min(BATCH_KEYS, world.settings.keys, 2 * BATCH_BYTES // world.settings.value_bytes[1])
     puts = {bulk_key(key): world.value(numbers) for key in numbers.sample(range(world.settings.keys), count)}
-    puts[b"cold/%08x" % numbers.getrandbits(32)] = world.value(numbers)  # like most real keys, it is never written again
+    puts[COLD + b"%08x" % numbers.getrandbits(32)] = world.value(numbers)  # like most real keys, it is never written again
     write(world, world.some_member(numbers), puts)
     return sum(map(len, puts.values()))
 

@@ -46,6 +46,18 @@ def slim(event):
     return kv_pb2.Event(kv=row(event.kv), prev_kv=row(event.prev_kv) if event.HasField("prev_kv") else None)
 
 
+def record_response(world, record: Stream, response) -> bool:
+    """Returns whether the watch goes on."""
+    record.compacted = world.maybe_compacted()
+    if response.compact_revision and not record.start < response.compact_revision <= record.compacted:
+        raise Wrong("compacted", f"{record.server} ends a watch from {record.start} because of a compaction at {response.compact_revision}")
+    if response.canceled or response.compact_revision:
+        return False
+    if not response.created:
+        record.answers.append(dataclasses.replace(response, events=tuple(map(slim, response.events))))
+    return True
+
+
 @client(threads=2)
 def watcher(world, numbers):
     """Watches for some seconds from a recent revision, or from the oldest one that is left."""
@@ -62,11 +74,6 @@ def watcher(world, numbers):
             except queue.Empty:
                 stream.ask_progress()
                 continue
-            record.compacted = world.maybe_compacted()
-            if response.compact_revision and not start < response.compact_revision <= record.compacted:
-                raise Wrong("compacted", f"{machine} ends a watch from {start} because of a compaction at {response.compact_revision}")
-            if response.canceled or response.compact_revision:
+            if not record_response(world, record, response):
                 break
-            if not response.created:
-                record.answers.append(dataclasses.replace(response, events=tuple(map(slim, response.events))))
     world.sleep(0.1)

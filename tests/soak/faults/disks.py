@@ -2,11 +2,11 @@
 
 import time
 
+from history import Reversion
 from machine import copy
 from operators.members import changing, id_of, is_settled, settle
 from operators.restarts import stop
 from schedule import operation
-from world import period
 
 
 @operation(every=35)
@@ -40,37 +40,47 @@ def late_volume(world, numbers):
         settle(world, machine)
 
 
-@operation(every=40)
+def take_copy(world, machine, target) -> Reversion:
+    """The result belongs in the record once the copy runs."""
+    reversion = Reversion(time.monotonic(), world.acknowledged, tuple(len(one.log()) for one in world.servers))
+    machine.copy_data(target)
+    return reversion
+
+
+@operation(every=40, reverts=True)
 def old_copy(world, numbers):
     """A member is put back to what it was some seconds before."""
     with world.risk(), world.scratch() as directory:
         with world.claim(numbers, where=is_settled) as (machine,):
             machine.is_settled = False
-            machine.copy_data(directory / "copy")
+            reversion = take_copy(world, machine, directory / "copy")
         world.linger(numbers.uniform(1, 8))
-        with period(world.amnesias):
-            if not world.is_over.is_set():
-                with world.claim(numbers, where=lambda one: one is machine, insists=True):
-                    machine.replace_data(directory / "copy")
-                    world.start(machine)
-            settle(world, machine)
+        if not world.is_over.is_set():
+            with world.claim(numbers, where=lambda one: one is machine, insists=True):
+                machine.replace_data(directory / "copy")
+                reversion.ended = time.monotonic()
+                world.record.reversions.append(reversion)
+                world.start(machine)
+        settle(world, machine)
 
 
-@operation(every=50)
+@operation(every=50, reverts=True)
 def clone(world, numbers):
     """A copy of a member runs for a while at other addresses, beside the member or while that is stopped."""
-    with world.risk(), world.scratch() as directory, period(world.amnesias):
+    with world.risk(), world.scratch() as directory:
         with world.claim(numbers, where=is_settled) as (machine,):
             twin, is_stopped = world.spare(like=machine), numbers.random() < 0.3
             machine.is_settled = False
-            machine.copy_data(directory / "copy")
+            reversion = take_copy(world, machine, directory / "copy")
             if is_stopped:
                 stop(world, machine)
             twin.replace_data(directory / "copy")
+            world.record.reversions.append(reversion)
             world.start(twin)
             twin.is_on = False  # it may be refused
             world.linger(numbers.uniform(2, 8))
             twin.switch_off()
+            reversion.ended = time.monotonic()
             if is_stopped:
                 world.start(machine)
         settle(world, machine, "displaced")

@@ -80,7 +80,8 @@ def remove_member(world, numbers):
                 raise Skipped("the member is needed")
             machine.votes = machine.is_settled = False
         member = id_of(world, machine)
-        machine.is_on = False  # it ends by itself
+        with machine.lock:
+            machine.is_on = False  # it ends by itself
         if has_failed:
             machine.stop()
         world.until(lambda: not world.entries_of(machine) and world.kvctl("wait", "member", member, "gone") is not None
@@ -92,7 +93,8 @@ def remove_member(world, numbers):
 def replace_member(world, numbers):
     with changing(world), world.claim(numbers, where=is_settled) as (old,):
         member, new = id_of(world, old), world.spare()
-        old.is_settled = old.is_on = False  # it ends by itself
+        with old.lock:
+            old.is_settled = old.is_on = False  # it ends by itself
         register(world, new, "replace", member)
         world.until(lambda: world.kvctl("wait", "member", member, "gone") is not None, f"{old} is replaced by {new}", pause=0.5)
         with world.lock:

@@ -13,7 +13,7 @@ from world import Skipped
 def stop(world, machine) -> None:
     machine.stop(signal.SIGTERM)
     world.until(lambda: not machine.is_running(), f"{machine} stops", pause=0.02)
-    if machine.exit_status() not in (0, -signal.SIGTERM) and not is_waiting_to_join(machine):
+    if machine.exit_status() not in (0, -signal.SIGTERM) and not is_waiting_to_join(machine) and not machine.has_run_out_of_space():
         raise Wrong("ended", f"{machine} was asked to stop, and ended with {machine.exit_status()}:\n{machine.log_tail(3)}")
 
 

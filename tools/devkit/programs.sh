@@ -43,10 +43,18 @@ fetch_chart_tools() {
 }
 
 # build_etcd: builds etcd, etcdctl and etcdutl in the version that kvd reports, and prints their directory. Go keeps the modules and
-# what it has compiled in its own caches.
+# what it has compiled in its own caches, and KVD_CACHE keeps the programs.
 build_etcd() (
-  directory=$DEPS/etcd
-  if [[ $(cat "$directory/built" 2>/dev/null) != "$ETCD" ]]; then
+  directory=$DEPS/etcd kept=${KVD_CACHE:+$(realpath -m "$KVD_CACHE")/etcd-$ETCD}
+  is_built() { [[ $(cat "$directory/built" 2>/dev/null) == "$ETCD" ]]; }
+  # copy FROM TO: TO appears whole or not at all.
+  copy() {
+    { mkdir -p "${2%/*}" && cp -rT "$1" "$2.$$" && mv -T "$2.$$" "$2"; } || rm -rf "$2.$$"
+  }
+  if ! is_built && [[ -d $kept ]]; then
+    rm -rf "$directory" && copy "$kept" "$directory"
+  fi
+  if ! is_built; then
     command -v go >/dev/null || fail "etcd $ETCD is built with Go, which is not installed"
     say "building etcd, etcdctl and etcdutl $ETCD from their Go modules in ${directory#"$ROOT"/}"
     rm -rf "$directory" && mkdir -p "$directory" && cd "$directory" || exit
@@ -56,5 +64,6 @@ build_etcd() (
     done
     echo "$ETCD" >built
   fi
+  [[ -z $kept || -d $kept ]] || copy "$directory" "$kept"
   echo "$directory/bin"
 )

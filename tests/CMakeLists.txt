@@ -115,6 +115,7 @@ add_subdirectory(platforms)
 add_subdirectory(crash)
 add_subdirectory(chaos)
 add_subdirectory(soak)
+add_subdirectory(twin)
 add_subdirectory(tidy)
 add_subdirectory(bench)
 

@@ -49,7 +49,8 @@ class Scripts(unittest.TestCase):
 
     def test_a_skip_has_a_reason_and_is_a_failure_in_continuous_integration(self):
         self.imitate("unshare", "echo not permitted; exit 1")
-        for user, what, reason in ((1000, "root", "needs root"), (0, "mounts", "not permitted"), (0, "machines", "needs dpkg")):
+        for user, what, reason in ((1000, "root", "needs root"), (0, "mounts", "not permitted"), (0, "machines", "needs dpkg"),
+                                   (0, "twin", "needs Go")):
             self.imitate("id", f"echo {user}")
             for environment, expected in (({}, 77), ({"CI": "true"}, 1)):
                 code, said = self.run_script("tests/support/needs.sh", what, "ls", **environment)
@@ -78,7 +79,7 @@ class Scripts(unittest.TestCase):
             (tree / "build/deps" / name).mkdir(parents=True)
         fails = f'! echo "${{0##*/}} ${{2##*/}} $*" | grep -qsf {self.work}/FAILS'
         note = f'echo "${{0##*/}} ${{2##*/}}" >>{tree}/calls'
-        for name in ("apt-get", "apt-cache", "cmake", "node"):
+        for name in ("apt-get", "apt-cache", "cmake", "node", "go"):
             self.imitate(name, "")
         self.imitate("dpkg-query", 'echo "ii "')
         self.imitate("npm", f"echo npm >>{tree}/calls; mkdir node_modules")

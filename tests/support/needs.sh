@@ -6,6 +6,7 @@
 #   mounts    mount and network namespaces; a user namespace can take the place of root
 #   machines  root, dpkg, and the namespaces and file systems of containers
 #   kubernetes  root, namespaces, and the programs of Kubernetes: in the directory KVD_KUBERNETES, in build/deps, or on the PATH
+#   twin      mounts, Go, and the etcd that tools/dev builds with it
 set -euo pipefail
 
 readonly WHAT=$1
@@ -32,6 +33,12 @@ if [[ $WHAT == kubernetes ]]; then
     PATH=$KVD_PROGRAMS_PATH command -v $program >/dev/null ||
       skip "needs $program: install micromamba, with which tools/dev fetches it, or name its directory in KVD_KUBERNETES"
   done
+fi
+
+if [[ $WHAT == twin ]]; then
+  command -v go >/dev/null || skip "needs Go, for etcd 3.7 and its client"
+  [[ -x ${KVD_TEST_TOOLS:-$(dirname "$0")/../../build/deps/etcd/bin}/etcd ]] || skip "needs etcd 3.7, which tools/dev etcd builds"
+  exec "$0" mounts env "PATH=$PATH" "$@" # sudo has another PATH, which may lack Go
 fi
 
 as_root=()

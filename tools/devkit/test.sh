@@ -107,7 +107,7 @@ check_changes() {
 # With --all, every build runs all tests that it can.
 EVERY=no
 AFTER_FULL=no
-RELEASE_LABELS='sim|crash|documents|packages|tidy|tools|differential|soak|release'
+RELEASE_LABELS='sim|crash|documents|packages|tidy|tools|differential|soak|twin|release'
 TOOLS='kvd kvctl kvsnap kvwal'
 
 # targets PART: prints what to compile for the part: only what its tests need, because compiling takes longer than testing.
@@ -208,7 +208,7 @@ provide_programs() {
   install_ruff
   [[ ! $* =~ release|kubernetes ]] || fetch_kubernetes
   [[ $* != *kubernetes* ]] || fetch_chart_tools
-  [[ $* != *kubernetes* ]] || build_etcd >/dev/null
+  if [[ $* == *kubernetes* || ($* == *release* && -n $(command -v go)) ]]; then build_etcd >/dev/null; fi
 }
 
 # count_tests FAILURES LOG...: prints the totals of ctest's logs. FAILURES is the number of failures that they do not show.

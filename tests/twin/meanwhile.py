@@ -1,0 +1,164 @@
+"""What the operator does while the applications run. Each procedure takes a Side; the outcome of each step is judged like a call."""
+
+import socket
+import time
+from contextlib import ExitStack, contextmanager, suppress
+
+from clients.base import CallError, Target
+from clients.json_clients import HttpClient
+from outcomes import SILENCE, Failed
+from server import ServerFailed
+from side import PATIENCE_SECONDS, in_background
+
+MB = 1_000_000
+NOTICE_SECONDS = 6  # for the periodic work of the members, and a round of the applications
+BULK = {f"bulk/{i % 4}/{i}": MB for i in range(120)}
+
+
+def procedure(name: str):
+    return globals()[name.replace("-", "_")]
+
+
+def nothing(_side):
+    pass
+
+
+def restart(side):
+    def stop():
+        try:
+            side.member.terminate(30)
+        except ServerFailed:
+            side.member.kill()
+            raise Failed(SILENCE, "the member ignores SIGTERM") from None
+
+    with side.outage("restart"):
+        side.step("stop", stop)
+        side.member.start()
+
+
+def crash(side):
+    with side.outage("restart"):
+        side.member.kill()
+        side.member.start()
+
+
+def election(side):
+    leader = side.leader()
+    with side.outage("election"):
+        leader.kill()
+        side.step("write without the old leader", side.accepts_writes)
+        leader.start()
+
+
+def leader_transfer(side):
+    leader = side.leader()
+    successor = next(member for member in side.members if member is not leader)
+    with side.outage("election"):
+        side.step("move the leader", lambda: side.call("Maintenance/MoveLeader", leader, targetID=side.id_of(successor)))
+
+
+def compaction(side):
+    side.step("compact", side.compact)
+
+
+def defrag(side):
+    side.step("load", side.write, {f"bulk/{i}": MB for i in range(10)})
+    side.step("delete", side.delete, "bulk/")
+    side.step("compact", side.compact)
+    for member in side.members:
+        side.step(f"defragment {member.name}", side.call, "Maintenance/Defragment", member)
+
+
+def permission_revoked(side):
+    for prefix in ("data/", "events/"):
+        side.step(f"revoke {prefix}", side.forbid, prefix)
+
+
+def other_permissions(side):
+    """Changes the applications' role, but not their access to the keys that they use."""
+    side.step("grant", side.permit, "other/")
+    time.sleep(NOTICE_SECONDS)
+    side.step("revoke", side.forbid, "other/")
+
+
+def required_bytes(side) -> int:
+    """Returns the free space below which kvd refuses writes, once that has stopped falling. etcd's side waits for the same number."""
+    if side.kind == "kvd":
+        samples = []
+        while len(samples) < 2 or samples[-1] < samples[-2] - MB:
+            time.sleep(NOTICE_SECONDS)
+            samples.append(side.member.metric("kvd_disk_required_bytes"))
+        side.disk_threshold.set_result(samples[-1])
+    return side.disk_threshold.result(5 * PATIENCE_SECONDS)
+
+
+@contextmanager
+def low_disk(side, free_bytes: int):
+    side.set_free_space(free_bytes)
+    time.sleep(NOTICE_SECONDS)
+    yield
+    time.sleep(NOTICE_SECONDS)
+    side.step("members serve on a low disk", side.all_serve)
+    side.set_free_space(2000 * MB)
+    side.step("write when there is space again", side.accepts_writes)
+
+
+def low_disk_delete(side):
+    side.step("load", side.write, {f"jobs/{i:0500}": 500 for i in range(20_000)}, 125)
+    with low_disk(side, 40 * MB):
+        side.step("delete", side.delete, "jobs/")
+
+
+def low_disk_restart(side):
+    with low_disk(side, 40 * MB):
+        restart(side)
+
+
+def low_disk_reclaim(side):
+    """The disk lacks a little, and the operator deletes much more than that."""
+    side.step("load", side.write, BULK)
+    with low_disk(side, required_bytes(side) - 5 * MB):
+        side.step("delete", side.delete, "bulk/0/")
+        side.step("compact", side.compact)
+        side.step("write into the freed space", side.accepts_writes)
+
+
+def low_disk_defrag(side):
+    """The disk has just enough space for writes, and some arrive during a defrag."""
+    side.step("load", side.write, BULK)
+    with low_disk(side, required_bytes(side) + 20 * MB):
+        side.step("delete", side.delete, "bulk/0/")
+        side.step("compact", side.compact)
+        writer = in_background(side.step, "write during the defrag", side.write, {f"more/{i}": 100_000 for i in range(50)})
+        side.step("defragment", side.call, "Maintenance/Defragment")
+        writer.result()
+
+
+def few_descriptors(side):
+    """Other clients keep connections open that take more than half of the member's descriptors."""
+    target = Target(side.member.client_port)
+    crowd = [HttpClient(target).using(deadline=PATIENCE_SECONDS) for _ in range(side.situation.descriptors * 6 // 10)]
+
+    def ask():
+        first = HttpClient(Target(target.port, user=side.root)).using(deadline=PATIENCE_SECONDS)
+        first.login()
+        for number, client in enumerate(crowd):
+            try:
+                client.using(headers=first.headers).get("data/small/0")
+            except CallError as error:
+                raise CallError(f"client {number + 1} of {len(crowd)}: {error}") from None
+
+    side.step("many clients connect", ask)
+    side.step("load", side.write, {f"bulk/{i}": MB for i in range(20)})
+    time.sleep(NOTICE_SECONDS)
+    side.step("many clients read again", ask)
+
+
+def no_descriptors(side):
+    """For a while, a program leaks more connections than the member has descriptors."""
+    with ExitStack() as leaked:
+        for _ in range(side.situation.descriptors + 50):
+            with suppress(ConnectionError, TimeoutError):
+                leaked.enter_context(socket.create_connection(("127.0.0.1", side.port), timeout=0.1))
+        time.sleep(NOTICE_SECONDS)
+    side.step("members serve after the leak", side.all_serve)

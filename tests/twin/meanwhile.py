@@ -1,5 +1,6 @@
 """What the operator does while the applications run. Each procedure takes a Side; the outcome of each step is judged like a call."""
 
+import shutil
 import socket
 import time
 from contextlib import ExitStack, contextmanager, suppress
@@ -12,6 +13,7 @@ from side import PATIENCE_SECONDS, in_background
 
 MB = 1_000_000
 NOTICE_SECONDS = 6  # for the periodic work of the members, and a round of the applications
+REQUIRED = "kvd_disk_required_bytes"
 BULK = {f"bulk/{i % 4}/{i}": MB for i in range(120)}
 
 
@@ -81,14 +83,16 @@ def other_permissions(side):
     side.step("revoke", side.forbid, "other/")
 
 
-def required_bytes(side) -> int:
-    """Returns the free space below which kvd refuses writes, once that has stopped falling. etcd's side waits for the same number."""
+def too_little_space(side) -> int:
+    """Returns a free space of 5 MB less than kvd requires for writes. etcd's side waits for the same number."""
     if side.kind == "kvd":
-        samples = []
-        while len(samples) < 2 or samples[-1] < samples[-2] - MB:
+        for _ in range(5):  # kvd may first make room by itself, or lower its demand
+            free = side.member.metric(REQUIRED) - 5 * MB
+            side.set_free_space(free)
             time.sleep(NOTICE_SECONDS)
-            samples.append(side.member.metric("kvd_disk_required_bytes"))
-        side.disk_threshold.set_result(samples[-1])
+            if shutil.disk_usage(side.member.directory).free < side.member.metric(REQUIRED):
+                break
+        side.disk_threshold.set_result(free)
     return side.disk_threshold.result(5 * PATIENCE_SECONDS)
 
 
@@ -117,7 +121,7 @@ def low_disk_restart(side):
 def low_disk_reclaim(side):
     """The disk lacks a little, and the operator deletes much more than that."""
     side.step("load", side.write, BULK)
-    with low_disk(side, required_bytes(side) - 5 * MB):
+    with low_disk(side, too_little_space(side)):
         side.step("delete", side.delete, "bulk/0/")
         side.step("compact", side.compact)
         side.step("write into the freed space", side.accepts_writes)
@@ -126,7 +130,7 @@ def low_disk_reclaim(side):
 def low_disk_defrag(side):
     """The disk has just enough space for writes, and some arrive during a defrag."""
     side.step("load", side.write, BULK)
-    with low_disk(side, required_bytes(side) + 20 * MB):
+    with low_disk(side, too_little_space(side) + 25 * MB):
         side.step("delete", side.delete, "bulk/0/")
         side.step("compact", side.compact)
         writer = in_background(side.step, "write during the defrag", side.write, {f"more/{i}": 100_000 for i in range(50)})

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <limits>
@@ -28,7 +29,9 @@
 #include "libraft/base/thread_name.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/core/describe.h"
+#include "libraft/disk/budget.h"
 #include "libraft/disk/disk_env.h"
+#include "libraft/disk/space.h"
 #include "libraft/node/options.h"
 
 namespace kv::member {
@@ -65,8 +68,9 @@ std::chrono::sys_seconds utc_now(const Config& config) {
 class BackupSupport {
  public:
   /// Reads the reports of the archivers, so that the first compaction already respects them.
-  BackupSupport(std::string data_dir, std::uint64_t cluster)
+  BackupSupport(std::string data_dir, std::uint64_t cluster, raft::LogSink log)
       : data_dir_(std::move(data_dir)),
+        log_(std::move(log)),
         cluster_(cluster),
         clock_(cluster),
         archiver_(slowest_archiver(data_dir_, cluster_)) {}
@@ -105,8 +109,7 @@ class BackupSupport {
     if (read_.valid() && raft::is_ready(read_) && read_.get()) {
       const Confirmation answer{
           .cluster = cluster_, .index = server.status().applied.value(), .time = read_at_};
-      // If the disk is full, the tool gets no answer, and reports that.
-      [[maybe_unused]] const auto written = write_confirmation(data_dir_ + kConfirmationFile, answer);
+      check_note(write_confirmation(data_dir_ + kConfirmationFile, answer));
     }
     if (::unlink((data_dir_ + kConfirmRequestFile).c_str()) != 0 || read_.valid()) return;
     const auto succeeded = std::make_shared<std::promise<bool>>();
@@ -123,14 +126,27 @@ class BackupSupport {
         now + kClockCheckInterval + kPausePerClockCheckTime * (std::chrono::steady_clock::now() - began);
     if (!newest || !newest->before) return;
     if (const auto fault = clock_.compare(newest->before->time, raft::wall_clock_now()))
-      static_cast<void>(backup::note_clock_fault(data_dir_, *fault));  // the disk may be full
+      unnoted_fault_ = fault;
+    if (unnoted_fault_ && check_note(backup::note_clock_fault(data_dir_, *unnoted_fault_)))
+      unnoted_fault_.reset();
+  }
+
+  /// Returns whether a note was written. Logs the first of a series of errors.
+  bool check_note(const raft::Result<void>& written) {
+    if (!written && !notes_fail_)
+      log_event(log_, raft::LogLevel::kError, "marker-write-failed", {{"error", written.error().text()}});
+    notes_fail_ = !written;
+    return written.has_value();
   }
 
   const std::string data_dir_;
+  const raft::LogSink log_;
   const std::uint64_t cluster_;
   std::chrono::steady_clock::time_point next_poll_;
   std::chrono::steady_clock::time_point next_clock_check_;
   backup::ClockWatch clock_;
+  std::optional<backup::ClockFault> unnoted_fault_;
+  bool notes_fail_ = false;
   std::future<bool> read_;  // whether the read for a confirmation succeeds; valid until that is written
   std::uint64_t read_at_ = 0;
   mutable std::mutex mutex_;  // guards the following fields
@@ -172,7 +188,8 @@ class RunningNode final : public Member {
   const Config config_;
   const raft::LogSink log_;
   const std::unique_ptr<kv::api::Metrics> metrics_ = kv::api::Metrics::create();
-  std::optional<BackupSupport> backups_;  // only with the disk of the machine
+  std::optional<BackupSupport> backups_;              // only with the disk of the machine
+  std::atomic<std::uint64_t> log_room_ = UINT64_MAX;  // see raft::DriverParts
   std::unique_ptr<Participant> participant_;
   std::optional<ClientServers> client_servers_;
   bool accepts_clients_ = false;
@@ -213,8 +230,9 @@ Adjustments RunningNode::monitors() {
           .server =
               [this](ReplicaServerOptions& options, const ReplicaServerParts&) {
                 if (config_.environment.disk != nullptr) return;
-                backups_.emplace(config_.data_dir, options.cluster_id);
+                backups_.emplace(config_.data_dir, options.cluster_id, log_);
                 options.disk_space = [this] { return measure_disk_space(); };
+                options.log_room = [this] { return log_room_.load(std::memory_order_relaxed); };
                 options.retained = [this] { return backups_->retained(); };
                 options.verify_files = std::bind_front(verify_files, config_.directory());
               }};
@@ -269,11 +287,17 @@ void RunningNode::report_expiries(const std::vector<CertificateExpiry>& expiries
 std::optional<raft::DiskSpace> RunningNode::measure_disk_space() {
   std::optional<raft::DiskSpace> fuller;
   std::optional<std::uint64_t> inodes;
-  for (const std::string& directory : {config_.data_dir, config_.wal_dir}) {
-    const auto space = raft::disk_space(directory, {});
+  const auto of_state = raft::disk_space(config_.directory().states(), {});
+  const auto of_log = raft::disk_space(config_.wal_dir, {});
+  for (const auto& space : {of_state, of_log}) {
     if (space && (!fuller || space->free + fuller->required < fuller->free + space->required)) fuller = space;
     if (space && space->free_inodes && (!inodes || *space->free_inodes < *inodes))
       inodes = space->free_inodes;
+  }
+  if (fuller) {
+    const bool can_write_table = inodes.value_or(UINT64_MAX) >= raft::budget::kWorkInodes;
+    log_room_ = raft::budget::log_bytes_max(raft::budget::headroom(fuller->free, fuller->required),
+                                            can_write_table ? of_state.value_or(*fuller).free : 0);
   }
   if (fuller) fuller->free_inodes = inodes;
   if (fuller) metrics_->set_disk_space(*fuller);
@@ -309,10 +333,10 @@ raft::Result<void> RunningNode::tick() {
 
 /// Without the index, the next start takes longer, so an error is only logged.
 void RunningNode::save_index() {
-  const auto space = raft::disk_space(config_.data_dir, {});
-  if (space ? space->is_low() : config_.environment.disk != nullptr) return;
-  if (const auto saved = participant_->storage().machine().save_index(); !saved)
-    log_event(log_, raft::LogLevel::kWarning, "index-not-saved", {{"error", saved.error().text()}});
+  if (config_.environment.disk != nullptr && !raft::free_bytes(config_.data_dir)) return;
+  auto saved = raft::check_room(config_.data_dir, raft::budget::kRoomForCaches);
+  if (saved) saved = participant_->storage().machine().save_index();
+  if (!saved) log_event(log_, raft::LogLevel::kWarning, "index-not-saved", {{"error", saved.error().text()}});
 }
 
 void RunningNode::stop(milliseconds limit) {

@@ -89,6 +89,8 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   // A member must be able to start with a full disk.
   const auto recorded = directory.record_log(identity);
   if (!recorded && recorded.error().code != raft::ErrorCode::kNoSpace) return raft::fail(recorded.error());
+  if (!recorded)
+    log_event(log, raft::LogLevel::kError, "marker-write-failed", {{"error", recorded.error().text()}});
   lock_out_etcd(directory, log);
 
   step("opening the database");

@@ -3,6 +3,8 @@
 #include "libkv/mvcc/rows/recover.h"
 #include "libkv/mvcc/storage/row_batch.h"
 #include "libkv/mvcc/store.h"
+#include "libraft/disk/budget.h"
+#include "libraft/disk/space.h"
 
 namespace kv {
 namespace {
@@ -105,6 +107,11 @@ raft::Result<bool> Store::save_index_some(leveldb::Env& env, std::uint64_t inter
     bytes_unsaved_ = 0;
     saved_revision_ = mark.revision;
     is_saved_index_stale_ = false;
+  }
+  if (!raft::check_room(core_->database->path(), raft::budget::kRoomForCaches)) {
+    index_writer_->discard();
+    index_writer_.reset();
+    return false;
   }
   const auto more = index_writer_->step();
   if (!more.value_or(false)) index_writer_.reset();

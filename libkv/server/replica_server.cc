@@ -323,7 +323,8 @@ raft::Result<void> Member::start() {
       .wall_time =
           [this] { return machine().command_version() >= kEntryTimeVersion ? raft::wall_clock_now() : 0; },
       .has_threads = parts_.runner == nullptr,
-      .retained = options_.retained};
+      .retained = options_.retained,
+      .log_room = options_.log_room};
   ASSIGN_OR_RETURN(driver_, raft::Driver::start(options_.replica, parts, std::move(events), log_));
   requests_.set_driver(*driver_);
   started_driver_.store(driver_.get(), std::memory_order_release);

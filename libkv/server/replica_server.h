@@ -76,6 +76,8 @@ struct ReplicaServerOptions {
   /// Called from time to time, on a thread of its own. May be null.
   std::function<raft::Result<void>(const std::vector<std::string>& state, raft::Index applied)> verify_files =
       nullptr;
+  /// See raft::DriverParts::log_room.
+  std::function<std::uint64_t()> log_room = nullptr;
 };
 
 /// Not owned. They must exist longer than the server.

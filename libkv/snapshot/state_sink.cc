@@ -7,8 +7,10 @@
 #include "libkv/mvcc/storage/row_batch.h"
 #include "libraft/base/check.h"
 #include "libraft/base/units.h"
+#include "libraft/disk/budget.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/env_wrappers.h"
+#include "libraft/disk/space.h"
 
 namespace kv {
 namespace {
@@ -80,19 +82,34 @@ raft::Result<void> StateSink::add_row(std::string_view key, std::string_view val
     }
     if (marked_ && options_.rewriter) {
       ASSIGN_OR_RETURN(mark_, options_.rewriter->rewrite(mark_));
-      rows_->put(mark_key(mark_.revision, 1), encode_mark(mark_));
-      return {};
+      return add_to_history(mark_key(mark_.revision, 1), encode_mark(mark_));
     }
+    return add_to_history(key, value);
   }
+  return put(key, value);
+}
+
+/// The reader has checked the order, but a rewritten end mark has a new key.
+raft::Result<void> StateSink::add_to_history(std::string_view key, std::string_view value) {
+  if (key <= last_history_key_)
+    return raft::fail(ErrorCode::kCorruption, "byte " + std::to_string(reader_.bytes()),
+                      "an end mark is out of order");
+  last_history_key_ = key;
+  return put(key, value);
+}
+
+raft::Result<void> StateSink::put(std::string_view key, std::string_view value) {
   rows_->put(key, value);
   return rows_->bytes() < kBatchBytes ? raft::Result<void>() : write_rows();
 }
 
-/// Up to two write buffers have yet to reach the disk.
+/// Up to two write buffers have yet to reach the disk, and the member needs a margin to run with the new
+/// state.
 raft::Result<void> StateSink::write_rows() {
   written_bytes_ += rows_->bytes();
-  RETURN_IF_ERROR(raft::check_room(options_.path,
-                                   std::min<std::uint64_t>(written_bytes_, 2 * options_.write_buffer_bytes)));
+  RETURN_IF_ERROR(raft::check_room(
+      options_.path,
+      raft::budget::kMarginBytes + std::min<std::uint64_t>(written_bytes_, 2 * options_.write_buffer_bytes)));
   return database_->write(*rows_);
 }
 

@@ -48,6 +48,8 @@ class KV_EXPORT StateSink {
  private:
   [[nodiscard]] raft::Result<void> begin(const SnapshotHeader& header);
   [[nodiscard]] raft::Result<void> add_row(std::string_view key, std::string_view value);
+  [[nodiscard]] raft::Result<void> add_to_history(std::string_view key, std::string_view value);
+  [[nodiscard]] raft::Result<void> put(std::string_view key, std::string_view value);
   [[nodiscard]] raft::Result<void> write_rows();
   [[nodiscard]] raft::Result<void> close_state();
 
@@ -56,6 +58,7 @@ class KV_EXPORT StateSink {
   const std::unique_ptr<leveldb::Env> env_;  // without log files, as an incomplete state is useless
   std::unique_ptr<Database> database_;
   std::unique_ptr<RowBatch> rows_;
+  std::string last_history_key_;
   std::uint64_t written_bytes_ = 0;
   bool wants_generations_ = false;
   SnapshotHeader header_;  // of the new state

@@ -12,7 +12,7 @@ namespace raft {
 namespace {
 
 Result<void> system_error(const std::string& path, int error) {
-  const auto code = error == ENOSPC ? ErrorCode::kNoSpace : ErrorCode::kIo;
+  const auto code = error == ENOSPC || error == EDQUOT ? ErrorCode::kNoSpace : ErrorCode::kIo;
   return fail(code, path, std::strerror(error));
 }
 

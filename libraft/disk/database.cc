@@ -82,7 +82,7 @@ Error database_error(const leveldb::Status& status, const std::string& where) {
   ErrorCode code = ErrorCode::kIo;
   if (status.IsCorruption()) code = ErrorCode::kCorruption;
   if (status.IsNotFound()) code = ErrorCode::kNotFound;
-  if (text.find("No space left") != std::string::npos) code = ErrorCode::kNoSpace;
+  if (text.contains("No space left") || text.contains("Disk quota exceeded")) code = ErrorCode::kNoSpace;
   return {code, where, text};
 }
 

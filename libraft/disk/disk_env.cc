@@ -2,10 +2,10 @@
 
 #include <leveldb/env.h>
 
-#include <algorithm>
 #include <filesystem>
 #include <vector>
 
+#include "libraft/base/descriptors.h"
 #include "libraft/base/thread_name.h"
 #include "libraft/disk/files.h"
 #include "libraft/disk/gradual_release.h"
@@ -14,14 +14,6 @@ namespace raft {
 namespace {
 
 using leveldb::Status;
-
-/// How much more space is free on a disk that is nearly full than on one on which log files cannot grow: an
-/// eighth of the disk, but at most 64 MiB.
-constexpr std::uint64_t kNearlyFullShare = 8;
-constexpr std::uint64_t kNearlyFullBytesMax = 64U << 20U;
-/// How much more is free when the space becomes low: a tenth of the disk, but at most 1 GiB.
-constexpr std::uint64_t kLowShare = 10;
-constexpr std::uint64_t kLowBytesMax = 1U << 30U;
 
 /// Uses LevelDB's default Env for everything else: threads, time, sequential reads and locks.
 class PosixEnv final : public leveldb::EnvWrapper {
@@ -65,8 +57,8 @@ class PosixEnv final : public leveldb::EnvWrapper {
   /// LevelDB's error only names the failed system call. This one adds that another process uses the
   /// directory.
   Status LockFile(const std::string& path, leveldb::FileLock** lock) override {
-    Status status = target()->LockFile(path, lock);
-    if (status.ok() || status.IsNotFound()) return status;
+    Status status = with_descriptor([&] { return target()->LockFile(path, lock); });
+    if (status.ok() || status.IsNotFound() || names_lack_of_descriptors(status.ToString())) return status;
     return Status::IOError(path, "in use by another process (" + status.ToString() + ")");
   }
   /// LevelDB's background thread runs these functions in order, and would otherwise have the name of the
@@ -86,17 +78,6 @@ class PosixEnv final : public leveldb::EnvWrapper {
 };
 
 }  // namespace
-
-std::optional<DiskSpace> disk_space(const std::string& path, const DiskOptions& options) {
-  const auto space = space_at(path);
-  if (!space) return std::nullopt;
-  const std::uint64_t required =
-      space_to_keep(path, options) + std::min(kNearlyFullBytesMax, space->total / kNearlyFullShare);
-  return DiskSpace{.free = space->free,
-                   .required = required,
-                   .low = required + std::min(kLowBytesMax, space->total / kLowShare),
-                   .free_inodes = space->free_inodes};
-}
 
 std::unique_ptr<leveldb::Env> make_posix_env(const DiskOptions& options) {
   return std::make_unique<PosixEnv>(options);

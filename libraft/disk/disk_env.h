@@ -16,11 +16,11 @@ namespace raft {
 struct DiskOptions {
   /// Log files are preallocated in steps of this size, so that a sync writes only data and no metadata.
   std::size_t log_preallocation_bytes = 4U << 20U;
-  /// A log file cannot grow if less than this space would remain free, besides the space for a copy of the
-  /// open log files and for a compaction. So a member with a full disk can still start.
+  /// The part of DiskSpace::required that does not depend on the data. Only disk_space() uses it: the Env
+  /// writes as long as the disk lets it.
   std::uint64_t reserve_bytes = 16U << 20U;
   /// Not a setting: the Env counts here the space of the log files that are open for writing. The next start
-  /// copies them, so as much space must remain free.
+  /// copies them.
   std::shared_ptr<std::atomic<std::uint64_t>> open_log_bytes =
       std::make_shared<std::atomic<std::uint64_t>>(0);
 };
@@ -54,8 +54,8 @@ RAFT_EXPORT std::optional<DiskSpace> disk_space(const std::string& path, const D
 /// files that were removed before this call.
 RAFT_EXPORT void await_released_space();
 
-/// Returns an Env that reads with pread, writes with pwrite, syncs directories, preallocates log files and
-/// keeps a reserve of free space, wrapped in a FailStopEnv. Thread-safe. Must outlive the databases opened
+/// Returns an Env that reads with pread, writes with pwrite, syncs directories, and preallocates log files,
+/// wrapped in a FailStopEnv. Thread-safe. Must outlive the databases opened
 /// with it.
 RAFT_EXPORT std::unique_ptr<FailStopEnv> make_disk_env(const DiskOptions& options);
 

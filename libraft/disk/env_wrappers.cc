@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "libraft/base/units.h"
 #include "libraft/disk/files.h"
 
 namespace raft {
@@ -74,15 +73,6 @@ class PooledEnv final : public leveldb::EnvWrapper {
 
 std::unique_ptr<leveldb::Env> make_logless_env(leveldb::Env* target) {
   return std::make_unique<LoglessEnv>(target);
-}
-
-Result<void> check_room(const std::string& directory, std::uint64_t bytes) {
-  const auto space = space_at(directory);
-  const std::uint64_t needed = bytes + DiskOptions().reserve_bytes;
-  if (!space || space->free >= needed) return {};
-  return fail(ErrorCode::kNoSpace, directory,
-              "No space left on device: " + format_bytes(space->free) + " free, " + format_bytes(needed) +
-                  " needed, including the reserve");
 }
 
 std::unique_ptr<leveldb::Env> make_pooled_env(leveldb::Env* target, std::size_t files_max) {

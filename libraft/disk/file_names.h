@@ -18,6 +18,8 @@ RAFT_EXPORT std::string numbered_name(std::string_view prefix, std::uint64_t num
 
 /// The file beside the root database of a Raft log that lists its segments (libraft/log/FORMAT.md).
 inline constexpr std::string_view kSegmentListName = "SEGMENTS";
+/// With a number, the name of a segment.
+inline constexpr std::string_view kSegmentPrefix = "segment-";
 
 /// With a number, the name of a database whose writes are only made durable by flush_database().
 inline constexpr const char* kGenerationPrefix = "generation-";

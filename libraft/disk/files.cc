@@ -1,7 +1,6 @@
 #include "libraft/disk/files.h"
 
 #include <fcntl.h>
-#include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -15,9 +14,11 @@
 #include <thread>
 #include <utility>
 
+#include "libraft/base/descriptors.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/log_format.h"
 #include "libraft/disk/read_ahead.h"
+#include "libraft/disk/space.h"
 
 namespace raft {
 namespace {
@@ -34,9 +35,6 @@ constexpr std::uint64_t kZeroedBytes = 256U << 10U;
 /// After a larger write, no zeros are written. The next write is probably large too and would overwrite them,
 /// so the disk would write twice as much.
 constexpr std::uint64_t kSmallWriteBytesMax = 32U << 10U;
-/// Few compactions rewrite more than this. LevelDB merges the newest tables when there are four of them,
-/// together with the older ones that overlap them.
-constexpr std::uint64_t kCompactionBytesMax = 384U << 20U;
 /// How long to wait for a free file descriptor, and how often to look for one.
 constexpr std::chrono::seconds kDescriptorWaitMax{30};
 constexpr std::chrono::milliseconds kDescriptorPollInterval{10};
@@ -65,6 +63,8 @@ class PosixWritableFile final : public leveldb::WritableFile {
   PosixWritableFile(std::string path, int fd, const DiskOptions& options)
       : path_(std::move(path)), fd_(fd), options_(options) {
     buffer_.reserve(kBufferBytes);
+    if (is_cached_)
+      preallocate(1);  // so that an idle member can apply entries when others have filled the disk
   }
   ~PosixWritableFile() override {
     if (fd_ >= 0) ::close(fd_);
@@ -121,8 +121,8 @@ class PosixWritableFile final : public leveldb::WritableFile {
   }
 
   Status write(Slice data) {
-    Status status = make_room(data.size());
-    if (status.ok()) status = write_at(written_, data);
+    preallocate(written_ + data.size());
+    Status status = write_at(written_, data);
     if (!status.ok()) return status;
     written_ += data.size();
     return written_ - writeback_from_ >= kWritebackBytes && !is_cached_ ? start_writeback() : status;
@@ -169,26 +169,17 @@ class PosixWritableFile final : public leveldb::WritableFile {
     return Status::OK();
   }
 
-  Status make_room(std::size_t bytes) {
-    const std::uint64_t needed = written_ + bytes;
-    if (!is_log_ || needed <= allocated_) return Status::OK();
-    const std::uint64_t target = needed + options_.log_preallocation_bytes;
-    const std::uint64_t added = target - allocated_;
-    *options_.open_log_bytes += added;
-    const bool is_new = std::exchange(allocated_, target) == 0;
-    // A new log file may use the reserve, so that a member whose disk is full can take part in elections.
-    const std::string database =
-        parent_of(is_cached_ ? parent_of(path_) : path_);  // with all its generations
-    const std::uint64_t needed_free =
-        is_new ? options_.open_log_bytes->load() : added + space_to_keep(database, options_);
-    if (const auto space = space_at(parent_of(path_)); space && space->free < needed_free) {
-      return Status::IOError(path_, "No space left on device: " + std::to_string(space->free) +
-                                        " bytes free, " + std::to_string(needed_free) +
-                                        " needed, including the reserve");
+  /// May fail: whether the data fits is decided by writing it.
+  void preallocate(std::uint64_t needed) {
+    if (!is_log_ || needed <= allocated_) return;
+    std::uint64_t target = needed + std::min<std::uint64_t>(options_.log_preallocation_bytes, slack_for(fd_));
+    if (::fallocate(fd_, 0, static_cast<off_t>(written_), static_cast<off_t>(target - written_)) != 0 &&
+        errno != EOPNOTSUPP) {
+      // The call may have taken all space that was left.
+      static_cast<void>(!::ftruncate(fd_, static_cast<off_t>(allocated_)));
+      target = needed;
     }
-    // Without preallocation, which some file systems do not support, syncs are slower but still correct.
-    (void)::fallocate(fd_, 0, static_cast<off_t>(written_), static_cast<off_t>(target - written_));
-    return Status::OK();
+    *options_.open_log_bytes += target - std::exchange(allocated_, target);
   }
 
   const std::string path_;
@@ -262,8 +253,11 @@ Status with_descriptor(const std::function<Status()>& open) {
   const auto limit = std::chrono::steady_clock::now() + kDescriptorWaitMax;
   for (;;) {
     Status status = open();
-    const bool lacks_descriptor = status.IsIOError() && status.ToString().contains("Too many open files");
-    if (!lacks_descriptor || std::chrono::steady_clock::now() >= limit) return status;
+    if (!status.IsIOError() || !names_lack_of_descriptors(status.ToString())) return status;
+    if (!waits_for_descriptors() || std::chrono::steady_clock::now() >= limit) {
+      note_lack_of_descriptors();
+      return status;
+    }
     std::this_thread::sleep_for(kDescriptorPollInterval);
   }
 }
@@ -275,28 +269,6 @@ Status sync_parent_directory(const std::string& path) {
   const int error = ::fsync(fd) != 0 ? errno : 0;
   ::close(fd);
   return error == 0 ? Status::OK() : errno_status(directory, error);
-}
-
-std::optional<FileSystemSpace> space_at(const std::string& path) {
-  struct statvfs space{};
-  // ramfs, tmpfs without a limit and many FUSE file systems report a size of 0.
-  if (::statvfs(path.c_str(), &space) != 0 || space.f_blocks == 0) return std::nullopt;
-  return FileSystemSpace{
-      .free = static_cast<std::uint64_t>(space.f_bavail) * space.f_frsize,
-      .total = static_cast<std::uint64_t>(space.f_blocks) * space.f_frsize,
-      .free_inodes = space.f_files == 0 ? std::nullopt : std::optional<std::uint64_t>(space.f_favail)};
-}
-
-std::uint64_t space_to_keep(const std::string& directory, const DiskOptions& options) {
-  std::uint64_t tables = 0;
-  std::error_code ignored;  // files may be removed at the same time
-  for (std::filesystem::recursive_directory_iterator file(directory, ignored), end;
-       file != end && !ignored && tables < kCompactionBytesMax; file.increment(ignored)) {
-    std::error_code removed;
-    const std::uintmax_t bytes = file->path().extension() == ".ldb" ? file->file_size(removed) : 0;
-    if (!removed) tables += bytes;
-  }
-  return options.reserve_bytes + options.open_log_bytes->load() + std::min(tables, kCompactionBytesMax);
 }
 
 std::optional<std::uint64_t> first_hole(const std::string& path) {

@@ -15,23 +15,12 @@
 namespace raft {
 
 /// Calls `open` until there is a free file descriptor. Nothing is wrong with the disk if there is none, and
-/// nothing has happened yet, so the call can be repeated, unlike after other errors.
+/// nothing has happened yet, so the call can be repeated, unlike after other errors. Calls it only once
+/// unless waits_for_descriptors().
 leveldb::Status with_descriptor(const std::function<leveldb::Status()>& open);
 
 /// Syncs the directory that contains `path`, which makes its creation, renaming or removal durable.
 leveldb::Status sync_parent_directory(const std::string& path);
-
-struct FileSystemSpace {
-  std::uint64_t free = 0;
-  std::uint64_t total = 0;
-  std::optional<std::uint64_t> free_inodes;  ///< not set if the file system has no limit
-};
-/// Returns the space in the file system of `path` in bytes, or nullopt if it cannot be determined.
-std::optional<FileSystemSpace> space_at(const std::string& path);
-
-/// Returns how much space must remain free for the databases in `directory`: for the reserve, for a copy of
-/// the open log files, which the next start makes, and for a compaction, which copies tables.
-std::uint64_t space_to_keep(const std::string& directory, const DiskOptions& options);
 
 /// Returns the offset of the first hole in a file, with the precision of a page. In a preallocated log file,
 /// the written part ends there. Returns nullopt if the offset cannot be determined.

@@ -9,8 +9,10 @@
 #include <csignal>
 #include <memory>
 #include <system_error>
+#include <utility>
 
 #include "libraft/disk/disk_env.h"
+#include "libraft/disk/space.h"
 
 namespace raft {
 namespace {
@@ -75,7 +77,8 @@ int GradualRelease::hold(const std::string& path) {
 
 void GradualRelease::release(int held) {
   if (held < 0) return;
-  if (files_taken >= files_released + kFilesMax || !is_unused(held)) {
+  if (files_taken >= files_released + kFilesMax || std::cmp_greater(size_of(held), slack_for(held)) ||
+      !is_unused(held)) {
     ::close(held);
     return;
   }

@@ -23,7 +23,6 @@ namespace {
 constexpr std::size_t kSegmentWriteBufferBytes = 1U << 30U;
 
 constexpr std::uint8_t kSegmentListFormat = 1;
-constexpr std::string_view kSegmentPrefix = "segment-";
 
 /// Whether anything follows the first record of a segment, which is its format version.
 bool has_entries(leveldb::Env& env, const std::string& log, std::uint64_t number) {

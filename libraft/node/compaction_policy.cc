@@ -14,6 +14,10 @@ constexpr std::uint64_t kNeededBytesFactor = 4;
 /// While needed entries keep the log above its limits, it must grow by this part of them before it is
 /// compacted again.
 constexpr std::uint64_t kGrowthDivisor = 8;
+/// A log that does not grow keeps its entries during a shorter lack of room, such as that during a copy.
+constexpr std::uint64_t kShortageTicks = 1000;
+/// If room is short, a compaction leaves this part of it filled.
+constexpr std::uint64_t kKeptRoomDivisor = 4;
 
 }  // namespace
 
@@ -31,6 +35,12 @@ void CompactionPolicy::add_entries(Index last, std::size_t bytes) {
   if (full) pieces_.push_back({last, 0});
   pieces_.back().last = last;
   pieces_.back().bytes += bytes;
+  grew_without_room_ = lacks_room() && bytes_ >= bytes_after_compaction_ + room_ / kGrowthDivisor;
+}
+
+void CompactionPolicy::set_room(std::uint64_t bytes, std::uint32_t ticks) {
+  room_ = bytes;
+  ticks_without_room_ = lacks_room() ? ticks_without_room_ + ticks : 0;
 }
 
 bool CompactionPolicy::is_due(Index applied) {
@@ -38,22 +48,39 @@ bool CompactionPolicy::is_due(Index applied) {
   const bool above_limits = applied - base_ >= options_.entries || bytes_ >= options_.bytes;
   const bool has_grown = applied >= compacted_at_ + options_.entries / kGrowthDivisor ||
                          bytes_ >= bytes_after_compaction_ + options_.bytes / kGrowthDivisor;
-  sync_requested_ = above_limits && has_grown;
+  sync_requested_ = (above_limits && has_grown) ||
+                    (lacks_room() && (grew_without_room_ || ticks_without_room_ >= kShortageTicks));
   return sync_requested_;
 }
 
-std::optional<Index> CompactionPolicy::compact(Index synced, const std::optional<NeededEntries>& needed,
-                                               const std::optional<RetainedEntries>& retained) {
-  sync_requested_ = false;
-  if (pieces_.empty()) return std::nullopt;
+Index CompactionPolicy::base_that_keeps(std::uint64_t bytes_max) const {
   const Index newest = pieces_.back().last;
   std::uint64_t kept = 0;
   Index new_base = newest;
   for (auto piece = pieces_.rbegin(); piece != pieces_.rend(); ++piece) {
     const Index first = std::next(piece) == pieces_.rend() ? base_ : std::next(piece)->last;
     kept += piece->bytes;
-    if (kept > options_.keep_bytes || newest - first > options_.keep_entries) break;
+    if (kept > bytes_max || newest - first > options_.keep_entries) break;
     new_base = first;
+  }
+  return new_base;
+}
+
+std::optional<Index> CompactionPolicy::compact(Index synced, const std::optional<NeededEntries>& needed,
+                                               const std::optional<RetainedEntries>& retained,
+                                               std::vector<Index> readers) {
+  sync_requested_ = grew_without_room_ = false;
+  ticks_without_room_ = 0;
+  if (pieces_.empty()) return std::nullopt;
+  const Index newest = pieces_.back().last;
+  const Index usual_base = base_that_keeps(options_.keep_bytes);
+  Index new_base = usual_base;
+  if (room_ < options_.bytes) {
+    new_base = std::max(usual_base, base_that_keeps(room_ / kKeptRoomDivisor));
+    if (retained) readers.push_back(retained->after);
+    for (const Index reader : readers) {
+      if (reader >= usual_base) new_base = std::min(new_base, reader);
+    }
   }
   new_base = std::min(new_base, synced);
   const bool keeps_needed = needed && needed->after >= base_ &&

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <vector>
 
 #include "libraft/core/types.h"
 #include "libraft/node/options.h"
@@ -26,14 +27,19 @@ class CompactionPolicy {
 
   /// Entries up to `last`, with `bytes` payload bytes, were passed to the state machine.
   void add_entries(Index last, std::size_t bytes);
+  /// The disk has room for `bytes` payload bytes, and `ticks` have passed since the last call. A longer log
+  /// is due when it grows, or when the shortage lasts.
+  void set_room(std::uint64_t bytes, std::uint32_t ticks);
   /// Returns true if the log exceeds its limits, so that the state machine must be made durable before the
   /// log is compacted. After that it returns false until `compact` is called. If needed entries keep the log
   /// above its limits, it also returns false until the log has grown by an eighth of them.
   bool is_due(Index applied);
   /// The state machine is durable up to `synced`. Returns the entry up to which the log may be removed, if
   /// there is one; the newest entries are kept, and those that are `needed` or `retained`, up to a limit.
+  /// If room is short, the newest entries are only kept for `readers`, which have those up to these indexes.
   std::optional<Index> compact(Index synced, const std::optional<NeededEntries>& needed,
-                               const std::optional<RetainedEntries>& retained = std::nullopt);
+                               const std::optional<RetainedEntries>& retained = std::nullopt,
+                               std::vector<Index> readers = {});
   /// A snapshot has replaced all entries up to `base`.
   void reset(Index base);
 
@@ -43,6 +49,8 @@ class CompactionPolicy {
     std::uint64_t bytes = 0;
   };
 
+  [[nodiscard]] bool lacks_room() const { return room_ < options_.bytes && bytes_ >= room_; }
+  [[nodiscard]] Index base_that_keeps(std::uint64_t bytes_max) const;
   void drop_to(Index base);
 
   const CompactionOptions options_;
@@ -53,6 +61,9 @@ class CompactionPolicy {
   // The end of the log, and its payload bytes, after the last compaction.
   Index compacted_at_;
   std::uint64_t bytes_after_compaction_ = 0;
+  std::uint64_t room_ = UINT64_MAX;
+  std::uint64_t ticks_without_room_ = 0;
+  bool grew_without_room_ = false;
 };
 
 }  // namespace raft

@@ -9,6 +9,7 @@
 #include "libraft/base/thread_name.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/quorum.h"
+#include "libraft/disk/space.h"
 #include "libraft/node/driver_impl.h"
 
 namespace raft {
@@ -218,6 +219,7 @@ void Driver::Impl::step(ReplicaInput& input) {
   input.applied = applier.applied();
   input.wall_time = parts.wall_time();
   if (input.synced && parts.retained) input.retained = parts.retained();
+  if (parts.log_room) input.log_room = parts.log_room();
   const bool ticked = input.ticks > 0;
   if (ticked) {
     if (replica.status().role == RoleName::kLeader) add_membership_target(input);
@@ -439,7 +441,8 @@ void Driver::Impl::run_jobs(std::vector<SnapshotJob>& jobs) {
       // A disk error stops the whole member. Otherwise it might go unnoticed for a long time, because a
       // member that is being sent a snapshot writes nothing else.
       const ErrorCode code = failure->error.code;
-      if (code == ErrorCode::kIo || code == ErrorCode::kNoSpace) fail_stop(failure->error);
+      if (code == ErrorCode::kIo || (code == ErrorCode::kNoSpace && !is_postponed(failure->error)))
+        fail_stop(failure->error);
     }
     inbox->add([&](ReplicaInput& input) { input.snapshots.push_back(std::move(*result)); });
   }

@@ -63,6 +63,9 @@ struct DriverParts {
   bool has_threads = true;
   /// Returns the entries that a compaction of the log must keep. May be empty. Thread: raft.
   std::function<std::optional<RetainedEntries>()> retained = nullptr;
+  /// Returns for how many payload bytes the disk of the log has room. If that is less than
+  /// CompactionOptions::bytes, the log is compacted earlier and further. May be empty. Thread: raft.
+  std::function<std::uint64_t()> log_room = nullptr;
 };
 
 /// Thread: all methods may be called from any thread.

@@ -117,6 +117,7 @@ void Replica::process_snapshot_results(std::vector<SnapshotResult> results, std:
       if (failed->sending) {
         senders_.failed(failed->transfer, snapshot_output_);
       } else {
+        if (failed->error.code == ErrorCode::kNoSpace) receiver_.pause();
         receiver_.failed(failed->transfer, term, snapshot_output_);
       }
     }
@@ -141,7 +142,11 @@ void Replica::process_snapshots(ReplicaInput& input, std::vector<Event>& events)
 void Replica::compact_log(const ReplicaInput& input, std::vector<Event>& events) {
   if (!input.synced || receiver_.installing()) return;
   const auto needed = senders_.needed_entries([this](NodeId peer) { return match_of_late_peer(peer); });
-  if (const auto upto = compaction_.compact(*input.synced, needed, input.retained))
+  std::vector<Index> matches;
+  if (const auto* leader = std::get_if<Leader>(&core_.role())) {
+    for (const auto& [id, peer] : leader->peers) matches.push_back(peer.match());
+  }
+  if (const auto upto = compaction_.compact(*input.synced, needed, input.retained, std::move(matches)))
     events.emplace_back(Compact{*upto});
 }
 
@@ -204,6 +209,7 @@ void Replica::hold_proposals(std::vector<SharedBytes> proposals) {
 
 ReplicaWork Replica::step(ReplicaInput input) {
   ReplicaWork work;
+  compaction_.set_room(input.log_room, input.ticks);
   if (input.persisted) {
     outbox_.release(*input.persisted, work.outgoing);
     work.install = receiver_.persisted(*input.persisted, core_.status().term, snapshot_output_);

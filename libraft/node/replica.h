@@ -47,6 +47,7 @@ struct ReplicaInput {
   bool paused = false;                      ///< time has passed without ticks
   std::optional<RetainedEntries> retained;  ///< only used together with `synced`
   std::vector<EntriesRead> entries_read;
+  std::uint64_t log_room = UINT64_MAX;  ///< see DriverParts
 };
 
 /// Reads that may be served as soon as `index` is applied.

@@ -5,6 +5,11 @@
 namespace raft {
 namespace {
 
+/// After a transfer that did not fit, the pause is this many times as long as it took, within the limits.
+constexpr std::uint64_t kPausePerTransferTick = 4;
+constexpr std::uint64_t kPauseTicksMin = 500;
+constexpr std::uint64_t kPauseTicksMax = 12000;
+
 /// The log of this member contains all entries up to this one, and they are committed.
 Index complete_up_to(const CoreStatus& status) {
   return std::min(status.commit, status.durable);
@@ -33,7 +38,7 @@ void SnapshotReceiver::receive(NodeId from, const SnapshotChunk& chunk, const Co
                                                      .transfer = chunk.transfer,
                                                      .next = 0,
                                                      .verdict = SnapshotAck::Verdict::kInstalled});
-    } else if (!installed_at_) {
+    } else if (!installed_at_ && pause_ticks_ == 0) {
       start(snapshot, chunk, output);
     }
     return;
@@ -97,8 +102,15 @@ void SnapshotReceiver::failed(TransferId transfer, Term term, SnapshotOutput& ou
   incoming_.reset();
 }
 
+void SnapshotReceiver::pause() {
+  if (incoming_)
+    pause_ticks_ = std::clamp(kPausePerTransferTick * incoming_->ticks, kPauseTicksMin, kPauseTicksMax);
+}
+
 void SnapshotReceiver::tick(const CoreStatus& status, SnapshotOutput& output) {
+  if (pause_ticks_ > 0) --pause_ticks_;
   if (!incoming_ || incoming_->finishing) return;
+  ++incoming_->ticks;
   if (complete_up_to(status) >= incoming_->snapshot.last.index) drop(output);
 }
 

@@ -25,6 +25,8 @@ class SnapshotReceiver {
   /// The snapshot is complete. Returns the event for the core, or nothing if the transfer has been aborted.
   std::optional<Restore> handle(const SinkFinished& finished, SnapshotOutput& output);
   void failed(TransferId transfer, Term term, SnapshotOutput& output);
+  /// The disk has no room for the snapshot. Ignores new transfers for a while, as the leader retries at once.
+  void pause();
   void tick(const CoreStatus& status, SnapshotOutput& output);
 
   /// The core has accepted the snapshot, which is valid as soon as write `sequence` is durable. If the core
@@ -48,6 +50,7 @@ class SnapshotReceiver {
     std::uint64_t written = 0;  // the number of chunks that are stored
     bool finishing = false;
     std::uint64_t install_after = 0;  // the write with which the log accepts it; 0: not accepted yet
+    std::uint64_t ticks = 0;          // since it began
   };
 
   void start(const IncomingSnapshot& snapshot, const SnapshotChunk& chunk, SnapshotOutput& output);
@@ -56,6 +59,7 @@ class SnapshotReceiver {
 
   const SnapshotOptions options_;
   std::optional<Incoming> incoming_;
+  std::uint64_t pause_ticks_ = 0;      // that are left
   std::optional<Index> installed_at_;  // the last entry of a snapshot that the state machine is installing
 };
 

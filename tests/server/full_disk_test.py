@@ -23,7 +23,7 @@ from mounts import enter_namespace  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
 SMALL_MEGABYTES, ROOMY_MEGABYTES = 160, 512
-VALUE = bytes(range(256)) * 256
+VALUE = os.urandom(1 << 16)  # cannot be compressed
 WRITES_MAX = 40 * SMALL_MEGABYTES
 
 
@@ -88,7 +88,13 @@ class FullDisk(unittest.TestCase):
                 self.assert_keys_exist(server, acknowledged)
             self.assertGreater(len(acknowledged), 100)
             wait_until(lambda: "event=space-low" in server.log(), server.log_tail)
-            self.assertRegex(self.diagnosis(server), "(?m)^error: n1: its disk is nearly full: ")
+
+            def is_diagnosed_when_filled() -> bool:  # a restart or a shorter log may have released some space
+                while self.is_accepted(server):
+                    pass
+                return "error: n1: its disk is nearly full: " in self.diagnosis(server)
+
+            wait_until(is_diagnosed_when_filled, "kvctl doctor reports the full disk")
             self.assert_starts_when_another_program_frees_space(server, disk)
             with Api(server.endpoint) as api:
                 api.kv.DeleteRange(pb.DeleteRangeRequest(key=acknowledged.pop()), timeout=30)

@@ -87,6 +87,7 @@ class Archiver {
     const Backup* const newest = newest_backup(backups, history_);
     known_ = std::max(end_.index, newest == nullptr ? 0 : newest->index);
     keep_confirmation_before(base.value());
+    if (failed_) return refuse(*failed_);
     member_faults_ = list_archive(places_.data_dir).value_or(ArchiveFiles()).clock_faults;
     log_.emplace(*env_, wal_, base);
     return {};
@@ -234,11 +235,13 @@ class Archiver {
   }
 
   /// If a gap follows it, the last confirmation is the end of a period, and must not be replaced.
-  void keep_confirmation_before(std::uint64_t index) const {
+  void keep_confirmation_before(std::uint64_t index) {
     const std::string path = confirmation_path(places_.archive, identity_.cluster, identity_.member);
-    if (const auto old = kv::read_confirmation(path); old && old->index < index)
-      static_cast<void>(
-          kv::write_confirmation(confirmation_path(places_.archive, old->cluster, old->time), *old));
+    const auto old = kv::read_confirmation(path);
+    if (!old || old->index >= index) return;
+    const auto kept =
+        kv::write_confirmation(confirmation_path(places_.archive, old->cluster, old->time), *old);
+    if (!kept && !failed_) failed_ = failure_of(kept.error());
   }
 
   /// The log no longer has the entries up to `index`.

@@ -15,6 +15,7 @@
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
+#include "libraft/disk/budget.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 
@@ -39,10 +40,11 @@ raft::Result<std::shared_ptr<void>> lock_order(const DataDirectory& directory, i
 
 raft::Result<void> check_space(const std::string& path, std::uint64_t data) {
   const auto space = raft::disk_space(path, {});
-  if (!space || space->free >= data + space->required + kStartBytes) return {};
+  const std::uint64_t to_run = raft::budget::reserve({.root_tables = data}) + kStartBytes;
+  if (!space || space->free >= data + to_run) return {};
   return raft::fail(raft::ErrorCode::kLimit, path,
                     "needs " + raft::format_bytes(data) + " for a copy of etcd's data and " +
-                        raft::format_bytes(space->required + kStartBytes) + " to accept writes, but only " +
+                        raft::format_bytes(to_run) + " to accept writes, but only " +
                         raft::format_bytes(space->free) + " are free");
 }
 

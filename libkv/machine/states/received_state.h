@@ -10,6 +10,8 @@
 #include "libkv/machine/states/partial_snapshot.h"
 #include "libkv/machine/tables/member_table.h"
 #include "libkv/snapshot/state_sink.h"
+#include "libraft/disk/budget.h"
+#include "libraft/disk/space.h"
 #include "libraft/node/snapshot.h"
 
 namespace kv {
@@ -25,6 +27,7 @@ class ReceivedState final : public raft::SnapshotSink {
       : sink_(options),
         partial_(*options.env, directory),
         snapshot_(snapshot),
+        directory_(directory),
         receiving_(std::move(receiving)) {}
   ~ReceivedState() override {
     if (receiving_) receiving_(0);
@@ -32,12 +35,18 @@ class ReceivedState final : public raft::SnapshotSink {
 
   /// Adds the chunks that were received before a restart. Must be called first.
   [[nodiscard]] raft::Result<void> open() {
-    return partial_.open(snapshot_, [this](std::string_view chunk) { return add(chunk); });
+    drop_chunks_if_space_is_short();
+    RETURN_IF_ERROR(raft::check_room(directory_, raft::budget::kMarginBytes));
+    if (!keeps_chunks_) return {};
+    auto opened = partial_.open(snapshot_, [this](std::string_view chunk) { return add(chunk); });
+    if (!opened && raft::is_postponed(opened.error())) discard();
+    return opened;
   }
   [[nodiscard]] std::uint64_t kept_chunks() const override { return partial_.chunks(); }
   [[nodiscard]] raft::Result<void> write(std::string_view bytes) override {
+    drop_chunks_if_space_is_short();
     RETURN_IF_ERROR(add(bytes));
-    return partial_.append(bytes);
+    return keeps_chunks_ ? partial_.append(bytes) : raft::Result<void>();
   }
   [[nodiscard]] raft::Result<raft::SnapshotInfo> finish() override {
     ASSIGN_OR_RETURN(const SnapshotHeader header, sink_.finish());
@@ -59,6 +68,12 @@ class ReceivedState final : public raft::SnapshotSink {
   [[nodiscard]] const Store* store() const { return sink_.store(); }
 
  private:
+  /// The transfer then needs half the space, but begins again after a restart.
+  void drop_chunks_if_space_is_short() {
+    if (!keeps_chunks_ || raft::check_room(directory_, raft::budget::kRoomForCaches)) return;
+    keeps_chunks_ = false;
+    partial_.remove();
+  }
   raft::Result<void> add(std::string_view bytes) {
     bytes_ += bytes.size();
     if (receiving_) receiving_(bytes_);
@@ -68,8 +83,10 @@ class ReceivedState final : public raft::SnapshotSink {
   StateSink sink_;
   PartialSnapshot partial_;
   const raft::IncomingSnapshot snapshot_;
+  const std::string directory_;
   const std::function<void(std::uint64_t)> receiving_;
   std::uint64_t bytes_ = 0;
+  bool keeps_chunks_ = true;
 };
 
 }  // namespace kv

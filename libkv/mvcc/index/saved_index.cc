@@ -174,6 +174,11 @@ IndexWriter::IndexWriter(leveldb::Env& env, const StoreMetadata& metadata,
 
 IndexWriter::~IndexWriter() = default;
 
+void IndexWriter::discard() {
+  file_.reset();
+  if (env_.FileExists(temporary_)) env_.RemoveFile(temporary_);  // the Env remembers an error
+}
+
 raft::Result<void> IndexWriter::end_block() {
   ASSIGN_OR_RETURN(chain_, append_block(*file_, temporary_, content_, chain_));
   content_.clear();

@@ -29,6 +29,8 @@ class IndexWriter {
 
   /// Returns false after the last step.
   [[nodiscard]] raft::Result<bool> step();
+  /// Removes what was written. No step may follow.
+  void discard();
 
  private:
   [[nodiscard]] raft::Result<void> end_block();

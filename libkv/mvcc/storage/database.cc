@@ -125,7 +125,7 @@ Database::Size Database::size() const {
   std::vector<std::string> files;
   if (!env_->GetChildren(path_, &files).ok()) return {};
   const auto tables = raft::tables_in_use(*root_);
-  Size size{.unused = generations_->replaced_bytes()};
+  Size size{.unused = generations_->replaced_bytes() + generations_->copied_bytes()};
   for (const auto generations = generations_->list(); const Generation& one : *generations)
     size.used += one.usage->size().bytes;
   for (const auto& [number, bytes] : tables) size.used += bytes;

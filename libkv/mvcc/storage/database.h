@@ -82,12 +82,14 @@ class KV_EXPORT Database {
   [[nodiscard]] std::uint8_t format() const;
 
   // The next three may run on any thread beside writes, but only one at a time. They require an Env with a
-  // background thread. They call `go_on` from time to time; false ends the work with kCancelled.
+  // background thread. They call `go_on` from time to time; false ends the work with kCancelled. Work for
+  // which the disk has no room is left undone (raft::is_postponed).
 
   /// Does one step of the regular work: begins the next generation, or replaces some that have many dead
   /// rows. Returns true if there may be more.
   [[nodiscard]] raft::Result<bool> collect_garbage(const std::function<bool()>& go_on);
-  /// Rewrites files until the rows that were deleted before the call are at most this share of them.
+  /// Rewrites files until the rows that were deleted before the call are at most this share of them, and no
+  /// more than the disk budget allows.
   [[nodiscard]] raft::Result<void> reclaim(const std::function<bool()>& go_on, double dead_share_max = 0);
   /// Removes the files that were replaced while a reader had them. Returns the size of those that are still
   /// being read.

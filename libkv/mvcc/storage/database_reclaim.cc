@@ -9,7 +9,10 @@
 
 #include "libkv/mvcc/storage/database.h"
 #include "libkv/mvcc/storage/generations.h"
+#include "libraft/disk/budget.h"
 #include "libraft/disk/database.h"
+#include "libraft/disk/disk_env.h"
+#include "libraft/disk/space.h"
 #include "libraft/disk/tables.h"
 
 namespace kv {
@@ -33,14 +36,14 @@ std::string unused_key_in(const raft::TableFile& table) {
 /// Compacts all rows of the root, in steps. LevelDB leaves the tables of its lowest level as they are
 /// unless newer data is merged into them. So a row that does not exist is deleted in each of
 /// `tables`.
-raft::Result<void> compact_in_steps(Database& database, std::vector<raft::TableFile> tables,
-
-                                    const std::function<bool()>& go_on) {
+raft::Result<void> compact_in_steps(Database& database, const Generations& generations,
+                                    std::vector<raft::TableFile> tables, const std::function<bool()>& go_on) {
   std::ranges::sort(tables, {}, &raft::TableFile::first_key);
   std::string begin;
   for (auto table = tables.begin(); table != tables.end();) {
     if (!go_on())
       return raft::fail(raft::ErrorCode::kCancelled, database.path(), "was not completely rewritten");
+    RETURN_IF_ERROR(generations.check_room(generations.root_step_bytes()));
     leveldb::WriteBatch deletions;
     std::string end;
     for (std::uint64_t bytes = 0; table != tables.end() && bytes < kReclaimSliceBytes; ++table) {
@@ -61,15 +64,21 @@ raft::Result<void> compact_in_steps(Database& database, std::vector<raft::TableF
 }  // namespace
 
 raft::Result<bool> Database::collect_garbage(const std::function<bool()>& go_on) {
-  RETURN_IF_ERROR(generations_->roll_over(1));
   RETURN_IF_ERROR(generations_->remove_replaced());
+  RETURN_IF_ERROR(generations_->roll_over(1));
   if (generations_->replaced_bytes() >= kKeptGenerationsMax * generations_->bytes_max()) return false;
   return generations_->copy_some(go_on, kUsualDeadShareMax);
 }
 
 raft::Result<void> Database::reclaim(const std::function<bool()>& go_on, double dead_share_max) {
-  RETURN_IF_ERROR(generations_->roll_over(0));
   RETURN_IF_ERROR(generations_->remove_replaced());
+  RETURN_IF_ERROR(generations_->roll_over(0));
+  if (const auto disk = raft::disk_space(path_, {})) {
+    const std::uint64_t allowed =
+        raft::budget::garbage_max(raft::budget::headroom(disk->free, disk->required));
+    dead_share_max =
+        std::min(dead_share_max, static_cast<double>(allowed) / static_cast<double>(bytes_on_disk() + 1));
+  }
   const std::uint64_t first_new = generations_->next_number();
   for (bool more = true; more;) {
     ASSIGN_OR_RETURN(more, generations_->copy_some(go_on, dead_share_max, first_new));
@@ -78,6 +87,7 @@ raft::Result<void> Database::reclaim(const std::function<bool()>& go_on, double 
 }
 
 raft::Result<void> Database::rewrite_root(const std::function<bool()>& go_on) {
+  RETURN_IF_ERROR(generations_->check_room(0));
   RETURN_IF_ERROR(raft::flush_database(*env_, path_, *root_));
   std::optional<std::uint64_t> newest;  // of the tables that have to be replaced
   for (int pass = 0;; ++pass) {
@@ -93,7 +103,7 @@ raft::Result<void> Database::rewrite_root(const std::function<bool()>& go_on) {
     if (tables.empty()) break;
     if (pass == kReclaimPassesMax)
       return raft::fail(raft::ErrorCode::kIo, path_, "LevelDB did not rewrite all tables");
-    RETURN_IF_ERROR(compact_in_steps(*this, std::move(tables), go_on));
+    RETURN_IF_ERROR(compact_in_steps(*this, *generations_, std::move(tables), go_on));
   }
   return {};
 }
@@ -103,6 +113,7 @@ raft::Result<std::uint64_t> Database::remove_replaced_tables() {
   std::uint64_t total = generations_->replaced_bytes();
   if (size().unused == total) return total;
   ASSIGN_OR_RETURN(const raft::Manifest manifest, raft::load_manifest(*env_, path_));
+  RETURN_IF_ERROR(generations_->check_room(0));
   // LevelDB removes the files that nobody needs only when it writes a table.
   RETURN_IF_ERROR(raft::flush_database(*env_, path_, *root_));
   std::vector<std::string> files;

@@ -14,6 +14,8 @@ namespace {
 constexpr std::uint64_t kFlushesPerGeneration = 32;
 /// The changes that wait for a checkpoint usually have at most this share of a write buffer.
 constexpr std::uint64_t kWaitingChangesShare = 4;
+/// See roll_over().
+constexpr std::uint64_t kFullnessOfWriter = 2;
 
 leveldb::Status sync_log_file(leveldb::DB& database) {
   leveldb::WriteOptions options;
@@ -54,7 +56,7 @@ std::unique_ptr<leveldb::Iterator> Generations::read_history() const {
 }
 
 raft::Result<void> Generations::write(RowBatch& batch) {
-  RETURN_IF_ERROR(roll_over(2));
+  RETURN_IF_ERROR(roll_over(kFullnessOfWriter));
   std::unique_lock writing(write_mutex_);
   if (fault_) return raft::fail(*fault_);
   const Generation& newest = list_->back();
@@ -121,6 +123,7 @@ raft::Result<void> Generations::roll_over(std::uint64_t fullness) {
     return waiting_changes_.size() > fullness * write_buffer_bytes_ / kWaitingChangesShare;
   };
   if (!is_full() && !has_many_changes()) return {};
+  if (fullness < kFullnessOfWriter) RETURN_IF_ERROR(check_room(0));
   const std::lock_guard lock(checkpoint_mutex_);  // the other thread may have been faster
   if (is_full()) return begin_next();
   return has_many_changes() ? checkpoint([](GenerationList&) {}) : raft::Result<void>();

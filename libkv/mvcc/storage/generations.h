@@ -41,7 +41,8 @@ class Generations {
   [[nodiscard]] raft::Result<void> write(RowBatch& batch);
   [[nodiscard]] raft::Result<void> sync();
   /// Begins the next generation if the newest one has `fullness` times its usual size, or makes a checkpoint
-  /// if as many changes wait for one. write() does so at 2, but then has to wait for the disk.
+  /// if as many changes wait for one. write() does so at 2, but then has to wait for the disk. Only earlier
+  /// calls ask the disk budget.
   [[nodiscard]] raft::Result<void> roll_over(std::uint64_t fullness);
 
   /// Their files are kept as long as the result.
@@ -56,7 +57,7 @@ class Generations {
   /// Replaces the generations that plan_copy() chooses, or first a part of the history in the root. Ignores
   /// the dead rows of those from the number `ignored_from` on. Unless `dead_share_max` is 0, it also leaves
   /// out damaged generations, and the root while a reader keeps its last piece. Returns false if there is
-  /// nothing to do.
+  /// nothing to do, and the error of check_room() if there is no room for any of it.
   [[nodiscard]] raft::Result<bool> copy_some(const GoOn& go_on, double dead_share_max,
                                              std::uint64_t ignored_from = UINT64_MAX);
   [[nodiscard]] std::uint64_t next_number() const { return next_number_; }
@@ -64,6 +65,12 @@ class Generations {
   [[nodiscard]] raft::Result<void> remove_replaced();
   /// Of those that are left, up to this number.
   [[nodiscard]] std::uint64_t replaced_bytes(std::uint64_t last = UINT64_MAX) const;
+  /// About how much space the running copy has taken.
+  [[nodiscard]] std::uint64_t copied_bytes() const { return copied_bytes_; }
+  /// Asks the disk budget for `bytes`, and for the checkpoint that ends all work.
+  [[nodiscard]] raft::Result<void> check_room(std::uint64_t bytes) const;
+  /// The space that LevelDB needs for one step of rewriting the root.
+  [[nodiscard]] std::uint64_t root_step_bytes() const;
   /// A copy has about this size at most. The usual size of the newest generation is half of it.
   [[nodiscard]] std::uint64_t bytes_max() const { return 8 * write_buffer_bytes_; }
 
@@ -89,7 +96,12 @@ class Generations {
   /// the waiting changes in the root. Writes continue meanwhile. An error is final.
   [[nodiscard]] raft::Result<void> checkpoint(const std::function<void(GenerationList&)>& change);
 
-  [[nodiscard]] std::optional<CopyPlan> plan(double dead_share_max, std::uint64_t ignored_from) const;
+  /// The most space that replacing a generation takes, or one piece of the root.
+  [[nodiscard]] std::uint64_t space_to_copy(const Generation& generation) const;
+  /// How many bytes of rows a copy may have, if `other_bytes` are needed too.
+  [[nodiscard]] std::uint64_t room_for_rows(std::uint64_t other_bytes) const;
+  [[nodiscard]] raft::Result<std::optional<CopyPlan>> plan(double dead_share_max,
+                                                           std::uint64_t ignored_from) const;
   /// Finds the generation that has made a copy fail.
   [[nodiscard]] raft::Error note_damage(const CopyPlan& failed, const raft::Error& error);
   [[nodiscard]] raft::Result<void> replace(const CopyPlan& plan, const GoOn& go_on);
@@ -104,7 +116,8 @@ class Generations {
   const std::uint64_t write_buffer_bytes_;
   std::atomic<std::uint64_t> next_number_ = 1;
   std::atomic<std::uint64_t> flushes_ = 0;  // of the newest generation; each one writes a table
-  bool was_written_ = false;                // a generation was; only for the writer
+  std::atomic<std::uint64_t> copied_bytes_ = 0;
+  bool was_written_ = false;  // a generation was; only for the writer
   // Only for the thread of the copies.
   bool root_has_copied_rows_ = true;  // not known after a start
   std::set<std::uint64_t> damaged_;

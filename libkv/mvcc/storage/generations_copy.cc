@@ -2,16 +2,42 @@
 #include <leveldb/env.h>
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "libkv/mvcc/storage/generations.h"
+#include "libraft/disk/budget.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/env_wrappers.h"
+#include "libraft/disk/space.h"
+#include "libraft/disk/tables.h"
 
 namespace kv {
 namespace {
 
 constexpr std::uint64_t kCopyBatchBytes = 256U << 10U;
+/// One step of rewriting the root needs less than this.
+constexpr std::uint64_t kRootStepBytesMax = 128U << 20U;
+/// The indexes and checksums of a table add less than this part to its rows.
+constexpr std::uint64_t kTableOverheadShare = 16;
+
+std::uint64_t as_tables(std::uint64_t row_bytes) {
+  return row_bytes + row_bytes / kTableOverheadShare;
+}
+
+std::uint64_t bytes_in_tables(leveldb::DB& database) {
+  std::uint64_t total = 0;
+  for (const auto& [number, bytes] : raft::tables_in_use(database)) total += bytes;
+  return total;
+}
+
+std::uint64_t bytes_in_write_buffers(leveldb::DB& database) {
+  std::string text;
+  std::uint64_t bytes = 0;
+  if (database.GetProperty("leveldb.approximate-memory-usage", &text))
+    std::from_chars(text.data(), text.data() + text.size(), bytes);
+  return bytes;
+}
 
 bool is_root(const Generation& generation) {
   return generation.number == Generation::kRoot;
@@ -19,24 +45,63 @@ bool is_root(const Generation& generation) {
 
 }  // namespace
 
-std::optional<CopyPlan> Generations::plan(double dead_share_max, std::uint64_t ignored_from) const {
+raft::Result<void> Generations::check_room(std::uint64_t bytes) const {
+  bytes += bytes_in_write_buffers(*list()->back().rows);
+  {
+    const std::lock_guard lock(mutex_);
+    bytes += 2 * waiting_changes_.size();  // in a log file and in a table
+  }
+  return raft::check_room(path_, bytes);
+}
+
+std::uint64_t Generations::root_step_bytes() const {
+  return std::min(bytes_in_tables(*root_), kRootStepBytesMax);
+}
+
+std::uint64_t Generations::space_to_copy(const Generation& generation) const {
+  if (is_root(generation)) return root_step_bytes() + as_tables(2 * raft::budget::kSmallBytes);
+  return std::min(as_tables(generation.usage->size().live()), bytes_in_tables(*generation.rows));
+}
+
+std::uint64_t Generations::room_for_rows(std::uint64_t other_bytes) const {
+  std::uint64_t room = std::min(bytes_max(), raft::budget::kCopyBytesMax);
+  while (room > 0 && !check_room(as_tables(room) + other_bytes)) room /= 2;
+  return room;
+}
+
+/// A generation that does not fit is passed over, as copying others may make room for it.
+raft::Result<std::optional<CopyPlan>> Generations::plan(double dead_share_max,
+                                                        std::uint64_t ignored_from) const {
   const auto all = list();
+  const GenerationSize left_out{.bytes = bytes_max() + 1};  // neither chosen nor merged
+  raft::Result<void> fits;
   std::vector<GenerationSize> sizes;
   for (const Generation& one : std::span(*all).first(all->size() - 1)) {
     const bool must_wait =
         damaged_.contains(one.number) || (is_root(one) && replaced_bytes(Generation::kRoot) > 0);
     if (must_wait && dead_share_max > 0) {
-      sizes.push_back({.bytes = bytes_max() + 1});  // neither chosen nor merged
+      sizes.push_back(left_out);
     } else if (is_root(one)) {
-      return CopyPlan{sizes.size(), sizes.size() + 1};
+      fits = check_room(space_to_copy(one));
+      if (fits) return CopyPlan{sizes.size(), sizes.size() + 1};
+      sizes.push_back(left_out);
     } else {
       sizes.push_back(one.usage->size());
       if (one.number >= ignored_from) sizes.back().dead = 0;
     }
   }
-  std::uint64_t room = bytes_max();
-  while (room > 0 && !raft::check_room(path_, room)) room /= 2;
-  return plan_copy(sizes, dead_share_max, room);
+  const std::uint64_t room = room_for_rows(0);
+  while (const auto chosen = plan_copy(sizes, dead_share_max, room)) {
+    std::uint64_t bytes = 0;
+    for (std::size_t i = chosen->begin; i < chosen->end; ++i) {
+      bytes += space_to_copy((*all)[i]);
+      sizes[i] = left_out;
+    }
+    fits = check_room(bytes);
+    if (fits) return chosen;
+  }
+  RETURN_IF_ERROR(fits);
+  return std::nullopt;
 }
 
 raft::Error Generations::note_damage(const CopyPlan& failed, const raft::Error& error) {
@@ -53,9 +118,9 @@ raft::Error Generations::note_damage(const CopyPlan& failed, const raft::Error& 
 
 raft::Result<bool> Generations::copy_some(const GoOn& go_on, double dead_share_max,
                                           std::uint64_t ignored_from) {
-  const auto chosen = plan(dead_share_max, ignored_from);
+  ASSIGN_OR_RETURN(const auto chosen, plan(dead_share_max, ignored_from));
   if (!chosen) return false;
-  const auto replaced = replace(*chosen, go_on);
+  auto replaced = replace(*chosen, go_on);
   {
     const std::lock_guard writing(write_mutex_);
     const std::lock_guard reading(mutex_);
@@ -63,9 +128,10 @@ raft::Result<bool> Generations::copy_some(const GoOn& go_on, double dead_share_m
     if (fault_) return raft::fail(*fault_);
   }
   if (!replaced && replaced.error().code == raft::ErrorCode::kCorruption)
-    return raft::fail(note_damage(*chosen, replaced.error()));
+    replaced = raft::fail(note_damage(*chosen, replaced.error()));
+  if (replaced) replaced = remove_replaced();
+  copied_bytes_ = 0;
   RETURN_IF_ERROR(replaced);
-  RETURN_IF_ERROR(remove_replaced());
   return true;
 }
 
@@ -83,16 +149,12 @@ raft::Result<void> Generations::replace(const CopyPlan& plan, const GoOn& go_on)
   const Generation first = sources.front();
   std::uint64_t live = 0;
   for (const Generation& one : sources) live += one.usage->size().live();
-  if (is_root(first)) {
-    const leveldb::Range rest(first.first, end);
-    root_->GetApproximateSizes(&rest, 1, &live);
-    live = std::clamp<std::uint64_t>(live, 1, bytes_max());
-  }
-  if (live > 0) RETURN_IF_ERROR(raft::check_room(path_, live));
+  const std::uint64_t limit =
+      is_root(first) ? std::max<std::uint64_t>(room_for_rows(root_step_bytes()), 1) : live;
 
   const auto rows = new_state_iterator({std::make_shared<const GenerationList>(std::move(sources)), end});
   rows->SeekToFirst();  // also if nothing should be live: the sizes alone are no proof
-  ASSIGN_OR_RETURN(std::optional<Generation> copied, copy(*rows, is_root(first) ? bytes_max() : live, go_on));
+  ASSIGN_OR_RETURN(std::optional<Generation> copied, copy(*rows, limit, go_on));
   const std::uint64_t bytes = copied ? copied->usage->size().bytes : 0;
   if (!rows->status().ok() || (!is_root(first) && (bytes != live || rows->Valid()))) {
     if (copied) RETURN_IF_ERROR(remove_database(*env_, directory(*copied)));
@@ -133,9 +195,16 @@ raft::Result<std::optional<Generation>> Generations::copy(leveldb::Iterator& row
       if (!go_on()) return raft::fail(raft::ErrorCode::kCancelled, path_, "was not completely rewritten");
       for (; rows.Valid() && batch.bytes() < std::min(left, kCopyBatchBytes); rows.Next())
         batch.put(view(rows.key()), view(rows.value()));
+      // Others may have taken space since the plan was made.
+      const std::uint64_t unwritten = bytes_in_write_buffers(*copied.rows) + batch.bytes();
+      RETURN_IF_ERROR(check_room(unwritten));
+      copied_bytes_ = bytes_in_tables(*copied.rows) + unwritten;
       RETURN_IF_ERROR(raft::to_result(copied.rows->Write({}, &batch.history), directory(copied)));
       copied.usage->add({.bytes = batch.bytes()});
       left -= std::min(left, batch.bytes());
+      // Only a table shows how well rows compress, so the last space is filled in small steps.
+      if (unwritten >= raft::budget::kSmallBytes && !check_room(4 * write_buffer_bytes_))
+        RETURN_IF_ERROR(raft::flush_database(*env_, directory(copied), *copied.rows));
     }
     RETURN_IF_ERROR(raft::flush_database(*env_, directory(copied), *copied.rows));
     return open_rows(copied, Database::Access::kRead);
@@ -175,6 +244,7 @@ raft::Result<void> Generations::delete_copied_from_root() {
   const auto is_copied = [&] { return rows->Valid() && rows->key().compare(end) < 0; };
   rows->Seek(begin);
   const bool has_any = is_copied();
+  if (has_any && !check_room(root_step_bytes())) return {};  // remove_replaced() tries again
   for (leveldb::WriteBatch batch; is_copied(); batch.Clear()) {
     for (; is_copied() && batch.ApproximateSize() < kCopyBatchBytes; rows->Next()) batch.Delete(rows->key());
     RETURN_IF_ERROR(raft::to_result(root_->Write({}, &batch), path_));

@@ -29,7 +29,7 @@ void Requests::write(Operation operation, WriteDone done, const WriteOptions& op
   const Stage stage = options.session ? Stage::kProposed : Stage::kQueued;
   if (parts_.divergence.has_diverged())
     return done(std::unexpected(RequestFailure{ServerError::kCorrupt, stage}));
-  if (parts_.space.disks_are_full() && cost_of(operation) > 0)
+  if (!parts_.space.disks_admit(operation, done))
     return done(std::unexpected(RequestFailure{ServerError::kNoSpace, stage}));
   if (options.session) return write_in_session(std::move(operation), std::move(done), options);
   if (!parts_.space.admits(operation)) return parts_.space.refuse(std::move(done));

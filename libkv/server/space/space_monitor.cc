@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "libkv/machine/tables/alarm_table.h"
-#include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/thread_name.h"
 #include "libraft/base/units.h"
 #include "libraft/base/wall_clock.h"
+#include "libraft/disk/space.h"
 
 namespace kv {
 namespace {
@@ -22,18 +22,13 @@ constexpr std::chrono::milliseconds kCompactionPollInterval{10};
 /// How often, and at which interval, a defragmentation tries to remove files that are still being read.
 constexpr int kRemovalAttempts = 5;
 constexpr std::chrono::milliseconds kRemovalPause{200};
-/// A rewrite needs less than this beside the files, unless a reader keeps the old ones.
-constexpr std::uint64_t kRewriteBytes = 128U << 20U;
 
-/// The time after which the report of a full disk is no longer valid, unless three election timeouts are
-/// longer. Members repeat it twice a second.
-constexpr std::chrono::milliseconds kFullDiskReportLifetime{3000};
-
-/// After this time, the collection of garbage pauses for the next check of the disk.
+/// After this time, the collection of garbage pauses for the next check of the quota.
 constexpr std::chrono::seconds kCollectionTime{1};
 
 /// The minimum time between two warnings that there is little space left.
 constexpr std::chrono::hours kWarningInterval{1};
+constexpr std::chrono::minutes kPostponedWarningInterval{1};
 
 std::unexpected<raft::Error> stopped() {
   return raft::fail(raft::ErrorCode::kCancelled, "this member", "is stopping");
@@ -44,10 +39,9 @@ std::unexpected<raft::Error> stopped() {
 SpaceMonitor::SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& context,
                            KvStateMachine& machine)
     : quota_(options.quota_bytes),
-      disk_space_(options.disk_space),
-      report_lifetime_(std::max(kFullDiskReportLifetime, 3 * options.election_timeout)),
       context_(context),
       machine_(machine),
+      disk_(options.disk_space, options.election_timeout, context, machine),
       compactor_(options.auto_compaction, context, machine, Clock::now()),
       policy_(options.quota_bytes) {
   measure();
@@ -123,6 +117,7 @@ void SpaceMonitor::run(const std::stop_token& stop) {
 }
 
 void SpaceMonitor::stop_threads() {
+  disk_.stop();
   thread_.request_stop();
   defragmentations_.close();
   if (thread_.joinable()) thread_.join();
@@ -133,61 +128,22 @@ void SpaceMonitor::stop_threads() {
 
 void SpaceMonitor::on_message(raft::NodeId from, const ComponentMessage& message) {
   if (message.kind == ComponentMessageKind::kClock) return compactor_.on_message(from, message);
-  const std::lock_guard lock(full_disks_mutex_);
-  full_disks_[from] = Clock::now();
+  disk_.on_report(from);
 }
 
-/// Logs why clients will soon be unable to add data.
-void SpaceMonitor::warn_if_low(const std::optional<raft::DiskSpace>& disk, Clock::time_point now) {
-  const bool is_quota_near = quota_ && is_near_quota(*quota_, bytes_on_disk());
-  if (now < next_warning_ || !((disk && disk->is_low()) || is_quota_near)) return;
+void SpaceMonitor::warn_if_near_quota(Clock::time_point now) {
+  if (now < next_warning_ || !quota_ || !is_near_quota(*quota_, bytes_on_disk())) return;
   next_warning_ = now + kWarningInterval;
   const auto megabytes = [](std::uint64_t bytes) { return std::to_string(bytes / 1'000'000) + " MB"; };
-  std::string reason;
-  if (is_quota_near) {
-    reason = "the database has " + megabytes(bytes_on_disk()) + " of " + megabytes(*quota_) + ", its maximum";
-  } else if (disk->has_few_inodes()) {
-    reason = "only " + std::to_string(disk->free_inodes.value_or(0)) +
-             " inodes are free on the disk; with fewer than " +
-             std::to_string(raft::DiskSpace::kRequiredInodes) + ", clients cannot add data";
-  } else {
-    reason = "only " + megabytes(disk->free) + " are free on the disk; with less than " +
-             megabytes(disk->required) + ", clients cannot add data";
-  }
-  const char* const action = is_quota_near
-                                 ? "compact the history, delete keys, or raise --quota-backend-bytes"
-                                 : "free space on the disk, or enlarge it";
-  context_.report(raft::LogLevel::kWarning, "space-low", {{"reason", reason}, {"action", action}});
-}
-
-void SpaceMonitor::check_disks(bool is_own_full, Clock::time_point now) {
-  const std::vector<MemberInfo> members = context_.members();
-  if (is_own_full) {
-    context_.send_to_others(members, {.kind = ComponentMessageKind::kDiskNearlyFull, .body = {}});
-  }
-  std::unique_lock lock(full_disks_mutex_);
-  std::erase_if(full_disks_, [&](const auto& one) { return now - one.second > report_lifetime_; });
-  const std::size_t full = count_voters(members, [&](const MemberInfo& member) {
-    return member.id == context_.self() ? is_own_full : full_disks_.contains(member.id);
-  });
-  lock.unlock();
-  const std::size_t voters = count_voters(members);
-  const bool are_full = voters > 0 && 2 * full >= voters;
-  if (disks_are_full_.exchange(are_full, std::memory_order_relaxed) == are_full) return;
-  if (!are_full)
-    return context_.report(raft::LogLevel::kInfo, "disks-have-space",
-                           {{"action", "clients can add data again"}});
-  context_.report(raft::LogLevel::kError, "disks-full",
-                  {{"error", "No space left: the disks of " + std::to_string(full) + " of " +
-                                 std::to_string(voters) + " voting members are nearly full"},
-                   {"action", "clients can read and delete, but not add data"}});
+  context_.report(raft::LogLevel::kWarning, "space-low",
+                  {{"reason", "the database has " + megabytes(bytes_on_disk()) + " of " + megabytes(*quota_) +
+                                  ", its maximum"},
+                   {"action", "compact the history, delete keys, or raise --quota-backend-bytes"}});
 }
 
 SpacePolicy::Advice SpaceMonitor::check_disk_space(Clock::time_point now) {
   measure();
-  const auto disk = disk_space_ ? disk_space_() : std::nullopt;
-  check_disks(disk && disk->is_nearly_full(), now);
-  warn_if_low(disk, now);
+  warn_if_near_quota(now);
   const ReadView view = machine_.view();
   const auto ignored = [](const auto&) {};
   compactor_.check(now, raft::wall_clock_now());
@@ -206,7 +162,9 @@ SpacePolicy::Advice SpaceMonitor::check_disk_space(Clock::time_point now) {
                                                        .alarm_active = raised.has_value(),
                                                        .raised_by_quota = raised && raised->automatic,
                                                        .absent_member_has_alarm = !of_absent.empty(),
-                                                       .unused_bytes = machine_.measure_unused_bytes()});
+                                                       .unused_bytes = machine_.measure_unused_bytes(),
+                                                       .free = disk_.free(),
+                                                       .headroom = disk_.headroom()});
   if (advice.clear_for_absent) {
     for (const Alarm& one : of_absent) context_.propose(AlarmOp{.deactivate = true, .alarm = one}, ignored);
   }
@@ -233,6 +191,12 @@ void SpaceMonitor::collect_garbage(const ShouldContinue& should_continue) {
 }
 
 void SpaceMonitor::report_failed_rewrite(const raft::Error& error) {
+  if (raft::is_postponed(error)) {
+    if (Clock::now() < next_postponed_warning_) return;
+    next_postponed_warning_ = Clock::now() + kPostponedWarningInterval;
+    return context_.report(raft::LogLevel::kWarning, "rewrite-postponed",
+                           {{"error", error.text()}, {"action", "free space on the disk, or enlarge it"}});
+  }
   policy_.reclaim_failed(Clock::now());
   context_.report(raft::LogLevel::kError, "disk-space-not-released", {{"error", error.text()}});
 }
@@ -247,27 +211,17 @@ raft::Result<void> SpaceMonitor::delete_and_rewrite(
   while (!is_deleted() && should_continue() && Clock::now() < until) {
     std::this_thread::sleep_for(kCompactionPollInterval);
   }
-  bool has_room = true;
   raft::Result<void> result =
       raft::fail(raft::ErrorCode::kUnavailable, "the compacted records",
                  "are not deleted yet: they are many, or a long read still needs them");
-  if (is_deleted()) {
-    result = (machine_.*rewrite)([&] {
-      const auto disk = disk_space_ ? disk_space_() : std::nullopt;
-      has_room = !disk || !disk->is_low() || machine_.measure_unused_bytes() < kRewriteBytes ||
-                 machine_.remove_replaced_files().value_or(0) < kRewriteBytes;
-      return has_room && should_continue();
-    });
-  }
-  if (!has_room) {
-    result = raft::fail(raft::ErrorCode::kNoSpace, "the disk",
-                        "has no room for new files while a snapshot that is being read keeps the old ones");
-  }
+  if (is_deleted()) result = (machine_.*rewrite)(should_continue);
   is_rewriting_ = false;
   measure();
+  disk_.check();
   if (result) {
     policy_.reclaimed(compacted);
   } else if (should_continue()) {
+    if (raft::is_postponed(result.error())) policy_.reclaim_postponed(compacted, disk_.free());
     report_failed_rewrite(result.error());
   }
   return result;

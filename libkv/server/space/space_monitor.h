@@ -5,14 +5,13 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
-#include <map>
-#include <mutex>
 #include <optional>
 #include <thread>
 
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/member_component.h"
 #include "libkv/server/member_context.h"
+#include "libkv/server/space/disk_monitor.h"
 #include "libkv/server/space/history_compactor.h"
 #include "libkv/server/space/space_policy.h"
 #include "libraft/base/queue.h"
@@ -34,13 +33,18 @@ class SpaceMonitor final : public MemberComponent {
   SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& context, KvStateMachine& machine);
   ~SpaceMonitor() override { SpaceMonitor::stop_threads(); }
 
-  /// Starts the background thread. Called when the member has started.
-  void start() { thread_ = std::jthread(std::bind_front(&SpaceMonitor::run, this)); }
+  /// Starts the background threads. Called when the member has started.
+  void start() {
+    disk_.start();
+    thread_ = std::jthread(std::bind_front(&SpaceMonitor::run, this));
+  }
 
   [[nodiscard]] bool admits(const Operation& operation) const;
-  /// Whether the disks of so many voters are nearly full that the others are not a majority. Clients must
-  /// then add no data. Otherwise the members would end one after the other, and nobody could delete anything.
-  [[nodiscard]] bool disks_are_full() const { return disks_are_full_.load(std::memory_order_relaxed); }
+  /// See DiskMonitor.
+  [[nodiscard]] bool disks_admit(const Operation& operation, WriteDone& done) {
+    return disk_.admit(operation, done);
+  }
+  [[nodiscard]] bool disks_are_full() const { return disk_.disks_are_full(); }
   /// This member's NOSPACE alarm, if it is active.
   [[nodiscard]] std::optional<Alarm> alarm() const {
     return context_.find_alarm(context_.self(), AlarmType::kNoSpace);
@@ -63,6 +67,7 @@ class SpaceMonitor final : public MemberComponent {
   void all_deleted() { answer_compactions({}); }
 
   // MemberComponent
+  void on_applied(AppliedBatch& /*batch*/) override { disk_.on_applied(); }
   void on_message(raft::NodeId from, const ComponentMessage& message) override;
   void on_snapshot_installed() override {
     measure();
@@ -81,8 +86,7 @@ class SpaceMonitor final : public MemberComponent {
   void run(const std::stop_token& stop);
   void maintain(const ShouldContinue& should_continue);
   SpacePolicy::Advice check_disk_space(Clock::time_point now);
-  void check_disks(bool is_own_full, Clock::time_point now);
-  void warn_if_low(const std::optional<raft::DiskSpace>& disk, Clock::time_point now);
+  void warn_if_near_quota(Clock::time_point now);
   raft::Result<std::string> defragment_now(const ShouldContinue& should_continue);
   /// Waits until the compacted records are deleted, and then calls `rewrite`: KvStateMachine::reclaim() or
   /// defragment().
@@ -92,21 +96,17 @@ class SpaceMonitor final : public MemberComponent {
   void report_failed_rewrite(const raft::Error& error);
 
   const std::optional<std::uint64_t> quota_;
-  const std::function<std::optional<raft::DiskSpace>()> disk_space_;
-  const std::chrono::milliseconds report_lifetime_;  // of the report of a full disk
   MemberContext& context_;
   KvStateMachine& machine_;
   /// The size of the files minus the bytes written since the state was opened, so that the current size can
   /// be computed without asking the file system.
   std::atomic<std::int64_t> bytes_before_ = 0;
-  std::atomic<bool> disks_are_full_ = false;
   std::atomic<bool> is_rewriting_ = false;
-  std::mutex full_disks_mutex_;  // guards the next member
-  /// When the members reported that their disks were nearly full.
-  std::map<raft::NodeId, Clock::time_point> full_disks_;
+  DiskMonitor disk_;
   HistoryCompactor compactor_;
   SpacePolicy policy_;              // only for the background thread
   Clock::time_point next_warning_;  // no warning is logged before this time; only for the background thread
+  Clock::time_point next_postponed_warning_;  // likewise
   // Limited by the number of open calls.
   raft::BatchQueue<CompactionDone> compactions_{SIZE_MAX};
   raft::BatchQueue<DefragmentDone> defragmentations_{SIZE_MAX};

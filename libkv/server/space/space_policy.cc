@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "libraft/disk/budget.h"
+
 namespace kv {
 namespace {
 
@@ -29,6 +31,7 @@ bool SpacePolicy::has_much_unused_space(const Observation& observation) const {
                                    ? observation.bytes_on_disk - observation.bytes_in_use
                                    : 0;
   if (unused > std::max(kUnusedBytesMin, observation.bytes_in_use)) return true;
+  if (unused > raft::budget::garbage_max(observation.headroom)) return true;
   const bool is_nearly_full = quota_ && observation.bytes_on_disk > *quota_ - *quota_ / kFreeShare;
   return is_nearly_full && unused > *quota_ / kFreeShare;
 }
@@ -37,10 +40,20 @@ void SpacePolicy::reclaim_failed(Time now) {
   next_reclaim_ = now + kReclaimRetryInterval;
 }
 
+void SpacePolicy::reclaim_postponed(std::int64_t compacted, std::uint64_t free) {
+  reclaimed_at_ = compacted;
+  retry_with_free_ = free + raft::budget::kSmallBytes;
+}
+
 SpacePolicy::Advice SpacePolicy::evaluate(const Observation& observation) {
   Advice advice;
-  advice.reclaim = !observation.compacting && reclaimable(observation.compacted) &&
-                   observation.now >= next_reclaim_ && has_much_unused_space(observation);
+  const std::uint64_t allowed = raft::budget::garbage_max(observation.headroom);
+  const bool has_become_full = observation.headroom == 0 && allowed < allowed_at_reclaim_;
+  const bool has_more_room = retry_with_free_ && observation.free >= *retry_with_free_;
+  const bool may_gain = reclaimable(observation.compacted) || has_become_full || has_more_room;
+  advice.reclaim = !observation.compacting && may_gain && observation.now >= next_reclaim_ &&
+                   has_much_unused_space(observation);
+  if (advice.reclaim) allowed_at_reclaim_ = allowed;
   advice.collect = observation.now >= next_reclaim_;
   // As long as LevelDB writes tables, it removes the replaced ones by itself.
   const bool is_idle = std::exchange(unused_bytes_, observation.unused_bytes) == observation.unused_bytes;

@@ -44,7 +44,9 @@ class SpacePolicy {
     bool raised_by_quota = false;  ///< the alarm was raised because of the quota
     /// This member leads, and one that is down cannot disarm the alarm that it has raised.
     bool absent_member_has_alarm = false;
-    std::uint64_t unused_bytes = 0;  ///< of the tables that were replaced, or are being written
+    std::uint64_t unused_bytes = 0;       ///< of the tables that were replaced, or are being written
+    std::uint64_t free = UINT64_MAX;      ///< bytes on the disk
+    std::uint64_t headroom = UINT64_MAX;  ///< see raft::budget
   };
   struct Advice {
     bool raise = false;
@@ -63,7 +65,13 @@ class SpacePolicy {
   /// compactions delete much data.
   [[nodiscard]] bool reclaimable(std::int64_t compacted) const { return compacted != reclaimed_at_; }
   /// The files were rewritten after all records up to the revision `compacted` had been deleted.
-  void reclaimed(std::int64_t compacted) { reclaimed_at_ = compacted; }
+  void reclaimed(std::int64_t compacted) {
+    reclaimed_at_ = compacted;
+    retry_with_free_.reset();
+  }
+  /// The disk, with `free` bytes, had no room for that. It is tried again with more space, or after the next
+  /// compaction.
+  void reclaim_postponed(std::int64_t compacted, std::uint64_t free);
   /// They could not be rewritten. It is tried again after a pause.
   void reclaim_failed(Time now);
 
@@ -79,6 +87,8 @@ class SpacePolicy {
   std::optional<Time> next_proposal_at_;       ///< no alarm is proposed before this time
   std::int64_t reclaimed_at_ = -1;             ///< the compacted revision when the files were last rewritten
   Time next_reclaim_;
+  std::uint64_t allowed_at_reclaim_ = UINT64_MAX;  ///< the garbage that the last rewrite could leave
+  std::optional<std::uint64_t> retry_with_free_;
   std::uint64_t unused_bytes_ = 0;
   Time next_removal_;  ///< of replaced tables, unless `unused_bytes_` changes before
 };

@@ -1,5 +1,5 @@
 kvd_test(disk_test
-  SOURCES crc32c_test.cc disk_env_test.cc fail_stop_env_test.cc leveldb_test.cc log_tail_test.cc read_only_test.cc repair_test.cc
+  SOURCES budget_test.cc crc32c_test.cc disk_env_test.cc fail_stop_env_test.cc leveldb_test.cc log_tail_test.cc read_only_test.cc repair_test.cc
   LINKS raft_disk test_support
   LABELS unit
   OPTIMISED)

@@ -19,10 +19,12 @@
 #include <string>
 #include <thread>
 
+#include "libraft/disk/budget.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/gradual_release.h"
 #include "libraft/disk/log_format.h"
 #include "libraft/disk/repair.h"
+#include "libraft/disk/space.h"
 #include "tests/support/descriptor_limit.h"
 #include "tests/support/temporary_directory.h"
 #include "tests/support/wait_limit.h"
@@ -121,7 +123,7 @@ TEST(DiskEnv, ASyncOfALogDoesNotChangeItsSize) {
   EXPECT_EQ(std::filesystem::file_size(path), 400'001U);
 }
 
-TEST(DiskEnv, TheReserveCanBeUsedForTablesButNotForLogs) {
+TEST(DiskEnv, TablesMayUseTheReserve) {
   TemporaryDirectory directory;
   const DiskOptions options{.reserve_bytes = 1ULL << 60U};
   EXPECT_TRUE(disk_space(directory.path(), options)->is_nearly_full());
@@ -151,17 +153,53 @@ TEST(DiskEnv, TheSizesOfLogFilesAreKnownWhileTheyAreWritten) {
   EXPECT_EQ(*options.open_log_bytes, 0U);
 }
 
-TEST(DiskEnv, LogsStopGrowingWhenOnlyTheReserveIsFree) {
+TEST(DiskEnv, LogsMayUseTheReserve) {
   TemporaryDirectory directory;
   const auto env = make_disk_env({.log_preallocation_bytes = 4096, .reserve_bytes = 1ULL << 60U});
   const auto file = create(*env, directory.path() + "/a.log");
   ASSERT_TRUE(file->Append("x").ok());
-  EXPECT_TRUE(file->Sync().ok()) << "a new file may use the reserve";
+  EXPECT_TRUE(file->Sync().ok());
   ASSERT_TRUE(env->RenameFile(directory.path() + "/a.log", directory.path() + "/b.log").ok());
   ASSERT_TRUE(file->Append(std::string(5000, 'x')).ok());
-  EXPECT_FALSE(file->Sync().ok());
-  ASSERT_TRUE(env->failed());
-  EXPECT_EQ(env->first_error()->code, ErrorCode::kNoSpace);
+  EXPECT_TRUE(file->Sync().ok());
+  EXPECT_FALSE(env->failed());
+}
+
+TEST(DiskEnv, AWriteThatFitsSucceedsIfPreallocationFails) {
+  TemporaryDirectory directory;
+  const auto env = make_disk_env({});
+  const auto file = create(*env, directory.path() + "/a.log");
+  ASSERT_NE(::signal(SIGXFSZ, SIG_IGN), SIG_ERR);
+  rlimit before{};
+  ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &before), 0);
+  const rlimit tight{.rlim_cur = 10, .rlim_max = before.rlim_max};
+  ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &tight), 0);
+  const bool is_written =
+      file->Append("one").ok() && file->Sync().ok() && file->Append("two").ok() && file->Sync().ok();
+  ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &before), 0);
+  EXPECT_TRUE(is_written);
+  EXPECT_EQ(content(directory.path() + "/a.log"), "onetwo");
+}
+
+TEST(DiskSpace, ReservesTheTablesOfTheRootAndTheLargestGeneration) {
+  TemporaryDirectory directory;
+  for (const auto& [name, bytes] : {std::pair("1.ldb", 1U),
+                                    {"generation-1/1.ldb", 20U},
+                                    {"generation-2/1.ldb", 300U},
+                                    {"generation-2/2.log", 4000U}}) {
+    const auto path = std::filesystem::path(directory.path()) / "state" / name;
+    std::filesystem::create_directories(path.parent_path());
+    std::ofstream(path) << std::string(bytes, 'x');
+  }
+  EXPECT_EQ(disk_space(directory.path(), {})->required, budget::reserve({}) + 4301);
+}
+
+TEST(DiskSpace, ARefusalOfTheBudgetIsNoFailureOfTheDisk) {
+  TemporaryDirectory directory;
+  EXPECT_TRUE(check_room(directory.path(), 1));
+  EXPECT_TRUE(is_postponed(check_room(directory.path(), 1ULL << 60U).error()));
+  EXPECT_FALSE(
+      is_postponed(database_error(leveldb::Status::IOError("a.log", "No space left on device"), "disk")));
 }
 
 /// The size of an open file, which may have been removed.

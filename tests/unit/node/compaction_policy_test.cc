@@ -67,6 +67,32 @@ TEST(CompactionPolicy, WhileEntriesAreNeededItIsDueOnlyWhenTheLogHasGrown) {
   EXPECT_TRUE(policy.is_due(Index(112)));
 }
 
+CompactionPolicy log_of_megabytes(std::uint64_t count) {
+  CompactionPolicy policy({}, Index(0), Index(0), 0);
+  for (std::uint64_t i = 1; i <= count; ++i) policy.add_entries(Index(i), 1U << 20U);
+  policy.set_room(8U << 20U, 1);
+  return policy;
+}
+
+TEST(CompactionPolicy, ALogWithoutRoomIsDueWhenItGrowsOrTheShortageLasts) {
+  CompactionPolicy growing = log_of_megabytes(50);
+  EXPECT_FALSE(growing.is_due(Index(50)));
+  growing.add_entries(Index(51), 1);
+  EXPECT_TRUE(growing.is_due(Index(51)));
+
+  CompactionPolicy idle = log_of_megabytes(50);
+  idle.set_room(8U << 20U, 1000);
+  EXPECT_TRUE(idle.is_due(Index(50)));
+  EXPECT_EQ(idle.compact(Index(50), std::nullopt), Index(48));
+  idle.set_room(8U << 20U, 1000);
+  EXPECT_FALSE(idle.is_due(Index(50)));
+}
+
+TEST(CompactionPolicy, ALogWithoutRoomKeepsForItsReadersWhatItUsuallyKeeps) {
+  EXPECT_EQ(log_of_megabytes(50).compact(Index(50), {}, {}, {Index(5), Index(30), Index(50)}), Index(30));
+  EXPECT_EQ(log_of_megabytes(50).compact(Index(50), {}, RetainedEntries{.after = Index(20)}), Index(20));
+}
+
 TEST(CompactionPolicy, ASnapshotThatReplacesTheLogResetsIt) {
   CompactionPolicy policy = policy_for(100, 1);
   policy.reset(Index(500));

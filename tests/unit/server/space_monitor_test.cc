@@ -146,6 +146,23 @@ class FullDisks : public ::testing::Test {
       *machine_};
 };
 
+TEST_F(FullDisks, UnansweredRequestsCountAgainstTheFreeSpace) {
+  DiskMonitor disk([] { return raft::DiskSpace{.free = 500'000}; }, {}, context_, *machine_);
+  disk.check();
+  const Operation large = PutOp{.key = "k", .value = std::string(100'000, 'v')};
+  int answers = 0;
+  WriteDone first = [&answers](const auto&) { ++answers; };
+  WriteDone second = first;
+  EXPECT_TRUE(disk.admit(large, first));
+  EXPECT_FALSE(disk.admit(large, second));
+  EXPECT_TRUE(disk.admit(PutOp{.key = "k", .value = "v"}, second));
+  first(Outcome());
+  EXPECT_EQ(answers, 1);
+  EXPECT_TRUE(disk.admit(large, second));
+  second = nullptr;
+  EXPECT_TRUE(disk.admit(large, first)) << "an abandoned request needs no space";
+}
+
 TEST_F(FullDisks, NothingCanBeAddedIfTheVotersWithSpaceAreNoMajority) {
   report(4);
   own_is_full_ = true;

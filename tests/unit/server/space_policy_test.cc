@@ -24,6 +24,34 @@ TEST(Quota, AllowsWritesThatFitOrAddNoData) {
   EXPECT_TRUE(fits_quota(std::nullopt, 1000, 1000));
 }
 
+TEST(SpacePolicy, DeletedDataKeepsNoMoreSpaceThanIsLeftForNewData) {
+  SpacePolicy policy(std::nullopt);
+  SpacePolicy::Observation seen{
+      .now = kStart, .bytes_on_disk = 900 * kMiB, .bytes_in_use = 890 * kMiB, .headroom = 11 * kMiB};
+  EXPECT_FALSE(policy.evaluate(seen).reclaim);
+  for (const std::uint64_t headroom : {9 * kMiB, 0 * kMiB}) {
+    seen.headroom = headroom;
+    EXPECT_TRUE(policy.evaluate(seen).reclaim);
+    policy.reclaimed(seen.compacted);
+    EXPECT_FALSE(policy.evaluate(seen).reclaim);
+  }
+}
+
+TEST(SpacePolicy, APostponedRewriteWaitsForMoreSpaceOrTheNextCompaction) {
+  SpacePolicy policy(std::nullopt);
+  SpacePolicy::Observation seen{
+      .now = kStart, .bytes_on_disk = 9 * kMiB, .bytes_in_use = kMiB, .free = kMiB, .headroom = 0};
+  EXPECT_TRUE(policy.evaluate(seen).reclaim);
+  policy.reclaim_postponed(seen.compacted, seen.free);
+  EXPECT_FALSE(policy.evaluate(seen).reclaim);
+  EXPECT_TRUE(policy.evaluate(seen).collect);
+  seen.free += kMiB;
+  EXPECT_TRUE(policy.evaluate(seen).reclaim);
+  policy.reclaim_postponed(seen.compacted, seen.free);
+  ++seen.compacted;
+  EXPECT_TRUE(policy.evaluate(seen).reclaim);
+}
+
 TEST(SpacePolicy, RaisesTheAlarmOnceForEachWriteAboveTheQuota) {
   SpacePolicy policy(100 * kMiB);
   SpacePolicy::Observation observation{

@@ -1,0 +1,177 @@
+#include "libkv/server/space/disk_monitor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "libkv/machine/tables/alarm_table.h"
+#include "libkv/server/membership/reconfiguration.h"
+#include "libraft/base/thread_name.h"
+#include "libraft/base/units.h"
+#include "libraft/disk/budget.h"
+
+namespace kv {
+namespace {
+
+constexpr std::chrono::milliseconds kDiskCheckInterval{500};
+/// The time after which the report of a full disk is no longer valid, unless three election timeouts are
+/// longer. Members repeat it with each check.
+constexpr std::chrono::milliseconds kFullDiskReportLifetime{3000};
+constexpr std::chrono::hours kLowDiskWarningInterval{1};
+constexpr std::chrono::seconds kRefusalWarningInterval{10};
+
+/// The margin of the reserve covers requests that need less space than this.
+constexpr std::uint64_t kCountedRequestBytes = 16U << 10U;
+/// The size of a tombstone without its key, and the number of keys from which the sizes of all are estimated.
+constexpr std::uint64_t kTombstoneBytes = 40;
+constexpr std::int64_t kSampledKeys = 32;
+
+/// Reads only the index, in logarithmic time.
+std::uint64_t tombstone_bytes(const KvStateMachine& machine, const DeleteRangeOp& op) {
+  if (op.range_end.empty()) return 0;
+  const auto found = machine.view().range(
+      {.key = op.key, .range_end = op.range_end, .limit = kSampledKeys, .keys_only = true});
+  if (!found || found->kvs.empty()) return 0;
+  std::uint64_t sampled = 0;
+  for (const KeyValue& one : found->kvs) sampled += kTombstoneBytes + one.key.size();
+  return sampled * static_cast<std::uint64_t>(found->count) / found->kvs.size();
+}
+
+template <class... Ops>
+std::uint64_t tombstone_bytes(const KvStateMachine& machine, const std::variant<Ops...>& operation) {
+  if (const auto* deletion = std::get_if<DeleteRangeOp>(&operation))
+    return tombstone_bytes(machine, *deletion);
+  const auto* txn = std::get_if<TxnOp>(&operation);
+  if (txn == nullptr) return 0;
+  std::uint64_t highest = 0;
+  for (const auto* branch : {&txn->success, &txn->failure}) {
+    std::uint64_t total = 0;
+    for (const Op& op : *branch) total += tombstone_bytes(machine, op.value);
+    highest = std::max(highest, total);
+  }
+  return highest;
+}
+
+}  // namespace
+
+DiskMonitor::DiskMonitor(Measure measure, std::chrono::milliseconds election_timeout, MemberContext& context,
+                         const KvStateMachine& machine)
+    : measure_(std::move(measure)),
+      report_lifetime_(std::max(kFullDiskReportLifetime, 3 * election_timeout)),
+      context_(context),
+      machine_(machine) {}
+
+void DiskMonitor::start() {
+  thread_ = std::jthread([this](const std::stop_token& stop) {
+    raft::set_thread_name("disk-space");
+    for (std::vector<int> requests; !stop.stop_requested(); requests.clear()) {
+      check();
+      requested_checks_.pop_all_until(requests, Clock::now() + kDiskCheckInterval);
+    }
+  });
+}
+
+void DiskMonitor::stop() {
+  thread_.request_stop();
+  requested_checks_.close();
+  if (thread_.joinable()) thread_.join();
+}
+
+bool DiskMonitor::admit(const Operation& operation, WriteDone& done) {
+  if (disks_are_full() && cost_of(operation) > 0) return false;
+  const std::uint64_t available = free_;
+  if (available >= raft::budget::kPlentyBytes) return true;
+  const std::uint64_t needed =
+      raft::budget::needed_for_request(cost_of(operation), tombstone_bytes(machine_, operation));
+  if (needed < kCountedRequestBytes) return true;
+  const std::uint64_t total = *promised_ += needed;
+  std::shared_ptr<void> promise(nullptr, [promised = promised_, needed](void*) { *promised -= needed; });
+  if (total <= available) {
+    done = [answer = std::move(done), promise = std::move(promise)](auto outcome) mutable {
+      promise.reset();
+      answer(std::move(outcome));
+    };
+    return true;
+  }
+  if (const auto now = Clock::now(); now >= next_refusal_warning_.load()) {
+    next_refusal_warning_ = now + kRefusalWarningInterval;
+    context_.report(
+        raft::LogLevel::kWarning, "request-exceeds-disk",
+        {{"error", "No space left: a request and those before it need " + raft::format_bytes(total) +
+                       ", but only " + raft::format_bytes(available) + " are free"},
+         {"action", "write or delete fewer keys at a time, or free space on the disk"}});
+  }
+  return false;
+}
+
+void DiskMonitor::request_check() {
+  static_cast<void>(requested_checks_.push(0));  // otherwise one is requested already
+}
+
+void DiskMonitor::on_applied() {
+  if (headroom_ >= raft::budget::kPlentyBytes) return;
+  const std::uint64_t written = machine_.bytes_written() - written_at_check_;
+  if (written >= raft::budget::kSmallBytes && raft::budget::needed_for_request(written, 0) >= headroom_ / 2)
+    request_check();
+}
+
+void DiskMonitor::on_report(raft::NodeId from) {
+  const std::lock_guard lock(reports_mutex_);
+  if (reports_.insert_or_assign(from, Clock::now()).second) request_check();
+}
+
+void DiskMonitor::check() {
+  const std::lock_guard lock(check_mutex_);
+  written_at_check_ = machine_.bytes_written();
+  // A copy may begin or end during the measurement.
+  const auto lent = [this] {
+    return free_ < raft::budget::kPlentyBytes ? machine_.measure_unused_bytes() : 0;
+  };
+  const std::uint64_t lent_before = lent();
+  const auto disk = measure_ ? measure_() : std::nullopt;
+  free_ = disk ? disk->free : UINT64_MAX;
+  headroom_ =
+      disk ? raft::budget::headroom(disk->free, disk->required, std::max(lent_before, lent())) : UINT64_MAX;
+  const bool lacks_inodes = disk && disk->free_inodes.value_or(UINT64_MAX) < raft::DiskSpace::kRequiredInodes;
+  const auto now = Clock::now();
+  count_full_disks(headroom_ == 0 || lacks_inodes, now);
+  if (!disk || !disk->is_low() || now < next_warning_) return;
+  next_warning_ = now + kLowDiskWarningInterval;
+  warn_of_low_disk(*disk);
+}
+
+void DiskMonitor::warn_of_low_disk(const raft::DiskSpace& disk) {
+  const auto megabytes = [](std::uint64_t bytes) { return std::to_string(bytes / 1'000'000) + " MB"; };
+  const std::string left =
+      disk.has_few_inodes()
+          ? std::to_string(disk.free_inodes.value_or(0)) + " inodes are free on the disk; with fewer than " +
+                std::to_string(raft::DiskSpace::kRequiredInodes)
+          : megabytes(disk.free) + " are free on the disk; with less than " + megabytes(disk.required);
+  context_.report(raft::LogLevel::kWarning, "space-low",
+                  {{"reason", "only " + left + ", clients cannot add data"},
+                   {"action", "free space on the disk, or enlarge it"}});
+}
+
+void DiskMonitor::count_full_disks(bool is_own_full, Clock::time_point now) {
+  const std::vector<MemberInfo> members = context_.members();
+  if (is_own_full) {
+    context_.send_to_others(members, {.kind = ComponentMessageKind::kDiskNearlyFull, .body = {}});
+  }
+  std::unique_lock lock(reports_mutex_);
+  std::erase_if(reports_, [&](const auto& one) { return now - one.second > report_lifetime_; });
+  const std::size_t full = count_voters(members, [&](const MemberInfo& member) {
+    return member.id == context_.self() ? is_own_full : reports_.contains(member.id);
+  });
+  lock.unlock();
+  const std::size_t voters = count_voters(members);
+  const bool are_full = voters > 0 && 2 * full >= voters;
+  if (disks_are_full_.exchange(are_full, std::memory_order_relaxed) == are_full) return;
+  if (!are_full)
+    return context_.report(raft::LogLevel::kInfo, "disks-have-space",
+                           {{"action", "clients can add data again"}});
+  context_.report(raft::LogLevel::kError, "disks-full",
+                  {{"error", "No space left: the disks of " + std::to_string(full) + " of " +
+                                 std::to_string(voters) + " voting members are nearly full"},
+                   {"action", "clients can read and delete, but not add data"}});
+}
+
+}  // namespace kv

@@ -8,6 +8,7 @@
 #include "libkv/client/error_class.h"
 #include "libkv/client/token_cache.h"
 #include "libkv/client/write_session.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/base/text.h"
 #include "libraft/base/units.h"
 
@@ -203,7 +204,9 @@ Result<std::string> Client::retry_until_deadline(CallState& state) {
     const SteadyTime limit = state.reached || waits
                                  ? state.until.deadline
                                  : std::min(state.until.deadline, state.began + settings_.dial_timeout);
-    if (hooks_.now() + pause >= limit) return std::unexpected(describe(state));
+    if (hooks_.now() + pause >= limit ||
+        (!state.reached && raft::is_final_lack_of_descriptors(join(state.descriptions))))
+      return std::unexpected(describe(state));
     hooks_.pause ? hooks_.pause(pause) : pause_for(pause, state.until);
     pause = std::min(pause * 2, kPauseMax);
   }

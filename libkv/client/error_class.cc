@@ -5,6 +5,8 @@
 #include <optional>
 #include <string_view>
 
+#include "libraft/base/descriptors.h"
+
 namespace kv::client {
 namespace {
 
@@ -163,7 +165,9 @@ bool is_refused_token(std::string_view message, std::string_view token) {
 
 bool await_restart(const Settings& settings, SteadyTime began, std::string_view faults, const Until& until) {
   const bool is_late = settings.timeout.count() != 0 && SteadyTime::clock::now() >= began + settings.timeout;
-  if (is_late || !settings.waits_for_servers || is_tls_mismatch(faults)) return false;
+  if (is_late || !settings.waits_for_servers || is_tls_mismatch(faults) ||
+      raft::is_final_lack_of_descriptors(faults))
+    return false;
   pause_for(std::chrono::milliseconds(200), until);
   return true;
 }

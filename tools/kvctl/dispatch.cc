@@ -9,6 +9,7 @@
 #include "libraft/base/text.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/output/text.h"
+#include "tools/common/process/descriptors.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/settings.h"
 
@@ -228,7 +229,7 @@ Outcome<ExitCode> print_help(std::ostream& out, const std::vector<std::string>& 
 
 int run(std::vector<std::string> words, const Environment& environment, Io& io) {
   set_terminal(io.out, io.out_is_terminal);
-  auto outcome = run_words(std::move(words), environment, io);
+  auto outcome = run_with_descriptors([&] { return run_words(std::move(words), environment, io); });
   io.out.flush();
   if (!io.out) {
     io.err << "Error: cannot write to standard output\n";

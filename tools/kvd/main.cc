@@ -27,6 +27,7 @@
 #include "libraft/socket/lookup.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
+#include "tools/common/process/descriptors.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/move.h"
@@ -279,7 +280,6 @@ std::optional<int> run_until_stopped(std::unique_ptr<Member> node, const Config&
 
 int run(std::vector<std::string> arguments, Settings settings, const CheckedConfig& checked) {
   block_signals();
-  raft::raise_open_files_limit();
   Process process{.arguments = std::move(arguments),
                   .settings = std::move(settings),
                   .log = Log({.level = checked.config.log_level,
@@ -340,8 +340,13 @@ raft::Result<void> recover_command(const Config& config) {
 }
 
 /// Prints the error of a command, if it has failed, and returns its exit code.
-int report(const raft::Result<void>& result) {
-  return result ? kExitOk : print_error(result.error().text(), exit_code(result.error()));
+int run_as_tool(const std::function<raft::Result<void>()>& command) {
+  const Outcome<void> done = run_with_descriptors([&command]() -> Outcome<void> {
+    const auto result = command();
+    if (!result) return refuse(static_cast<ExitCode>(exit_code(result.error())), result.error().text());
+    return {};
+  });
+  return done ? kExitOk : print_error(done.error());
 }
 
 /// Prints the result of `kvd config check` if the settings have no errors.
@@ -398,12 +403,12 @@ int main_with(std::vector<std::string> arguments) {
   if (check_only) return report_check(checked);
   if (moves_back && !manifest->path.empty())
     return print_error("--back cannot be used with --image", kExitUsage);
-  if (moves_back) return report(move_back_command(checked.config));
+  if (moves_back) return run_as_tool([&] { return move_back_command(checked.config); });
   if (moves) {
     const int code = report_check(checked, true);
-    return code != kExitOk ? code : report(move_command(checked.config, *manifest));
+    return code != kExitOk ? code : run_as_tool([&] { return move_command(checked.config, *manifest); });
   }
-  if (recover) return report(recover_command(checked.config));
+  if (recover) return run_as_tool([&] { return recover_command(checked.config); });
   return run(std::move(arguments), std::move(settings), checked);
 }
 
@@ -411,6 +416,7 @@ int main_with(std::vector<std::string> arguments) {
 }  // namespace tools::kvd
 
 int main(int argc, char** argv) {
+  raft::raise_open_files_limit();
   tools::kvd::tune_allocator();
   // protobuf would write a line to standard error for every invalid string that a client sends.
   google::protobuf::SetLogHandler(nullptr);

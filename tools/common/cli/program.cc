@@ -14,6 +14,7 @@
 #include "tools/common/cli/completion.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/output/text.h"
+#include "tools/common/process/descriptors.h"
 
 namespace tools {
 namespace {
@@ -46,7 +47,7 @@ Outcome<void> run_command(const Program& program, const Command& command,
   const std::string hint = "Run \"" + name + " --help\" for the options that every command has.";
   if (parsed.is_on("help")) return answer(command_help(name, command.spec, hint));
   TRY(check_arguments(name, command.spec, parsed.arguments().size()));
-  return command.run(parsed);
+  return run_with_descriptors([&] { return command.run(parsed); });
 } catch (const std::bad_alloc&) {
   return refuse(kExitOs, "out of memory");
 }

@@ -1,0 +1,53 @@
+#!/usr/bin/env python3
+"""Under every limit of open files, a program either does its work or names the cause. It neither waits nor blames the data."""
+
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+import testenv  # noqa: E402
+from api import Api  # noqa: E402
+from cluster import Cluster  # noqa: E402
+
+EXIT_UNAVAILABLE, EXIT_OS = 69, 71
+
+
+class FewDescriptors(unittest.TestCase):
+    def raise_limit_until_it_works(self, program, *arguments):
+        with self.subTest(program=program, arguments=arguments):
+            for limit in range(6, 100):
+                done = subprocess.run(["prlimit", f"--nofile={limit}", testenv.binary(program), *arguments], text=True,
+                                      capture_output=True, env=testenv.environment(), timeout=25 * testenv.time_scale(), check=False)
+                if done.returncode == 0:
+                    return
+                self.assertIn(done.returncode, (EXIT_UNAVAILABLE, EXIT_OS), f"{limit} files: {done.stderr}")
+                self.assertIn("Too many open files", done.stderr)
+                self.assertNotIn("damaged", done.stdout + done.stderr)
+            self.fail("no limit is enough")
+
+    def test_all_programs(self):
+        check = self.raise_limit_until_it_works
+        with Cluster("kvd", 1) as cluster:
+            server, backup = cluster.servers[0], cluster.directory / "backup"
+            with Api(server.endpoint) as api:
+                api.put(b"key", b"value")
+            for command in (["get", "key"], ["defrag"], ["snapshot", "save", backup], ["endpoint", "status", "--cluster"],
+                            ["lock", "name", "true"], ["bench", "put", "--total=20", "--connections=8", "--warm-up=0s"]):
+                check("kvctl", "--endpoints", server.endpoint, *command)
+            check("kvsnap", "info", f"http://{server.endpoint}")
+            server.terminate()
+            check("kvsnap", "verify", server.data_dir)
+            check("kvsnap", "salvage", server.data_dir, cluster.directory / "salvaged")
+            check("kvsnap", "restore", backup, "--data-dir", cluster.directory / "restored")
+            for command in (["verify"], ["dump"], ["repair", "--yes"]):
+                check("kvwal", *command, server.data_dir)
+            check("kvd", "recover", *server.command()[1:])
+            with Api(server.start().wait_healthy().endpoint) as api:
+                self.assertEqual(api.range(b"key").kvs[0].value, b"value")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,6 +1,7 @@
 #include "libkv/mvcc/storage/catalog.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "libkv/mvcc/storage/row_batch.h"
@@ -97,6 +98,20 @@ raft::Result<void> GenerationUsage::add_row(std::string_view key, std::string_vi
   return {};
 }
 
+bool is_well_formed(const GenerationList& generations, std::uint64_t next_number) {
+  std::set<std::uint64_t> numbers;
+  for (const Generation& one : generations) {
+    if (one.number >= next_number || !numbers.insert(one.number).second) return false;
+  }
+  return !generations.empty() && generations.back().number != Generation::kRoot &&
+         std::ranges::is_sorted(generations, {}, &Generation::first);
+}
+
+bool has_valid_size(const Generation& generation) {
+  const GenerationSize size = generation.usage->size();
+  return generation.number == Generation::kRoot || size.dead <= size.bytes;
+}
+
 std::size_t generation_of(const GenerationList& generations, std::string_view key) {
   const auto after =
       std::ranges::upper_bound(generations.begin() + 1, generations.end(), key, {}, &Generation::first);
@@ -129,8 +144,7 @@ raft::Result<GenerationCatalog> decode_catalog(std::string_view value) {
     list.push_back({.number = fields.varint(), .first = std::string(fields.bytes())});
     if (!is_history(list.back().first)) fields.reject();
   }
-  if (!fields.done() || !is_history(catalog.last_key) || list.empty() ||
-      list.back().number == Generation::kRoot || !std::ranges::is_sorted(list, {}, &Generation::first)) {
+  if (!fields.done() || !is_history(catalog.last_key) || !is_well_formed(list)) {
     return malformed_row(where);
   }
   return catalog;

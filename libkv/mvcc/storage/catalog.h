@@ -54,6 +54,12 @@ struct Generation {
 /// In the order of their keys. Only the last one is written.
 using GenerationList = std::vector<Generation>;
 
+/// Whether the list ends with a generation that can be written, is ordered by first key, and has unique
+/// numbers below `next_number`.
+bool is_well_formed(const GenerationList& generations, std::uint64_t next_number = UINT64_MAX);
+/// Whether no more bytes are dead than were written. The root does not count the latter.
+bool has_valid_size(const Generation& generation);
+
 /// Returns the position of the only generation that can have a key. Requires that there is one.
 std::size_t generation_of(const GenerationList& generations, std::string_view key);
 /// Returns the same generations, in which no more rows die.

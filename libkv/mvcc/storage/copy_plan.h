@@ -6,6 +6,8 @@
 #include <optional>
 #include <span>
 
+#include "libraft/base/check.h"
+
 namespace kv {
 
 /// In bytes of keys and values.
@@ -13,7 +15,11 @@ struct GenerationSize {
   std::uint64_t bytes = 0;
   std::uint64_t dead = 0;
 
-  [[nodiscard]] std::uint64_t live() const { return bytes > dead ? bytes - dead : 0; }
+  /// Not for the root or a salvage, where only the dead rows are counted.
+  [[nodiscard]] std::uint64_t live() const {
+    RAFT_CHECK(dead <= bytes);
+    return bytes - dead;
+  }
 };
 
 /// Adjacent generations, by their positions.

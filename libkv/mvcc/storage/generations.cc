@@ -2,9 +2,11 @@
 
 #include <leveldb/env.h>
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
+#include "libraft/base/check.h"
 #include "libraft/disk/database.h"
 
 namespace kv {
@@ -64,6 +66,7 @@ raft::Result<void> Generations::write(RowBatch& batch) {
     add_changes(batch.changes, batch.history);
     return raft::to_result(root_->Write({}, &batch.history), path_);
   }
+  RAFT_CHECK(batch.first_key.empty() || batch.first_key > last_key_);
   was_written_ = true;
   std::uint64_t journal_bytes = 0;
   if (!batch.changes.empty() && batch.last_key.size() == kMarkKeyBytes) {
@@ -75,7 +78,7 @@ raft::Result<void> Generations::write(RowBatch& batch) {
   {
     const std::lock_guard lock(mutex_);
     newest.usage->add({.bytes = batch.history_bytes + journal_bytes, .dead = journal_bytes});
-    if (batch.last_key > last_key_) last_key_ = batch.last_key;
+    if (!batch.last_key.empty()) last_key_ = batch.last_key;
     apply(batch.changes);
   }
   writing.unlock();
@@ -154,6 +157,8 @@ raft::Result<void> Generations::checkpoint(const std::function<void(GenerationLi
   const auto before = list_;
   GenerationList after = *before;
   change(after);
+  RAFT_CHECK(is_well_formed(after, next_number_));
+  RAFT_CHECK(std::ranges::all_of(after, has_valid_size));
   leveldb::WriteBatch rows;
   const std::size_t stored_changes = waiting_changes_.size();
   add_changes(waiting_changes_, rows);

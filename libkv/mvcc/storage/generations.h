@@ -84,6 +84,8 @@ class Generations {
   [[nodiscard]] raft::Result<GenerationCatalog> salvage(std::optional<GenerationCatalog> stored,
                                                         const std::vector<std::uint64_t>& numbers) const;
   [[nodiscard]] raft::Result<void> replay(Database::Access access);
+  /// Returns an error if the files violate an invariant that writes and copies assert.
+  [[nodiscard]] raft::Result<void> check_opened() const;
   [[nodiscard]] raft::Result<void> open_rows(Generation& generation, Database::Access access) const;
   [[nodiscard]] raft::Result<Generation> create(leveldb::Env& env);
   [[nodiscard]] std::string directory(const Generation& generation) const;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "libkv/mvcc/storage/generations.h"
+#include "libraft/base/check.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/env_wrappers.h"
@@ -142,17 +143,19 @@ raft::Result<void> Generations::replace(const CopyPlan& plan, const GoOn& go_on)
   {
     const std::lock_guard writing(write_mutex_);
     const std::lock_guard reading(mutex_);
+    RAFT_CHECK(plan.begin < plan.end && plan.end < list_->size());  // never the newest
+    RAFT_CHECK(!deleted_during_copy_);                              // one copy at a time
     sources = frozen({&(*list_)[plan.begin], &(*list_)[plan.end]});
     end = (*list_)[plan.end].first;
     deleted_during_copy_.emplace();
   }
   const Generation first = sources.front();
   std::uint64_t live = 0;
-  for (const Generation& one : sources) live += one.usage->size().live();
+  for (const Generation& one : sources) live += is_root(one) ? 0 : one.usage->size().live();
   const std::uint64_t limit =
       is_root(first) ? std::max<std::uint64_t>(room_for_rows(root_step_bytes()), 1) : live;
 
-  const auto rows = new_state_iterator({std::make_shared<const GenerationList>(std::move(sources)), end});
+  const auto rows = new_state_iterator({std::make_shared<const GenerationList>(sources), end});
   rows->SeekToFirst();  // also if nothing should be live: the sizes alone are no proof
   ASSIGN_OR_RETURN(std::optional<Generation> copied, copy(*rows, limit, go_on));
   const std::uint64_t bytes = copied ? copied->usage->size().bytes : 0;
@@ -166,6 +169,9 @@ raft::Result<void> Generations::replace(const CopyPlan& plan, const GoOn& go_on)
   std::vector<Replaced> old;
   const std::lock_guard lock(checkpoint_mutex_);
   RETURN_IF_ERROR(checkpoint([&](GenerationList& generations) {
+    RAFT_CHECK(plan.end < generations.size());
+    RAFT_CHECK(std::ranges::equal(sources, std::span(generations).subspan(plan.begin, sources.size()), {},
+                                  &Generation::number, &Generation::number));
     auto at = generations.begin() + static_cast<std::ptrdiff_t>(plan.begin);
     for (; old.size() < plan.end - plan.begin; at = generations.erase(at))
       old.push_back({*at, is_root(*at) ? std::max<std::uint64_t>(bytes, 1) : at->usage->size().bytes});
@@ -230,7 +236,9 @@ raft::Result<void> Generations::remove_replaced() {
   }
   for (auto& [generation, bytes] : unread) {
     generation.rows.reset();
-    if (!is_root(generation)) RETURN_IF_ERROR(remove_database(*env_, directory(generation)));
+    if (is_root(generation)) continue;
+    RAFT_CHECK(std::ranges::count(*list(), generation.number, &Generation::number) == 0);
+    RETURN_IF_ERROR(remove_database(*env_, directory(generation)));
   }
   return root_has_copied_rows_ && !is_root_read ? delete_copied_from_root() : raft::Result<void>();
 }

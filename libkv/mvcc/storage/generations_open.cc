@@ -100,7 +100,21 @@ raft::Result<void> Generations::open(Access access) {
   }
   last_key_ = std::move(catalog->last_key);
   list_ = std::make_shared<const GenerationList>(std::move(catalog->generations));
-  return replay(access);
+  RETURN_IF_ERROR(replay(access));
+  return access == Access::kSalvage ? raft::Result<void>() : check_opened();
+}
+
+raft::Result<void> Generations::check_opened() const {
+  if (const auto wrong = std::ranges::find_if_not(*list_, has_valid_size); wrong != list_->end())
+    return raft::fail(raft::ErrorCode::kCorruption, directory(*wrong),
+                      "has fewer rows than were deleted from it");
+  if (last_key_ == kRecordPrefix) return {};
+  const Generation& last = (*list_)[generation_of(*list_, last_key_)];
+  std::string value;
+  const leveldb::Status found = last.rows->Get(raft::scan_options(), last_key_, &value);
+  if (found.IsNotFound())
+    return raft::fail(raft::ErrorCode::kCorruption, directory(last), "lacks the last row that was written");
+  return raft::to_result(found, directory(last));
 }
 
 raft::Result<void> Generations::open_listed(GenerationCatalog& catalog, Access access) {

@@ -10,6 +10,7 @@
 
 #include "libkv/mvcc/rows/record.h"
 #include "libraft/base/bytes.h"
+#include "libraft/base/check.h"
 
 namespace kv {
 
@@ -67,6 +68,8 @@ struct RowBatch {
   /// A row of the history must sort after all earlier ones.
   void put(std::string_view key, std::string_view value) {
     if (!is_history(key)) return RowChange{.key = key, .value = value}.append_to(changes);
+    RAFT_CHECK(key > last_key);
+    if (first_key.empty()) first_key = key;
     history.Put(slice(key), slice(value));
     history_bytes += key.size() + plain_row_bytes(value);
     last_key = key;
@@ -78,6 +81,7 @@ struct RowBatch {
   void clear() {
     history.Clear();
     history_bytes = 0;
+    first_key.clear();
     last_key.clear();
     changes.clear();
   }
@@ -85,8 +89,9 @@ struct RowBatch {
 
   leveldb::WriteBatch history;
   std::uint64_t history_bytes = 0;
-  std::string last_key;  ///< in `history`
-  std::string changes;   ///< all the rest, as RowChange
+  std::string first_key;  ///< in `history`
+  std::string last_key;   ///< in `history`
+  std::string changes;    ///< all the rest, as RowChange
 };
 
 }  // namespace kv

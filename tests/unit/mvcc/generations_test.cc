@@ -6,6 +6,7 @@
 #include <map>
 #include <thread>
 
+#include "libkv/mvcc/storage/catalog.h"
 #include "libkv/mvcc/storage/database.h"
 #include "libkv/mvcc/storage/row_batch.h"
 #include "libraft/base/random.h"
@@ -288,6 +289,46 @@ TEST_F(GenerationsTest, AMissingFileIsDamageAndNothingIsRemoved) {
   disk_.restore(whole);
   reopen();
   expect_model();
+}
+
+TEST_F(GenerationsTest, FilesThatViolateAnInvariantAreDamageAndCanBeSalvaged) {
+  begin();
+  append(3);
+  database_.reset();
+  const auto whole = disk_.image();
+  const Generation only{.number = 1, .first = std::string(kRecordPrefix)};
+  only.usage->add({.bytes = 0, .dead = 1'000'000});
+  for (const TableRow& row : {catalog_row(kRecordPrefix, {only, only}), catalog_row(mark_key(99, 99), {only}),
+                              *only.usage->take_changed_row(1)}) {
+    disk_.restore(whole);
+    reopen();
+    ASSERT_TRUE(database_->root().Put({}, row.first, row.second).ok());
+    database_.reset();
+    const auto opened = Database::open(&disk_, "/state");
+    ASSERT_FALSE(opened);
+    EXPECT_EQ(opened.error().code, raft::ErrorCode::kCorruption) << opened.error().text();
+    EXPECT_EQ(rows_in(disk_, Database::Access::kSalvage), model_);
+  }
+}
+
+TEST_F(GenerationsTest, ACallerThatViolatesAnInvariantAborts) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  begin();
+  append(3);
+  const auto write_below_the_last_key = [&] {
+    put(record_key({2, 1}), "late");
+    commit();
+  };
+  const auto delete_more_than_exists = [&] {
+    batch_.remove(record_key({2, 0}), 1'000'000);
+    EXPECT_TRUE(database_->write(batch_));
+  };
+  const auto copy_during_a_copy = [&] {
+    EXPECT_TRUE(database_->reclaim([&] { return database_->reclaim(always).has_value(); }));
+  };
+  EXPECT_DEATH(write_below_the_last_key(), "check failed: .*last_key_");
+  EXPECT_DEATH(delete_more_than_exists(), "check failed: .*has_valid_size");
+  EXPECT_DEATH(copy_during_a_copy(), "check failed: .*deleted_during_copy_");
 }
 
 TEST_F(GenerationsTest, ADamagedTableIsNeitherCopiedNorRemoved) {

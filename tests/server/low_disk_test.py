@@ -37,6 +37,10 @@ def on_volumes(members=1, megabytes=400, flags=(), log_megabytes=0):
                 server.flags += (f"--{name}-dir={path}/kvd",)
         with cluster:
             wait_until(lambda: all(any(one.data_dir.rglob("generation-*")) for one in cluster.servers), "the current format")
+            for server in cluster.servers:  # finishes the copies that a new member makes
+                with Api(server.endpoint) as api:
+                    api.put(b"probe", b"", SECONDS)
+                    api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)
             yield cluster
             for server in cluster.servers:
                 assert "fatal-error" not in server.log() and server.terminate() == -signal.SIGTERM, server.log_tail()
@@ -50,7 +54,8 @@ def leave_free(server, size):
             free = shutil.disk_usage(server.data_dir).free
             length = os.fstat(file.fileno()).st_size + free - size
             file.truncate(length)
-            os.posix_fallocate(file.fileno(), 0, length)
+            with contextlib.suppress(OSError):  # the member has taken space meanwhile
+                os.posix_fallocate(file.fileno(), 0, length)
             return not server.is_running() or abs(server.metric("kvd_disk_free_bytes") - size) < MIB
 
         wait_until(is_reached, f"{size} bytes are free")

@@ -16,6 +16,7 @@
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/machine/tables/member_table.h"
 #include "libkv/member/founding_file.h"
+#include "libkv/member/last_start.h"
 #include "libkv/member/member_list.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/durable_file.h"
@@ -174,6 +175,19 @@ bool is_only_member(const kv::KvStateMachine& machine, raft::NodeId self) {
   return machine.members().size() == 1 && machine.configuration().members == alone;
 }
 
+/// The members of the old cluster. They include this one until its removal has taken effect, which needs a
+/// committed configuration without it. The table of members loses its name and its URLs before that.
+raft::Result<std::vector<kv::MemberInfo>> old_members(const kv::CompleteState& state,
+                                                      const DataDirectory& directory, raft::NodeId self) {
+  std::vector<kv::MemberInfo> members = state.machine->members();
+  const raft::Configuration configuration = state.machine->configuration();
+  const bool has_left = !configuration.members.has(self) && configuration.index <= state.committed;
+  if (has_left || !raft::is_in(state.machine->removed_members(), self)) return members;
+  ASSIGN_OR_RETURN(const auto last, read_last_start(directory));
+  if (last) members.push_back({.id = self, .name = last->name, .peer_urls = last->peer_urls.urls});
+  return members;
+}
+
 /// Returns this member as the new cluster will know it, and removes it from `members`.
 raft::Result<kv::MemberInfo> take_self(std::vector<kv::MemberInfo>& members, const Identity& identity,
                                        const std::string& data_dir) {
@@ -206,6 +220,27 @@ raft::Result<void> check_others_stopped(const RecoveryOptions& options, std::uin
   return {};
 }
 
+raft::Result<bool> carry_out_order(const std::string& data_dir, const std::string& wal_dir,
+                                   const RecoveryProgress& progress, leveldb::Env& env) {
+  ASSIGN_OR_RETURN(const auto order, read_recovery_order(DataDirectory(data_dir).recovery_file()));
+  if (!order) return false;
+  progress("replacing the old data by that of the new cluster");
+  const auto work = remove_work_later(data_dir);
+  std::error_code error;
+  const std::string copy = unfinished_copy(data_dir);
+  if (fs::exists(copy, error)) RETURN_IF_ERROR(raft::rename_durably(copy, data_dir + "/" + order->copy));
+  RETURN_IF_ERROR(lock_log({data_dir, wal_dir}));
+  progress("replacing the log");
+  ASSIGN_OR_RETURN(const auto log, raft::open_log_store({.env = &env, .path = wal_dir}));
+  RETURN_IF_ERROR(log->truncate_prefix(order->base));
+  progress("replacing the identity");
+  RETURN_IF_ERROR(DataDirectory(data_dir, wal_dir).replace_identity(order->identity));
+  progress("completing the recovery");
+  RETURN_IF_ERROR(raft::rename_durably(DataDirectory(data_dir).recovery_file(),
+                                       DataDirectory(data_dir).last_recovery_file()));
+  return true;
+}
+
 raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& options) {
   const std::string& data_dir = options.data_dir;
   const DataDirectory directory(data_dir, options.wal_dir);
@@ -224,10 +259,11 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   const std::string applied = work_directory(data_dir) + "/applied";
   RETURN_IF_ERROR(link_tree(unfinished_copy(data_dir), applied));
 
-  const auto env = raft::make_disk_env({});
+  const std::shared_ptr<leveldb::Env> env = options.env ? options.env : raft::make_disk_env({});
   ASSIGN_OR_RETURN(kv::CompleteState state, apply_log(options, *env, applied, old));
   if (is_only_member(*state.machine, raft::NodeId(old.member))) return std::optional<Recovery>();
-  Recovery recovery{.identity = {draw_id(), old.member}, .others = state.machine->members()};
+  Recovery recovery{.identity = {options.cluster, old.member}};
+  ASSIGN_OR_RETURN(recovery.others, old_members(state, directory, raft::NodeId(old.member)));
   ASSIGN_OR_RETURN(const kv::MemberInfo self, take_self(recovery.others, old, data_dir));
   RETURN_IF_ERROR(check_others_stopped(options, old.cluster, recovery.others));
   recovery.name = self.name;
@@ -250,7 +286,7 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   recovery.copy = data_dir + "/" + order.copy;
   RETURN_IF_ERROR(raft::write_durably(directory.recovery_file(), render(order)));
   lock.reset();
-  RETURN_IF_ERROR(finish_recovery(data_dir, options.wal_dir, options.progress));
+  RETURN_IF_ERROR(carry_out_order(data_dir, options.wal_dir, options.progress, *env));
   return std::optional(std::move(recovery));
 }
 
@@ -308,24 +344,7 @@ raft::Result<std::optional<Recovery>> recover_member(const RecoveryOptions& opti
 
 raft::Result<bool> finish_recovery(const std::string& data_dir, const std::string& wal_dir,
                                    const RecoveryProgress& progress) {
-  ASSIGN_OR_RETURN(const auto order, read_recovery_order(DataDirectory(data_dir).recovery_file()));
-  if (!order) return false;
-  progress("replacing the old data by that of the new cluster");
-  const auto work = remove_work_later(data_dir);
-  std::error_code error;
-  const std::string copy = unfinished_copy(data_dir);
-  if (fs::exists(copy, error)) RETURN_IF_ERROR(raft::rename_durably(copy, data_dir + "/" + order->copy));
-  RETURN_IF_ERROR(lock_log({data_dir, wal_dir}));
-  progress("replacing the log");
-  const auto env = raft::make_disk_env({});
-  ASSIGN_OR_RETURN(const auto log, raft::open_log_store({.env = env.get(), .path = wal_dir}));
-  RETURN_IF_ERROR(log->truncate_prefix(order->base));
-  progress("replacing the identity");
-  RETURN_IF_ERROR(DataDirectory(data_dir, wal_dir).replace_identity(order->identity));
-  progress("completing the recovery");
-  RETURN_IF_ERROR(raft::rename_durably(DataDirectory(data_dir).recovery_file(),
-                                       DataDirectory(data_dir).last_recovery_file()));
-  return true;
+  return carry_out_order(data_dir, wal_dir, progress, *raft::make_disk_env({}));
 }
 
 bool was_recovered(const std::string& data_dir) {

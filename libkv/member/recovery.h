@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -26,6 +27,9 @@ struct RecoveryOptions {
   std::function<bool(std::uint64_t cluster, const kv::MemberInfo& member)> is_running;
   RecoveryProgress progress;
   std::uint64_t now = raft::wall_clock_now();  ///< from which the new revision follows
+  std::uint64_t cluster = draw_id();           ///< the ID of the new cluster
+  /// For the databases. It must use the real file system. Null: that of libraft/disk/disk_env.h.
+  std::shared_ptr<leveldb::Env> env = nullptr;
 };
 
 /// `config` must exist longer than the result.

@@ -8,6 +8,7 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libkv/machine/state_machine.h"
+#include "libkv/member/last_start.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "tests/support/temporary_directory.h"
@@ -60,6 +61,24 @@ class RecoveryTest : public ::testing::Test {
             .wal_dir = data_dir + "/wal",
             .is_running = [](std::uint64_t, const kv::MemberInfo&) { return false; },
             .progress = [](const std::string&) {}};
+  }
+
+  /// A removal takes two entries here: the command, and a configuration without this member.
+  void append_own_removal(const std::string& data_dir, std::size_t appended, std::uint64_t committed) {
+    ASSERT_TRUE(write_last_start(DataDirectory(data_dir),
+                                 {.name = "a", .peer_urls = {.urls = kMembers[0].peer_urls}}));
+    const raft::Index last = kFirstEntry.index + kKeys;
+    const auto entry = [](raft::Index index, raft::EntryType type, const std::string& bytes) {
+      return raft::Entry{index, raft::Term(3), type, std::make_shared<const std::string>(bytes)};
+    };
+    const std::string removal =
+        kv::encode_command(raft::NodeId(1), kKeys, kv::RemoveMemberOp{raft::NodeId(1)});
+    const std::string others = raft::encode_membership({.voters = {raft::NodeId(2), raft::NodeId(3)}});
+    const auto log = raft::open_log_store({.env = env_.get(), .path = data_dir + "/wal"});
+    std::vector entries{entry(last + 1, raft::EntryType::kCommand, removal),
+                        entry(last + 2, raft::EntryType::kConfiguration, others)};
+    entries.resize(appended);
+    ASSERT_TRUE((*log)->append({.entries = entries, .commit = last + committed}));
   }
 
   /// Opens the directory as kvd does.
@@ -171,6 +190,26 @@ TEST_F(RecoveryTest, NothingChangesWhileAnotherMemberRuns) {
   EXPECT_EQ(open_state(data_dir_, kOld.cluster, kFirstEntry.index)->applied().index,
             kFirstEntry.index + kApplied)
       << "entries that may not be committed were applied to the old state";
+}
+
+TEST_F(RecoveryTest, AMemberWhoseRemovalWasNotCompletedIsRecovered) {
+  for (const auto& [appended, committed] : {std::pair(1U, 0U), std::pair(1U, 1U), std::pair(2U, 1U)}) {
+    const std::string copy = data_dir_ + std::to_string(appended + committed);
+    fs::copy(data_dir_, copy, fs::copy_options::recursive);
+    append_own_removal(copy, appended, committed);
+    const auto recovery = recover_member(options(copy));
+    ASSERT_TRUE(recovery) << recovery.error().text();
+    EXPECT_EQ(recovery->value().name, "a");
+    EXPECT_EQ(recovery->value().others.size(), 2U);
+    expect_recovered(copy);
+  }
+}
+
+TEST_F(RecoveryTest, AMemberThatWasRemovedIsRefused) {
+  append_own_removal(data_dir_, 2, 2);
+  const auto recovery = recover_member(options(data_dir_));
+  ASSERT_FALSE(recovery);
+  EXPECT_TRUE(recovery.error().what.contains("was removed")) << recovery.error().text();
 }
 
 TEST_F(RecoveryTest, AMissingLogIsAnError) {

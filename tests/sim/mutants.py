@@ -108,9 +108,16 @@ def find_failure(mutant: str, scenario: str, arguments: argparse.Namespace) -> s
     if scenario:
         output = run("sim_scenarios_test", mutant, f"--gtest_filter={scenario}")
         return "scenario" if "[ RUN " in output and "[  PASSED  ] 1 test" not in output else ""
-    output = run("sim", mutant, "--seeds", arguments.seeds, "--jobs", arguments.jobs)
-    failed = re.search(r"^FAILED: seed (\d+)", output, re.MULTILINE)
-    return f"seed {failed[1]}" if failed else ""
+    last = COPY / "last-seeds" / mutant
+    attempts = [("--from", last.read_text(), "--seeds", "1")] if last.is_file() else []
+    for seeds in [*attempts, ("--seeds", arguments.seeds)]:
+        output = run("sim", mutant, *seeds, "--jobs", arguments.jobs)
+        if failed := re.search(r"^FAILED: seed (\d+)", output, re.MULTILINE):
+            if "\npassed: " not in run("sim", "", "--seed", failed[1]):
+                sys.exit(f"seed {failed[1]} also fails without a mutant; see: tools/dev sim --seed {failed[1]}")
+            write(last, failed[1].encode())
+            return f"seed {failed[1]}"
+    return ""
 
 
 def main() -> int:

@@ -118,6 +118,22 @@ bool covers(const sim::RunResult& result) {
   return all;
 }
 
+/// Whether few enough runs were allowed to lose writes. Small samples vary too much, and --step can select
+/// just these runs.
+bool has_few_losses(const sim::RunOptions& options, const sim::Coverage& all) {
+  constexpr std::uint64_t kSeedsEnough = 200;
+  constexpr std::uint64_t kPercentMax = 15;
+  if (all.seeds < kSeedsEnough || options.step != 1) return true;
+  bool are_few = true;
+  for (const auto what : {sim::CoverageEvent::kQuorumLost, sim::CoverageEvent::kForked}) {
+    if (100 * all.count_of(what) <= kPercentMax * all.seeds) continue;
+    are_few = false;
+    std::printf("FAILED: more than %d%% of the seeds: %s\n", static_cast<int>(kPercentMax),
+                std::string(sim::name(what)).c_str());
+  }
+  return are_few;
+}
+
 }  // namespace
 
 int main(int /*argc*/, char** argv) {
@@ -133,5 +149,5 @@ int main(int /*argc*/, char** argv) {
     sim::run_one(*result.failed_seed, false);
     return 1;
   }
-  return covers(result) ? 0 : 1;
+  return covers(result) && has_few_losses(arguments.run, result.coverage) ? 0 : 1;
 }

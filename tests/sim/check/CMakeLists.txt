@@ -3,6 +3,7 @@ target_sources(sim_lib PRIVATE
   kv_checks.cc
   linearizability.cc
   log_image.cc
+  log_tree.cc
   kv_model.cc
   outcome_text.cc
   raft_checks.cc

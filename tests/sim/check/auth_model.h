@@ -43,7 +43,7 @@ class AuthModel {
   [[nodiscard]] bool covers(const std::string& user, const std::string& key, const std::string& range_end,
                             bool write) const;
 
-  const std::function<std::vector<std::string>(std::int64_t)> keys_of_;
+  std::function<std::vector<std::string>(std::int64_t)> keys_of_;
   bool enabled_ = false;
   std::uint64_t revision_ = 1;
   std::map<std::string, Account> users_;

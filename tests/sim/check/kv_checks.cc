@@ -18,11 +18,6 @@ std::uint64_t mix(std::uint64_t hash, std::string_view bytes) {
   return mix(hash, std::hash<std::string_view>{}(bytes));
 }
 
-std::uint64_t fingerprint(const raft::Entry& entry) {
-  const std::uint64_t hash = mix(entry.term.value(), static_cast<std::uint64_t>(entry.type));
-  return mix(mix(hash, entry.time), entry.bytes());
-}
-
 }  // namespace
 
 KvChecks::KvChecks(Verdict& verdict, const EventQueue& queue, const kv::SessionLimits& sessions)
@@ -72,7 +67,7 @@ void KvChecks::check_applied(raft::NodeId node, std::span<const raft::Entry> ent
     if (index > entries_.size()) {
       fail(node, "applies entry " + std::to_string(index) + ", although earlier entries are missing");
     } else if (index == entries_.size()) {
-      apply_to_models(node, entry, outcome, record);
+      apply_to_models(node, entry, outcome ? &outcome->outcome : nullptr, queue_.now());
     } else if (record.entry != entries_[index].entry) {
       fail(node, "applies a different entry " + std::to_string(index) + " than another member");
     } else if (record.fingerprint != entries_[index].fingerprint) {
@@ -118,34 +113,74 @@ std::optional<kv::Outcome> KvChecks::expected_outcome(const raft::Entry& entry) 
   return outcome;
 }
 
-void KvChecks::apply_to_models(raft::NodeId node, const raft::Entry& entry, const kv::AppliedCommand* outcome,
-                               AppliedEntry record) {
-  if (outcome != nullptr) {
+void KvChecks::apply_to_models(raft::NodeId node, const raft::Entry& entry, const kv::Outcome* outcome,
+                               Micros now) {
+  AppliedEntry record;
+  record.fingerprint = record.entry = fingerprint(entry);
+  if (entry.type == raft::EntryType::kCommand) {
     const auto expected = expected_outcome(entry);
-    if (expected && text(*expected) != text(outcome->outcome)) {
-      fail(node, "entry " + std::to_string(entry.index.value()) + " gave " + text(outcome->outcome) +
-                     ", but the model expects " + text(*expected));
+    if (outcome != nullptr) {
+      const std::string result = text(*outcome);
+      record.fingerprint = mix(record.entry, result);
+      if (expected && text(*expected) != result) {
+        fail(node, "entry " + std::to_string(entry.index.value()) + " gave " + result +
+                       ", but the model expects " + text(*expected));
+      }
     }
-    if (outcome->outcome.result) {
-      const auto* raised = std::get_if<kv::RaiseVersionResult>(&*outcome->outcome.result);
-      if (raised != nullptr && std::exchange(command_version_, raised->version) != raised->version &&
-          command_version_ >= kv::kCompactedResultsVersion)
-        sessions_.discard_compacted(model_);
-      const auto* ended = std::get_if<kv::LeaseRevokeResult>(&*outcome->outcome.result);
-      if (ended != nullptr) leases_.record_end(ended->lease, ended->expired, queue_.now());
-    }
-    const AppliedCommand command{entry.index, queue_.now(), outcome->outcome};
-    const bool has_effect = outcome->outcome.result != std::unexpected(kv::KvError::kOtherTerm);
-    if (has_effect && !commands_.emplace(outcome->sequence, command).second) {
-      fail(node, "command " + std::to_string(outcome->sequence) + " is in the log twice");
-    }
-    const auto abandoned = abandoned_.find(outcome->sequence);
-    if (abandoned != abandoned_.end() && kv::decode_command(entry.bytes())->term > abandoned->second)
-      fail(node,
-           "command " + std::to_string(outcome->sequence) + " was proposed again after its client had gone");
+    if (outcome != nullptr || expected)
+      record_command(node, entry, outcome != nullptr ? *outcome : *expected, now);
   }
   record.revision = model_.revision();
   entries_.push_back(record);
+}
+
+void KvChecks::record_command(raft::NodeId node, const raft::Entry& entry, const kv::Outcome& outcome,
+                              Micros now) {
+  if (outcome.result) {
+    const auto* raised = std::get_if<kv::RaiseVersionResult>(&*outcome.result);
+    if (raised != nullptr && std::exchange(command_version_, raised->version) != raised->version &&
+        command_version_ >= kv::kCompactedResultsVersion)
+      sessions_.discard_compacted(model_);
+    const auto* ended = std::get_if<kv::LeaseRevokeResult>(&*outcome.result);
+    if (ended != nullptr) leases_.record_end(ended->lease, ended->expired, now);
+  }
+  const kv::Command command = *kv::decode_command(entry.bytes());
+  const bool has_effect = outcome.result != std::unexpected(kv::KvError::kOtherTerm);
+  if (has_effect && !commands_.emplace(command.sequence, AppliedCommand{entry.index, now, outcome}).second)
+    fail(node, "command " + std::to_string(command.sequence) + " is in the log twice");
+  const auto abandoned = abandoned_.find(command.sequence);
+  if (abandoned != abandoned_.end() && command.term > abandoned->second)
+    fail(node,
+         "command " + std::to_string(command.sequence) + " was proposed again after its client had gone");
+}
+
+raft::Index KvChecks::last_shared_with(const Branch& branch) const {
+  raft::Index shared(1);
+  for (const LoggedEntry* logged : branch) {
+    if (shared == highest_applied() || fingerprint(logged->entry) != entries_[shared.next().value()].entry)
+      break;
+    shared = shared.next();
+  }
+  return shared;
+}
+
+void KvChecks::continue_from(const Branch& branch) {
+  model_ = {};
+  auth_ = empty_auth();
+  sessions_.clear();
+  leases_.clear();
+  command_version_ = kv::kBaseVersion;
+  entries_.resize(2);
+  commands_.clear();
+  hashes_.clear();
+  for (const LoggedEntry* logged : branch)
+    apply_to_models({}, logged->entry, logged->outcome ? &*logged->outcome : nullptr, logged->first_applied);
+}
+
+void KvChecks::record_recovery(std::int64_t revision) {
+  model_.skip_to(revision);
+  sessions_.clear();
+  entries_.push_back({.revision = revision});
 }
 
 void KvChecks::check_state(raft::NodeId node, raft::EntryId applied, const kv::ReadView& view) {

@@ -17,6 +17,7 @@
 #include "tests/sim/check/auth_model.h"
 #include "tests/sim/check/kv_model.h"
 #include "tests/sim/check/lease_checks.h"
+#include "tests/sim/check/log_tree.h"
 #include "tests/sim/check/session_model.h"
 #include "tests/sim/check/verdict.h"
 #include "tests/sim/cluster/event_queue.h"
@@ -39,7 +40,7 @@ class KvChecks {
   void check_applied(raft::NodeId node, std::span<const raft::Entry> entries,
                      std::span<const kv::AppliedCommand> outcomes);
   /// Checks that the entries follow one of the term `previous` wherever they are applied, so that no member
-  /// continues one history with another. This holds after a fork too, which ends the other checks.
+  /// continues one history with another. This holds after a fork too, which suspends the other checks.
   void check_continuation(raft::NodeId node, raft::Term previous, std::span<const raft::Entry> entries);
   /// Checks the whole state of `node`, whose last applied entry is `applied`. Called after a start, after the
   /// installation of a snapshot, and at the end.
@@ -49,6 +50,14 @@ class KvChecks {
   /// Checks the result of a read at `revision`, which may be older than the newest revision.
   void check_read(raft::NodeId node, const std::string& key, const std::string& range_end,
                   std::int64_t revision, const kv::RangeResult& result);
+
+  /// The last entry up to which `branch` is the history that was checked so far.
+  [[nodiscard]] raft::Index last_shared_with(const Branch& branch) const;
+  [[nodiscard]] std::int64_t revision_at(raft::Index index) const { return entries_[index.value()].revision; }
+  /// Builds the models anew from `branch`, and checks all results in it.
+  void continue_from(const Branch& branch);
+  /// A recovery has made a new cluster of the state, without its sessions. This takes one entry.
+  void record_recovery(std::int64_t revision);
 
   /// A member has proposed a client operation as the command with this sequence number.
   void record_proposal(std::uint64_t operation, std::uint64_t sequence) { sequences_[operation] = sequence; }
@@ -78,8 +87,12 @@ class KvChecks {
   [[nodiscard]] std::optional<kv::KvError> refusal_of_retry(const kv::Command& command) const;
   /// The expected result of an entry, or nothing if the models do not cover it.
   std::optional<kv::Outcome> expected_outcome(const raft::Entry& entry);
-  void apply_to_models(raft::NodeId node, const raft::Entry& entry, const kv::AppliedCommand* outcome,
-                       AppliedEntry record);
+  /// `outcome` is null if the entry is no command, or if only a recovery has applied it.
+  void apply_to_models(raft::NodeId node, const raft::Entry& entry, const kv::Outcome* outcome, Micros now);
+  void record_command(raft::NodeId node, const raft::Entry& entry, const kv::Outcome& outcome, Micros now);
+  [[nodiscard]] AuthModel empty_auth() {
+    return AuthModel([this](std::int64_t lease) { return model_.keys_of(lease); });
+  }
   void fail(raft::NodeId node, const std::string& what);
 
   Verdict& verdict_;
@@ -87,7 +100,7 @@ class KvChecks {
   const EventQueue& queue_;
   KvModel model_;
   SessionModel sessions_;
-  AuthModel auth_{[this](std::int64_t lease) { return model_.keys_of(lease); }};
+  AuthModel auth_ = empty_auth();
   LeaseChecks leases_;
   std::uint32_t command_version_ = kv::kBaseVersion;
   std::vector<AppliedEntry> entries_;                 // by log index

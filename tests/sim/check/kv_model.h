@@ -19,6 +19,8 @@ class KvModel {
   /// Applies the next operation and returns its expected result. Returns nothing for operations that this
   /// model does not cover, such as changes of members. They change no keys.
   std::optional<kv::Outcome> apply(const kv::Operation& operation, raft::Term term);
+  /// Continues at `revision`, as after a recovery. Older revisions count as compacted.
+  void skip_to(std::int64_t revision) { revision_ = compacted_ = revision; }
 
   [[nodiscard]] std::int64_t revision() const { return revision_; }
   [[nodiscard]] std::int64_t compacted() const { return compacted_; }

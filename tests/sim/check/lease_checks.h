@@ -40,6 +40,12 @@ class LeaseChecks {
     verdict_.fail("a client was told that lease " + std::to_string(lease) + " has ended, but it has not");
   }
 
+  void clear() {
+    alive_until_.clear();
+    expired_at_.clear();
+    ended_.clear();
+  }
+
  private:
   void check_not_early(std::int64_t lease, Micros expired_at) {
     const auto until = alive_until_.find(lease);

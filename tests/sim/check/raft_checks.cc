@@ -51,6 +51,22 @@ void RaftChecks::forget_promises(NodeId node) {
     verdict_.fork();
 }
 
+void RaftChecks::continue_from(const Branch& branch) {
+  committed_.resize(2);
+  for (const LoggedEntry* logged : branch)
+    committed_.push_back({logged->entry.term, branch.back()->entry.term});
+  forgotten_terms_.clear();
+  oldest_copy_.reset();
+  leaders_.clear();
+  votes_.clear();
+  configurations_.clear();
+}
+
+void RaftChecks::record_recovery(NodeId node, Term term) {
+  committed_.push_back({term, term});
+  disks_.erase(node);
+}
+
 void RaftChecks::check_term(NodeId from, Term term) {
   const auto forgotten = forgotten_terms_.find(from);
   if (forgotten != forgotten_terms_.end() && term < forgotten->second) verdict_.fork();

@@ -2,8 +2,10 @@
 // the promises that it makes in its messages.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -11,6 +13,7 @@
 #include "libraft/core/core.h"
 #include "libraft/log/log_store.h"
 #include "tests/sim/check/log_image.h"
+#include "tests/sim/check/log_tree.h"
 #include "tests/sim/check/verdict.h"
 #include "tests/sim/run/coverage.h"
 
@@ -34,6 +37,16 @@ class RaftChecks {
   /// The same for a disk that has lost promises on which others may rely. If the member breaks one, this is a
   /// fork and no failure.
   void forget_promises(raft::NodeId node);
+  /// An old copy or a clone takes part, which was made when the entries up to `committed` were committed.
+  void record_copy(raft::Index committed) {
+    oldest_copy_ = std::min(oldest_copy_.value_or(committed), committed);
+  }
+  /// A fork may only cost the entries after this one.
+  [[nodiscard]] raft::Index oldest_copy() const { return oldest_copy_.value_or(highest_committed()); }
+  /// From now on, the entries of `branch` are the committed ones, and no promise may be broken.
+  void continue_from(const Branch& branch);
+  /// A recovery has begun a new log for `node`, after one more entry of `term`.
+  void record_recovery(raft::NodeId node, raft::Term term);
   [[nodiscard]] bool has_forgotten_promises() const { return !forgotten_terms_.empty(); }
   /// Whether any member has had this one as a voter in its configuration.
   [[nodiscard]] bool was_voter(raft::NodeId node) const { return voters_.contains(node); }
@@ -90,6 +103,7 @@ class RaftChecks {
   std::map<raft::NodeId, Disk> disks_;
   std::set<raft::NodeId> replaced_disks_;
   std::map<raft::NodeId, raft::Term> forgotten_terms_;  // the highest that each had on its disk
+  std::optional<raft::Index> oldest_copy_;
   std::set<raft::NodeId> voters_;
   std::map<raft::Term, raft::NodeId> leaders_;
   std::map<std::pair<raft::NodeId, raft::Term>, raft::NodeId> votes_;

@@ -24,6 +24,10 @@ class SessionModel {
   void store_result(const kv::SessionTag& tag, std::uint64_t index, const kv::Outcome& outcome);
   /// Discards the results with a value that `store` has compacted.
   void discard_compacted(const KvModel& store);
+  void clear() {
+    sessions_.clear();
+    horizon_ = 0;
+  }
 
  private:
   struct SessionState {

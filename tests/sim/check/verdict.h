@@ -9,7 +9,7 @@ namespace sim {
 
 class Verdict {
  public:
-  /// For the checks that assume a single history. They end with a fork.
+  /// For the checks that assume a single history. They are suspended during a fork.
   void fail(std::string what) {
     if (!is_forked_) fail_in_any_case(std::move(what));
   }
@@ -18,6 +18,7 @@ class Verdict {
   }
   /// An old copy or a clone of a member has broken a promise of that member, so there may be two histories.
   void fork() { is_forked_ = true; }
+  void end_fork() { is_forked_ = false; }
   [[nodiscard]] bool is_forked() const { return is_forked_; }
   [[nodiscard]] bool failed() const { return failure_.has_value(); }
   [[nodiscard]] const std::string& failure() const { return *failure_; }

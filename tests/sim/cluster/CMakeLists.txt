@@ -15,6 +15,7 @@ target_sources(sim_lib PRIVATE
   node_watches.cc
   peer_port.cc
   process_clock.cc
+  recover_disk.cc
   server.cc
   servers.cc
   session_clients.cc

@@ -16,6 +16,7 @@ AuthClients::AuthClients(const SimContext& context, std::function<Node*(Random&)
     : context_(context), choose_(std::move(choose)), random_(context.options.seed, kAuthRandomStream) {}
 
 void AuthClients::start() {
+  stopped_ = false;
   for (std::uint32_t i = 0; i < context_.options.load.auth_clients; ++i) schedule_next(i);
 }
 

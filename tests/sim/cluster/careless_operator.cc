@@ -26,7 +26,7 @@ void Servers::rotate_addresses(const std::vector<Node*>& members, bool tells_the
   for (const Node* member : members) hosts.push_back(member->host().host());
   if (members.size() == 1) hosts = {name_of(cluster_.next_id())};
   for (std::size_t i = 0; i < members.size(); ++i) {
-    Machine& machine = machine_of(*members[i]);
+    Machine& machine = machine_of(members[i]->host());
     cluster_.coverage().hit(CoverageEvent::kAddressChanged);
     restart(machine);
     machine.server->move_to(hosts[(i + 1) % hosts.size()]);
@@ -35,7 +35,7 @@ void Servers::rotate_addresses(const std::vector<Node*>& members, bool tells_the
 }
 
 Node& Servers::clone(const Node& member) {
-  const Machine& machine = machine_of(member);
+  const Machine& machine = machine_of(member.host());
   Clone& clone =
       clones_.emplace_back(*machine.server, cluster_.next_id(),
                            [this, &machine](kv::member::Config& config) { configure(machine, config); });
@@ -43,9 +43,9 @@ Node& Servers::clone(const Node& member) {
   return clone.member();
 }
 
-Node* Servers::clone_at(raft::NodeId address) {
+Clone* Servers::clone_at(raft::NodeId address) {
   for (Clone& clone : clones_) {
-    if (clone.server().address() == address) return &clone.member();
+    if (clone.server().address() == address) return &clone;
   }
   return nullptr;
 }
@@ -128,6 +128,39 @@ bool Servers::has_lost_majority() {
            const raft::Configuration& newest = member->core().shared().configurations.newest();
            return (may_forget || newest.index >= committed.index) && lacks_majority(newest.members);
          });
+}
+
+std::vector<Server*> Servers::stop_all() {
+  std::vector<Server*> stopped;
+  for (Machine& machine : machines_) {
+    if (is_on(machine)) stopped.push_back(machine.server.get());
+    if (const Node* const member = machine.server->member()) cluster_.retire(member->self());
+    machine.server->stop(false);
+    machine.is_off = true;
+  }
+  return stopped;
+}
+
+void Servers::start_recovered(Node& member, std::uint64_t cluster) {
+  cluster_id_ = cluster;
+  Machine& machine = machine_of(member.host());
+  machine.is_off = false;
+  machine.data = Data::kUsual;
+  cluster_.bring_back(member.self());
+  machine.server->start();
+}
+
+void Servers::start_empty(Server& server) {
+  Machine& machine = machine_of(server);
+  const bool names_a_member = std::ranges::any_of(machines_, [this](const Machine& one) {
+    return is_on(one) && raft::is_in(founders_, one.number) && one.server->host() == name_of(one.number);
+  });
+  // A token is valid for one cluster only.
+  if (machine.peers == Peers::kAllWithToken || (machine.peers == Peers::kFounders && !names_a_member))
+    machine.peers = Peers::kAllAsExisting;
+  machine.is_off = false;
+  give_up_member(machine);
+  replace_disk(machine);
 }
 
 }  // namespace sim

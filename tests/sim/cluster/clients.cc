@@ -27,6 +27,7 @@ Clients::Clients(const SimContext& context, std::function<Node*(Random&)> choose
 }
 
 void Clients::start() {
+  stopped_ = false;
   for (std::size_t i = 0; i < clients_.size(); ++i) schedule_next(i);
 }
 

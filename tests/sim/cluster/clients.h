@@ -35,6 +35,7 @@ class Clients {
 
   /// Checks that the history of each key is linearizable. Takes long, so it is called once, at the end.
   void check() { history_.check(context_.kv); }
+  void drop_lost(std::int64_t shared_revision) { history_.drop_lost(context_.kv, shared_revision); }
 
  private:
   struct Client {

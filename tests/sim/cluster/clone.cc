@@ -5,11 +5,13 @@
 namespace sim {
 
 Clone::Clone(const Server& original, raft::NodeId address, std::function<void(kv::member::Config&)> configure)
-    : raft_(verdict_, original.context().coverage),
+    : committed_(original.context().raft.highest_committed()),
+      raft_(verdict_, original.context().coverage),
       kv_(verdict_, original.context().queue, original.context().options.sessions),
       server_(address,
               {original.context().options, original.context().queue, original.context().network,
-               original.context().trace, original.context().coverage, verdict_, raft_, kv_},
+               original.context().trace, original.context().coverage, verdict_, raft_, kv_,
+               original.context().tree},
               {.configure = std::move(configure),
                .identified = [](std::uint64_t, raft::NodeId) {},
                .started = [] {},

@@ -25,8 +25,11 @@ class Clone {
 
   [[nodiscard]] Server& server() { return server_; }
   [[nodiscard]] Node& member() { return member_; }
+  /// The last entry that the cluster had committed when the copy was made.
+  [[nodiscard]] raft::Index committed() const { return committed_; }
 
  private:
+  const raft::Index committed_;
   Verdict verdict_;
   RaftChecks raft_;
   KvChecks kv_;

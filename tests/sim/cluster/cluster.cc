@@ -63,9 +63,9 @@ Cluster::~Cluster() {
 /// As in libraft/net, a member only accepts messages from members of its own cluster.
 void Cluster::deliver(raft::NodeId from, raft::NodeId to, std::vector<raft::Message> messages) {
   Cluster* at = this;
-  Node* target = servers_.clone_at(to) != nullptr ? servers_.clone_at(to) : node(to);
-  const Node* const clone = servers_.clone_at(from);
-  const raft::NodeId sender = clone != nullptr ? clone->self() : from;
+  Node* target = servers_.clone_at(to) != nullptr ? &servers_.clone_at(to)->member() : node(to);
+  Clone* const clone = servers_.clone_at(from);
+  const raft::NodeId sender = clone != nullptr ? clone->member().self() : from;
   if (other_ != nullptr && (target == nullptr || !target->running())) {
     at = other_;
     target = other_->node(to);
@@ -81,7 +81,10 @@ void Cluster::deliver(raft::NodeId from, raft::NodeId to, std::vector<raft::Mess
   if (clone != nullptr)
     coverage_.hit(is_accepted ? CoverageEvent::kCloneAccepted : CoverageEvent::kCloneRefused);
   if (!is_accepted) return;
-  if (clone != nullptr) verdict_.fork();
+  if (clone != nullptr) {
+    raft_.record_copy(clone->committed());
+    verdict_.fork();
+  }
   target->receive(sender, std::move(messages));
 }
 
@@ -206,6 +209,37 @@ void Cluster::reconnect(raft::NodeId id) {
   for (const auto& [other, unused] : nodes_) network_.heal(id, other);
 }
 
+void Cluster::continue_from(const Branch& branch, raft::Index stored) {
+  if (!branch.empty() && branch.back()->entry.index.value() != branch.size() + 1)
+    return fail("a member has a state that no member has reached by applying entries");
+  const bool was_forked = is_forked();
+  const raft::Index shared = kv_.last_shared_with(branch);
+  const raft::Index required = was_forked ? std::min(stored, raft_.oldest_copy()) : stored;
+  if (shared < required) {
+    return fail("the committed entries after " + std::to_string(shared.value()) +
+                " are lost, but kvd-recovery(7) allows that only after " + std::to_string(required.value()));
+  }
+  if (was_forked) coverage_.hit(CoverageEvent::kForked);
+  if (!was_forked) History(clients_.history()).check(kv_);  // with the operations that are about to be lost
+  const std::int64_t shared_revision = kv_.revision_at(shared);
+  verdict_.end_fork();
+  raft_.continue_from(branch);
+  kv_.continue_from(branch);
+  clients_.drop_lost(shared_revision);
+  if (was_forked) watch_clients_.rewind_to(shared_revision);
+}
+
+void Cluster::start_recovered(Node& member, const kv::member::Recovery& recovery, raft::Term term) {
+  if (failed()) return;
+  if (recovery.last != kv_.highest_applied() || recovery.old_revision != kv_.model().revision())
+    return fail("the recovery has not applied the whole log of member " + describe(member.self()));
+  if (recovery.revision <= clients_.history().highest_revision())
+    return fail("the recovered cluster uses revisions again that clients have seen");
+  raft_.record_recovery(member.self(), term);
+  kv_.record_recovery(recovery.revision);
+  servers_.start_recovered(member, recovery.identity.cluster);
+}
+
 std::string Cluster::describe_members() {
   std::string text;
   for (const Node* member : nodes()) {
@@ -230,7 +264,6 @@ void Cluster::compare_with_model(raft::NodeId id) {
 
 void Cluster::add_totals() {
   ++coverage_.seeds;
-  if (is_forked()) coverage_.hit(CoverageEvent::kForked);
   coverage_.events += queue_.event_count();
   coverage_.virtual_micros += now();
   coverage_.entries += kv_.highest_applied().value();

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "libkv/member/recovery.h"
 #include "tests/sim/cluster/auth_clients.h"
 #include "tests/sim/cluster/clients.h"
 #include "tests/sim/cluster/lease_clients.h"
@@ -87,6 +88,14 @@ class Cluster {
   [[nodiscard]] Coverage& coverage() { return coverage_; }
   [[nodiscard]] Trace& trace() { return trace_; }
 
+  // Losses
+
+  /// Makes `branch` the only history, after a fork or the loss of the majority, and resumes all checks. It
+  /// must have the entries up to `stored`, except those that a fork may cost.
+  void continue_from(const Branch& branch, raft::Index stored);
+  /// Starts a member whose disk was recovered in `term`, after continue_from() with its log.
+  void start_recovered(Node& member, const kv::member::Recovery& recovery, raft::Term term);
+
   // Result
 
   void fail(std::string what) { verdict_.fail_in_any_case(std::move(what)); }
@@ -112,8 +121,9 @@ class Cluster {
   EventQueue& queue_;
   RaftChecks raft_;
   KvChecks kv_;
+  LogTree tree_;
   Network network_;
-  const SimContext context_{options_, queue_, network_, trace_, coverage_, verdict_, raft_, kv_};
+  const SimContext context_{options_, queue_, network_, trace_, coverage_, verdict_, raft_, kv_, tree_};
   Random random_;
   std::map<raft::NodeId, std::unique_ptr<Node>> nodes_;
   std::vector<std::unique_ptr<Node>>

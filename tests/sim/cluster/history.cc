@@ -96,6 +96,9 @@ ClientOperation* History::pending(std::uint64_t number) {
 /// Checks that the response is not older than anything that clients had seen before the operation began.
 void History::finish(ClientOperation& operation, Micros now, std::int64_t revision) {
   operation.state = ClientOperation::State::kDone;
+  operation.returned = now;
+  operation.revision = revision;
+  operation.returned_in_fork = verdict_.is_forked();
   for (auto& [key, effect] : operation.effects) effect.returned = now;
   if (revision < operation.known_revision) {
     verdict_.fail("operation " + std::to_string(operation.number) + " at member " +
@@ -156,6 +159,36 @@ void History::resolve(ClientOperation& operation, const KvChecks& log) {
     verdict_.fail("operation " + std::to_string(operation.number) + " was refused, but is in the log");
   coverage_.hit(CoverageEvent::kTimedOutWriteApplied);
   for (auto& [key, effect] : operation.effects) effect.returned = command->first_applied;
+}
+
+void History::drop_lost(const KvChecks& log, std::int64_t shared_revision) {
+  known_revision_ = std::min(known_revision_, log.model().revision());
+  for (auto& [number, operation] : operations_) {
+    operation.known_revision = std::min(operation.known_revision, shared_revision);
+    if (operation.state != ClientOperation::State::kDone) continue;
+    if (operation.is_read) {
+      if (operation.returned_in_fork || operation.revision > shared_revision) operation.effects.clear();
+      continue;
+    }
+    // A write that was proposed twice can be in both histories.
+    const AppliedCommand* const command = log.find_command(number);
+    if (command != nullptr && command->first_applied <= operation.returned &&
+        command->outcome.revision == operation.revision)
+      continue;
+    if (!operation.returned_in_fork && operation.revision < shared_revision) continue;  // must not be lost
+    coverage_.hit(CoverageEvent::kAcknowledgedWriteLost);
+    operation.state = ClientOperation::State::kUnknown;
+    for (auto& [key, effect] : operation.effects) {
+      effect.succeeded.reset();
+      effect.seen.reset();
+    }
+  }
+}
+
+std::int64_t History::highest_revision() const {
+  std::int64_t highest = 0;
+  for (const auto& [number, operation] : operations_) highest = std::max(highest, operation.revision);
+  return highest;
 }
 
 void History::check(const KvChecks& log) {

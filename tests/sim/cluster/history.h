@@ -26,6 +26,9 @@ struct ClientOperation {
   std::uint64_t elections = 0;      ///< number of elections before the operation began
   bool is_read = false;
   State state = State::kPending;
+  Micros returned = 0;
+  std::int64_t revision = 0;  ///< in the response
+  bool returned_in_fork = false;
   std::vector<std::pair<std::string, KeyOperation>> effects;
 };
 
@@ -50,6 +53,11 @@ class History {
   /// Checks each key with the algorithm in check/linearizability.h. The revisions of the responses were
   /// already checked during the run.
   void check(const KvChecks& log);
+  /// `log` has the history that is left after a loss. It agrees with the earlier one up to `shared_revision`.
+  /// Forgets the responses that may be from another history. All others remain to be checked.
+  void drop_lost(const KvChecks& log, std::int64_t shared_revision);
+  /// The highest revision in any response, also in those that were lost.
+  [[nodiscard]] std::int64_t highest_revision() const;
 
  private:
   ClientOperation* pending(std::uint64_t number);

@@ -16,6 +16,8 @@ LeaseClients::LeaseClients(const SimContext& context, std::function<Node*(Random
       holders_(context.options.load.lease_holders) {}
 
 void LeaseClients::start() {
+  stopped_ = false;
+  holders_.assign(holders_.size(), {});
   for (std::size_t i = 0; i < holders_.size(); ++i) schedule_next(i);
 }
 

@@ -124,7 +124,11 @@ void Network::call(raft::NodeId from, raft::NodeId to, std::function<void()> arr
 void Network::keep_sample(const Packet& packet) {
   if (!samples_.empty() && random_.permille(options_.replay_permille)) {
     coverage_.hit(CoverageEvent::kOldMessageReplayed);
-    deliver_after(without_proposals(random_.pick(samples_)), random_.below(kReplayDelayMax));
+    const Micros delay = random_.below(kReplayDelayMax);
+    queue_.after(delay, [this, old = without_proposals(random_.pick(samples_))]() mutable {
+      const auto [from, to] = old.link;
+      if (delivers_replays_ && !is_cut(from, to)) deliver_(from, to, std::move(old.messages));
+    });
   }
   if (!random_.percent(10)) return;
   samples_.push_back(packet);

@@ -40,6 +40,8 @@ class Network {
   /// routers and kernels may still have held the message when the connection was cut. Returns false if there
   /// is none.
   bool deliver_stale_reply(raft::NodeId to);
+  /// Drops the old messages that are still to be delivered again.
+  void drop_replays() { delivers_replays_ = false; }
   /// The member has started, and accepts connections.
   void listen(raft::NodeId id) { listening_.insert(id); }
   /// The member has stopped: drops everything that is on its way on its connections with a limited speed.
@@ -98,6 +100,7 @@ class Network {
   std::map<raft::NodeId, Micros> distances_;
   std::map<Link, std::map<raft::ConnectionKind, Connection>> connections_;
   std::deque<Packet> samples_;  // some of the sent messages, to be delivered again; at most kSamplesMax
+  bool delivers_replays_ = true;
   Random stale_reply_random_;
   std::map<raft::NodeId, Acknowledgements>
       acknowledgements_;  // by receiver; at most kAcknowledgementsMax for each term

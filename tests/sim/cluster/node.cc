@@ -57,6 +57,7 @@ void Node::attach(kv::ReplicaServerParts& parts) {
   machine_ = parts.machine;
   applied_version_ = machine_->command_version();
   applied_term_ = machine_->applied().term;
+  last_applied_ = context_.tree.find(*machine_);
 }
 
 void Node::on_started(Stages stages) {
@@ -124,13 +125,15 @@ void Node::crash_without_end_of_state() {
 Node::DiskCopy Node::copy_disk() const {
   return {.files = disk().image(),
           .hard_state = context_.raft.durable_hard_state(self_),
-          .configuration = core().shared().configurations.newest().index};
+          .configuration = core().shared().configurations.newest().index,
+          .committed = context_.raft.highest_committed()};
 }
 
 void Node::crash_and_restore(const DiskCopy& copy, bool is_harmless) {
   stop("and forgets what it has written", 3);
   disk().restart_process();
   disk().restore(copy.files);
+  if (!is_harmless) context_.raft.record_copy(copy.committed);
   is_harmless ? context_.raft.replace_disk(self_) : context_.raft.forget_promises(self_);
   on_stopped_();
 }

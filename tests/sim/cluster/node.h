@@ -36,6 +36,7 @@ struct SimContext {
   Verdict& verdict;
   RaftChecks& raft;
   KvChecks& kv;
+  LogTree& tree;
 };
 
 using WriteResult = std::expected<kv::Outcome, kv::RequestFailure>;
@@ -83,6 +84,7 @@ class Node final : private kv::ServerRunner {
     std::map<std::string, std::string> files;
     raft::HardState hard_state;
     raft::Index configuration;  ///< the index of the newest one in the log
+    raft::Index committed;      ///< by any member
   };
   /// Requires running().
   [[nodiscard]] DiskCopy copy_disk() const;
@@ -131,6 +133,8 @@ class Node final : private kv::ServerRunner {
   [[nodiscard]] raft::NodeId self() const { return self_; }
   [[nodiscard]] bool running() const { return server_ != nullptr; }
   [[nodiscard]] raft::testing::FaultEnv& disk() const;
+  /// Where its state is in the LogTree, or was when it stopped. Only known with a careless operator.
+  [[nodiscard]] const LoggedEntry* last_applied() const { return last_applied_; }
   /// The following functions require running().
   [[nodiscard]] raft::CoreStatus status() const { return driver_->replica().status(); }
   [[nodiscard]] const raft::Membership& membership() const { return driver_->replica().membership(); }
@@ -215,6 +219,7 @@ class Node final : private kv::ServerRunner {
   Micros paused_until_ = 0;
   std::uint64_t incarnation_ = 0;
   bool opened_before_ = false;
+  const LoggedEntry* last_applied_ = nullptr;
 
   // Of the running process.
   std::optional<CheckedLog> log_;

@@ -181,6 +181,9 @@ void Node::on_applied(const kv::AppliedBatch& batch) {
   context_.kv.check_continuation(self_, std::exchange(applied_term_, batch.entries.back().term),
                                  batch.entries);
   context_.kv.check_applied(self_, batch.entries, batch.outcomes);
+  if (context_.options.faults.is_careless)
+    last_applied_ =
+        context_.tree.record(last_applied_, batch.entries, batch.outcomes, *machine_, context_.queue.now());
   if (std::exchange(applied_version_, machine_->command_version()) < kv::kRemovedUrlsVersion)
     context_.kv.record_removals_by_old_commands(machine_->removed_members());
   check_state_hashes();
@@ -212,6 +215,7 @@ void Node::on_snapshot_installed() {
   raft::testing::FaultEnv::run_background();
   context_.coverage.hit(CoverageEvent::kSnapshotInstalled);
   applied_term_ = machine_->applied().term;
+  last_applied_ = context_.tree.find(*machine_);
   context_.kv.check_state(self_, machine_->applied(), machine_->view());
   check_state_hashes();
   schedule_watches();

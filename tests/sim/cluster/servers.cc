@@ -240,12 +240,14 @@ bool Servers::has_data(Machine& machine) {
 /// If members are lost before a majority has founded the cluster, the others may rightly found another one.
 bool Servers::may_lose(const Machine& machine) {
   if (cluster_.options().faults.is_careless) {
+    // There are no backups, so a recovery needs a member that has a state.
+    const auto can_be_recovered = [&](Machine& one) {
+      const Node* const member = one.server->member();
+      return &one != &machine && member != nullptr && is_on(one) && has_data(one) &&
+             (member->last_applied() != nullptr || cluster_.raft().was_voter(member->self()));
+    };
     // Without any of the servers that its settings name, a server cannot know of the cluster.
-    return std::ranges::any_of(machines_,
-                               [&](Machine& one) {
-                                 return &one != &machine && one.server->member() != nullptr && is_on(one) &&
-                                        has_data(one);
-                               }) &&
+    return std::ranges::any_of(machines_, can_be_recovered) &&
            (founders_.size() == 1 || std::ranges::any_of(machines_, [&](Machine& one) {
               return &one != &machine && raft::is_in(founders_, one.number) &&
                      one.server->member() != nullptr && has_data(one);
@@ -270,8 +272,8 @@ bool Servers::is_named(raft::NodeId member) {
   });
 }
 
-Servers::Machine& Servers::machine_of(const Node& member) {
-  return *std::ranges::find(machines_, &member.host(), [](const Machine& one) { return one.server.get(); });
+Servers::Machine& Servers::machine_of(const Server& server) {
+  return *std::ranges::find(machines_, &server, [](const Machine& one) { return one.server.get(); });
 }
 
 Servers::Machine* Servers::machine_that_may_lose(raft::NodeId member) {
@@ -314,6 +316,7 @@ bool Servers::unmount(raft::NodeId member) {
   Machine* const machine = machine_that_may_lose(member);
   if (machine == nullptr || machine->volume) return false;
   machine->volume_member = machine->server->member();
+  machine->volume_committed = cluster_.raft().highest_committed();
   const bool has_place = has_data(*machine) && is_named(member);
   give_up_member(*machine);
   machine->volume = replace_disk(*machine);
@@ -342,7 +345,9 @@ void Servers::mount(Machine& machine) {
   const raft::NodeId id = machine.volume_member->self();
   cluster_.bring_back(id);
   lost_.erase(id);
-  if (returned_.contains(id)) cluster_.raft().forget_promises(id);
+  if (!returned_.contains(id)) return;
+  cluster_.raft().record_copy(machine.volume_committed);
+  cluster_.raft().forget_promises(id);
 }
 
 bool Servers::mount_again() {

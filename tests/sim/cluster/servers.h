@@ -70,7 +70,7 @@ class Servers {
   /// Starts a copy of this member at a new address, and returns it.
   Node& clone(const Node& member);
   /// The clone with this address in the network, or null.
-  [[nodiscard]] Node* clone_at(raft::NodeId address);
+  [[nodiscard]] Clone* clone_at(raft::NodeId address);
   void stop_clones();
   /// Restarts the servers that run no member yet, so that their settings have the present addresses.
   void restart_waiting();
@@ -80,6 +80,12 @@ class Servers {
   void tidy_up();
   /// Whether members whose data is gone are at least half of the voters of a configuration that counts.
   [[nodiscard]] bool has_lost_majority();
+  /// Switches all servers off, and returns those that were on.
+  std::vector<Server*> stop_all();
+  /// Switches on the server of a member that is now the only one of this new cluster.
+  void start_recovered(Node& member, std::uint64_t cluster);
+  /// Switches a server on with an empty disk. It keeps its settings, unless they are outdated.
+  void start_empty(Server& server);
 
  private:
   /// Which other servers the settings name.
@@ -99,8 +105,9 @@ class Servers {
     bool lost_data = false;                // the cluster may count on a disk that was emptied
     std::unique_ptr<Server::Disk> volume;  // is not mounted, and has the data of volume_member
     Node* volume_member = nullptr;
+    raft::Index volume_committed;   // by any member, when it was unmounted
     bool volume_has_place = false;  // it was a voter, and no successor has lost its disk since
-    bool is_off = false;            // for good
+    bool is_off = false;            // for good, or until it is added to a recovered cluster
     bool has_diverged = false;      // at the last tidy_up()
     std::unique_ptr<Server> server;
 
@@ -122,7 +129,7 @@ class Servers {
   bool has_data(Machine& machine);
   bool may_lose(const Machine& machine);
   bool is_named(raft::NodeId member);
-  Machine& machine_of(const Node& member);
+  Machine& machine_of(const Server& server);
   [[nodiscard]] bool is_on(const Machine& machine) const;
   void mount(Machine& machine);
 

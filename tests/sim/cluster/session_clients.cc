@@ -36,6 +36,8 @@ SessionClients::SessionClients(const SimContext& context, std::function<Node*(Ra
       clients_(context.options.load.session_clients) {}
 
 void SessionClients::start() {
+  stopped_ = false;
+  clients_.assign(clients_.size(), {});
   for (std::size_t i = 0; i < clients_.size(); ++i)
     schedule_next(i, context_.options.load.session_think_time);
 }

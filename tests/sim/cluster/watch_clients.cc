@@ -131,6 +131,14 @@ void WatchClients::perform_next(Client& client) {
   }
 }
 
+void WatchClients::rewind_to(std::int64_t revision) {
+  for (const auto& client : clients_) {
+    if (std::exchange(client->connection, nullptr) != nullptr)
+      find_(client->member)->close_watch(client->stream);
+    client->checks.start_at(std::min(client->checks.next_revision(), revision + 1));
+  }
+}
+
 void WatchClients::on_node_stopped(raft::NodeId member) {
   for (const auto& client : clients_) {
     if (client->connection != nullptr && client->member == member) client->connection = nullptr;

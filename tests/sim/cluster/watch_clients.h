@@ -22,6 +22,8 @@ class WatchClients {
   void start();
   /// From now on, all clients read everything quickly, and change to another member less often.
   void catch_up() { catching_up_ = true; }
+  /// After a fork: all watches reconnect, and forget what they have received after `revision`.
+  void rewind_to(std::int64_t revision);
   void on_node_stopped(raft::NodeId member);
   /// Whether all watches have received everything up to `revision`.
   [[nodiscard]] bool have_received(std::int64_t revision) const;

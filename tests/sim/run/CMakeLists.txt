@@ -2,6 +2,7 @@ target_sources(sim_lib PRIVATE
   aftermath.cc
   availability.cc
   coverage.cc
+  lost_majority.cc
   options.cc
   recovery.cc
   runner.cc

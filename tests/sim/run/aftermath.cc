@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "libraft/core/describe.h"
+#include "tests/sim/run/lost_majority.h"
 
 namespace sim {
 namespace {
@@ -40,6 +41,22 @@ bool has_reported_its_end(Cluster& cluster) {
          });
 }
 
+/// Keeps the history of the leader, and switches off all servers that are not its members.
+void end_fork(Cluster& cluster) {
+  const auto is_settled = [&] {
+    return has_one_history(cluster) &&
+           cluster.leader()->machine().applied().index == cluster.leader()->status().last.index;
+  };
+  if (!cluster.run_until(kAftermathMax, is_settled))
+    return cluster.fail("after a fork: the leader does not apply its log" + cluster.describe_members());
+  const Node& leader = *cluster.leader();
+  for (const Node* other : cluster.running()) {
+    if (!leader.membership().has(other->self()) && other->last_applied() != nullptr)
+      cluster.retire(other->self());
+  }
+  cluster.continue_from(LogTree::branch_to(leader.last_applied()), cluster.kv().highest_applied());
+}
+
 }  // namespace
 
 bool await_one_history(Cluster& cluster) {
@@ -53,13 +70,19 @@ bool await_one_history(Cluster& cluster) {
     calm = cluster.run_until(kAftermathStep, [&] { return has_one_history(cluster); }) ? calm + 1 : 0;
     if (calm == kCalmSteps) return true;
     ended = has_reported_its_end(cluster) ? ended + 1 : 0;
-    if (ended < kCalmSteps) continue;
-    cluster.coverage().hit(CoverageEvent::kQuorumLost);
-    return false;
+    if (ended == kCalmSteps) return false;
   }
   cluster.fail("after the faults ended: the members do not agree on one history" +
                cluster.describe_members());
   return false;
+}
+
+bool repair_cluster(Cluster& cluster) {
+  cluster.network().drop_replays();  // one from a clone would fork the repaired cluster
+  const bool has_majority = await_one_history(cluster);
+  if (cluster.failed() || (has_majority && !cluster.is_forked())) return false;
+  has_majority ? end_fork(cluster) : recover_lost_majority(cluster);
+  return true;
 }
 
 }  // namespace sim

@@ -10,4 +10,8 @@ namespace sim {
 /// majority is lost and all members say that they wait, or if states differ and the alarm CORRUPT is raised.
 bool await_one_history(Cluster& cluster);
 
+/// Brings the cluster back to one history with a majority, as kvd-recovery(7) says, and resumes all checks.
+/// Returns whether it had forked or lost its majority.
+bool repair_cluster(Cluster& cluster);
+
 }  // namespace sim

@@ -37,7 +37,9 @@ std::string_view name(CoverageEvent what) {
     case CoverageEvent::kLossReported:
       return "members that stopped because the leader lacked their entries";
     case CoverageEvent::kQuorumLost:
-      return "runs that ended without a majority";
+      return "runs that needed kvd recover";
+    case CoverageEvent::kAcknowledgedWriteLost:
+      return "acknowledged writes lost as kvd-recovery(7) allows";
     case CoverageEvent::kLearnerReturned:
       return "learners that ran again with an empty disk";
     case CoverageEvent::kAddressChanged:

@@ -27,6 +27,7 @@ enum class CoverageEvent : std::uint8_t {
   kForked,
   kLossReported,
   kQuorumLost,
+  kAcknowledgedWriteLost,
   kLearnerReturned,
   kAddressChanged,
   kCloneRefused,

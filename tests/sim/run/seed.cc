@@ -14,6 +14,7 @@ namespace {
 constexpr std::uint64_t kRestoreRandomStream = 5;
 constexpr std::uint64_t kEarlierSeed = std::uint64_t{1} << 40U;
 constexpr Micros kFirstStarts = 240 * kSecond;
+constexpr Micros kLoadAfterRepair = 3 * kSecond;
 /// A watch stream may hold only one event at a time, and thousands of events may be missing.
 constexpr Micros kWatchesCatchUp = 900 * kSecond;
 
@@ -43,10 +44,24 @@ std::vector<raft::NodeId> restore_members(Cluster& cluster) {
   return restored;
 }
 
+void start_load(Cluster& cluster) {
+  cluster.clients().start();
+  cluster.lease_clients().start();
+  cluster.session_clients().start();
+  cluster.auth_clients().start();
+}
+
+void stop_load(Cluster& cluster) {
+  cluster.clients().stop();
+  cluster.lease_clients().stop();
+  cluster.session_clients().stop();
+  cluster.auth_clients().stop();
+}
+
 void expect_service(Cluster& cluster) {
   const std::vector<raft::NodeId> restored = restore_members(cluster);
   if (!cluster.failed()) expect_recovery(cluster, restored);
-  if (cluster.failed() || cluster.is_forked()) return;
+  if (cluster.failed()) return;
   cluster.watch_clients().catch_up();
   if (!cluster.run_until(kWatchesCatchUp, [&] { return cluster.watches_caught_up(); }))
     cluster.fail("after the faults ended, a watch did not receive all events");
@@ -77,10 +92,7 @@ SeedResult run_seed(const SimOptions& options, Trace& trace, Coverage& coverage)
   if (options.grown) cluster.grow();
   Faults faults(cluster);
   AvailabilityTest availability(cluster);
-  cluster.clients().start();
-  cluster.lease_clients().start();
-  cluster.session_clients().start();
-  cluster.auth_clients().start();
+  start_load(cluster);
   cluster.watch_clients().start();
   faults.start();
   if (options.impairment.kind == Impairment::kNone) {
@@ -89,14 +101,17 @@ SeedResult run_seed(const SimOptions& options, Trace& trace, Coverage& coverage)
     availability.run();
   }
   faults.stop();
-  cluster.clients().stop();
-  cluster.lease_clients().stop();
-  cluster.session_clients().stop();
-  cluster.auth_clients().stop();
+  stop_load(cluster);
   cluster.stop_earlier_members();
-  if (!options.faults.is_careless || await_one_history(cluster)) expect_service(cluster);
+  if (options.faults.is_careless && repair_cluster(cluster)) {
+    start_load(cluster);
+    cluster.run_for(kLoadAfterRepair);
+    stop_load(cluster);
+  }
+  if (!cluster.failed()) expect_service(cluster);
+  if (cluster.is_forked()) cluster.fail("the run ends with two histories");
   if (earlier && earlier->failed()) cluster.fail("the cluster before the restore: " + earlier->failure());
-  if (!cluster.failed() && !cluster.is_forked()) cluster.clients().check();
+  if (!cluster.failed()) cluster.clients().check();
   cluster.add_totals();
   return {cluster.failed(), cluster.failed() ? cluster.failure() : "", trace.hash()};
 }

@@ -158,6 +158,29 @@ class LowDisk(unittest.TestCase):
             compact(api)
             wait_until(lambda: accepts_puts(api), "writes resume")
 
+    def test_the_migration_after_an_upgrade_waits_for_room(self):
+        with on_volumes() as cluster:
+            server = cluster.servers[0]
+            server.terminate()
+            data = server.data_dir / "kvd"
+            shutil.rmtree(data)
+            release = testenv.ROOT / "tests/compatibility/releases/fead8ac.tar.xz"
+            subprocess.run(["tar", "-xf", release, "--no-same-owner", "-C", server.data_dir, "./stopped"], check=True)
+            (server.data_dir / "stopped").rename(data)
+            server.flags += SHORT_LOG
+            with Api(server.start().wait_healthy().endpoint) as api:
+                put_megabytes(api, 40)
+                api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)
+                leave_free(server, 20 * MIB)
+                subprocess.run([testenv.binary("kvctl"), "--endpoints", server.endpoint, "downgrade", "cancel"],
+                               capture_output=True, env=testenv.environment(), check=True)
+                server.wait_for_log("event=rewrite-postponed")
+                leave_free(server, 60 * MIB)  # enough for small steps
+                wait_until(lambda: accepts_puts(api), "the reserve shrinks with the old database")
+                api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)
+                self.assertLess(sum(table.stat().st_size for table in data.glob("snap/*/*.ldb")), MIB)
+                self.assertEqual(count(api), 40)
+
     def test_the_log_shrinks_to_fit_its_own_small_volume(self):
         with on_volumes(log_megabytes=80) as cluster, Api(cluster.endpoints) as api:
             for _ in range(120):

@@ -92,5 +92,32 @@ TEST(Snapshots, AMemberNeedsOnlyOneSnapshotWhileClientsWrite) {
   });
 }
 
+/// The leader reads the entries that a member has missed from its slow disk, and compacts them meanwhile.
+TEST(Snapshots, TheyReplaceEntriesThatAreCompactedWhileTheyAreRead) {
+  for_seeds_with(
+      [](SimOptions& options) {
+        compact_often(options);
+        options.replica.core.cache_bytes_max = 1;
+      },
+      [](Scenario& s) {
+        s.put_to_leader();
+        Node& leader = s.leader();
+        const raft::NodeId behind = s.follower().self();
+        leader.slow_down_log(100 * kMillisecond);
+        for (int round = 0; round < 20 && !s.cluster().failed(); ++round) {
+          s.cluster().isolate(behind);
+          s.put_without_waiting(leader, 1 + (round % 7));
+          s.cluster().run_for(300 * kMillisecond);
+          s.cluster().reconnect(behind);
+          for (int i = 0; i < 6; ++i) {
+            s.put_without_waiting(leader, 1);
+            s.cluster().run_for(50 * kMillisecond);
+          }
+          s.cluster().run_for(kSecond / 2);
+        }
+        EXPECT_GT(s.cluster().coverage().count_of(CoverageEvent::kSnapshotInstalled), 0U);
+      });
+}
+
 }  // namespace
 }  // namespace sim

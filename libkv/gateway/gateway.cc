@@ -16,7 +16,6 @@
 #include "libkv/gateway/json.h"
 #include "libkv/gateway/routes.h"
 #include "libkv/rpc/http/http_text.h"
-#include "libkv/rpc/limits.h"
 #include "libkv/rpc/server.h"
 
 namespace kv::gateway {
@@ -89,6 +88,9 @@ constexpr std::pair<const char*, const char*> kGrpcHeader{"Grpc-Metadata-Content
 /// come from threads that have no time for it, and are converted by the connection's thread.
 constexpr std::size_t kSmallMessageBytes = 64U << 10U;
 
+/// Still larger ones are converted in pieces, between which other connections have their turns.
+constexpr std::size_t kConvertedBytesMax = 256U << 10U;
+
 /// So many requests are read at a time. If one of the first ones of a whole body is malformed, none is
 /// served.
 constexpr std::size_t kRequestsAtOnce = 1024;
@@ -100,6 +102,22 @@ rpc::Status unconvertible() {
 rpc::HttpResponse success(std::string body) {
   return {.content_type = "application/json", .body = std::move(body), .headers = {kGrpcHeader}};
 }
+
+/// The pieces of a message that is complete already.
+class WholeMessage final : public rpc::ResponsePieces {
+ public:
+  explicit WholeMessage(std::string message) : message_(std::move(message)) {}
+
+  [[nodiscard]] std::size_t size() const override { return message_.size(); }
+  [[nodiscard]] std::size_t memory_bytes() const override { return message_.size(); }
+  std::expected<std::string, rpc::Status> next(std::size_t bytes) override {
+    return message_.substr(std::exchange(taken_, taken_ + bytes), bytes);
+  }
+
+ private:
+  const std::string message_;
+  std::size_t taken_ = 0;
+};
 
 /// Runs a request as a call of the gRPC handler that is registered for the method.
 /// Thread-safe like rpc::ServerCall, except that it must be created and run on the connection's thread.
@@ -170,6 +188,8 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   }
 
   void reply(std::string message) override {
+    if (message.size() > kConvertedBytesMax && !types_.server_streaming())
+      return reply_in_pieces(std::make_shared<WholeMessage>(std::move(message)));
     if (finished_.exchange(true)) return;
     response_bytes_ = message.size();
     if (message.size() > kSmallMessageBytes && !types_.server_streaming()) {
@@ -190,11 +210,13 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   void reply_in_pieces(const std::shared_ptr<rpc::ResponsePieces>& pieces) override {
     if (finished_.exchange(true)) return;
     response_bytes_ = pieces->size();
+    exchange_->hold_memory(pieces->memory_bytes());
     post_urgent([this, self = shared_from_this(), pieces] {
       if (ended_) return;
       method_.observer->sent();
       begin();
-      write_next_piece(pieces, std::make_shared<JsonStream>(*types_.output_type(), pieces->size()));
+      write_next_piece(pieces, std::make_shared<JsonStream>(*types_.output_type(), pieces->size()),
+                       pieces->size());
     });
   }
 
@@ -213,6 +235,12 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
 
   void post(std::function<void()> work) override { exchange_->post(std::move(work)); }
   void post_slow(std::function<void()> work) override { exchange_->post_slow(std::move(work)); }
+  void post_sliced(rpc::Steps steps) override { exchange_->post_sliced(std::move(steps)); }
+  [[nodiscard]] bool is_memory_short() const override { return exchange_->is_memory_short(); }
+  void hold_memory(std::size_t bytes) override { exchange_->hold_memory(bytes); }
+  void hold_data(const std::function<bool()>& is_outdated, std::size_t final_bytes) override {
+    exchange_->hold_data(is_outdated, final_bytes);
+  }
   [[nodiscard]] std::size_t queued_bytes() const override {
     return posted_bytes_.load(std::memory_order_relaxed) + exchange_->queued_bytes();
   }
@@ -220,19 +248,23 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
  private:
   /// After an error, the text is incomplete, so that no client takes it for a response.
   void write_next_piece(const std::shared_ptr<rpc::ResponsePieces>& pieces,
-                        const std::shared_ptr<JsonStream>& json) {
-    exchange_->post_next_piece([this, self = shared_from_this(), pieces, json] {
-      const auto piece = pieces->next(rpc::kPieceBytes);
-      auto text = piece ? json->convert(*piece) : std::nullopt;
-      rpc::Status status;
-      if (text) {
-        exchange_->write(std::move(*text));
-        if (!json->is_complete()) return write_next_piece(pieces, json);
-      } else {
-        status = piece ? unconvertible() : piece.error();
-      }
-      post_urgent([self, status] { self->end(status); });
-    });
+                        const std::shared_ptr<JsonStream>& json, std::size_t left) {
+    const std::size_t text_left = left + left / 2;  // base64, and the names of the fields
+    exchange_->post_piece(text_left,
+                          [this, self = shared_from_this(), pieces, json, left](std::size_t bytes) {
+                            const auto piece = pieces->next(std::min(bytes, kConvertedBytesMax));
+                            auto text = piece ? json->convert(*piece) : std::nullopt;
+                            rpc::Status status;
+                            if (text) {
+                              exchange_->write(std::move(*text));
+                              exchange_->hold_memory(pieces->memory_bytes());
+                              if (!json->is_complete())
+                                return write_next_piece(pieces, json, left - piece->size());
+                            } else {
+                              status = piece ? unconvertible() : piece.error();
+                            }
+                            post_urgent([self, status] { self->end(status); });
+                          });
   }
 
   [[nodiscard]] std::expected<std::string, rpc::Status> response_json(const std::string& message) const {

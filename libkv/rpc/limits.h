@@ -21,6 +21,8 @@ constexpr std::int32_t kConnectionWindowBytes = 16 * 1024 * 1024;
 /// A large request gets a window of its own size while the large requests of its connection that are not
 /// answered yet have less than this. Until then it waits.
 constexpr std::size_t kLargeRequestsBytesMax = 16 * 1024 * 1024;
+/// Larger requests also take turns with those of other connections (large_requests.h).
+constexpr std::size_t kLargeRequestBytes = 32 * 1024;
 
 /// Limits for responses that are queued because the client has not read them (output_budget.h). Above the
 /// limit of a stream, its further requests wait; the lower one applies while the connection is above its own.
@@ -34,18 +36,23 @@ constexpr std::size_t kSmallReplyBytesMax = 2 * 1024 * 1024;
 constexpr std::size_t kWaitingTasksMax = 4096;
 /// The size of a piece of a large response. The next one is made when less than half of this is queued.
 constexpr std::size_t kPieceBytes = 1024 * 1024;
-/// If the connections of an I/O thread together have more than this in their queues, the limit for each of
-/// them is kConnectionQueueBytesMin.
-constexpr std::size_t kThreadQueueBytesMax = 256 * 1024 * 1024;
-constexpr std::size_t kConnectionQueueBytesMin = 256 * 1024;
+/// The same while memory is short, until the client has shown that it reads.
+constexpr std::size_t kPieceBytesMin = 64 * 1024;
+/// Memory is short for a connection whose responses take more than this. Its slow tasks can take as much.
+constexpr std::size_t kConnectionAheadBytesMax = 32 * 1024 * 1024;
+/// What a connection can queue, and a slow task can use, however much other clients hold.
+constexpr std::size_t kAllowanceBytes = 256 * 1024;
+/// The tasks of ServerCall::post_sliced() that a connection has under way; the lower number applies while
+/// the server is short of memory.
+constexpr std::size_t kSlicedTasksMax = 64;
+constexpr std::size_t kSlicedTasksMin = 2;
 
-/// What a client must read in ServerOptions::slow_reader_time.
-constexpr std::size_t kSlowReaderBytes = 64 * 1024;
-/// A response that keeps old data is given up if the client reads none of it for so many times
-/// ServerOptions::slow_reader_time. With HTTP/2 it may take twice as long until that is noticed.
-constexpr int kStalledReaderTimes = 3;
-/// Interval at which this is checked, and whether there is memory again.
-constexpr std::chrono::milliseconds kMemoryCheckInterval{250};
+/// A client makes progress if it transfers this much in ServerOptions::slow_reader_time (stall_rule.h).
+constexpr std::size_t kProgressBytes = 4096;
+/// Outdated data is needed less urgently than memory, so a client has so many times as long.
+constexpr int kOutdatedDataPatience = 3;
+/// Interval at which this is checked, and whether there is memory or room for connections again.
+constexpr std::chrono::milliseconds kReviewInterval{250};
 
 /// Limits for the memory of requests that are incomplete or not answered yet, including their headers: for a
 /// connection, for a thread, and for a connection while the thread is above its limit. Further requests are
@@ -95,17 +102,16 @@ constexpr double kEmptyDataPerSecond = 1000;
 constexpr double kSettingsBurst = 500;
 constexpr double kSettingsPerSecond = 10;
 
+/// Limits for pings (CVE-2019-9512). One that follows a response is free: gRPC measures the link with these.
+constexpr double kPingBurst = 200;
+constexpr double kPingsPerSecond = 200;
+
 /// Maximum number of queued SETTINGS and PING acknowledgements that the peer does not read.
 constexpr std::size_t kQueuedAcksMax = 1000;
 
 /// Time for which a connection is still read after its output has ended. Closing it at once could reset it
 /// before the peer has read the last response.
 constexpr std::chrono::milliseconds kLingerTime{1000};
-/// Time limits for receiving an HTTP/1.1 request, from its first byte to its last, and for idle connections
-/// between requests. The first one also limits how long a request may take while so many others wait behind
-/// it that the connection is not read.
-constexpr std::chrono::milliseconds kHttp1RequestTime{10000};
-constexpr std::chrono::milliseconds kHttp1IdleTime{120000};
 /// Time between the announcement of a shutdown and the final GOAWAY frame, if the client does not respond to
 /// the ping.
 constexpr std::chrono::milliseconds kShutdownNoticeTime{500};

@@ -14,6 +14,7 @@
 #include "libkv/rpc/http2/h2_session.h"
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/loop/transport.h"
+#include "libkv/rpc/server/connection_room.h"
 #include "libkv/rpc/server/server_worker.h"
 #include "libraft/base/check.h"
 #include "libraft/base/source_address.h"
@@ -91,8 +92,10 @@ class ServerImpl final : public Server {
     shared_.registry.add(std::move(method));
   }
   raft::Result<std::unique_ptr<raft::Listener>> make_listener(const std::optional<TlsOptions>& tls);
+  [[nodiscard]] bool is_full() const;
+  [[nodiscard]] bool is_full_for(const std::string& peer) const;
   [[nodiscard]] std::string reason_if_full(const std::string& peer) const;
-  [[nodiscard]] bool has_memory();
+  bool begin_to_make_room(int descriptor, const std::string& peer, const Work& done);
   void admit(std::unique_ptr<raft::Stream> stream, std::string peer, std::shared_ptr<const void> counted);
   void stop();
   void on_each_worker(const std::function<void(ServerWorker&)>& work);
@@ -107,6 +110,9 @@ class ServerImpl final : public Server {
   std::atomic<bool> draining_ = false;
   ConnectionsByAddress by_address_;
   std::size_t next_worker_ = 0;  // used on the accepting thread only
+  // The same. A search for room that has failed is not repeated for each connection of a flood.
+  WantedRoom missing_room_;
+  Clock::time_point next_search_;
   bool started_ = false;
 
   std::mutex mutex_;  // held while drain() checks the workers, so that it misses no progress
@@ -114,19 +120,7 @@ class ServerImpl final : public Server {
 };
 
 ServerImpl::ServerImpl(ServerOptions options, ServerObserver observer, raft::LogSink log)
-    : shared_{options,
-              std::move(observer),
-              log,
-              {},
-              {},
-              std::make_unique<raft::RefusalLog>(log, "client-refused"),
-              std::make_unique<raft::Worker>(
-                  raft::Worker::Options{.name = "kv-slow",
-                                        .threads_max = slow_threads(),
-                                        .has_low_priority = true,
-                                        .is_gate_open = [this] { return has_memory(); },
-                                        .poll_interval = kMemoryCheckInterval}),
-              std::make_unique<raft::RefusalLog>(log, "client-limited")} {
+    : shared_(options, std::move(observer), std::move(log), slow_threads()) {
   const std::size_t count = thread_count(options.io_threads);
   for (std::size_t i = 0; i < count; ++i) {
     workers_.push_back(std::make_unique<ServerWorker>(shared_, "kv-rpc-" + std::to_string(i),
@@ -138,14 +132,15 @@ ServerImpl::ServerImpl(ServerOptions options, ServerObserver observer, raft::Log
 raft::Result<std::unique_ptr<raft::Listener>> ServerImpl::make_listener(
     const std::optional<TlsOptions>& tls) {
   raft::ListenerOptions options{.tls = std::nullopt,
-                                .timeouts = {.unacknowledged = shared_.options.keepalive_timeout},
+                                .timeouts = {},
                                 .clients = "new clients",
                                 .log = shared_.log,
                                 .descriptors_max = shared_.options.descriptors_max,
                                 .is_full = [this](const auto& peer) { return reason_if_full(peer); },
                                 .on_refused = [this] { shared_.report(ConnectionEvent::kRefused); },
                                 .handshake_threads = workers_.size(),
-                                .refusal = h2_refusal};
+                                .refusal = h2_refusal,
+                                .make_room = std::bind_front(&ServerImpl::begin_to_make_room, this)};
   if (tls) {
     // Listeners with the same files share them, so that changes are loaded and logged once.
     if (!last_tls_ || last_tls_->first != *tls) {
@@ -158,31 +153,44 @@ raft::Result<std::unique_ptr<raft::Listener>> ServerImpl::make_listener(
   return std::make_unique<raft::Listener>(workers_.front()->loop().context(), std::move(options));
 }
 
-/// Returns an empty text if there is room for another connection. A few more than the maximum may be accepted
-/// if many arrive at once.
-std::string ServerImpl::reason_if_full(const std::string& peer) const {
+/// A few more connections than the maximum may be accepted if many arrive at once.
+bool ServerImpl::is_full() const {
   std::size_t open = 0;
   for (const auto& worker : workers_) open += worker->open_connections();
-  if (const std::size_t limit = shared_.options.connections_max; open >= limit) {
-    return "the limit of " + std::to_string(limit) +
+  return open >= shared_.options.connections_max;
+}
+
+bool ServerImpl::is_full_for(const std::string& peer) const {
+  return !peer.starts_with("unix:") &&
+         by_address_.count(raft::source_of(peer)) >= shared_.options.connections_per_address_max;
+}
+
+/// Returns an empty text if there is room for another connection.
+std::string ServerImpl::reason_if_full(const std::string& peer) const {
+  if (is_full()) {
+    return "the limit of " + std::to_string(shared_.options.connections_max) +
            " client connections is reached; see --max-client-connections";
   }
-  const std::size_t limit = shared_.options.connections_per_address_max;
-  if (peer.starts_with("unix:") || by_address_.count(raft::source_of(peer)) < limit) return {};
+  if (!is_full_for(peer)) return {};
   shared_.report(ConnectionEvent::kAddressRefused);
-  return "the limit of " + std::to_string(limit) +
+  return "the limit of " + std::to_string(shared_.options.connections_per_address_max) +
          " client connections from one address is reached; see --max-connections-per-address";
 }
 
-/// Returns whether there is memory for more large responses. Otherwise, slow readers are closed.
-bool ServerImpl::has_memory() {
-  std::size_t queued = 0;
-  for (const auto& worker : workers_) queued += worker->queued_bytes();
-  if (queued <= shared_.options.queued_bytes_max) return true;
-  for (const auto& worker : workers_) {
-    worker->loop().inbox()->post([target = worker.get()] { target->close_slow_readers(); });
-  }
-  return false;
+bool ServerImpl::begin_to_make_room(int descriptor, const std::string& peer, const Work& done) {
+  WantedRoom wanted;
+  if (is_full()) wanted.server = &shared_;
+  if (is_full_for(peer)) wanted.address = by_address_.add(raft::source_of(peer)).get();
+  if (descriptor >= shared_.options.descriptors_max) wanted.descriptors_max = shared_.options.descriptors_max;
+  if (wanted == WantedRoom() || (wanted == missing_room_ && Clock::now() < next_search_)) return false;
+  make_room(wanted, [this, wanted, done, inbox = workers_.front()->loop().inbox()](bool is_made) {
+    inbox->post([this, wanted, done, is_made] {
+      missing_room_ = is_made ? WantedRoom() : wanted;
+      next_search_ = Clock::now() + kReviewInterval;
+      done();
+    });
+  });
+  return true;
 }
 
 raft::Result<std::uint16_t> ServerImpl::listen(const std::string& host, std::uint16_t port,
@@ -213,7 +221,10 @@ void ServerImpl::start() {
           admit(std::move(stream), std::move(peer), std::move(counted));
         });
   }
-  for (const auto& worker : workers_) worker->loop().start();
+  for (const auto& worker : workers_) {
+    worker->loop().start();
+    offer_room(*worker);
+  }
 }
 
 raft::Result<int> ServerImpl::open_socket() {
@@ -285,6 +296,7 @@ void ServerImpl::drain(std::chrono::milliseconds limit) {
 
 void ServerImpl::stop() {
   for (const auto& worker : workers_) {
+    withdraw_room(*worker);
     worker->loop().stop([&worker] { worker->close_all(); });
   }
   shared_.slow_tasks->stop();

@@ -32,10 +32,14 @@ class ResponsePieces {
   [[nodiscard]] virtual std::size_t size() const = 0;
   /// The memory that this object keeps between two pieces.
   [[nodiscard]] virtual std::size_t memory_bytes() const = 0;
-  /// Returns about `bytes` further bytes of the message, and at least one. May take long. Not called after
-  /// size() bytes were returned.
+  /// Returns about `bytes` further bytes of the message; fewer or none if that would take long. Not called
+  /// after size() bytes were returned.
   [[nodiscard]] virtual std::expected<std::string, Status> next(std::size_t bytes) = 0;
 };
+
+/// Long work in short steps. Each call makes one step, and returns how many bytes of memory the work needs in
+/// all for the next one, or nothing if it is complete.
+using Steps = std::function<std::optional<std::size_t>()>;
 
 struct CallEnd {
   Code code = Code::kOk;
@@ -108,6 +112,20 @@ class ServerCall {
   /// While `paused` is true, the StreamHandler gets no messages, and flow control makes the client wait. Must
   /// be called on the connection's thread.
   virtual void pause_requests(bool /*paused*/) {}
+  /// Like post_slow(), but other tasks run between the steps, and a step waits only if it needs much memory.
+  virtual void post_sliced(Steps steps) {
+    post_slow([steps = std::move(steps)] {
+      while (steps()) continue;
+    });
+  }
+  /// Whether clients have left so much unread that a handler should make little of its response in advance.
+  [[nodiscard]] virtual bool is_memory_short() const { return false; }
+  /// The handler keeps so much memory until the call finishes.
+  virtual void hold_memory(std::size_t /*bytes*/) {}
+  /// The handler keeps data until the response is made. Once `is_outdated` returns true, on the connection's
+  /// thread, pieces and tasks no longer wait for the client; a stream must then finish before it has queued
+  /// `final_bytes`. If there is no memory for that, a client that has stopped reading loses the call.
+  virtual void hold_data(const std::function<bool()>& /*is_outdated*/, std::size_t /*final_bytes*/) {}
 
   /// Optional. The handler can set it, and it is called when the call ends, both on the connection's thread.
   std::function<void(const ServerCall&, const CallEnd&)> on_end;
@@ -194,6 +212,20 @@ class HttpExchange {
   virtual void read_body(const BodyReader& /*reader*/) {}
   virtual void pause_body(bool /*paused*/) {}
 
+  /// Like post_next_piece(). `work` is told how many bytes to write, of about `unmade_bytes` that are left.
+  virtual void post_piece(std::size_t unmade_bytes, std::function<void(std::size_t)> work) {
+    post_next_piece(std::bind_front(std::move(work), unmade_bytes));
+  }
+  /// See the functions of ServerCall.
+  virtual void post_sliced(Steps steps) {
+    post_slow([steps = std::move(steps)] {
+      while (steps()) continue;
+    });
+  }
+  [[nodiscard]] virtual bool is_memory_short() const { return false; }
+  virtual void hold_memory(std::size_t /*bytes*/) {}
+  virtual void hold_data(const std::function<bool()>& /*is_outdated*/, std::size_t /*final_bytes*/) {}
+
   /// Sent after the headers that begin() gets. A handler can set them before it passes the request on.
   Metadata added_headers;
 };
@@ -229,13 +261,16 @@ struct ServerOptions {
   /// See raft::ListenerOptions::descriptors_max.
   int descriptors_max = std::numeric_limits<int>::max();
   std::size_t http_body_bytes_max = 2097152;
-  /// While the responses that wait to be sent to all clients are larger than this, no slow tasks are started.
-  /// Clients that hardly read anything for slow_reader_time are then disconnected.
+  /// The memory for the unread responses and incomplete requests of all clients. Above it, large responses
+  /// wait.
   std::size_t queued_bytes_max = 536870912;
+  /// A client that has made no progress for this time loses its call if the memory is needed, and its
+  /// connection if a new one would otherwise be refused.
   std::chrono::milliseconds slow_reader_time{10000};
-  std::chrono::milliseconds handshake_timeout{
-      10000};  ///< from accept to the first SETTINGS frame or HTTP/1.1 request
-  std::chrono::milliseconds keepalive_min_time{5000};  ///< clients that ping more often are disconnected
+  /// From accept to the first SETTINGS frame or the headers of an HTTP/1.1 request; 0: no limit.
+  std::chrono::milliseconds handshake_timeout{0};
+  /// Pings at this interval never count as a flood. Only intervals below 5 ms make a difference.
+  std::chrono::milliseconds keepalive_min_time{5000};
   std::chrono::milliseconds keepalive_interval{
       7200000};  ///< a ping is sent after this time without data from the client
   std::chrono::milliseconds keepalive_timeout{20000};  ///< time limit for the response to a ping

@@ -36,6 +36,10 @@ struct WatchLimits {
   std::size_t stream_bytes_max = 1U << 20U;
   std::size_t streams_bytes_max = 256U << 20U;
   std::size_t stream_bytes_min = 32U << 10U;
+  /// New events may exceed that limit up to this size, while all queues that do so have less than
+  /// extra_bytes_max. So a compaction does not overtake a client that only pauses.
+  std::size_t stream_extra_bytes_max = 16U << 20U;
+  std::size_t extra_bytes_max = 64U << 20U;
   std::size_t recent_bytes_max = 8U << 20U;
   /// Maximum size of the cached history from disk.
   std::size_t history_bytes_max = 8U << 20U;
@@ -131,6 +135,7 @@ class Hub {
   void remove(Watcher& watcher);
   void end(StreamId id, WatchEnd why);
   [[nodiscard]] bool has_room(HubStream& stream);
+  [[nodiscard]] bool has_extra_room(HubStream& stream);
   [[nodiscard]] std::size_t stream_bytes_max() const;
   void unblock_drained_streams();
   void tick_progress(HubStream& stream, Clock::time_point now);
@@ -165,6 +170,7 @@ class Hub {
   std::uint64_t large_reads_ = 0;
   std::vector<Watcher*> matched_watchers_;  // watchers that the current revision matches
   WatchCounts counts_;
+  std::size_t extra_bytes_ = 0;  // total of all streams
   std::size_t watches_with_previous_ = 0;
   int leaderless_ticks_ = 0;
   Clock::time_point leader_checked_at_{};

@@ -84,7 +84,8 @@ void Hub::add_revision(RevisionEvents added, bool with_previous) {
   counts_.encoded += revision.events.size();
   match_synced(revision);
   for (Watcher* watcher : matched_watchers_) {
-    if ((watcher->request.prev_kv && !with_previous) || !has_room(*watcher->stream)) {
+    if ((watcher->request.prev_kv && !with_previous) ||
+        (!has_room(*watcher->stream) && !has_extra_room(*watcher->stream))) {
       make_unsynced(*watcher, current_);
     } else {
       send_events(*watcher, current_);

@@ -66,8 +66,9 @@ struct HubStream {
   WatchStreamOptions options;
   std::map<std::int64_t, std::unique_ptr<Watcher>> watchers;
   std::int64_t next_watch_id = 0;
-  std::size_t key_bytes = 0;  // total size of the keys of its watchers
-  bool full = false;          // the queue was full, and has not been half emptied since
+  std::size_t key_bytes = 0;    // total size of the keys of its watchers
+  std::size_t extra_bytes = 0;  // what it counts for WatchLimits::extra_bytes_max
+  bool full = false;            // the queue was full, and has not been half emptied since
   std::chrono::steady_clock::time_point
       progress_at{};  // time of the next periodic progress notification; zero: not set yet
   std::chrono::steady_clock::duration progress_pause{};

@@ -27,15 +27,8 @@ void Worker::run(std::size_t number) {
   for (std::unique_lock lock(mutex_);;) {
     changed_.wait(lock, [this] { return stop_.stop_requested() || !waiting_.empty(); });
     if (stop_.stop_requested()) return;
-    auto next = waiting_.begin();
-    if (next->is_gated && !options_.is_gate_open())
-      next = std::ranges::find(waiting_, false, &Task::is_gated);
-    if (next == waiting_.end()) {
-      changed_.wait_for(lock, options_.poll_interval);
-      continue;
-    }
-    Task task = std::move(*next);
-    waiting_.erase(next);
+    Task task = std::move(waiting_.front());
+    waiting_.pop_front();
     ++running_;
     lock.unlock();
     task.run(stop_.get_token());

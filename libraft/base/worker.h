@@ -21,15 +21,11 @@ class RAFT_EXPORT Worker {
     std::string name;  ///< of the thread; several are numbered
     std::size_t threads_max = 1;
     bool has_low_priority = false;
-    /// While this returns false, gated tasks wait and others pass them. It is polled, with the queue locked.
-    std::function<bool()> is_gate_open;
-    std::chrono::milliseconds poll_interval{0};
   };
   struct Task {
     std::function<void(const std::stop_token&)> run;  ///< should return soon after a stop is requested
     /// Optional. If it returns true, the task may be dropped. Both happen with the queue locked.
     std::function<bool()> is_abandoned;
-    bool is_gated = false;
   };
 
   explicit Worker(Options options) : options_(std::move(options)) {}

@@ -1,5 +1,6 @@
 #include "libraft/socket/listener.h"
 
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -75,6 +76,19 @@ std::string name_of_remote(StreamSocket& socket) {
   socklen_t size = sizeof process;
   if (getsockopt(socket.native_handle(), SOL_SOCKET, SO_PEERCRED, &process, &size) != 0) return "unix";
   return "unix:uid=" + std::to_string(process.uid) + ",pid=" + std::to_string(process.pid);
+}
+
+/// Gives the socket the lowest free descriptor, if that is below its own.
+void renumber(StreamSocket& socket) {
+  error_code error;
+  const auto protocol = socket.local_endpoint(error).protocol();
+  const int lowest = error ? -1 : ::fcntl(socket.native_handle(), F_DUPFD_CLOEXEC, 0);
+  if (lowest < 0) return;
+  StreamSocket renumbered(socket.get_executor());
+  if (lowest < socket.native_handle()) renumbered.assign(protocol, lowest, error);
+  if (!renumbered.is_open()) return static_cast<void>(::close(lowest));
+  ::close(socket.release(error));  // unlike close(), this ends Asio's interest in a duplicated descriptor
+  socket = std::move(renumbered);
 }
 
 }  // namespace
@@ -223,6 +237,18 @@ void Listener::on_accept(AcceptLoop& loop, const error_code& error, StreamSocket
     return;
   }
   std::string remote = name_of_remote(socket);
+  const int descriptor = loop.accepted.emplace(std::move(socket)).native_handle();
+  const auto after_room = [this, &loop, remote] {
+    if (!loop.acceptor.is_open()) return loop.accepted.reset();
+    renumber(*loop.accepted);
+    admit_or_refuse(loop, remote);
+  };
+  if (options_.make_room && !remote.empty() && options_.make_room(descriptor, remote, after_room)) return;
+  admit_or_refuse(loop, std::move(remote));
+}
+
+void Listener::admit_or_refuse(AcceptLoop& loop, std::string remote) {
+  StreamSocket socket = *std::exchange(loop.accepted, std::nullopt);
   if (const std::string reason = reason_to_refuse(socket.native_handle(), remote); !reason.empty()) {
     report_refused(remote, reason);
     error_code ignored;

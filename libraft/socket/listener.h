@@ -77,6 +77,10 @@ struct ListenerOptions {
   std::size_t handshake_threads = 1;  ///< with `tls`: see Handshakes
   /// Returns what a refused connection is sent, unless it may use TLS. May be null.
   std::string (*refusal)(std::string_view reason) = nullptr;
+  /// Called first for each connection. If it returns true, it tries to close another one for it, and the
+  /// listener waits until `done` is called on its thread. May be null.
+  std::function<bool(int descriptor, const std::string& remote, const std::function<void()>& done)>
+      make_room = nullptr;
 };
 
 /// Every connection from outside enters the process here. All sockets of a listener have the same options.
@@ -112,10 +116,12 @@ class RAFT_EXPORT Listener {
     AcceptLoop(boost::asio::io_context& io, Acceptor bound) : acceptor(std::move(bound)), retry_timer(io) {}
     Acceptor acceptor;
     boost::asio::steady_timer retry_timer;  // delays the next attempt after an error
+    std::optional<StreamSocket> accepted;   // until it is admitted or refused
   };
 
   void accept(AcceptLoop& loop);
   void on_accept(AcceptLoop& loop, const boost::system::error_code& error, StreamSocket socket);
+  void admit_or_refuse(AcceptLoop& loop, std::string remote);
   void report(const boost::system::error_code& error);
   [[nodiscard]] std::string reason_to_refuse(int descriptor, const std::string& remote) const;
   void report_refused(const std::string& remote, const std::string& reason);

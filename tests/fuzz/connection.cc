@@ -31,10 +31,6 @@ class EchoStream final : public StreamHandler {
 class SingleThreadServer {
  public:
   SingleThreadServer() {
-    shared_.refusals = std::make_unique<raft::RefusalLog>(raft::LogSink(), "refused");
-    shared_.slow_tasks = std::make_unique<raft::Worker>(
-        raft::Worker::Options{.name = "slow", .is_gate_open = [] { return true; }});
-    shared_.limits = std::make_unique<raft::RefusalLog>(raft::LogSink(), "limited");
     shared_.registry.add(
         {.path = "/etcdserverpb.KV/Range",
          .unary = [](const CallPtr& call, std::string_view request) { call->reply(std::string(request)); },
@@ -79,7 +75,7 @@ class SingleThreadServer {
   }
 
   MethodObserver observer_;
-  ServerShared shared_;
+  ServerShared shared_{{}, {}, {}, 1};
   ServerWorker worker_{shared_, "fuzz", [] {}};
 };
 

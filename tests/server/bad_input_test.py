@@ -148,7 +148,7 @@ class Floods(BadInputTestCase):
             self.assertTrue(connection.closed_within(self.patience), "the connection stays open")
 
     def test_pings(self):
-        for count in (20, 20_000):
+        for count in (1000, 20_000):
             self.assert_stopped(flood.PING * count, b"too_many_pings")
 
     def test_settings(self):

@@ -87,6 +87,7 @@ def slowly(port: int) -> dict:
                 lives.append(time.monotonic() - began)
                 connection.socket.close()
                 open_ones.remove(one)
+        print(flush=True)
         time.sleep(1)  # sending slowly is the attack
     return {"connections": len(lives), "longest": max(lives, default=0), "codes": []}
 

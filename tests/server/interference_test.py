@@ -43,6 +43,8 @@ class Attack:
 
     def __enter__(self) -> "Attack":
         self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        if "slowly" in self.command:
+            self.process.stdout.readline()  # its connections are open
         return self
 
     def __exit__(self, *_) -> None:
@@ -86,21 +88,22 @@ class Interference(unittest.TestCase):
         if testenv.time_scale() == 1:
             self.assertLess(seen[-1][1], SLOWER * max(seen[-1][0], FLOOR), what)
 
-    def assert_floods_are_stopped(self, kind: str, codes: set) -> None:
+    def assert_not_slowed_by(self, kind: str) -> dict:
+        """Returns the report of the attack."""
         attacks = []
 
         def p99_under_attack(server) -> float:
             with Attack(kind, server.client_port) as attack:
                 taken = self.p99_of_puts()
-                began = time.monotonic()
-                while kind == "slowly" and server is self.server and time.monotonic() - began < CLOSE_SECONDS + 2:
-                    self.p99_of_puts()  # until the server has closed the first connections
             if server is self.server:
                 attacks.append(attack.seen)
             return taken
 
         self.assert_not_slower(kind, lambda: p99_under_attack(self.decoy), lambda: p99_under_attack(self.server))
-        seen = attacks[-1]
+        return attacks[-1]
+
+    def assert_floods_are_stopped(self, kind: str, codes: set) -> None:
+        seen = self.assert_not_slowed_by(kind)
         print(f"{kind}: {seen}", flush=True)
         self.assertGreater(seen["connections"], 0, "no flood was ended")
         self.assertLess(seen["longest"], (CLOSE_SECONDS + 2) * testenv.time_scale())
@@ -119,7 +122,8 @@ class Interference(unittest.TestCase):
         self.assert_floods_are_stopped("continuations", {ENHANCE_YOUR_CALM})
 
     def test_requests_a_byte_at_a_time(self):
-        self.assert_floods_are_stopped("slowly", set())
+        """They are only closed when their descriptors are needed: see slow_clients_test.py."""
+        self.assertEqual(self.assert_not_slowed_by("slowly")["connections"], 0)
 
     def test_slow_watchers_delay_neither_an_apply_nor_another_watcher(self):
         value = b"x" * 10_000

@@ -28,10 +28,6 @@
 
 namespace kv::api {
 
-/// Maximum number of concurrent snapshots. Each keeps the disk space of data that is deleted meanwhile from
-/// being released. Further ones wait.
-inline constexpr std::size_t kSnapshotStreamsMax = 8;
-
 struct SnapshotCall {
   const Context& context;
   rpc::CallPtr call;
@@ -43,7 +39,7 @@ struct SnapshotCall {
 /// backup does not delay other calls on the same connection. add() is thread-safe.
 class SnapshotStreams {
  public:
-  /// When it is the turn of `call`, sends the content and its checksum, and finishes the call. Slow clients
+  /// Sends the content and its checksum, and finishes the call. Slow clients
   /// do not delay the other snapshots that are being sent. The destructor aborts them.
   void add(SnapshotCall call);
 

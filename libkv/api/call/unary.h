@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -79,6 +80,14 @@ WriteDone on_success(rpc::CallPtr call, Next next) {
     if (!outcome->result) return refuse(call, status_of(outcome->result.error()));
     next(*outcome);
   };
+}
+
+/// Runs `work` as a slow task, when there is so much memory for it.
+inline void post_with_memory(rpc::ServerCall& call, std::size_t bytes, std::function<void()> work) {
+  call.post_sliced([work = std::move(work), needed = std::optional(bytes)]() mutable {
+    if (!needed) work();
+    return std::exchange(needed, std::nullopt);
+  });
 }
 
 }  // namespace kv::api

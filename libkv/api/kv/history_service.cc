@@ -26,7 +26,7 @@ bool fits(const ReadView& /*view*/, const RevisionAtOp& /*op*/, ReadBudget& /*bu
 void serve(const Context& context, const rpc::CallPtr& call, kvd::RevisionAtRequest& request) {
   const RevisionAtOp wanted{.time = static_cast<std::uint64_t>(std::max<std::int64_t>(0, request.time()))};
   read(context, call, request.serializable(), wanted,
-       [call](const ReadView& view, const RevisionAtOp& op, ReadSpeed) {
+       in_one_step([call](const ReadView& view, const RevisionAtOp& op) {
          const auto found = view.revisions_around(op.time);
          if (!found) return refuse(call, status_of(found.error()));
          kvd::RevisionAtResponse response;
@@ -36,7 +36,7 @@ void serve(const Context& context, const rpc::CallPtr& call, kvd::RevisionAtRequ
          }
          if (found->after) response.set_next_time(static_cast<std::int64_t>(found->after->time));
          reply(call, response);
-       });
+       }));
 }
 
 }  // namespace kv::api

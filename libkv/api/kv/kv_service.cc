@@ -1,5 +1,7 @@
 // The service etcdserverpb.KV (ETCD_API.md#kv).
+#include <functional>
 #include <memory>
+#include <optional>
 #include <type_traits>
 #include <utility>
 
@@ -24,14 +26,15 @@ void send(const CallPtr& call, std::string bytes) {
 }
 
 /// Requires outcome.unread, which only puts, deletions and transactions have.
-void reply_with_outcome(const Context& context, const CallPtr& call, Outcome&& outcome) {
+rpc::Steps reply_with_outcome(const Context& context, const CallPtr& call, Outcome&& outcome) {
   OpResult result;
   std::visit(
       [&result]<class Result>(Result& one) {
         if constexpr (std::is_assignable_v<decltype(result.value), Result>) result.value = std::move(one);
       },
       *outcome.result);
-  reply_with_unread(call, {context.server.origin(), outcome.revision}, result, std::move(outcome.unread));
+  return reply_with_unread(context, call, {context.server.origin(), outcome.revision}, std::move(result),
+                           std::move(outcome.unread));
 }
 
 /// Runs on the apply thread. Results with keys and values are therefore encoded later, on the call's thread.
@@ -49,11 +52,55 @@ void answer_write(const Context& context, const CallPtr& call,
       send(call, encode({context.server.origin(), shared->revision}, *shared->result));
     });
   }
+  hold_records(context, *call, *shared->unread);
   call->post([&context, call, shared] {
-    const auto answer = [&context, call, shared] { reply_with_outcome(context, call, std::move(*shared)); };
-    shared->unread->fits(kFastRead) ? answer() : call->post_slow(answer);
+    const bool is_slow = !shared->unread->fits(fast_budget(*call));
+    rpc::Steps steps = reply_with_outcome(context, call, std::move(*shared));
+    if (is_slow) return call->post_sliced(std::move(steps));
+    while (steps()) continue;
   });
 }
+
+/// The steps of a slow transaction that only reads: first those of its comparisons, then those of its ranges.
+class SlowTxn {
+ public:
+  SlowTxn(const Context& context, CallPtr call, ReadView view, TxnOp txn)
+      : context_(context), call_(std::move(call)), view_(std::move(view)), txn_(std::move(txn)) {}
+
+  std::optional<std::size_t> step() {
+    if (ranges_) return ranges_();
+    const auto compared = compare_some();
+    if (compared) return 0;
+    refuse(call_, status_of(compared.error()));
+    return std::nullopt;
+  }
+
+ private:
+  std::expected<void, ReadFault> compare_some() {
+    if (held_ == txn_.compares.size()) return take_branch(true);
+    if (!comparison_) comparison_.emplace(view_.context(), txn_.compares[held_]);
+    ASSIGN_OR_RETURN(const auto holds, comparison_->step());
+    if (!holds) return {};
+    if (!*holds) return take_branch(false);
+    comparison_.reset();
+    ++held_;
+    return {};
+  }
+
+  std::expected<void, ReadFault> take_branch(bool succeeded) {
+    ASSIGN_OR_RETURN(Outcome outcome, plan_read_txn(view_, txn_, succeeded));
+    ranges_ = reply_with_outcome(context_, call_, std::move(outcome));
+    return {};
+  }
+
+  const Context& context_;
+  const CallPtr call_;
+  const ReadView view_;
+  const TxnOp txn_;
+  std::size_t held_ = 0;                   // the comparisons that have succeeded
+  std::optional<CompareScan> comparison_;  // the next one
+  rpc::Steps ranges_;
+};
 
 /// Writes, and answers the call with the outcome.
 void write_and_answer(const Context& context, const CallPtr& call, Operation operation) {
@@ -77,17 +124,17 @@ bool is_serializable(const etcdserverpb::TxnRequest& request) {
 
 void serve(const Context& context, const CallPtr& call, etcdserverpb::RangeRequest& request) {
   if (const auto error = validate(request)) return refuse(call, status_of(*error));
-  read(context, call, request.serializable(), to_op(request),
-       [&context, call](const ReadView& view, const RangeOp& op, ReadSpeed speed) {
-         const Header header{context.server.origin(), view.revision()};
-         if (speed == ReadSpeed::kSlow) {
-           const UnreadResults unread{.ranges = {{.step = 0, .op = op, .before = {}}}, .view = view};
-           return reply_with_unread(call, header, {}, std::make_shared<const UnreadResults>(unread));
-         }
-         auto response = encode_range(header, view, op);
-         if (!response) return refuse(call, status_of(response.error()));
-         send(call, std::move(*response));
-       });
+  const auto at_once = [&context, call](const ReadView& view, const RangeOp& op) {
+    auto response = encode_range({context.server.origin(), view.revision()}, view, op);
+    if (!response) return refuse(call, status_of(response.error()));
+    send(call, std::move(*response));
+  };
+  const auto in_steps = [&context, call](const ReadView& view, const RangeOp& op) {
+    const UnreadResults unread{.ranges = {{.step = 0, .op = op, .before = {}}}, .view = view};
+    return reply_with_unread(context, call, {context.server.origin(), view.revision()}, {},
+                             std::make_shared<const UnreadResults>(unread));
+  };
+  read(context, call, request.serializable(), to_op(request), ReadAnswer{at_once, in_steps});
 }
 
 void serve(const Context& context, const CallPtr& call, etcdserverpb::PutRequest& request) {
@@ -105,17 +152,15 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::TxnRequest
     return refuse(call, status_of(*error));
   TxnOp op = to_op(request);
   if (!is_read_only(op)) return write_and_answer(context, call, std::move(op));
-  read(context, call, is_serializable(request), std::move(op),
-       [&context, call](const ReadView& view, const TxnOp& txn, ReadSpeed speed) {
-         if (speed == ReadSpeed::kSlow) {
-           auto outcome = plan_read_txn(view, txn);
-           if (!outcome) return refuse(call, status_of(outcome.error()));
-           return reply_with_outcome(context, call, std::move(*outcome));
-         }
-         const auto result = read_txn(view, txn);
-         if (!result) return refuse(call, status_of(result.error()));
-         send(call, encode({context.server.origin(), view.revision()}, *result));
-       });
+  const auto at_once = [&context, call](const ReadView& view, const TxnOp& txn) {
+    const auto result = read_txn(view, txn);
+    if (!result) return refuse(call, status_of(result.error()));
+    send(call, encode({context.server.origin(), view.revision()}, *result));
+  };
+  const auto in_steps = [&context, call](const ReadView& view, const TxnOp& txn) -> rpc::Steps {
+    return std::bind_front(&SlowTxn::step, std::make_shared<SlowTxn>(context, call, view, txn));
+  };
+  read(context, call, is_serializable(request), std::move(op), ReadAnswer{at_once, in_steps});
 }
 
 void serve(const Context& context, const CallPtr& call, etcdserverpb::CompactionRequest& request) {

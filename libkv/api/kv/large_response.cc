@@ -4,8 +4,10 @@
 #include <deque>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "libkv/api/call/errors.h"
+#include "libkv/api/kv/reads.h"
 #include "libkv/mvcc/read/range_reader.h"
 #include "libkv/mvcc/read/range_wire.h"
 #include "libraft/base/check.h"
@@ -17,33 +19,72 @@ namespace {
 constexpr std::uint32_t kDeletePreviousField = 3;
 constexpr std::uint32_t kTxnResponsesField = 3;
 
+/// A view keeps the nodes of the index in memory that later writes have replaced.
+constexpr std::int64_t kViewRevisionsMax = 100000;
+/// A piece ends after so many steps of its reader, however little they have returned.
+constexpr int kStepsPerPiece = 16;
+/// The parts of larger pieces have the size in which they are read fastest.
+constexpr std::size_t kSmallPieceBytes = 256U << 10U;
+
+/// For each operation of a result, in the order of their steps: the field that takes its keys and values.
+void list_fields(const OpResult& result, std::vector<std::uint32_t>& fields) {
+  if (const auto* txn = std::get_if<TxnResult>(&result.value)) {
+    for (const OpResult& response : txn->responses) list_fields(response, fields);
+  } else {
+    const bool is_delete = std::holds_alternative<DeleteRangeResult>(result.value);
+    fields.push_back(is_delete ? kDeletePreviousField : kRangeKvsField);
+  }
+}
+
 /// A response as a list of segments: bytes that are ready, and rests of ranges of which only the size is
 /// known.
 class LargeResponse final : public rpc::ResponsePieces {
  public:
-  using Size = std::expected<std::size_t, ReadFault>;
-
-  explicit LargeResponse(std::shared_ptr<const UnreadResults> unread) : unread_(std::move(unread)) {}
-
-  /// Must be called first, and returns size().
-  Size plan(const Header& header, const OpResult& result) {
-    Size planned = add_response(header, result);
-    size_ = planned.value_or(0);
-    return planned;
+  LargeResponse(OpResult result, std::shared_ptr<const UnreadResults> unread)
+      : result_(std::move(result)), unread_(std::move(unread)) {
+    list_fields(result_, fields_);
   }
-  [[nodiscard]] bool is_whole() const { return !has_rests_; }
+
+  /// Must be called until is_measured(). Finds the size of a few more rows, and keeps them if there is room.
+  std::expected<void, ReadFault> measure_some(bool is_memory_short) {
+    if (!measuring_) {
+      const UnreadRange& range = unread_->ranges[measured_.size()];
+      measured_.push_back({.rest = {.range = &range, .field = fields_.at(range.step)}});
+      ASSIGN_OR_RETURN(measuring_, open(range));
+    }
+    Rows& rows = measured_.back();
+    RETURN_IF_ERROR(measure_part(rows, is_memory_short));
+    measuring_->release_part();
+    if (!measuring_->at_end()) return {};
+    rows.summary = measuring_->summary();
+    if (rows.rest.bytes > 0 && !reader_) {
+      measuring_->seek(rows.rest.from);
+      reader_.swap(measuring_);  // so that its keys need not be sorted again
+    }
+    measuring_.reset();
+    return {};
+  }
+  [[nodiscard]] bool is_measured() const { return !measuring_ && measured_.size() == unread_->ranges.size(); }
+  /// Must be called next.
+  void assemble(const Header& header) { size_ = add_response(header, std::exchange(result_, {})); }
+  [[nodiscard]] bool is_whole() const { return !reader_; }
+  [[nodiscard]] const UnreadResults& unread() const { return *unread_; }
 
   [[nodiscard]] std::size_t size() const override { return size_; }
   [[nodiscard]] std::size_t memory_bytes() const override {
-    return ready_bytes_ + (reader_ ? reader_->sorted_bytes() : 0);
+    return ready_bytes_ + largest_row_bytes_ + (reader_ ? reader_->sorted_bytes() : 0) +
+           (measuring_ ? measuring_->sorted_bytes() : 0);
   }
   std::expected<std::string, rpc::Status> next(std::size_t bytes) override {
+    largest_row_bytes_ = 0;
     std::string piece;
     piece.reserve(std::min(size_, bytes + bytes / 2));
-    while (piece.size() < bytes && !segments_.empty()) {
+    for (int steps = 0; piece.size() < bytes && !segments_.empty() && steps < kStepsPerPiece;) {
       Segment& segment = segments_.front();
-      if (segment.rest) {
-        if (auto read = read_part(*segment.rest, piece); !read)
+      if (segment.rest != nullptr) {
+        ++steps;
+        const std::size_t part_bytes = bytes < kSmallPieceBytes ? bytes - piece.size() : SIZE_MAX;
+        if (auto read = read_part(*segment.rest, part_bytes, piece); !read)
           return std::unexpected(status_of(read.error()));
         if (segment.rest->bytes > 0) continue;
         reader_.reset();
@@ -52,127 +93,170 @@ class LargeResponse final : public rpc::ResponsePieces {
       ready_bytes_ -= segment.ready.size();
       segments_.pop_front();
     }
+    if (piece.size() < piece.capacity() / 4) piece.shrink_to_fit();  // only its size is counted
     return piece;
   }
 
  private:
+  using enum RangeReader::Fields;
+
   struct Rest {
     const UnreadRange* range = nullptr;
     std::uint32_t field = 0;
-    RangeReader::Position from;
+    RangeReader::Position from = {};
     std::size_t bytes = 0;
+    std::size_t exact_rows = 0;  // those after them are padded
+  };
+  /// The keys and values of one range.
+  struct Rows {
+    std::vector<std::string> ready = {};
+    Rest rest;
+    RangeResult summary = {};
   };
   struct Segment {
     std::string ready;
-    std::unique_ptr<Rest> rest;  // instead of `ready`
+    Rest* rest = nullptr;  // instead of `ready`
   };
 
-  std::size_t add_ready(std::string bytes) {
-    ready_bytes_ += bytes.size();
-    return segments_.emplace_back(Segment{.ready = std::move(bytes), .rest = nullptr}).ready.size();
+  [[nodiscard]] std::expected<std::unique_ptr<RangeReader>, ReadFault> open(const UnreadRange& range) const {
+    auto reader = std::make_unique<RangeReader>(unread_->context(), range.op, range.before);
+    RETURN_IF_ERROR(reader->open());
+    return reader;
+  }
+
+  /// The response has the same bytes whether or not memory is short: rows that are not kept are read again.
+  std::expected<void, ReadFault> measure_part(Rows& rows, bool is_memory_short) {
+    Rest& rest = rows.rest;
+    if (rest.bytes == 0) rest.from = measuring_->position();
+    const bool keys_only = rest.range->op.keys_only;
+    const bool is_early = measured_bytes_ <= kWholeResponseBytesMax;
+    const bool is_exact = is_early || keys_only;
+    ASSIGN_OR_RETURN(const auto part, measuring_->step(keys_only  ? kWithoutValue
+                                                       : is_early ? kAll
+                                                                  : kOfIndex));
+    if (part.empty()) return {};
+    std::size_t bytes = 0;
+    std::size_t largest = 0;
+    for (const RangeRow& row : part) {
+      const std::size_t size = is_exact ? encoded_size(row) : padded_size(row);
+      bytes += size;
+      largest = std::max(largest, size);
+    }
+    measured_bytes_ += bytes;
+    if (is_early && rest.bytes == 0 && (!is_memory_short || measured_bytes_ <= kFrugalRead.bytes)) {
+      append_rows(part, rest.field, rows.ready.emplace_back());
+      ready_bytes_ += bytes;
+      return {};
+    }
+    rest.bytes += bytes;
+    if (is_exact) rest.exact_rows += part.size();
+    largest_row_bytes_ = std::max(largest_row_bytes_, largest);
+    return {};
   }
 
   /// Each of these functions returns the number of bytes that it has added to the response.
-  Size add_response(const Header& header, const OpResult& result) {
-    if (const auto* txn = std::get_if<TxnResult>(&result.value)) return add_txn(header, *txn);
-    const std::size_t known = add_ready(encode(header, result));
-    const std::size_t step = step_++;
-    if (next_range_ == unread_->ranges.size() || unread_->ranges[next_range_].step != step) return known;
-    const bool is_delete = std::holds_alternative<DeleteRangeResult>(result.value);
-    RangeResult summary;
-    const Size rows =
-        add_rows(unread_->ranges[next_range_++], is_delete ? kDeletePreviousField : kRangeKvsField, summary);
-    if (!rows) return rows;
-    const bool is_range = std::holds_alternative<RangeResult>(result.value);
-    return known + *rows + (is_range ? add_ready(encode_range_end(summary)) : 0);
+  std::size_t add_ready(std::string bytes) {
+    ready_bytes_ += bytes.size();
+    return segments_.emplace_back(Segment{.ready = std::move(bytes)}).ready.size();
   }
 
-  Size add_txn(const Header& header, const TxnResult& txn) {
+  std::size_t add_response(const Header& header, const OpResult& result) {
+    if (const auto* txn = std::get_if<TxnResult>(&result.value)) return add_txn(header, *txn);
+    std::size_t size = add_ready(encode(header, result));
+    const std::size_t step = step_++;
+    if (next_range_ == unread_->ranges.size() || unread_->ranges[next_range_].step != step) return size;
+    Rows& rows = measured_[next_range_++];
+    for (std::string& ready : rows.ready)
+      size += segments_.emplace_back(Segment{.ready = std::move(ready)}).ready.size();
+    if (rows.rest.bytes > 0) segments_.push_back({.ready = {}, .rest = &rows.rest});
+    const bool is_range = std::holds_alternative<RangeResult>(result.value);
+    return size + rows.rest.bytes + (is_range ? add_ready(encode_range_end(rows.summary)) : 0);
+  }
+
+  std::size_t add_txn(const Header& header, const TxnResult& txn) {
     std::size_t size = add_ready(encode(header, TxnResult{.succeeded = txn.succeeded, .responses = {}}));
     for (const OpResult& response : txn.responses) {
       std::string& prefix = segments_.emplace_back().ready;
-      const Size inner = add_response({.origin = {}, .revision = response.revision}, response);
-      if (!inner) return inner;
+      const std::size_t inner = add_response({.origin = {}, .revision = response.revision}, response);
       // The field numbers of ResponseOp follow the order of the alternatives.
-      const std::string alternative = nested_prefix(response.value.index() + 1, *inner);
-      prefix = nested_prefix(kTxnResponsesField, alternative.size() + *inner) + alternative;
+      const std::string alternative = nested_prefix(response.value.index() + 1, inner);
+      prefix = nested_prefix(kTxnResponsesField, alternative.size() + inner) + alternative;
       ready_bytes_ += prefix.size();
-      size += prefix.size() + *inner;
+      size += prefix.size() + inner;
     }
     return size;
   }
 
-  Size add_rows(const UnreadRange& range, std::uint32_t field, RangeResult& summary) {
-    auto reader = std::make_unique<RangeReader>(unread_->context(), range.op, range.before);
-    if (auto opened = reader->open(); !opened) return std::unexpected(std::move(opened.error()));
-    std::size_t size = 0;
-    while (ready_bytes_ <= kWholeResponseBytesMax) {
-      const auto rows = reader->next();
-      if (!rows) return std::unexpected(rows.error());
-      if (rows->empty()) break;
-      std::string bytes;
-      append_rows(*rows, field, bytes);
-      size += add_ready(std::move(bytes));
-    }
-    Rest rest{.range = &range, .field = field, .from = reader->position()};
-    for (;;) {
-      using enum RangeReader::Fields;
-      const auto rows = reader->next(range.op.keys_only ? kWithoutValue : kOfIndex);
-      if (!rows) return std::unexpected(rows.error());
-      if (rows->empty()) break;
-      for (const RangeRow& row : *rows)
-        rest.bytes += range.op.keys_only ? encoded_size(row) : padded_size(row);
-    }
-    summary = reader->summary();
-    if (rest.bytes == 0) return size;
-    segments_.push_back({.ready = {}, .rest = std::make_unique<Rest>(rest)});
-    if (!std::exchange(has_rests_, true)) {
-      reader->seek(rest.from);
-      reader_ = std::move(reader);  // so that its keys need not be sorted again
-    }
-    return size + rest.bytes;
-  }
-
-  std::expected<void, ReadFault> read_part(Rest& rest, std::string& out) {
+  std::expected<void, ReadFault> read_part(Rest& rest, std::size_t bytes_max, std::string& out) {
     if (!reader_) {
-      reader_ = std::make_unique<RangeReader>(unread_->context(), rest.range->op, rest.range->before);
-      if (auto opened = reader_->open(); !opened) return opened;
+      ASSIGN_OR_RETURN(reader_, open(*rest.range));
       reader_->seek(rest.from);
     }
-    const auto rows = reader_->next();
-    if (!rows) return std::unexpected(rows.error());
+    RAFT_CHECK(!reader_->at_end());
+    const bool keys_only = rest.range->op.keys_only;
+    ASSIGN_OR_RETURN(const auto rows,
+                     keys_only ? reader_->step(kWithoutValue) : reader_->step(kAll, bytes_max));
     const std::size_t before = out.size();
-    if (rest.range->op.keys_only) {
-      append_rows(*rows, rest.field, out);
-    } else if (!append_padded_rows(*rows, rest.field, out)) {
+    const std::size_t exact = std::min(rest.exact_rows, rows.size());
+    rest.exact_rows -= exact;
+    append_rows(rows.first(exact), rest.field, out);
+    if (!append_padded_rows(rows.subspan(exact), rest.field, out)) {
       return storage_error(
           raft::fail(raft::ErrorCode::kCorruption, "index", "has a wrong size of a record").error());
     }
-    RAFT_CHECK(out.size() > before && out.size() - before <= rest.bytes);
+    reader_->release_part();
+    RAFT_CHECK(out.size() - before <= rest.bytes);
     rest.bytes -= out.size() - before;
     return {};
   }
 
+  OpResult result_;                                    // until assemble()
   const std::shared_ptr<const UnreadResults> unread_;  // shared with the outcome
+  std::vector<std::uint32_t> fields_;                  // see list_fields()
+  std::vector<Rows> measured_;                         // for each of unread_->ranges
+  std::unique_ptr<RangeReader> measuring_;             // of the last of them, until it is complete
   std::deque<Segment> segments_;                       // that were not returned yet
-  std::unique_ptr<RangeReader> reader_;                // of the first rest among them
+  std::unique_ptr<RangeReader> reader_;                // of the first rest
   std::size_t size_ = 0;
+  std::size_t measured_bytes_ = 0;
   std::size_t ready_bytes_ = 0;
-  bool has_rests_ = false;
-  std::size_t step_ = 0;        // the next one that plan() visits
-  std::size_t next_range_ = 0;  // index in unread_->ranges
+  std::size_t largest_row_bytes_ = 0;  // the least that a piece may need; counts until the first one does
+  std::size_t step_ = 0;               // the next one that assemble() visits
+  std::size_t next_range_ = 0;         // index in unread_->ranges
 };
 
 }  // namespace
 
-void reply_with_unread(const rpc::CallPtr& call, const Header& header, const OpResult& result,
-                       std::shared_ptr<const UnreadResults> unread) {
-  const auto response = std::make_shared<LargeResponse>(std::move(unread));
-  const auto size = response->plan(header, result);
-  if (!size) return call->finish(status_of(size.error()));
-  if (*size > kMessageBytesMax) return call->finish(status_of(errors::kResponseTooLarge));
-  if (!response->is_whole()) return call->reply_in_pieces(response);
-  call->reply(*response->next(*size));
+void hold_records(const Context& context, rpc::ServerCall& call, const UnreadResults& unread) {
+  const auto is_outdated = [&context, compacted = unread.context().compacted,
+                            revision = unread.view.revision()] {
+    const ReadView newest = context.server.local_view();
+    return newest.compacted_revision() > compacted || newest.revision() - revision > kViewRevisionsMax;
+  };
+  call.hold_data(is_outdated, 0);
+}
+
+rpc::Steps reply_with_unread(const Context& context, const rpc::CallPtr& call, const Header& header,
+                             OpResult result, std::shared_ptr<const UnreadResults> unread) {
+  const auto response = std::make_shared<LargeResponse>(std::move(result), std::move(unread));
+  return [&context, call, header, response]() -> std::optional<std::size_t> {
+    if (!response->is_measured()) {
+      const auto measured = response->measure_some(call->is_memory_short());
+      if (measured) return response->memory_bytes();
+      call->finish(status_of(measured.error()));
+      return std::nullopt;
+    }
+    response->assemble(header);
+    if (response->size() > kMessageBytesMax) {
+      call->finish(status_of(errors::kResponseTooLarge));
+    } else if (response->is_whole()) {
+      call->reply(*response->next(response->size()));
+    } else {
+      hold_records(context, *call, response->unread());
+      call->reply_in_pieces(response);
+    }
+    return std::nullopt;
+  };
 }
 
 }  // namespace kv::api

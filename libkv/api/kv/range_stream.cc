@@ -2,6 +2,7 @@
 // the same revision.
 #include <algorithm>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -25,6 +26,9 @@ constexpr std::int64_t kChunkKeysFirst = 10;
 constexpr std::int64_t kChunkKeysMax = 1000;
 constexpr std::size_t kChunkBytesSmall = 786432;   // half of the default request size limit
 constexpr std::size_t kChunkBytesLarge = 3145728;  // twice the default request size limit
+/// If its revision is compacted, a stream still completes if no more than this is left for the client to
+/// read.
+constexpr std::size_t kCompactedRestBytesMax = 32U << 20U;
 
 /// A sort target without an order is sorted in ascending order.
 bool is_in_key_order(const etcdserverpb::RangeRequest& request) {
@@ -45,8 +49,7 @@ std::optional<rpc::Status> unsupported_option(const etcdserverpb::RangeRequest& 
 }
 
 /// Sends one range in chunks. Each chunk is produced by a separately posted task, which waits while the
-/// client does not read. No view is held between chunks, so a compaction may end the stream with an error.
-/// Used by one thread at a time.
+/// client does not read. Used by one thread at a time, except for the view.
 class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
  public:
   ChunkedRange(const Context& context, rpc::CallPtr call, RangeOp op)
@@ -61,7 +64,15 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
     count_ = counted->count;
     if (op_.count_only) return finish({}, *counted);
     op_.limit = next_limit();
-    next(view);
+    view_ = view;
+    call_->hold_data(
+        [weak = weak_from_this()] {
+          const auto self = weak.lock();
+          return self && self->refresh_view().second;
+        },
+        kCompactedRestBytesMax);
+    const bool is_at_once = !call_->is_memory_short() && is_fast(*call_, view, op_);
+    is_at_once ? next(view) : post_next(view);
   }
 
  private:
@@ -76,27 +87,60 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
     if (auto opened = reader.open(Counting::kNone); !opened) return refuse(call_, status_of(opened.error()));
     Parts chunk;
     std::string last_key;
-    for (;;) {
-      const auto rows = reader.next();
+    const std::size_t bytes_max = chunk_bytes_max();
+    for (std::size_t bytes = 0; bytes < bytes_max && !reader.at_end();) {
+      using enum RangeReader::Fields;
+      const auto rows = op_.keys_only ? reader.step(kWithoutValue) : reader.step(kAll, bytes_max - bytes);
       if (!rows) return refuse(call_, status_of(rows.error()));
-      if (rows->empty()) break;
+      if (rows->empty()) continue;
       auto part = std::make_shared<std::string>();
       append_rows(*rows, kRangeKvsField, *part);
+      bytes += part->size();
       chunk.push_back(std::move(part));
       sent_keys_ += std::ssize(*rows);
       last_key = rows->back().kv.key;
     }
-    const bool more = reader.summary().more;
-    if (!more || sent_keys_ == limit_) return finish(std::move(chunk), {.more = more, .count = count_});
+    const bool more = sent_keys_ < count_;
+    if (!more || sent_keys_ == limit_ || chunk.empty())
+      return finish(std::move(chunk), {.more = more, .count = count_});
     op_.key = last_key + '\0';
     if (!send(std::move(chunk))) return;
+    op_.limit = next_limit();
+    post_next(view);
+  }
+
+  /// A chunk ends with the key that reaches this size.
+  [[nodiscard]] std::size_t chunk_bytes_max() const {
+    return call_->is_memory_short() ? kFrugalRead.bytes : kChunkBytesLarge;
+  }
+
+  /// The memory that the next chunk needs at least: that of its first key.
+  [[nodiscard]] std::size_t least_bytes(const ReadView& view) const {
+    RangeReader reader(view.context(), op_);
+    if (op_.keys_only || !reader.open(Counting::kNone)) return 0;  // next() reports the error
+    const auto first = reader.step(RangeReader::Fields::kOfIndex, 1);
+    return first && !first->empty() ? first->front().bytes : 0;
+  }
+
+  /// Returns the newest view that has the revision of the stream, and whether that was compacted since.
+  std::pair<ReadView, bool> refresh_view() {
+    const std::lock_guard lock(mutex_);
+    const ReadView newest = context_.server.local_view();
+    const bool is_compacted = newest.compacted_revision() > op_.revision;
+    if (!is_compacted) view_ = newest;
+    return {*view_, is_compacted};
+  }
+
+  void post_next(const ReadView& view) {
     const auto task = [self = shared_from_this()] {
       if (self->call_->cancelled()) return;
       if (self->context_.server.has_diverged()) return refuse(self->call_, status_of(ServerError::kCorrupt));
-      self->next(self->context_.server.local_view());
+      const auto [usable, is_compacted] = self->refresh_view();
+      if (is_compacted && self->call_->queued_bytes() > kCompactedRestBytesMax)
+        return refuse(self->call_, status_of(KvError::kCompacted));
+      self->next(usable);
     };
-    op_.limit = next_limit();
-    api::is_fast(view, op_) ? call_->post(task) : call_->post_slow(task);
+    is_fast(*call_, view, op_) ? call_->post(task) : post_with_memory(*call_, least_bytes(view), task);
   }
 
   /// Only the last chunk has the header, `more` and `count`.
@@ -129,6 +173,8 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
   std::int64_t count_ = 0;
   std::int64_t sent_keys_ = 0;
   std::int64_t chunk_keys_ = kChunkKeysFirst;
+  std::mutex mutex_;  // guards view_
+  std::optional<ReadView> view_;
 };
 
 }  // namespace
@@ -143,10 +189,10 @@ void serve_stream(const Context& context, const rpc::CallPtr& call, etcdserverpb
   all.limit = 0;
   all.count_only = true;
   read(context, call, serializable, std::move(all),
-       [&context, call, op = std::move(op)](const ReadView& view, const RangeOp& count, ReadSpeed) {
+       in_one_step([&context, call, op = std::move(op)](const ReadView& view, const RangeOp& count) {
          // shared by the tasks that are posted for it
          std::make_shared<ChunkedRange>(context, call, op)->begin(view, count);
-       });
+       }));
 }
 
 }  // namespace kv::api

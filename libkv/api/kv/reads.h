@@ -33,20 +33,26 @@ inline constexpr ReadBudget kFastRead{.keys = 1000, .bytes = 1U << 20U};
 /// Reads that cost no more than this do not wait for the large responses of their connection.
 inline constexpr ReadBudget kSmallRead{.keys = 1000, .bytes = 16U << 10U};
 
-enum class ReadSpeed : std::uint8_t { kFast, kSlow };
+/// Takes the place of kFastRead while memory is short. Larger responses are then made as the client reads
+/// them.
+inline constexpr ReadBudget kFrugalRead{.keys = 1000, .bytes = 64U << 10U};
+
+inline ReadBudget fast_budget(const rpc::ServerCall& call) {
+  return call.is_memory_short() ? kFrugalRead : kFastRead;
+}
 
 inline bool fits(const ReadView& view, const RangeOp& op, ReadBudget& budget) {
   return view.fits(op, budget);
 }
 
-inline bool is_fast(const ReadView& view, const RangeOp& op) {
-  ReadBudget budget = kFastRead;
-  return op.range_end.empty() || view.fits(op, budget);
+inline bool is_fast(const rpc::ServerCall& call, const ReadView& view, const RangeOp& op) {
+  ReadBudget budget = fast_budget(call);
+  return (op.range_end.empty() && !call.is_memory_short()) || view.fits(op, budget);
 }
 
 template <class ReadOp>
-bool is_fast(const ReadView& view, const ReadOp& op) {
-  ReadBudget budget = kFastRead;
+bool is_fast(const rpc::ServerCall& call, const ReadView& view, const ReadOp& op) {
+  ReadBudget budget = fast_budget(call);
   return fits(view, op, budget);
 }
 
@@ -58,69 +64,90 @@ std::optional<rpc::Status> read_error(const Context& context, const Caller& call
   });
 }
 
-/// Calls `answer(view, op, speed)` with the local view, or answers the call with an error. Any thread may
-/// call it.
-template <class ReadOp, class Answer>
-void read_local(const Context& context, const rpc::CallPtr& call, const ReadOp& op, const Answer& answer,
-                ReadSpeed speed) {
-  if (context.server.has_diverged()) return refuse(call, status_of(ServerError::kCorrupt));
-  const ReadView view = context.server.local_view();
+/// Returns the local view, or answers the call with an error. Any thread may call it.
+template <class ReadOp>
+std::optional<ReadView> permitted_view(const Context& context, const rpc::CallPtr& call, const ReadOp& op) {
+  const auto refused = [&call](rpc::Status status) {
+    refuse(call, std::move(status));
+    return std::nullopt;
+  };
+  if (context.server.has_diverged()) return refused(status_of(ServerError::kCorrupt));
+  ReadView view = context.server.local_view();
   if (context.server.auth_enabled()) {
     const auto known = identify_caller(context, *call);
-    if (!known) return refuse(call, status_of(ServerError::kUnknownToken));
-    if (!*known) return refuse(call, known->error());
-    if (auto status = read_error(context, **known, op)) return refuse(call, std::move(*status));
+    if (!known) return refused(status_of(ServerError::kUnknownToken));
+    if (!*known) return refused(known->error());
+    if (auto status = read_error(context, **known, op)) return refused(std::move(*status));
   }
-  answer(view, op, speed);
+  return view;
 }
 
-template <class ReadOp, class Answer>
-void read_slowly(const Context& context, const rpc::CallPtr& call, const ReadOp& op, const Answer& answer) {
-  call->post_slow([&context, call, op, answer] {
-    if (!call->cancelled()) read_local(context, call, op, answer, ReadSpeed::kSlow);
+/// The two ways to answer a read. Both take the view and the operation.
+template <class AtOnce, class InSteps>
+struct ReadAnswer {
+  AtOnce at_once;
+  InSteps in_steps;  ///< for a slow read; returns rpc::Steps, or null if it has answered
+};
+
+/// For a read that cannot be divided.
+template <class AtOnce>
+auto in_one_step(const AtOnce& at_once) {
+  return ReadAnswer{at_once, [at_once](const ReadView& view, const auto& op) {
+                      at_once(view, op);
+                      return rpc::Steps();
+                    }};
+}
+
+template <class ReadOp>
+void read_slowly(const Context& context, const rpc::CallPtr& call, const ReadOp& op, const auto& answer) {
+  call->post_sliced([&context, call, op, answer, steps = rpc::Steps()]() mutable {
+    if (!steps) {
+      if (const auto view = permitted_view(context, call, op)) steps = answer.in_steps(*view, op);
+    }
+    return steps ? steps() : std::nullopt;
   });
 }
 
-/// Calls `answer(view, op, speed)`, on another thread if the read is slow. Unless it is small, it may have to
-/// wait for other reads. Meanwhile no view is held, as it would keep old data in memory and on disk. Instead,
-/// the read gets the newest view, and the permissions are checked again.
-template <class ReadOp, class Answer>
+/// Answers the call, on other threads if the read is slow. Unless it is small, it may have to wait for other
+/// reads. Meanwhile no view is held, as it would keep old data in memory and on disk. Instead, the read gets
+/// the newest view, and the permissions are checked again.
+template <class ReadOp>
 void answer_in_turn(const Context& context, const rpc::CallPtr& call, const ReadView& view, const ReadOp& op,
-                    const Answer& answer) {
-  if (!is_fast(view, op)) return read_slowly(context, call, op, answer);
+                    const auto& answer) {
   ReadBudget small = kSmallRead;
-  if (!call->congested() || fits(view, op, small)) return answer(view, op, ReadSpeed::kFast);
+  if (!call->congested() || fits(view, op, small))
+    return is_fast(*call, view, op) ? answer.at_once(view, op) : read_slowly(context, call, op, answer);
   call->post([&context, call, op, answer] {
-    if (!is_fast(context.server.local_view(), op)) return read_slowly(context, call, op, answer);
-    read_local(context, call, op, answer, ReadSpeed::kFast);
+    const auto newest = permitted_view(context, call, op);
+    if (!newest) return;
+    is_fast(*call, *newest, op) ? answer.at_once(*newest, op) : read_slowly(context, call, op, answer);
   });
 }
 
-/// Calls `answer(view, op, speed)` with the local view for serializable requests, or else with a linearizable
-/// one: on the call's thread, or on another one if the read is slow. If the caller may not read the keys of
-/// `op`, the call is answered with the error.
-template <class ReadOp, class Answer>
-void read(const Context& context, const rpc::CallPtr& call, bool serializable, ReadOp op, Answer answer) {
-  // The caller is identified after the view was obtained: by then, this member has applied all changes of
-  // users and roles that were acknowledged before the request.
-  auto on_view = [&context, call, op = std::move(op), answer](const ReadView& view) {
-    if (!context.server.auth_enabled()) return answer_in_turn(context, call, view, op, answer);
-    with_caller(context, call, [&context, call, view, op, answer](const Caller& caller) {
+/// Uses `answer`, a ReadAnswer, with the local view for serializable requests, or else with a linearizable
+/// one. If the caller may not read the keys of `op`, the call is answered with the error.
+template <class ReadOp>
+void read(const Context& context, const rpc::CallPtr& call, bool serializable, ReadOp op, auto answer) {
+  // By then, this member has applied all writes, and all changes of users and roles, that were acknowledged
+  // before the request. The view is only taken when it is used: a client that does not read can delay that.
+  auto when_current = [&context, call, op = std::move(op), answer] {
+    if (context.server.has_diverged()) return refuse(call, status_of(ServerError::kCorrupt));
+    if (const ReadView view = context.server.local_view(); !context.server.auth_enabled())
+      return answer_in_turn(context, call, view, op, answer);
+    with_caller(context, call, [&context, call, op, answer](const Caller& caller) {
+      const ReadView view = context.server.local_view();
       if (auto status = read_error(context, caller, op)) return refuse(call, std::move(*status));
       answer_in_turn(context, call, view, op, answer);
     });
   };
-  if (serializable || context.server.may_read_at_once()) {
-    if (context.server.has_diverged()) return refuse(call, status_of(ServerError::kCorrupt));
-    return on_view(context.server.local_view());
-  }
-  context.server.read(
-      [call, on_view = std::move(on_view)](std::expected<ReadView, RequestFailure> view) mutable {
-        if (!view) return refuse(call, status_of(view.error()));
-        call->post_urgent([call, on_view = std::move(on_view), view = std::move(*view)] {
-          if (!call->cancelled()) on_view(view);  // the client may have gone away
-        });
-      });
+  if (serializable || context.server.may_read_at_once()) return when_current();
+  context.server.read([call, when_current = std::move(when_current)](
+                          const std::expected<ReadView, RequestFailure>& view) mutable {
+    if (!view) return refuse(call, status_of(view.error()));
+    call->post_urgent([call, when_current = std::move(when_current)] {
+      if (!call->cancelled()) when_current();  // the client may have gone away
+    });
+  });
 }
 
 }  // namespace kv::api

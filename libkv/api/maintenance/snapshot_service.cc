@@ -26,6 +26,10 @@ constexpr std::size_t kBlobBytes = 32U << 10U;
 /// again.
 constexpr std::size_t kQueuedBytesMax = 4U << 20U;
 constexpr std::chrono::milliseconds kPollInterval{5};
+/// Takes the place of kQueuedBytesMax while memory is short.
+constexpr std::size_t kQueuedBytesMin = 256U << 10U;
+/// An estimate of the buffers of a snapshot and of the iterators of the database. It limits their number.
+constexpr std::size_t kSenderBytes = 8U << 20U;
 
 constexpr std::string_view kFormatMetadata = "snapshot-format";
 
@@ -58,7 +62,9 @@ class SnapshotSender : private SnapshotCall {
 
   /// Whether nothing more is to be sent.
   [[nodiscard]] bool is_over() const { return finished_ || call->cancelled(); }
-  [[nodiscard]] bool may_send() const { return call->queued_bytes() < kQueuedBytesMax; }
+  [[nodiscard]] bool may_send() const {
+    return call->queued_bytes() < (call->is_memory_short() ? kQueuedBytesMin : kQueuedBytesMax);
+  }
 
   void send_next() {
     // The user may have lost the permission.
@@ -136,7 +142,7 @@ void SnapshotStreams::run(const std::stop_token& stop) {
       waiting_.remove_if([](const SnapshotCall& one) { return one.call->cancelled(); });
       is_running_ = !senders.empty() || !waiting_.empty();
       if (!is_running_) return;
-      if (!waiting_.empty() && senders.size() < kSnapshotStreamsMax) {
+      if (!waiting_.empty()) {
         SnapshotCall next = std::move(waiting_.front());
         waiting_.pop_front();
         lock.unlock();
@@ -161,7 +167,10 @@ void serve_stream(const Context& context, const rpc::CallPtr& call,
                   {rpc::Code::kInvalidArgument, "kvd: the metadata snapshot-format must be etcd or kvd"});
   }
   with_caller(context, call, [&context, &streams = state.snapshots, call, format](const Caller& caller) {
-    streams.add({context, call, caller, format == "etcd"});
+    post_with_memory(*call, kSenderBytes, [&context, &streams, call, caller, format] {
+      call->hold_memory(kSenderBytes);
+      streams.add({context, call, caller, format == "etcd"});
+    });
   });
 }
 

@@ -63,16 +63,9 @@ bool holds(const Compare& compare, const KeyValueView& kv) {
 }
 
 std::expected<bool, ReadFault> evaluate(const ReadContext& state, const Compare& compare) {
-  const bool by_value = compare.target == Compare::Target::kValue;
-  const RangeOp op{.key = compare.key, .range_end = compare.range_end, .keys_only = !by_value};
-  RangeReader reader(state, op);
-  RETURN_IF_ERROR(reader.open());
-  // If the key does not exist, its numbers are compared as 0, and a comparison of its value always fails.
-  if (reader.summary().count == 0) return !by_value && holds(compare, KeyValueView{});
-  for (;;) {
-    ASSIGN_OR_RETURN(const auto rows, reader.next());
-    if (rows.empty()) return true;
-    if (!std::ranges::all_of(rows, [&](const RangeRow& row) { return holds(compare, row.kv); })) return false;
+  for (CompareScan comparison(state, compare);;) {
+    ASSIGN_OR_RETURN(const auto succeeded, comparison.step());
+    if (succeeded) return *succeeded;
   }
 }
 
@@ -272,9 +265,30 @@ bool fits(const ReadView& view, const TxnOp& txn, ReadBudget& budget) {
          std::ranges::all_of(txn.failure, op_fits);
 }
 
-std::expected<Outcome, ReadFault> plan_read_txn(const ReadView& view, const TxnOp& txn) {
-  ASSIGN_OR_RETURN(const TxnPath path, plan_txn(view.context(), nullptr, txn));
-  TxnResult result{.succeeded = path.front(), .responses = {}};
+CompareScan::CompareScan(const ReadContext& state, const Compare& compare)
+    : compare_(compare),
+      op_{.key = compare.key,
+          .range_end = compare.range_end,
+          .keys_only = compare.target != Compare::Target::kValue},
+      reader_(state, op_) {}
+
+std::expected<std::optional<bool>, ReadFault> CompareScan::step() {
+  if (!std::exchange(is_open_, true)) RETURN_IF_ERROR(reader_.open());
+  // If the key does not exist, its numbers are compared as 0, and a comparison of its value always fails.
+  if (reader_.summary().count == 0) return std::optional(op_.keys_only && holds(compare_, KeyValueView{}));
+  using enum RangeReader::Fields;
+  ASSIGN_OR_RETURN(const auto rows, reader_.step(op_.keys_only ? kWithoutValue : kAll));
+  const bool all_hold =
+      std::ranges::all_of(rows, [this](const RangeRow& row) { return holds(compare_, row.kv); });
+  reader_.release_part();
+  return all_hold && !reader_.at_end() ? std::nullopt : std::optional(all_hold);
+}
+
+std::expected<Outcome, ReadFault> plan_read_txn(const ReadView& view, const TxnOp& txn, bool succeeded) {
+  const ReadContext state = view.context();
+  const TxnPath path{succeeded};
+  RETURN_IF_ERROR(StepCheck(state, nullptr, path, 0).all(txn));
+  TxnResult result{.succeeded = succeeded, .responses = {}};
   UnreadResults unread{.ranges = {}, .view = view};
   for (const Op& op : branch_of(txn, result.succeeded)) {
     unread.ranges.push_back(

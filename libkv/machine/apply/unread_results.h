@@ -34,8 +34,25 @@ struct UnreadResults {
   [[nodiscard]] bool fits(ReadBudget budget) const;
 };
 
-/// Like read_txn(), but leaves all ranges unread.
-[[nodiscard]] std::expected<Outcome, ReadFault> plan_read_txn(const ReadView& view, const TxnOp& txn);
+/// Evaluates a comparison of a Txn, which may cover many keys, in short steps.
+class CompareScan {
+ public:
+  /// `compare`, and what `state` refers to, must outlive this object.
+  CompareScan(const ReadContext& state, const Compare& compare);
+
+  /// Returns whether the comparison succeeds, or nothing if more steps are needed.
+  [[nodiscard]] std::expected<std::optional<bool>, ReadFault> step();
+
+ private:
+  const Compare& compare_;
+  const RangeOp op_;
+  RangeReader reader_;
+  bool is_open_ = false;
+};
+
+/// Like read_txn(), but takes the result of the comparisons, and leaves all ranges unread.
+[[nodiscard]] std::expected<Outcome, ReadFault> plan_read_txn(const ReadView& view, const TxnOp& txn,
+                                                              bool succeeded);
 
 /// Reads outcome.unread, if there is any, into outcome.result.
 [[nodiscard]] std::expected<void, ReadFault> read_unread(Outcome& outcome);

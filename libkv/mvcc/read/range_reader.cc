@@ -20,6 +20,8 @@ constexpr std::size_t kPartBytes = 256U << 10U;
 constexpr std::size_t kPartBytesMax = 2U << 20U;
 constexpr std::size_t kPartRowsMin = 32;
 constexpr std::size_t kPartRowsMax = 256;
+/// The keys that one step looks at, if most of them are skipped.
+constexpr std::size_t kStepKeysMax = 4096;
 
 /// When the values that are sorted take more memory than this, only the beginning of further ones is kept.
 constexpr std::size_t kSortedValueBytesMax = 16U << 20U;
@@ -87,8 +89,6 @@ std::expected<void, ReadFault> RangeReader::open(Counting counting) {
     scanned_max_ = std::min(scanned_max_, static_cast<std::size_t>(count));  // deleted keys may follow
     if (counting == Counting::kAll) count_ = count;
   }
-  if (order_ == SortOrder::kNone) return {};
-  if (auto sorted = collect_sorted(); !sorted) return storage_error(std::move(sorted.error()));
   return {};
 }
 
@@ -121,32 +121,33 @@ std::optional<RangeRow> RangeReader::visible_row(std::string_view key, const Ent
                   .bytes = version->size};
 }
 
-bool RangeReader::is_part_full(std::size_t bytes) const {
-  return part_.size() >= kPartRowsMax || bytes >= (part_.size() < kPartRowsMin ? kPartBytesMax : kPartBytes);
+bool RangeReader::is_part_full(std::size_t bytes, std::size_t bytes_max) const {
+  return part_.size() >= kPartRowsMax ||
+         bytes >= std::min(bytes_max, part_.size() < kPartRowsMin ? kPartBytesMax : kPartBytes);
 }
 
-/// Replaces part_ by the next keys that pass the filters, in the order of the index.
-raft::Result<void> RangeReader::scan_part() {
+bool RangeReader::has_unscanned() const {
+  const IndexCursor& at = position_.cursor;
+  return position_.scanned < scanned_max_ && at.valid() && range_.is_before_end(at.key());
+}
+
+/// Fills part_ with those of the next keys that pass the filters, in the order of the index.
+raft::Result<void> RangeReader::scan_part(std::size_t bytes_max) {
   IndexCursor& at = position_.cursor;
-  const auto has_next = [&] {
-    return position_.scanned < scanned_max_ && at.valid() && range_.is_before_end(at.key());
-  };
-  part_.clear();
-  while (part_.empty() && has_next()) {
-    for (std::size_t bytes = 0; !is_part_full(bytes) && has_next();
-         end_.sub == 0 ? at.next(end_.main - 1) : at.next()) {
-      const auto row = visible_row(at.key(), at.entry());
-      if (!row) continue;
-      ++position_.scanned;
-      if (is_outside(row->kv.mod_revision, op_.min_mod_revision, op_.max_mod_revision)) continue;
-      bytes += part_.emplace_back(*row).bytes;
-    }
-    if (op_.min_create_revision == 0 && op_.max_create_revision == 0) continue;
-    RETURN_IF_ERROR(load_part(Fields::kWithoutValue));
-    std::erase_if(part_, [this](const RangeRow& row) {
-      return is_outside(row.kv.create_revision, op_.min_create_revision, op_.max_create_revision);
-    });
+  for (std::size_t bytes = 0, keys = 0;
+       keys++ < kStepKeysMax && !is_part_full(bytes, bytes_max) && has_unscanned();
+       end_.sub == 0 ? at.next(end_.main - 1) : at.next()) {
+    const auto row = visible_row(at.key(), at.entry());
+    if (!row) continue;
+    ++position_.scanned;
+    if (is_outside(row->kv.mod_revision, op_.min_mod_revision, op_.max_mod_revision)) continue;
+    bytes += part_.emplace_back(*row).bytes;
   }
+  if (op_.min_create_revision == 0 && op_.max_create_revision == 0) return {};
+  RETURN_IF_ERROR(load_part(Fields::kWithoutValue));
+  std::erase_if(part_, [this](const RangeRow& row) {
+    return is_outside(row.kv.create_revision, op_.min_create_revision, op_.max_create_revision);
+  });
   return {};
 }
 
@@ -170,42 +171,48 @@ raft::Result<void> RangeReader::load_part(Fields fields) {
   return {};
 }
 
-raft::Result<void> RangeReader::collect_sorted() {
-  const bool by_value = op_.sort_target == SortTarget::kValue;
-  std::size_t value_bytes = 0;
-  for (;;) {
-    RETURN_IF_ERROR(scan_part());
-    if (part_.empty()) break;
-    RETURN_IF_ERROR(load_part(by_value ? Fields::kAll : Fields::kWithoutValue));
-    for (RangeRow& row : part_) {
-      const std::string_view value = std::exchange(row.kv.value, {});
-      const auto kept = value.substr(0, value_bytes < kSortedValueBytesMax ? kAll : kSortedPrefixBytes);
-      sorted_.push_back({.row = row, .value = std::string(kept), .is_whole = kept.size() == value.size()});
-      value_bytes += kept.size();
+raft::Result<void> RangeReader::sort_part() {
+  // Comparisons of values that are not kept whole may have to read them again.
+  RETURN_IF_ERROR(scan_part(sorting_value_bytes_ < kSortedValueBytesMax ? kAll : kPartBytes / 4));
+  RETURN_IF_ERROR(load_part(op_.sort_target == SortTarget::kValue ? Fields::kAll : Fields::kWithoutValue));
+  for (RangeRow& row : part_) {
+    const std::string_view value = std::exchange(row.kv.value, {});
+    const auto kept =
+        value.substr(0, sorting_value_bytes_ < kSortedValueBytesMax ? kAll : kSortedPrefixBytes);
+    SortedRow added{.row = row, .value = std::string(kept), .is_whole = kept.size() == value.size()};
+    if (op_.limit > 0 && std::ssize(sorting_) == op_.limit) {
+      position_.more = true;
+      const auto last = std::prev(sorting_.end());
+      if (!sorting_.key_comp()(added, *last)) continue;
+      sorting_value_bytes_ -= last->value.size();
+      sorting_.erase(last);
     }
-    if (op_.limit <= 0 || std::ssize(sorted_) / 2 < op_.limit) continue;
-    RETURN_IF_ERROR(sort_and_truncate());
-    value_bytes = 0;
-    for (const SortedRow& row : sorted_) value_bytes += row.value.size();
+    sorting_value_bytes_ += kept.size();
+    sorting_.insert(sorting_.end(), std::move(added));  // after its equals, which keeps them in key order
   }
-  RETURN_IF_ERROR(sort_and_truncate());
-  for (SortedRow& row : sorted_) std::string().swap(row.value);
-  return {};
+  part_.clear();
+  return comparisons_;
 }
 
-raft::Result<void> RangeReader::sort_and_truncate() {
-  raft::Result<void> result;
-  std::ranges::stable_sort(sorted_, [&](const SortedRow& a, const SortedRow& b) {
-    if (!result) return false;
-    const auto less = order_ == SortOrder::kDescend ? is_less(b, a) : is_less(a, b);
-    if (!less) result = raft::fail(less.error());
-    return less.value_or(false);
-  });
-  if (op_.limit > 0 && std::ssize(sorted_) > op_.limit) {
-    sorted_.resize(static_cast<std::size_t>(op_.limit));
-    position_.more = true;
+void RangeReader::collect_sorted() {
+  sorted_.reserve(sorted_.size() + sorting_.size());
+  for (std::size_t keys = 0; keys < kStepKeysMax && !sorting_.empty(); ++keys) {
+    sorted_.push_back(sorting_.begin()->row);
+    sorting_value_bytes_ -= sorting_.begin()->value.size();
+    sorting_.erase(sorting_.begin());
   }
-  return result;
+}
+
+std::size_t RangeReader::sorted_bytes() const {
+  constexpr std::size_t kNodeBytes = sizeof(SortedRow) + 4 * sizeof(void*);
+  return sorting_.size() * kNodeBytes + sorting_value_bytes_ + sorted_.capacity() * sizeof(RangeRow);
+}
+
+bool RangeReader::Order::operator()(const SortedRow& a, const SortedRow& b) const {
+  if (!reader->comparisons_) return false;
+  const auto less = reader->order_ == SortOrder::kDescend ? reader->is_less(b, a) : reader->is_less(a, b);
+  if (!less) reader->comparisons_ = raft::fail(less.error());
+  return less.value_or(false);
 }
 
 raft::Result<bool> RangeReader::is_less(const SortedRow& a, const SortedRow& b) const {
@@ -234,13 +241,34 @@ raft::Result<bool> RangeReader::is_less(const SortedRow& a, const SortedRow& b) 
   return false;  // a sort target of a newer version does not change the order
 }
 
+/// A sorted range is scanned only once, whatever is returned of it.
+void RangeReader::seek(const Position& position) {
+  if (order_ == SortOrder::kNone) position_ = position;
+  position_.returned = position.returned;
+}
+
+bool RangeReader::at_end() const {
+  if (order_ == SortOrder::kNone) return position_.more || !has_unscanned();
+  return !has_unscanned() && sorting_.empty() && position_.returned >= sorted_.size();
+}
+
 std::expected<std::span<const RangeRow>, ReadFault> RangeReader::next(Fields fields) {
   part_.clear();
-  if (order_ != SortOrder::kNone) {
-    for (std::size_t bytes = 0; position_.returned < sorted_.size() && !is_part_full(bytes);)
-      bytes += part_.emplace_back(sorted_[position_.returned++].row).bytes;
+  while (part_.empty() && !at_end()) RETURN_IF_ERROR(step(fields));
+  return part_;
+}
+
+std::expected<std::span<const RangeRow>, ReadFault> RangeReader::step(Fields fields, std::size_t bytes_max) {
+  part_.clear();
+  if (order_ != SortOrder::kNone && has_unscanned()) {
+    if (auto sorted = sort_part(); !sorted) return storage_error(std::move(sorted.error()));
+  } else if (!sorting_.empty()) {
+    collect_sorted();
+  } else if (order_ != SortOrder::kNone) {
+    for (std::size_t bytes = 0; position_.returned < sorted_.size() && !is_part_full(bytes, bytes_max);)
+      bytes += part_.emplace_back(sorted_[position_.returned++]).bytes;
   } else if (!position_.more) {
-    if (auto scanned = scan_part(); !scanned) return storage_error(std::move(scanned.error()));
+    if (auto scanned = scan_part(bytes_max); !scanned) return storage_error(std::move(scanned.error()));
     const std::size_t left = op_.limit > 0 ? static_cast<std::size_t>(op_.limit) - position_.returned : kAll;
     position_.more = part_.size() > left;
     if (position_.more) part_.resize(left);

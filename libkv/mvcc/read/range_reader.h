@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <expected>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -46,7 +47,7 @@ struct RangeRow {
 };
 
 /// Reads the result of a range in parts of about 256 KiB. It needs memory for one part, and if the request
-/// has a sort order, about 130 bytes for each key up to its limit.
+/// has a sort order, about 250 bytes for each key up to its limit.
 class RangeReader {
  public:
   /// Which fields of the rows are read from their records. The index has all but the value for the newest
@@ -64,7 +65,7 @@ class RangeReader {
   /// state just before that change, which may be in the middle of a request.
   RangeReader(const ReadContext& context, const RangeOp& op, std::optional<Revision> before = std::nullopt);
 
-  /// Must be called first. Checks the revision, and sorts the keys if the request asks for it.
+  /// Must be called first. Checks the revision, and counts the keys.
   [[nodiscard]] std::expected<void, ReadFault> open(Counting counting = Counting::kAll);
   /// Returns the next part, which is valid until the next call; an empty one at the end.
   [[nodiscard]] std::expected<std::span<const RangeRow>, ReadFault> next(Fields fields);
@@ -72,13 +73,20 @@ class RangeReader {
   [[nodiscard]] std::expected<std::span<const RangeRow>, ReadFault> next() {
     return next(op_.keys_only ? Fields::kWithoutValue : Fields::kAll);
   }
+  /// Like next(), but never takes long: the part is also empty while keys are sorted or skipped. It ends with
+  /// the row that reaches `bytes_max`.
+  [[nodiscard]] std::expected<std::span<const RangeRow>, ReadFault> step(Fields fields,
+                                                                         std::size_t bytes_max = SIZE_MAX);
+  [[nodiscard]] bool at_end() const;
+  /// Frees the values of the last part.
+  void release_part() { memory_.reset(); }
   /// The result without its keys and values. Complete when next() has reached the end.
   [[nodiscard]] RangeResult summary() const { return {.kvs = {}, .more = position_.more, .count = count_}; }
 
   [[nodiscard]] const Position& position() const { return position_; }
-  void seek(const Position& position) { position_ = position; }
+  void seek(const Position& position);
   /// The memory that the sorted keys take.
-  [[nodiscard]] std::size_t sorted_bytes() const { return sorted_.capacity() * sizeof(SortedRow); }
+  [[nodiscard]] std::size_t sorted_bytes() const;
 
  private:
   struct SortedRow {
@@ -86,14 +94,19 @@ class RangeReader {
     std::string value;  // if it is the sort target; possibly only its beginning
     bool is_whole = true;
   };
+  struct Order {
+    RangeReader* reader;
+    bool operator()(const SortedRow& a, const SortedRow& b) const;
+  };
 
   [[nodiscard]] std::optional<RangeRow> visible_row(std::string_view key, const Entry& entry) const;
   [[nodiscard]] std::int64_t count_keys() const;
-  [[nodiscard]] bool is_part_full(std::size_t bytes) const;
-  [[nodiscard]] raft::Result<void> scan_part();
+  [[nodiscard]] bool is_part_full(std::size_t bytes, std::size_t bytes_max) const;
+  [[nodiscard]] bool has_unscanned() const;
+  [[nodiscard]] raft::Result<void> scan_part(std::size_t bytes_max);
   [[nodiscard]] raft::Result<void> load_part(Fields fields);
-  [[nodiscard]] raft::Result<void> collect_sorted();
-  [[nodiscard]] raft::Result<void> sort_and_truncate();
+  [[nodiscard]] raft::Result<void> sort_part();
+  void collect_sorted();
   [[nodiscard]] raft::Result<bool> is_less(const SortedRow& a, const SortedRow& b) const;
 
   const ReadContext context_;
@@ -105,8 +118,11 @@ class RangeReader {
   std::int64_t count_ = 0;
   Position position_;
   std::vector<RangeRow> part_;
-  std::optional<RecordMemory> memory_;  // of the values of part_
-  std::vector<SortedRow> sorted_;
+  std::optional<RecordMemory> memory_;                    // of the values of part_
+  std::multiset<SortedRow, Order> sorting_{Order{this}};  // the first rows of those that were scanned
+  std::size_t sorting_value_bytes_ = 0;
+  raft::Result<void> comparisons_;  // the first error of one
+  std::vector<RangeRow> sorted_;    // takes them over when all are scanned
 };
 
 /// Reads the whole result into memory.

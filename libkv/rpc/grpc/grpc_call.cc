@@ -62,7 +62,7 @@ void GrpcCall::open(RequestHead& head) {
     worker.loop().arm(*this, *deadline_);
   }
   if (!method_.stream) return;
-  server_->set_share(*this, {.kind = OutputShare::Kind::kStream});
+  server_->set_kind(*this, OutputShare::Kind::kStream);
   handler_ = method_.stream(shared_from_this());
   if (finished_ && handler_) end_handler();  // the factory has refused the call
 }
@@ -120,10 +120,56 @@ void GrpcCall::post(std::function<void()> work) {
 }
 
 void GrpcCall::post_slow(std::function<void()> work) {
-  post([this, work = std::move(work)]() mutable { server_->run_slow(*this, std::move(work)); });
+  post_task(SlowTask::whole(std::move(work)));
+}
+
+void GrpcCall::post_sliced(Steps steps) {
+  post_task(SlowTask::sliced(std::move(steps)));
+}
+
+void GrpcCall::post_task(SlowTask task) {
+  task.is_abandoned = [self = shared_from_this()] { return self->cancelled(); };
+  post([this, task = std::move(task)]() mutable { server_->run_slow(*this, std::move(task)); });
+}
+
+bool GrpcCall::is_memory_short() const {
+  return connection_info_->account->is_memory_short();
+}
+
+void GrpcCall::hold_memory(std::size_t bytes) {
+  on_loop([this, bytes] {
+    source.memory_bytes = bytes;
+    on_source_changed();
+  });
+}
+
+void GrpcCall::hold_data(const std::function<bool()>& is_outdated, std::size_t final_bytes) {
+  on_loop([this, is_outdated, final_bytes] {
+    source.is_outdated = is_outdated;
+    source.final_bytes = final_bytes;
+    on_source_changed();
+  });
+}
+
+// Slow clients
+
+Holding GrpcCall::review() {
+  return server_->review(*this);
+}
+
+void GrpcCall::give_up(std::string_view limit) {
+  server_->give_up(*this, limit);
+}
+
+void GrpcCall::on_source_changed() {
+  server_->on_source_changed(*this);
 }
 
 // Requests
+
+bool GrpcCall::awaits_request() const {
+  return (method_.unary && !dispatched_) || (!reader_.at_boundary() && paused_input_.empty());
+}
 
 bool GrpcCall::congested() const {
   return server_ != nullptr && server_->congested();
@@ -223,7 +269,8 @@ void GrpcCall::dispatch(std::string_view message) {
   }
   if (!hold(message.size())) return;
   // began_ is close enough to the current time, which would take longer to get.
-  if (server_->can_run_handler(began_)) return method_.unary(shared_from_this(), message);
+  if (server_->take_turn(*this, message.size()) && server_->can_run_handler(began_))
+    return method_.unary(shared_from_this(), message);
   server_->run_handler(
       *this, [this, request = std::string(message)] { method_.unary(shared_from_this(), request); });
 }
@@ -245,8 +292,8 @@ void GrpcCall::end_of_requests() {
 void GrpcCall::deliver(InboxItem&& item) {
   if (auto* reply = std::get_if<ReplyMessage>(&item)) {
     // A response that found room must not use up that of small ones, however large it is.
-    if (reply->bytes.size() > kSmallReplyBytesMax / 2 && !is_over() && !congested())
-      server_->set_share(*this, {.kind = OutputShare::Kind::kPaced, .queued = share.queued});
+    if (reply->bytes.size() > kSmallRequestBytes && !is_over() && !congested())
+      server_->set_kind(*this, OutputShare::Kind::kPaced);
     queue(reply->bytes.size(), std::move(reply->bytes));
     finish_on_loop({});
   } else if (auto* urgent = std::get_if<UrgentWork>(&item)) {
@@ -269,6 +316,7 @@ void GrpcCall::queue(std::size_t bytes, Message&& message) {
     queued_bytes_.fetch_sub(size, std::memory_order_relaxed);
     return;
   }
+  end_turn(true);
   server_->worker().count_bytes(0, bytes);
   response_bytes_ += bytes;
   method_.observer->sent();
@@ -297,36 +345,33 @@ void GrpcCall::send_queued(bool was_idle) {
 }
 
 void GrpcCall::begin_pieces(std::shared_ptr<ResponsePieces> pieces) {
-  unmade_bytes_ = pieces->size();
-  if (unmade_bytes_ == 0) return reply({});
-  server_->worker().count_bytes(0, unmade_bytes_);
-  response_bytes_ += unmade_bytes_;
+  source.unmade_bytes = pieces->size();
+  if (source.unmade_bytes == 0) return reply({});
+  server_->worker().count_bytes(0, source.unmade_bytes);
+  response_bytes_ += source.unmade_bytes;
   method_.observer->sent();
-  server_->reserve(*this, kPieceBytes + pieces->memory_bytes());
-  queue_bytes(frame_prefix(unmade_bytes_));
-  pieces_ = std::move(pieces);
-  make_next_piece();
+  server_->set_kind(*this, OutputShare::Kind::kStream);
+  queue_bytes(frame_prefix(source.unmade_bytes));
+  await_reader(std::move(pieces));
 }
 
-void GrpcCall::make_next_piece() {
-  if (!pieces_ || output.size() >= kPieceBytes / 2) return;
-  auto make = [self = shared_from_this(), pieces = std::move(pieces_)](const std::stop_token&) {
+void GrpcCall::await_reader(std::shared_ptr<ResponsePieces> pieces) {
+  source.memory_bytes = pieces->memory_bytes();
+  source.make_piece = [self = shared_from_this(), pieces = std::move(pieces)](std::size_t bytes) {
     // Shared because a task must be copyable.
-    const auto piece = std::make_shared<std::expected<std::string, Status>>(pieces->next(kPieceBytes));
+    const auto piece = std::make_shared<std::expected<std::string, Status>>(pieces->next(bytes));
     self->on_loop([call = self.get(), pieces, piece] { call->on_piece(pieces, std::move(*piece)); });
   };
-  server_->worker().shared().slow_tasks->add({.run = std::move(make)});
+  on_source_changed();
 }
 
 void GrpcCall::on_piece(std::shared_ptr<ResponsePieces> pieces, std::expected<std::string, Status> piece) {
   if (!piece) return finish_on_loop(std::move(piece.error()));
-  RAFT_CHECK(!piece->empty() && piece->size() <= unmade_bytes_);
-  unmade_bytes_ -= piece->size();
-  queue_bytes(std::move(*piece));
-  if (unmade_bytes_ == 0) return finish_on_loop({});
-  server_->reserve(*this, kPieceBytes + pieces->memory_bytes());
-  pieces_ = std::move(pieces);
-  make_next_piece();
+  RAFT_CHECK(piece->size() <= source.unmade_bytes);
+  source.unmade_bytes -= piece->size();
+  if (!piece->empty()) queue_bytes(std::move(*piece));
+  if (source.unmade_bytes == 0) return finish_on_loop({});
+  await_reader(std::move(pieces));
 }
 
 void GrpcCall::finish_on_loop(Status status) {
@@ -352,9 +397,6 @@ void GrpcCall::finish_on_loop(Status status) {
 void GrpcCall::mark_finished(Code code) {
   finished_ = true;
   server_->drop_tasks(*this);
-  pieces_.reset();
-  unmade_bytes_ = 0;
-  if (share.reserved > 0) server_->reserve(*this, 0);
   disarm();
   const auto took = Clock::now() - began_;
   method_.observer->handled(code, took);
@@ -386,7 +428,6 @@ bool GrpcCall::submit_trailers() {
 void GrpcCall::on_output_taken(std::size_t count) {
   server_->output_taken(*this, count);
   queued_bytes_.fetch_sub(count, std::memory_order_relaxed);
-  make_next_piece();
 }
 
 void GrpcCall::on_timer() {

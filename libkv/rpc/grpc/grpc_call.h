@@ -52,6 +52,10 @@ class GrpcCall final : public ServerCall,
   void post_urgent(std::function<void()> work) override;
   void post(std::function<void()> work) override;
   void post_slow(std::function<void()> work) override;
+  void post_sliced(Steps steps) override;
+  [[nodiscard]] bool is_memory_short() const override;
+  void hold_memory(std::size_t bytes) override;
+  void hold_data(const std::function<bool()>& is_outdated, std::size_t final_bytes) override;
   [[nodiscard]] std::size_t queued_bytes() const override {
     return queued_bytes_.load(std::memory_order_relaxed);
   }
@@ -67,8 +71,12 @@ class GrpcCall final : public ServerCall,
   void on_closed() override;
   void resume_input() override;
   void on_shutdown() override;
-  [[nodiscard]] bool has_more_pieces() const override { return unmade_bytes_ > 0; }
+  [[nodiscard]] bool awaits_request() const override;
   void abandon() override;
+  // PacedCall
+  Holding review() override;
+  void give_up(std::string_view limit) override;
+  void on_source_changed() override;
   // H2Stream
   bool submit_trailers() override;
   void on_output_taken(std::size_t count) override;
@@ -78,6 +86,8 @@ class GrpcCall final : public ServerCall,
   void on_timer() override;
 
   [[nodiscard]] bool is_over() const { return finished_ || server_ == nullptr; }
+  [[nodiscard]] bool has_more_pieces() const { return source.unmade_bytes > 0; }
+  void post_task(SlowTask task);
   void pass_to_loop(InboxItem&& item);
   /// Runs `work` in the next turn of the event loop, unless the call is over by then.
   void on_loop(Work work);
@@ -95,7 +105,7 @@ class GrpcCall final : public ServerCall,
   void queue_bytes(std::string bytes);
   void send_queued(bool was_idle);
   void begin_pieces(std::shared_ptr<ResponsePieces> pieces);
-  void make_next_piece();
+  void await_reader(std::shared_ptr<ResponsePieces> pieces);
   void on_piece(std::shared_ptr<ResponsePieces> pieces, std::expected<std::string, Status> piece);
   void finish_on_loop(Status status);
   void mark_finished(Code code);
@@ -117,12 +127,10 @@ class GrpcCall final : public ServerCall,
   H2Server* server_;  // null after the stream was closed
   FrameReader reader_;
   std::unique_ptr<StreamHandler> handler_;
-  std::string paused_input_;                // received, but not processed yet
-  std::size_t paused_from_ = 0;             // the bytes of paused_input_ before this were processed
-  std::size_t head_bytes_ = 0;              // size of the headers
-  std::shared_ptr<ResponsePieces> pieces_;  // null while a slow task has it
-  std::size_t unmade_bytes_ = 0;            // of that response
-  bool is_paused_ = false;                  // by the handler
+  std::string paused_input_;     // received, but not processed yet
+  std::size_t paused_from_ = 0;  // the bytes of paused_input_ before this were processed
+  std::size_t head_bytes_ = 0;   // size of the headers
+  bool is_paused_ = false;       // by the handler
   bool paused_end_ = false;
   bool dispatched_ = false;  // the request of the unary call was received
   bool headers_sent_ = false;

@@ -23,13 +23,13 @@ namespace http = boost::beast::http;
 using boost::system::error_code;
 using Parser = http::request_parser<http::string_body>;
 
-class Http1Server final : public Protocol, private HttpResponseWriter {
+class Http1Server final : public Protocol, private HttpResponseWriter, private PacedCall {
  public:
   Http1Server(ServerWorker& worker, ServerConnection& connection)
       : worker_(worker),
         connection_(connection),
         remote_(connection.remote()),
-        timer_([this] { on_timeout(); }) {
+        account_(std::make_shared<SlowTasks::Account>(worker.shared().memory, worker.loop().inbox())) {
     next_request();
   }
   ~Http1Server() override { on_connection_lost(); }
@@ -37,7 +37,7 @@ class Http1Server final : public Protocol, private HttpResponseWriter {
   void receive(std::string_view bytes) override;
   void produce(std::string& out, std::size_t bytes_max) override;
   [[nodiscard]] bool wants_write() const override { return output_.size() > 0; }
-  [[nodiscard]] std::size_t queued_bytes() const override { return output_.size(); }
+  [[nodiscard]] Loss::Kind loss() const override;
   [[nodiscard]] bool wants_input() const override { return input_.size() < kReadBytesMax; }
   [[nodiscard]] bool finished() const override { return closing_ && !exchange_ && output_.size() == 0; }
   void on_connection_lost() override;
@@ -49,22 +49,26 @@ class Http1Server final : public Protocol, private HttpResponseWriter {
   void begin(const HttpResponse& head) override;
   void stream(std::string_view piece) override;
   void finish_stream() override;
-  void run(Work&& task) override { task(); }
-  void run_slow(Work&& task) override {
-    worker_.shared().slow_tasks->add({.run = [task = std::move(task)](auto&) { task(); }, .is_gated = true});
+  void run(Work&& task) override;
+  void run_slow(SlowTask&& task) override {
+    task.continues = sent_bytes > kPieceBytes;
+    worker_.shared().slow_tasks->add(account_, std::move(task));
   }
   void run_urgent(Work&& task) override { task(); }
   [[nodiscard]] bool congested() const override { return false; }
   void report_limit(std::string_view limit) override {
     worker_.shared().report_limit(remote_.address, limit);
   }
-  void await_reader() override;
+  PacedCall& call() override { return *this; }
   void resume_body() override { worker_.loop().flush_next_turn(connection_); }
+  Holding review() override;
+  void give_up(std::string_view limit) override { connection_.close_at_limit(limit); }
+  void on_source_changed() override;
+  [[nodiscard]] bool awaits_request() const { return !exchange_ && (!input_.empty() || parser_->got_some()); }
   [[nodiscard]] bool has_streamed_body() const;
   void parse_streamed_body();
-  void limit_wait();
-  void count_output();
-  void on_timeout();
+  void count_memory();
+  void drop_source();
   void write_head(const HttpResponse& response, const std::string& framing, bool keep);
   void end_response();
   void next_request();
@@ -77,21 +81,24 @@ class Http1Server final : public Protocol, private HttpResponseWriter {
   ServerWorker& worker_;
   ServerConnection& connection_;
   const Remote remote_;
+  const std::shared_ptr<SlowTasks::Account> account_;  // shared with the exchanges
+  std::shared_ptr<LargeRequests::Line> line_;
   std::optional<Parser> parser_;
   std::shared_ptr<HttpExchangeImpl> exchange_;  // of the current request; shared with its handler
   std::string input_;                           // received, but not parsed yet
   SendQueue output_;
-  std::size_t counted_bytes_ = 0;  // the size of output_ that is counted for the worker
-  CallbackTimer timer_;
+  // What is counted for the worker.
+  std::size_t response_bytes_ = 0;
+  std::size_t request_bytes_ = 0;
   bool keep_alive_ = true;
   bool head_only_ = false;
   bool expect_checked_ = false;  // the Expect header of this request was checked
   bool closing_ = false;         // the connection is closed after the current response
   bool body_continues_ = false;  // the request is being handled, and its body has not ended
+  bool lost_ = false;
   // State of a response that is sent in pieces.
   bool streaming_ = false;
-  bool awaits_reader_ = false;  // it is made while it is sent
-  bool chunked_ = false;        // HTTP/1.0 has no chunks: the end of the connection ends the response
+  bool chunked_ = false;  // HTTP/1.0 has no chunks: the end of the connection ends the response
 };
 
 void Http1Server::next_request() {
@@ -101,55 +108,75 @@ void Http1Server::next_request() {
   parser_->header_limit(kHttp1HeaderBytesMax);
   parser_->body_limit(worker_.options().http_body_bytes_max);
   parser_->eager(true);
-  worker_.loop().arm_after(timer_, kHttp1IdleTime);
 }
 
 void Http1Server::receive(std::string_view bytes) {
   if (closing_ && !exchange_) return;
-  if (input_.empty() && !exchange_ && !parser_->got_some()) {
-    worker_.loop().arm_after(timer_, kHttp1RequestTime);
-  }
   input_.append(bytes);
+  progress.add(bytes.size(), worker_.loop().now());
   parse();
-  limit_wait();
+  count_memory();
+  if (request_bytes_ > kAllowanceBytes && worker_.request_bytes > kThreadRequestBytesMax && !exchange_ &&
+      !closing_) {
+    closing_ = true;
+    report_limit("request_memory");
+    respond(plain_response(429));
+  }
+}
+
+void Http1Server::run(Work&& task) {
+  end_turn();
+  must_park(output_.size(), *account_) ? parked_tasks.push_back(std::move(task)) : task();
+}
+
+void Http1Server::on_source_changed() {
+  count_memory();
+  for (const Work& task : proceed(output_.size(), *worker_.shared().slow_tasks, account_)) task();
+}
+
+void Http1Server::drop_source() {
+  end_turn();
+  source = {};
+  sent_bytes = 0;
+  parked_tasks.clear();
+  count_memory();
+}
+
+Holding Http1Server::review() {
+  const auto now = worker_.loop().now();
+  if (output_.size() == 0 && !awaits_request()) progress.restart(now);
+  return {.connection = this,
+          .response_bytes = output_.size(),
+          .request_bytes = request_bytes_,
+          .stalled = progress.stalled(now)};
 }
 
 /// While so many requests wait for the current one that the connection is not read, the server would not
 /// notice that the client has disconnected.
-void Http1Server::limit_wait() {
-  if (exchange_ && !body_continues_ && !wants_input()) worker_.loop().arm_after(timer_, kHttp1RequestTime);
+Loss::Kind Http1Server::loss() const {
+  if (output_.size() > 0 || awaits_request() || !wants_input()) return Loss::Kind::kStalled;
+  return exchange_ ? Loss::Kind::kBusy : Loss::Kind::kIdle;
 }
 
-void Http1Server::await_reader() {
-  awaits_reader_ = true;
-  worker_.loop().arm_after(timer_, kStalledReaderTimes * worker_.options().slow_reader_time);
-}
-
-void Http1Server::on_timeout() {
-  if (awaits_reader_)
-    return output_.size() > 0 ? connection_.close_at_limit("unread_response") : await_reader();
-  if (exchange_) return connection_.close_at_limit("pipelined_requests");
-  if (input_.empty() && !parser_->got_some()) return connection_.close("idle");
-  connection_.close_at_limit("request_time");
-}
-
-/// Must be called after output_ has changed.
-void Http1Server::count_output() {
-  const std::size_t size = output_.size();
-  worker_.add_queued_bytes(static_cast<std::ptrdiff_t>(size) - static_cast<std::ptrdiff_t>(counted_bytes_));
-  counted_bytes_ = size;
+/// Must be called after the input, the output or the source has changed.
+void Http1Server::count_memory() {
+  const std::size_t responses = output_.size() + source.reserved_bytes();
+  const std::size_t requests = input_.size() + parser_->get().body().size() + (turn ? turn->bytes() : 0);
+  worker_.stalls().count_responses(std::exchange(response_bytes_, responses), responses);
+  worker_.request_bytes += requests - std::exchange(request_bytes_, requests);
+  if (responses + requests > 0 || source.is_outdated) worker_.stalls().watch(*this);
 }
 
 /// Afterwards, continues with the next requests.
 void Http1Server::produce(std::string& out, std::size_t bytes_max) {
   const std::size_t count = std::min(output_.size(), bytes_max - std::min(bytes_max, out.size()));
   output_.take(count, out);
-  count_output();
+  sent_bytes += count;
+  progress.add(count, worker_.loop().now());
   if (exchange_) exchange_->on_sent(count);
-  if (awaits_reader_ && count > 0) await_reader();
-  const bool idle = !exchange_ && input_.empty() && !parser_->got_some();
-  if (idle && count > 0) worker_.loop().arm_after(timer_, kHttp1IdleTime);
+  on_source_changed();
   parse();
+  count_memory();
 }
 
 /// Serves the requests in input_, until one of them is not answered at once, or the client has to read first.
@@ -192,8 +219,13 @@ void Http1Server::parse_streamed_body() {
 /// Passes input to the parser. Returns false if it needs more input or has found an error.
 bool Http1Server::advance() {
   error_code error;
+  const bool had_headers = parser_->is_header_done();
   const std::size_t used = parser_->put(boost::asio::buffer(input_), error);
   input_.erase(0, used);
+  if (!had_headers && parser_->is_header_done()) {
+    connection_.on_established();
+    connection_.on_call();
+  }
   // A streamed body is passed on in pieces, and each may have the full size.
   if (body_continues_) parser_->body_limit(worker_.options().http_body_bytes_max);
   if (error == http::error::need_more) return false;
@@ -221,13 +253,13 @@ void Http1Server::refuse(const error_code& error) {
   if (status != 400) report_limit(status == 413 ? "body_size" : "header_size");
   worker_.shared().debug("invalid-http-request", {{"error", error.message()}});
   if (const auto exchange = std::exchange(exchange_, nullptr)) exchange->disconnect();
+  drop_source();
   if (std::exchange(streaming_, false)) return worker_.loop().flush_soon(connection_);
   respond(plain_response(status));
 }
 
 void Http1Server::dispatch() {
-  timer_.disarm();
-  connection_.on_established();
+  progress.restart(worker_.loop().now());
   auto& message = parser_->get();
   HttpRequest request;
   request.body_continues = body_continues_ = !parser_->is_done();
@@ -244,15 +276,19 @@ void Http1Server::dispatch() {
   if (!body_continues_) request.body = std::move(message.body());
   const HttpHandler& handler = worker_.shared().http;
   exchange_ = std::make_shared<HttpExchangeImpl>(static_cast<HttpResponseWriter&>(*this),
-                                                 worker_.loop().inbox(), *worker_.shared().slow_tasks);
+                                                 worker_.loop().inbox(), account_);
   request.exchange = exchange_;
-  limit_wait();
   if (!handler) return exchange_->answer(plain_response(404));
-  handler(std::move(request),
-          [exchange = exchange_](HttpResponse response) { exchange->answer(std::move(response)); });
+  turn = worker_.large_requests().enter(line_, request.body.size());
+  auto serve = [&handler, request = std::move(request), exchange = exchange_]() mutable {
+    handler(std::move(request), [exchange](HttpResponse response) { exchange->answer(std::move(response)); });
+  };
+  if (!turn || turn->has_begun()) return serve();
+  turn->start = std::move(serve);
 }
 
 void Http1Server::respond(HttpResponse response) {
+  end_turn(response.status == 200);
   const bool keep = keep_alive_ && !closing_ && !body_continues_;
   write_head(response, "Content-Length: " + std::to_string(response.body.size()) + "\r\n", keep);
   if (!head_only_) output_.push_raw(std::move(response.body));
@@ -262,7 +298,8 @@ void Http1Server::respond(HttpResponse response) {
 void Http1Server::end_response() {
   if (exchange_) exchange_->complete();
   exchange_.reset();
-  count_output();
+  drop_source();
+  connection_.on_call();
   worker_.loop().flush_soon(connection_);
   closing_ = closing_ || !keep_alive_ || body_continues_;
   if (!closing_) next_request();
@@ -280,6 +317,7 @@ void Http1Server::write_head(const HttpResponse& response, const std::string& fr
 }
 
 void Http1Server::begin(const HttpResponse& head) {
+  end_turn();
   streaming_ = true;
   keep_alive_ = keep_alive_ && chunked_;
   write_head(head, chunked_ ? "Transfer-Encoding: chunked\r\n" : "", keep_alive_);
@@ -292,23 +330,25 @@ void Http1Server::stream(std::string_view piece) {
     output_.push_raw(std::string(piece));
     if (chunked_) output_.push_raw("\r\n");
   }
-  count_output();
+  count_memory();
   worker_.loop().flush_soon(connection_);
 }
 
 void Http1Server::finish_stream() {
   if (chunked_ && !head_only_) output_.push_raw("0\r\n\r\n");
-  streaming_ = awaits_reader_ = false;
-  timer_.disarm();
+  streaming_ = false;
   end_response();
 }
 
 void Http1Server::on_connection_lost() {
-  timer_.disarm();
+  if (std::exchange(lost_, true)) return;
   if (const auto exchange = std::exchange(exchange_, nullptr)) exchange->disconnect();
   closing_ = true;
   output_.clear();
-  count_output();
+  input_.clear();
+  parser_.emplace();
+  drop_source();
+  unlink();
 }
 
 void Http1Server::end() {

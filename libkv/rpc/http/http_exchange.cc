@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "libkv/rpc/limits.h"
-
 namespace kv::rpc {
 
 // Posted functions must be copyable, so they hold their data by shared_ptr.
@@ -45,11 +43,32 @@ void HttpExchangeImpl::report_limit(std::string_view limit) {
   with_writer([name = std::string(limit)](HttpResponseWriter& writer) { writer.report_limit(name); });
 }
 
+void HttpExchangeImpl::change_source(std::function<void(ResponseSource&)> change) {
+  with_writer([change = std::move(change)](HttpResponseWriter& writer) {
+    change(writer.call().source);
+    writer.call().on_source_changed();
+  });
+}
+
 void HttpExchangeImpl::post_next_piece(std::function<void()> work) {
-  with_writer([this, work = std::move(work)](HttpResponseWriter& writer) {
-    next_piece_ = work;
-    writer.await_reader();
-    make_next_piece();
+  post_piece(0, [work = std::move(work)](std::size_t) { work(); });
+}
+
+void HttpExchangeImpl::post_piece(std::size_t unmade_bytes, std::function<void(std::size_t)> work) {
+  change_source([unmade_bytes, work = std::move(work)](ResponseSource& source) {
+    source.unmade_bytes = unmade_bytes;
+    source.make_piece = work;
+  });
+}
+
+void HttpExchangeImpl::hold_memory(std::size_t bytes) {
+  change_source([bytes](ResponseSource& source) { source.memory_bytes = bytes; });
+}
+
+void HttpExchangeImpl::hold_data(const std::function<bool()>& is_outdated, std::size_t final_bytes) {
+  change_source([is_outdated, final_bytes](ResponseSource& source) {
+    source.is_outdated = is_outdated;
+    source.final_bytes = final_bytes;
   });
 }
 
@@ -57,12 +76,6 @@ void HttpExchangeImpl::on_sent(std::size_t bytes) {
   const std::size_t counted = std::min(bytes, streamed_);
   streamed_ -= counted;
   queued_bytes_ -= counted;
-  make_next_piece();
-}
-
-void HttpExchangeImpl::make_next_piece() {
-  if (next_piece_ && queued_bytes_ < kPieceBytes / 2)
-    slow_tasks_.add({.run = [task = std::exchange(next_piece_, nullptr)](auto&) { task(); }});
 }
 
 void HttpExchangeImpl::read_body(const BodyReader& reader) {
@@ -97,8 +110,17 @@ void HttpExchangeImpl::post(std::function<void()> work) {
 }
 
 void HttpExchangeImpl::post_slow(std::function<void()> work) {
-  post([self = shared_from_this(), work = std::move(work)]() mutable {
-    if (self->writer_ != nullptr) self->writer_->run_slow(std::move(work));
+  post_task(SlowTask::whole(std::move(work)));
+}
+
+void HttpExchangeImpl::post_sliced(Steps steps) {
+  post_task(SlowTask::sliced(std::move(steps)));
+}
+
+void HttpExchangeImpl::post_task(SlowTask task) {
+  task.is_abandoned = [self = shared_from_this()] { return self->is_over_.load(); };
+  post([self = shared_from_this(), task = std::move(task)]() mutable {
+    if (self->writer_ != nullptr) self->writer_->run_slow(std::move(task));
   });
 }
 
@@ -110,7 +132,7 @@ void HttpExchangeImpl::on_closed(std::function<void()> closed) {
 void HttpExchangeImpl::complete() {
   writer_ = nullptr;
   closed_ = nullptr;
-  next_piece_ = nullptr;
+  is_over_ = true;
   body_reader_ = nullptr;
 }
 

@@ -11,7 +11,7 @@
 
 #include "libkv/rpc/loop/loop.h"
 #include "libkv/rpc/server.h"
-#include "libraft/base/worker.h"
+#include "libkv/rpc/server/paced_call.h"
 
 namespace kv::rpc {
 
@@ -27,11 +27,10 @@ class HttpResponseWriter {
   virtual void run(Work&& task) = 0;
   /// See the functions of HttpExchange.
   virtual void run_urgent(Work&& task) = 0;
-  virtual void run_slow(Work&& task) = 0;
+  virtual void run_slow(SlowTask&& task) = 0;
   [[nodiscard]] virtual bool congested() const = 0;
   virtual void report_limit(std::string_view limit) = 0;
-  /// The response is made while it is sent, and waits until the client has read more of it.
-  virtual void await_reader() = 0;
+  virtual PacedCall& call() = 0;
   /// HttpExchangeImpl::wants_body() has become true. Must not call the reader at once.
   virtual void resume_body() = 0;
 
@@ -45,8 +44,9 @@ class HttpExchangeImpl final : public InboxReceiver,
                                public HttpExchange,
                                public std::enable_shared_from_this<HttpExchangeImpl> {
  public:
-  HttpExchangeImpl(HttpResponseWriter& writer, std::shared_ptr<Inbox> inbox, raft::Worker& slow_tasks)
-      : writer_(&writer), inbox_(std::move(inbox)), slow_tasks_(slow_tasks) {}
+  HttpExchangeImpl(HttpResponseWriter& writer, std::shared_ptr<Inbox> inbox,
+                   std::shared_ptr<const SlowTasks::Account> account)
+      : writer_(&writer), inbox_(std::move(inbox)), account_(std::move(account)) {}
 
   void answer(HttpResponse response);
   void begin(HttpResponse head) override;
@@ -57,6 +57,11 @@ class HttpExchangeImpl final : public InboxReceiver,
   void post_slow(std::function<void()> work) override;
   void post_urgent(std::function<void()> work) override;
   void post_next_piece(std::function<void()> work) override;
+  void post_piece(std::size_t unmade_bytes, std::function<void(std::size_t)> work) override;
+  void post_sliced(Steps steps) override;
+  [[nodiscard]] bool is_memory_short() const override { return account_->is_memory_short(); }
+  void hold_memory(std::size_t bytes) override;
+  void hold_data(const std::function<bool()>& is_outdated, std::size_t final_bytes) override;
   void report_limit(std::string_view limit) override;
 
   // The following functions are used on the event loop's thread only.
@@ -77,18 +82,19 @@ class HttpExchangeImpl final : public InboxReceiver,
  private:
   /// Calls `work` on the event loop's thread, unless the response is complete by then.
   void with_writer(std::function<void(HttpResponseWriter&)> work);
-  void make_next_piece();
+  void change_source(std::function<void(ResponseSource&)> change);
+  void post_task(SlowTask task);
   void deliver(InboxItem&& item) override;
 
   HttpResponseWriter*
       writer_;  // null after the response is complete or the connection was closed; event loop's thread only
   std::shared_ptr<Inbox> inbox_;
-  raft::Worker& slow_tasks_;
+  const std::shared_ptr<const SlowTasks::Account> account_;
+  std::atomic<bool> is_over_ = false;  // writer_ is null
   std::atomic<std::size_t> queued_bytes_ = 0;
   // Used on the event loop's thread only.
   std::function<void()> closed_;
   std::size_t streamed_ = 0;  // the part of queued_bytes_ that the writer has got
-  Work next_piece_;
   BodyReader body_reader_;
   bool is_body_paused_ = false;
 };

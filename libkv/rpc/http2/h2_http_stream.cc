@@ -65,10 +65,12 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   }
 
   void on_peer_end() override {
+    has_request_ended_ = true;
     if (has_streamed_body_) {
       has_unread_end_ = true;
       resume_body();
     } else if (!answered_) {
+      server_.take_turn(*this, request_.body.size());
       server_.run_handler(*this, [this] { serve(); });
     }
   }
@@ -85,7 +87,10 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
     server_.flush();  // sends the window update
   }
 
-  [[nodiscard]] bool has_more_pieces() const override { return exchange_ && share.reserved > 0; }
+  [[nodiscard]] bool awaits_request() const override { return !has_streamed_body_ && !has_request_ended_; }
+  Holding review() override { return server_.review(*this); }
+  void give_up(std::string_view limit) override { server_.give_up(*this, limit); }
+  void on_source_changed() override { server_.on_source_changed(*this); }
 
   void abandon() override {
     answered_ = true;
@@ -104,8 +109,10 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   }
 
   void respond(HttpResponse response) override {
+    end_turn(response.status == 200);
     if (const auto exchange = std::exchange(exchange_, nullptr)) exchange->complete();
     if (std::exchange(answered_, true)) return;
+    server_.drop_tasks(*this);
     const std::string length = std::to_string(response.body.size());
     std::vector<std::string> texts;
     std::vector<Header> headers = header_list(response, texts);
@@ -122,10 +129,10 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   }
 
   void begin(const HttpResponse& head) override {
+    end_turn();
     if (std::exchange(answered_, true)) return;
     std::vector<std::string> texts;
-    if (share.kind == OutputShare::Kind::kReply)
-      server_.set_share(*this, {.kind = OutputShare::Kind::kStream});
+    server_.set_kind(*this, OutputShare::Kind::kStream);
     server_.session().respond(*this, header_list(head, texts));
     stream(head.body);
   }
@@ -140,6 +147,7 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   }
 
   void finish_stream() override {
+    server_.drop_tasks(*this);
     output_ended = true;
     if (const auto exchange = std::exchange(exchange_, nullptr)) exchange->complete();
     server_.session().resume(*this);
@@ -147,11 +155,11 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   }
 
   void run(Work&& task) override { server_.run(*this, std::move(task)); }
-  void run_slow(Work&& task) override { server_.run_slow(*this, std::move(task)); }
+  void run_slow(SlowTask&& task) override { server_.run_slow(*this, std::move(task)); }
   void run_urgent(Work&& task) override { server_.run_urgent(*this, std::move(task)); }
   [[nodiscard]] bool congested() const override { return server_.congested(); }
   void report_limit(std::string_view limit) override { server_.report_limit(limit); }
-  void await_reader() override { server_.reserve(*this, kPieceBytes); }
+  PacedCall& call() override { return *this; }
   void resume_body() override { server_.resume_input_later(*this); }
 
   void serve() {
@@ -160,7 +168,7 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
     if (!handler) return respond(plain_response(404));
     exchange_ = std::make_shared<HttpExchangeImpl>(static_cast<HttpResponseWriter&>(*this),
                                                    server_.connection_info()->inbox,
-                                                   *server_.worker().shared().slow_tasks);
+                                                   server_.connection_info()->account);
     request_.exchange = exchange_;
     // `this` is still valid when the handler answers: the StreamTable owns the stream until it is closed, and
     // on_closed() notifies the exchange.
@@ -183,6 +191,7 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   bool has_streamed_body_ = false;
   std::string unread_body_;  // of a streamed body: what the handler has not got yet
   bool has_unread_end_ = false;
+  bool has_request_ended_ = false;
   bool answered_ = false;
 };
 

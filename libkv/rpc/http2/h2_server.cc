@@ -1,5 +1,6 @@
 #include "libkv/rpc/http2/h2_server.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -10,8 +11,11 @@ namespace kv::rpc {
 H2Server::H2Server(ServerWorker& worker, ServerConnection& connection)
     : worker_(worker),
       connection_(connection),
-      connection_info_(std::make_shared<const ConnectionInfo>(worker.loop().inbox(), connection.remote())),
+      connection_info_(std::make_shared<const ConnectionInfo>(
+          worker.loop().inbox(), connection.remote(),
+          std::make_shared<SlowTasks::Account>(worker.shared().memory, worker.loop().inbox()))),
       session_(H2Side::kServer, *this, worker.options().concurrent_streams_max),
+      budget_(*worker.shared().memory),
       ping_guard_(worker.options().keepalive_min_time),
       keepalive_(worker.options().keepalive_interval, worker.options().keepalive_timeout,
                  worker.loop().now()) {
@@ -20,7 +24,8 @@ H2Server::H2Server(ServerWorker& worker, ServerConnection& connection)
 
 void H2Server::receive(std::string_view bytes) {
   keepalive_.on_data_received(worker_.loop().now());
-  if (!disconnecting_) session_.receive(bytes);
+  if (disconnecting_) return;
+  early_resets_.pass(bytes, [this](std::string_view part) { session_.receive(part); });
 }
 
 void H2Server::produce(std::string& out, std::size_t bytes_max) {
@@ -33,7 +38,7 @@ void H2Server::work() {
   resume_input();
   admit_large_requests();
   run_deferred();
-  start_slow_task();
+  start_slow_tasks();
 }
 
 /// grpc-go does not read while it has many frames to send, so each side would wait for the other.
@@ -56,30 +61,45 @@ void H2Server::set_share(ServerStream& stream, const OutputShare& share) {
   budget_.remove(stream.share);
   stream.share = share;
   budget_.add(share);
-  worker_.add_queued_bytes(static_cast<std::ptrdiff_t>(budget_.total() - before));
+  connection_info_->account->set_response_bytes(budget_.total());
+  worker_.stalls().count_responses(before, budget_.total());
 }
 
-void H2Server::reserve(ServerStream& stream, std::size_t bytes) {
-  set_share(stream, {.kind = OutputShare::Kind::kPaced, .queued = stream.share.queued, .reserved = bytes});
-  if (bytes > 0) watch_for_stalls();
+void H2Server::set_kind(ServerStream& stream, OutputShare::Kind kind) {
+  set_share(stream, {.kind = kind, .queued = stream.share.queued, .reserved = stream.share.reserved});
+}
+
+void H2Server::on_source_changed(ServerStream& stream) {
+  OutputShare share = stream.share;
+  share.reserved = stream.source.reserved_bytes();
+  set_share(stream, share);
+  worker_.stalls().watch(stream);
+  proceed(stream);
 }
 
 void H2Server::output_queued(ServerStream& stream, std::size_t bytes) {
   OutputShare share = stream.share;
-  if (share.queued == 0) stream.has_progressed = true;  // the client has read all there was
+  if (share.queued == 0) stream.progress.restart(worker_.loop().now());  // the client has read all there was
   admitted_bytes_ -= std::exchange(stream.admitted_bytes, 0);
   share.queued += bytes;
   set_share(stream, share);
+  worker_.stalls().watch(stream);
 }
 
 void H2Server::output_taken(ServerStream& stream, std::size_t bytes) {
   OutputShare share = stream.share;
   share.queued -= bytes;
   set_share(stream, share);
-  stream.was_answered = stream.has_progressed = true;
-  has_progressed_ |= share.kind == OutputShare::Kind::kPaced;
-  if (stream.parked_tasks.empty() || share.queued > kPieceBytes) return;
-  for (Work& task : std::exchange(stream.parked_tasks, {})) defer(paced_, stream, std::move(task));
+  stream.sent_bytes += bytes;
+  stream.progress.add(bytes, worker_.loop().now());
+  output_progress_.add(bytes, worker_.loop().now());
+  proceed(stream);
+}
+
+void H2Server::proceed(ServerStream& stream) {
+  for (Work& task :
+       stream.proceed(stream.share.queued, *worker_.shared().slow_tasks, connection_info_->account))
+    defer(paces_itself(stream) ? urgent_ : paced_, stream, std::move(task));
 }
 
 bool H2Server::holds_too_much(bool is_small) const {
@@ -91,9 +111,11 @@ bool H2Server::holds_too_much(bool is_small) const {
 bool H2Server::hold_request(ServerStream& stream, std::size_t bytes) {
   request_bytes_ += bytes - stream.held_bytes;
   worker_.request_bytes += bytes - stream.held_bytes;
-  const bool has_grown = bytes > std::exchange(stream.held_bytes, bytes);
-  return !has_grown ||
-         !holds_too_much(bytes <= kSmallRequestBytes || stream.share.kind == OutputShare::Kind::kStream);
+  const std::size_t before = std::exchange(stream.held_bytes, bytes);
+  if (bytes <= before) return true;
+  worker_.stalls().watch(stream);
+  stream.progress.add(bytes - before, worker_.loop().now());
+  return !holds_too_much(bytes <= kSmallRequestBytes || stream.share.kind == OutputShare::Kind::kStream);
 }
 
 void H2Server::expect_request(ServerStream& stream, std::size_t bytes) {
@@ -101,6 +123,7 @@ void H2Server::expect_request(ServerStream& stream, std::size_t bytes) {
   large_requests_.push(streams_.shared(stream), [this, &stream, bytes] {
     stream.admitted_bytes = bytes;
     admitted_bytes_ += bytes;
+    stream.progress.restart(worker_.loop().now());
     session_.open_window(stream, bytes);
     flush();
   });
@@ -115,6 +138,7 @@ void H2Server::admit_large_requests() {
 
 void H2Server::add(std::int32_t id, std::shared_ptr<ServerStream> stream) {
   session_.attach(id, *stream);
+  connection_.on_call();
   worker_.request_bytes += kCallBytes;
   stream->opened_at = worker_.loop().now();
   static_cast<void>(hold_request(*stream, head_.bytes()));
@@ -128,6 +152,8 @@ void H2Server::close(ServerStream& stream) {
   static_cast<void>(hold_request(stream, 0));
   worker_.request_bytes -= kCallBytes;
   stream.on_closed();
+  stream.unlink();
+  connection_.on_call();
   worker_.loop().retire(streams_.remove(stream));
 }
 
@@ -167,7 +193,7 @@ void H2Server::on_empty_data() {
 void H2Server::on_stream_error(H2Stream* stream, std::uint32_t error) {
   const auto now = worker_.loop().now();
   const auto* const call = static_cast<const ServerStream*>(stream);
-  const bool is_free = call != nullptr ? call->was_answered || now - call->opened_at >= kFreeResetTime
+  const bool is_free = call != nullptr ? call->sent_bytes > 0 || now - call->opened_at >= kFreeResetTime
                                        : error == static_cast<std::uint32_t>(H2Error::kRefusedStream);
   if (!is_free && !reset_limiter_.allow(now)) disconnect_client("too_many_resets");
 }
@@ -177,7 +203,7 @@ void H2Server::on_ping(bool acknowledgement) {
     if (shutdown_announced_ && !final_goaway_sent_) final_goaway();
     return;
   }
-  if (!ping_guard_.allow(worker_.loop().now(), streams_.size() > 0)) disconnect_client("too_many_pings");
+  if (!ping_guard_.allow(worker_.loop().now())) disconnect_client("too_many_pings");
 }
 
 void H2Server::on_settings() {
@@ -204,7 +230,7 @@ void H2Server::disconnect_client(std::string_view why) {
 }
 
 void H2Server::resume_input() {
-  if (paused_streams_.empty() || budget_.is_blocked(is_short())) return;
+  if (paused_streams_.empty() || budget_.is_blocked()) return;
   for (auto& stream : std::exchange(paused_streams_, {})) {
     if (stream->index == H2Stream::kNoIndex) continue;  // closed
     if (must_pause_input(*stream)) {
@@ -224,7 +250,20 @@ void H2Server::resume_input_later(ServerStream& stream) {
   flush();
 }
 
+bool H2Server::take_turn(ServerStream& stream, std::size_t bytes) {
+  stream.turn = worker_.large_requests().enter(line_, bytes);
+  return !stream.turn || stream.turn->has_begun();
+}
+
 void H2Server::run_handler(ServerStream& stream, Work&& task) {
+  if (stream.turn && !stream.turn->has_begun()) {
+    stream.turn->start = [this, &stream, task = std::move(task)]() mutable {
+      run_handler(stream, std::move(task));
+    };
+    return;
+  }
+  if (has_too_many_waiting() || budget_.is_blocked())
+    stream.end_turn();  // others must not wait for this client
   if (has_too_many_waiting()) return defer(paced_, stream, std::move(task));
   run_urgent(stream, std::move(task));
 }
@@ -234,12 +273,18 @@ void H2Server::run_urgent(ServerStream& stream, Work&& task) {
   defer(urgent_, stream, std::move(task));
 }
 
+/// A stream that the client reads goes on, whatever the others do.
+bool H2Server::paces_itself(const ServerStream& stream) const {
+  return stream.share.kind == OutputShare::Kind::kStream && stream.paced_tasks.empty() &&
+         (stream.sent_bytes > 0 || !budget_.is_full());
+}
+
 void H2Server::run(ServerStream& stream, Work&& task) {
-  OutputShare share = stream.share;
-  share.kind = OutputShare::Kind::kPaced;
-  set_share(stream, share);
-  watch_for_stalls();
-  if (share.queued > kPieceBytes) return stream.parked_tasks.push_back(std::move(task));
+  stream.end_turn();
+  if (stream.must_park(stream.share.queued, *connection_info_->account))
+    return stream.parked_tasks.push_back(std::move(task));
+  if (paces_itself(stream)) return run_urgent(stream, std::move(task));
+  if (stream.share.kind == OutputShare::Kind::kReply) set_kind(stream, OutputShare::Kind::kPaced);
   if (paced_.size() == 0 && !congested() && has_time(Loop::Clock::now())) return task();
   defer(paced_, stream, std::move(task));
 }
@@ -250,14 +295,18 @@ void H2Server::defer(TaskQueue& queue, ServerStream& stream, Work&& task) {
 }
 
 void H2Server::drop_tasks(ServerStream& stream) {
-  for (TaskQueue* queue : {&urgent_, &paced_, &slow_, &large_requests_}) queue->drop(stream);
+  for (TaskQueue* queue : {&urgent_, &paced_, &slow_, &sliced_, &large_requests_}) queue->drop(stream);
   admitted_bytes_ -= std::exchange(stream.admitted_bytes, 0);
   stream.parked_tasks.clear();
+  stream.source = {};
+  stream.end_turn();
+  if (stream.share.reserved > 0)
+    set_share(stream, {.kind = stream.share.kind, .queued = stream.share.queued});
 }
 
 TaskQueue H2Server::* H2Server::next_queue() const {
   const bool paced = paced_.size() > 0 && !congested();
-  const bool urgent = urgent_.size() > 0 && !budget_.is_blocked(is_short());
+  const bool urgent = urgent_.size() > 0 && !budget_.is_blocked();
   if (paced && (is_paced_next_ || !urgent)) return &H2Server::paced_;
   return urgent ? &H2Server::urgent_ : nullptr;
 }
@@ -276,56 +325,75 @@ void H2Server::run_deferred() {
   }
 }
 
-void H2Server::run_slow(ServerStream& stream, Work&& task) {
-  slow_.push(streams_.shared(stream), std::move(task));
-  start_slow_task();
-}
-
-void H2Server::start_slow_task() {
-  if (slow_.size() == 0 || slow_task_owner_ || budget_.delays_slow_tasks(is_short())) return;
-  slow_task_owner_ = std::make_shared<H2Server*>(this);
-  auto run = [task = slow_.pop().second, owner = slow_task_owner_, inbox = connection_info_->inbox](auto&) {
-    task();
-    inbox->post([owner] {
-      if (*owner == nullptr) return;  // the connection was closed
-      (*owner)->slow_task_owner_ = nullptr;
-      (*owner)->start_slow_task();
-    });
+void H2Server::run_slow(ServerStream& stream, SlowTask&& task) {
+  SlowTasks& tasks = *worker_.shared().slow_tasks;
+  task.continues = stream.sent_bytes > kPieceBytes;
+  if (task.is_sliced && stream.sent_bytes > 0) return tasks.add(connection_info_->account, std::move(task));
+  TaskQueue& queue = task.is_sliced ? sliced_ : slow_;
+  std::size_t& running = task.is_sliced ? running_sliced_ : running_slow_;
+  task.done = [self = self_, &running] {
+    if (*self == nullptr) return;
+    --running;
+    (*self)->start_slow_tasks();
   };
-  worker_.shared().slow_tasks->add({.run = std::move(run), .is_gated = true});
+  queue.push(streams_.shared(stream), [this, &tasks, &running, task = std::move(task)]() mutable {
+    ++running;
+    tasks.add(connection_info_->account, std::move(task));
+  });
+  start_slow_tasks();
 }
 
-void H2Server::watch_for_stalls() {
-  if (stall_timer_.armed()) return;
-  worker_.loop().arm_after(stall_timer_, kStalledReaderTimes * worker_.options().slow_reader_time);
+void H2Server::start_slow_tasks() {
+  if (slow_.size() + sliced_.size() == 0 || congested()) return;
+  if (slow_.size() > 0 && running_slow_ == 0) slow_.pop().second();
+  const ClientMemory& memory = *worker_.shared().memory;
+  while (sliced_.size() > 0 &&
+         running_sliced_ < (memory.pressure() == Pressure::kNone ? kSlicedTasksMax : kSlicedTasksMin))
+    sliced_.pop().second();
 }
 
-/// Responses that are not complete may keep old data of the application in memory and on disk. They are given
-/// up if the client has read nothing of them, or of those that they wait for, since the last check.
-void H2Server::end_stalled_calls() {
-  const bool is_stuck = !std::exchange(has_progressed_, false) && congested();
-  for (const auto& stream : streams_.snapshot()) {
-    const bool waits = !stream->paced_tasks.empty() || !stream->slow_tasks.empty();
-    if (!waits && !stream->has_more_pieces()) continue;
-    watch_for_stalls();
-    if (std::exchange(stream->has_progressed, false)) continue;
-    if (stream->share.queued > 0 || (waits && is_stuck)) reset_at_limit(*stream, "unread_response");
+Holding H2Server::review(ServerStream& stream) {
+  const auto now = worker_.loop().now();
+  const bool is_held_back = stream.share.queued > 0 && session_.is_held_back(stream);
+  const bool is_sending = stream.awaits_request() && stream.window_tasks.empty();
+  const bool has_tasks = !stream.paced_tasks.empty() || !stream.sliced_tasks.empty();
+  Holding holding{.connection = this,
+                  .response_bytes = stream.share.queued,
+                  .request_bytes = stream.awaits_request() ? stream.held_bytes : 0,
+                  .has_waiting_calls = waiting_tasks() > 0 || budget_.is_blocked()};
+  if (is_held_back || is_sending) {
+    holding.stalled = stream.progress.stalled(now);
+  } else if (stream.share.queued > 0 || (has_tasks && congested())) {
+    // It waits for its turn on the connection.
+    holding.stalled = std::min(stream.progress.stalled(now), output_progress_.stalled(now));
   }
-}
-
-bool H2Server::end_unread_calls() {
-  for (const auto& stream : streams_.snapshot()) {
-    if (stream->share.queued >= kConnectionQueueBytesMin) reset_at_limit(*stream, "response_memory");
-  }
-  return true;
+  // Other calls do not wait for one that the client itself puts off.
+  const auto moment = worker_.options().slow_reader_time / 10;
+  if (is_held_back && now - stream.opened_at >= moment) set_kind(stream, OutputShare::Kind::kStream);
+  if (is_sending && holding.stalled >= moment) admitted_bytes_ -= std::exchange(stream.admitted_bytes, 0);
+  if (holding.bytes() + stream.share.reserved > 0) flush();  // other connections may have freed memory, too
+  return holding;
 }
 
 /// The error is not one from which clients conclude that a write was not applied.
-void H2Server::reset_at_limit(ServerStream& stream, std::string_view limit) {
+void H2Server::give_up(ServerStream& stream, std::string_view limit) {
+  // The client has not even read the reset, and the little that is left is needed too.
+  if (std::exchange(stream.is_given_up, true)) return connection_.close_at_limit(limit);
   report_limit(limit);
   stream.abandon();
   session_.reset(stream.id, H2Error::kInternal);
+  H2Session::drop_output(stream);
+  set_share(stream, {.kind = stream.share.kind, .queued = stream.output.size()});
+  stream.progress.restart(worker_.loop().now());
   flush();
+}
+
+Loss::Kind H2Server::loss() const {
+  if (streams_.size() == 0) return Loss::Kind::kIdle;
+  const auto waits = [](const auto& stream) {
+    return stream->share.queued > 0 || stream->awaits_request() || !stream->paced_tasks.empty();
+  };
+  return std::ranges::all_of(streams_.all(), waits) ? Loss::Kind::kStalled : Loss::Kind::kBusy;
 }
 
 void H2Server::check_keepalive() {
@@ -346,8 +414,7 @@ void H2Server::on_connection_lost() {
   if (std::exchange(lost_, true)) return;
   keepalive_timer_.disarm();
   final_goaway_timer_.disarm();
-  if (slow_task_owner_) *slow_task_owner_ = nullptr;
-  stall_timer_.disarm();
+  *self_ = nullptr;
   hold_frames(0);
   for (const auto& stream : streams_.snapshot()) close(*stream);
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "libkv/rpc/http/request_head.h"
+#include "libkv/rpc/http2/early_resets.h"
 #include "libkv/rpc/http2/h2_session.h"
 #include "libkv/rpc/http2/keepalive.h"
 #include "libkv/rpc/http2/server_stream.h"
@@ -21,6 +22,7 @@ namespace kv::rpc {
 struct ConnectionInfo {
   std::shared_ptr<Inbox> inbox;
   Remote remote;
+  std::shared_ptr<SlowTasks::Account> account;
 };
 
 /// Dispatches requests, owns the streams, and disconnects clients that send too many frames of certain types.
@@ -36,8 +38,8 @@ class H2Server final : public Protocol, private H2Events {
   [[nodiscard]] bool reads_while_blocked() const override;
   [[nodiscard]] bool wants_input() const override { return next_queue() == nullptr; }
   [[nodiscard]] bool wants_write() const override { return session_.wants_write(); }
-  [[nodiscard]] std::size_t queued_bytes() const override { return budget_.queued(); }
-  bool end_unread_calls() override;
+  void on_client_read() override { keepalive_.on_data_received(worker_.loop().now()); }
+  [[nodiscard]] Loss::Kind loss() const override;
   [[nodiscard]] bool finished() const override;
   void on_connection_lost() override;
   void drain() override;
@@ -53,13 +55,15 @@ class H2Server final : public Protocol, private H2Events {
   void flush() { worker_.loop().flush_soon(connection_); }
   void output_queued(ServerStream& stream, std::size_t bytes);
   void output_taken(ServerStream& stream, std::size_t bytes);
-  void set_share(ServerStream& stream, const OutputShare& share);
-  /// Sets the memory that a stream needs to make its response in pieces.
-  void reserve(ServerStream& stream, std::size_t bytes);
+  void set_kind(ServerStream& stream, OutputShare::Kind kind);
+  /// See PacedCall.
+  Holding review(ServerStream& stream);
+  void give_up(ServerStream& stream, std::string_view limit);
+  void on_source_changed(ServerStream& stream);
   /// See OutputBudget.
-  [[nodiscard]] bool congested() const { return budget_.is_congested(is_short()); }
+  [[nodiscard]] bool congested() const { return budget_.is_congested(); }
   [[nodiscard]] bool must_pause_input(const ServerStream& stream) const {
-    return budget_.pauses_input(stream.share, is_short());
+    return budget_.pauses_input(stream.share);
   }
   /// Sets how much memory the request of `stream` uses. Returns false if the client's requests use too much
   /// together, so that this one must be refused.
@@ -73,15 +77,17 @@ class H2Server final : public Protocol, private H2Events {
   [[nodiscard]] bool can_run_handler(Loop::Clock::time_point now) const {
     return !has_too_many_waiting() && can_run_urgent(now);
   }
+  /// Returns false if the handler of a request of this size must wait for its turn, in run_handler().
+  bool take_turn(ServerStream& stream, std::size_t bytes);
   void run_handler(ServerStream& stream, Work&& task);
   /// These run `task` now or later: see post_urgent(), post() and post_slow() of ServerCall.
   void run_urgent(ServerStream& stream, Work&& task);
   void run(ServerStream& stream, Work&& task);
-  void run_slow(ServerStream& stream, Work&& task);
+  void run_slow(ServerStream& stream, SlowTask&& task);
   void report_limit(std::string_view limit) const {
     worker_.shared().report_limit(connection_info_->remote.address, limit);
   }
-  /// Drops the tasks of a stream that have not started. Called when its call has finished.
+  /// Drops the tasks of a stream that have not started, and its source. Called when its call has finished.
   void drop_tasks(ServerStream& stream);
 
  private:
@@ -106,23 +112,23 @@ class H2Server final : public Protocol, private H2Events {
   void add(std::int32_t id, std::shared_ptr<ServerStream> stream);
   void resume_input();
   void admit_large_requests();
-  [[nodiscard]] bool is_short() const { return worker_.queued_bytes() > kThreadQueueBytesMax; }
+  void set_share(ServerStream& stream, const OutputShare& share);
+  void proceed(ServerStream& stream);
+  [[nodiscard]] bool paces_itself(const ServerStream& stream) const;
   [[nodiscard]] bool has_time(Loop::Clock::time_point now) const {
     return now - worker_.loop().now() < kTimeSlice;
   }
   [[nodiscard]] bool can_run_urgent(Loop::Clock::time_point now) const {
-    return urgent_.size() == 0 && !budget_.is_blocked(is_short()) && has_time(now);
+    return urgent_.size() == 0 && !budget_.is_blocked() && has_time(now);
   }
-  [[nodiscard]] bool has_too_many_waiting() const { return paced_.size() + slow_.size() >= kWaitingTasksMax; }
+  [[nodiscard]] std::size_t waiting_tasks() const { return paced_.size() + slow_.size() + sliced_.size(); }
+  [[nodiscard]] bool has_too_many_waiting() const { return waiting_tasks() >= kWaitingTasksMax; }
   /// The queue whose tasks can run; null if there is none.
   [[nodiscard]] TaskQueue H2Server::* next_queue() const;
   void defer(TaskQueue& queue, ServerStream& stream, Work&& task);
   void run_deferred();
   void hold_frames(std::size_t count);
-  void start_slow_task();
-  void watch_for_stalls();
-  void end_stalled_calls();
-  void reset_at_limit(ServerStream& stream, std::string_view limit);
+  void start_slow_tasks();
   [[nodiscard]] bool holds_too_much(bool is_small) const;
   void close(ServerStream& stream);
   void check_keepalive();
@@ -132,6 +138,7 @@ class H2Server final : public Protocol, private H2Events {
   ServerWorker& worker_;
   ServerConnection& connection_;
   std::shared_ptr<const ConnectionInfo> connection_info_;  // shared with the calls
+  EarlyResetFilter early_resets_;
   H2Session session_;
   StreamTable<ServerStream> streams_;
   std::vector<std::shared_ptr<ServerStream>> paused_streams_;
@@ -139,11 +146,16 @@ class H2Server final : public Protocol, private H2Events {
   TaskQueue urgent_{&ServerStream::urgent_tasks};
   TaskQueue paced_{&ServerStream::paced_tasks};
   TaskQueue slow_{&ServerStream::slow_tasks};
+  TaskQueue sliced_{&ServerStream::sliced_tasks};
   TaskQueue large_requests_{&ServerStream::window_tasks};  // that wait for their windows
   bool is_paced_next_ = false;                             // the first two queues take turns
-  bool has_progressed_ = false;                 // large responses, since the last check for stalled streams
+  std::size_t running_slow_ = 0;
+  std::size_t running_sliced_ = 0;
+  Progress output_progress_;                    // of all streams together
   Loop::Clock::time_point last_deferred_turn_;  // the turn in which deferred tasks ran last
-  std::shared_ptr<H2Server*> slow_task_owner_;  // shared with the running slow task; null if there is none
+  // Shared with slow tasks. Points to null once the connection is lost.
+  const std::shared_ptr<H2Server*> self_ = std::make_shared<H2Server*>(this);
+  std::shared_ptr<LargeRequests::Line> line_;
   RequestHead head_;
   PingGuard ping_guard_;
   RateLimiter reset_limiter_{kResetBurst, kResetsPerSecond};
@@ -152,7 +164,6 @@ class H2Server final : public Protocol, private H2Events {
   Keepalive keepalive_;
   CallbackTimer keepalive_timer_{[this] { check_keepalive(); }};
   CallbackTimer final_goaway_timer_{[this] { final_goaway(); }};
-  CallbackTimer stall_timer_{[this] { end_stalled_calls(); }};
   std::size_t request_bytes_ = 0;    // total of all streams
   std::size_t admitted_bytes_ = 0;   // the same
   std::size_t held_frames_ = 0;      // counted in request_bytes_

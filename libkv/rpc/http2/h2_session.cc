@@ -16,6 +16,7 @@ namespace kv::rpc {
 namespace {
 
 constexpr std::size_t kFrameHeaderBytes = 9;
+constexpr std::size_t kDataFrameBytesMax = 16384;
 constexpr std::size_t kSettingsPerFrameMax = 32;
 constexpr std::size_t kContinuationsMax = 8;
 constexpr std::size_t kSendHeaderBytesMax = 1 << 20;  // no practical limit: the peer decides what it accepts
@@ -196,7 +197,7 @@ struct H2Callbacks {
     auto& stream = *static_cast<H2Stream*>(source->ptr);
     const std::size_t available = stream.output.size();
     if (available == 0 && !stream.output_ended) return NGHTTP2_ERR_DEFERRED;
-    const std::size_t count = std::min(size, available);
+    const std::size_t count = std::min({size, available, kDataFrameBytesMax});
     if (count > 0) *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
     if (count == available && stream.output_ended) {
       *flags |= NGHTTP2_DATA_FLAG_EOF;
@@ -373,6 +374,19 @@ void H2Session::resume(H2Stream& stream) {
 
 void H2Session::reset(std::int32_t id, H2Error error) {
   nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, static_cast<std::uint32_t>(error));
+}
+
+void H2Session::drop_output(H2Stream& stream) {
+  std::string kept;
+  stream.output.take(std::min(stream.output.size(), kDataFrameBytesMax), kept);
+  stream.output.clear();
+  stream.output.push_raw(std::move(kept));
+  stream.output_ended = false;  // it must not look complete
+}
+
+bool H2Session::is_held_back(const H2Stream& stream) const {
+  return nghttp2_session_get_stream_remote_window_size(session_, stream.id) <= 0 &&
+         nghttp2_session_get_remote_window_size(session_) > 0;
 }
 
 void H2Session::consume(H2Stream& stream, std::size_t count) {

@@ -74,6 +74,7 @@ class StreamTable {
   /// Requires that `stream` is in the table.
   [[nodiscard]] const std::shared_ptr<S>& shared(const S& stream) const { return streams_[stream.index]; }
 
+  [[nodiscard]] std::span<const std::shared_ptr<S>> all() const { return streams_; }
   /// A copy, for loops during which streams are added or removed.
   [[nodiscard]] std::vector<std::shared_ptr<S>> snapshot() const { return streams_; }
   [[nodiscard]] std::size_t size() const { return streams_.size(); }
@@ -170,6 +171,10 @@ class H2Session {
   /// Must be called after data was added to stream.output or output_ended was set.
   void resume(H2Stream& stream);
   void reset(std::int32_t id, H2Error error);
+  /// Frees the output of a stream that was reset, except what a frame needs that has been begun.
+  static void drop_output(H2Stream& stream);
+  /// Whether the peer accepts data on the connection, but not on this stream.
+  [[nodiscard]] bool is_held_back(const H2Stream& stream) const;
 
   /// Returns flow control credit of a stream to the peer. Window updates are sent in large steps.
   void consume(H2Stream& stream, std::size_t count);

@@ -5,40 +5,32 @@
 #include <optional>
 #include <utility>
 
+#include "libkv/rpc/limits.h"
+#include "libkv/rpc/rate_limiter.h"
+
 namespace kv::rpc {
 
-/// Limits the rate of a client's pings, with the same rules as grpc-go's enforcement policy (permit without
-/// stream: false; ETCD_API.md#keepalive). A ping that arrives too soon after the previous one is a strike. A
-/// response that is sent to the client resets the strikes. The connection is closed at the third strike.
+/// Detects a flood of pings (ETCD_API.md#keepalive).
 class PingGuard {
  public:
   using Clock = std::chrono::steady_clock;
-  static constexpr int kStrikesMax = 2;
-  /// Minimum time between pings while no call is open.
-  static constexpr std::chrono::hours kIdleMinTime{2};
 
   explicit PingGuard(std::chrono::milliseconds min_time) : min_time_(min_time) {}
 
   /// Returns false if the connection must be closed because of this ping.
-  bool allow(Clock::time_point now, bool has_calls) {
-    const auto last = std::exchange(last_, now);
-    if (std::exchange(reset_strikes_, false)) {
-      strikes_ = 0;
-      return true;
-    }
-    const Clock::duration least = has_calls ? Clock::duration(min_time_) : Clock::duration(kIdleMinTime);
-    if (last && now - *last < least) ++strikes_;
-    return strikes_ <= kStrikesMax;
+  bool allow(Clock::time_point now) {
+    const bool is_in_time = now - std::exchange(last_, now) >= min_time_;
+    return std::exchange(follows_response_, false) || is_in_time || limiter_.allow(now);
   }
 
-  /// A HEADERS or DATA frame was sent. The next ping resets the strikes.
-  void on_response_sent() { reset_strikes_ = true; }
+  /// A HEADERS or DATA frame was sent.
+  void on_response_sent() { follows_response_ = true; }
 
  private:
   std::chrono::milliseconds min_time_;
-  std::optional<Clock::time_point> last_;
-  int strikes_ = 0;
-  bool reset_strikes_ = false;
+  Clock::time_point last_;
+  RateLimiter limiter_{kPingBurst, kPingsPerSecond};
+  bool follows_response_ = false;
 };
 
 /// Decides when to ping a peer from which nothing is received, and when to close the connection.

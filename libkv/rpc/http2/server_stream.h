@@ -13,11 +13,12 @@
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/loop/loop.h"
 #include "libkv/rpc/server/output_budget.h"
+#include "libkv/rpc/server/paced_call.h"
 
 namespace kv::rpc {
 
 /// Used on the event loop's thread only.
-class ServerStream : public H2Stream {
+class ServerStream : public H2Stream, public PacedCall {
  public:
   /// Takes the request's data from `head` and starts to serve it. The stream must be in its StreamTable.
   virtual void open(RequestHead& head) = 0;
@@ -27,8 +28,8 @@ class ServerStream : public H2Stream {
   virtual void resume_input() = 0;
   /// The server stops. Ends the call.
   virtual void on_shutdown() = 0;
-  /// Whether the response is made while it is sent, and is not complete.
-  [[nodiscard]] virtual bool has_more_pieces() const = 0;
+  /// Whether the client has yet to complete a request that it has begun.
+  [[nodiscard]] virtual bool awaits_request() const = 0;
   /// The stream is about to be reset. Makes no further responses, and releases what they need.
   virtual void abandon() = 0;
 
@@ -36,14 +37,13 @@ class ServerStream : public H2Stream {
   std::list<Work> urgent_tasks;  ///< see TaskQueue
   std::list<Work> paced_tasks;
   std::list<Work> slow_tasks;
+  std::list<Work> sliced_tasks;
   std::list<Work> window_tasks;
-  std::list<Work> parked_tasks;  ///< paced ones that wait until the client reads this stream
   OutputShare share;
   std::size_t held_bytes = 0;      ///< memory that the request uses
   std::size_t admitted_bytes = 0;  ///< of a large request that has got its window, until it is answered
   std::chrono::steady_clock::time_point opened_at;
-  bool was_answered = false;   ///< some of its output was sent
-  bool has_progressed = true;  ///< since the last check for stalled streams
+  bool is_given_up = false;    ///< its reset waits to be sent
   bool awaits_resume = false;  ///< resume_input() will be called
 };
 

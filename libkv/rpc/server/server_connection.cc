@@ -10,8 +10,6 @@
 namespace kv::rpc {
 namespace {
 
-constexpr std::chrono::seconds kMeasurementGapMax{1};
-
 constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 }  // namespace
@@ -25,7 +23,9 @@ ServerConnection::ServerConnection(ServerWorker& worker, std::shared_ptr<Transpo
       timer_([this] { lingering_ ? close("closed by the server") : close_at_limit("handshake_time"); }) {}
 
 void ServerConnection::start() {
-  worker_.loop().arm_after(timer_, worker_.options().handshake_timeout);
+  progress_.restart(worker_.loop().now());
+  if (const auto limit = worker_.options().handshake_timeout; limit.count() > 0)
+    worker_.loop().arm_after(timer_, limit);
   transport_->start(*this);
 }
 
@@ -41,13 +41,13 @@ Remote ServerConnection::remote() const {
 }
 
 void ServerConnection::start_protocol(bool is_http2) {
-  if (is_http2) write_size_.emplace();
   protocol_ = is_http2 ? std::make_unique<H2Server>(worker_, *this) : make_http1_server(worker_, *this);
   worker_.loop().flush_soon(*this);
 }
 
 void ServerConnection::on_bytes(std::string_view bytes) {
   if (lingering_ || closed_) return;
+  progress_.add(bytes.size(), worker_.loop().now());
   if (protocol_) return receive(bytes);
   input_.append(bytes);
   if (input_.size() < kPreface.size() && kPreface.starts_with(input_)) return;  // it may be either protocol
@@ -77,15 +77,12 @@ bool ServerConnection::has_time() const {
 bool ServerConnection::write_output() {
   std::string& out = worker_.loop().output();
   out.clear();
-  const std::size_t size = write_size_ ? write_size_->at(worker_.loop().now()) : kWriteBytesMax;
+  const std::size_t size = write_size_.at(worker_.loop().now());
   protocol_->produce(out, size);
   if (out.empty()) return false;
-  if (write_size_) {
-    write_size_->add(out.size());
-    if (std::exchange(unsent_bytes_max_, size) != size)
-      transport_->limit_unsent_bytes(static_cast<int>(size));
-  }
-  sent_bytes_ += out.size();
+  write_size_.add(out.size());
+  if (std::exchange(unsent_bytes_max_, size) != size) transport_->limit_unsent_bytes(static_cast<int>(size));
+  progress_.add(out.size(), worker_.loop().now());
   transport_->write(out);
   return true;
 }
@@ -112,6 +109,7 @@ void ServerConnection::flush() {
 }
 
 void ServerConnection::on_writable() {
+  protocol_->on_client_read();
   transport_->resume();
   worker_.loop().flush_soon(*this);
 }
@@ -127,17 +125,20 @@ void ServerConnection::linger() {
   worker_.loop().arm_after(timer_, kLingerTime);
 }
 
-void ServerConnection::close_if_reading_slowly() {
-  if (closed_ || lingering_ || !protocol_ || protocol_->queued_bytes() < kConnectionQueueBytesMin) return;
-  const auto now = worker_.loop().now();
-  const bool continues = now - std::exchange(reading_.last_call, now) < kMeasurementGapMax;
-  if (continues && sent_bytes_ - reading_.sent_before < kSlowReaderBytes) {
-    if (now - reading_.since < worker_.options().slow_reader_time) return;
-    if (sent_bytes_ == reading_.sent_before || !protocol_->end_unread_calls())
-      return close_at_limit("response_memory");
-  }
-  reading_.since = now;
-  reading_.sent_before = sent_bytes_;
+void ServerConnection::on_call() {
+  had_call_ = true;
+  progress_.restart(worker_.loop().now());
+}
+
+Loss ServerConnection::loss() const {
+  if (closed_ || lingering_) return {};
+  Loss::Kind kind = Loss::Kind::kUnused;
+  if (had_call_) kind = transport_->writable() ? protocol_->loss() : Loss::Kind::kStalled;
+  return {.kind = kind, .stalled = progress_.stalled(worker_.loop().now())};
+}
+
+int ServerConnection::descriptor() const {
+  return transport_->stream().socket().native_handle();
 }
 
 void ServerConnection::shut_down(void (Protocol::*step)()) {
@@ -164,6 +165,7 @@ void ServerConnection::close(std::string_view reason) {
   worker_.shared().debug("client-connection-closed", {{"client", peer_}, {"reason", std::string(reason)}});
   if (protocol_) protocol_->on_connection_lost();
   transport_->close();
+  counted_.reset();
   worker_.remove(*this);
 }
 

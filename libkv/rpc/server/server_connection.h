@@ -7,17 +7,17 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/loop/loop.h"
 #include "libkv/rpc/loop/transport.h"
+#include "libkv/rpc/server/stall_rule.h"
 
 namespace kv::rpc {
 
-/// How much an HTTP/2 connection passes to its socket at once.
+/// How much a connection passes to its socket at once. More would hide the progress of a slow client.
 /// A small response has to wait behind the last write and the unsent bytes in the socket. So a write has what
 /// the connection has lately sent in about 10 ms: large ones only save system calls on fast links.
 class WriteSize {
@@ -61,11 +61,10 @@ class Protocol {
   /// Whether the connection is still read then.
   [[nodiscard]] virtual bool reads_while_blocked() const { return false; }
   [[nodiscard]] virtual bool wants_write() const = 0;
-  /// The size of the responses that wait to be sent.
-  [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
-  /// Ends the calls that have large responses queued. Returns false if that is impossible without closing the
-  /// connection.
-  virtual bool end_unread_calls() { return false; }
+  /// The socket accepts output again, so the client has read some.
+  virtual void on_client_read() {}
+  /// What the client would lose with the connection.
+  [[nodiscard]] virtual Loss::Kind loss() const = 0;
   /// False while earlier requests have to be processed first. The connection is then not read.
   [[nodiscard]] virtual bool wants_input() const = 0;
   /// Whether the connection can be closed, because there is nothing more to read or write.
@@ -92,14 +91,16 @@ class ServerConnection final : public Flushable, private TransportEvents {
   void start();
   void flush() override;
   [[nodiscard]] Remote remote() const;
-  /// A SETTINGS frame or a complete HTTP/1.1 request has arrived, so the handshake timeout ends.
+  /// A SETTINGS frame or the headers of an HTTP/1.1 request have arrived, so the handshake timeout ends.
   void on_established() { timer_.disarm(); }
   /// Calls Protocol::drain() or Protocol::end(). Closes the connection if its protocol is not known yet.
   void shut_down(void (Protocol::*step)());
-  /// Ends the calls with large responses if the client has read less than kSlowReaderBytes for
-  /// ServerOptions::slow_reader_time, and closes the connection if it has read nothing. The first call begins
-  /// to measure, and others must follow at least once a second.
-  void close_if_reading_slowly();
+  /// A call has begun or ended, which is progress however few bytes it has.
+  void on_call();
+  [[nodiscard]] Loss loss() const;
+  /// Equal for the connections from one address.
+  [[nodiscard]] const void* address() const { return counted_.get(); }
+  [[nodiscard]] int descriptor() const;
   /// Closes the connection immediately. `reason` is written to the debug log.
   void close(std::string_view reason);
   /// The same because of a limit, whose name is counted and logged.
@@ -122,18 +123,14 @@ class ServerConnection final : public Flushable, private TransportEvents {
   ServerWorker& worker_;
   std::shared_ptr<Transport> transport_;  // shared with pending I/O operations
   const std::string peer_;
-  const std::shared_ptr<const void> counted_;  // shared by the connections from the same address
+  std::shared_ptr<const void> counted_;  // shared by the connections from the same address
   std::unique_ptr<Protocol> protocol_;
   std::string input_;  // received, but not processed yet
-  std::size_t sent_bytes_ = 0;
-  std::optional<WriteSize> write_size_;  // only for HTTP/2
-  std::size_t unsent_bytes_max_ = 0;     // as set in the socket
-  struct {
-    Loop::Clock::time_point last_call;
-    Loop::Clock::time_point since;
-    std::size_t sent_before = 0;
-  } reading_;            // used by close_if_reading_slowly()
-  CallbackTimer timer_;  // first the handshake timeout, later the time limit of linger()
+  WriteSize write_size_;
+  std::size_t unsent_bytes_max_ = 0;  // as set in the socket
+  Progress progress_;                 // in either direction
+  CallbackTimer timer_;               // first the handshake timeout, later the time limit of linger()
+  bool had_call_ = false;
   bool lingering_ = false;
   bool closed_ = false;
 };

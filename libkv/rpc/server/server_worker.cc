@@ -33,8 +33,21 @@ Status Registry::unimplemented_status(std::string_view path) const {
   return {Code::kUnimplemented, "unknown method " + whole.substr(slash + 1) + " for service " + service};
 }
 
+ServerShared::ServerShared(const ServerOptions& chosen, ServerObserver observers, raft::LogSink sink,
+                           std::size_t slow_threads)
+    : options(chosen),
+      observer(std::move(observers)),
+      log(std::move(sink)),
+      refusals(std::make_unique<raft::RefusalLog>(log, "client-refused")),
+      memory(std::make_shared<ClientMemory>(options.queued_bytes_max)),
+      slow_tasks(std::make_unique<SlowTasks>(*memory, slow_threads)),
+      limits(std::make_unique<raft::RefusalLog>(log, "client-limited")) {}
+
 ServerWorker::ServerWorker(const ServerShared& shared, std::string name, std::function<void()> progress)
-    : shared_(shared), progress_(std::move(progress)), loop_(std::move(name)) {}
+    : shared_(shared),
+      progress_(std::move(progress)),
+      loop_(std::move(name)),
+      stalls_(loop_, *shared.memory, *shared.slow_tasks, shared.options.slow_reader_time) {}
 
 void ServerWorker::add(std::shared_ptr<Transport> transport, std::string peer,
                        std::shared_ptr<const void> counted) {
@@ -69,10 +82,6 @@ void ServerWorker::count_bytes(std::size_t received, std::size_t sent) {
 
 std::vector<std::shared_ptr<ServerConnection>> ServerWorker::snapshot() const {
   return {connections_.begin(), connections_.end()};
-}
-
-void ServerWorker::close_slow_readers() {
-  for (const auto& connection : snapshot()) connection->close_if_reading_slowly();
 }
 
 void ServerWorker::drain() {

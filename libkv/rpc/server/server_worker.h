@@ -14,10 +14,11 @@
 #include "libkv/rpc/loop/loop.h"
 #include "libkv/rpc/loop/transport.h"
 #include "libkv/rpc/server.h"
+#include "libkv/rpc/server/slow_tasks.h"
+#include "libkv/rpc/server/stall_monitor.h"
 #include "libkv/rpc/status.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/log_sink.h"
-#include "libraft/base/worker.h"
 #include "libraft/socket/refusal_log.h"
 
 namespace kv::rpc {
@@ -39,16 +40,17 @@ class Registry {
 
 /// The data that all connections of a server share. Not changed after the server has started.
 struct ServerShared {
+  ServerShared(const ServerOptions& chosen, ServerObserver observers, raft::LogSink sink,
+               std::size_t slow_threads);
+
   ServerOptions options;
   ServerObserver observer;
   raft::LogSink log;
   Registry registry;
   HttpHandler http;
   std::unique_ptr<raft::RefusalLog> refusals;  ///< thread-safe
-  /// Runs tasks that would delay the other connections of an I/O thread, with a low priority, because those
-  /// threads serve many clients. Gated tasks wait for memory; that of the next piece of a response is counted
-  /// already. Each connection adds one task at a time, and one for each response that it sends in pieces.
-  std::unique_ptr<raft::Worker> slow_tasks;
+  std::shared_ptr<ClientMemory> memory;        ///< shared with calls, which may outlive the server
+  std::unique_ptr<SlowTasks> slow_tasks;
   std::unique_ptr<raft::RefusalLog> limits;  ///< thread-safe
 
   /// Counts and logs that a call or a connection of `client` is ended because of a limit.
@@ -77,6 +79,9 @@ class ServerWorker {
   [[nodiscard]] Loop& loop() { return loop_; }
   [[nodiscard]] const ServerShared& shared() const { return shared_; }
   [[nodiscard]] const ServerOptions& options() const { return shared_.options; }
+  [[nodiscard]] StallMonitor& stalls() { return stalls_; }
+  [[nodiscard]] LargeRequests& large_requests() { return large_requests_; }
+  [[nodiscard]] const auto& connections() const { return connections_; }
 
   /// `counted` is destroyed with the connection.
   void add(std::shared_ptr<Transport> transport, std::string peer,
@@ -95,14 +100,8 @@ class ServerWorker {
   /// Closes all connections immediately.
   void close_all();
 
-  /// Adds to the total size of the responses that are queued on all connections.
-  void add_queued_bytes(std::ptrdiff_t bytes) { change(queued_bytes_, bytes); }
   std::size_t request_bytes = 0;  ///< memory that the requests of all connections use
-  /// Closes connections that read their responses very slowly. Called repeatedly while memory is short.
-  void close_slow_readers();
 
-  /// Thread-safe.
-  [[nodiscard]] std::size_t queued_bytes() const { return queued_bytes_.load(std::memory_order_relaxed); }
   /// Thread-safe.
   [[nodiscard]] std::size_t open_unary() const { return open_unary_.load(); }
   /// Thread-safe. Connections that only wait for the peer to close them are not included.
@@ -119,8 +118,9 @@ class ServerWorker {
   const ServerShared& shared_;
   std::function<void()> progress_;
   Loop loop_;
+  StallMonitor stalls_;
+  LargeRequests large_requests_{loop_};
   std::unordered_set<std::shared_ptr<ServerConnection>> connections_;  // shared with the current turn
-  std::atomic<std::size_t> queued_bytes_ = 0;
   std::atomic<std::size_t> open_unary_ = 0;
   std::atomic<std::size_t> open_connections_ = 0;
   bool draining_ = false;

@@ -112,10 +112,10 @@ TEST_F(Snapshot, IgnoresFurtherRequests) {
   EXPECT_NE(receive(0).status, rpc::Status{});
 }
 
-TEST_F(Snapshot, MoreThanCanBeSentAtOnceWaitForTheirTurn) {
+TEST_F(Snapshot, MoreThanThereIsMemoryForWaitForTheirTurn) {
   put("a", std::string(100000, 'v'));
   std::vector<std::jthread> clients;
-  for (std::size_t i = 0; i < 3 * kSnapshotStreamsMax; ++i)
+  for (std::size_t i = 0; i < 24; ++i)
     clients.emplace_back([this] { EXPECT_TRUE(verify(receive().file())); });
 }
 

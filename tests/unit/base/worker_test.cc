@@ -9,16 +9,12 @@
 namespace raft {
 namespace {
 
-TEST(Worker, RunsTasksInOrderAndGatedOnesWhenTheGateOpens) {
-  std::atomic<bool> open = false;
+TEST(Worker, RunsTasksInOrder) {
   std::string order;
   std::promise<void> done;
-  Worker worker({.is_gate_open = [&] { return open.load(); }, .poll_interval = std::chrono::milliseconds(1)});
-  worker.add({.run = [&](auto&) { order += 'c'; }, .is_gated = true});
-  worker.add({.run = [&](auto&) { done.set_value(); }, .is_gated = true});
-  worker.add({[&](auto&) { order += 'a'; }});
-  worker.add({[&](auto&) { order += 'b'; }});
-  worker.add({[&](auto&) { open = true; }});
+  Worker worker({});
+  for (const char letter : {'a', 'b', 'c'}) worker.add({[&, letter](auto&) { order += letter; }});
+  worker.add({[&](auto&) { done.set_value(); }});
   done.get_future().wait();
   EXPECT_EQ(order, "abc");
 }
@@ -43,8 +39,11 @@ TEST(Worker, StartsFurtherThreadsUpToItsLimit) {
 
 TEST(Worker, FreesTasksThatAreAbandonedOrStopped) {
   const auto held = std::make_shared<int>();
-  Worker worker({.is_gate_open = [] { return false; }, .poll_interval = std::chrono::hours(1)});
-  for (int i = 0; i < 100; ++i) worker.add({[held](auto&) {}, [] { return true; }, true});
+  Worker worker({});
+  worker.add({[](const std::stop_token& stop) {
+    while (!stop.stop_requested()) std::this_thread::yield();
+  }});
+  for (int i = 0; i < 100; ++i) worker.add({[held](auto&) {}, [] { return true; }});
   EXPECT_LT(held.use_count(), 5);
   worker.stop();
   worker.add({[held](auto&) {}});

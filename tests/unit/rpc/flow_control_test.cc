@@ -43,7 +43,7 @@ class LazyClient {
 };
 
 TEST(FlowControl, SmallCallsAndStreamsPassUnreadResponses) {
-  TestServer server({.io_threads = 1});
+  TestServer server({.io_threads = 1, .slow_reader_time = std::chrono::hours(1)});
   LazyClient client(server);
   for (int i = 0; i < 40; ++i) client.start("Heavy", "");
   ASSERT_TRUE(client.socket.read_at_least(18 * kWindowBytes));
@@ -64,7 +64,7 @@ TEST(FlowControl, StreamsThatAreNotReadDelayNoLargeResponse) {
 
 TEST(FlowControl, LargeRequestsWaitForEachOtherAndSmallOnesPassThem) {
   constexpr int kAdmitted = kLargeRequestsBytesMax >> 20U;
-  TestServer server({.io_threads = 1});
+  TestServer server({.io_threads = 1, .slow_reader_time = std::chrono::hours(1)});
   Signal answered;
   TestClient client(server.port);
   for (int i = 0; i < 2 * kAdmitted; ++i) {
@@ -84,7 +84,9 @@ TEST(FlowControl, LargeRequestsWaitForEachOtherAndSmallOnesPassThem) {
 }
 
 TEST(FlowControl, ALargeRequestThatIsCanceledMakesRoomForTheNext) {
-  TestServer server({.io_threads = 1, .receive_message_bytes_max = kLargeRequestsBytesMax});
+  TestServer server({.io_threads = 1,
+                     .receive_message_bytes_max = kLargeRequestsBytesMax,
+                     .slow_reader_time = std::chrono::hours(1)});
   LazyClient client(server);
   const auto prefix = frame_prefix(kLargeRequestsBytesMax);
   const auto begin = [&](std::uint32_t stream) {
@@ -119,10 +121,27 @@ TEST(FlowControl, PiecesAreOnlyMadeWhileTheClientReads) {
   EXPECT_TRUE(server.released.wait());
 }
 
-TEST(FlowControl, StalledResponsesAreGivenUpAndTheirConnectionIsKept) {
+TEST(FlowControl, ResponsesThatTheClientPutsOffDelayNoOthers) {
   TestServer server({.io_threads = 1, .slow_reader_time = std::chrono::milliseconds(20)});
   LazyClient client(server);
-  const std::uint32_t stream = client.start("Pieces", "1000");
+  for (int i = 0; i < 40; ++i) client.start("Heavy", "");
+  EXPECT_TRUE(client.socket.read_at_least(40 * kWindowBytes));
+  EXPECT_FALSE(server.logged("client-limited"));
+}
+
+TEST(FlowControl, AResponseFromOutdatedDataIsKeptInMemory) {
+  TestServer server({.io_threads = 1, .slow_reader_time = std::chrono::milliseconds(20)});
+  LazyClient client(server);
+  const std::uint32_t stream = client.start("Outdated", "8");
+  ASSERT_TRUE(server.released.wait());
+  client.socket.send(h2_frame(kWindowUpdate, 0, stream, std::string("\x7f\xff\x00\x00", 4)));
+  EXPECT_TRUE(client.socket.read_at_least(8U << 20U));
+}
+
+TEST(FlowControl, AStalledResponseFromTooMuchOutdatedDataIsGivenUpAndItsConnectionIsKept) {
+  TestServer server({.io_threads = 1, .slow_reader_time = std::chrono::milliseconds(20)});
+  LazyClient client(server);
+  const std::uint32_t stream = client.start("Outdated", "1000");
   EXPECT_TRUE(client.socket.read_until(h2_frame(kReset, 0, stream, std::string("\0\0\0\2", 4))));
   EXPECT_TRUE(server.released.wait());
   EXPECT_TRUE(server.logged("unread_response"));

@@ -201,7 +201,7 @@ TEST_F(HostileClientTest, PipelinedRequestsWaitForAClientThatDoesNotRead) {
   std::string requests;
   for (int i = 0; i < kRequests; ++i) requests += "GET /large HTTP/1.1\r\nHost: x\r\n\r\n";
   socket.send(requests);
-  ASSERT_TRUE(server.made.wait(2));
+  ASSERT_TRUE(server.made.wait());
   TestClient client(server.port);
   for (int i = 0; i < 100; ++i) EXPECT_EQ(client.call("Unary", "others").response, "others");
   EXPECT_LT(server.made.count(), kRequests / 2) << "the buffers of the sockets take a few";
@@ -224,15 +224,16 @@ TEST_F(HostileClientTest, PlainHttp2RequestsWaitForAClientThatDoesNotRead) {
   EXPECT_LT(server.made.count(), 10 * kHeavyQueuedMax) << "some are made before the first is queued";
 }
 
-TEST(SlowReaders, AreDisconnectedWhileTheirResponsesKeepOthersWaiting) {
-  TestServer server({.io_threads = 1, .queued_bytes_max = 1 << 20, .slow_reader_time = milliseconds(100)});
+TEST(SlowReaders, LoseTheirCallsWhileTheirResponsesKeepOthersWaiting) {
+  TestServer server({.io_threads = 1, .queued_bytes_max = 1 << 19, .slow_reader_time = milliseconds(100)});
   server.slow_tasks_end.raise();
   RawSocket socket(server.port);
-  socket.send(h2_preface() + heavy_calls(1, 3));
-  ASSERT_TRUE(server.made.wait(3));
+  socket.send(h2_preface() + heavy_calls(1, 1));
+  ASSERT_TRUE(server.made.wait());
   TestClient client(server.port);
   EXPECT_EQ(client.call("Slow", "").response, "done");
-  EXPECT_TRUE(socket.read_to_end());
+  EXPECT_TRUE(server.logged("response_memory"));
+  EXPECT_TRUE(socket.read_until(h2_frame(kReset, 0, 1, std::string("\0\0\0\2", 4))));
 }
 
 TEST_F(HostileClientTest, NoResponsesAreProducedForResetStreams) {

@@ -215,27 +215,22 @@ TEST(Timers, ATimerThatIsArmedForThePastWaitsForTheNextTick) {
   EXPECT_GT(timers.next_wake(), start);
 }
 
-TEST(PingGuard, DisconnectsAtTheThirdStrikeUnlessResponsesAreSent) {
-  const PingGuard::Clock::time_point start{};
+TEST(PingGuard, RefusesOnlyFloods) {
+  auto now = PingGuard::Clock::time_point(hours(1));
   PingGuard guard(seconds(5));
-  EXPECT_TRUE(guard.allow(start, true));
-  EXPECT_TRUE(guard.allow(start + seconds(5), true));  // not too soon
-  EXPECT_TRUE(guard.allow(start + seconds(6), true));  // first strike
-  EXPECT_TRUE(guard.allow(start + seconds(7), true));  // second strike
+  for (int i = 0; i < 10000; ++i) ASSERT_TRUE(guard.allow(now += milliseconds(10)));
+  int allowed = 0;
+  while (allowed < 10000 && guard.allow(now)) ++allowed;
+  EXPECT_NEAR(allowed, kPingBurst, 1);
   guard.on_response_sent();
-  EXPECT_TRUE(guard.allow(start + seconds(7), true));
-  EXPECT_TRUE(guard.allow(start + seconds(7), true));
-  EXPECT_TRUE(guard.allow(start + seconds(7), true));
-  EXPECT_FALSE(guard.allow(start + seconds(7), true));
+  EXPECT_TRUE(guard.allow(now));
+  EXPECT_FALSE(guard.allow(now));
 }
 
-TEST(PingGuard, IsStricterWithoutCalls) {
-  const PingGuard::Clock::time_point start{};
-  PingGuard guard(seconds(5));
-  EXPECT_TRUE(guard.allow(start, false));
-  EXPECT_TRUE(guard.allow(start + seconds(60), false));
-  EXPECT_TRUE(guard.allow(start + seconds(120), false));
-  EXPECT_FALSE(guard.allow(start + seconds(180), false));
+TEST(PingGuard, AllowsTheConfiguredInterval) {
+  auto now = PingGuard::Clock::time_point(hours(1));
+  PingGuard guard(milliseconds(1));
+  for (int i = 0; i < 10000; ++i) ASSERT_TRUE(guard.allow(now += milliseconds(1)));
 }
 
 TEST(Keepalive, PingsSilentPeersAndDisconnectsUnresponsiveOnes) {

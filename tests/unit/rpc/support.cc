@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <sstream>
 #include <utility>
 
 #include "tests/support/wait_limit.h"
@@ -185,6 +186,22 @@ void TestServer::add_unary() {
   server->add_unary("/test.Echo/Pieces", [this](const CallPtr& call, std::string_view request) {
     call->post_slow([this, call, mebibytes = std::stoul(std::string(request))] {
       call->reply_in_pieces(std::make_shared<Pieces>(mebibytes, *this));
+    });
+  });
+  server->add_unary("/test.Echo/Outdated", [this](const CallPtr& call, std::string_view request) {
+    call->hold_data([] { return true; }, 0);
+    call->reply_in_pieces(std::make_shared<Pieces>(std::stoul(std::string(request)), *this));
+  });
+  server->add_unary("/test.Echo/Steps", [this](const CallPtr& call, std::string_view request) {
+    std::size_t count = 0;
+    std::size_t bytes = 0;
+    std::istringstream(std::string(request)) >> count >> bytes;
+    const auto held = std::make_shared<Pieces>(0, *this);
+    call->post_sliced([this, call, held, count, bytes, step = std::size_t{0}]() mutable {
+      if (step == 0) slow_tasks.raise();
+      if (++step < count) return std::optional(step * bytes);
+      call->reply("done");
+      return std::optional<std::size_t>();
     });
   });
   server->add_unary("/test.Echo/Slow", [this](const CallPtr& call, std::string_view) {

@@ -56,6 +56,8 @@ class TaskThread {
 ///   Fail       fails with the status code in the first byte of the request, and the rest as its text
 ///   Metadata   returns all metadata as "name=value;"
 ///   Name       returns the common name of the client's certificate
+///   Steps      "N BYTES": N steps, each of which needs BYTES more; counts `slow_tasks` and `released`
+///   Outdated   like Pieces, from data that is outdated
 ///   Hang       never answers; `hanging` counts the calls, and `hung` contains them
 ///   Heavy      returns 1 MiB, which a posted task produces; `made` counts the responses
 ///   Pieces     returns as many MiB as requested, in pieces; `made` counts these, and `released` the

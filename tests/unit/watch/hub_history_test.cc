@@ -178,6 +178,7 @@ TEST_F(HubTest, PreviousValuesThatWereNotCollectedAreReadFromDisk) {
 }
 
 TEST_F(HubTest, AFullStreamContinuesWhereItStopped) {
+  options_.limits.stream_extra_bytes_max = 0;
   options_.limits.stream_bytes_min = options_.limits.stream_bytes_max = 10;
   const auto slow = open(1);
   const auto fast = open(2);
@@ -212,6 +213,7 @@ TEST_F(HubTest, StartBelowTheCompactedRevisionIsCancelledWithoutEvents) {
 }
 
 TEST_F(HubTest, AnUnsyncedWatchIsCancelledIfItsNextRevisionIsCompacted) {
+  options_.limits.stream_extra_bytes_max = 0;
   options_.limits.stream_bytes_min = options_.limits.stream_bytes_max = 1;
   options_.limits.recent_bytes_max = 1;
   const auto sink = open(1);
@@ -295,6 +297,7 @@ TEST_F(HubTest, AStorageErrorEndsTheStreamsThatWaitForHistory) {
 /// Random operations: whatever happens, each watch must receive exactly the events that it covers, in order.
 TEST_F(HubTest, NoEventIsLostDuplicatedReorderedOrSplit) {
   raft::Random random(20);
+  options_.limits.stream_extra_bytes_max = 0;
   options_.limits.stream_bytes_min = options_.limits.stream_bytes_max = 200;
   options_.limits.recent_bytes_max = 2000;
   options_.limits.history_bytes_max = 2000;
@@ -386,6 +389,27 @@ TEST_F(HubTest, NoEventIsLostDuplicatedReorderedOrSplit) {
     received += expected.size();
   }
   EXPECT_GT(received, 1000U);
+}
+
+TEST_F(HubTest, PausedStreamsGetNewEventsAsFarAsTheExtraRoomGoes) {
+  options_.limits.recent_bytes_max = 1;
+  std::vector<std::shared_ptr<Recorder>> sinks;
+  const auto pause_another = [&](std::size_t mebibytes) {
+    sinks.push_back(open(sinks.size()));
+    hub().create(sinks.size() - 1, {.key = std::to_string(sinks.size())});
+    sinks.back()->queued = mebibytes << 20U;
+    put(std::to_string(sinks.size()));
+    put("other");
+    compact(revision_);
+    return sinks.back()->calls.back().substr(0, 6);
+  };
+  EXPECT_EQ(pause_another(16), "cancel");
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(pause_another(15), "events");
+  EXPECT_EQ(pause_another(15), "cancel");
+  hub().close(0);
+  sinks[1]->queued = 0;
+  tick();
+  EXPECT_EQ(pause_another(15), "events");
 }
 
 }  // namespace

@@ -1,0 +1,168 @@
+#!/usr/bin/env python3
+"""Clients that read slowly or never. They lose nothing until the server needs it, and memory stays bounded."""
+
+import base64
+import http.client
+import json
+import resource
+import socket
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+import ports
+import testenv
+import wire
+from api import Api, rpc_pb2
+from cluster import Cluster
+from raw_grpc import Client, ConnectionGroup
+from raw_http2 import WINDOW_UPDATE, frame
+from waiting import wait_until
+
+PATIENCE = 120 * testenv.time_scale()
+VALUES = [bytes([number]) * 50_000 for number in range(200)]
+ALL = wire.bytes_field(1, b"k/") + wire.bytes_field(2, b"k0")
+ALL_AS_JSON = b'{"key":"ay8=","range_end":"azA="}'
+RANGE = "/etcdserverpb.KV/Range"
+
+
+class WithValues(unittest.TestCase):
+    def setUp(self):
+        self.server = self.enterContext(Cluster("kvd", 1)).servers[0]
+        self.api = self.enterContext(Api(self.server.endpoint))
+        self.group = self.enterContext(ConnectionGroup())
+        for number, value in enumerate(VALUES):
+            self.api.put(b"k/%03d" % number, value, timeout=PATIENCE)
+        self.messages = {}
+        self.client = self.group.add(Client(self.server.client_port, self.on_message, window=1000))
+        self.client.send(frame(WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4)))
+        self.client._update_windows = lambda _: None  # only read() opens the window of a stream
+
+    def on_message(self, stream, data):
+        self.messages.setdefault(stream, []).append(data)
+
+    def begin(self, path, request):
+        """Returns when the first bytes of the response have arrived."""
+        stream = self.client.call(path, request)
+        self.group.read_until(lambda: stream in self.client._messages, PATIENCE, "begun")
+        return stream
+
+    def read(self, stream):
+        self.client.send(frame(WINDOW_UPDATE, 0, stream, (1 << 30).to_bytes(4)))
+        self.group.read_until(lambda: stream in self.client.ended_streams, PATIENCE, "complete")
+        return self.messages.pop(stream)
+
+    def assert_all_values(self, *responses):
+        self.assertTrue([kv.value for one in responses for kv in rpc_pb2.RangeResponse.FromString(one).kvs] == VALUES)
+
+
+class Paused(WithValues):
+    def test_unread_streams_hold_up_no_other_call_of_their_connection(self):
+        streams = [self.begin(RANGE + "Stream", ALL) for _ in range(40)]
+        lists = [self.begin(RANGE, ALL) for _ in range(12)]
+        self.assert_all_values(*self.read(self.client.call(RANGE, ALL)))
+        for stream in (streams[-1], streams[0], self.client.call(RANGE + "Stream", ALL)):
+            self.assert_all_values(*(dict(wire.decode(one))[1] for one in self.read(stream)))
+        self.assert_all_values(*self.read(lists[0]))
+
+    def test_responses_have_the_same_bytes_while_memory_is_short(self):
+        descending = wire.int_field(5, 2) + wire.int_field(6, 4)
+        ranges = [ALL, ALL + wire.int_field(3, 60), ALL + descending, ALL + descending + wire.int_field(8, 1)]
+        calls = [(RANGE, one) for one in ranges]
+        calls.append(("/etcdserverpb.KV/Txn", b"".join(wire.bytes_field(2, wire.bytes_field(1, one)) for one in ranges[1:] * 2)))
+        before = [self.read(self.client.call(*call)) for call in calls]
+        for _ in range(12):
+            self.begin(RANGE, ALL)
+        self.assertTrue([self.read(self.client.call(*call)) for call in calls] == before)
+
+    def test_paused_lists_neither_delay_a_compaction_nor_lose_their_keys(self):
+        stream, chunks = self.begin(RANGE, ALL), self.begin(RANGE + "Stream", ALL)
+        connection = http.client.HTTPConnection(self.server.endpoint, timeout=PATIENCE)
+        self.addCleanup(connection.close)
+        connection.request("POST", "/v3/kv/range", ALL_AS_JSON)
+        response = connection.getresponse()
+        deletion = self.begin("/etcdserverpb.KV/DeleteRange", ALL + wire.int_field(3, 1))
+        revision = self.api.put(b"other", b"", timeout=PATIENCE).header.revision
+        self.api.kv.Compact(rpc_pb2.CompactionRequest(revision=revision, physical=True), timeout=PATIENCE)
+        self.api.maintenance.Defragment(rpc_pb2.DefragmentRequest(), timeout=PATIENCE)
+        self.assert_all_values(*self.read(stream))
+        self.assert_all_values(*(dict(wire.decode(one))[1] for one in self.read(chunks)))
+        self.assertTrue([kv.value for kv in rpc_pb2.DeleteRangeResponse.FromString(*self.read(deletion)).prev_kvs] == VALUES)
+        self.assertTrue([base64.b64decode(kv["value"]) for kv in json.load(response)["kvs"]] == VALUES)
+
+    def test_unread_snapshots_hold_up_no_backup(self):
+        streams = [self.begin("/etcdserverpb.Maintenance/Snapshot", b"") for _ in range(10)]
+        self.assertTrue(self.read(streams[-1]) == self.read(streams[0]))
+
+    def test_comparisons_of_many_values_are_evaluated_to_their_end(self):
+        def succeeds(*values):
+            compare = [{"key": b"k/", "range_end": b"k0", "target": "VALUE", "result": "NOT_EQUAL", "value": one} for one in values]
+            success, failure = ([{"request_range": {"key": key}}] for key in (b"k/001", b"k/000"))
+            response = self.api.kv.Txn(rpc_pb2.TxnRequest(compare=compare, success=success, failure=failure), timeout=PATIENCE)
+            self.assertEqual(response.responses[0].response_range.kvs[0].key, b"k/%03d" % response.succeeded)
+            return response.succeeded
+
+        self.assertEqual([succeeds(b"a", b"b"), succeeds(b"a", VALUES[-1]), succeeds(VALUES[0], b"b")], [True, False, False])
+
+
+class Crowds(WithValues):
+    CLIENTS = 1000
+    MEMORY_MAX = 1 << 30  # their responses have 10 GB
+
+    @classmethod
+    def setUpClass(cls):
+        most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+
+    def test_a_thousand_clients_that_never_read(self):
+        sockets = []
+        for number in range(self.CLIENTS):
+            if number % 3 == 0:
+                sockets.append(socket.create_connection(("127.0.0.1", self.server.client_port)))
+                sockets[-1].sendall(b"POST /v3/kv/range HTTP/1.1\r\nContent-Length: %d\r\n\r\n%s" % (len(ALL_AS_JSON), ALL_AS_JSON))
+            else:
+                client = Client(self.server.client_port, None)
+                client.call(RANGE if number % 3 == 1 else RANGE + "Stream", ALL)
+                sockets.append(client.socket)
+            self.enterContext(sockets[-1]).settimeout(PATIENCE)
+        self.assert_all_values(self.api.raw(RANGE, ALL, PATIENCE))
+        for one in sockets:
+            wait_until(lambda one=one: len(one.recv(1000, socket.MSG_PEEK)) == 1000, "each response has begun", PATIENCE)
+        self.assert_all_values(self.api.raw(RANGE, ALL, PATIENCE))
+        peak = int(Path(f"/proc/{self.server.process.pid}/status").read_text().split("VmHWM:")[1].split()[0]) << 10
+        print(f"peak memory: {peak >> 20} MiB")
+        self.assertLess(peak, self.MEMORY_MAX)
+
+
+class FewDescriptors(unittest.TestCase):
+    def test_silent_connections_to_any_port_give_way_to_clients(self):
+        server = self.enterContext(Cluster("kvd", 1)).servers[0]
+        server.terminate()
+        port = ports.free_port()
+        command = ["prlimit", "--nofile=512", *server.command(), f"--listen-metrics-urls=http://127.0.0.1:{port}",
+                   "--max-connections-per-address=1000"]
+        server.command = lambda: command
+        server.start().wait_healthy()
+        for _ in range(600):
+            self.enterContext(socket.create_connection(("127.0.0.1", port)))
+        server.wait_for_log("event=connections-refused")
+
+        def connects():
+            connection = http.client.HTTPConnection(server.endpoint, timeout=PATIENCE)
+            self.addCleanup(connection.close)
+            try:
+                connection.request("GET", "/version")
+                return connection.getresponse().status == 200
+            except (OSError, http.client.HTTPException):
+                connection.close()
+                return False
+
+        for _ in range(100):
+            wait_until(connects, "a client is served", 60)
+        server.wait_for_log("idle_connection")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=1)

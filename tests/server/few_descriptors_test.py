@@ -26,6 +26,7 @@ class FewDescriptors(unittest.TestCase):
                 self.assertIn(done.returncode, (EXIT_UNAVAILABLE, EXIT_OS), f"{limit} files: {done.stderr}")
                 self.assertIn("Too many open files", done.stderr)
                 self.assertNotIn("damaged", done.stdout + done.stderr)
+                self.assertNotIn("saved and verified", done.stdout)
             self.fail("no limit is enough")
 
     def test_all_programs(self):

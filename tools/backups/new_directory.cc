@@ -13,6 +13,7 @@
 #include "libkv/directory/backup_notes.h"
 #include "libraft/base/durable_file.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/common/process/descriptors.h"
 
 namespace tools {
 namespace {
@@ -128,6 +129,8 @@ Outcome<void> NewDirectory::move_up() {
 }
 
 Outcome<void> NewDirectory::finish() {
+  // A source that could not be opened may have been left out.
+  if (raft::has_lacked_descriptors()) return refuse(lack_of_descriptors());
   if (partial_ != path_ + ".partial") return move_up();
   const std::string marker = partial_ + kUnfinished;
   if (::unlink(marker.c_str()) != 0) return refuse_errno(kExitIo, marker);

@@ -14,6 +14,7 @@
 
 #include "libraft/base/durable_file.h"
 #include "tools/common/output/text.h"
+#include "tools/common/process/descriptors.h"
 
 namespace tools {
 namespace {
@@ -98,6 +99,8 @@ Outcome<void> AtomicFile::write(std::string_view bytes) {
 }
 
 Outcome<void> AtomicFile::finish() {
+  // A source that could not be opened may have been left out.
+  if (raft::has_lacked_descriptors()) return refuse(lack_of_descriptors());
   // Pipes and terminals do not support fsync.
   const bool synced = ::fsync(fd_) == 0 || (is_stream() && (errno == EINVAL || errno == EROFS));
   if (!synced) return refuse_errno(kExitIo, name_);

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <filesystem>
 #include <limits>
 #include <mutex>
 #include <optional>
@@ -31,6 +32,7 @@
 #include "libraft/core/describe.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/disk_env.h"
+#include "libraft/disk/file_names.h"
 #include "libraft/disk/space.h"
 #include "libraft/node/options.h"
 
@@ -38,6 +40,24 @@ namespace kv::member {
 namespace {
 
 using std::chrono::milliseconds;
+
+/// Whether `free` bytes are enough to write the state's write buffers to tables. Their log files show how
+/// large they are at most.
+bool has_room_to_flush(const std::string& states, std::uint64_t free) {
+  if (free >= raft::budget::kBaseBytes) return true;
+  std::uint64_t needed = raft::budget::kSmallBytes;
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator at(states, error), end; !error && at != end;
+       at.increment(error)) {
+    if (at->path().extension() != ".log" ||
+        !at->path().parent_path().filename().string().starts_with(raft::kGenerationPrefix))
+      continue;
+    std::error_code removed;
+    const std::uintmax_t bytes = at->file_size(removed);
+    needed += removed ? 0 : bytes;
+  }
+  return !error && free >= needed;
+}
 
 /// Interval between measurements of the round-trip time to peers, as in etcd.
 constexpr milliseconds kSampleInterval{4000};
@@ -190,6 +210,7 @@ class RunningNode final : public Member {
   const std::unique_ptr<kv::api::Metrics> metrics_ = kv::api::Metrics::create();
   std::optional<BackupSupport> backups_;              // only with the disk of the machine
   std::atomic<std::uint64_t> log_room_ = UINT64_MAX;  // see raft::DriverParts
+  std::atomic<bool> could_flush_ = true;              // at the last measurement
   std::unique_ptr<Participant> participant_;
   std::optional<ClientServers> client_servers_;
   bool accepts_clients_ = false;
@@ -295,9 +316,16 @@ std::optional<raft::DiskSpace> RunningNode::measure_disk_space() {
       inodes = space->free_inodes;
   }
   if (fuller) {
-    const bool can_write_table = inodes.value_or(UINT64_MAX) >= raft::budget::kWorkInodes;
-    log_room_ = raft::budget::log_bytes_max(raft::budget::headroom(fuller->free, fuller->required),
-                                            can_write_table ? of_state.value_or(*fuller).free : 0);
+    // Entries are only removed from the log once the state is in tables.
+    const bool can_flush = inodes.value_or(UINT64_MAX) >= raft::budget::kWorkInodes &&
+                           (!of_state || has_room_to_flush(config_.directory().states(), of_state->free));
+    log_room_ =
+        raft::budget::log_bytes_max(raft::budget::headroom(fuller->free, fuller->required), can_flush);
+    if (could_flush_.exchange(can_flush) && !can_flush) {
+      log_event(log_, raft::LogLevel::kWarning, "log-release-postponed",
+                {{"reason", "the disk has no room to flush the database"},
+                 {"action", "free space on the disk, or enlarge it"}});
+    }
   }
   if (fuller) fuller->free_inodes = inodes;
   if (fuller) metrics_->set_disk_space(*fuller);

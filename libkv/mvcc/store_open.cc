@@ -96,19 +96,22 @@ raft::Result<void> Store::save_index(leveldb::Env& env) {
 }
 
 raft::Result<bool> Store::save_index_some(leveldb::Env& env, std::uint64_t interval_bytes) {
+  const auto has_room = [this] {
+    return raft::check_room(core_->database->path(), raft::budget::kRoomForCaches).has_value();
+  };
   if (!index_writer_) {
     const EndMark& mark = metadata_.mark;
     const std::uint64_t index_bytes = mark.live_keys * kSavedKeyBytes + mark.records * kSavedVersionBytes;
     const std::uint64_t bytes_to_read = is_saved_index_stale_ ? metadata_.bytes_in_use : bytes_unsaved_;
     const bool is_due = std::max(bytes_to_read, bytes_unsaved_) >=
                         std::max(interval_bytes, kWrittenPerSavedByte * index_bytes);
-    if (!is_due || compaction_.has_work()) return false;
+    if (!is_due || compaction_.has_work() || !has_room()) return false;
     index_writer_.emplace(env, metadata_, published_->load());
     bytes_unsaved_ = 0;
     saved_revision_ = mark.revision;
     is_saved_index_stale_ = false;
-  }
-  if (!raft::check_room(core_->database->path(), raft::budget::kRoomForCaches)) {
+  } else if (!has_room()) {
+    is_saved_index_stale_ = true;  // so that it is due again
     index_writer_->discard();
     index_writer_.reset();
     return false;

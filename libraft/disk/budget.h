@@ -67,8 +67,8 @@ constexpr std::uint64_t garbage_max(std::uint64_t headroom_bytes) {
 
 /// The same for the applied entries of the Raft log. Before these are removed, the state is written to a
 /// table, so there is no limit if its disk has no room for one.
-constexpr std::uint64_t log_bytes_max(std::uint64_t log_headroom, std::uint64_t free_for_state) {
-  return free_for_state < kBaseBytes ? UINT64_MAX : std::max(log_headroom, 4 * kSmallBytes);
+constexpr std::uint64_t log_bytes_max(std::uint64_t log_headroom, bool can_flush) {
+  return can_flush ? std::max(log_headroom, 4 * kSmallBytes) : UINT64_MAX;
 }
 
 /// How much one file may hold only to make syncs faster: by preallocation, or by a gradual release.

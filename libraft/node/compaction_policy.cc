@@ -1,6 +1,7 @@
 #include "libraft/node/compaction_policy.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace raft {
 namespace {
@@ -70,16 +71,18 @@ std::optional<Index> CompactionPolicy::compact(Index synced, const std::optional
                                                const std::optional<RetainedEntries>& retained,
                                                std::vector<Index> readers) {
   sync_requested_ = grew_without_room_ = false;
-  ticks_without_room_ = 0;
+  const bool shortage_lasts = std::exchange(ticks_without_room_, 0) >= kShortageTicks;
+  if (retained) readers.push_back(retained->after);
+  const std::vector<Index> earlier = std::exchange(earlier_readers_, readers);
   if (pieces_.empty()) return std::nullopt;
   const Index newest = pieces_.back().last;
   const Index usual_base = base_that_keeps(options_.keep_bytes);
   Index new_base = usual_base;
   if (room_ < options_.bytes) {
     new_base = std::max(usual_base, base_that_keeps(room_ / kKeptRoomDivisor));
-    if (retained) readers.push_back(retained->after);
     for (const Index reader : readers) {
-      if (reader >= usual_base) new_base = std::min(new_base, reader);
+      const bool has_stalled = shortage_lasts && std::ranges::count(earlier, reader) > 0;
+      if (reader >= usual_base && !has_stalled) new_base = std::min(new_base, reader);
     }
   }
   new_base = std::min(new_base, synced);

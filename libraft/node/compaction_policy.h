@@ -37,6 +37,7 @@ class CompactionPolicy {
   /// The state machine is durable up to `synced`. Returns the entry up to which the log may be removed, if
   /// there is one; the newest entries are kept, and those that are `needed` or `retained`, up to a limit.
   /// If room is short, the newest entries are only kept for `readers`, which have those up to these indexes.
+  /// If the shortage lasts, those that have not advanced since the last call do not count.
   std::optional<Index> compact(Index synced, const std::optional<NeededEntries>& needed,
                                const std::optional<RetainedEntries>& retained = std::nullopt,
                                std::vector<Index> readers = {});
@@ -64,6 +65,7 @@ class CompactionPolicy {
   std::uint64_t room_ = UINT64_MAX;
   std::uint64_t ticks_without_room_ = 0;
   bool grew_without_room_ = false;
+  std::vector<Index> earlier_readers_;  // at the last compaction
 };
 
 }  // namespace raft

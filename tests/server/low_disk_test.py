@@ -158,6 +158,55 @@ class LowDisk(unittest.TestCase):
             compact(api)
             wait_until(lambda: accepts_puts(api), "writes resume")
 
+    def test_dead_rows_in_a_nearly_full_write_buffer_are_released(self):
+        with on_volumes(log_megabytes=400) as cluster, Api(cluster.endpoints) as api:
+            put_megabytes(api, 23)
+            leave_free(cluster.servers[0], 11 * MIB)
+            wait_until(lambda: not accepts_puts(api), "puts are refused")
+            delete(api, b"0", b"9")
+            compact(api)
+            wait_until(lambda: accepts_puts(api), "writes resume")
+
+    def test_the_log_is_released_as_soon_as_the_state_can_be_flushed(self):
+        with on_volumes() as cluster, Api(cluster.endpoints) as api:
+            server = cluster.servers[0]
+            put_megabytes(api, 100)
+            delete(api, b"0", b"9")
+            compact(api)
+            api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)
+            leave_free(server, 0)
+            server.wait_for_log("event=log-release-postponed")
+            leave_free(server, 14 * MIB)
+            wait_until(lambda: accepts_puts(api), "writes resume", 60)
+
+    def test_a_defragmentation_during_a_backup_leaves_the_reserve_free(self):
+        with on_volumes(log_megabytes=400) as cluster, Api(cluster.endpoints) as api, Api(cluster.endpoints) as reader:
+            server = cluster.servers[0]
+            put_megabytes(api, 110)
+            api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)
+            for number in range(0, 110, 12):
+                delete(api, b"0/%d" % number, b"")
+            compact(api)
+            backup = reader.maintenance.Snapshot(pb.SnapshotRequest())
+            next(backup)
+            leave_free(server, 120 * MIB)
+            with self.assertRaisesRegex(grpc.RpcError, "a snapshot that is being read .*No space left"):
+                api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)
+            self.assertTrue(accepts_puts(api))
+            backup.cancel()
+            wait_until(lambda: shutil.disk_usage(server.data_dir).free > 110 * MIB, "the old files are removed")
+            api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)
+
+    def test_a_skipped_index_is_saved_when_space_returns(self):
+        with on_volumes(log_megabytes=400) as cluster, Api(cluster.endpoints) as api:
+            server = cluster.servers[0]
+            leave_free(server, 85 * MIB)
+            for _ in range(135):  # an index is due after 128 MiB; these values compress well
+                api.put(b"0", bytes(MIB), SECONDS)
+            self.assertFalse(any(server.data_dir.glob("kvd/snap/*/index")))
+            leave_free(server, 200 * MIB)
+            wait_until(lambda: accepts_puts(api) and any(server.data_dir.glob("kvd/snap/*/index")), "the index is saved")
+
     def test_the_migration_after_an_upgrade_waits_for_room(self):
         with on_volumes() as cluster:
             server = cluster.servers[0]

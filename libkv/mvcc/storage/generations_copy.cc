@@ -9,6 +9,7 @@
 #include "libraft/base/check.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/database.h"
+#include "libraft/disk/disk_env.h"
 #include "libraft/disk/env_wrappers.h"
 #include "libraft/disk/space.h"
 #include "libraft/disk/tables.h"
@@ -47,12 +48,15 @@ bool is_root(const Generation& generation) {
 }  // namespace
 
 raft::Result<void> Generations::check_room(std::uint64_t bytes) const {
-  bytes += bytes_in_write_buffers(*list()->back().rows);
+  const std::uint64_t buffered = bytes_in_write_buffers(*list()->back().rows);
   {
     const std::lock_guard lock(mutex_);
     bytes += 2 * waiting_changes_.size();  // in a log file and in a table
   }
-  return raft::check_room(path_, bytes);
+  // The write buffer needs no margin, as its table replaces its log file at once.
+  const bool fits =
+      raft::free_bytes(path_).value_or(UINT64_MAX) >= buffered + raft::budget::needed_for_work(bytes);
+  return raft::check_room(path_, fits ? bytes : bytes + buffered);
 }
 
 std::uint64_t Generations::root_step_bytes() const {
@@ -75,6 +79,14 @@ raft::Result<std::optional<CopyPlan>> Generations::plan(double dead_share_max,
                                                         std::uint64_t ignored_from) const {
   const auto all = list();
   const GenerationSize left_out{.bytes = bytes_max() + 1};  // neither chosen nor merged
+  // While a reader keeps replaced generations, a copy releases nothing, so it must leave the reserve free.
+  const auto disk = replaced_bytes() > 0 ? raft::disk_space(path_, {}) : std::nullopt;
+  const auto check_copy = [&](std::uint64_t bytes) {
+    if (!disk || bytes == 0) return check_room(bytes);
+    auto checked = check_room(bytes + disk->required);
+    if (!checked) checked.error().what.insert(0, "a snapshot that is being read keeps old files: ");
+    return checked;
+  };
   raft::Result<void> fits;
   std::vector<GenerationSize> sizes;
   for (const Generation& one : std::span(*all).first(all->size() - 1)) {
@@ -83,7 +95,7 @@ raft::Result<std::optional<CopyPlan>> Generations::plan(double dead_share_max,
     if (must_wait && dead_share_max > 0) {
       sizes.push_back(left_out);
     } else if (is_root(one)) {
-      fits = check_room(space_to_copy(one));
+      fits = check_copy(space_to_copy(one));
       if (fits) return CopyPlan{sizes.size(), sizes.size() + 1};
       sizes.push_back(left_out);
     } else {
@@ -98,7 +110,7 @@ raft::Result<std::optional<CopyPlan>> Generations::plan(double dead_share_max,
       bytes += space_to_copy((*all)[i]);
       sizes[i] = left_out;
     }
-    fits = check_room(bytes);
+    fits = check_copy(bytes);
     if (fits) return chosen;
   }
   RETURN_IF_ERROR(fits);

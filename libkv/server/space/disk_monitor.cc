@@ -158,12 +158,17 @@ void DiskMonitor::count_full_disks(bool is_own_full, Clock::time_point now) {
   }
   std::unique_lock lock(reports_mutex_);
   std::erase_if(reports_, [&](const auto& one) { return now - one.second > report_lifetime_; });
-  const std::size_t full = count_voters(members, [&](const MemberInfo& member) {
-    return member.id == context_.self() ? is_own_full : reports_.contains(member.id);
-  });
+  const auto reports = reports_;
   lock.unlock();
+  const auto is_full = [&](const MemberInfo& member) {
+    return member.id == context_.self() ? is_own_full : reports.contains(member.id);
+  };
+  const std::size_t full = count_voters(members, is_full);
+  const auto can_store = [&](const MemberInfo& member) {
+    return !is_full(member) && (member.id == context_.self() || context_.connected(member.id));
+  };
   const std::size_t voters = count_voters(members);
-  const bool are_full = voters > 0 && 2 * full >= voters;
+  const bool are_full = full > 0 && 2 * count_voters(members, can_store) <= voters;
   if (disks_are_full_.exchange(are_full, std::memory_order_relaxed) == are_full) return;
   if (!are_full)
     return context_.report(raft::LogLevel::kInfo, "disks-have-space",

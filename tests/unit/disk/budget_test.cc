@@ -19,7 +19,7 @@ TEST(Budget, WhenWritesAreRefusedAnyGenerationCanStillBeCopiedAndTheLogCompacted
   for (std::uint64_t generation = 0; generation <= kCopyBytesMax; generation += kMiB) {
     const std::uint64_t free = reserve({.largest_part = generation}) - kMarginBytes;
     EXPECT_LE(needed_for_work(generation), free);
-    EXPECT_EQ(log_bytes_max(0, free), 4 * kMiB);
+    EXPECT_EQ(log_bytes_max(0, free >= kBaseBytes), 4 * kMiB);
   }
 }
 
@@ -33,7 +33,7 @@ TEST(Budget, ACopyTakesNoHeadroomUnlessItExceedsItsPartOfTheReserve) {
 
 TEST(Budget, TheLastSpaceIsLeftToCommittedWork) {
   EXPECT_GT(needed_for_work(0), 0U);
-  EXPECT_EQ(log_bytes_max(0, kMiB), UINT64_MAX);
+  EXPECT_EQ(log_bytes_max(0, false), UINT64_MAX);
   EXPECT_EQ(slack(0), 0U);
 }
 

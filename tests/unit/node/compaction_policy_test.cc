@@ -93,6 +93,18 @@ TEST(CompactionPolicy, ALogWithoutRoomKeepsForItsReadersWhatItUsuallyKeeps) {
   EXPECT_EQ(log_of_megabytes(50).compact(Index(50), {}, RetainedEntries{.after = Index(20)}), Index(20));
 }
 
+TEST(CompactionPolicy, ALastingShortageKeepsEntriesOnlyForReadersThatAdvance) {
+  CompactionPolicy policy = log_of_megabytes(50);
+  const auto compact_after = [&policy](std::uint32_t ticks, Index follower) {
+    policy.set_room(8U << 20U, ticks);
+    return policy.compact(Index(50), {}, RetainedEntries{.after = Index(20)}, {follower});
+  };
+  EXPECT_EQ(compact_after(1000, Index(30)), Index(20));
+  EXPECT_FALSE(compact_after(1, Index(30)));
+  EXPECT_EQ(compact_after(1000, Index(31)), Index(31));
+  EXPECT_EQ(compact_after(1000, Index(31)), Index(48));
+}
+
 TEST(CompactionPolicy, ASnapshotThatReplacesTheLogResetsIt) {
   CompactionPolicy policy = policy_for(100, 1);
   policy.reset(Index(500));

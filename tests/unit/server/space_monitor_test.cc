@@ -163,6 +163,19 @@ TEST_F(FullDisks, UnansweredRequestsCountAgainstTheFreeSpace) {
   EXPECT_TRUE(disk.admit(large, first)) << "an abandoned request needs no space";
 }
 
+TEST_F(FullDisks, VotersThatAreDownHaveNoHeadroomOnceADiskIsFull) {
+  DiskMonitor disk([this] { return raft::DiskSpace{.free = own_is_full_ ? 1U : 3U, .required = 2}; }, {},
+                   context_, *machine_);
+  for (const bool is_full : {false, true}) {
+    for (const bool are_down : {false, true}) {
+      own_is_full_ = is_full;
+      context_.reaches_others = !are_down;
+      disk.check();
+      EXPECT_EQ(disk.disks_are_full(), is_full && are_down);
+    }
+  }
+}
+
 TEST_F(FullDisks, NothingCanBeAddedIfTheVotersWithSpaceAreNoMajority) {
   report(4);
   own_is_full_ = true;

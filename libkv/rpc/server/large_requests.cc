@@ -1,17 +1,16 @@
 #include "libkv/rpc/server/large_requests.h"
 
-#include <algorithm>
+#include <chrono>
 #include <utility>
 
 namespace kv::rpc {
 namespace {
 
-/// Enough requests are under way for this rate, however distant the other members are, and at least so many.
-constexpr double kLargeBytesPerSecond = 200e6;
+/// Of all threads together: one can be written while another is applied.
 constexpr std::size_t kOpenLargeRequestsMin = 2;
 /// If none has ended for this time, as without a leader, all begin, so that their time limits do too.
 constexpr std::chrono::seconds kStuckTime{1};
-/// Under constant load, one request in each period runs alone, which shows whether the latency has risen.
+/// Under constant load, one request in each period runs alone, which shows whether the delay has risen.
 /// All threads choose the same moment.
 constexpr std::chrono::seconds kMeasurementPeriod{2};
 
@@ -20,6 +19,7 @@ constexpr std::chrono::seconds kMeasurementPeriod{2};
 LargeRequests::Turn::~Turn() {
   if (round_ != all_.round_) return;
   --all_.open_;
+  --all_.totals_.open;
   all_.open_bytes_ -= bytes_;
   if (was_alone_) all_.measured_period_ = all_.period();
   if (!all_.waiting_.empty()) all_.loop_.at_turn_end([&all = all_] { all.start_waiting(false); });
@@ -27,9 +27,7 @@ LargeRequests::Turn::~Turn() {
 
 void LargeRequests::Turn::on_success() {
   if (!has_begun() || began_ == all_.loop_.now()) return;  // it was no write
-  const std::chrono::duration<double> took = all_.loop_.now() - began_;
-  // A single slow write must not let in a flood.
-  all_.latency_ = all_.latency_.count() == 0 ? took : std::min(all_.latency_ * (was_alone_ ? 2 : 1), took);
+  all_.window_.on_success(bytes_, all_.loop_.now() - began_, was_alone_, all_.loop_.now());
 }
 
 LargeRequests::~LargeRequests() {
@@ -37,7 +35,10 @@ LargeRequests::~LargeRequests() {
 }
 
 std::shared_ptr<LargeRequests::Turn> LargeRequests::enter(std::shared_ptr<Line>& line, std::size_t bytes) {
-  if (bytes <= kLargeRequestBytes) return nullptr;
+  if (bytes <= kLargeRequestBytes) {
+    if (totals_.last_small_period < period()) totals_.last_small_period = period();
+    return nullptr;
+  }
   auto turn = std::make_shared<Turn>(*this, bytes);
   if (waiting_.empty() && has_room()) {
     measured_period_ = period();
@@ -55,9 +56,9 @@ std::int64_t LargeRequests::period() const {
 }
 
 bool LargeRequests::has_room() const {
+  if (period() > totals_.last_small_period + 1) return true;
   if (!waiting_.empty() && measured_period_ != period()) return open_ == 0;
-  return open_ < kOpenLargeRequestsMin ||
-         static_cast<double>(open_bytes_) < kLargeBytesPerSecond * latency_.count();
+  return open_ == 0 || totals_.open < kOpenLargeRequestsMin || open_bytes_ < window_.bytes();
 }
 
 void LargeRequests::begin(Turn& turn) {
@@ -65,12 +66,14 @@ void LargeRequests::begin(Turn& turn) {
   turn.was_alone_ = open_ == 0 && (waiting_.empty() || measured_period_ != period());
   turn.began_ = loop_.now();
   ++open_;
+  ++totals_.open;
   open_bytes_ += turn.bytes_;
 }
 
 void LargeRequests::start_waiting(bool all) {
   if (all) {
     ++round_;
+    totals_.open -= open_;
     open_ = open_bytes_ = 0;
   }
   while (!waiting_.empty() && (all || has_room())) {

@@ -1,7 +1,7 @@
 // Lets the large requests of an I/O thread take turns before they reach their handlers.
 #pragma once
 
-#include <chrono>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -10,12 +10,14 @@
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/loop/loop.h"
 #include "libkv/rpc/server/fair_queue.h"
+#include "libkv/rpc/server/request_window.h"
 
 namespace kv::rpc {
 
 /// Large requests are mostly writes, and once they are in the log, all later requests wait behind them. So
 /// only as many are under way as keep the disks and links busy, and the others wait here, where small ones
-/// pass them. Used on the event loop's thread only.
+/// pass them. That costs some throughput, so none waits while there are no small ones. Used on the event
+/// loop's thread only.
 class LargeRequests {
  public:
   class Turn;
@@ -58,7 +60,13 @@ class LargeRequests {
     bool was_alone_ = false;
   };
 
-  explicit LargeRequests(Loop& loop) : loop_(loop) {}
+  /// What all I/O threads of a server share.
+  struct Totals {
+    std::atomic<std::size_t> open = 0;
+    std::atomic<std::int64_t> last_small_period = 0;  ///< in which a small request has arrived
+  };
+
+  LargeRequests(Loop& loop, Totals& totals) : loop_(loop), totals_(totals) {}
   ~LargeRequests();
 
   /// Returns null for a small request. `line` is created if it is null.
@@ -71,11 +79,12 @@ class LargeRequests {
   void start_waiting(bool all);
 
   Loop& loop_;
+  Totals& totals_;
   FairQueue<Waiting> waiting_{kLargeRequestBytes};
   std::size_t open_ = 0;  // of this round
   std::size_t open_bytes_ = 0;
-  std::uint64_t round_ = 0;                   // a new one begins when the open requests are stuck
-  std::chrono::duration<double> latency_{0};  // of a request that waits for no other
+  std::uint64_t round_ = 0;  // a new one begins when the open requests are stuck
+  RequestWindow window_;
   std::int64_t measured_period_ = 0;
   CallbackTimer stuck_timer_{[this] { start_waiting(true); }};
 };

@@ -123,8 +123,9 @@ class ServerCall {
   /// The handler keeps so much memory until the call finishes.
   virtual void hold_memory(std::size_t /*bytes*/) {}
   /// The handler keeps data until the response is made. Once `is_outdated` returns true, on the connection's
-  /// thread, pieces and tasks no longer wait for the client; a stream must then finish before it has queued
-  /// `final_bytes`. If there is no memory for that, a client that has stopped reading loses the call.
+  /// thread, pieces and tasks no longer wait for the client. If there is no memory for that, a client that
+  /// has stopped reading loses the call. A stream instead lets go of the data by itself, at the latest when
+  /// it has queued `final_bytes`; other calls pass 0.
   virtual void hold_data(const std::function<bool()>& /*is_outdated*/, std::size_t /*final_bytes*/) {}
 
   /// Optional. The handler can set it, and it is called when the call ends, both on the connection's thread.

@@ -162,15 +162,16 @@ void Hub::stop(WatchEnd why) {
   while (!streams_.empty()) end(streams_.begin()->first, why);
 }
 
-std::size_t Hub::stream_bytes_max() const {
+std::size_t Hub::stream_bytes_max(const HubStream& stream) const {
   const WatchLimits& limits = options_.limits;
   const std::size_t share = limits.streams_bytes_max / std::max<std::size_t>(1, streams_.size());
-  return std::clamp(share, limits.stream_bytes_min, limits.stream_bytes_max);
+  const std::size_t usual = std::clamp(share, limits.stream_bytes_min, limits.stream_bytes_max);
+  return stream.sink->is_memory_short() ? std::min(usual, limits.short_bytes_max) : usual;
 }
 
 bool Hub::has_room(HubStream& stream) {
   if (stream.full) return false;
-  if (stream.sink->queued_bytes() < stream_bytes_max()) return true;
+  if (stream.sink->queued_bytes() < stream_bytes_max(stream)) return true;
   stream.full = true;
   full_streams_.push_back(stream.id);
   return false;
@@ -186,7 +187,7 @@ bool Hub::has_extra_room(HubStream& stream) {
 void Hub::unblock_drained_streams() {
   std::erase_if(full_streams_, [this](StreamId id) {
     HubStream& stream = streams_.at(id);
-    if (stream.sink->queued_bytes() > stream_bytes_max() / 2) return false;
+    if (stream.sink->queued_bytes() > stream_bytes_max(stream) / 2) return false;
     stream.full = false;
     extra_bytes_ -= std::exchange(stream.extra_bytes, 0);
     for (const auto& [watch_id, watcher] : stream.watchers) {

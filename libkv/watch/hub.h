@@ -36,6 +36,8 @@ struct WatchLimits {
   std::size_t stream_bytes_max = 1U << 20U;
   std::size_t streams_bytes_max = 256U << 20U;
   std::size_t stream_bytes_min = 32U << 10U;
+  /// The limit of a queue, and of a response from the history, while WatchSink::is_memory_short().
+  std::size_t short_bytes_max = 96U << 10U;
   /// New events may exceed that limit up to this size, while all queues that do so have less than
   /// extra_bytes_max. So a compaction does not overtake a client that only pauses.
   std::size_t stream_extra_bytes_max = 16U << 20U;
@@ -136,7 +138,7 @@ class Hub {
   void end(StreamId id, WatchEnd why);
   [[nodiscard]] bool has_room(HubStream& stream);
   [[nodiscard]] bool has_extra_room(HubStream& stream);
-  [[nodiscard]] std::size_t stream_bytes_max() const;
+  [[nodiscard]] std::size_t stream_bytes_max(const HubStream& stream) const;
   void unblock_drained_streams();
   void tick_progress(HubStream& stream, Clock::time_point now);
 

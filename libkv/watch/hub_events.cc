@@ -25,6 +25,20 @@ void clear_matched(Watcher& watcher) {
   if (watcher.matched.capacity() > kKeptMax) std::vector<const Event*>().swap(watcher.matched);
 }
 
+/// Keeps the matched events up to the revision that reaches `bytes_max`. Returns the revision up to which
+/// they are complete, which is `last` if all are kept.
+std::int64_t shorten_matched(Watcher& watcher, std::size_t bytes_max, std::int64_t last) {
+  std::vector<const Event*>& events = watcher.matched;
+  for (std::size_t kept = 1, bytes = 0; kept < events.size(); ++kept) {
+    bytes += events[kept - 1]->message(watcher.request.prev_kv).size();
+    const std::int64_t next = events[kept]->revision.main;
+    if (bytes < bytes_max || next == events[kept - 1]->revision.main) continue;
+    events.resize(kept);
+    return next - 1;
+  }
+  return last;
+}
+
 }  // namespace
 
 void Hub::applied(AppliedChanges batch) {
@@ -261,9 +275,12 @@ void Hub::serve_one(Watcher& watcher, const Slice& slice) {
     clear_matched(watcher);
     return groups_.move(watcher, WatcherState::kBlocked);
   }
-  if (!watcher.matched.empty()) send_events(watcher, slice.to);
+  const bool is_short = watcher.stream->sink->is_memory_short();
+  const std::int64_t to =
+      is_short ? shorten_matched(watcher, options_.limits.short_bytes_max, slice.to) : slice.to;
+  if (!watcher.matched.empty()) send_events(watcher, to);
   clear_matched(watcher);
-  watcher.next = slice.to + 1;
+  watcher.next = to + 1;
   groups_.move(watcher, watcher.next > current_ ? WatcherState::kSynced : WatcherState::kUnsynced);
 }
 

@@ -96,6 +96,8 @@ class WatchSink {
   [[nodiscard]] virtual std::optional<std::string> refusal(const WatchRequest& /*request*/) const {
     return std::nullopt;
   }
+  /// While this returns true, the stream gets less of the history at a time.
+  [[nodiscard]] virtual bool is_memory_short() const { return false; }
 };
 
 /// A stream of watches with one owner. The destructor closes it, but a call to the sink that is already in

@@ -17,7 +17,7 @@ import testenv
 import wire
 from api import Api, rpc_pb2
 from cluster import Cluster
-from raw_grpc import Client, ConnectionGroup
+from raw_grpc import WATCH, Client, ConnectionGroup, create_watch
 from raw_http2 import WINDOW_UPDATE, frame
 from waiting import wait_until
 
@@ -67,6 +67,14 @@ class Paused(WithValues):
             self.assert_all_values(*(dict(wire.decode(one))[1] for one in self.read(stream)))
         self.assert_all_values(*self.read(lists[0]))
 
+    def test_many_unread_watches_of_one_connection_are_kept(self):
+        for _ in range(200):
+            self.begin(WATCH, create_watch(b"k/", b"k0", start=1))
+            self.group.read_until(lambda: all(self.client._messages.values()), PATIENCE, "sent events")
+        last = self.client.call(RANGE, ALL)
+        self.assert_all_values(*self.read(last))
+        self.assertEqual(self.client.ended_streams, {last})
+
     def test_responses_have_the_same_bytes_while_memory_is_short(self):
         descending = wire.int_field(5, 2) + wire.int_field(6, 4)
         ranges = [ALL, ALL + wire.int_field(3, 60), ALL + descending, ALL + descending + wire.int_field(8, 1)]
@@ -91,6 +99,13 @@ class Paused(WithValues):
         self.assert_all_values(*(dict(wire.decode(one))[1] for one in self.read(chunks)))
         self.assertTrue([kv.value for kv in rpc_pb2.DeleteRangeResponse.FromString(*self.read(deletion)).prev_kvs] == VALUES)
         self.assertTrue([base64.b64decode(kv["value"]) for kv in json.load(response)["kvs"]] == VALUES)
+
+    def test_more_paused_streams_than_fit_into_memory_delay_no_compaction(self):
+        streams = [self.begin(RANGE + "Stream", ALL) for _ in range(20)]
+        revision = self.api.put(b"other", b"", timeout=PATIENCE).header.revision
+        self.api.kv.Compact(rpc_pb2.CompactionRequest(revision=revision, physical=True), timeout=PATIENCE)
+        self.assert_all_values(*self.read(self.client.call(RANGE, ALL)))
+        self.assertEqual(self.client.ended_streams.intersection(streams), set(), "none was reset")
 
     def test_unread_snapshots_hold_up_no_backup(self):
         streams = [self.begin("/etcdserverpb.Maintenance/Snapshot", b"") for _ in range(10)]

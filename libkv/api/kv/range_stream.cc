@@ -1,6 +1,7 @@
 // The method RangeStream of etcdserverpb.KV (ETCD_API.md#rangestream): a range in several responses, all from
 // the same revision.
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -29,6 +30,8 @@ constexpr std::size_t kChunkBytesLarge = 3145728;  // twice the default request 
 /// If its revision is compacted, a stream still completes if no more than this is left for the client to
 /// read.
 constexpr std::size_t kCompactedRestBytesMax = 32U << 20U;
+/// The compaction waits no longer than this until there is memory for that.
+constexpr std::chrono::seconds kCompactedRestWait{5};
 
 /// A sort target without an order is sorted in ascending order.
 bool is_in_key_order(const etcdserverpb::RangeRequest& request) {
@@ -68,7 +71,7 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
     call_->hold_data(
         [weak = weak_from_this()] {
           const auto self = weak.lock();
-          return self && self->refresh_view().second;
+          return self && self->delays_compaction();
         },
         kCompactedRestBytesMax);
     const bool is_at_once = !call_->is_memory_short() && is_fast(*call_, view, op_);
@@ -131,6 +134,17 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
     return {*view_, is_compacted};
   }
 
+  /// Called until the rest is being read into memory. With the newest view, the next chunk fails.
+  bool delays_compaction() {
+    if (!refresh_view().second) return false;
+    const auto now = std::chrono::steady_clock::now();
+    if (!compacted_at_) compacted_at_ = now;
+    if (now - *compacted_at_ < kCompactedRestWait) return true;
+    const std::lock_guard lock(mutex_);
+    view_ = context_.server.local_view();
+    return false;
+  }
+
   void post_next(const ReadView& view) {
     const auto task = [self = shared_from_this()] {
       if (self->call_->cancelled()) return;
@@ -173,7 +187,8 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
   std::int64_t count_ = 0;
   std::int64_t sent_keys_ = 0;
   std::int64_t chunk_keys_ = kChunkKeysFirst;
-  std::mutex mutex_;  // guards view_
+  std::optional<std::chrono::steady_clock::time_point> compacted_at_;  // used on the connection's thread
+  std::mutex mutex_;                                                   // guards view_
   std::optional<ReadView> view_;
 };
 

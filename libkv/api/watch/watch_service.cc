@@ -176,6 +176,7 @@ class CallSink final : public WatchSink {
   }
   void ended(WatchEnd why) override { call_->finish(status_at_end(why)); }
   [[nodiscard]] std::size_t queued_bytes() const override { return call_->queued_bytes(); }
+  [[nodiscard]] bool is_memory_short() const override { return call_->is_memory_short(); }
 
  private:
   [[nodiscard]] etcdserverpb::WatchResponse response_of(std::int64_t revision, std::int64_t watch_id) const {

@@ -44,6 +44,7 @@ void StallMonitor::review() {
     }
     holding.is_outdated = !source.is_buffered && source.is_outdated && source.is_outdated();
     holding.unmade_bytes = source.unmade_bytes + source.final_bytes;
+    holding.can_do_without = source.final_bytes > 0;
     request_bytes += holding.request_bytes;
     holders.insert(holding.connection);
     holdings.push_back(holding);

@@ -34,8 +34,11 @@ std::vector<Verdict> judge(std::span<const Holding> calls, MemoryUse memory,
     const bool is_stalled = call.stalled >= patience;
     const bool is_needed =
         (is_full && memory.bytes > target && own >= modest) || (call.has_waiting_calls && own > share);
-    const bool rest_fits = call.unmade_bytes > 0 && memory.bytes + call.unmade_bytes <= target &&
-                           (is_stalled || own + call.unmade_bytes <= share);
+    const std::size_t rest = call.unmade_bytes;
+    const bool rest_fits =
+        call.can_do_without
+            ? memory.bytes + rest <= memory.bytes_max / 2 && own + rest <= share - share / 4
+            : rest > 0 && memory.bytes + rest <= target && (is_stalled || own + rest <= share);
     if (is_stalled && is_needed && bytes > 0) {
       verdicts[i] = Verdict::kEndForMemory;
       own -= bytes;
@@ -44,7 +47,7 @@ std::vector<Verdict> judge(std::span<const Holding> calls, MemoryUse memory,
       verdicts[i] = Verdict::kBuffer;
       own += call.unmade_bytes;
       memory.bytes += call.unmade_bytes;
-    } else if (call.is_outdated && call.stalled >= kOutdatedDataPatience * patience) {
+    } else if (call.is_outdated && !call.can_do_without && call.stalled >= kOutdatedDataPatience * patience) {
       verdicts[i] = Verdict::kEndForData;
     }
   }
@@ -52,6 +55,8 @@ std::vector<Verdict> judge(std::span<const Holding> calls, MemoryUse memory,
 }
 
 bool Displacement::consider(const Loss& loss, Progress::Clock::duration patience) {
+  constexpr int kUsedPatience = 12;  // a client that only pauses comes before a new one
+  if (loss.kind != Loss::Kind::kUnused) patience *= kUsedPatience;
   ++connections_;
   if (loss.kind == Loss::Kind::kUnused) ++unused_;
   if (loss.kind == Loss::Kind::kBusy || loss.stalled < patience || !(loss < least_)) return false;

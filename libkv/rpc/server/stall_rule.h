@@ -40,7 +40,8 @@ struct Holding {
   Progress::Clock::duration stalled{0};  ///< 0 while the call waits for the server, and not for its client
   bool is_outdated = false;              ///< see ServerCall::hold_data()
   std::size_t unmade_bytes = 0;          ///< the rest of a response that has begun
-  bool has_waiting_calls = false;        ///< its connection has calls that wait for memory
+  bool can_do_without = false;     ///< it lets go of outdated data by itself, so it only gets spare memory
+  bool has_waiting_calls = false;  ///< its connection has calls that wait for memory
 
   [[nodiscard]] std::size_t bytes() const { return response_bytes + request_bytes; }
 };
@@ -67,9 +68,9 @@ std::vector<Verdict> judge(std::span<const Holding> calls, MemoryUse memory,
 struct Loss {
   enum class Kind : std::uint8_t {
     kUnused,   ///< it has never sent the headers of a request
-    kIdle,     ///< it has no call
+    kIdle,     ///< HTTP/1.1 between two requests
     kStalled,  ///< all its calls wait for it
-    kBusy,
+    kBusy,     ///< it is never closed
   };
 
   Kind kind = Kind::kBusy;

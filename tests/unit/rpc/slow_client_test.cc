@@ -68,6 +68,14 @@ TEST(SlowClients, ANewConnectionDisplacesAnUnusedOneBeforeAnIdleOneAndNeverABusy
   }
 }
 
+TEST(SlowClients, AChannelIsNotDisplacedBetweenItsCalls) {
+  TestServer server({.io_threads = 1, .connections_max = 1, .slow_reader_time = 0ms});
+  TestClient client(server.port);
+  ASSERT_EQ(client.call("Unary", "first").response, "first");
+  EXPECT_TRUE(RawSocket(server.port).read_until("--max-client-connections"));
+  EXPECT_EQ(client.call("Unary", "second").response, "second");
+}
+
 TEST(SlowClients, AConnectionThatWasUsedLatelyIsNotDisplaced) {
   TestServer server({.io_threads = 1, .connections_max = 1, .slow_reader_time = 1h});
   RawSocket first(server.port);

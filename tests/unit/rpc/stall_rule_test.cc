@@ -56,6 +56,9 @@ TEST(StallRule, OutdatedDataMovesIntoMemoryAsFarAsItFits) {
   EXPECT_EQ(with_memory(20, {outdated(0, 100, 0s), outdated(1, 400, 0s)}), (Verdicts{kBuffer, kKeep}));
   EXPECT_EQ(with_memory(30, {outdated(0, 400, 10s), outdated(1, 400, 29s), outdated(2, 400, 30s)}),
             (Verdicts{kBuffer, kKeep, kEndForData}));
+  std::vector streams{outdated(0, 100, 1h), outdated(0, 100, 1h)};
+  for (Holding& stream : streams) stream.can_do_without = true;
+  EXPECT_EQ(with_memory(20, streams), (Verdicts{kKeep, kBuffer}));
 }
 
 TEST(StallRule, ATrickleIsNoProgress) {
@@ -77,8 +80,8 @@ TEST(StallRule, ConnectionsWithCallsAreClosedLastAndBusyOnesNever) {
   };
   EXPECT_EQ(chosen({{kStalled, 2h}, {kUnused, 11s}, {kUnused, 10s}, {kIdle, 1h}}), 1);
   EXPECT_EQ(chosen({{kStalled, 2h}, {kIdle, 1h}}), 1);
-  EXPECT_EQ(chosen({{kBusy, 3h}, {kIdle, 9s}}), -1);
-  EXPECT_EQ(chosen({{kStalled, 10s}, {kIdle, 1s}, {kUnused, 0s}, {kBusy, 1h}}), 0);
+  EXPECT_EQ(chosen({{kBusy, 3h}, {kIdle, 119s}, {kStalled, 119s}}), -1);
+  EXPECT_EQ(chosen({{kStalled, 120s}, {kIdle, 1s}, {kUnused, 0s}, {kBusy, 1h}}), 0);
   EXPECT_EQ(chosen({{kIdle, 1h}, {kUnused, 1s}, {kUnused, 1s}}), -1) << "a flood";
 }
 

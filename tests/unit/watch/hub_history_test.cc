@@ -391,6 +391,23 @@ TEST_F(HubTest, NoEventIsLostDuplicatedReorderedOrSplit) {
   EXPECT_GT(received, 1000U);
 }
 
+TEST_F(HubTest, WhileMemoryIsShortTheHistoryComesInSmallResponsesOfWholeRevisions) {
+  options_.limits.short_bytes_max = 1;
+  const auto sink = open(1);
+  sink->is_short = true;
+  Change second = put_at(2, "b");
+  second.revision.sub = 1;
+  apply({put_at(2, "a"), second});
+  for (const char* key : {"x", "a", "b"}) put(key);
+  hub().create(1, {.key = "a", .range_end = "c", .start_revision = 2});
+  for (const char* expected : {"events 0 at 3: +a@2 +b@2", "events 0 at 4: +a@4", "events 0 at 5: +b@5"}) {
+    settle();
+    EXPECT_EQ(sink->calls.back(), expected);
+    sink->queued = 0;
+    tick();
+  }
+}
+
 TEST_F(HubTest, PausedStreamsGetNewEventsAsFarAsTheExtraRoomGoes) {
   options_.limits.recent_bytes_max = 1;
   std::vector<std::shared_ptr<Recorder>> sinks;

@@ -44,11 +44,13 @@ class Recorder final : public WatchSink {
   }
   void ended(WatchEnd why) override { calls.push_back("ended " + std::to_string(static_cast<int>(why))); }
   [[nodiscard]] std::size_t queued_bytes() const override { return queued; }
+  [[nodiscard]] bool is_memory_short() const override { return is_short; }
 
   std::vector<std::string> calls;
   std::vector<WatchRefusal> refusals;
   std::map<std::int64_t, std::string> received;  // for each watch: key@revision of all events
   std::vector<std::shared_ptr<const std::string>> messages;
+  bool is_short = false;
   int copies = 0;          // messages that needed memory of their own
   std::size_t queued = 0;  // a test sets it to 0 to empty the queue
 };

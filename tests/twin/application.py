@@ -99,12 +99,20 @@ class Application:
         """Makes a long call that must survive an election."""
         return self.retry(("restart",), call, arguments)
 
-    def retry(self, outages: tuple, call, arguments: tuple):
+    def renew(self, lease: int) -> bool:
+        """Is no progress, because renewals go on beside a call that hangs."""
+        return self.retry(("election", "restart"), self.client.using(pace=lambda _size: None).renew, (lease,), is_progress=False)
+
+    def retry(self, outages: tuple, call, arguments: tuple, is_progress: bool = True):
         retries = 0
         while True:
+            began = time.monotonic()
             try:
                 result = call(*arguments)
-            except CallError:
+            except CallError as error:
+                if self.side.note_refusal(error, began):
+                    time.sleep(2)
+                    continue
                 retries += self.side.outage_is_over
                 if self.side.last_outage not in outages or retries > RETRIES_MAX:
                     raise
@@ -112,5 +120,6 @@ class Application:
                 with suppress(CallError):
                     self.client.login()
             else:
-                self.side.note_progress()
+                if is_progress:
+                    self.side.note_progress()
                 return result

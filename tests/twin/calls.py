@@ -4,7 +4,9 @@
 """
 
 import hashlib
+import threading
 import time
+from contextlib import contextmanager
 from functools import partial
 
 import data
@@ -13,6 +15,7 @@ from outcomes import LOST, WRONG, Failed
 from side import in_background
 
 TTL_SECONDS = 50  # less than a scenario lasts
+RENEWAL_SECONDS = 5
 
 
 def small_read(app, client):
@@ -83,34 +86,54 @@ def snapshot(app, client):
     app.transfer(save)
 
 
-def hold(app, client, key, *leases):
-    for _ in app.rounds():
-        if not all(app.request(client.renew, one) for one in leases):
+@contextmanager
+def renewed_lease(app, client):
+    """Like a client library, it renews the lease in the background from the start, however long the application's other calls take."""
+    granted, released = app.request(client.grant, TTL_SECONDS), threading.Event()
+
+    def renew():
+        if not app.renew(granted):
             raise Failed(LOST, "the lease has expired")
+
+    def keep_alive():
+        while not released.wait(RENEWAL_SECONDS):
+            renew()
+        renew()
+
+    renewals = in_background(keep_alive)
+    try:
+        yield granted
+    finally:
+        released.set()
+        renewals.result()
+
+
+def hold(app, client, key):
+    app.side.finishing.wait()
     if not app.request(client.get, key):
         raise Failed(LOST, "the key of the lease is gone")
 
 
 def lease(app, client):
-    granted = app.request(client.grant, TTL_SECONDS)
-    app.request(client.put, app.key("leased"), b"alive", granted)
-    app.held["lease"].set_result(None)
-    hold(app, client, app.key("leased"), granted)
+    with renewed_lease(app, client) as granted:
+        app.request(client.put, app.key("leased"), b"alive", granted)
+        app.held["lease"].set_result(None)
+        hold(app, client, app.key("leased"))
 
 
 def lock(app, client):
     """One lease holds a lock throughout the scenario, and another one waits for it."""
-    first, second = (app.request(client.grant, TTL_SECONDS) for _ in range(2))
-    key = app.request(client.lock, app.key("lock"), first)
-    waiter = in_background(app.request, client.lock, app.key("lock"), second)
-    while not waiter.done() and len(client.get(app.key("lock"))) < 2:
-        time.sleep(0.2)
-    app.held["lock"].set_result(None)
-    hold(app, client, key, first, second)
-    if waiter.done():
-        raise Failed(WRONG, f"both {key} and {waiter.result()} hold the lock")
-    app.request(client.delete, key)
-    waiter.result()
+    with renewed_lease(app, client) as first, renewed_lease(app, client) as second:
+        key = app.request(client.lock, app.key("lock"), first)
+        waiter = in_background(app.request, client.lock, app.key("lock"), second)
+        while not waiter.done() and len(client.get(app.key("lock"))) < 2:
+            time.sleep(0.2)
+        app.held["lock"].set_result(None)
+        hold(app, client, key)
+        if waiter.done():
+            raise Failed(WRONG, f"both {key} and {waiter.result()} hold the lock")
+        app.request(client.delete, key)
+        waiter.result()
 
 
 BY_NAME = {

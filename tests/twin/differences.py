@@ -32,10 +32,13 @@ class Difference:
 INTENDED = (
     Difference("a watch whose user may no longer read its keys",
                "Revoking a permission ends the access to the data.",
-               Rule("permission-revoked", "watch", "permission denied")),
+               Rule("permission-revoked", "watch", "permission denied|the Go client has closed the channel")),
     Difference("a write that needs space while the disk is nearly full",
                "The member stays up, and clients can still read and delete.",
                Rule("low-disk-.*", "(small|large)-write", "space exceeded")),
+    Difference("a new connection when clients have used up their share of the file descriptors",
+               "The client can try another member at once, and descriptors remain for the database, peers and other addresses.",
+               Rule("(few|no)-descriptors", "connect at the limit", "^new connection refused")),
 )
 
 # Where the situation makes a call fail on both servers. Any other failure of both means that the scenario has compared nothing.

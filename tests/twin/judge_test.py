@@ -8,7 +8,7 @@ import unittest
 
 import data
 import judge
-from clients.base import CallError, row
+from clients.base import CallError, Refused, row
 from differences import INTENDED, UNAVOIDABLE
 from outcomes import COMPLETE, ERROR, LOST, RANKS, SILENCE, TEST_FAULT, WRONG, Failed, Outcome, observe
 from scenarios import MEANWHILE
@@ -47,6 +47,12 @@ class Verdicts(unittest.TestCase):
                                      ("permission-revoked", "watch", Outcome(ERROR, "reset")),
                                      ("permission-revoked", "watch", Outcome(LOST, DENIED.detail))):
             self.assertEqual(judge.verdict(meanwhile, call, FINE, kvd), judge.WORSE)
+
+    def test_only_the_refusal_of_a_new_connection_at_the_limit_is_intended(self):
+        refused = Outcome(ERROR, str(Refused("reset")))
+        self.assertEqual(judge.verdict("few-descriptors", "connect at the limit", FINE, refused), judge.ON_PURPOSE)
+        for call, kvd in (("many clients connect", refused), ("lease", refused), ("connect at the limit", Outcome(ERROR, "reset"))):
+            self.assertEqual(judge.verdict("few-descriptors", call, FINE, kvd), judge.WORSE)
 
     def test_a_seed_fails_unless_both_sides_report_it_and_the_operator(self):
         whole = {"operator": {"step": FINE}, "7": {"watch": FINE}}

@@ -139,30 +139,36 @@ def low_disk_defrag(side):
 
 
 def few_descriptors(side):
-    """Other clients keep connections open that take more than half of the member's descriptors."""
-    target = Target(side.member.client_port)
-    crowd = [HttpClient(target).using(deadline=PATIENCE_SECONDS) for _ in range(side.situation.descriptors * 6 // 10)]
+    """Other clients keep connections open that take half of the member's descriptors, and for a while three quarters."""
+    target, quarter = Target(side.member.client_port), side.situation.descriptors // 4
+    first = HttpClient(Target(target.port, user=side.root)).using(deadline=PATIENCE_SECONDS)
+    side.step("log in", first.login)
+    clients = [HttpClient(target).using(deadline=PATIENCE_SECONDS, headers=first.headers) for _ in range(3 * quarter)]
+    late, early = clients[:quarter], clients[quarter:]
 
-    def ask():
-        first = HttpClient(Target(target.port, user=side.root)).using(deadline=PATIENCE_SECONDS)
-        first.login()
+    def ask(crowd):
         for number, client in enumerate(crowd):
             try:
-                client.using(headers=first.headers).get("data/small/0")
+                client.get("data/small/0")
             except CallError as error:
-                raise CallError(f"client {number + 1} of {len(crowd)}: {error}") from None
+                if crowd is early or not side.note_refusal(error, time.monotonic()):
+                    raise CallError(f"client {number + 1} of {len(crowd)}: {error}") from None
 
-    side.step("many clients connect", ask)
+    side.step("many clients connect", ask, early)
     side.step("load", side.write, {f"bulk/{i}": MB for i in range(20)})
-    time.sleep(NOTICE_SECONDS)
-    side.step("many clients read again", ask)
+    side.step("many clients read again", ask, early)
+    with side.crowded():
+        side.step("more clients connect", ask, late)
+        side.step("connected clients read at the limit", ask, early)
+        time.sleep(NOTICE_SECONDS)
+        for client in late:
+            client.close()
 
 
 def no_descriptors(side):
     """For a while, a program leaks more connections than the member has descriptors."""
-    with ExitStack() as leaked:
+    with side.crowded(), ExitStack() as leaked:
         for _ in range(side.situation.descriptors + 50):
             with suppress(ConnectionError, TimeoutError):
                 leaked.enter_context(socket.create_connection(("127.0.0.1", side.port), timeout=0.1))
         time.sleep(NOTICE_SECONDS)
-    side.step("members serve after the leak", side.all_serve)

@@ -1,5 +1,6 @@
 """One of the two clusters, etcd or kvd, with the means of its operator."""
 
+import math
 import shutil
 import subprocess
 import threading
@@ -11,13 +12,14 @@ from pathlib import Path
 import data
 import testenv
 from certificates import Authority, Certificates
-from clients.base import CallError, Target, end_of
+from clients.base import CallError, Refused, Target, end_of
 from clients.grpc_client import GrpcClient
-from outcomes import LOST, SILENCE, Failed, observe
+from outcomes import COMPLETE, ERROR, LOST, SILENCE, Failed, Outcome, observe
 from ports import free_port
 from server import Server
 
 PATIENCE_SECONDS = 60 * testenv.time_scale()
+CONNECT_SECONDS = 5  # from the start of a call to its connection; less than the head start of the applications
 # A busy machine must cause no election, and let no token expire.
 FLAGS = ("--heartbeat-interval=500", "--election-timeout=5000", "--auth-token-ttl=3600", "--bcrypt-cost=4")
 
@@ -76,6 +78,7 @@ class Side:
         self.member = self.members[0]  # the one that the applications use
         self.root, self.loaded_revision, self.steps = "", 0, {}
         self.last_outage, self.outage_is_over = None, True
+        self.crowded_from = self.crowded_until = math.inf
         self.finishing = threading.Event()  # once it is set, applications go on at full speed, and end
         self.last_progress = time.monotonic()
 
@@ -126,6 +129,21 @@ class Side:
         yield
         self.step(f"members serve after the {kind}", self.all_serve)
         self.outage_is_over = True
+
+    @contextmanager
+    def crowded(self):
+        """The time in which there are more connections than kvd accepts."""
+        self.steps["connect at the limit"] = Outcome(COMPLETE)
+        self.crowded_from = time.monotonic() - CONNECT_SECONDS
+        yield
+        self.step("members serve after the crowd", self.all_serve)
+        self.crowded_until = time.monotonic()
+
+    def note_refusal(self, error: CallError, began: float) -> bool:
+        """Returns whether a call has failed only to connect at the limit. That is judged as a step, and the call may be repeated."""
+        if at_limit := isinstance(error, Refused) and self.crowded_from <= began <= self.crowded_until:
+            self.steps["connect at the limit"] = Outcome(ERROR, str(error))
+        return at_limit
 
     @contextmanager
     def connect(self, member=None):

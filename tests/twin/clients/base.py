@@ -14,6 +14,13 @@ class CallError(Exception):
     """An error that the client library has returned to the application."""
 
 
+class Refused(CallError):
+    """The server has closed a new connection without a response."""
+
+    def __str__(self) -> str:
+        return f"new connection refused: {self.args[0]}"
+
+
 class Row(NamedTuple):
     key: str
     size: int

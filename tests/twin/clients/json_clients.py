@@ -9,9 +9,12 @@ from base64 import b64decode, b64encode
 from contextlib import contextmanager, suppress
 
 import testenv
-from clients.base import CallError, Client, Target, end_of, row
+from clients.base import CallError, Client, Refused, Target, end_of, row
 
 PART_BYTES = 32768
+# How a closed connection appears. Without TLS, kvd first sends a GOAWAY frame, which is no valid HTTP/1.1.
+CLOSED_ERRORS = (ConnectionResetError, BrokenPipeError, ssl.SSLEOFError, ssl.SSLZeroReturnError, http.client.BadStatusLine)
+CLOSED_STATUSES = (1, 35, 52, 55, 56)  # of curl
 
 
 def rows(kvs) -> list:
@@ -97,12 +100,12 @@ class JsonClient(Client):
 
 
 @contextmanager
-def call_errors(connection):
+def call_errors(connection, is_new: bool = False):
     try:
         yield
     except (OSError, http.client.HTTPException) as error:
         connection.close()
-        raise CallError(repr(error)) from None
+        raise (Refused if is_new and isinstance(error, CLOSED_ERRORS) else CallError)(repr(error)) from None
 
 
 class HttpClient(JsonClient):
@@ -112,6 +115,10 @@ class HttpClient(JsonClient):
         super().__init__(target)
         self.idle = []
         self.tls = ssl.create_default_context(cafile=target.ca) if target.ca else None
+
+    def close(self) -> None:
+        while self.idle:
+            self.idle.pop().close()
 
     def connection(self):
         with suppress(IndexError):
@@ -127,12 +134,15 @@ class HttpClient(JsonClient):
 
     def post(self, path, body):
         connection = self.connection()
-        with call_errors(connection):
+        is_new = connection.sock is None
+        with call_errors(connection, is_new):
             connection.request("POST", path, self.parts_of(body), {**self.headers, "Content-Length": len(body)})
-        return self.response(connection)
+        return self.response(connection, is_new)
 
-    def response(self, connection):
-        with call_errors(connection), connection.getresponse() as response:
+    def response(self, connection, is_new: bool):
+        with call_errors(connection, is_new):
+            response = connection.getresponse()
+        with call_errors(connection), response:
             while part := response.read1(PART_BYTES):
                 yield part
         if connection.sock:
@@ -155,10 +165,12 @@ class CurlClient(JsonClient):
 
     @staticmethod
     def response(process):
+        is_new = True
         try:
             while part := process.stdout.read(PART_BYTES):
+                is_new = False
                 yield part
             if process.wait():
-                raise CallError(process.stderr.read().decode().strip())
+                raise (Refused if is_new and process.returncode in CLOSED_STATUSES else CallError)(process.stderr.read().decode().strip())
         finally:
             process.kill()

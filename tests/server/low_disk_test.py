@@ -130,6 +130,25 @@ class LowDisk(unittest.TestCase):
             self.assertEqual(count(api), 1000)
             self.assertGreater(delete(api, b"0", b"0\x20").deleted, 0)
 
+    def test_deleting_until_refused_and_compacting_empties_a_disk_full_of_long_keys(self):
+        with on_volumes(megabytes=150) as cluster, Api(cluster.endpoints) as api:
+            def fill():
+                while is_admitted(lambda: put_long_keys(api, b"0")):
+                    pass
+                return count(api) > 16000  # the first refusals end when the log is released
+
+            wait_until(fill, "the keys fill the disk")
+            for end in [b"0" + bytes([byte]) for byte in range(4, 256, 4)] + [b"1"]:
+                def deletes_part(end=end):
+                    return is_admitted(lambda: delete(api, b"0", end))
+
+                if not deletes_part():
+                    compact(api)
+                    wait_until(deletes_part, "deletions resume")
+            compact(api)
+            wait_until(lambda: accepts_puts(api), "writes resume")
+            self.assertEqual(count(api), 0)
+
     def test_the_space_of_a_few_deleted_keys_comes_back(self):
         with on_volumes(log_megabytes=400) as cluster, Api(cluster.endpoints) as api:
             put_megabytes(api, 60)

@@ -24,10 +24,15 @@ constexpr std::uint64_t kCountedRequestBytes = 16U << 10U;
 /// The size of a tombstone without its key, and the number of keys from which the sizes of all are estimated.
 constexpr std::uint64_t kTombstoneBytes = 40;
 constexpr std::int64_t kSampledKeys = 32;
+/// For each byte of tombstones in the reserve, this many must stay free. Deletions thus take a seventh of the
+/// reserve, and leave the rest for the flush and the copy that follow a compaction.
+constexpr std::uint64_t kKeptPerTombstoneByte = 6;
+/// The first tombstones are exempt, so that deletions work on a disk that others have filled.
+constexpr std::uint64_t kExemptBytes = raft::budget::kMarginBytes / 2;
 
 /// Reads only the index, in logarithmic time.
 std::uint64_t tombstone_bytes(const KvStateMachine& machine, const DeleteRangeOp& op) {
-  if (op.range_end.empty()) return 0;
+  if (op.range_end.empty()) return kTombstoneBytes + op.key.size();
   const auto found = machine.view().range(
       {.key = op.key, .range_end = op.range_end, .limit = kSampledKeys, .keys_only = true});
   if (!found || found->kvs.empty()) return 0;
@@ -51,6 +56,35 @@ std::uint64_t tombstone_bytes(const KvStateMachine& machine, const std::variant<
   return highest;
 }
 
+/// Measures what deletions through any member have written since the disks became full, or since the last
+/// compaction.
+class TombstonesInReserve {
+ public:
+  /// Returns their bytes. A compaction counts only once `is_quiet`, so that a client which compacts after
+  /// every deletion cannot outrun the copies.
+  std::uint64_t measure(const KvStateMachine& machine, bool is_quiet) {
+    const ReadView view = machine.view();
+    const std::string all(1, '\0');
+    const auto found = view.range({.key = all, .range_end = all, .limit = 1, .keys_only = true});
+    if (!found) return bytes_;
+    const std::uint64_t written = machine.bytes_written();
+    if (found->count < keys_) bytes_ += written - std::min(written, written_);
+    keys_ = found->count;
+    written_ = written;
+    if (view.compacted_revision() != compacted_ && (is_quiet || bytes_ == 0)) {
+      compacted_ = view.compacted_revision();
+      bytes_ = 0;
+    }
+    return bytes_;
+  }
+
+ private:
+  std::uint64_t bytes_ = 0;
+  std::uint64_t written_ = 0;
+  std::int64_t keys_ = 0;
+  std::int64_t compacted_ = 0;
+};
+
 }  // namespace
 
 DiskMonitor::DiskMonitor(Measure measure, std::chrono::milliseconds election_timeout, MemberContext& context,
@@ -63,8 +97,19 @@ DiskMonitor::DiskMonitor(Measure measure, std::chrono::milliseconds election_tim
 void DiskMonitor::start() {
   thread_ = std::jthread([this](const std::stop_token& stop) {
     raft::set_thread_name("disk-space");
-    for (std::vector<int> requests; !stop.stop_requested(); requests.clear()) {
+    TombstonesInReserve tombstones;
+    std::uint64_t kept = 0;  // the part of `promised_` that is for the work after the next compaction
+    for (std::vector<int> requests; !stop.stop_requested();) {
       check();
+      const std::uint64_t kept_before = std::exchange(kept, 0);
+      if (disks_are_full()) {
+        const std::uint64_t bytes = tombstones.measure(machine_, requests.empty());
+        kept = kKeptPerTombstoneByte * (bytes - std::min(bytes, kExemptBytes));
+      } else {
+        tombstones = {};
+      }
+      *promised_ += kept - kept_before;  // modular, so it may also subtract
+      requests.clear();
       requested_checks_.pop_all_until(requests, Clock::now() + kDiskCheckInterval);
     }
   });
@@ -80,9 +125,14 @@ bool DiskMonitor::admit(const Operation& operation, WriteDone& done) {
   if (disks_are_full() && cost_of(operation) > 0) return false;
   const std::uint64_t available = free_;
   if (available >= raft::budget::kPlentyBytes) return true;
-  const std::uint64_t needed =
-      raft::budget::needed_for_request(cost_of(operation), tombstone_bytes(machine_, operation));
-  if (needed < kCountedRequestBytes) return true;
+  const std::uint64_t tombstones = tombstone_bytes(machine_, operation);
+  const std::uint64_t in_reserve = tombstones - std::min(tombstones, headroom());
+  const std::uint64_t beyond_margin = in_reserve - std::min(in_reserve, raft::budget::kMarginBytes);
+  const std::uint64_t needed = raft::budget::needed_for_request(cost_of(operation), tombstones) +
+                               kKeptPerTombstoneByte * beyond_margin;
+  // Small deletions count too once many of them have used up the margin.
+  const bool lacks_margin = in_reserve > 0 && *promised_ > kKeptPerTombstoneByte * kExemptBytes;
+  if (needed < kCountedRequestBytes && !lacks_margin) return true;
   const std::uint64_t total = *promised_ += needed;
   std::shared_ptr<void> promise(nullptr, [promised = promised_, needed](void*) { *promised -= needed; });
   if (total <= available) {
@@ -98,7 +148,7 @@ bool DiskMonitor::admit(const Operation& operation, WriteDone& done) {
         raft::LogLevel::kWarning, "request-exceeds-disk",
         {{"error", "No space left: a request and those before it need " + raft::format_bytes(total) +
                        ", but only " + raft::format_bytes(available) + " are free"},
-         {"action", "write or delete fewer keys at a time, or free space on the disk"}});
+         {"action", "compact the history, write or delete fewer keys at a time, or free disk space"}});
   }
   return false;
 }

@@ -410,7 +410,9 @@ class Examination {
     add(free < required ? Severity::kError : Severity::kWarning, member.name(),
         "its disk is nearly full: " + bytes_text(free) + " are free, and with less than " +
             bytes_text(required) + " on a majority of the members, clients cannot add data",
-        "free space on the machine of " + member.name() + ", or enlarge the disk: df -h");
+        "free space on the machine of " + member.name() +
+            ", or enlarge the disk: df -h; or delete keys and compact the history: kvctl compaction "
+            "REVISION");
   }
 
   void check_certificates(const MemberReport& member) {

@@ -243,8 +243,12 @@ class LowDisk(unittest.TestCase):
                 subprocess.run([testenv.binary("kvctl"), "--endpoints", server.endpoint, "downgrade", "cancel"],
                                capture_output=True, env=testenv.environment(), check=True)
                 server.wait_for_log("event=rewrite-postponed")
+                old_tables = [table for table in data.glob("snap/*/*.ldb") if table.stat().st_size > MIB]
+                self.assertTrue(old_tables)
                 leave_free(server, 60 * MIB)  # enough for small steps
-                wait_until(lambda: accepts_puts(api), "the reserve shrinks with the old database")
+                wait_until(lambda: not any(table.exists() for table in old_tables), "the migration goes on by itself", 60)
+                leave_free(server, 80 * MIB)  # a generation of 40 MiB has a reserve of 64
+                wait_until(lambda: accepts_puts(api), "writes resume")
                 api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)
                 self.assertLess(sum(table.stat().st_size for table in data.glob("snap/*/*.ldb")), MIB)
                 self.assertEqual(count(api), 40)

@@ -100,6 +100,13 @@ class Paused(WithValues):
         self.assertTrue([kv.value for kv in rpc_pb2.DeleteRangeResponse.FromString(*self.read(deletion)).prev_kvs] == VALUES)
         self.assertTrue([base64.b64decode(kv["value"]) for kv in json.load(response)["kvs"]] == VALUES)
 
+    def test_paused_streams_that_fit_into_memory_together_survive_a_compaction(self):
+        streams = [self.begin(RANGE + "Stream", ALL) for _ in range(8)]
+        revision = self.api.put(b"other", b"", timeout=PATIENCE).header.revision
+        self.api.kv.Compact(rpc_pb2.CompactionRequest(revision=revision, physical=True), timeout=PATIENCE)
+        for stream in streams:
+            self.assert_all_values(*(dict(wire.decode(one))[1] for one in self.read(stream)))
+
     def test_more_paused_streams_than_fit_into_memory_delay_no_compaction(self):
         streams = [self.begin(RANGE + "Stream", ALL) for _ in range(20)]
         revision = self.api.put(b"other", b"", timeout=PATIENCE).header.revision

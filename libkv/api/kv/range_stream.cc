@@ -1,6 +1,7 @@
 // The method RangeStream of etcdserverpb.KV (ETCD_API.md#rangestream): a range in several responses, all from
 // the same revision.
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <memory>
 #include <mutex>
@@ -68,12 +69,7 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
     if (op_.count_only) return finish({}, *counted);
     op_.limit = next_limit();
     view_ = view;
-    call_->hold_data(
-        [weak = weak_from_this()] {
-          const auto self = weak.lock();
-          return self && self->delays_compaction();
-        },
-        kCompactedRestBytesMax);
+    hold_view();
     const bool is_at_once = !call_->is_memory_short() && is_fast(*call_, view, op_);
     is_at_once ? next(view) : post_next(view);
   }
@@ -134,11 +130,25 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
     return {*view_, is_compacted};
   }
 
+  void hold_view() {
+    const auto is_outdated = [weak = weak_from_this()] {
+      const auto self = weak.lock();
+      return self && self->delays_compaction();
+    };
+    // The chunk that is queued, and the sizes of JSON and of later keys, may exceed the estimate.
+    queued_bytes_max_ = std::min(2 * (rest_bytes_ + kChunkBytesLarge), kCompactedRestBytesMax);
+    call_->hold_data(is_outdated, rest_bytes_);
+  }
+
   /// Called until the rest is being read into memory. With the newest view, the next chunk fails.
   bool delays_compaction() {
     if (!refresh_view().second) return false;
     const auto now = std::chrono::steady_clock::now();
-    if (!compacted_at_) compacted_at_ = now;
+    if (!compacted_at_) {
+      compacted_at_ = now;
+      hold_view();  // with the size of the rest
+      return false;
+    }
     if (now - *compacted_at_ < kCompactedRestWait) return true;
     const std::lock_guard lock(mutex_);
     view_ = context_.server.local_view();
@@ -150,7 +160,7 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
       if (self->call_->cancelled()) return;
       if (self->context_.server.has_diverged()) return refuse(self->call_, status_of(ServerError::kCorrupt));
       const auto [usable, is_compacted] = self->refresh_view();
-      if (is_compacted && self->call_->queued_bytes() > kCompactedRestBytesMax)
+      if (is_compacted && self->call_->queued_bytes() > self->queued_bytes_max_)
         return refuse(self->call_, status_of(KvError::kCompacted));
       self->next(usable);
     };
@@ -175,6 +185,12 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
     }
     if (bytes < kChunkBytesSmall) chunk_keys_ = std::min(2 * chunk_keys_, kChunkKeysMax);
     if (bytes > kChunkBytesLarge) chunk_keys_ = std::max<std::int64_t>(chunk_keys_ / 2, 1);
+    sent_bytes_ += bytes;
+    const auto keys_left =
+        static_cast<std::size_t>((limit_ > 0 ? std::min(limit_, count_) : count_) - sent_keys_);
+    const std::size_t key_bytes =
+        sent_bytes_ / static_cast<std::size_t>(std::max<std::int64_t>(sent_keys_, 1));
+    rest_bytes_ = std::clamp<std::size_t>(keys_left * key_bytes, 1, kCompactedRestBytesMax);
     call_->send_parts(std::move(chunk));
     return true;
   }
@@ -186,6 +202,9 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
   Header header_;
   std::int64_t count_ = 0;
   std::int64_t sent_keys_ = 0;
+  std::size_t sent_bytes_ = 0;
+  std::atomic<std::size_t> rest_bytes_ = kCompactedRestBytesMax;  // an estimate
+  std::atomic<std::size_t> queued_bytes_max_ = 0;                 // once its revision is compacted
   std::int64_t chunk_keys_ = kChunkKeysFirst;
   std::optional<std::chrono::steady_clock::time_point> compacted_at_;  // used on the connection's thread
   std::mutex mutex_;                                                   // guards view_

@@ -105,7 +105,7 @@ def locks(client, step) -> None:
     mine, yours = client.etcd.lock("pw", ttl=60), client.etcd.lock("pw", ttl=60)
     step("mine.acquire", lambda: mine.acquire(timeout=20))
     # With Debian's version of tenacity, the library does not wait for a lock that is held, but raises an error.
-    step("yours.acquire in a moment", lambda: yours.acquire(timeout=0.3))
+    step("yours.acquire in a moment", lambda: yours.acquire(timeout=5))
     step("is_acquired", lambda: [mine.is_acquired(), yours.is_acquired()])
     step("refresh what was not acquired", yours.refresh)
     step("refresh", lambda: [answer.TTL for answer in mine.refresh()])

@@ -34,7 +34,8 @@ INTENDED = (
                "Revoking a permission ends the access to the data.",
                Rule("permission-revoked", "watch", "permission denied|the Go client has closed the channel")),
     Difference("a write that needs space while the disk is nearly full",
-               "The member stays up, and clients can still read and delete.",
+               "Clients can still read and delete. The expiry of a very large lease can still fill the disk and stop the member; "
+               "see DISK FULL in kvd-recovery(7).",
                Rule("low-disk-.*", "(small|large)-write", "space exceeded")),
     Difference("a new connection when clients have used up their share of the file descriptors",
                "The client can try another member at once, and descriptors remain for the database, peers and other addresses.",

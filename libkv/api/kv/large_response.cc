@@ -49,7 +49,7 @@ class LargeResponse final : public rpc::ResponsePieces {
   std::expected<void, ReadFault> measure_some(bool is_memory_short) {
     if (!measuring_) {
       const UnreadRange& range = unread_->ranges[measured_.size()];
-      measured_.push_back({.rest = {.range = &range, .field = fields_.at(range.step)}});
+      measured_.push_back({.ready = {}, .rest = {.range = &range, .field = fields_.at(range.step)}});
       ASSIGN_OR_RETURN(measuring_, open(range));
     }
     Rows& rows = measured_.back();
@@ -109,7 +109,7 @@ class LargeResponse final : public rpc::ResponsePieces {
   };
   /// The keys and values of one range.
   struct Rows {
-    std::vector<std::string> ready = {};
+    std::vector<std::string> ready;
     Rest rest;
     RangeResult summary = {};
   };

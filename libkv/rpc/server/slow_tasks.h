@@ -40,7 +40,8 @@ struct SlowTask {
 class SlowTasks {
   struct Entry;
   using Queue = FairQueue<std::shared_ptr<Entry>>;  // shared because posted functions must be copyable
-  static constexpr std::array kTierEnds{std::chrono::milliseconds(16), std::chrono::milliseconds(256)};
+  static constexpr std::array kTierEnds{std::chrono::milliseconds(8), std::chrono::milliseconds(32),
+                                        std::chrono::milliseconds(256)};
   static constexpr std::size_t kTiers = kTierEnds.size() + 1;
 
  public:

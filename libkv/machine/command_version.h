@@ -26,7 +26,7 @@ class Store;
 inline constexpr std::uint32_t kBaseVersion = 1;
 /// The newest version that this program supports. Increased in every release that adds a command or a part of
 /// one.
-inline constexpr std::uint32_t kSupportedVersion = 7;
+inline constexpr std::uint32_t kSupportedVersion = 8;
 /// The version that commands in a session require, whatever the operation.
 inline constexpr std::uint32_t kSessionsVersion = 2;
 /// The version from which on the entries of the Raft log have a time, which older programs cannot read.

@@ -92,6 +92,12 @@ raft::Result<void> ClientServers::start(HttpServer& http, const char* option, co
   return {};
 }
 
+raft::Result<void> ClientServers::check_ports() const {
+  const auto trial =
+      kv::rpc::Server::create(rpc_options(config_, kv::api::Pages::kClient), metrics_.observer(), log_);
+  return bind(*trial, "listen-client-urls", config_.listen_client_urls);
+}
+
 raft::Result<void> ClientServers::listen(kv::KvServer& server,
                                          std::function<std::vector<kv::api::PeerMetrics>()> peers) {
   using enum kv::api::Pages;

@@ -26,6 +26,8 @@ class ClientServers {
 
   /// Answers health checks at the URLs without gRPC, while this member waits for others or opens its data.
   raft::Result<void> serve_probes();
+  /// Returns the error that listen() would have for a client URL.
+  raft::Result<void> check_ports() const;
   /// Binds the client URLs, and starts to serve the metrics and health pages of `server`.
   raft::Result<void> listen(kv::KvServer& server, std::function<std::vector<kv::api::PeerMetrics>()> peers);
   /// Starts to serve clients. Connections that were made earlier have been waiting in the listening sockets.

@@ -109,13 +109,19 @@ LastStart make_last_start(const std::optional<LastStart>& last, const Config& co
 
 raft::Result<void> check_owner(const std::string& name, const Urls& peer_urls, const Config& config) {
   const Urls configured = raft::sorted(texts(config.initial_advertise_peer_urls));
-  if (one_line(name) == one_line(config.name) || raft::sorted(peer_urls) == configured) return {};
+  if (name.empty() || one_line(name) == one_line(config.name) || raft::sorted(peer_urls) == configured)
+    return {};
   return fail(
       ErrorCode::kMismatch, config.data_dir,
       "belongs to member '" + name + "' with the peer URLs " + raft::comma_list(peer_urls) +
           ", but the options are those of '" + config.name + "' with " + raft::comma_list(configured) +
           "; use another --data-dir; to change both the name and the peer URLs of this member, restart it "
-          "after each change");
+          "after each change; to make it a cluster of its own, " +
+          (config.force_new_cluster ? "run kvd recover" : "add --force-new-cluster"));
+}
+
+bool are_default_urls(const Urls& peer_urls) {
+  return peer_urls == Urls{"http://localhost:2380"};
 }
 
 raft::Result<void> keep_earlier_promise(const Config& config) {

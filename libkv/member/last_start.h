@@ -15,7 +15,7 @@ namespace kv::member {
 /// Distinguishes a change of the options, which must be announced to the cluster, from a change by `kvctl
 /// member update`, which an outdated configuration must not undo.
 struct LastStart {
-  std::string name;
+  std::string name;  ///< empty after a recovery
   kv::OwnPeerUrls peer_urls;
 
   bool operator==(const LastStart&) const = default;
@@ -33,8 +33,12 @@ LastStart make_last_start(const std::optional<LastStart>& last, const Config& co
 
 /// Returns kMismatch if the options are not those of the member that owns the data directory. `name` and
 /// `peer_urls` are those of the owner. One of the two may have changed since the last start, but not both.
+/// An owner without a name fits all options.
 raft::Result<void> check_owner(const std::string& name, const std::vector<std::string>& peer_urls,
                                const Config& config);
+
+/// Returns whether these are the peer URLs of a member that was restored or started without any.
+bool are_default_urls(const std::vector<std::string>& peer_urls);
 
 /// With lease reads, a member promises the leader not to vote for an election timeout. If the last start
 /// promised more than this one does, waits until that has passed. Records the promise of this start.

@@ -22,6 +22,7 @@
 #include "libkv/member/client_servers.h"
 #include "libkv/member/embed.h"
 #include "libkv/member/move.h"
+#include "libkv/member/node_options.h"
 #include "libkv/member/participant.h"
 #include "libkv/member/recovery.h"
 #include "libkv/server/server.h"
@@ -198,6 +199,7 @@ class RunningNode final : public Member {
   raft::Result<int> open_socket() { return client_servers_->open_socket(); }
 
  private:
+  raft::Result<void> check_ports() const;
   Adjustments monitors();
   void serve_clients_if_due();
   void check_certificates();
@@ -226,6 +228,7 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
   client_servers_.emplace(config_, *metrics_, log_);
   RETURN_IF_ERROR(client_servers_->serve_probes());
   RETURN_IF_ERROR(finish_move(config_, log_, progress, stop));
+  RETURN_IF_ERROR(recover_if_forced(config_, log_, progress.step, [this] { return check_ports(); }));
   auto participant = std::make_unique<Participant>(config_, log_, std::move(progress), monitors());
   RETURN_IF_ERROR(participant->start(stop));
   participant_ = std::move(participant);
@@ -233,6 +236,14 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
       client_servers_->listen(participant_->server(), [this] { return participant_->peers().metrics(); }));
   serve_clients_if_due();
   return {};
+}
+
+/// Binds the ports for peers and clients, and releases them.
+raft::Result<void> RunningNode::check_ports() const {
+  ASSIGN_OR_RETURN(auto options, transport_options(config_, {.self = raft::NodeId(1)}, log_));
+  const auto transport = config_.environment.transport(std::move(options));
+  if (!transport) return raft::fail(with_option_name("listen-peer-urls", transport.error()));
+  return client_servers_->check_ports();
 }
 
 Adjustments RunningNode::monitors() {
@@ -417,7 +428,9 @@ raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink
   if (!log) log = [](raft::LogLevel, std::string_view) {};
   if (!progress.step) progress.step = [](const std::string&) {};
   if (!progress.waiting) progress.waiting = progress.step;
-  RETURN_IF_ERROR(recover_before_start(config, log, progress.step));
+  ASSIGN_OR_RETURN(const bool finished, finish_recovery(config.data_dir, config.wal_dir, progress.step));
+  if (finished)
+    log_event(log, raft::LogLevel::kWarning, "recovery-completed", {{"data_dir", config.data_dir}});
   auto node = std::make_unique<RunningNode>(std::move(config), std::move(log));
   RETURN_IF_ERROR(node->start(std::move(progress), stop));
   return node;

@@ -149,16 +149,8 @@ raft::Result<MemberList> member_list_for_joining(const Config& config, const std
 /// Returns the member that a data directory in use belongs to, even if the options for the first start have
 /// changed since.
 raft::Result<MemberList> member_list_for_identity(const Config& config, const Identity& identity) {
-  const auto& token = config.join_token;
+  RETURN_IF_ERROR(check_join_token(config, identity));
   auto founding = read_founding_file(config.directory());
-  const bool replaces = token && founding && founding->state.self.member.value() == token->member;
-  if (token && (token->cluster != identity.cluster || (token->member != identity.member && !replaces))) {
-    return fail(ErrorCode::kMismatch, config.data_dir,
-                "belongs to member " + raft::format_hex(identity.member) + " of cluster " +
-                    raft::format_hex(identity.cluster) + ", but --token is for member " +
-                    raft::format_hex(token->member) + " of cluster " + raft::format_hex(token->cluster) +
-                    "; use another --data-dir");
-  }
   ASSIGN_OR_RETURN(const auto last, read_last_start(config.directory()));
   if (last) RETURN_IF_ERROR(check_owner(last->name, last->peer_urls.urls, config));
   const MemberList known{.cluster = identity.cluster, .self = raft::NodeId(identity.member)};
@@ -197,6 +189,24 @@ raft::Founder read_founder(raft::ByteReader& from) {
 }
 
 }  // namespace
+
+raft::Result<void> check_join_token(const Config& config, const Identity& identity) {
+  const auto& token = config.join_token;
+  if (!token) return {};
+  const DataDirectory directory = config.directory();
+  const auto founding = read_founding_file(directory);
+  const bool replaces = founding && founding->state.self.member.value() == token->member;
+  // A recovery changes the ID of the cluster, and keeps that of the member.
+  const bool cluster_fits =
+      token->cluster == identity.cluster || directory.read(directory.last_recovery_file());
+  if (cluster_fits && (token->member == identity.member || replaces)) return {};
+  return fail(ErrorCode::kMismatch, config.data_dir,
+              "belongs to member " + raft::format_hex(identity.member) + " of cluster " +
+                  raft::format_hex(identity.cluster) + ", but --token is for member " +
+                  raft::format_hex(token->member) + " of cluster " + raft::format_hex(token->cluster) +
+                  "; use another --data-dir; if you have restored this one, replace --token and --peer by "
+                  "the name and the URLs of this member");
+}
 
 MemberList initial_member_list(const Config& config) {
   MemberList member_list{.is_initial_member = true};

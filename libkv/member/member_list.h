@@ -94,6 +94,9 @@ bool any_member_list(const Config& config, const std::vector<std::string>& peer_
 /// Returns the members of a new cluster according to the settings. The cluster has no ID yet.
 MemberList initial_member_list(const Config& config);
 
+/// Returns kMismatch if --token is for another member than `identity`, which owns the data directory.
+raft::Result<void> check_join_token(const Config& config, const Identity& identity);
+
 /// Returns which member this is, except at the first start of an initial member (first_start.h). If the data
 /// directory is in use, it belongs to that member. Otherwise, the other members are asked for the member that
 /// was added with this one's peer URLs, which takes up to a few seconds. While they have no leader, calls

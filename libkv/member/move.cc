@@ -19,17 +19,39 @@ using move::MoveFiles;
 /// How often the files of a running etcd are read before an error counts.
 constexpr int kLiveReadsMax = 5;
 
+/// Nothing shows whether the option is meant or was left in the settings of etcd.
+raft::Result<void> check_not_forced(const Config& config, std::size_t voters) {
+  if (!config.force_new_cluster || voters == 1) return {};
+  return raft::fail(
+      raft::ErrorCode::kMismatch, "--force-new-cluster",
+      "cannot be used while several members move from etcd; remove the option; if the others are lost, " +
+          std::string(config.directory().has_etcd_database() ? "" : "run kvd move --back, ") +
+          "start etcd once with the option, and then run kvd move");
+}
+
+/// Returns the peer URLs that this member has after the move. A single member that was restored, or is
+/// forced, has no peers that know it, so its options decide.
+raft::Result<std::vector<std::string>> urls_after_move(const move::EtcdMember& etcd, const Config& config) {
+  const move::EtcdPeer& self = etcd.voters.at(etcd.id);
+  const bool has_run = etcd.last.term > raft::Term(1);  // etcdutl writes the entries of term 1
+  if (etcd.voters.size() == 1 && (!has_run || are_default_urls(self.urls) || config.force_new_cluster))
+    return config.sets_peer_urls ? texts(config.initial_advertise_peer_urls) : self.urls;
+  RETURN_IF_ERROR(check_owner(self.name, self.urls, config));
+  return self.urls;
+}
+
 /// Returns the initial members of the new cluster, and this one among them.
 raft::Result<FoundingFile> members_of(const move::EtcdMember& etcd, const Config& config) {
-  const auto self = etcd.voters.find(etcd.id);
-  if (self == etcd.voters.end()) {
+  if (!etcd.voters.contains(etcd.id)) {
     return raft::fail(raft::ErrorCode::kMismatch, config.data_dir,
                       "belongs to a learner or a removed member of etcd; move the voters, and then add this "
                       "one as a new member");
   }
-  if (!self->second.name.empty()) RETURN_IF_ERROR(check_owner(self->second.name, self->second.urls, config));
+  RETURN_IF_ERROR(check_not_forced(config, etcd.voters.size()));
+  auto voters = etcd.voters;
+  ASSIGN_OR_RETURN(voters[etcd.id].urls, urls_after_move(etcd, config));
   FoundingFile file;
-  for (const auto& [id, peer] : etcd.voters) {
+  for (const auto& [id, peer] : voters) {
     file.members.push_back(
         {.id = raft::NodeId(member_id(peer.urls, kMovedToken)), .peer_urls = raft::sorted(peer.urls)});
     if (id == etcd.id) file.state.self.member = file.members.back().id;
@@ -154,6 +176,7 @@ raft::Result<void> finish_move(const Config& config, const raft::LogSink& log, c
   }
   ASSIGN_OR_RETURN(FoundingFile founding, read_founding_of_move(directory));
   if (!directory.read(directory.identity_file())) {
+    RETURN_IF_ERROR(check_not_forced(config, founding.members.size()));
     ASSIGN_OR_RETURN(const Config of_etcd, founding_config(config, founding));
     FirstStart first_start(of_etcd, log, progress.waiting, founding.etcd);
     RETURN_IF_ERROR(first_start.run(stop));

@@ -180,9 +180,14 @@ raft::Result<void> Participant::update_last_start() {
   const auto known = self != nullptr ? self->peer_urls : std::vector<std::string>();
   // If the last start was by a version that did not write this file, only the cluster knows which member
   // the directory belongs to.
-  if (!last && self != nullptr && !self->name.empty())
+  if (!last && self != nullptr && !config_.force_new_cluster)
     RETURN_IF_ERROR(check_owner(self->name, known, config_));
   last_start_ = make_last_start(last, config_, known);
+  // A single member that was restored takes the URLs of its first start, so that others can join it there.
+  const bool is_restored_alone = !last && self != nullptr && self->name.empty() && members.size() == 1 &&
+                                 (founders_.empty() || (are_default_urls(known) && !list_.is_initial_member));
+  if (is_restored_alone)
+    last_start_ = make_last_start(LastStart{.peer_urls = {.urls = raft::sorted(known)}}, config_, known);
   if (last != last_start_) write_last_start_file();
   return {};
 }

@@ -18,6 +18,7 @@
 #include "libkv/member/founding_file.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/member_list.h"
+#include "libkv/server/membership/reconfiguration.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/escape.h"
@@ -40,7 +41,7 @@ constexpr std::chrono::milliseconds kProbeTimeout{1000};
 constexpr std::size_t kBatchBytes = 4U << 20U;
 
 /// The file `recovery` in the data directory: what remains to be done from the point of no return on. When it
-/// is done, the file is renamed to `last-recovery`.
+/// is done, the file is renamed to `last-recovery` (FORMAT.md).
 struct RecoveryOrder {
   Identity identity;
   raft::EntryId base;  // the entry after which the new log begins
@@ -206,18 +207,31 @@ raft::Result<kv::MemberInfo> take_self(std::vector<kv::MemberInfo>& members, con
   return self;
 }
 
-raft::Result<void> check_others_stopped(const RecoveryOptions& options, std::uint64_t cluster,
-                                        const std::vector<kv::MemberInfo>& others) {
-  for (const kv::MemberInfo& member : others) {
-    options.progress("checking that member " + raft::describe(member.id) + " is not running");
-    if (!options.is_running(cluster, member)) continue;
-    return fail(ErrorCode::kUnavailable, options.data_dir,
-                "was not recovered, because member " + raft::describe(member.id) + " (" + member.name +
-                    ") is running at " + raft::comma_list(member.peer_urls) +
-                    "; if a majority of the members can run, start this one as well; otherwise stop that "
-                    "one first");
-  }
-  return {};
+/// Members that run without a quorum are no obstacle: they cannot commit anything.
+raft::Result<void> check_quorum_lost(const RecoveryOptions& options, const Identity& identity,
+                                     const std::vector<kv::MemberInfo>& members) {
+  std::string running;
+  const std::size_t available = count_voters(members, [&](const kv::MemberInfo& member) {
+    if (member.id.value() == identity.member) return true;
+    options.progress("checking whether member " + raft::describe(member.id) + " is running");
+    if (!options.is_running(identity.cluster, member)) return false;
+    running += (running.empty() ? "member " : " and member ") + raft::describe(member.id) + " (" +
+               member.name + ") is running at " + raft::comma_list(member.peer_urls);
+    return true;
+  });
+  if (running.empty() || available <= count_voters(members) / 2) return {};
+  return fail(ErrorCode::kUnavailable, options.data_dir,
+              "was not recovered, because " + running +
+                  ", so the cluster has a majority if you start this member without --force-new-cluster; to "
+                  "recover it anyway, stop the others first; to clone a running cluster, use kvsnap restore");
+}
+
+/// The data is often recovered on another machine, so the next start decides the name and the peer URLs.
+raft::Result<void> forget_name(const DataDirectory& directory) {
+  ASSIGN_OR_RETURN(auto last, read_last_start(directory));
+  if (!last) return {};
+  last->name.clear();
+  return write_last_start(directory, *last);
 }
 
 raft::Result<bool> carry_out_order(const std::string& data_dir, const std::string& wal_dir,
@@ -236,6 +250,7 @@ raft::Result<bool> carry_out_order(const std::string& data_dir, const std::strin
   progress("replacing the identity");
   RETURN_IF_ERROR(DataDirectory(data_dir, wal_dir).replace_identity(order->identity));
   progress("completing the recovery");
+  RETURN_IF_ERROR(forget_name({data_dir, wal_dir}));
   RETURN_IF_ERROR(raft::rename_durably(DataDirectory(data_dir).recovery_file(),
                                        DataDirectory(data_dir).last_recovery_file()));
   return true;
@@ -252,6 +267,7 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   }
   ASSIGN_OR_RETURN(auto lock, lock_log(directory));
   RETURN_IF_ERROR(directory.check_log(old));
+  RETURN_IF_ERROR(read_last_start(directory));
   const auto work = remove_work_later(data_dir);
   RETURN_IF_ERROR(copy_old_data(options));
   // The log is applied to a second copy, because entries that are not committed must not get into the old
@@ -261,11 +277,15 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
 
   const std::shared_ptr<leveldb::Env> env = options.env ? options.env : raft::make_disk_env({});
   ASSIGN_OR_RETURN(kv::CompleteState state, apply_log(options, *env, applied, old));
-  if (is_only_member(*state.machine, raft::NodeId(old.member))) return std::optional<Recovery>();
+  if (is_only_member(*state.machine, raft::NodeId(old.member))) {
+    RETURN_IF_ERROR(forget_name(directory));
+    return std::optional<Recovery>();
+  }
   Recovery recovery{.identity = {options.cluster, old.member}};
-  ASSIGN_OR_RETURN(recovery.others, old_members(state, directory, raft::NodeId(old.member)));
+  ASSIGN_OR_RETURN(const auto members, old_members(state, directory, raft::NodeId(old.member)));
+  recovery.others = members;
   ASSIGN_OR_RETURN(const kv::MemberInfo self, take_self(recovery.others, old, data_dir));
-  RETURN_IF_ERROR(check_others_stopped(options, old.cluster, recovery.others));
+  RETURN_IF_ERROR(check_quorum_lost(options, old, members));
   recovery.name = self.name;
   recovery.last = state.machine->applied().index;
   recovery.uncertain = state.uncertain;
@@ -301,8 +321,8 @@ void log_recovery(const Recovery& recovery, const raft::LogSink& log) {
              {"removed_members", raft::comma_list(others)},
              {"old_data", recovery.copy},
              {"action",
-              "remove --force-new-cluster, delete the data directories of the removed members, and add them "
-              "again with kvctl member add"}});
+              "restart without --force-new-cluster, delete the data directories of the removed members, and "
+              "add them again with kvctl member add"}});
 }
 
 }  // namespace
@@ -315,23 +335,41 @@ RecoveryOptions recovery_options(const Config& config, RecoveryProgress progress
   return {config.data_dir, config.directory().log(), is_running, std::move(progress)};
 }
 
-raft::Result<void> recover_before_start(const Config& config, const raft::LogSink& log,
-                                        const RecoveryProgress& progress) {
-  ASSIGN_OR_RETURN(const bool finished, finish_recovery(config.data_dir, config.wal_dir, progress));
-  if (finished)
-    log_event(log, raft::LogLevel::kWarning, "recovery-completed", {{"data_dir", config.data_dir}});
-  if (!config.force_new_cluster || !config.directory().is_in_use()) return {};
-  if (!was_recovered(config.data_dir)) {
-    ASSIGN_OR_RETURN(const auto recovery, recover_member(recovery_options(config, progress)));
-    if (recovery) {
-      log_recovery(*recovery, log);
-      return {};
-    }
+raft::Result<void> recover_if_forced(const Config& config, const raft::LogSink& log,
+                                     const RecoveryProgress& progress,
+                                     const std::function<raft::Result<void>()>& check_ports) {
+  const DataDirectory directory = config.directory();
+  const auto identity = directory.identity();
+  if (!config.force_new_cluster || !identity || directory.is_first_start()) return {};
+  const auto no_effect = [&log](const std::string& reason) {
+    log_event(log, raft::LogLevel::kWarning, "configuration-warning",
+              {{"msg", "--force-new-cluster has no effect, as " + reason}});
+    return raft::Result<void>();
+  };
+  if (was_recovered(config.data_dir)) {
+    return no_effect(
+        "this member has not been started without it since its last use; remove the option; if the "
+        "majority is lost again, stop this member and run: kvd recover --data-dir " +
+        raft::shell_word(config.data_dir));
   }
-  log_event(log, raft::LogLevel::kWarning, "configuration-warning",
-            {{"msg",
-              "--force-new-cluster has no effect, as this cluster was created by a recovery or has no other "
-              "member; remove the option; to recover this member again, run kvd recover"}});
+  RETURN_IF_ERROR(check_join_token(config, *identity));
+  RETURN_IF_ERROR(check_ports());
+  ASSIGN_OR_RETURN(const auto recovery, recover_member(recovery_options(config, progress)));
+  if (!recovery) return no_effect("this cluster has no other member; remove the option");
+  log_recovery(*recovery, log);
+  return {};
+}
+
+raft::Result<void> record_force_option(const Config& config, const Identity& identity,
+                                       const raft::LogSink& log) {
+  if (config.environment.disk != nullptr || config.force_new_cluster == was_recovered(config.data_dir))
+    return {};
+  const DataDirectory directory = config.directory();
+  if (config.force_new_cluster)
+    return directory.write(directory.last_recovery_file(), render(RecoveryOrder{.identity = identity}));
+  // A member must be able to start with a full disk.
+  if (const auto emptied = directory.write(directory.last_recovery_file(), ""); !emptied)
+    log_event(log, raft::LogLevel::kError, "marker-write-failed", {{"error", emptied.error().text()}});
   return {};
 }
 

@@ -23,7 +23,7 @@ using RecoveryProgress = std::function<void(const std::string&)>;
 struct RecoveryOptions {
   std::string data_dir;
   std::string wal_dir;
-  /// Returns whether another member of this cluster is running. It must then not be recovered from this one.
+  /// Returns whether another member of this cluster is running.
   std::function<bool(std::uint64_t cluster, const kv::MemberInfo& member)> is_running;
   RecoveryProgress progress;
   std::uint64_t now = raft::wall_clock_now();  ///< from which the new revision follows
@@ -48,14 +48,14 @@ struct Recovery {
 };
 
 /// Applies the whole log, writes the result as the state of a new cluster with a random ID, and keeps a copy
-/// of the old data in <data_dir>/before-recovery-<old cluster ID>. Returns nothing, and changes nothing, if
-/// this member is already the only one.
+/// of the old data in <data_dir>/before-recovery-<old cluster ID>. Returns nothing, and keeps the cluster, if
+/// this member is already the only one. In both cases, the next start may have any name and peer URLs.
 ///
 /// Until the new state is complete and durable, the old data is not changed. After that,
 /// finish_recovery() completes the recovery if the process has crashed.
 ///
-/// Errors: kUnavailable if this member or another one is running, kNotFound if there is no data, kMismatch if
-/// the data cannot be used, and those of the databases.
+/// Errors: kUnavailable if this member is running, or enough others for a majority with it, kNotFound if
+/// there is no data, kMismatch if the data cannot be used, and those of the databases.
 KV_EXPORT raft::Result<std::optional<Recovery>> recover_member(const RecoveryOptions& options);
 
 /// Completes a recovery that was interrupted after the point of no return. Returns false if there is none.
@@ -63,12 +63,18 @@ KV_EXPORT raft::Result<std::optional<Recovery>> recover_member(const RecoveryOpt
 KV_EXPORT raft::Result<bool> finish_recovery(const std::string& data_dir, const std::string& wal_dir,
                                              const RecoveryProgress& progress);
 
-/// Prepares the data directory for a start: completes a recovery that was interrupted, and carries out
-/// --force-new-cluster, but only once.
-raft::Result<void> recover_before_start(const Config& config, const raft::LogSink& log,
-                                        const RecoveryProgress& progress);
+/// Carries out --force-new-cluster, unless the previous start had it too: an option that was left in the
+/// settings must not remove the members that were added since. `check_ports` is called before any change.
+raft::Result<void> recover_if_forced(const Config& config, const raft::LogSink& log,
+                                     const RecoveryProgress& progress,
+                                     const std::function<raft::Result<void>()>& check_ports);
 
-/// Returns whether the cluster of this data directory was created by a recovery.
+/// Records whether this start has --force-new-cluster. The caller must hold the lock of the log.
+raft::Result<void> record_force_option(const Config& config, const Identity& identity,
+                                       const raft::LogSink& log);
+
+/// Returns whether this member was recovered, or started with --force-new-cluster, and has not been started
+/// without that option since.
 bool was_recovered(const std::string& data_dir);
 
 /// Returns the text that tells a user the result of a recovery, and what to do next.

@@ -9,6 +9,7 @@
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/member/last_start.h"
+#include "libkv/member/recovery.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
 #include "libraft/disk/tables.h"
@@ -85,6 +86,7 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
                                .has_segment_thread = disk == nullptr};
   adjust.log(log_options);
   ASSIGN_OR_RETURN(self.log_, raft::open_log_store(log_options));
+  RETURN_IF_ERROR(record_force_option(config, identity, log));
   RETURN_IF_ERROR(directory.end_first_start());
   // A member must be able to start with a full disk.
   const auto recorded = directory.record_log(identity);

@@ -173,6 +173,32 @@ class OneMember(unittest.TestCase):
             self.assertIn("--wal-dir", move_stopped(server, code=NO_INPUT))
             self.assertEqual([path.name for path in server.data_dir.iterdir()], ["member"])
 
+    def test_a_restored_or_forced_member_takes_its_name_and_urls_from_the_options(self):
+        server, backup = self.server, self.cluster.directory / "backup.db"
+
+        def serves() -> None:
+            become("kvd", server)
+            wait_healthy(server)
+            self.assertEqual(len(state(server)["keys"]), 3)
+            wanted = f"other, http://127.0.0.1:{server.peer_port},"
+            wait_until(lambda: wanted in run("kvctl", "--endpoints", server.endpoint, "member", "list"), server.log_tail)
+            server.kill()
+            shutil.rmtree(server.data_dir)
+
+        with self.cluster:
+            put(server, b"key", 3)
+            run("etcdctl", "--endpoints", server.endpoint, "snapshot", "save", backup)
+            server.kill()
+            as_before = [word for word in server.command() if word.startswith(("--name", "--initial-"))]
+            server.name, server.peer_port, server.initial_cluster = "other", free_port(), ""
+            move_stopped(server, "--force-new-cluster")
+            serves()
+            usual = server.command()[1:]
+            for restore, move in (((), usual), (as_before, usual), ((), ("--data-dir", server.data_dir))):
+                run("etcdctl", "snapshot", "restore", backup, "--data-dir", server.data_dir, *restore)
+                run("kvd", "move", *move)
+                serves()
+
     def test_a_damaged_row_is_found_while_etcd_runs(self):
         server = self.server
         with self.cluster:
@@ -355,6 +381,23 @@ class ThreeMembers(unittest.TestCase):
             become("kvd", leader)
             wait_healthy(leader)
             self.assertEqual((len(member("list").splitlines()), len(state(leader)["keys"])), (1, 3))
+
+    def test_a_lone_survivor_is_told_how_to_continue_before_anything_changes(self):
+        with Cluster("etcd", 3) as cluster:
+            survivor = cluster.servers[0]
+            put(survivor, b"key", 3)
+            put(survivor, b"key", 1)  # etcd drops entries whose commit index it has not saved
+            for server in cluster.servers:
+                server.kill()
+            before = files_in(survivor.data_dir)
+            self.assertIn("start etcd once", move_stopped(survivor, "--force-new-cluster", code=CONFIG))
+            self.assertEqual(files_in(survivor.data_dir), before)
+            survivor.flags = ("--force-new-cluster",)
+            survivor.start().wait_healthy(60)
+            move_running(survivor)
+            become("kvd", survivor)
+            wait_healthy(survivor)
+            self.assertEqual(len(state(survivor)["keys"]), 3)
 
     def test_restored_directories_move_at_once_and_go_back_with_later_writes(self):
         with Cluster("etcd", 3) as cluster:

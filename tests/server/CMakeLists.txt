@@ -30,6 +30,7 @@ kvd_python_test(divergence SCRIPT divergence_test.py LABELS server)
 kvd_python_test(slow_parts SCRIPT slow_parts_test.py LABELS server)
 kvd_python_test(heavy_writes SCRIPT heavy_writes_test.py LABELS release)
 kvd_python_test(recovery SCRIPT recovery_test.py ARGUMENTS Recovery LABELS server)
+kvd_python_test(forced_start SCRIPT recovery_test.py ARGUMENTS ForcedStart NewAddress LABELS server)
 kvd_python_test(recovery_as_root SCRIPT recovery_test.py ARGUMENTS AsRoot NEEDS root LABELS server)
 
 # The longest tests start first.

@@ -5,6 +5,7 @@ import os
 import random
 import re
 import shutil
+import socket
 import subprocess
 import sys
 import time
@@ -15,12 +16,15 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv  # noqa: E402
 from api import Api  # noqa: E402
+from cluster import Cluster  # noqa: E402
 from join_test import add, new_server  # noqa: E402
 from member_test import WAIT_SECONDS, Kvctl, Writer, started_cluster  # noqa: E402
+from ports import free_port  # noqa: E402
 from server import Server  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
 OK, NO_INPUT, UNAVAILABLE, NOBODY = 0, 66, 69, 65534
+FORCE = ("--force-new-cluster",)
 
 
 def recover(server: Server, *options: str, code: int = OK) -> str:
@@ -216,6 +220,113 @@ class Recovery(unittest.TestCase):
             survivor.start().wait_healthy(WAIT_SECONDS)
             survivor.wait_for_log("--force-new-cluster has no effect")
             self.assertEqual(len(kvctl.members()), 2)
+
+
+def grow(cluster, kvctl: Kvctl, name: str, flags: tuple = ()) -> Server:
+    server = new_server(cluster, name)
+    server.flags = flags
+    ident = add(kvctl, server, "--promote")
+    server.start()
+    kvctl("wait", "member", ident, "voter", endpoints=cluster.servers[0].endpoint)
+    return server.wait_healthy(WAIT_SECONDS)
+
+
+def restart(server: Server, flags: tuple = ()) -> Server:
+    server.kill()
+    server.flags = flags
+    return server.start()
+
+
+class ForcedStart(unittest.TestCase):
+    def test_a_pair_fails_over_repeatedly_also_to_a_member_that_joined_with_a_token(self):
+        with started_cluster(1) as (cluster, kvctl):
+            for number, survives in enumerate((0, 0, 1)):
+                grow(cluster, kvctl, f"m{number}")
+                kvctl("put", f"w/{number}", "v")
+                kill_all(cluster)
+                survivor = cluster.servers[survives]
+                cluster.servers = [survivor]
+                restart(survivor, FORCE).wait_healthy(WAIT_SECONDS)
+                restart(survivor).wait_healthy(WAIT_SECONDS)
+                self.assertEqual((list(kvctl.members()), len(values(survivor))), ([survivor.name], number + 1))
+
+    def test_an_option_that_all_members_keep_does_not_split_them_after_a_power_failure(self):
+        with started_cluster(2) as (cluster, kvctl):
+            kill_all(cluster)
+            first = restart(cluster.servers[0], FORCE).wait_healthy(WAIT_SECONDS)
+            cluster.servers = [first]
+            grow(cluster, kvctl, "added", FORCE)
+            first.flags, running = (), first.process
+            self.assertEqual(first.start().wait_exit(), UNAVAILABLE)  # a start that fails must not count as one without the option
+            first.process = running
+            for server in cluster.servers:
+                kill_all(cluster)
+                restart(server, FORCE).wait_for_log("--force-new-cluster has no effect", "kvd recover")
+            first.start().wait_healthy(WAIT_SECONDS)
+            kvctl("put", "w/key", "v")
+            self.assertEqual([values(server) for server in cluster.servers], [{"w/key": "v"}] * 2)
+
+    def test_a_start_that_fails_for_its_ports_recovers_nothing(self):
+        with started_cluster(2) as (cluster, kvctl):
+            kill_all(cluster)
+            server = cluster.servers[0]
+            for port in (server.peer_port, server.client_port):
+                with socket.create_server(("127.0.0.1", port)):
+                    self.assertEqual(restart(server, FORCE).wait_exit(), UNAVAILABLE)
+                self.assertEqual(list(server.data_dir.rglob("*recover*")), [])
+            server.start().wait_healthy(WAIT_SECONDS)
+            self.assertEqual(list(kvctl.members()), [server.name])
+
+    def test_another_survivor_without_a_quorum_is_no_obstacle(self):
+        with started_cluster(4) as (cluster, kvctl):
+            survivor = cluster.leader()
+            kvctl("put", "w/key", "v")
+            for lost in [server for server in cluster.servers if server is not survivor][:2]:
+                lost.kill()
+            restart(survivor, FORCE).wait_healthy(WAIT_SECONDS)
+            self.assertEqual(values(survivor), {"w/key": "v"})
+
+
+class NewAddress(unittest.TestCase):
+    def serves_elsewhere(self, cluster, kvctl: Kvctl, flags: tuple = ()) -> None:
+        """Starts the first server with a new name and a new peer URL, at which another one then joins it."""
+        server = cluster.servers[0]
+        cluster.servers = [server]
+        server.name, server.peer_port, server.initial_cluster = f"{server.name}x", free_port(), ""
+        restart(server, flags).wait_healthy(WAIT_SECONDS)
+        wait_until(lambda: f"{server.name}, http://127.0.0.1:{server.peer_port}," in kvctl("member", "list"), server.log_tail)
+        self.assertEqual(values(grow(cluster, kvctl, f"peer-of-{server.name}")), {"w/key": "v"})
+        kvctl("put", "w/key", "v")
+        kill_all(cluster)
+
+    def test_after_a_recovery(self):
+        with started_cluster(1) as (cluster, kvctl):
+            kvctl("put", "w/key", "v")
+            self.serves_elsewhere(cluster, kvctl, FORCE)
+            recover(cluster.servers[0])
+            self.serves_elsewhere(cluster, kvctl)
+            self.serves_elsewhere(cluster, kvctl, FORCE)
+
+    def test_after_a_recovery_that_was_not_told_where_the_log_is(self):
+        cluster = Cluster("kvd", 2)
+        server = cluster.servers[0]
+        server.flags = (f"--wal-dir={server.directory / 'other disk'}",)
+        with cluster:
+            Kvctl(cluster)("put", "w/key", "v")
+            kill_all(cluster)
+            recover(server)
+            self.serves_elsewhere(cluster, Kvctl(cluster), server.flags)
+
+    def test_after_a_restore_without_a_name_and_urls(self):
+        with started_cluster(1) as (cluster, kvctl):
+            backup, data = cluster.directory / "backup", cluster.servers[0].data_dir
+            kvctl("put", "w/key", "v")
+            kvctl("snapshot", "save", str(backup))
+            kill_all(cluster)
+            shutil.rmtree(data)
+            subprocess.run([testenv.binary("kvsnap"), "restore", backup, "--data-dir", data], check=True, capture_output=True,
+                           env=testenv.environment())
+            self.serves_elsewhere(cluster, kvctl)
 
 
 class AsRoot(unittest.TestCase):

@@ -29,6 +29,7 @@
 #include "tools/common/files/line_reader.h"
 #include "tools/common/process/descriptors.h"
 #include "tools/kvd/config.h"
+#include "tools/kvd/foreign_variables.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/move.h"
 #include "tools/kvd/notify.h"
@@ -135,6 +136,7 @@ Outcome<Settings> read_config_file(const Settings& settings) {
 struct Collected {
   Settings settings;
   Settings of_file;  ///< also those that are overridden
+  std::vector<std::string> warnings;
 };
 
 /// Returns the settings of the command line, the environment and the configuration file, and the defaults of
@@ -144,9 +146,12 @@ Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
   if (!settings) return refuse(kExitUsage, settings.error().text());
   add_environment(*settings, process_environment);
   TRY_ASSIGN(Settings of_file, read_config_file(*settings));
-  settings->insert(of_file.begin(), of_file.end());
-  add_service_defaults(*settings, process_environment);
-  return Collected{.settings = std::move(*settings), .of_file = std::move(of_file)};
+  Settings fallback = of_file;
+  add_service_defaults(fallback, process_environment);
+  auto warnings = drop_foreign_variables(*settings, fallback);
+  settings->merge(fallback);
+  return Collected{
+      .settings = std::move(*settings), .of_file = std::move(of_file), .warnings = std::move(warnings)};
 }
 
 std::vector<std::string> addresses_of(const Url& url) {
@@ -165,6 +170,7 @@ CheckedConfig check_settings_and_environment(const Collected& collected, bool mo
     checked.errors.insert(checked.errors.end(), checked.first_start_errors.begin(),
                           checked.first_start_errors.end());
   }
+  checked.warnings.insert(checked.warnings.end(), collected.warnings.begin(), collected.warnings.end());
   for (const std::string& name : unknown_variables(environment_list())) {
     checked.warnings.push_back("environment variable " + name + " matches no option and is ignored");
   }
@@ -291,7 +297,8 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
   for (const std::string& warning : checked.warnings)
     log_event(log, raft::LogLevel::kWarning, "configuration-warning", {{"msg", warning}});
   if (const auto start_error = find_start_error(checked.config)) return print_error(*start_error);
-  for (Config config = checked.config;; config.force_new_cluster = false) {
+  const Config& config = checked.config;
+  for (;;) {
     auto node = start_node(config, process);
     if (!node) {
       process.log.flush();
@@ -408,7 +415,11 @@ int main_with(std::vector<std::string> arguments) {
     const int code = report_check(checked, true);
     return code != kExitOk ? code : run_as_tool([&] { return move_command(checked.config, *manifest); });
   }
-  if (recover) return run_as_tool([&] { return recover_command(checked.config); });
+  if (recover) {
+    Config config = checked.config;
+    if (!settings.contains("wal-dir")) config.wal_dir = kv::DataDirectory::find(config.data_dir).log();
+    return run_as_tool([&] { return recover_command(config); });
+  }
   return run(std::move(arguments), std::move(settings), checked);
 }
 

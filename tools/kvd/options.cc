@@ -194,7 +194,7 @@ const auto kOptions = std::to_array<Option>({
     supported("strict-reconfig-check", kSwitch, &Config::strict_reconfig_check,
               "reject member changes that risk the quorum"),
     supported("force-new-cluster", kSwitch, &Config::force_new_cluster,
-              "run kvd recover before the start, once"),
+              "run kvd recover first, unless set last time"),
     supported("max-learners", kCount, &Config::max_learners, "maximum number of permanent learners",
               {.range = {0, raft::kMembersMax}, .no_max_in_etcd = true}),
     heading("Raft"),

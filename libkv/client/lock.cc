@@ -35,22 +35,26 @@ std::string slots_suffix(std::int64_t slots) {
   return slots > 1 ? "-of-" + std::to_string(slots) : "";
 }
 
-/// Reports the values of the leader until its key is deleted. Without a leader, waits until a client
-/// campaigns. Returns whether to go on.
-Result<bool> follow_leader(Client& client, const std::string& name, const LeaderHandler& handler,
-                           const Until& until, std::ostream* notices) {
-  ASSIGN_OR_RETURN(const auto first, read_holder(client, name, until));
+/// Reports the values of the leader at `revision` (0: now) until its key is deleted. Without a leader, waits
+/// until a client campaigns. Returns the revision of that change, or nothing if the observer stops. The next
+/// leader is read at that revision, as it may have resigned since.
+Result<std::optional<std::int64_t>> follow_leader(Client& client, const std::string& name,
+                                                  std::int64_t revision, const LeaderHandler& handler,
+                                                  const Until& until, std::ostream* notices) {
+  RangeRequest request = oldest_key_request(name + "/");
+  request.set_revision(revision);
+  ASSIGN_OR_RETURN(const auto first, client.call(request, until));
   const bool vacant = first.kvs().empty();
-  if (!vacant && !handler(first.header(), first.kvs(0))) return false;
+  if (!vacant && !handler(first.header(), first.kvs(0))) return std::nullopt;
   Watcher watcher(client, {.range = vacant ? prefix_range(name + "/") : KeyRange{first.kvs(0).key()},
-                           .revision = first.header().revision() + 1,
+                           .revision = (revision > 0 ? revision : first.header().revision()) + 1,
                            .notices = notices});
   for (;;) {
     ASSIGN_OR_RETURN(const auto response, watcher.next(until));
-    if (!response) return false;
+    if (!response) return std::nullopt;
     for (const auto& event : response->events()) {
-      if (vacant || event.type() == mvccpb::Event::DELETE) return true;
-      if (!handler(response->header(), event.kv())) return false;
+      if (vacant || event.type() == mvccpb::Event::DELETE) return event.kv().mod_revision();
+      if (!handler(response->header(), event.kv())) return std::nullopt;
     }
   }
 }
@@ -156,11 +160,12 @@ Result<void> Lock::proclaim(std::string value, const Until& until) {
 
 Result<void> observe_leaders(Client& client, const std::string& name, const LeaderHandler& handler,
                              const Until& until, std::ostream* notices) {
-  for (;;) {
-    const auto go_on = follow_leader(client, name, handler, until, notices);
-    if (until.is_over() || (go_on && !*go_on)) return {};
+  for (std::int64_t revision = 0;;) {
+    const auto changed = follow_leader(client, name, revision, handler, until, notices);
+    if (until.is_over() || (changed && !*changed)) return {};
     // If the history was compacted, the current leader is read again.
-    if (!go_on && go_on.error().code != ErrorCode::kCompacted) return std::unexpected(go_on.error());
+    if (!changed && changed.error().code != ErrorCode::kCompacted) return std::unexpected(changed.error());
+    revision = changed ? **changed : 0;
   }
 }
 

@@ -294,8 +294,10 @@ class InvalidatedTokens(AuthEnabledTestCase):
         observer = self.start("elect", "-l", "locks/e")
         observer.wait_for(b"me")
         self.invalidate_tokens()
+        observer.process.send_signal(signal.SIGSTOP)  # the next leader is gone when the observer learns of it
         leader.end(15)
         self.kvctl("elect", "locks/e", "other", "--", "true")
+        observer.process.send_signal(signal.SIGCONT)
         observer.wait_for(b"other")
 
     def test_leases(self):

@@ -39,7 +39,7 @@ class Generator(unittest.TestCase):
 
     def test_the_sample_of_ci_has_every_client_call_and_pace_and_a_low_disk(self):
         sample, both = range(60), ("False", "True")
-        self.assertIn(f"ARGUMENTS --seeds {len(sample)})", Path(__file__).with_name("CMakeLists.txt").read_text())
+        self.assertIn(f"ARGUMENTS --seeds {len(sample)} ", Path(__file__).with_name("CMakeLists.txt").read_text())
         for dimension, expected in {"client": CLIENTS, "call": CALLS, "pace": PACES, "tls": both, "login": both}.items():
             self.assertEqual(values(sample, dimension), set(expected))
         self.assertIn("low-disk-delete", values(sample, "meanwhile"))

@@ -1,6 +1,7 @@
 // A MemberContext that records the calls of a component, so that tests can check them.
 #pragma once
 
+#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
@@ -9,7 +10,7 @@
 
 namespace kv::testing {
 
-/// Not thread-safe.
+/// Several threads may send and log. Nothing else is thread-safe.
 class FakeMemberContext : public MemberContext {
  public:
   explicit FakeMemberContext(raft::NodeId self) : self_(self) {}
@@ -29,10 +30,14 @@ class FakeMemberContext : public MemberContext {
   void read(ReadDone done) override { reads.push_back(std::move(done)); }
   void propose(const Operation& operation, WriteDone /*done*/) override { proposed.push_back(operation); }
   void send(raft::NodeId to, const ComponentMessage& message) override {
+    const std::lock_guard lock(mutex_);
     sent.emplace_back(to, encode_component_message(message));
   }
   void fail(const raft::Error& error) override { failures.push_back(error); }
-  void log(raft::LogLevel /*level*/, std::string_view line) const override { lines.emplace_back(line); }
+  void log(raft::LogLevel /*level*/, std::string_view line) const override {
+    const std::lock_guard lock(mutex_);
+    lines.emplace_back(line);
+  }
 
   std::vector<MemberInfo> table;
   bool leading = false;
@@ -45,6 +50,7 @@ class FakeMemberContext : public MemberContext {
 
  private:
   const raft::NodeId self_;
+  mutable std::mutex mutex_;
 };
 
 }  // namespace kv::testing

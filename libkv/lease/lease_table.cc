@@ -36,7 +36,11 @@ bool LeaseTable::add(const LeaseInfo& lease) {
 }
 
 bool LeaseTable::remove(std::int64_t id) {
-  return leases_.erase(id) != 0;
+  const auto removed = leases_.extract(id);
+  if (removed.empty()) return false;
+  key_count_ -= removed.mapped().keys.size();
+  for (const std::string& key : removed.mapped().keys) key_bytes_ -= key.size();
+  return true;
 }
 
 bool LeaseTable::set_remaining(std::int64_t id, std::int64_t seconds) {
@@ -47,13 +51,18 @@ bool LeaseTable::set_remaining(std::int64_t id, std::int64_t seconds) {
 }
 
 void LeaseTable::attach(std::int64_t id, std::string_view key) {
-  if (const auto found = leases_.find(id); found != leases_.end()) found->second.keys.emplace(key);
+  const auto found = leases_.find(id);
+  if (found == leases_.end() || !found->second.keys.emplace(key).second) return;
+  ++key_count_;
+  key_bytes_ += key.size();
 }
 
 void LeaseTable::detach(std::int64_t id, std::string_view key) {
   const auto lease = leases_.find(id);
   if (lease == leases_.end()) return;
   if (const auto found = lease->second.keys.find(key); found != lease->second.keys.end()) {
+    --key_count_;
+    key_bytes_ -= key.size();
     lease->second.keys.erase(found);
   }
 }

@@ -47,6 +47,9 @@ class KV_EXPORT LeaseTable {
   /// Returns the first key of the lease that is not less than `from`; null if there is none.
   [[nodiscard]] const std::string* first_key_from(std::int64_t id, std::string_view from) const;
   [[nodiscard]] std::size_t size() const { return leases_.size(); }
+  /// The number of keys of all leases, and their total size.
+  [[nodiscard]] std::uint64_t key_count() const { return key_count_; }
+  [[nodiscard]] std::uint64_t key_bytes() const { return key_bytes_; }
 
   /// Returns false if a lease with this id exists.
   [[nodiscard]] bool add(const LeaseInfo& lease);
@@ -68,6 +71,8 @@ class KV_EXPORT LeaseTable {
   };
 
   std::map<std::int64_t, Lease> leases_;
+  std::uint64_t key_count_ = 0;
+  std::uint64_t key_bytes_ = 0;
 };
 
 }  // namespace kv

@@ -26,6 +26,7 @@
 #include "libkv/member/participant.h"
 #include "libkv/member/recovery.h"
 #include "libkv/server/server.h"
+#include "libkv/server/space/disk_monitor.h"
 #include "libkv/version/version.h"
 #include "libraft/base/detached.h"
 #include "libraft/base/thread_name.h"
@@ -205,7 +206,7 @@ class RunningNode final : public Member {
   void check_certificates();
   void report_expiries(const std::vector<CertificateExpiry>& expiries);
   void save_index();
-  std::optional<raft::DiskSpace> measure_disk_space();
+  std::optional<raft::DiskSpace> measure_disk_space(const KvStateMachine& machine);
 
   const Config config_;
   const raft::LogSink log_;
@@ -260,10 +261,12 @@ Adjustments RunningNode::monitors() {
                 options.observer.reclaimed = observe(Timed::kDefragment);
               },
           .server =
-              [this](ReplicaServerOptions& options, const ReplicaServerParts&) {
+              [this](ReplicaServerOptions& options, const ReplicaServerParts& parts) {
                 if (config_.environment.disk != nullptr) return;
                 backups_.emplace(config_.data_dir, options.cluster_id, log_);
-                options.disk_space = [this] { return measure_disk_space(); };
+                options.disk_space = [this, &machine = *parts.machine] {
+                  return measure_disk_space(machine);
+                };
                 options.log_room = [this] { return log_room_.load(std::memory_order_relaxed); };
                 options.retained = [this] { return backups_->retained(); };
                 options.verify_files = std::bind_front(verify_files, config_.directory());
@@ -316,10 +319,11 @@ void RunningNode::report_expiries(const std::vector<CertificateExpiry>& expiries
 }
 
 /// Returns the space on the disk of the data or that of the log, whichever is fuller, and the fewer inodes.
-std::optional<raft::DiskSpace> RunningNode::measure_disk_space() {
+std::optional<raft::DiskSpace> RunningNode::measure_disk_space(const KvStateMachine& machine) {
   std::optional<raft::DiskSpace> fuller;
   std::optional<std::uint64_t> inodes;
-  const auto of_state = raft::disk_space(config_.directory().states(), {});
+  const auto of_state = raft::disk_space(
+      config_.directory().states(), {.reserve_bytes = raft::budget::kBaseBytes + needed_for_expiry(machine)});
   const auto of_log = raft::disk_space(config_.wal_dir, {});
   for (const auto& space : {of_state, of_log}) {
     if (space && (!fuller || space->free + fuller->required < fuller->free + space->required)) fuller = space;

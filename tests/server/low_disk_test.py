@@ -120,6 +120,18 @@ class LowDisk(unittest.TestCase):
             compact(api)
             wait_until(lambda: accepts_puts(api), "writes resume")
 
+    def test_a_lease_whose_keys_have_filled_the_disk_can_end(self):
+        with on_volumes(megabytes=300, log_megabytes=400) as cluster, Api(cluster.endpoints) as api:
+            api.lease.LeaseGrant(pb.LeaseGrantRequest(ID=1, TTL=6000), timeout=SECONDS)
+            while is_admitted(lambda: put_long_keys(api, b"0", 1)):
+                pass
+            self.assertGreater(count(api), 10000)
+            api.lease.LeaseRevoke(pb.LeaseRevokeRequest(ID=1), timeout=SECONDS)
+            self.assertEqual(count(api), 0)
+            wait_until(lambda: cluster.servers[0].metric("kvd_disk_required_bytes") < 100 * MIB, "the reserve shrinks")
+            compact(api)
+            wait_until(lambda: accepts_puts(api), "writes resume")
+
     def test_a_deletion_that_does_not_fit_is_refused_and_a_smaller_one_works(self):
         with on_volumes() as cluster, Api(cluster.endpoints) as api:
             put_long_keys(api, b"0")

@@ -87,6 +87,12 @@ class TombstonesInReserve {
 
 }  // namespace
 
+std::uint64_t needed_for_expiry(const KvStateMachine& machine) {
+  return machine.leases().read([](const LeaseTable& leases) {
+    return raft::budget::needed_for_request(0, leases.key_count() * kTombstoneBytes + leases.key_bytes());
+  });
+}
+
 DiskMonitor::DiskMonitor(Measure measure, std::chrono::milliseconds election_timeout, MemberContext& context,
                          const KvStateMachine& machine)
     : measure_(std::move(measure)),

@@ -17,6 +17,9 @@
 
 namespace kv {
 
+/// The space that the expiry of all leases needs. It belongs to the reserve, because no expiry is refused.
+std::uint64_t needed_for_expiry(const KvStateMachine& machine);
+
 /// Has a thread of its own, so that no long copy delays a measurement. Thread-safe.
 class DiskMonitor {
  public:

@@ -45,6 +45,20 @@ TEST(LeaseTable, TheRemainingTimeIsKeptUntilTheNextCheckpoint) {
   EXPECT_FALSE(table.set_remaining(2, 5));
 }
 
+TEST(LeaseTable, CountsEachAttachedKeyOnce) {
+  LeaseTable table;
+  ASSERT_TRUE(table.add({.id = 1, .ttl = 5}) && table.add({.id = 2, .ttl = 5}));
+  for (const char* key : {"a", "bb", "bb", "cccc"}) table.attach(1, key);
+  table.attach(2, "other");
+  table.attach(3, "no lease");
+  for (const char* key : {"a", "a", "other"}) table.detach(1, key);
+  EXPECT_EQ(table.key_count(), 3U);
+  EXPECT_EQ(table.key_bytes(), 11U);
+  ASSERT_TRUE(table.remove(1));
+  EXPECT_EQ(table.key_count(), 1U);
+  EXPECT_EQ(table.key_bytes(), 5U);
+}
+
 TEST(LeaseTable, ListsLeasesInOrderOfTheirIds) {
   LeaseTable table;
   for (const std::int64_t id : {7, -3, 2}) ASSERT_TRUE(table.add({.id = id, .ttl = id + 10}));

@@ -103,6 +103,9 @@ class KV_EXPORT ReadView {
   /// is reached. Returns kCompacted if `op.from` is below the compacted revision. At the compacted revision
   /// itself, the changes that were compacted are missing.
   [[nodiscard]] std::expected<ChangesResult, ReadFault> changes(const ChangesOp& op) const;
+  /// The same, but also for the revisions that were compacted since `older`, which keeps them on disk.
+  [[nodiscard]] std::expected<ChangesResult, ReadFault> changes_kept_by(const ReadView& older,
+                                                                        const ChangesOp& op) const;
 
   /// Finds the revision that was the newest one at `time`, in milliseconds since 1970. Reads O(log n) records
   /// from disk.

@@ -371,7 +371,7 @@ void Member::on_diverged(const Divergence& found) {
 
 raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
   health_.on_apply_thread();
-  machine().collect(watches_.demand());
+  machine().collect(watches_.begin_batch());
   IsAwaited is_awaited;  // a runner compares the whole outcomes of all members
   if (parts_.runner == nullptr) is_awaited = std::bind_front(&Requests::is_awaited, &requests_);
   ASSIGN_OR_RETURN(std::vector<AppliedCommand> outcomes, machine().apply(entries, is_awaited));

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "libraft/base/check.h"
 #include "libraft/base/thread_name.h"
 
 namespace kv {
@@ -90,6 +91,8 @@ void WatchService::stop_threads() {
   if (sender_.joinable()) sender_.join();
   for (Message& message : take({})) handle(message);  // also those that open a stream
   hub_.stop(WatchEnd::kStopped);
+  before_compaction_.reset();
+  kept_for_read_.reset();
 }
 
 std::unique_ptr<WatchStream> WatchService::open(std::shared_ptr<WatchSink> sink,
@@ -114,10 +117,33 @@ void WatchService::check_permissions() {
 
 void WatchService::on_applied(AppliedBatch& batch) {
   if (batch.holds<AuthResult>()) check_permissions();
-  add_changes({.revision = batch.view.revision(),
-               .compacted = batch.view.compacted_revision(),
-               .collected = std::move(batch.changes)});
+  end_batch(batch.view, std::move(batch.changes));
   if (callbacks_.has_diverged()) end_streams();
+}
+
+Collect WatchService::begin_batch() {
+  before_batch_ = callbacks_.view();
+  return demand();
+}
+
+void WatchService::end_batch(const ReadView& view, CollectedChanges collected) {
+  RAFT_CHECK(before_batch_);
+  const ReadView before = *std::exchange(before_batch_, std::nullopt);
+  add_changes({.revision = view.revision(), .collected = std::move(collected)});
+  if (view.compacted_revision() == before.compacted_revision()) return;
+  push([this, before, revision = view.compacted_revision()](Hub& hub) {
+    hub.compacted(revision);
+    if (before_compaction_) return;
+    before_compaction_ = before;
+    compacted_at_ = Clock::now();
+  });
+}
+
+void WatchService::release_compacted_history(Clock::time_point now) {
+  if (!before_compaction_) return;
+  if (hub_.needs_compacted_history() && now < compacted_at_ + kCompactedHistoryTimeMax) return;
+  hub_.lose_compacted_history();
+  before_compaction_.reset();
 }
 
 void WatchService::add_changes(AppliedChanges batch) {
@@ -146,8 +172,9 @@ void WatchService::end_streams() {
 void WatchService::on_snapshot_installed() {
   check_permissions();
   const ReadView view = callbacks_.view();
-  push([revision = view.revision(), compacted = view.compacted_revision()](Hub& hub) {
+  push([this, revision = view.revision(), compacted = view.compacted_revision()](Hub& hub) {
     hub.installed(revision, compacted);
+    before_compaction_.reset();
   });
 }
 
@@ -196,9 +223,11 @@ void WatchService::process(std::deque<Message> messages) {
   has_more_history_ = true;
   for (int slices = 0; has_more_history_ && slices < kSlicesPerTurn; ++slices)
     has_more_history_ = hub_.sync_watchers();
+  release_compacted_history(now);
   if (const auto op = hub_.take_read()) {
     const std::lock_guard lock(mutex_);
     requested_read_ = op;
+    kept_for_read_ = before_compaction_;
     if (reader_) reader_->add({.run = [this](const std::stop_token&) { read_history(); }});
   }
 }
@@ -214,11 +243,12 @@ void WatchService::handle(Message& message) {
 void WatchService::read_history() {
   std::unique_lock lock(mutex_);
   const std::optional<ChangesOp> op = std::exchange(requested_read_, std::nullopt);
+  const std::optional<ReadView> older = std::exchange(kept_for_read_, std::nullopt);
   lock.unlock();
   if (!op) return;
   const ReadView view = callbacks_.view();
-  push([read = view.changes(*op), compacted = view.compacted_revision()](Hub& hub) mutable {
-    hub.complete_read(std::move(read), compacted);
+  push([read = view.changes_kept_by(older.value_or(view), *op)](Hub& hub) mutable {
+    hub.complete_read(std::move(read));
   });
 }
 

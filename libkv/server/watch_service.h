@@ -33,6 +33,8 @@ struct WatchServiceCallbacks {
 inline constexpr std::size_t kWatchInboxBytesMax = 64U << 20U;
 /// The maximum number of waiting requests of one stream.
 inline constexpr std::size_t kWatchRequestsMax = 65536;
+/// For how long the deletion of compacted history waits while the events of overtaken watches are read.
+inline constexpr std::chrono::seconds kCompactedHistoryTimeMax{20};
 
 /// Must exist longer than its streams. Requests and changes are processed in the order of the calls.
 class WatchService final : public Watches, public MemberComponent {
@@ -51,8 +53,10 @@ class WatchService final : public Watches, public MemberComponent {
 
   /// Which changes the state machine should record in the next batch. Thread-safe.
   [[nodiscard]] Collect demand() const { return demand_.load(std::memory_order_relaxed); }
-  /// Adds the changes of an applied batch. Very cheap if there are no watches. Called on the apply thread.
-  void add_changes(AppliedChanges batch);
+  /// Called on the apply thread before each batch. Returns demand().
+  [[nodiscard]] Collect begin_batch();
+  /// Adds the changes of the batch that has led to `view`. Very cheap if there are no watches.
+  void end_batch(const ReadView& view, CollectedChanges collected);
   /// Ends all current streams, so that their clients connect to another member. Thread-safe.
   void end_streams();
 
@@ -73,6 +77,8 @@ class WatchService final : public Watches, public MemberComponent {
   using Task = std::function<void(Hub&)>;
   using Message = std::variant<AppliedChanges, Task>;
 
+  void add_changes(AppliedChanges batch);
+  void release_compacted_history(Hub::Clock::time_point now);
   /// Must be called before the changes are added that follow a change of permissions.
   void check_permissions();
   /// Returns false once stop_threads() has been called.
@@ -83,9 +89,12 @@ class WatchService final : public Watches, public MemberComponent {
   void process(std::deque<Message> messages);
 
   const WatchServiceCallbacks callbacks_;
-  Hub hub_;  // this and the next two members are only for the thread that sends events
+  Hub hub_;  // this and the next four members are only for the thread that sends events
   Hub::Clock::time_point ticked_at_{};
-  bool has_more_history_ = false;  // there is more history to send
+  bool has_more_history_ = false;              // there is more history to send
+  std::optional<ReadView> before_compaction_;  // keeps the history that overtaken watches need
+  Hub::Clock::time_point compacted_at_{};
+  std::optional<ReadView> before_batch_;  // only for the apply thread
   std::atomic<Collect> demand_ = Collect::kNothing;
   std::atomic<std::uint64_t> next_stream_ = 1;
 
@@ -99,6 +108,7 @@ class WatchService final : public Watches, public MemberComponent {
   bool stopped_ = false;          // the threads end, and no more messages are accepted
   WatchCounts counts_;
   std::optional<ChangesOp> requested_read_;
+  std::optional<ReadView> kept_for_read_;  // before_compaction_ when the read was requested
   std::thread sender_;
   std::optional<raft::Worker> reader_;  // set by start()
 };

@@ -147,7 +147,6 @@ void Hub::close(StreamId id) {
   HubStream* const stream = find(id);
   if (stream == nullptr) return;
   while (!stream->watchers.empty()) remove(*stream->watchers.begin()->second);
-  extra_bytes_ -= stream->extra_bytes;
   std::erase(full_streams_, id);
   streams_.erase(id);
 }
@@ -177,19 +176,11 @@ bool Hub::has_room(HubStream& stream) {
   return false;
 }
 
-/// For a stream that is full.
-bool Hub::has_extra_room(HubStream& stream) {
-  const std::size_t queued = stream.sink->queued_bytes();
-  extra_bytes_ += queued - std::exchange(stream.extra_bytes, queued);
-  return queued < options_.limits.stream_extra_bytes_max && extra_bytes_ < options_.limits.extra_bytes_max;
-}
-
 void Hub::unblock_drained_streams() {
   std::erase_if(full_streams_, [this](StreamId id) {
     HubStream& stream = streams_.at(id);
     if (stream.sink->queued_bytes() > stream_bytes_max(stream) / 2) return false;
     stream.full = false;
-    extra_bytes_ -= std::exchange(stream.extra_bytes, 0);
     for (const auto& [watch_id, watcher] : stream.watchers) {
       if (watcher->state == WatcherState::kBlocked) groups_.move(*watcher, WatcherState::kUnsynced);
     }

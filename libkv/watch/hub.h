@@ -8,6 +8,9 @@
 //
 // If the queue of a stream is full, its watchers are blocked. A blocked watcher only stores its next
 // revision, and is unsynced when it continues.
+//
+// A watcher that a compaction overtakes is not blocked: it reads on before the history is deleted, and keeps
+// its events in a backlog. So a slow client neither loses its watch nor delays the release of disk space.
 #pragma once
 
 #include <chrono>
@@ -38,10 +41,7 @@ struct WatchLimits {
   std::size_t stream_bytes_min = 32U << 10U;
   /// The limit of a queue, and of a response from the history, while WatchSink::is_memory_short().
   std::size_t short_bytes_max = 96U << 10U;
-  /// New events may exceed that limit up to this size, while all queues that do so have less than
-  /// extra_bytes_max. So a compaction does not overtake a client that only pauses.
-  std::size_t stream_extra_bytes_max = 16U << 20U;
-  std::size_t extra_bytes_max = 64U << 20U;
+  std::size_t backlog_bytes_max = 128U << 20U;  ///< of all watchers together
   std::size_t recent_bytes_max = 8U << 20U;
   /// Maximum size of the cached history from disk.
   std::size_t history_bytes_max = 8U << 20U;
@@ -66,7 +66,6 @@ inline constexpr int kLeaderlessTicks = 3;
 /// The result of an applied batch. All batches have to be passed, in order.
 struct AppliedChanges {
   std::int64_t revision = 0;   ///< of the store after the batch
-  std::int64_t compacted = 0;  ///< the compacted revision after the batch
   CollectedChanges collected;  ///< all changes since the previous batch
 };
 
@@ -94,6 +93,11 @@ class Hub {
 
   // Notifications from the store.
   void applied(AppliedChanges batch);
+  /// The caller keeps the compacted history readable until it calls lose_compacted_history(), which cancels
+  /// the watchers that still need it.
+  void compacted(std::int64_t revision);
+  [[nodiscard]] bool needs_compacted_history() const;
+  void lose_compacted_history();
   /// The state of the store has been replaced by a snapshot.
   void installed(std::int64_t revision, std::int64_t compacted);
 
@@ -102,8 +106,7 @@ class Hub {
   /// Returns which revisions have to be read from disk next; nothing if none, or while another read is in
   /// progress. The result has to be passed to complete_read().
   [[nodiscard]] std::optional<ChangesOp> take_read();
-  /// `compacted` is the compacted revision of the view that was read.
-  void complete_read(HistoryRead read, std::int64_t compacted);
+  void complete_read(HistoryRead read);
 
   void tick(Clock::time_point now, bool has_leader);
   /// Returns how long to wait until the next call of tick(); nothing if no stream needs it.
@@ -137,7 +140,6 @@ class Hub {
   void remove(Watcher& watcher);
   void end(StreamId id, WatchEnd why);
   [[nodiscard]] bool has_room(HubStream& stream);
-  [[nodiscard]] bool has_extra_room(HubStream& stream);
   [[nodiscard]] std::size_t stream_bytes_max(const HubStream& stream) const;
   void unblock_drained_streams();
   void tick_progress(HubStream& stream, Clock::time_point now);
@@ -146,15 +148,21 @@ class Hub {
   void match_synced(const RevisionEvents& revision);
   void send_events(Watcher& watcher, std::int64_t revision);
   void skip_to(std::int64_t revision);
-  void restart_readers(std::int64_t compacted);
+  void restart_readers();
   void make_unsynced(Watcher& watcher, std::int64_t next);
   void serve_from_memory(const Watcher& first);
   void serve_from_history(const HistorySlice& history);
   void add_part(const ChangesOp& op, ChangesResult read);
   void serve(const Slice& slice);
-  void serve_one(Watcher& watcher, const Slice& slice);
+  void serve_one(Watcher& watcher, const Slice& slice, Backlog::Copies& copies);
   [[nodiscard]] std::vector<Watcher*> unsynced_watchers_in(const Slice& slice) const;
-  void cancel_compacted_watchers();
+
+  [[nodiscard]] std::vector<Watcher*> lagging_watchers() const;
+  [[nodiscard]] std::int64_t next_revision_to_read();
+  [[nodiscard]] bool keep_matched(Watcher& watcher, Backlog::Copies& copies);
+  void send_backlog(Watcher& watcher);
+  void limit_backlogs();
+  void drop_backlog(Watcher& watcher);
   void cancel_compacted(Watcher& watcher);
 
   const HubOptions options_;
@@ -164,6 +172,7 @@ class Hub {
   RecentRevisions recent_;
   HistoryCache history_;
   WatcherGroups groups_;
+  std::size_t backlog_bytes_ = 0;  // before the streams, whose backlogs refer to it
   std::map<StreamId, HubStream> streams_;
   std::vector<StreamId> full_streams_;  // streams whose queues are full
   std::optional<ChangesOp> reading_;    // the read that is in progress
@@ -172,7 +181,6 @@ class Hub {
   std::uint64_t large_reads_ = 0;
   std::vector<Watcher*> matched_watchers_;  // watchers that the current revision matches
   WatchCounts counts_;
-  std::size_t extra_bytes_ = 0;  // total of all streams
   std::size_t watches_with_previous_ = 0;
   int leaderless_ticks_ = 0;
   Clock::time_point leader_checked_at_{};

@@ -43,20 +43,13 @@ std::int64_t shorten_matched(Watcher& watcher, std::size_t bytes_max, std::int64
 
 void Hub::applied(AppliedChanges batch) {
   RAFT_CHECK(batch.revision >= current_);
-  if (batch.revision > current_) {
-    if (batch.collected.how == Collect::kNothing) {
-      skip_to(batch.revision);
-    } else {
-      const bool with_previous = batch.collected.how == Collect::kWithPrevious;
-      for (RevisionEvents& revision : to_events(std::move(batch.collected.changes))) {
-        add_revision(std::move(revision), with_previous);
-      }
-      RAFT_CHECK(current_ == batch.revision);
-    }
+  if (batch.revision == current_) return;
+  if (batch.collected.how == Collect::kNothing) return skip_to(batch.revision);
+  const bool with_previous = batch.collected.how == Collect::kWithPrevious;
+  for (RevisionEvents& revision : to_events(std::move(batch.collected.changes))) {
+    add_revision(std::move(revision), with_previous);
   }
-  if (batch.compacted <= compacted_) return;
-  compacted_ = batch.compacted;
-  cancel_compacted_watchers();
+  RAFT_CHECK(current_ == batch.revision);
 }
 
 /// If the new state is older than the previous one, watchers do not receive any event twice, because each of
@@ -66,7 +59,9 @@ void Hub::installed(std::int64_t revision, std::int64_t compacted) {
   history_.clear();
   large_.reset();
   reading_replaced_ = reading_.has_value();
-  restart_readers(compacted);
+  restart_readers();
+  compacted_ = std::max(compacted_, compacted);
+  lose_compacted_history();
 }
 
 /// Makes all synced watchers unsynced. They still need the revisions in between, which are not in memory.
@@ -78,12 +73,10 @@ void Hub::skip_to(std::int64_t revision) {
 }
 
 /// Makes all watchers unsynced that wait for a read, because the history that they need may have become
-/// available in memory. Cancels the watchers whose history is gone.
-void Hub::restart_readers(std::int64_t compacted) {
+/// available in memory.
+void Hub::restart_readers() {
   const WatcherList waiting = groups_.at(WatcherState::kReadingDisk);
   for (Watcher* watcher : waiting) groups_.move(*watcher, WatcherState::kUnsynced);
-  compacted_ = std::max(compacted_, compacted);
-  cancel_compacted_watchers();
 }
 
 void Hub::make_unsynced(Watcher& watcher, std::int64_t next) {
@@ -98,8 +91,7 @@ void Hub::add_revision(RevisionEvents added, bool with_previous) {
   counts_.encoded += revision.events.size();
   match_synced(revision);
   for (Watcher* watcher : matched_watchers_) {
-    if ((watcher->request.prev_kv && !with_previous) ||
-        (!has_room(*watcher->stream) && !has_extra_room(*watcher->stream))) {
+    if ((watcher->request.prev_kv && !with_previous) || !has_room(*watcher->stream)) {
       make_unsynced(*watcher, current_);
     } else {
       send_events(*watcher, current_);
@@ -133,13 +125,16 @@ bool Hub::sync_watchers() {
   const WatcherList& unsynced = groups_.at(WatcherState::kUnsynced);
   if (unsynced.empty()) return false;
   Watcher& watcher = *unsynced.front();
-  if (!has_room(*watcher.stream)) {
+  const bool can_send = has_room(*watcher.stream);
+  if (can_send && watcher.backlog) {
+    send_backlog(watcher);
+  } else if (!can_send && !watcher.is_overtaken()) {
     groups_.move(watcher, WatcherState::kBlocked);
   } else if (watcher.next > current_) {
     groups_.move(watcher, WatcherState::kSynced);
   } else if (recent_.covers(watcher.next, watcher.request.prev_kv)) {
     serve_from_memory(watcher);
-  } else if (watcher.next < compacted_) {
+  } else if (watcher.next < compacted_ && !watcher.is_overtaken()) {
     cancel_compacted(watcher);
   } else if (const HistorySlice* const known = history_.find(watcher.next, watcher.request.prev_kv)) {
     serve_from_history(*known);
@@ -176,7 +171,7 @@ std::optional<ChangesOp> Hub::take_read() {
   if (large_) return reading_ = large_->next_read;
   if (waiting.empty()) return std::nullopt;
   const bool previous = watches_with_previous_ > 0;
-  const std::int64_t from = waiting.front()->next;
+  const std::int64_t from = next_revision_to_read();
   const std::int64_t in_memory = recent_.first(previous);
   reading_ = ChangesOp{.from = from,
                        .to = std::min(in_memory, history_.next_after(from).value_or(in_memory)) - 1,
@@ -187,7 +182,7 @@ std::optional<ChangesOp> Hub::take_read() {
   return reading_;
 }
 
-void Hub::complete_read(HistoryRead read, std::int64_t compacted) {
+void Hub::complete_read(HistoryRead read) {
   RAFT_CHECK(reading_);
   const ChangesOp op = *std::exchange(reading_, std::nullopt);
   if (std::exchange(reading_replaced_, false)) return;
@@ -207,9 +202,9 @@ void Hub::complete_read(HistoryRead read, std::int64_t compacted) {
     while (!waiting.empty()) end(waiting.front()->stream->id, WatchEnd::kStorageError);
     return;
   }
-  // The revisions have been compacted during the read, or the state has been replaced. Watchers whose next
-  // revision still exists try again.
-  restart_readers(compacted);
+  // The revisions have been compacted during the read, or the state has been replaced. The notification of
+  // that follows.
+  restart_readers();
 }
 
 void Hub::add_part(const ChangesOp& op, ChangesResult read) {
@@ -266,14 +261,20 @@ void Hub::serve(const Slice& slice) {
       });
     }
   }
-  for (Watcher* watcher : unsynced_watchers_in(slice)) serve_one(*watcher, slice);
+  Backlog::Copies copies;
+  for (Watcher* watcher : unsynced_watchers_in(slice)) serve_one(*watcher, slice, copies);
+  copies.clear();
+  limit_backlogs();
 }
 
-void Hub::serve_one(Watcher& watcher, const Slice& slice) {
-  if (!watcher.matched.empty() && !has_room(*watcher.stream)) {
+void Hub::serve_one(Watcher& watcher, const Slice& slice, Backlog::Copies& copies) {
+  if (!watcher.matched.empty() && (watcher.backlog || !has_room(*watcher.stream))) {
     watcher.next = watcher.matched.front()->revision.main;
+    const bool must_keep = watcher.is_overtaken();
+    const bool is_kept = must_keep && keep_matched(watcher, copies);
     clear_matched(watcher);
-    return groups_.move(watcher, WatcherState::kBlocked);
+    if (!must_keep) return make_unsynced(watcher, watcher.next);
+    if (!is_kept) return drop_backlog(watcher);
   }
   const bool is_short = watcher.stream->sink->is_memory_short();
   const std::int64_t to =
@@ -281,19 +282,8 @@ void Hub::serve_one(Watcher& watcher, const Slice& slice) {
   if (!watcher.matched.empty()) send_events(watcher, to);
   clear_matched(watcher);
   watcher.next = to + 1;
-  groups_.move(watcher, watcher.next > current_ ? WatcherState::kSynced : WatcherState::kUnsynced);
-}
-
-void Hub::cancel_compacted_watchers() {
-  std::vector<Watcher*> affected;
-  for (const WatcherState state :
-       {WatcherState::kUnsynced, WatcherState::kReadingDisk, WatcherState::kBlocked}) {
-    for (Watcher* watcher : groups_.at(state)) {
-      if (watcher->next < compacted_ && !recent_.covers(watcher->next, watcher->request.prev_kv))
-        affected.push_back(watcher);
-    }
-  }
-  for (Watcher* watcher : affected) cancel_compacted(*watcher);
+  const bool is_synced = watcher.next > current_ && !watcher.backlog;
+  groups_.move(watcher, is_synced ? WatcherState::kSynced : WatcherState::kUnsynced);
 }
 
 }  // namespace kv

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "libkv/mvcc/key_range.h"
+#include "libkv/watch/backlog.h"
 #include "libkv/watch/watches.h"
 #include "libraft/base/random.h"
 
@@ -43,6 +44,7 @@ struct Watcher {
   [[nodiscard]] bool wants(const Event& event) const {
     return event.deleted ? !request.no_deletes : !request.no_puts;
   }
+  [[nodiscard]] bool is_overtaken() const { return next <= overtaken_to; }
 
   HubStream* const stream;
   const WatchRequest request;
@@ -53,6 +55,8 @@ struct Watcher {
   bool sent_events = false;  // whether events were sent since the last periodic progress notification
   std::vector<const Event*> matched;  // events that are about to be sent; empty otherwise
   std::uint64_t large_read = 0;       // the last read of a large revision that has kept its events
+  std::int64_t overtaken_to = 0;      // the events up to this revision cannot wait on disk
+  std::unique_ptr<Backlog> backlog;   // events before `next` that are not sent yet; null if there are none
 
   // Used by WatcherGroups and WatchIndex.
   WatcherState state = WatcherState::kSynced;
@@ -66,9 +70,8 @@ struct HubStream {
   WatchStreamOptions options;
   std::map<std::int64_t, std::unique_ptr<Watcher>> watchers;
   std::int64_t next_watch_id = 0;
-  std::size_t key_bytes = 0;    // total size of the keys of its watchers
-  std::size_t extra_bytes = 0;  // what it counts for WatchLimits::extra_bytes_max
-  bool full = false;            // the queue was full, and has not been half emptied since
+  std::size_t key_bytes = 0;  // total size of the keys of its watchers
+  bool full = false;          // the queue was full, and has not been half emptied since
   std::chrono::steady_clock::time_point
       progress_at{};  // time of the next periodic progress notification; zero: not set yet
   std::chrono::steady_clock::duration progress_pause{};

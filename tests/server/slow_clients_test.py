@@ -100,6 +100,26 @@ class Paused(WithValues):
         self.assertTrue([kv.value for kv in rpc_pb2.DeleteRangeResponse.FromString(*self.read(deletion)).prev_kvs] == VALUES)
         self.assertTrue([base64.b64decode(kv["value"]) for kv in json.load(response)["kvs"]] == VALUES)
 
+    def test_a_paused_watch_neither_delays_a_compaction_nor_loses_its_events(self):
+        request = rpc_pb2.WatchRequest(create_request={"key": b"k/", "range_end": b"k0", "start_revision": 1, "prev_kv": True})
+        stream = self.begin(WATCH, request.SerializeToString())
+        for _ in range(2):
+            for number, value in enumerate(VALUES):
+                revision = self.api.put(b"k/%03d" % number, value, timeout=PATIENCE).header.revision
+            self.api.kv.Compact(rpc_pb2.CompactionRequest(revision=revision, physical=True), timeout=PATIENCE)
+        self.api.maintenance.Defragment(rpc_pb2.DefragmentRequest(), timeout=PATIENCE)
+        self.client.send(frame(WINDOW_UPDATE, 0, stream, (1 << 30).to_bytes(4)))
+        events = []
+
+        def has_all():
+            for response in map(rpc_pb2.WatchResponse.FromString, self.messages.pop(stream, [])):
+                self.assertFalse(response.canceled)
+                events.extend((event.kv.value, event.prev_kv.value) for event in response.events)
+            return len(events) >= 3 * len(VALUES)
+
+        self.group.read_until(has_all, PATIENCE, "complete")
+        self.assertTrue(events == [(value, b"") for value in VALUES] + [(value, value) for value in VALUES * 2])
+
     def test_paused_streams_that_fit_into_memory_together_survive_a_compaction(self):
         streams = [self.begin(RANGE + "Stream", ALL) for _ in range(8)]
         revision = self.api.put(b"other", b"", timeout=PATIENCE).header.revision

@@ -59,18 +59,26 @@ def large_write(app, client):
         write(app, client, app.key("large"), 1_200_000 + number)
 
 
-def watch(app, client):
+def receive_events(app, client, prefix, after_revision, expected):
     seen = []
 
     def follow():
-        for events in client.watch("events/", 1 + (seen[-1].revision if seen else app.side.loaded_revision)):
+        for events in client.watch(prefix, 1 + (seen[-1].revision if seen else after_revision)):
             seen.extend(events)
-            if seen and seen[-1].key in data.LATE_EVENTS:
+            if seen and seen[-1].key == next(reversed(expected)):
                 return
         raise CallError(f"the watch has ended after {len(seen)} events")
 
     app.transfer(follow)
-    data.check(seen, data.EARLY_EVENTS | data.LATE_EVENTS)
+    data.check(seen, expected)
+
+
+def watch(app, client):
+    receive_events(app, client, "events/", app.side.loaded_revision, data.EARLY_EVENTS | data.LATE_EVENTS)
+
+
+def history_watch(app, client):
+    receive_events(app, client, "data/", 0, data.ALL)
 
 
 def snapshot(app, client):
@@ -145,6 +153,7 @@ BY_NAME = {
     "small-write": small_write,
     "large-write": large_write,
     "watch": watch,
+    "history-watch": history_watch,
     "lease": lease,
     "lock": lock,
     "snapshot": snapshot,

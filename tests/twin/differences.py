@@ -32,10 +32,9 @@ class Difference:
 INTENDED = (
     Difference("a watch whose user may no longer read its keys",
                "Revoking a permission ends the access to the data.",
-               Rule("permission-revoked", "watch", "permission denied|the Go client has closed the channel")),
+               Rule("permission-revoked", ".*watch", "permission denied|the Go client has closed the channel")),
     Difference("a write that needs space while the disk is nearly full",
-               "Clients can still read and delete. The expiry of a very large lease can still fill the disk and stop the member; "
-               "see DISK FULL in kvd-recovery(7).",
+               "Clients can still read and delete.",
                Rule("low-disk-.*", "(small|large)-write", "space exceeded")),
     Difference("a new connection when clients have used up their share of the file descriptors",
                "The client can try another member at once, and descriptors remain for the database, peers and other addresses.",
@@ -45,5 +44,5 @@ INTENDED = (
 # Where the situation makes a call fail on both servers. Any other failure of both means that the scenario has compared nothing.
 UNAVOIDABLE = (
     Rule("permission-revoked", ".*-read|.*range-streams?", "permission denied"),
-    Rule("compaction|defrag|low-disk-(reclaim|defrag)", "watch|.*range-streams?", "compacted"),
+    Rule("compaction|defrag|low-disk-(reclaim|defrag)", ".*range-streams?", "compacted"),
 )

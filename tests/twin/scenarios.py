@@ -8,8 +8,8 @@ SEEDS_PER_SITUATION = 20
 GRPC_CLIENTS = ("go", "python-grpc")
 CLIENTS = (*GRPC_CLIENTS, "python-json", "curl")
 CALLS = ("small-read", "large-read", "sorted-read", "range-stream", "many-range-streams", "small-write", "large-write", "watch", "lease",
-         "lock", "snapshot")
-STREAMS = ("range-stream", "many-range-streams", "watch", "snapshot")
+         "lock", "snapshot", "history-watch")
+STREAMS = ("range-stream", "many-range-streams", "watch", "snapshot", "history-watch")
 PACES = ("fast", "slow", "slow-link", "paused", "pings", "deadlines", "never-read")
 # The procedures of meanwhile.py, each with the settings that it requires.
 MEANWHILE = {

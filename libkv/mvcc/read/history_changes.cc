@@ -61,7 +61,13 @@ raft::Result<ChangesResult> read_changes(const Database& database, const ReadCon
 }  // namespace
 
 std::expected<ChangesResult, ReadFault> ReadView::changes(const ChangesOp& op) const {
-  const ReadContext context = impl_->context();
+  return changes_kept_by(*this, op);
+}
+
+std::expected<ChangesResult, ReadFault> ReadView::changes_kept_by(const ReadView& older,
+                                                                  const ChangesOp& op) const {
+  ReadContext context = impl_->context();
+  if (older.impl_->core() == impl_->core()) context.compacted = older.compacted_revision();
   if (op.from < context.compacted) return refuse(KvError::kCompacted);
   if (op.to > context.revision) return refuse(KvError::kFutureRevision);
   auto result = read_changes(*impl_->core()->database, context, op);

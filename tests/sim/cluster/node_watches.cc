@@ -15,7 +15,7 @@ constexpr Micros kWatchTick = 50 * kMillisecond;
 kv::WatchLimits Node::watch_limits() {
   kv::WatchLimits limits;
   limits.stream_bytes_max = limits.stream_bytes_min = watch_random_.between(50, 2000);
-  limits.stream_extra_bytes_max = limits.stream_bytes_max % 2 * 3000;
+  limits.backlog_bytes_max = limits.stream_bytes_max % 2 * 3000;
   limits.recent_bytes_max = watch_random_.below(4000);
   limits.history_bytes_max = limits.recent_bytes_max;
   limits.slice_revisions_max = watch_random_.between(1, 20);

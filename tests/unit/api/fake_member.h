@@ -58,11 +58,10 @@ class FakeMember final : public KvServer, public kv::testing::FakeMemberContext 
     entry.time = entry_time;
     entry.payload = std::make_shared<const std::string>(
         encode_command(raft::NodeId(7), 1, operation, options.session, options.principal));
-    machine_->collect(watches_->demand());
+    machine_->collect(watches_->begin_batch());
     const IsAwaited always = [](raft::NodeId, std::uint64_t) { return true; };
     auto applied = machine_->apply(std::span(&entry, 1), options.accepts_unread ? always : nullptr);
-    const ReadView view = machine_->view();
-    watches_->add_changes({view.revision(), view.compacted_revision(), machine_->take_changes()});
+    watches_->end_batch(machine_->view(), machine_->take_changes());
     auth_->process_outcomes(*applied, machine_->applied().index);
     return std::move(applied->front().outcome);
   }

@@ -102,7 +102,7 @@ class WatchServiceTest : public ::testing::Test {
     raft::Entry entry{next, raft::Term(1), raft::EntryType::kCommand, nullptr};
     entry.payload = std::make_shared<const std::string>(
         encode_command(raft::NodeId(1), 1, PutOp{.key = key, .value = "v"}));
-    machine_->collect(service_->demand());
+    machine_->collect(service_->begin_batch());
     auto applied = machine_->apply(std::span(&entry, 1));
     ASSERT_TRUE(applied);
     AppliedBatch batch(std::span(&entry, 1), std::move(*applied), *machine_);

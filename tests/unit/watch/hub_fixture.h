@@ -33,21 +33,29 @@ class HubTest : public ::testing::Test {
     for (const Change& change : changes) history_.push_back(change);
     if (!changes.empty()) revision_ = changes.back().revision.main;
     if (how == Collect::kNothing) changes.clear();
-    hub().applied({.revision = revision_, .compacted = compacted_, .collected = {how, std::move(changes)}});
+    hub().applied({.revision = revision_, .collected = {how, std::move(changes)}});
   }
   void put(const std::string& key, Collect how = Collect::kWithPrevious) {
     apply({put_at(revision_ + 1, key)}, how);
   }
+  /// The history is deleted at once.
   void compact(std::int64_t revision) {
     compacted_ = revision;
-    apply({});
+    hub().compacted(revision);
+    hub().lose_compacted_history();
+  }
+  /// The history is deleted when the hub has read what it needs.
+  void compact_patiently(std::int64_t revision) {
+    hub().compacted(revision);
+    settle();
+    EXPECT_FALSE(hub().needs_compacted_history());
+    compact(revision);
   }
   /// Passes to the hub what a read from disk would return.
   void answer(const ChangesOp& op) {
     if (op.from < compacted_) {
       return hub().complete_read(
-          std::unexpected(ReadFault{.refused = KvError::kCompacted, .storage_error = std::nullopt}),
-          compacted_);
+          std::unexpected(ReadFault{.refused = KvError::kCompacted, .storage_error = std::nullopt}));
     }
     ChangesResult result{.changes = {}, .next = op.to + 1};
     std::size_t revisions = 0;
@@ -69,7 +77,7 @@ class HubTest : public ::testing::Test {
       }
       result.changes.push_back(change);
     }
-    hub().complete_read(std::move(result), compacted_);
+    hub().complete_read(std::move(result));
   }
   /// Runs the hub until there is nothing left to do.
   void settle() {

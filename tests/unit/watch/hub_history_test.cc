@@ -149,7 +149,7 @@ TEST_F(HubTest, HistoryIsReadAgainAfterASnapshotWasInstalled) {
   ASSERT_TRUE(op);
   history_ = {put_at(2, "a"), put_at(3, "b"), put_at(4, "b")};
   hub().installed(4, -1);
-  hub().complete_read(ChangesResult{.changes = {put_at(1, "b")}, .next = op->to + 1}, -1);
+  hub().complete_read(ChangesResult{.changes = {put_at(1, "b")}, .next = op->to + 1});
   const auto late = open(3);
   hub().create(3, {.key = "b", .start_revision = 2});
   settle();
@@ -178,7 +178,6 @@ TEST_F(HubTest, PreviousValuesThatWereNotCollectedAreReadFromDisk) {
 }
 
 TEST_F(HubTest, AFullStreamContinuesWhereItStopped) {
-  options_.limits.stream_extra_bytes_max = 0;
   options_.limits.stream_bytes_min = options_.limits.stream_bytes_max = 10;
   const auto slow = open(1);
   const auto fast = open(2);
@@ -213,7 +212,6 @@ TEST_F(HubTest, StartBelowTheCompactedRevisionIsCancelledWithoutEvents) {
 }
 
 TEST_F(HubTest, AnUnsyncedWatchIsCancelledIfItsNextRevisionIsCompacted) {
-  options_.limits.stream_extra_bytes_max = 0;
   options_.limits.stream_bytes_min = options_.limits.stream_bytes_max = 1;
   options_.limits.recent_bytes_max = 1;
   const auto sink = open(1);
@@ -247,6 +245,7 @@ TEST_F(HubTest, CompactionDuringAReadCancelsOrReadsAgain) {
   ASSERT_TRUE(op);
   compacted_ = 3;  // compacted in the store, but the hub has not been notified yet
   answer(*op);
+  compact(3);
   settle();
   EXPECT_EQ(sink->calls, (Calls{"created 0 at 5", "created 1 at 5", "canceled 0 compacted 3",
                                 "events 1 at 5: +a@4 +a@5"}));
@@ -289,7 +288,7 @@ TEST_F(HubTest, AStorageErrorEndsTheStreamsThatWaitForHistory) {
   }
   ASSERT_TRUE(hub().take_read());
   const raft::Error error{raft::ErrorCode::kCorruption, "r/2/0", "is damaged"};
-  hub().complete_read(std::unexpected(ReadFault{.refused = std::nullopt, .storage_error = error}), -1);
+  hub().complete_read(std::unexpected(ReadFault{.refused = std::nullopt, .storage_error = error}));
   EXPECT_EQ(reads->calls.back(), "ended 2");
   EXPECT_EQ(live->calls, Calls{"created 0 at 2"});
 }
@@ -297,7 +296,6 @@ TEST_F(HubTest, AStorageErrorEndsTheStreamsThatWaitForHistory) {
 /// Random operations: whatever happens, each watch must receive exactly the events that it covers, in order.
 TEST_F(HubTest, NoEventIsLostDuplicatedReorderedOrSplit) {
   raft::Random random(20);
-  options_.limits.stream_extra_bytes_max = 0;
   options_.limits.stream_bytes_min = options_.limits.stream_bytes_max = 200;
   options_.limits.recent_bytes_max = 2000;
   options_.limits.history_bytes_max = 2000;
@@ -312,6 +310,7 @@ TEST_F(HubTest, NoEventIsLostDuplicatedReorderedOrSplit) {
   std::vector<Watch> watches;
   std::vector<std::shared_ptr<Recorder>> sinks;
   std::optional<ChangesOp> reading;
+  std::int64_t overtaken_to = 0;
   const auto key = [&] { return std::string(1, static_cast<char>('a' + random.below(6))); };
   for (Hub::StreamId id = 1; id <= 8; ++id) sinks.push_back(open(id));
   for (int round = 0; round < 6000; ++round) {
@@ -323,8 +322,9 @@ TEST_F(HubTest, NoEventIsLostDuplicatedReorderedOrSplit) {
         if (random.below(2) == 0) request.range_end = request.key + "~";
         if (random.below(5) == 0) request.range_end = std::string(1, '\0');
         if (random.below(2) == 0) {
-          request.start_revision =
-              1 + static_cast<std::int64_t>(random.below(static_cast<std::uint64_t>(revision_) + 5));
+          request.start_revision = std::max(
+              overtaken_to,
+              1 + static_cast<std::int64_t>(random.below(static_cast<std::uint64_t>(revision_) + 5)));
         }
         request.watch_id = static_cast<std::int64_t>(watches.size()) + 100;
         const std::int64_t first = request.start_revision == 0 ? revision_ + 1 : request.start_revision;
@@ -348,7 +348,10 @@ TEST_F(HubTest, NoEventIsLostDuplicatedReorderedOrSplit) {
         if (reading) answer(*std::exchange(reading, std::nullopt));
         break;
       case 6:
-        if (random.below(200) == 0) {
+        if (random.below(30) == 0) hub().compacted(overtaken_to = revision_);
+        if (hub().needs_compacted_history()) break;
+        compact(overtaken_to);
+        if (random.below(50) == 0) {
           for (int i = 0; i < 3; ++i) history_.push_back(put_at(++revision_, key()));
           hub().installed(revision_, compacted_);
         }
@@ -408,25 +411,74 @@ TEST_F(HubTest, WhileMemoryIsShortTheHistoryComesInSmallResponsesOfWholeRevision
   }
 }
 
-TEST_F(HubTest, PausedStreamsGetNewEventsAsFarAsTheExtraRoomGoes) {
-  options_.limits.recent_bytes_max = 1;
-  std::vector<std::shared_ptr<Recorder>> sinks;
-  const auto pause_another = [&](std::size_t mebibytes) {
-    sinks.push_back(open(sinks.size()));
-    hub().create(sinks.size() - 1, {.key = std::to_string(sinks.size())});
-    sinks.back()->queued = mebibytes << 20U;
-    put(std::to_string(sinks.size()));
-    put("other");
-    compact(revision_);
-    return sinks.back()->calls.back().substr(0, 6);
-  };
-  EXPECT_EQ(pause_another(16), "cancel");
-  for (int i = 0; i < 3; ++i) EXPECT_EQ(pause_another(15), "events");
-  EXPECT_EQ(pause_another(15), "cancel");
-  hub().close(0);
-  sinks[1]->queued = 0;
-  tick();
-  EXPECT_EQ(pause_another(15), "events");
+class PausedWatches : public HubTest {
+ protected:
+  PausedWatches() {
+    options_.limits.recent_bytes_max = options_.limits.history_bytes_max = 1;
+    options_.limits.slice_revisions_max = 2;
+    options_.limits.backlog_bytes_max = 10 * to_events({put_at(2, "a")}).front().events.front().bytes();
+  }
+  std::shared_ptr<Recorder> pause(const std::string& key) {
+    auto sink = open(++streams_);
+    hub().create(streams_, {.key = key});
+    sink->queued = options_.limits.stream_bytes_max;
+    return sink;
+  }
+  std::string resume(Recorder& sink) {
+    sink.queued = 0;
+    tick();
+    settle();
+    return sink.received[0];
+  }
+  void put_each(std::string_view keys) {
+    for (const char key : keys) put(std::string(1, key));
+  }
+
+  Hub::StreamId streams_ = 0;
+};
+
+TEST_F(PausedWatches, SurviveCompactionsAndKeepOnlyTheirOwnEvents) {
+  const auto sink = pause("a");
+  put_each("axxxxxxxxxxxxxxxxxxa");
+  compact_patiently(revision_);
+  put_each("ax");
+  compact_patiently(revision_);
+  hub().request_progress(1);
+  EXPECT_EQ(sink->calls, Calls{"created 0 at 1"});
+  put("a");
+  EXPECT_EQ(resume(*sink), " a@2 a@21 a@22 a@24");
+  EXPECT_EQ(hub().counts().behind, 0U);
+}
+
+TEST_F(PausedWatches, ShareTheirEventsAndGiveBackTheMemory) {
+  for (int round = 0; round < 20; ++round) {
+    const auto sinks = {pause("a"), pause("a"), pause("a")};
+    put_each("aaaaaa");
+    compact_patiently(revision_);
+    EXPECT_EQ(hub().counts().watches, 3U);
+    EXPECT_EQ(std::ranges::count(resume(**sinks.begin()), 'a'), 6);
+    hub().stop(WatchEnd::kStopped);
+  }
+}
+
+TEST_F(PausedWatches, BeyondTheLimitOnlyTheOneWithTheMostEventsIsCancelled) {
+  const auto modest = pause("a");
+  const auto stuck = pause("b");
+  put_each("bbbbbbbb");
+  compact_patiently(revision_);
+  EXPECT_EQ(hub().counts().watches, 2U);
+  put_each("aaa");
+  compact_patiently(revision_);
+  EXPECT_EQ(stuck->calls, (Calls{"created 0 at 1", "canceled 0 compacted 12"}));
+  EXPECT_EQ(resume(*modest), " a@10 a@11 a@12");
+}
+
+TEST_F(PausedWatches, EventsThatAreStillOnDiskNeedNoMemory) {
+  options_.limits.backlog_bytes_max = 0;
+  const auto sink = pause("a");
+  put_each("aa");
+  compact_patiently(2);
+  EXPECT_EQ(resume(*sink), " a@2 a@3");
 }
 
 }  // namespace

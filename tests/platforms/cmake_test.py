@@ -66,7 +66,7 @@ class Configure(Project):
 
     def test_libraft_needs_only_its_own_dependencies(self):
         self.configure(ROOT / "libraft", *NOT_FOR_LIBRAFT)
-        self.assertNotRegex((self.build / "CMakeCache.txt").read_text(), "NGHTTP2|SYSTEMD|YAML|ZSTD|boost_json")
+        self.assertNotRegex((self.build / "CMakeCache.txt").read_text(), "NGHTTP2|YAML|ZSTD|boost_json")
 
     def test_a_parent_keeps_its_settings_and_installs_nothing_of_ours(self):
         def settings():

@@ -60,7 +60,6 @@ EXTERNAL_LIBRARIES = {
     "zstd.h": "PkgConfig::ZSTD",
     "zlib.h": "ZLIB::ZLIB",
     "crypt.h": "PkgConfig::CRYPT",
-    "systemd/": "PkgConfig::SYSTEMD",
     "yaml-cpp/": "PkgConfig::YAML",
 }
 PURE = ("libraft/core/", "libraft/founding/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/node/replica.")

@@ -203,7 +203,7 @@ skipped_tests() {
 
 # provide_programs PART...: installs what the tests of the parts need, and their builds do not.
 provide_programs() {
-  install_packages package image clients lint
+  install_packages package image clients lint baseline rpm
   install_npm
   install_ruff
   [[ ! $* =~ release|kubernetes ]] || fetch_kubernetes

@@ -5,10 +5,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-// The source location would be the same for all entries.
-#define SD_JOURNAL_SUPPRESS_LOCATION
-#include <systemd/sd-journal.h>
-
 #include <array>
 #include <boost/json.hpp>
 #include <cctype>
@@ -25,6 +21,7 @@
 #include <vector>
 
 #include "libraft/base/thread_name.h"
+#include "tools/kvd/systemd.h"
 
 namespace tools::kvd {
 namespace {
@@ -214,7 +211,10 @@ bool stderr_is_journal() {
 }
 
 JournalSend find_journal() {
-  return ::access("/run/systemd/journal/socket", F_OK) == 0 ? &sd_journal_sendv : nullptr;
+  if (::access(kJournalSocket, F_OK) != 0) return nullptr;
+  return [](const iovec* fields, int count) {
+    return send_datagram(kJournalSocket, encode_journal_entry({fields, fields + count})) ? 0 : -1;
+  };
 }
 
 Log::Log(const LogOptions& options) : level_(std::make_shared<std::atomic<raft::LogLevel>>(options.level)) {

@@ -52,8 +52,7 @@ struct LogOptions {
 
 /// Returns whether standard error is connected to systemd's journal, according to $JOURNAL_STREAM.
 bool stderr_is_journal();
-/// Returns sd_journal_sendv, or null if the journal's socket does not exist. The function would do nothing
-/// then.
+/// Returns the function that sends to the journal, or null if the journal's socket does not exist.
 JournalSend find_journal();
 
 /// Writes through a LogQueue. Thread-safe.

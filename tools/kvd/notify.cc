@@ -1,9 +1,9 @@
 #include "tools/kvd/notify.h"
 
-#include <systemd/sd-daemon.h>
-
-#include <cstdint>
+#include <cstdlib>
 #include <utility>
+
+#include "tools/kvd/systemd.h"
 
 namespace tools::kvd {
 namespace {
@@ -98,10 +98,10 @@ void ServiceNotifier::reloading() const {
 }
 
 ServiceNotifier make_service_notifier() {
-  std::uint64_t interval = 0;
-  const bool watched = sd_watchdog_enabled(0, &interval) > 0;
-  return {[](const std::string& message) { sd_notify(0, message.c_str()); },
-          watched ? std::optional(microseconds(interval)) : std::nullopt};
+  const char* const variable = std::getenv("NOTIFY_SOCKET");
+  const std::string address = variable == nullptr ? "" : variable;
+  return {[address](const std::string& message) { send_datagram(address, message); },
+          watchdog_interval(std::getenv("WATCHDOG_USEC"), std::getenv("WATCHDOG_PID"))};
 }
 
 }  // namespace tools::kvd

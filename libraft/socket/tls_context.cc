@@ -22,6 +22,7 @@
 #include "libraft/base/detached.h"
 #include "libraft/base/text.h"
 #include "libraft/socket/certificate_rules.h"
+#include "libraft/socket/system_cas.h"
 #include "libraft/socket/tls_options.h"
 
 namespace raft {
@@ -141,7 +142,7 @@ Result<AsioTlsContext> load_client(const TlsOptions& options, const char* protoc
   const std::string& key_file = own ? options.client_key_file : options.key_file;
   if (!cert_file.empty()) RETURN_IF_ERROR(use_certificate(context, cert_file, key_file));
   if (options.trusted_ca_file.empty()) {
-    SSL_CTX_set_default_verify_paths(native);
+    trust_system_cas(native);
   } else {
     RETURN_IF_ERROR(trust(context, options.trusted_ca_file));
   }

@@ -1,0 +1,36 @@
+#include "libraft/socket/system_cas.h"
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509.h>
+
+#include <array>
+#include <cstdlib>
+#include <filesystem>
+#include <system_error>
+
+namespace raft {
+namespace {
+
+constexpr std::array kCaBundles{
+    "/etc/ssl/certs/ca-certificates.crt",                 // Debian, Ubuntu, Arch
+    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",  // RHEL, Fedora, Amazon Linux
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",  // SUSE
+    "/etc/ssl/cert.pem",
+};
+
+}  // namespace
+
+void trust_system_cas(SSL_CTX* context) {
+  SSL_CTX_set_default_verify_paths(context);
+  if (std::getenv(X509_get_default_cert_file_env()) != nullptr) return;
+  for (const char* bundle : kCaBundles) {
+    std::error_code ignored;
+    if (std::filesystem::equivalent(bundle, X509_get_default_cert_file(), ignored)) return;  // loaded above
+    if (SSL_CTX_load_verify_file(context, bundle) == 1) return;
+    ERR_clear_error();
+  }
+}
+
+}  // namespace raft

@@ -31,6 +31,6 @@ kvd_library(kv
           libkv/api/proto/lock.pb.h libkv/api/proto/rpc.pb.h libkv/api/proto/sessions.pb.h libkv/member/embed.h
           libkv/client/lock.h libkv/client/pages.h libkv/client/snapshot.h libkv/client/txn.h libkv/client/watcher.h
   PKGCONFIG protobuf
-  PACKAGES Protobuf)
+  PACKAGES ${KVD_PROTOBUF_PACKAGE})
 target_include_directories(kv SYSTEM INTERFACE $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/proto>)
 target_link_libraries(kv INTERFACE protobuf::libprotobuf)

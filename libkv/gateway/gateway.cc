@@ -373,11 +373,11 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
 
 void serve(const rpc::Server& server, const GatewayOptions& options, const MethodDescriptor& types,
            const HttpRequest& request, const HttpAnswer& answer) {
-  const std::string path = "/" + types.service()->full_name() + "/" + types.name();
+  const std::string path = "/" + std::string(types.service()->full_name()) + "/" + std::string(types.name());
   const rpc::Method* const method = server.find(path);
   if (method == nullptr) {
     return answer(error_page({Code::kUnimplemented, "unknown method " + types.name() + " for service " +
-                                                        types.service()->full_name()}));
+                                                        std::string(types.service()->full_name())}));
   }
   const auto call = std::make_shared<GatewayCall>(*method, types, request, answer, options.message_bytes_max);
   call->run(request.body, request.body_continues);

@@ -85,7 +85,7 @@ std::optional<std::size_t> JsonStream::convert_field(std::string_view bytes) {
     if (*alone != "{}" && separate(*field)) text_.append(*alone, 1, alone->size() - 2);
     return size;
   }
-  if (separate(*field)) text_ += '"' + field->name() + (field->is_repeated() ? "\":[" : "\":");
+  if (separate(*field)) text_ += '"' + std::string(field->name()) + (field->is_repeated() ? "\":[" : "\":");
   if (is_opened) {
     if (open_.size() >= kJsonDepthMax) return std::nullopt;
     text_ += '{';

@@ -2,6 +2,7 @@
 
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/snapshot/digest.h"
+#include "libkv/snapshot/format.h"
 
 namespace kv {
 namespace {

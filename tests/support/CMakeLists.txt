@@ -10,7 +10,7 @@ target_sources(single_thread INTERFACE single_thread.cc)
 add_library(certificate_support STATIC certificates.cc)
 target_link_libraries(certificate_support PUBLIC kvd_flags PRIVATE kvd_warnings)
 target_compile_definitions(certificate_support PRIVATE
-  CERTIFICATES_PROGRAM="${CMAKE_CURRENT_SOURCE_DIR}/certificates.py")
+  TEST_PYTHON="${KVD_TEST_PYTHON}" CERTIFICATES_PROGRAM="${CMAKE_CURRENT_SOURCE_DIR}/certificates.py")
 
 add_library(log_support STATIC log_script.cc)
 target_link_libraries(log_support PUBLIC raft_log test_support PRIVATE kvd_warnings)

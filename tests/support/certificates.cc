@@ -10,7 +10,7 @@ namespace raft::testing {
 std::string certificate_file(const std::string& name) {
   struct Certificates {
     Certificates() {
-      const std::string command = "/usr/bin/python3 -B " CERTIFICATES_PROGRAM " " + directory.path();
+      const std::string command = TEST_PYTHON " -B " CERTIFICATES_PROGRAM " " + directory.path();
       if (std::system(command.c_str()) != 0) throw std::runtime_error("cannot create certificates");
     }
     TemporaryDirectory directory;

@@ -53,6 +53,7 @@ EXTERNAL_LIBRARIES = {
     "nghttp2/": "PkgConfig::NGHTTP2",
     "openssl/": "OpenSSL::",
     "google/protobuf/": "protobuf::libprotobuf",
+    "absl/": "protobuf::libprotobuf",
     "spdlog/": "spdlog::spdlog",
     "prometheus/": "prometheus-cpp::core",
     "xxhash.h": "PkgConfig::XXHASH",

@@ -1,5 +1,4 @@
 // kvctl: the command-line client for kvd and etcd.
-#include <google/protobuf/stubs/logging.h>
 #include <unistd.h>
 
 #include <iostream>
@@ -7,6 +6,7 @@
 #include <string_view>
 
 #include "tools/common/cli/password.h"
+#include "tools/common/output/protobuf_log.h"
 #include "tools/common/process/signals.h"
 #include "tools/common/process/supervisor.h"
 #include "tools/kvctl/command.h"
@@ -14,7 +14,7 @@
 int main(int argc, char** argv) {
   tools::record_inheritance({argv, argv + argc});
   // protobuf would write to standard error that a name is not UTF-8; the server reports it.
-  google::protobuf::SetLogHandler(nullptr);
+  tools::silence_protobuf();
   std::ios::sync_with_stdio(false);
   std::cin.tie(nullptr);
   tools::kvctl::Io io{.in = std::cin,

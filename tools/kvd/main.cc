@@ -1,5 +1,4 @@
 // The main program of kvd: reads the settings, starts the node, and waits for signals.
-#include <google/protobuf/stubs/logging.h>
 #include <grp.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -27,6 +26,7 @@
 #include "libraft/socket/lookup.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
+#include "tools/common/output/protobuf_log.h"
 #include "tools/common/process/descriptors.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/foreign_variables.h"
@@ -430,6 +430,6 @@ int main(int argc, char** argv) {
   raft::raise_open_files_limit();
   tools::kvd::tune_allocator();
   // protobuf would write a line to standard error for every invalid string that a client sends.
-  google::protobuf::SetLogHandler(nullptr);
+  tools::silence_protobuf();
   return tools::kvd::main_with(std::vector<std::string>(argv + 1, argv + argc));
 }

@@ -1,5 +1,4 @@
 // kvsnap: inspects snapshots, and restores clusters from them.
-#include <google/protobuf/stubs/logging.h>
 
 #include <array>
 #include <string_view>
@@ -8,6 +7,7 @@
 #include "tools/common/cli/program.h"
 #include "tools/common/keys/key_usage.h"
 #include "tools/common/keys/kubernetes.h"
+#include "tools/common/output/protobuf_log.h"
 #include "tools/kvsnap/commands.h"
 
 namespace tools::kvsnap {
@@ -212,7 +212,7 @@ constexpr Program kProgram{.name = "kvsnap", .usage = kUsage, .common = kCommon,
 
 int main(int argc, char** argv) {
   // protobuf would write to standard error what the errors of kvsnap say.
-  google::protobuf::SetLogHandler(nullptr);
+  tools::silence_protobuf();
   raft::raise_open_files_limit();  // all tables of a member are opened at once
   return tools::run_program(tools::kvsnap::kProgram, argc, argv);
 }

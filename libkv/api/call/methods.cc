@@ -37,7 +37,7 @@ void prepare(const Context& context, const CallPtr& call, std::string_view bytes
              const Next& next, bool is_stream = false) {
   alignas(8) char block[2048];  // on the stack, so that small messages need no heap allocation
   google::protobuf::Arena arena(block, sizeof(block));
-  auto& request = *google::protobuf::Arena::CreateMessage<Request>(&arena);
+  auto& request = *Request::default_instance().New(&arena);
   constexpr bool kDecodesFirst = kSteps == Steps::kDecodeAndCheck || kSteps == Steps::kDecode;
   if (kDecodesFirst && !parse(call, bytes, request)) return;
   if constexpr (kSteps != Steps::kDecode) {

@@ -38,8 +38,8 @@ class MethodCounters final : public rpc::MethodObserver {
   }
 
   /// The path "/package.Service/Method" in two parts: "package.Service" and "Method".
-  [[nodiscard]] const std::string& service() const { return definition_.service()->full_name(); }
-  [[nodiscard]] const std::string& method() const { return definition_.name(); }
+  [[nodiscard]] std::string service() const { return std::string(definition_.service()->full_name()); }
+  [[nodiscard]] std::string method() const { return std::string(definition_.name()); }
   /// The type of the method, as the metrics of gRPC name it: "unary", "client_stream", "server_stream" or
   /// "bidi_stream".
   [[nodiscard]] std::string_view type() const;

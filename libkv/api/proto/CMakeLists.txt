@@ -11,8 +11,6 @@ foreach(proto ${protos})
     COMMAND protobuf::protoc -I${PROJECT_SOURCE_DIR} --cpp_out=dllexport_decl=KV_EXPORT:${PROJECT_BINARY_DIR}/proto
             libkv/api/proto/${proto}
     COMMAND sed -i "s|^// @@protoc_insertion_point(includes)|#include \"libkv/export.h\"|" ${out}.pb.h
-    # These names are the same in all generated sources, which are compiled as one.
-    COMMAND sed -i -E "s/\\b(schemas|file_default_instances)\\b/&_${stem}/g" ${out}.pb.cc
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
     DEPENDS ${proto}
     VERBATIM
@@ -20,6 +18,7 @@ foreach(proto ${protos})
   list(APPEND generated ${out}.pb.cc)
 endforeach()
 add_library(kv_proto STATIC ${generated})
+set_target_properties(kv_proto PROPERTIES UNITY_BUILD OFF)  # generated sources have local names in common
 target_include_directories(kv_proto SYSTEM PUBLIC ${PROJECT_BINARY_DIR}/proto)
 target_link_libraries(kv_proto PUBLIC kvd_flags protobuf::libprotobuf)
 

@@ -51,6 +51,7 @@ void PackedKeys::append(const PackedKeys& other, std::size_t from, std::size_t t
   RAFT_CHECK(count_ + (to - from) <= kFanout);
   const std::size_t first = other.start(from);
   const std::size_t base = bytes();
+  RAFT_CHECK(first <= other.start(to));
   const std::size_t length = other.start(to) - first;
   reserve(base + length);
   std::copy_n(other.bytes_.get() + first, length, bytes_.get() + base);

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "libraft/base/check.h"
 #include "libraft/core/describe.h"
 #include "tests/sim/cluster/server.h"
 

@@ -30,7 +30,7 @@ std::vector<const MethodDescriptor*> all_methods() {
 }
 
 std::string path_of(const MethodDescriptor& method) {
-  return "/" + method.service()->full_name() + "/" + method.name();
+  return "/" + std::string(method.service()->full_name()) + "/" + std::string(method.name());
 }
 
 bool has_rule(std::string_view path) {

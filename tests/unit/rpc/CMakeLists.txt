@@ -11,8 +11,6 @@ kvd_test(rpc_test
 # Tests the server with gRPC's reference implementation, as a Python client.
 add_executable(rpc_echo_server echo_server.cc)
 target_link_libraries(rpc_echo_server PRIVATE kvd_flags kvd_warnings rpc_test_support)
-# Debian's package of grpcio belongs to the system's Python.
-find_program(RPC_TEST_PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH REQUIRED)
 add_test(NAME rpc_grpcio_test
-  COMMAND ${RPC_TEST_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/grpcio_test.py ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:rpc_echo_server>)
+  COMMAND ${KVD_TEST_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/grpcio_test.py ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:rpc_echo_server>)
 set_tests_properties(rpc_grpcio_test PROPERTIES TIMEOUT ${KVD_TEST_TIMEOUT} LABELS "unit;threads")

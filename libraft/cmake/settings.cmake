@@ -46,7 +46,7 @@ if(PROJECT_IS_TOP_LEVEL)
 endif()
 if(KVD_INSTALL)
   include(GNUInstallDirs)
-  # Installed programs find the libraries below any prefix. Packages turn this off with CMAKE_SKIP_INSTALL_RPATH.
+  # Installed programs find the libraries below any prefix. The Debian packages remove the path again.
   file(RELATIVE_PATH to_libraries ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_FULL_LIBDIR})
   list(APPEND CMAKE_INSTALL_RPATH $ORIGIN/${to_libraries} $ORIGIN)
   set(CMAKE_INSTALL_RPATH_USE_LINK_PATH ON)

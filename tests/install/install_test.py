@@ -126,11 +126,17 @@ int main() {
         for path in ("lib*/**/libraft.so", "include/raft.h", "include/raft", "lib*/**/raft.pc"):
             self.assertEqual([p for p in self.prefix.glob(path) if p.parent.name != "kvd"], [])
 
-    def test_installed_binaries_contain_no_paths(self):
+    def test_the_installed_programs_start(self):
+        for name in PROGRAMS:
+            self.assertIn(str(self.prefix), run("ldd", self.prefix / "bin" / name, LD_LIBRARY_PATH=""))
+            run(self.prefix / "bin" / name, "--version", LD_LIBRARY_PATH="")
+
+    def test_installed_binaries_contain_only_relative_paths(self):
         binaries = [path for path in self.prefix.rglob("*") if path.is_file() and path.read_bytes()[:4] == b"\x7fELF"]
         self.assertGreaterEqual(len(binaries), 2)
         for path in binaries:
-            self.assertNotRegex(run("readelf", "-d", path), r"\((RPATH|RUNPATH)\)", path)
+            for directory in re.search(r"\(R(?:UN)?PATH\).*\[(.*)\]", run("readelf", "-d", path))[1].split(":"):
+                self.assertRegex(directory, r"^\$ORIGIN", path)
 
     def test_hardening(self):
         for path in [*self.libraries().values(), *self.programs()]:

@@ -19,6 +19,8 @@ PACKAGES = Path(sys.argv.pop())
 MACHINES = Path(os.environ["MACHINES"])
 ROOT = MACHINES / "a"
 NEXT_VERSION = "99.0"
+OLD_VERSION = "0.1"  # stands for the releases up to 0.2.0, whose settings were conffiles
+SETTINGS = {"usr/share/kvd/kvd.conf": "etc/kvd/kvd.conf", "usr/share/kvd/kvd-backup": "etc/default/kvd-backup"}
 UNAVAILABLE = 69  # exit code of kvctl: no server could be reached
 APT = "DEBIAN_FRONTEND=noninteractive apt-get --yes -o Dpkg::Use-Pty=0"
 
@@ -38,7 +40,7 @@ def run(command: str, code: int = 0) -> str:
 
 
 def copy_packages(name: str, version: str | None = None) -> None:
-    """Copies the packages to /root/NAME on the machine. With `version`, the copies get that version."""
+    """Copies the packages to /root/NAME on the machine. With `version`, the copies get that version and other default settings."""
     directory = ROOT / "root" / name
     directory.mkdir()
     for package in PACKAGES.glob("*.deb"):
@@ -50,6 +52,12 @@ def copy_packages(name: str, version: str | None = None) -> None:
         control = content / "DEBIAN" / "control"
         old = re.search(r"^Version: (.*)$", control.read_text(), re.MULTILINE)[1]
         control.write_text(control.read_text().replace(f"Version: {old}", f"Version: {version}").replace(f"= {old})", f"= {version})"))
+        for default, path in SETTINGS.items():
+            if (content / default).exists():
+                (content / default).write_text(f"# of version {version}\n" + (content / default).read_text())
+                if version == OLD_VERSION:
+                    shutil.move(content / default, content / path)
+                    (content / "DEBIAN/conffiles").write_text(f"/{path}\n")
         subprocess.run(["dpkg-deb", "-Znone", "--build", content, directory], check=True, stdout=subprocess.DEVNULL)
         shutil.rmtree(content)
 
@@ -142,6 +150,14 @@ class Packages(unittest.TestCase):
         left = [path for path in left.splitlines() if not Path(__file__).resolve().is_relative_to(path)]  # the sources are mounted
         self.assertEqual(sorted(left), ["/etc/kvd", "/var/lib/kvd", "/var/lib/kvd-backup", "/var/lib/kvd-second"])
         self.assertEqual(run("ls /etc/kvd"), "second.conf\n")
+
+    def test_9_an_upgrade_from_changed_conffiles_asks_nothing(self):
+        copy_packages("old", OLD_VERSION)
+        run(f"{APT} install ./old/*.deb")
+        run("echo '# mine' | tee -a /etc/kvd/kvd.conf /etc/default/kvd-backup")
+        run(f"{APT} install ./new/*.deb")
+        self.assertEqual(run("tail -qn 1 /etc/kvd/kvd.conf /etc/default/kvd-backup"), "# mine\n" * 2)
+        run(f"{APT} purge kvd kv-tools")
 
     def test_9_without_data_nothing_is_left(self):
         run("rm -r /var/lib/kvd /var/lib/kvd-backup /var/lib/kvd-second /etc/kvd")

@@ -12,6 +12,8 @@ install(FILES ${PROJECT_SOURCE_DIR}/man/kvsnap.1 ${PROJECT_SOURCE_DIR}/man/kvwal
   DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT kv-tools)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/man/guides DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kvd COMPONENT kvd)
 install(FILES alerts.yaml DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kvd COMPONENT kvd)
+install(FILES kvd.conf DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/kvd COMPONENT kvd)
+install(FILES backup.default DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/kvd RENAME kvd-backup COMPONENT kv-tools)
 install(FILES sysusers.conf DESTINATION lib/sysusers.d RENAME kvd.conf COMPONENT kvd)
 install(FILES tmpfiles.conf DESTINATION lib/tmpfiles.d RENAME kvd.conf COMPONENT kvd)
 
@@ -83,9 +85,9 @@ set(CPACK_DEBIAN_KVD_PACKAGE_SUGGESTS "kv-tools")
 set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_SUGGESTS "age, rclone")
 set(debian ${CMAKE_CURRENT_SOURCE_DIR}/debian)
 set(CPACK_DEBIAN_KVD_PACKAGE_CONTROL_EXTRA
-  ${debian}/conffiles ${debian}/postinst ${debian}/prerm ${debian}/postrm)
+  ${debian}/postinst ${debian}/prerm ${debian}/postrm)
 set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_CONTROL_EXTRA
-  ${debian}/kv_tools/conffiles ${debian}/kv_tools/postinst ${debian}/kv_tools/prerm ${debian}/kv_tools/postrm)
+  ${debian}/kv_tools/postinst ${debian}/kv_tools/prerm ${debian}/kv_tools/postrm)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_DEB_COMPONENT_INSTALL ON)

@@ -23,6 +23,14 @@ foreach(component ${CPACK_COMPONENTS_ALL})
   if(component MATCHES "^lib[a-z]+$")
     configure_file(${CMAKE_CURRENT_LIST_DIR}/debian/library.lintian-overrides ${root}/lintian/overrides/${name} COPYONLY)
   endif()
+  # The libraries are in a standard directory.
+  file(GLOB binaries ${root}/../bin/* ${root}/../lib/*/*.so.${CPACK_PACKAGE_VERSION})
+  foreach(binary ${binaries})
+    execute_process(COMMAND patchelf --remove-rpath ${binary} COMMAND_ERROR_IS_FATAL ANY)
+  endforeach()
+  # postinst copies the settings from /usr/share/kvd. If they were conffiles, dpkg would stop an upgrade with a question whenever
+  # both the administrator and the package have changed one.
+  file(REMOVE ${root}/../../etc/kvd/kvd.conf ${root}/../../etc/default/kvd-backup)
   file(GLOB_RECURSE files ${root}/man/*.[1-8] ${root}/doc/${name}/changelog)
   execute_process(COMMAND gzip -9n ${files} COMMAND_ERROR_IS_FATAL ANY)
   # Copied files and new directories depend on the umask with which the sources were unpacked and built.

@@ -60,10 +60,10 @@ make_debian() {
   mv "$made" "$1"
 }
 
-# make_mirror DIRECTORY: creates a repository in /mirror there, with the packages that kvd is built with and all their
+# make_mirror DIRECTORY: creates a repository in /mirror there, with the packages that kvd is built with, rpm, and all their
 # dependencies.
 make_mirror() {
-  needs_of build | awk '$1 ~ /-dev$/ { print $1 }' |
+  needs_of build rpm | awk '$1 ~ /-dev$|^rpm$/ { print $1 }' |
     APT_CONFIG=$MMDEBSTRAP_APT_CONFIG xargs apt-get install --yes -qq --download-only >/dev/null
   mkdir "$1/mirror"
   find "$1/var/cache/apt/archives" -name '*.deb' -exec mv -t "$1/mirror" {} +

@@ -6,7 +6,8 @@ if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
   kvd_command_test(packages_made NEEDS dpkg COMMAND sh -c "umask 002 && rm -rf ${DIRECTORY} &&
     ${CMAKE_CPACK_COMMAND} --config ${CMAKE_BINARY_DIR}/CPackConfig.cmake -D CPACK_OUTPUT_FILE_PREFIX=${DIRECTORY} \
     -D CPACK_DEBIAN_COMPRESSION_TYPE=gzip -D CPACK_DEBIAN_DEBUGINFO_PACKAGE=OFF -D CPACK_STRIP_FILES=ON &&
-    ${CMAKE_SOURCE_DIR}/tools/devkit/archive.sh ${DIRECTORY} ${DIRECTORY}")
+    ${CMAKE_SOURCE_DIR}/tools/devkit/archive.sh ${CMAKE_BINARY_DIR} ${DIRECTORY} &&
+    ${CMAKE_SOURCE_DIR}/tools/devkit/rpm.sh ${DIRECTORY}/*.tar.gz ${DIRECTORY}")
   set_tests_properties(packages_made PROPERTIES LABELS packages FIXTURES_SETUP packages COST 1000)
   kvd_command_test(packages_lintian NEEDS dpkg COMMAND sh -c "lintian --allow-root --fail-on error,warning ${DIRECTORY}/*.deb")
   set_tests_properties(packages_lintian PROPERTIES LABELS packages FIXTURES_REQUIRED packages)
@@ -18,7 +19,9 @@ if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
   kvd_command_test(packages_debian NEEDS machines COMMAND ${DEBIAN})
   set_tests_properties(packages_debian PROPERTIES LABELS packages FIXTURES_SETUP bare_debian)
   kvd_command_test(packages NEEDS machines COMMAND ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/packages_test.py ${DIRECTORY})
-  set_tests_properties(packages PROPERTIES LABELS packages FIXTURES_REQUIRED "packages;bare_debian")
+  kvd_command_test(archive_and_rpm NEEDS machines
+    COMMAND ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/portable_test.py ${DIRECTORY})
+  set_tests_properties(packages archive_and_rpm PROPERTIES LABELS packages FIXTURES_REQUIRED "packages;bare_debian")
 
   kvd_command_test(image_made NEEDS dpkg COMMAND ${CMAKE_SOURCE_DIR}/tools/devkit/image.sh ${DIRECTORY} ${CMAKE_BINARY_DIR}/image)
   set_tests_properties(image_made PROPERTIES LABELS packages FIXTURES_REQUIRED packages FIXTURES_SETUP image)

@@ -1,31 +1,97 @@
 #!/usr/bin/env bash
-# Builds kvd-vVERSION-linux-ARCHITECTURE.tar.gz from kvd's Debian packages, and SHA256SUMS of the archives and packages in OUTPUT.
-# usage: archive.sh PACKAGES OUTPUT
-# The programs run wherever the archive is unpacked. It has all their libraries except glibc, which must be at least as new as here.
+# Builds kvd-vVERSION-linux-ARCHITECTURE.tar.gz from a build directory, the list of its libraries in CycloneDX (NAME.cdx.json), and
+# SHA256SUMS of the files in OUTPUT.
+# usage: archive.sh BUILD OUTPUT [GLIBC]
+# The programs run wherever the archive is unpacked. It has all their libraries except glibc. With GLIBC, fails if a file needs a newer
+# version than that. The libraries are those of the conda environment CONDA_ENVIRONMENT, or else Debian's, below SYSROOT.
 set -euo pipefail
+shopt -s inherit_errexit
 
 # shellcheck source=tools/devkit/bundle.sh
 source "$(dirname "${BASH_SOURCE[0]}")/bundle.sh"
+readonly BUILD=$1 GLIBC_MAX=${3:-} CONDA_ENVIRONMENT=${CONDA_ENVIRONMENT:-}
+readonly OF_GLIBC='^(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|util))\.so\.[0-9]+$'
+
+for component in libraft libkv kvd kvctl kv-tools; do
+  DESTDIR=$UNPACKED cmake --install "$BUILD" --prefix /usr --strip --component $component >/dev/null
+done
+VERSION=$(sed -n 's/^set(CPACK_PACKAGE_VERSION "\(.*\)")$/\1/p' "$BUILD/CPackConfig.cmake")
+ARCHITECTURE=amd64
+[[ $(patchelf --print-interpreter "$UNPACKED/usr/bin/kvd") != *aarch64* ]] || ARCHITECTURE=arm64
+LIBRARIES=$(cd "$UNPACKED" && find usr -name "libkv.so.$VERSION" -printf %h)
 readonly NAME=kvd-v$VERSION-linux-$ARCHITECTURE
 readonly TOP=$WORK/$NAME
+readonly LICENSES=$TOP/share/licenses/kvd
 
-mkdir -p "$TOP"/{lib,licenses}
-cp -r "$SOURCE"/{LICENSE,README.md,man} "$TOP"
+# describe_debian LIBRARY, describe_conda LIBRARY: copy the licence of its package, and print the package as a CycloneDX component.
+describe_debian() {
+  local package
+  package=$(package_of "$1")
+  install -D "$SYSROOT/usr/share/doc/$package/copyright" "$LICENSES/$package/copyright"
+  ask_dpkg --show "$package:$ARCHITECTURE" | cut -f 2 |
+    jq -R --arg name "$package" '{type: "library", $name, version: ., purl: "pkg:deb/debian/\($name)@\(@uri)"}'
+}
+describe_conda() {
+  local record package unpacked folder
+  record=$(grep -lF "\"lib/${1##*/}\"" "$CONDA_ENVIRONMENT"/conda-meta/*.json | sed -n 1p)
+  package=$(jq -r .name "$record") unpacked=$(jq -r .extracted_package_dir "$record")
+  for folder in "$unpacked"/{info,share}/licenses; do
+    [[ ! -d $folder ]] || cp -rLT "$folder" "$LICENSES/$package"
+  done
+  [[ -d $LICENSES/$package ]] || { echo "archive.sh: $unpacked has no licence" >&2 && exit 1; }
+  jq '{type: "library", name, version, licenses: [{expression: .license}],
+    purl: "pkg:conda/\(.name)@\(.version)?build=\(.build)&channel=conda-forge&subdir=\(.subdir)"}' "$record"
+}
+
+# forget_environment FILE: conda has written the path of the environment into some libraries. OpenSSL would read its settings and CAs
+# from there, on machines where anybody may own that path. Replaces it with a directory of root, padded with slashes.
+forget_environment() {
+  local LC_ALL=C safe=/usr/lib/kvd pattern
+  while ((${#safe} < ${#CONDA_ENVIRONMENT})); do safe+=/; done
+  # shellcheck disable=SC2001  # only bash 5.2 has & in replacements
+  pattern=$(sed 's/[][\.*^$/]/\\&/g' <<<"$CONDA_ENVIRONMENT")
+  LC_ALL=C sed -i "s/$pattern/${safe//\//\\/}/g" "$1"
+}
+
+# add_libraries: prints the components to which they belong.
+add_libraries() {
+  local library directory=$SYSROOT/$LIBRARIES
+  [[ -z $CONDA_ENVIRONMENT ]] || directory=$CONDA_ENVIRONMENT/lib
+  libraries "$directory" "$OF_GLIBC" | while read -r library; do
+    install -m 644 "$library" "$TOP/lib/kvd"
+    patchelf --remove-rpath "$TOP/lib/kvd/${library##*/}"
+    if [[ $library == "$UNPACKED"/* ]]; then
+      continue
+    elif [[ -n $CONDA_ENVIRONMENT ]]; then
+      forget_environment "$TOP/lib/kvd/${library##*/}"
+      strip --strip-unneeded "$TOP/lib/kvd/${library##*/}"
+      describe_conda "$library"
+    else
+      describe_debian "$library"
+    fi
+  done
+}
+
+mkdir -p "$TOP/lib" "$LICENSES"
+cp -a "$UNPACKED"/usr/{bin,share} "$TOP"
+cp -a "$UNPACKED"/usr/lib/{kvd,systemd,sysusers.d,tmpfiles.d} "$TOP/lib"
+mv "$TOP"/share/zsh/{vendor-completions,site-functions} # the first is Debian's alone
+cp "$SOURCE"/{LICENSE,README.md,tools/packaging/install.sh} "$TOP"
+cp "$SOURCE/LICENSE" "$LICENSES"
+cp -r "$SOURCE/man" "$TOP" # for the links in README.md
 for program in "${PROGRAMS[@]}"; do
-  install "$UNPACKED/usr/bin/$program" "$TOP"
   # Unlike a RUNPATH, an RPATH also applies to what the libraries need.
-  patchelf --force-rpath --set-rpath "\$ORIGIN/lib" "$TOP/$program"
+  patchelf --force-rpath --set-rpath "\$ORIGIN/../lib/kvd" "$TOP/bin/$program"
+  ln -s "bin/$program" "$TOP"
 done
-libraries | while read -r library; do
-  if [[ $library != "$UNPACKED"/* ]]; then
-    package=$(package_of "$library")
-    [[ $package != libc6 ]] || continue
-    cp -L "$SYSROOT/usr/share/doc/$package/copyright" "$TOP/licenses/$package"
-  fi
-  install -m 644 "$library" "$TOP/lib"
-done
+add_libraries >"$WORK/components"
+find "$LICENSES" -type f -exec chmod 644 {} +
 
+glibc=$("$SOURCE/tools/devkit/needed_glibc.sh" "$TOP" "$GLIBC_MAX")
+jq --slurp --arg version "$VERSION" '{bomFormat: "CycloneDX", specVersion: "1.5", version: 1,
+  metadata: {component: {type: "application", name: "kvd", $version, licenses: [{expression: "Apache-2.0"}]}},
+  components: unique_by(.name)}' "$WORK/components" | tee "$OUTPUT/$NAME.cdx.json" >"$TOP/share/kvd/sbom.cdx.json"
 tar --create --directory "$WORK" --sort=name --numeric-owner --owner=0 --group=0 --mtime="@$EPOCH" --mode=u=rwX,go=rX \
   "$NAME" | gzip --no-name >"$OUTPUT/$NAME.tar.gz"
-(cd "$OUTPUT" && shopt -s nullglob && sha256sum -- *.tar.gz *.deb >SHA256SUMS)
-echo "archive: $OUTPUT/$NAME.tar.gz" >&2
+write_checksums
+echo "archive for glibc $glibc or newer: $OUTPUT/$NAME.tar.gz" >&2

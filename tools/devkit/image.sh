@@ -11,6 +11,12 @@ set -euo pipefail
 
 # shellcheck source=tools/devkit/bundle.sh
 source "$(dirname "${BASH_SOURCE[0]}")/bundle.sh"
+readonly PACKAGES=$1
+VERSION=$(dpkg-deb --field "$PACKAGES"/kvd_*.deb Version)
+ARCHITECTURE=$(dpkg-deb --field "$PACKAGES"/kvd_*.deb Architecture)
+LIBRARIES=usr/lib/$(dpkg-architecture --host-arch "$ARCHITECTURE" --query DEB_HOST_MULTIARCH 2>/dev/null)
+mapfile -t OWN_PACKAGES < <(find "$PACKAGES" -maxdepth 1 -name '*.deb' ! -name '*-dev_*' ! -name '*-dbgsym_*')
+for package in "${OWN_PACKAGES[@]}"; do dpkg-deb --extract "$package" "$UNPACKED"; done
 CREATED=$(date --utc --date="@$EPOCH" +%Y-%m-%dT%H:%M:%SZ)
 readonly CREATED ROOTFS=$WORK/rootfs
 
@@ -43,7 +49,7 @@ make_rootfs() {
   for program in "${PROGRAMS[@]}"; do install -m 755 "$UNPACKED/usr/bin/$program" "$ROOTFS/usr/bin/"; done
   ln -s ../../bin/kvd "$ROOTFS/usr/local/bin/etcd"
   ln -s ../../bin/kvctl "$ROOTFS/usr/local/bin/etcdctl"
-  libraries | while read -r library; do add_library "$library"; done
+  libraries "$SYSROOT/$LIBRARIES" | while read -r library; do add_library "$library"; done
   linker=$(patchelf --print-interpreter "$UNPACKED/usr/bin/kvd")
   ln -s "../../$LIBRARIES/${linker##*/}" "$ROOTFS$linker"
   for package in "${OWN_PACKAGES[@]}"; do

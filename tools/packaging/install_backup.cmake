@@ -1,4 +1,5 @@
 # Installs the services for backups, which are disabled until the administrator enables them, and their settings.
+file(LOCK ${BINARY} DIRECTORY)  # other installations write the same files there
 if(CMAKE_INSTALL_PREFIX STREQUAL "/usr")
   set(etc /etc)
 else()
@@ -18,3 +19,4 @@ file(INSTALL ${SOURCE}/tools/packaging/backup.sh DESTINATION ${CMAKE_INSTALL_PRE
 if(NOT EXISTS $ENV{DESTDIR}${etc}/default/kvd-backup)
   file(INSTALL ${SOURCE}/tools/packaging/backup.default DESTINATION ${etc}/default RENAME kvd-backup)
 endif()
+file(LOCK ${BINARY} DIRECTORY RELEASE)

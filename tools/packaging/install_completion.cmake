@@ -1,4 +1,5 @@
 # Installs the completion scripts that PROGRAM prints for each shell.
+file(LOCK ${BINARY} DIRECTORY)  # other installations write the same files there
 cmake_path(GET PROGRAM FILENAME name)
 # Debian packages use their own directory.
 if(CMAKE_INSTALL_PREFIX STREQUAL "/usr")
@@ -14,3 +15,4 @@ foreach(shell_and_file
   execute_process(COMMAND ${EMULATOR} ${PROGRAM} completion ${CMAKE_MATCH_1} OUTPUT_FILE ${script} COMMAND_ERROR_IS_FATAL ANY)
   file(INSTALL ${script} DESTINATION ${CMAKE_INSTALL_PREFIX}/share/${CMAKE_MATCH_2})
 endforeach()
+file(LOCK ${BINARY} DIRECTORY RELEASE)

@@ -1,5 +1,6 @@
 # Installs the systemd units and the configuration file. kvd@.service is kvd.service with a separate configuration file and data
 # directory for each instance.
+file(LOCK ${BINARY} DIRECTORY)  # other installations write the same files there
 if(CMAKE_INSTALL_PREFIX STREQUAL "/usr")
   set(etc /etc)
 else()
@@ -33,3 +34,4 @@ file(INSTALL ${BINARY}/kvd.service ${BINARY}/kvd@.service DESTINATION ${CMAKE_IN
 if(NOT EXISTS $ENV{DESTDIR}${etc}/kvd/kvd.conf)
   file(INSTALL ${SOURCE}/tools/packaging/kvd.conf DESTINATION ${etc}/kvd)
 endif()
+file(LOCK ${BINARY} DIRECTORY RELEASE)

@@ -1,0 +1,105 @@
+#!/usr/bin/env python3
+"""Tests the archive and the RPM on a server: their contents, and that they are installed, upgraded and removed.
+
+usage: debian.sh --bare /usr/bin/python3 -B portable_test.py DIRECTORY
+"""
+
+import json
+import shutil
+import subprocess
+import sys
+import unittest
+
+from packages_test import APT, PACKAGES, ROOT, SOURCE, UNAVAILABLE, exists, main_process, run
+
+sys.path.insert(0, str(SOURCE / "tests/support"))
+
+from certificates import Authority  # noqa: E402
+
+HOME = ROOT / "root"
+RPM = "rpm --force-debian --nodeps"  # its database knows nothing of Debian's glibc and systemd
+
+
+def setUpModule():
+    """Makes `old` and `new`, an unpacked archive and its successor, and their RPMs."""
+    archive, = PACKAGES.glob("*.tar.gz")
+    for name in ("old", "new"):
+        (HOME / name).mkdir()
+        subprocess.run(["tar", "-xf", archive, "-C", HOME / name, "--strip-components=1"], check=True)
+    for name in ("kvd.conf", "kvd-backup"):
+        with (HOME / "new/share/kvd" / name).open("a") as settings:
+            settings.write("# new\n")
+    (HOME / "new/share/doc/kvd/alerts.yaml").unlink()
+    successor = HOME / f"kvd-v99.0-linux-{archive.name.split('-')[-1]}"
+    subprocess.run(["tar", "-cf", successor, "-C", HOME, "new"], check=True)
+    subprocess.run([SOURCE / "tools/devkit/rpm.sh", successor, HOME], check=True)
+    shutil.copy(*PACKAGES.glob("*.rpm"), HOME / "old.rpm")
+
+
+class Portable(unittest.TestCase):
+    def check_life_cycle(self, prefix, install, upgrade, remove):
+        run(install)
+        self.assertEqual(run("systemctl is-enabled kvd", 1), "disabled\n")
+        for path in ("man/man8/kvd.8", "bash-completion/completions/kvctl", "zsh/site-functions/_kvctl", "doc/kvd/alerts.yaml"):
+            self.assertTrue(exists(f"{prefix}/share/{path}"), path)
+        run("systemctl enable --now kvd && kvctl put a b && systemctl start kvd-backup && ls /var/lib/kvd-backup/*.snap")
+        before = main_process()
+        self.assertEqual(run(f"stat -c %U /proc/{before}; readlink /proc/{before}/exe"), f"kvd\n{prefix}/bin/kvd\n")
+        run(f"until journalctl --quiet _PID={before} KVD_EVENT=serving | grep .; do sleep 0.1; done")
+        pinged = "$(systemctl show --value --property WatchdogTimestampMonotonic kvd)"
+        run(f"first={pinged}; while [ {pinged} = $first ]; do sleep 0.5; done")
+        self.assertEqual(main_process(), before, "the watchdog has ended it")
+
+        run("echo '# mine' | tee -a /etc/kvd/kvd.conf /etc/default/kvd-backup")
+        run(upgrade)
+        self.assertNotIn(main_process(), (before, "0"))
+        self.assertEqual(run("kvctl get a; systemctl is-enabled kvd"), "a\nb\nenabled\n")
+        self.assertEqual(run("tail -qn 1 /etc/kvd/kvd.conf /etc/default/kvd-backup"), "# mine\n" * 2)
+        self.assertFalse(exists(f"{prefix}/share/doc/kvd/alerts.yaml"))
+
+        run(remove)
+        run("old/kvctl get a", UNAVAILABLE)
+        self.assertEqual(run("find /usr/{bin,lib,local,share} /etc/systemd -xdev -regex '.*/_?kv\\(d\\|ctl\\|snap\\|wal\\)[^/]*'"), "")
+        run("grep mine /etc/kvd/kvd.conf* && old/kvwal grep a /var/lib/kvd")
+        run("rm -r /etc/kvd /etc/default/kvd-backup* /var/lib/kvd* && userdel kvd")
+
+    def test_the_archive_as_a_service(self):
+        self.check_life_cycle("/usr/local", "umask 077; old/install.sh", "new/install.sh", "old/install.sh --remove")
+
+    def test_the_rpm_as_a_service(self):
+        run(f"{APT} install rpm >/dev/null")
+        self.assertRegex(run("rpm -qp --requires old.rpm"), r"glibc >= 2\.\d+")
+        self.assertNotIn(".so", run("rpm -qp --provides old.rpm"))
+        same_files = "cd old && find bin lib share -type f | xargs -I @ cmp @ /usr/@"
+        self.check_life_cycle("/usr", f"{RPM} -i old.rpm && {same_files}", f"{RPM} -U kvd-99.0-*.rpm", f"{RPM} -e kvd")
+
+    def test_each_bundled_library_has_a_version_and_a_licence(self):
+        components = json.loads((HOME / "old/share/kvd/sbom.cdx.json").read_text())["components"]
+        self.assertRegex(" ".join(one["name"] for one in components), "leveldb.*protobuf.*ssl")
+        for one in components:
+            self.assertRegex(one["version"], r"^\d", one)
+            self.assertTrue(list((HOME / "old/share/licenses/kvd" / one["name"]).iterdir()), one)
+
+    def test_the_symbol_check_names_a_file_that_needs_a_newer_glibc(self):
+        check = [SOURCE / "tools/devkit/needed_glibc.sh", HOME / "old/bin"]
+        needed = subprocess.check_output(check, text=True).strip()
+        subprocess.run([*check, needed], check=True)
+        done = subprocess.run([*check, f"2.{int(needed.split('.')[1]) - 1}"], capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, rf"kv\w+ needs GLIBC_{needed}")
+
+    def test_the_cas_of_each_distribution_are_trusted(self):
+        (HOME / "tls").mkdir()
+        issued = Authority(HOME / "tls").issue("server")
+        url = "https://127.0.0.1:4379"
+        run(f"systemd-run --same-dir --unit tls --service-type notify $PWD/old/kvd --data-dir data --{{listen,advertise}}-client-urls={url}"
+            f" --cert-file tls/{issued.certificate.name} --key-file tls/{issued.key.name}")
+        self.addCleanup(run, "systemctl stop tls")
+        put = f"old/kvctl --endpoints {url} put a b"
+        self.assertIn("certificate", run(f"! {put}"))
+        for bundle in ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"):
+            run(f"install -D tls/{issued.authority.name} {bundle} && {put} && rm {bundle}")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=1, failfast=True)

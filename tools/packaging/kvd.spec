@@ -1,0 +1,73 @@
+# The RPM of the archive's contents. tools/devkit/rpm.sh defines the macros that begin with kvd_. The file uses no macro of a
+# distribution, so that the result is the same wherever it is built.
+%global __os_install_post %{nil}
+%global __arch_install_post %{nil}
+%global debug_package %{nil}
+%global _build_id_links none
+%global _buildhost localhost
+%global _binary_payload w6.gzdio
+%global _binary_filedigest_algorithm 8
+%global clamp_mtime_to_source_date_epoch 1
+%global use_source_date_epoch_as_buildtime 1
+
+Name: kvd
+Version: %{kvd_version}
+Release: 1
+Summary: Fault-tolerant key-value store with the etcd API
+License: Apache-2.0
+# The bundled libraries must not satisfy the dependencies of other packages.
+AutoReqProv: no
+Requires: glibc >= %{kvd_glibc}
+Requires(post): systemd
+
+%description
+kvd is a key-value store for configuration and coordination. It replicates
+every write with Raft and speaks the etcd v3 API. This package contains the
+server, the tools kvctl, kvsnap and kvwal, and the libraries that they need,
+whose licences are in /usr/share/licenses/kvd.
+
+%install
+mkdir -p "%{buildroot}/usr"
+cd "%{kvd_tree}"
+cp -a bin lib share "%{buildroot}/usr"
+install -D -m 644 share/kvd/kvd.conf "%{buildroot}/etc/kvd/kvd.conf"
+install -D -m 644 share/kvd/kvd-backup "%{buildroot}/etc/default/kvd-backup"
+
+%post
+systemd-sysusers kvd.conf
+systemd-tmpfiles --create kvd.conf || true
+
+%preun
+if [ "$1" = 0 ]; then
+  units='kvd.service kvd-archive.service kvd-backup.timer kvd-backup-test.timer'
+  [ ! -d /run/systemd/system ] || systemctl stop $units 'kvd@*.service' kvd-upload.service || true
+  systemctl --quiet --no-reload disable $units kvd@.service || true
+fi
+
+%postun
+[ ! -d /run/systemd/system ] || systemctl daemon-reload || true
+
+%posttrans
+# Restarts only what runs. A start waits for a majority of the members; after a minute, it continues in the background.
+if [ -d /run/systemd/system ]; then
+  systemctl daemon-reload || true
+  timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-upload.service || true
+fi
+
+%files
+%defattr(-,root,root,-)
+%dir /etc/kvd
+%config(noreplace) /etc/kvd/kvd.conf
+%config(noreplace) /etc/default/kvd-backup
+/usr/bin/*
+/usr/lib/kvd
+/usr/lib/systemd/system/*
+/usr/lib/sysusers.d/*
+/usr/lib/tmpfiles.d/*
+/usr/share/bash-completion/completions/*
+/usr/share/fish/vendor_completions.d/*
+/usr/share/zsh/site-functions/*
+/usr/share/kvd
+%doc /usr/share/doc/kvd
+%doc /usr/share/man/man*/*
+%license /usr/share/licenses/kvd

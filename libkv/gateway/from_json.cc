@@ -1,183 +1,257 @@
-#include <google/protobuf/descriptor.h>
+#include "libkv/gateway/from_json.h"
 
-#include <cstdint>
+#include <array>
+#include <optional>
+#include <utility>
 
-#include "libkv/gateway/json.h"
 #include "libraft/base/base64.h"
-#include "libraft/base/result.h"
+#include "libraft/base/check.h"
 #include "libraft/base/units.h"
 
 namespace kv::gateway {
 namespace {
 
-namespace json = boost::json;
 using google::protobuf::FieldDescriptor;
-using google::protobuf::Message;
 using google::protobuf::Reflection;
-using ReadResult = std::expected<void, JsonError>;
 
-std::string_view kind_name(const json::value& value) {
-  if (value.is_number()) return "number";
-  return json::to_string(value.kind());
+bool is_digits(std::string_view text) {
+  return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
-/// Uses the error texts of Go's encoding/json, as etcd does.
-std::unexpected<JsonError> unmarshal_error(std::string_view what, std::string_view type) {
-  return std::unexpected("json: cannot unmarshal " + std::string(what) + " into Go value of type " +
-                         std::string(type));
-}
-
-/// Accepts integers as JSON numbers and as strings. `type` is the name of Number in Go.
+/// Also accepts a fraction and an exponent if the value is an integer. It is never rounded.
 template <class Number>
-std::expected<Number, JsonError> read_number(const json::value& value, std::string_view type) {
-  if (value.is_string()) {
-    const std::string_view text(value.get_string().data(), value.get_string().size());
-    if (const auto number = raft::parse_number<Number>(text)) return *number;
-    return unmarshal_error("number " + std::string(text), type);
-  }
-  if (value.is_int64() || value.is_uint64()) {
-    boost::system::error_code error;
-    const auto number = value.to_number<Number>(error);
-    if (!error) return number;
-    const std::string text =
-        value.is_int64() ? std::to_string(value.get_int64()) : std::to_string(value.get_uint64());
-    return unmarshal_error("number " + text, type);
-  }
-  return unmarshal_error(kind_name(value), type);
+std::optional<Number> exact_integer(std::string_view text) {
+  if (const auto plain = raft::parse_number<Number>(text)) return plain;
+  const std::string sign = text.starts_with('-') ? "-" : "";
+  text.remove_prefix(sign.size());
+  const auto cut = [&text](std::string_view separators) -> std::string_view {
+    const std::size_t at = text.find_first_of(separators);
+    return at == std::string_view::npos ? "0" : std::exchange(text, text.substr(0, at)).substr(at + 1);
+  };
+  std::string_view exponent = cut("eE");
+  const std::string_view fraction = cut(".");
+  const bool divides = exponent.starts_with('-');
+  if (divides || exponent.starts_with('+')) exponent.remove_prefix(1);
+  if (!is_digits(text) || !is_digits(fraction) || !is_digits(exponent)) return std::nullopt;
+
+  std::string digits = std::string(text).append(fraction);
+  digits.erase(digits.find_last_not_of('0') + 1);
+  if (digits.empty()) return Number{0};
+  const auto shift = raft::parse_number<std::int32_t>(exponent);
+  if (!shift) return std::nullopt;
+  const std::int64_t zeros = std::ssize(text) + (divides ? -*shift : *shift) - std::ssize(digits);
+  constexpr std::int64_t kZerosMax = 19;  // in a number of 64 bits
+  if (zeros < 0 || zeros > kZerosMax) return std::nullopt;
+  return raft::parse_number<Number>(sign + digits.append(static_cast<std::size_t>(zeros), '0'));
 }
 
-class Reader {
- public:
-  explicit Reader(Message& message) : message_(message), reflection_(*message.GetReflection()) {}
-
-  ReadResult object(const json::value& value) {
-    if (value.is_null()) return {};
-    if (!value.is_object()) return unmarshal_error(kind_name(value), "map[string]json.RawMessage");
-    for (const auto& [name, field_value] : value.get_object()) {
-      const FieldDescriptor* const found = find({name.data(), name.size()});
-      if (found == nullptr || field_value.is_null()) continue;
-      RETURN_IF_ERROR(field(*found, field_value));
-    }
-    return {};
+const FieldDescriptor* find_field(const google::protobuf::Descriptor& type, const std::string& name) {
+  for (int i = 0; i < type.field_count(); ++i) {
+    if (type.field(i)->name() == name || type.field(i)->json_name() == name) return type.field(i);
   }
+  return nullptr;
+}
 
- private:
-  [[nodiscard]] const FieldDescriptor* find(std::string_view name) const {
-    const auto* const descriptor = message_.GetDescriptor();
-    const std::string text(name);
-    const FieldDescriptor* const by_name = descriptor->FindFieldByName(text);
-    if (by_name != nullptr) return by_name;
-    for (int i = 0; i < descriptor->field_count(); ++i) {
-      if (descriptor->field(i)->json_name() == text) return descriptor->field(i);
-    }
-    return nullptr;
-  }
+/// Go joins the names of nested types with an underscore: "etcdserverpb.RangeRequest_SortOrder".
+std::string go_enum_name(const google::protobuf::EnumDescriptor& type) {
+  if (type.containing_type() == nullptr) return std::string(type.full_name());
+  return std::string(type.containing_type()->full_name()) + "_" + std::string(type.name());
+}
 
-  ReadResult field(const FieldDescriptor& field, const json::value& value) {
-    if (!field.is_repeated()) return read_single(field, value);
-    if (!value.is_array()) return unmarshal_error(kind_name(value), "[]json.RawMessage");
-    for (const json::value& element : value.get_array()) {
-      RETURN_IF_ERROR(read_single(field, element));
-    }
-    return {};
-  }
+/// Returns the member of the field's oneof that is set, if any.
+const FieldDescriptor* chosen_in_oneof(const google::protobuf::Message& message,
+                                       const FieldDescriptor& field) {
+  const auto* const oneof = field.real_containing_oneof();
+  return oneof == nullptr ? nullptr : message.GetReflection()->GetOneofFieldDescriptor(message, oneof);
+}
 
-  ReadResult read_single(const FieldDescriptor& field, const json::value& value) {
-    switch (field.cpp_type()) {
-      case FieldDescriptor::CPPTYPE_MESSAGE:
-        return Reader(field.is_repeated() ? *reflection_.AddMessage(&message_, &field)
-                                          : *reflection_.MutableMessage(&message_, &field))
-            .object(value);
-      case FieldDescriptor::CPPTYPE_STRING:
-        return text(field, value);
-      case FieldDescriptor::CPPTYPE_INT64:
-        return number<std::int64_t>(field, value, &Reflection::SetInt64, &Reflection::AddInt64);
-      case FieldDescriptor::CPPTYPE_UINT64:
-        return number<std::uint64_t>(field, value, &Reflection::SetUInt64, &Reflection::AddUInt64);
-      case FieldDescriptor::CPPTYPE_INT32:
-        return number<std::int32_t>(field, value, &Reflection::SetInt32, &Reflection::AddInt32);
-      case FieldDescriptor::CPPTYPE_UINT32:
-        return number<std::uint32_t>(field, value, &Reflection::SetUInt32, &Reflection::AddUInt32);
-      case FieldDescriptor::CPPTYPE_ENUM:
-        return enumerator(field, value);
-      case FieldDescriptor::CPPTYPE_BOOL:
-        if (!value.is_bool()) return unmarshal_error(kind_name(value), "bool");
-        reflection_.SetBool(&message_, &field, value.get_bool());
-        return {};
-      case FieldDescriptor::CPPTYPE_DOUBLE:
-      case FieldDescriptor::CPPTYPE_FLOAT:
-        break;  // the API has no fields of these types
-    }
-    return {};
-  }
-
-  /// Sets a field, or adds an element to a repeated one.
-  template <class Setter, class Value>
-  ReadResult store(const FieldDescriptor& field, Setter set, Setter add, Value value) {
-    (reflection_.*(field.is_repeated() ? add : set))(&message_, &field, std::move(value));
-    return {};
-  }
-
-  template <class Number, class Setter>
-  ReadResult number(const FieldDescriptor& field, const json::value& value, Setter set, Setter add) {
-    const char* const type = field.enum_type() != nullptr ? "int32" : field.cpp_type_name();
-    ASSIGN_OR_RETURN(const Number read, read_number<Number>(value, type));
-    return store(field, set, add, read);
-  }
-
-  ReadResult text(const FieldDescriptor& field, const json::value& value) {
-    const bool bytes = field.type() == FieldDescriptor::TYPE_BYTES;
-    if (bytes && value.is_array()) return byte_list(field, value.get_array());
-    if (!value.is_string()) return unmarshal_error(kind_name(value), bytes ? "[]uint8" : "string");
-    std::string read(value.get_string().data(), value.get_string().size());
-    if (bytes) {
-      auto decoded = raft::base64_decode_lenient(read);
-      if (!decoded) {
-        return std::unexpected("illegal base64 data at input byte " + std::to_string(decoded.error()));
-      }
-      read = std::move(*decoded);
-    }
-    return store(field, &Reflection::SetString, &Reflection::AddString, std::move(read));
-  }
-
-  /// Go also accepts an array of numbers for bytes.
-  ReadResult byte_list(const FieldDescriptor& field, const json::array& numbers) {
-    std::string read;
-    for (const json::value& number : numbers) {
-      boost::system::error_code error;
-      const auto byte = number.is_number() ? number.to_number<std::uint8_t>(error) : std::uint8_t{0};
-      if (error || !number.is_number()) return unmarshal_error(kind_name(number), "uint8");
-      read += static_cast<char>(byte);
-    }
-    return store(field, &Reflection::SetString, &Reflection::AddString, std::move(read));
-  }
-
-  ReadResult enumerator(const FieldDescriptor& field, const json::value& value) {
-    if (!value.is_string())
-      return number<std::int32_t>(field, value, &Reflection::SetEnumValue, &Reflection::AddEnumValue);
-    const std::string name(value.get_string().data(), value.get_string().size());
-    const auto* const known = field.enum_type()->FindValueByName(name);
-    if (known == nullptr) {
-      return std::unexpected("unknown value \"" + name + "\" for enum " + go_enum_name(field));
-    }
-    return store(field, &Reflection::SetEnumValue, &Reflection::AddEnumValue, known->number());
-  }
-
-  /// Go joins the names of nested types with an underscore: "etcdserverpb.RangeRequest_SortOrder".
-  static std::string go_enum_name(const FieldDescriptor& field) {
-    const auto& type = *field.enum_type();
-    if (type.containing_type() == nullptr) return type.full_name();
-    return type.containing_type()->full_name() + "_" + type.name();
-  }
-
-  Message& message_;
-  const Reflection& reflection_;
-};
+/// In a comparison, an operand that is zero or empty means the same as none.
+bool is_empty_operand(const google::protobuf::Message& message, const FieldDescriptor& field) {
+  const Reflection& reflection = *message.GetReflection();
+  if (field.cpp_type() == FieldDescriptor::CPPTYPE_INT64) return reflection.GetInt64(message, &field) == 0;
+  return field.cpp_type() == FieldDescriptor::CPPTYPE_STRING && reflection.GetString(message, &field).empty();
+}
 
 }  // namespace
 
-std::expected<void, JsonError> from_json(const json::value& value, Message& message) {
-  return Reader(message).object(value);
+MessageBuilder::MessageBuilder(const google::protobuf::Descriptor& type)
+    : message_(google::protobuf::MessageFactory::generated_factory()->GetPrototype(&type)->New()) {}
+
+std::string MessageBuilder::take() {
+  std::string bytes = message_->SerializeAsString();
+  message_.reset(message_->New());  // Clear() would keep the memory for as long as the call lasts
+  text_.shrink_to_fit();
+  return bytes;
+}
+
+bool MessageBuilder::append(Text part) {
+  text_.append(part.data(), part.size());
+  return true;
+}
+
+bool MessageBuilder::on_key(Text rest, std::size_t, Error&) {
+  append(rest);
+  if (ignored_depth_ == 0) levels_.back().field = find_field(*levels_.back().message->GetDescriptor(), text_);
+  text_.clear();
+  return true;
+}
+
+bool MessageBuilder::on_value(Kind kind, Text rest, Error& error) {
+  append(rest);
+  const bool is_accepted = read_value(kind);
+  text_.clear();
+  return result(is_accepted, error);
+}
+
+bool MessageBuilder::result(bool is_accepted, Error& error) {
+  if (!is_accepted) error = boost::json::error::syntax;
+  return is_accepted;
+}
+
+bool MessageBuilder::read_value(Kind kind) {
+  if (levels_.empty()) return kind == Kind::kNull || open(kind);
+  Level& level = levels_.back();
+  if (level.field == nullptr) {
+    if (kind == Kind::kArray || kind == Kind::kObject) ++ignored_depth_;
+    return true;
+  }
+  const FieldDescriptor& field = *level.field;
+  if (level.is_in_array && field.is_repeated()) return read_single(kind);
+  if (level.is_in_array) {
+    const auto byte = kind == Kind::kNumber ? exact_integer<std::uint8_t>(text_) : std::nullopt;
+    if (byte) bytes_ += static_cast<char>(*byte);
+    return byte || fail_type(kind, "uint8");
+  }
+  RAFT_CHECK(field.index() < 64);
+  const std::uint64_t bit = std::uint64_t{1} << static_cast<unsigned>(field.index());
+  level.is_duplicate = (level.given & bit) != 0;
+  if (level.is_duplicate && (kind == Kind::kNull || field.is_repeated() || field.message_type() != nullptr))
+    return fail_duplicate();
+  if (kind == Kind::kNull) return true;
+  level.given |= bit;
+  level.is_in_array =
+      kind == Kind::kArray && (field.is_repeated() || field.type() == FieldDescriptor::TYPE_BYTES);
+  if (level.is_in_array) return true;
+  return field.is_repeated() ? fail_type(kind, "[]json.RawMessage") : read_single(kind);
+}
+
+template <class Value>
+bool MessageBuilder::store(Value value, auto get, auto set, auto add) {
+  const Level& level = levels_.back();
+  const Reflection& reflection = *level.message->GetReflection();
+  if (level.is_duplicate) return (reflection.*get)(*level.message, level.field) == value || fail_duplicate();
+  if (value == Value() && chosen_in_oneof(*level.message, *level.field) != nullptr) return true;
+  if (!check_oneof()) return false;
+  (reflection.*(level.field->is_repeated() ? add : set))(level.message, level.field, std::move(value));
+  return true;
+}
+
+template <class Number>
+bool MessageBuilder::read_number(Kind kind, std::string_view type, auto get, auto set, auto add) {
+  const auto number = exact_integer<Number>(text_);
+  return number ? store(*number, get, set, add) : fail_type(kind, type);
+}
+
+bool MessageBuilder::read_single(Kind kind) {
+  using R = Reflection;
+  switch (levels_.back().field->cpp_type()) {
+    case FieldDescriptor::CPPTYPE_MESSAGE:
+      return check_oneof() && open(kind);
+    case FieldDescriptor::CPPTYPE_STRING:
+      return read_text(kind);
+    case FieldDescriptor::CPPTYPE_INT64:
+      return read_number<std::int64_t>(kind, "int64", &R::GetInt64, &R::SetInt64, &R::AddInt64);
+    case FieldDescriptor::CPPTYPE_UINT64:
+      return read_number<std::uint64_t>(kind, "uint64", &R::GetUInt64, &R::SetUInt64, &R::AddUInt64);
+    case FieldDescriptor::CPPTYPE_INT32:
+      return read_number<std::int32_t>(kind, "int32", &R::GetInt32, &R::SetInt32, &R::AddInt32);
+    case FieldDescriptor::CPPTYPE_UINT32:
+      return read_number<std::uint32_t>(kind, "uint32", &R::GetUInt32, &R::SetUInt32, &R::AddUInt32);
+    case FieldDescriptor::CPPTYPE_ENUM:
+      return read_enum(kind);
+    case FieldDescriptor::CPPTYPE_BOOL:
+      if (kind != Kind::kBool) return fail_type(kind, "bool");
+      return store(text_ == "true", &R::GetBool, &R::SetBool, &R::AddBool);
+    case FieldDescriptor::CPPTYPE_DOUBLE:
+    case FieldDescriptor::CPPTYPE_FLOAT:
+      break;  // the API has no fields of these types
+  }
+  return fail_type(kind, "float64");
+}
+
+bool MessageBuilder::open(Kind kind) {
+  if (kind != Kind::kObject) return fail_type(kind, "map[string]json.RawMessage");
+  google::protobuf::Message* message = message_.get();
+  if (!levels_.empty()) {
+    const Level& outer = levels_.back();
+    const Reflection& reflection = *outer.message->GetReflection();
+    message = outer.is_in_array ? reflection.AddMessage(outer.message, outer.field)
+                                : reflection.MutableMessage(outer.message, outer.field);
+  }
+  levels_.push_back({.message = message});
+  return true;
+}
+
+bool MessageBuilder::close() {
+  if (ignored_depth_ > 0) {
+    --ignored_depth_;
+  } else if (!std::exchange(levels_.back().is_in_array, false)) {
+    levels_.pop_back();
+  } else if (!levels_.back().field->is_repeated()) {
+    return store_text(std::exchange(bytes_, {}));
+  }
+  return true;
+}
+
+bool MessageBuilder::read_text(Kind kind) {
+  const bool is_bytes = levels_.back().field->type() == FieldDescriptor::TYPE_BYTES;
+  if (kind != Kind::kString) return fail_type(kind, is_bytes ? "[]uint8" : "string");
+  if (!is_bytes) return store_text(text_);
+  auto decoded = raft::base64_decode_lenient(text_);
+  if (!decoded) return fail("illegal base64 data at input byte " + std::to_string(decoded.error()));
+  return store_text(std::move(*decoded));
+}
+
+bool MessageBuilder::store_text(std::string text) {
+  // The type selects one of several overloads.
+  const decltype(&Reflection::AddString) set = &Reflection::SetString;
+  return store(std::move(text), &Reflection::GetString, set, &Reflection::AddString);
+}
+
+bool MessageBuilder::read_enum(Kind kind) {
+  using R = Reflection;
+  if (kind != Kind::kString)
+    return read_number<int>(kind, "int32", &R::GetEnumValue, &R::SetEnumValue, &R::AddEnumValue);
+  const auto& type = *levels_.back().field->enum_type();
+  const auto* const known = type.FindValueByName(text_);
+  if (known == nullptr) return fail("unknown value \"" + text_ + "\" for enum " + go_enum_name(type));
+  return store(known->number(), &R::GetEnumValue, &R::SetEnumValue, &R::AddEnumValue);
+}
+
+bool MessageBuilder::check_oneof() {
+  const Level& level = levels_.back();
+  const FieldDescriptor* const chosen = chosen_in_oneof(*level.message, *level.field);
+  if (chosen == nullptr || is_empty_operand(*level.message, *chosen)) return true;
+  return fail("proto: \"" + std::string(chosen->name()) + "\" and \"" + std::string(level.field->name()) +
+              "\" cannot be in the same object; use one object for each");
+}
+
+bool MessageBuilder::fail_duplicate() {
+  return fail("proto: duplicate field \"" + std::string(levels_.back().field->name()) + "\"");
+}
+
+/// Uses the error texts of Go's encoding/json, as etcd 3.4 does.
+bool MessageBuilder::fail_type(Kind kind, std::string_view type) {
+  static constexpr std::array kNames = {"null", "bool", "number", "string", "array", "object"};
+  const bool is_bad_number = (kind == Kind::kNumber || kind == Kind::kString) &&
+                             (type.starts_with("int") || type.starts_with("uint"));
+  const std::string what = is_bad_number ? "number " + text_ : kNames.at(static_cast<std::size_t>(kind));
+  return fail("json: cannot unmarshal " + what + " into Go value of type " + std::string(type));
+}
+
+bool MessageBuilder::fail(std::string why) {
+  error_ = std::move(why);
+  return false;
 }
 
 }  // namespace kv::gateway

@@ -6,7 +6,10 @@
 #include <atomic>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
+#include <chrono>
+#include <cstdint>
 #include <deque>
+#include <expected>
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,8 +18,10 @@
 
 #include "libkv/gateway/json.h"
 #include "libkv/gateway/routes.h"
+#include "libkv/rpc/grpc/grpc_headers.h"
 #include "libkv/rpc/http/http_text.h"
 #include "libkv/rpc/server.h"
+#include "libraft/base/units.h"
 
 namespace kv::gateway {
 namespace {
@@ -48,6 +53,24 @@ rpc::Metadata metadata_of(const rpc::Metadata& headers) {
   return metadata;
 }
 
+using Deadline = std::optional<rpc::ServerCall::Clock::time_point>;
+
+/// Unlike in gRPC, the number may have a sign and more than eight digits, and 0 means no deadline, as in
+/// etcd.
+std::expected<Deadline, rpc::Status> deadline_of(const rpc::Metadata& headers) {
+  const std::string_view text = rpc::find(headers, "grpc-timeout").value_or("");
+  if (text.empty()) return Deadline();
+  const auto unit = rpc::parse_timeout(std::string{'1', text.back()});
+  std::string_view number = text.substr(0, text.size() - 1);
+  if (number.starts_with('+')) number.remove_prefix(1);
+  const auto count = raft::parse_number<std::int64_t>(number);
+  if (!unit || !count)
+    return std::unexpected(rpc::Status{Code::kInvalidArgument, "invalid grpc-timeout: " + std::string(text)});
+  if (*count == 0) return Deadline();
+  return rpc::ServerCall::Clock::now() +
+         *unit * std::clamp<std::int64_t>(*count, 0, rpc::kTimeoutMax / *unit);
+}
+
 /// The HTTP status for a gRPC status code.
 int http_status(Code code) {
   static constexpr std::pair<Code, int> kStatuses[] = {
@@ -77,8 +100,9 @@ std::string error_line(const rpc::Status& status) {
   const boost::json::object error{{"grpc_code", static_cast<int>(status.code)},
                                   {"http_code", http},
                                   {"message", status.message},
-                                  {"http_status", rpc::http_reason(http)}};
-  return boost::json::serialize(boost::json::object{{"error", error}});
+                                  {"http_status", rpc::http_reason(http)},
+                                  {"code", static_cast<int>(status.code)}};
+  return boost::json::serialize(boost::json::object{{"error", error}}) + "\n";
 }
 
 /// etcd's gateway copies this header from the gRPC response that it receives itself.
@@ -126,13 +150,14 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   /// Malformed requests have the same codes as in etcd.
   /// `method` must outlive the call.
   GatewayCall(const rpc::Method& method, const MethodDescriptor& types, const HttpRequest& request,
-              HttpAnswer answer, std::size_t message_bytes_max)
+              HttpAnswer answer, std::size_t message_bytes_max, Deadline deadline)
       : method_(method),
         types_(types),
         exchange_(request.exchange),
         answer_(std::move(answer)),
         metadata_(metadata_of(request.headers)),
         client_(request.client),
+        deadline_(deadline),
         reader_(*types_.input_type(), message_bytes_max,
                 types_.client_streaming() ? rpc::Code::kUnknown : rpc::Code::kInvalidArgument) {}
 
@@ -148,6 +173,8 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
       cancelled_.store(true, std::memory_order_release);
       end_call(rpc::Code::kCancelled);
     });
+    if (deadline_ && *deadline_ <= began_) return expire();
+    if (deadline_) exchange_->set_deadline(*deadline_, [self] { self->expire(); });
     if (!types_.client_streaming() && requests_.empty()) requests_.emplace_back();  // the body is empty
     if (method_.unary) {
       method_.observer->received();
@@ -166,8 +193,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
 
   [[nodiscard]] std::string_view path() const override { return method_.path; }
   [[nodiscard]] const rpc::Metadata& metadata() const override { return metadata_; }
-  /// The gateway has no deadlines.
-  [[nodiscard]] std::optional<Clock::time_point> deadline() const override { return std::nullopt; }
+  [[nodiscard]] std::optional<Clock::time_point> deadline() const override { return deadline_; }
   [[nodiscard]] std::string_view peer() const override { return client_; }
   /// Certificates do not identify the user of the gateway, as in etcd.
   [[nodiscard]] std::string_view certificate_name() const override { return {}; }
@@ -313,6 +339,13 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     exchange_->write("{\"result\":" + *json + "}\n");
   }
 
+  void expire() {
+    if (ended_) return;
+    cancelled_.store(true, std::memory_order_release);
+    finished_.store(true, std::memory_order_release);
+    end({Code::kDeadlineExceeded, "context deadline exceeded"});
+  }
+
   void end(const rpc::Status& status) {
     if (ended_) return;
     if (!status.ok() && !begun_) {
@@ -353,6 +386,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   const HttpAnswer answer_;
   const rpc::Metadata metadata_;
   const std::string client_;
+  const Deadline deadline_;
   std::atomic<bool> cancelled_ = false;
   std::atomic<bool> finished_ = false;
   std::atomic<std::size_t> response_bytes_ = 0;  // of a unary call, before it becomes JSON
@@ -379,7 +413,10 @@ void serve(const rpc::Server& server, const GatewayOptions& options, const Metho
     return answer(error_page({Code::kUnimplemented, "unknown method " + types.name() + " for service " +
                                                         std::string(types.service()->full_name())}));
   }
-  const auto call = std::make_shared<GatewayCall>(*method, types, request, answer, options.message_bytes_max);
+  const auto deadline = deadline_of(request.headers);
+  if (!deadline) return answer(error_page(deadline.error()));
+  const auto call =
+      std::make_shared<GatewayCall>(*method, types, request, answer, options.message_bytes_max, *deadline);
   call->run(request.body, request.body_continues);
 }
 

@@ -1,20 +1,18 @@
 // Converts messages of the API to and from JSON in the format of etcd's gateway (ETCD_API.md#json-gateway).
 //
-// protobuf's own conversion (google/protobuf/util/json_util.h, version 3.21) cannot replace this:
-// - Its errors have other texts. Clients get those of Go's encoding/json.
-// - It accepts what etcd refuses: strings as booleans, unquoted names. If it ignores unknown fields, as it
-//   must, it also ignores unknown names of enums.
-// - It refuses what etcd accepts: null as a request, bytes as an array of numbers, several values in a body.
-// - It cannot write the response to a transaction with more than 32 nested levels. kvd allows 256.
+// protobuf's own conversion (google/protobuf/util/json_util.h, versions 3.21 and 7.35) cannot replace this:
+// - It keeps the last value of a field that is given twice, and rounds integers that have a fraction of 0.
+// - If it ignores unknown fields, as it must, it also ignores unknown names of enums.
+// - It refuses bytes as an array of numbers, which etcd 3.4 accepts.
+// - Version 3.21 cannot write the response to a transaction with more than 32 nested levels. kvd allows 256.
 #pragma once
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
 
-#include <boost/json/stream_parser.hpp>
-#include <boost/json/value.hpp>
 #include <cstddef>
 #include <expected>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -36,10 +34,6 @@ inline std::string to_json(const google::protobuf::Message& message) {
   write_json(json, message, JsonDialect::kGateway);
   return json.take();
 }
-
-/// Reads fields with their names in the .proto file or in lowerCamelCase. Unknown fields are ignored, and
-/// null means the default value. Numbers may be strings, and enums may be names or numbers.
-std::expected<void, JsonError> from_json(const boost::json::value& json, google::protobuf::Message& message);
 
 /// Converts a whole message in protobuf's binary format. Returns nothing if it is malformed.
 std::optional<std::string> to_json(const google::protobuf::Descriptor& type, std::string_view message);
@@ -82,6 +76,7 @@ class RequestReader {
  public:
   /// `bytes_max` limits a message in protobuf's binary format. Its JSON may be twice as large.
   RequestReader(const google::protobuf::Descriptor& type, std::size_t bytes_max, rpc::Code if_malformed);
+  ~RequestReader();
 
   void add(std::string_view text, bool is_last);
   /// Returns the next message in protobuf's binary format, or nothing if no further one is complete.
@@ -92,10 +87,11 @@ class RequestReader {
  private:
   [[nodiscard]] std::unexpected<rpc::Status> malformed(std::string why) const;
 
-  const google::protobuf::Descriptor& type_;
+  struct Parser;
+
   const std::size_t bytes_max_;
   const rpc::Code if_malformed_;
-  boost::json::stream_parser parser_;
+  const std::unique_ptr<Parser> parser_;
   std::string text_;
   std::size_t used_ = 0;         // of text_
   std::size_t value_bytes_ = 0;  // that the parser has got of the current value

@@ -1,21 +1,26 @@
 // Splits the body of a request into messages.
-#include <google/protobuf/message.h>
-
 #include <algorithm>
+#include <boost/json/basic_parser_impl.hpp>
 #include <memory>
 #include <utility>
 
+#include "libkv/gateway/from_json.h"
 #include "libkv/gateway/json.h"
 #include "libkv/rpc/grpc/grpc_frame.h"
 
 namespace kv::gateway {
 
+struct RequestReader::Parser : boost::json::basic_parser<MessageBuilder> {
+  using basic_parser::basic_parser;
+};
+
 RequestReader::RequestReader(const google::protobuf::Descriptor& type, std::size_t bytes_max,
                              rpc::Code if_malformed)
-    : type_(type),
-      bytes_max_(bytes_max),
+    : bytes_max_(bytes_max),
       if_malformed_(if_malformed),
-      parser_({}, boost::json::parse_options{.max_depth = kJsonDepthMax}) {}
+      parser_(std::make_unique<Parser>(boost::json::parse_options{.max_depth = kJsonDepthMax}, type)) {}
+
+RequestReader::~RequestReader() = default;
 
 void RequestReader::add(std::string_view text, bool is_last) {
   text_.erase(0, std::exchange(used_, 0));
@@ -31,25 +36,23 @@ std::expected<std::optional<std::string>, rpc::Status> RequestReader::next() {
   if (value_bytes_ == 0) {
     used_ = std::min(text_.find_first_not_of(" \t\r\n", used_), text_.size());
     if (used_ == text_.size()) return std::nullopt;
-    parser_.reset();
+    parser_->reset();
   }
   boost::system::error_code error;
-  const std::size_t used = parser_.write_some(text_.data() + used_, text_.size() - used_, error);
+  const std::size_t used = parser_->write_some(true, text_.data() + used_, text_.size() - used_, error);
   used_ += used;
   value_bytes_ += used;
-  if (!error && !parser_.done()) {
+  if (!error && !parser_->done()) {
     if (value_bytes_ > 2 * bytes_max_)
       return std::unexpected(rpc::message_too_large(value_bytes_, 2 * bytes_max_));
     if (!has_ended_) return std::nullopt;
-    parser_.finish(error);
+    parser_->write_some(false, "", 0, error);
   }
+  if (!parser_->handler().error().empty()) return malformed(parser_->handler().error());
   if (error == boost::json::error::incomplete) return malformed("unexpected EOF");
   if (error) return malformed("json: " + error.message());
   value_bytes_ = 0;
-  const std::unique_ptr<google::protobuf::Message> message(
-      google::protobuf::MessageFactory::generated_factory()->GetPrototype(&type_)->New());
-  if (auto read = from_json(parser_.release(), *message); !read) return malformed(std::move(read.error()));
-  std::string bytes = message->SerializeAsString();
+  std::string bytes = parser_->handler().take();
   if (bytes.size() > bytes_max_) return std::unexpected(rpc::message_too_large(bytes.size(), bytes_max_));
   return bytes;
 }

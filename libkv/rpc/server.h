@@ -226,6 +226,10 @@ class HttpExchange {
   [[nodiscard]] virtual bool is_memory_short() const { return false; }
   virtual void hold_memory(std::size_t /*bytes*/) {}
   virtual void hold_data(const std::function<bool()>& /*is_outdated*/, std::size_t /*final_bytes*/) {}
+  /// Calls `expired` on the connection's thread if the response is not complete at that time. Must be called
+  /// on that thread.
+  virtual void set_deadline(std::chrono::steady_clock::time_point /*when*/,
+                            const std::function<void()>& /*expired*/) {}
 
   /// Sent after the headers that begin() gets. A handler can set them before it passes the request on.
   Metadata added_headers;

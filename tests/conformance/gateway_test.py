@@ -30,7 +30,7 @@ GATEWAY_2 = [Allowed(title, "answer", pattern, instead, reason, etcd=("3.5", "3.
     ("body 'null'", "etcdserver: key is not provided", "WORDS", "kvd takes null for an empty request"),
     ("^(GET|PUT|DELETE) /v3/kv/range", r"(?s)^(405|501) .*Method Not Allowed.*", "NOT ALLOWED", "kvd says it in plain text, with 405"),
     ("^POST /v3/(|nonsense|kv|kv/range/|kv/Range) ", r"(?s)^404 .*Not Found.*", "NOT FOUND", "kvd says it in plain text"),
-    ('"version": "0", "lease": "0"', r'^(400 .*"WORDS"|200 .*"succeeded":true).*', "", "kvd accepts two fields of a oneof"),
+    ('"version": "0", "lease": "0"', r'^(400 .*"WORDS"|200 .*"succeeded":true).*', "", "kvd ignores further operands of 0"),
     (r'"range_end": \[\]', r'^(400 .*"WORDS"|200 .*"count":"1").*', "", "kvd takes an empty array for no bytes"),
     ("SIDEWAYS", r"^(200 |400 .*unknown value).*", "", "etcd takes no notice of names that an enum does not have"),
     ('"ID":"x"', r'^(200 \{[^}]*\} |500 .*"WORDS"\})$', "", "etcd ends a stream without a word if its first request is invalid"),

@@ -1,5 +1,3 @@
-#include <boost/json/value.hpp>
-
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/gateway/json.h"
 #include "libkv/gateway/routes.h"
@@ -52,6 +50,7 @@ const Target kJsonRequests{
         [] {
           return std::vector<std::string>{
               "/v3/kv/range",
+              R"({"compare":[{"lease":0,"version":-1.50e+1,"version":"-15"}],"success":null})",
               R"({"compare":[{"target":"MOD","key":"YQ==","mod_revision":"5"}],)"
               R"("success":[{"requestPut":{"key":"YQ==","value":[1,2,255],"lease":7}}],)"
               R"("failure":[{"request_txn":{"success":[{"request_range":{"key":"YQ==","sort_order":2}}]}}]})",

@@ -60,6 +60,7 @@ class Http1Server final : public Protocol, private HttpResponseWriter, private P
     worker_.shared().report_limit(remote_.address, limit);
   }
   PacedCall& call() override { return *this; }
+  Loop& loop() override { return worker_.loop(); }
   void resume_body() override { worker_.loop().flush_next_turn(connection_); }
   Holding review() override;
   void give_up(std::string_view limit) override { connection_.close_at_limit(limit); }

@@ -129,7 +129,15 @@ void HttpExchangeImpl::on_closed(std::function<void()> closed) {
   closed_ = std::move(closed);
 }
 
+void HttpExchangeImpl::set_deadline(Timer::Clock::time_point when, const std::function<void()>& expired) {
+  if (writer_ == nullptr) return;
+  expired_ = expired;
+  writer_->loop().arm(deadline_, when);
+}
+
 void HttpExchangeImpl::complete() {
+  deadline_.disarm();
+  expired_ = nullptr;
   writer_ = nullptr;
   closed_ = nullptr;
   is_over_ = true;

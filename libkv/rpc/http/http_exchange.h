@@ -31,6 +31,7 @@ class HttpResponseWriter {
   [[nodiscard]] virtual bool congested() const = 0;
   virtual void report_limit(std::string_view limit) = 0;
   virtual PacedCall& call() = 0;
+  virtual Loop& loop() = 0;
   /// HttpExchangeImpl::wants_body() has become true. Must not call the reader at once.
   virtual void resume_body() = 0;
 
@@ -66,6 +67,7 @@ class HttpExchangeImpl final : public InboxReceiver,
 
   // The following functions are used on the event loop's thread only.
   void on_closed(std::function<void()> closed) override;
+  void set_deadline(Timer::Clock::time_point when, const std::function<void()>& expired) override;
   [[nodiscard]] bool congested() const override { return writer_ != nullptr && writer_->congested(); }
   void read_body(const BodyReader& reader) override;
   void pause_body(bool paused) override;
@@ -94,6 +96,8 @@ class HttpExchangeImpl final : public InboxReceiver,
   std::atomic<std::size_t> queued_bytes_ = 0;
   // Used on the event loop's thread only.
   std::function<void()> closed_;
+  std::function<void()> expired_;
+  CallbackTimer deadline_{[this] { post_urgent(std::exchange(expired_, nullptr)); }};
   std::size_t streamed_ = 0;  // the part of queued_bytes_ that the writer has got
   BodyReader body_reader_;
   bool is_body_paused_ = false;

@@ -88,6 +88,7 @@ bool RequestHead::add_reserved(std::string_view name, std::string_view value) {
     is_grpc_ = value.starts_with("application/grpc");
     if (!is_grpc_) content_type_ = value;
   } else if (name == "grpc-timeout") {
+    if (!is_grpc_) timeout_text_ = value;
     timeout_ = parse_timeout(value);
     if (!timeout_) fault_ = "malformed grpc-timeout: \"" + std::string(value) + "\"";
   } else if (name == "grpc-encoding") {

@@ -40,6 +40,7 @@ class RequestHead {
   [[nodiscard]] std::string_view content_type() const { return content_type_; }
   [[nodiscard]] std::string_view encoding() const { return encoding_; }
   [[nodiscard]] std::optional<std::chrono::nanoseconds> timeout() const { return timeout_; }
+  [[nodiscard]] std::string_view timeout_text() const { return timeout_text_; }
   Metadata& metadata() { return metadata_; }
 
  private:
@@ -56,6 +57,7 @@ class RequestHead {
   std::string authority_;
   std::string content_type_;
   std::string encoding_;
+  std::string timeout_text_;
   std::optional<std::chrono::nanoseconds> timeout_;
   Metadata metadata_;
   std::string fault_;

@@ -42,6 +42,7 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
     request_.client = server_.connection_info()->remote.address;
     request_.has_tls = server_.connection_info()->remote.has_tls;
     if (!head.content_type().empty()) request_.headers.emplace_back("content-type", head.content_type());
+    if (!head.timeout_text().empty()) request_.headers.emplace_back("grpc-timeout", head.timeout_text());
     if (head.too_large()) return respond(plain_response(431));
     const auto is_streamed = server_.worker().options().has_streamed_body;
     has_streamed_body_ = request_.body_continues =
@@ -160,6 +161,7 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   [[nodiscard]] bool congested() const override { return server_.congested(); }
   void report_limit(std::string_view limit) override { server_.report_limit(limit); }
   PacedCall& call() override { return *this; }
+  Loop& loop() override { return server_.worker().loop(); }
   void resume_body() override { server_.resume_input_later(*this); }
 
   void serve() {

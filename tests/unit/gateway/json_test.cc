@@ -74,8 +74,8 @@ TEST(FromJson, ReturnsTheErrorsOfGo) {
   };
   EXPECT_EQ(fault("{"), "unexpected EOF");
   EXPECT_EQ(fault("[]"), "json: cannot unmarshal array into Go value of type map[string]json.RawMessage");
-  EXPECT_EQ(fault(R"({"limit":1.5})"), "json: cannot unmarshal number into Go value of type int64");
-  EXPECT_EQ(fault(R"({"limit":"1e2"})"), "json: cannot unmarshal number 1e2 into Go value of type int64");
+  EXPECT_EQ(fault(R"({"limit":1.5})"), "json: cannot unmarshal number 1.5 into Go value of type int64");
+  EXPECT_EQ(fault(R"({"limit":"1e-2"})"), "json: cannot unmarshal number 1e-2 into Go value of type int64");
   EXPECT_EQ(fault(R"({"limit":18446744073709551615})"),
             "json: cannot unmarshal number 18446744073709551615 into Go value of type int64");
   EXPECT_EQ(fault(R"({"serializable":"true"})"), "json: cannot unmarshal string into Go value of type bool");
@@ -109,6 +109,50 @@ TEST(RequestReader, ReadsConsecutiveValuesFromPiecesOfAnySize) {
     EXPECT_EQ(renewals("{} and more", bytes), "0 json: syntax error");
     EXPECT_EQ(renewals(R"({"ID":1}{"ID")", bytes), "1 unexpected EOF");
     EXPECT_EQ(renewals(" \n", bytes), "");
+  }
+}
+
+TEST(RequestReader, ReadsIntegersExactlyInEveryNotation) {
+  for (unsigned seed = 0; seed < 2000; ++seed) {
+    std::mt19937_64 random(seed);
+    const std::uint64_t bits = random();
+    const std::string digits = std::to_string((bits >> (1 + random() % 63)) | 1U);
+    const std::size_t point = 1 + random() % digits.size();
+    const std::string sign = random() % 2 == 0 ? "-" : "";
+    const std::string quote = random() % 2 == 0 ? "\"" : "";
+    const auto parsed = [&](const std::string& number) {
+      return renewals("{\"ID\":" + quote + sign + number + quote + "}", 1 + random() % 40);
+    };
+    const auto shifted = [&](const char* last) {
+      return digits.substr(0, point) + "." + digits.substr(point) + last +
+             std::to_string(digits.size() - point);
+    };
+    for (const std::string& number :
+         {digits, digits + ".0", digits + "00e-2", shifted("0E+"), shifted("00e")})
+      EXPECT_EQ(parsed(number), sign + digits + " ") << "seed " << seed << ": " << number;
+    for (const std::string& number :
+         {shifted("01e"), digits + "e-1", digits + "e19", digits + ".", digits + "e"})
+      EXPECT_TRUE(parsed(number).starts_with("json: ")) << "seed " << seed << ": " << number;
+  }
+}
+
+TEST(FromJson, RefusesToDropAPartOfARequest) {
+  for (const char* body :
+       {R"({"success":[{"request_put":{},"request_delete_range":{}}]})", R"({"success":[{}],"success":[{}]})",
+        R"({"success":[{"request_put":{},"requestPut":{}}]})", R"({"success":[{}],"success":null})",
+        R"({"compare":[{"version":5,"mod_revision":7}]})", R"({"compare":[{"value":"YQ==","lease":7}]})",
+        R"({"compare":[{"range_end":"YQ==","rangeEnd":""}]})", R"({"compare":[{"key":"","key":[97]}]})"}) {
+    const auto txn = read<etcdserverpb::TxnRequest>(body);
+    EXPECT_TRUE(!txn && txn.error().starts_with("proto: ")) << body;
+  }
+}
+
+TEST(FromJson, AcceptsRepetitionsThatLoseNothing) {
+  for (const char* body : {R"({"version":5,"version":"5"})", R"({"version":null,"version":5,"lease":null})",
+                           R"({"value":"","lease":0,"version":5,"mod_revision":"0"})",
+                           R"({"other":{"version":[1]},"other":2,"version":5})"}) {
+    const auto compare = read<etcdserverpb::Compare>(body);
+    EXPECT_TRUE(compare && compare->version() == 5) << body;
   }
 }
 

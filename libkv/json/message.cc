@@ -38,7 +38,7 @@ JsonWriter& write_value(JsonWriter& json, const Message& message, const FieldDes
   };
   const auto write_long = [&](auto value) -> JsonWriter& {
     if (is_gateway) return json.string(std::to_string(value));
-    if (std::ranges::count(kIdFields, field.name()) != 0) return json.id(static_cast<std::uint64_t>(value));
+    if (std::ranges::count(kIdFields, field.name()) != 0) return json.id(value);
     return value > 0 ? json.unsigned_number(static_cast<std::uint64_t>(value))
                      : json.number(static_cast<std::int64_t>(value));
   };

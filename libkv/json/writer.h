@@ -40,6 +40,10 @@ class KV_EXPORT JsonWriter {
   /// Writes the ID of a cluster, a member or a lease, as a number or as hexadecimal text. Programs that read
   /// numbers as doubles round large IDs.
   JsonWriter& id(std::uint64_t value);
+  /// The ID of a lease has a sign as a number, as in etcdctl.
+  JsonWriter& id(std::int64_t value) {
+    return hex_ids_ ? id(static_cast<std::uint64_t>(value)) : number(value);
+  }
   /// Writes a number with `digits` digits after the decimal point.
   JsonWriter& real(double value, int digits);
   JsonWriter& boolean(bool value) { return raw(value ? "true" : "false"); }

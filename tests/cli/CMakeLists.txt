@@ -1,5 +1,6 @@
 # Tests of kvctl as people and scripts use it. They start it very often, so they run in the optimised build.
 kvd_python_test(browse SCRIPT browse_test.py LABELS tools)
+kvd_python_test(ids SCRIPT ids_test.py LABELS tools)
 kvd_python_test(text SCRIPT text_test.py LABELS tools)
 kvd_python_test(etcdctl_options SCRIPT etcdctl_options_test.py LABELS tools)
 kvd_python_test(cli SCRIPT cli_test.py LABELS tools)

@@ -2,6 +2,7 @@
 
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"
+#include "tools/common/cluster/id.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
@@ -16,6 +17,7 @@ const Target kTypedText{
           constexpr std::uint64_t kNow = 1'800'000'000'000;
           if (const auto time = tools::parse_timestamp(input, kNow))
             RAFT_CHECK(tools::parse_timestamp(tools::format_timestamp(*time), kNow).value() == *time);
+          if (const auto id = tools::parse_id(input)) RAFT_CHECK(tools::parse_id(tools::id_text(*id)) == id);
           const std::string quoted = tools::quote(input);
           std::string_view rest = quoted;
           RAFT_CHECK(tools::unquote(rest) == input);
@@ -33,6 +35,7 @@ const Target kTypedText{
                                           "yesterday 12:16",
                                           "1:30:05.5 PM +0545",
                                           "today",
+                                          "dec:-9223372036854775808",
                                           "backups/2026-12-17T020000Z.snap",
                                           "\uFEFFput\u00a0k \"a\\\"\u00a0\"\r\r\n'b''c'\r",
                                           std::string("\xff\xfe\x61\0\r\0\n\0\x3d\xd8\0\xde", 12)};

@@ -17,6 +17,7 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/disk/disk_env.h"
 #include "tools/backups/summary.h"
+#include "tools/common/cluster/id.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
@@ -66,7 +67,7 @@ Outcome<WantedState> wanted_state(const Target& target, std::string_view history
   WantedState wanted{.time = target.time, .revision = target.revision};
   if (history.empty()) return wanted;
   const std::size_t dot = history.find('.');
-  wanted.cluster = parse_number<std::uint64_t>(history.substr(0, dot), 16);
+  wanted.cluster = parse_id(history.substr(0, dot));
   if (dot != std::string_view::npos) wanted.branch = parse_number<std::uint64_t>(history.substr(dot + 1), 10);
   if (wanted.cluster && (wanted.branch || dot == std::string_view::npos)) return wanted;
   return refuse_usage("--history must be the hexadecimal ID of a cluster, as kvsnap status lists it");

@@ -27,6 +27,7 @@
 #include "tools/backups/new_directory.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/common/cluster/id.h"
 #include "tools/common/cluster/url.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
@@ -120,7 +121,7 @@ std::uint64_t derive_cluster_id(const ParsedOptions& parsed, const InitialCluste
 Outcome<std::uint64_t> read_cluster_id(const ParsedOptions& parsed) {
   const std::string text = parsed.text("cluster-id");
   if (text.empty()) return kv::draw_id();
-  const std::uint64_t id = parse_number<std::uint64_t>(text, 16).value_or(0);
+  const std::uint64_t id = text.starts_with('-') ? 0 : parse_id(text).value_or(0);
   if (id == 0) return refuse_usage("--cluster-id must be a hexadecimal number of up to 16 digits, and not 0");
   return id;
 }

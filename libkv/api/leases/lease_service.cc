@@ -55,7 +55,8 @@ void reply_with_keys(const Context& context, const CallPtr& call, const Caller& 
 
 std::int64_t new_lease_id() {
   std::int64_t id = 0;
-  while (id == 0) {
+  // With 17 decimal digits or more, the tools cannot take it for a hexadecimal ID.
+  while (id < 10'000'000'000'000'000) {
     if (RAND_bytes(reinterpret_cast<unsigned char*>(&id), sizeof(id)) != 1) return 0;
     id &= std::numeric_limits<std::int64_t>::max();
   }

@@ -4,6 +4,7 @@
 
 #include "libkv/client/txn.h"
 #include "libraft/base/base64.h"
+#include "tools/common/cluster/id.h"
 #include "tools/common/output/text.h"
 
 namespace tools::kvctl {
@@ -67,10 +68,9 @@ Outcome<Response> commit_if(Client& client, std::vector<Compare> compares, Reque
 }  // namespace
 
 Outcome<std::int64_t> parse_lease_id(const std::string& text) {
-  const std::string_view digits = std::string_view(text).substr(text.starts_with("0x") ? 2 : 0);
-  if (const auto id = parse_number<std::int64_t>(digits, 16)) return *id;
+  if (const auto id = parse_id(text)) return static_cast<std::int64_t>(*id);
   return refuse_usage("invalid lease ID \"" + text +
-                      "\": must be hexadecimal, as printed by kvctl lease list");
+                      "\": must be hexadecimal, as printed by kvctl lease list, or dec:NUMBER");
 }
 
 std::string lease_text(std::int64_t lease) {

@@ -66,7 +66,7 @@ inline constexpr auto kDeleteRequestOptions = concat(kKeyRangeOptions, kDeleteOp
 
 /// Formats a lease ID like etcd, with 16 hexadecimal digits.
 std::string lease_text(std::int64_t lease);
-/// Parses a hexadecimal lease ID. Fails with kExitUsage.
+/// Parses a lease ID with parse_id(). Fails with kExitUsage.
 Outcome<std::int64_t> parse_lease_id(const std::string& text);
 
 /// Parses the value of --ttl: a number of seconds, as in etcdctl, or a duration such as 1m30s. It must be at
@@ -90,7 +90,7 @@ Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& op
 bool has_revision_filter(const etcdserverpb::RangeRequest& request);
 
 /// Creates a request that writes `value` to the key in the first argument. Fails with kExitUsage, for example
-/// if the lease ID is not hexadecimal.
+/// if the lease ID is invalid.
 Outcome<etcdserverpb::PutRequest> put_request(const ParsedOptions& options, std::string value);
 
 /// Returns one comparison for each --if option that was given. All of them must be true.

@@ -55,12 +55,16 @@ bool set_operand(Compare& compare, const std::string& text) {
     compare.set_value(text);
     return true;
   }
-  const auto number = parse_number<std::int64_t>(text, compare.target() == Compare::LEASE ? 16 : 10);
+  if (compare.target() == Compare::LEASE) {
+    const auto lease = parse_lease_id(text);
+    if (lease) compare.set_lease(*lease);
+    return lease.has_value();
+  }
+  const auto number = parse_number<std::int64_t>(text);
   if (!number) return false;
   if (compare.target() == Compare::VERSION) compare.set_version(*number);
   if (compare.target() == Compare::CREATE) compare.set_create_revision(*number);
   if (compare.target() == Compare::MOD) compare.set_mod_revision(*number);
-  if (compare.target() == Compare::LEASE) compare.set_lease(*number);
   return true;
 }
 

@@ -41,10 +41,11 @@ Outcome<std::string> take_bytes(const json::object& object, const std::string& n
 /// IDs are numbers, decimal strings in dumps of kvsnap, or hexadecimal strings with --hex.
 std::int64_t lease_in(const json::value& value) {
   if (const auto* text = value.if_string()) {
-    const std::string_view digits(text->data(), text->size());
-    return raft::parse_number<std::int64_t>(digits).value_or(
-        raft::parse_number<std::int64_t>(digits, 16).value_or(0));
+    const std::string digits(text->data(), text->size());
+    const auto decimal = raft::parse_number<std::int64_t>(digits);
+    return decimal && !digits.starts_with('0') ? *decimal : parse_lease_id(digits).value_or(0);
   }
+  if (value.is_uint64()) return static_cast<std::int64_t>(value.get_uint64());  // a negative ID of kvctl 0.2
   boost::system::error_code error;
   const auto number = value.to_number<std::int64_t>(error);
   return error ? 0 : number;

@@ -15,6 +15,7 @@
 #include "libkv/server/membership/peer_url_announcer.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libkv/server/membership/version_monitor.h"
+#include "libkv/server/requests/applied_terms.h"
 #include "libkv/server/requests/election_waiters.h"
 #include "libkv/server/requests/leader_tracker.h"
 #include "libkv/server/requests/requests.h"
@@ -149,8 +150,9 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   Watches& watches() override { return watches_; }
   ReadView local_view() const override { return machine().view(); }
   std::unique_ptr<DatabaseSnapshot> open_rows() const override { return machine().open_rows(); }
-  Origin origin() const override {
-    return {options_.cluster_id, self(), raft::Term(term_.load(std::memory_order_relaxed))};
+  Origin origin() const override { return {options_.cluster_id, self(), applied_terms_.newest()}; }
+  Origin origin_at(std::int64_t revision) const override {
+    return {options_.cluster_id, self(), applied_terms_.at(revision)};
   }
   bool has_leader() const override { return has_leader_.load(std::memory_order_relaxed); }
   void await_election(const std::function<void()>& done) override { election_.add(done); }
@@ -247,6 +249,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   const raft::LogSink log_;
   std::atomic<bool> failed_ = false;
   std::atomic<std::uint64_t> term_ = 0;
+  AppliedTerms applied_terms_{machine().applied().term, machine().view().revision()};
   std::atomic<bool> has_leader_ = false;
   std::atomic<bool> has_state_ = !machine().members().empty();
   std::atomic<raft::Driver*> started_driver_ = nullptr;
@@ -350,7 +353,7 @@ void Member::move_leader(raft::NodeId target, TransferDone done) {
 void Member::send(raft::NodeId to, const ComponentMessage& message) {
   std::vector<raft::Message> messages;
   messages.emplace_back(
-      raft::PeerMessage{.term = origin().term,
+      raft::PeerMessage{.term = raft::Term(term_.load(std::memory_order_relaxed)),
                         .bytes = std::make_shared<const std::string>(encode_component_message(message))});
   parts_.transport->send(to, std::move(messages));
 }
@@ -375,8 +378,10 @@ raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
   IsAwaited is_awaited;  // a runner compares the whole outcomes of all members
   if (parts_.runner == nullptr) is_awaited = std::bind_front(&Requests::is_awaited, &requests_);
   ASSIGN_OR_RETURN(std::vector<AppliedCommand> outcomes, machine().apply(entries, is_awaited));
-  has_state_.store(true, std::memory_order_release);
   AppliedBatch batch(entries, std::move(outcomes), machine());
+  if (!entries.empty())
+    applied_terms_.on_applied(entries.front().term, entries.back().term, batch.view.revision());
+  has_state_.store(true, std::memory_order_release);
   if (parts_.runner != nullptr) parts_.runner->on_applied(batch);
   components_.notify(&MemberComponent::on_applied, batch);
   return {};
@@ -393,6 +398,7 @@ raft::Result<raft::BackgroundWork> Member::background_work() {
 
 raft::Result<void> Member::install(std::unique_ptr<raft::SnapshotSink> received) {
   RETURN_IF_ERROR(machine().install(std::move(received)));
+  applied_terms_.on_applied(applied_terms_.newest(), applied().term, local_view().revision());
   if (parts_.runner != nullptr) parts_.runner->on_snapshot_installed();
   components_.notify(&MemberComponent::on_snapshot_installed);
   has_state_.store(true, std::memory_order_release);

@@ -158,7 +158,7 @@ struct ServerStatus {
 struct Origin {
   std::uint64_t cluster_id = 0;
   raft::NodeId member;
-  raft::Term term;
+  raft::Term term;  ///< of the last applied entry; ServerStatus has the current term
 };
 
 /// The functions of a member that the API uses. replica_server.cc implements them, and passes writes and
@@ -256,6 +256,8 @@ class KvServer {
   [[nodiscard]] virtual std::uint64_t bytes_in_use() const = 0;
   /// Like read(), but also waits until no member that members() lacks is needed for a majority any more.
   virtual void read_members(const ReadDone& done) { read(done); }
+  /// Like origin(), for data that was read at `revision`: it has all writes of the terms before this one.
+  [[nodiscard]] virtual Origin origin_at(std::int64_t /*revision*/) const { return origin(); }
 };
 
 }  // namespace kv

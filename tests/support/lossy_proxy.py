@@ -28,6 +28,14 @@ class LossyProxy:
 
     def __exit__(self, kind, error, trace) -> None:
         self._listener.close()
+        self._close_all()
+
+    def redirect(self, target_port: int) -> None:
+        """Closes all connections, and leads new ones to another server, as a load balancer does."""
+        self.target_port = target_port
+        self._close_all()
+
+    def _close_all(self) -> None:
         with self._lock:
             left = list(self._open)
         for connection in left:

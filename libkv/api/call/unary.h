@@ -60,15 +60,20 @@ inline void reply(const rpc::CallPtr& call, const google::protobuf::Message& res
 
 /// Returns a response in which only the header is filled.
 template <class Response>
-Response response_at(const Context& context, std::int64_t revision) {
+Response response_at(const Origin& origin, std::int64_t revision) {
   Response response;
-  const Origin origin = context.server.origin();
   auto& header = *response.mutable_header();
   header.set_cluster_id(origin.cluster_id);
   header.set_member_id(origin.member.value());
   header.set_revision(revision);
   header.set_raft_term(origin.term.value());
   return response;
+}
+
+/// The same with the term of the last applied entry. Reads of keys use KvServer::origin_at() instead.
+template <class Response>
+Response response_at(const Context& context, std::int64_t revision) {
+  return response_at<Response>(context.server.origin(), revision);
 }
 
 /// Returns the callback for a write. It calls `next(outcome)`, or answers the call with the error.

@@ -26,14 +26,15 @@ void send(const CallPtr& call, std::string bytes) {
 }
 
 /// Requires outcome.unread, which only puts, deletions and transactions have.
-rpc::Steps reply_with_outcome(const Context& context, const CallPtr& call, Outcome&& outcome) {
+rpc::Steps reply_with_outcome(const Context& context, const CallPtr& call, const Origin& origin,
+                              Outcome&& outcome) {
   OpResult result;
   std::visit(
       [&result]<class Result>(Result& one) {
         if constexpr (std::is_assignable_v<decltype(result.value), Result>) result.value = std::move(one);
       },
       *outcome.result);
-  return reply_with_unread(context, call, {context.server.origin(), outcome.revision}, std::move(result),
+  return reply_with_unread(context, call, {origin, outcome.revision}, std::move(result),
                            std::move(outcome.unread));
 }
 
@@ -55,7 +56,7 @@ void answer_write(const Context& context, const CallPtr& call,
   hold_records(context, *call, *shared->unread);
   call->post([&context, call, shared] {
     const bool is_slow = !shared->unread->fits(fast_budget(*call));
-    rpc::Steps steps = reply_with_outcome(context, call, std::move(*shared));
+    rpc::Steps steps = reply_with_outcome(context, call, context.server.origin(), std::move(*shared));
     if (is_slow) return call->post_sliced(std::move(steps));
     while (steps()) continue;
   });
@@ -89,7 +90,8 @@ class SlowTxn {
 
   std::expected<void, ReadFault> take_branch(bool succeeded) {
     ASSIGN_OR_RETURN(Outcome outcome, plan_read_txn(view_, txn_, succeeded));
-    ranges_ = reply_with_outcome(context_, call_, std::move(outcome));
+    ranges_ =
+        reply_with_outcome(context_, call_, context_.server.origin_at(view_.revision()), std::move(outcome));
     return {};
   }
 
@@ -125,13 +127,13 @@ bool is_serializable(const etcdserverpb::TxnRequest& request) {
 void serve(const Context& context, const CallPtr& call, etcdserverpb::RangeRequest& request) {
   if (const auto error = validate(request)) return refuse(call, status_of(*error));
   const auto at_once = [&context, call](const ReadView& view, const RangeOp& op) {
-    auto response = encode_range({context.server.origin(), view.revision()}, view, op);
+    auto response = encode_range({context.server.origin_at(view.revision()), view.revision()}, view, op);
     if (!response) return refuse(call, status_of(response.error()));
     send(call, std::move(*response));
   };
   const auto in_steps = [&context, call](const ReadView& view, const RangeOp& op) {
     const UnreadResults unread{.ranges = {{.step = 0, .op = op, .before = {}}}, .view = view};
-    return reply_with_unread(context, call, {context.server.origin(), view.revision()}, {},
+    return reply_with_unread(context, call, {context.server.origin_at(view.revision()), view.revision()}, {},
                              std::make_shared<const UnreadResults>(unread));
   };
   read(context, call, request.serializable(), to_op(request), ReadAnswer{at_once, in_steps});
@@ -155,7 +157,7 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::TxnRequest
   const auto at_once = [&context, call](const ReadView& view, const TxnOp& txn) {
     const auto result = read_txn(view, txn);
     if (!result) return refuse(call, status_of(result.error()));
-    send(call, encode({context.server.origin(), view.revision()}, *result));
+    send(call, encode({context.server.origin_at(view.revision()), view.revision()}, *result));
   };
   const auto in_steps = [&context, call](const ReadView& view, const TxnOp& txn) -> rpc::Steps {
     return std::bind_front(&SlowTxn::step, std::make_shared<SlowTxn>(context, call, view, txn));

@@ -61,7 +61,7 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
 
   /// Reads at the revision of `view`, unless the request names one. `all` counts the keys of the range.
   void begin(const ReadView& view, const RangeOp& all) {
-    header_ = {context_.server.origin(), view.revision()};
+    header_ = {context_.server.origin_at(view.revision()), view.revision()};
     if (op_.revision <= 0) op_.revision = view.revision();
     const auto counted = view.range(all);
     if (!counted) return refuse(call_, status_of(counted.error()));

@@ -33,7 +33,7 @@ mvccpb::KeyValue to_message(const KeyValue& kv) {
 
 v3electionpb::LeaderResponse leader_response(const Context& context, std::int64_t revision,
                                              mvccpb::KeyValue kv) {
-  auto response = response_at<v3electionpb::LeaderResponse>(context, revision);
+  auto response = response_at<v3electionpb::LeaderResponse>(context.server.origin_at(revision), revision);
   *response.mutable_kv() = std::move(kv);
   return response;
 }

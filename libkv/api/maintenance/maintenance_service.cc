@@ -63,7 +63,7 @@ void hash(const Context& context, const rpc::CallPtr& call, std::int64_t revisio
       view.hash(revision, [&call, &stop] { return stop.stop_requested() || call->cancelled(); });
   if (!hashed) return refuse(call, status_of(hashed.error()));
   if (!*hashed) return refuse(call, status_of(ServerError::kStopped));  // stopped, or the call was cancelled
-  auto response = response_at<Response>(context, view.revision());
+  auto response = response_at<Response>(context.server.origin_at(view.revision()), view.revision());
   response.set_hash((*hashed)->hash);
   if constexpr (std::is_same_v<Response, HashKVResponse>) {
     response.set_compact_revision((*hashed)->compacted);
@@ -96,15 +96,16 @@ bool is_version(std::string_view text) {
 void serve(const Context& context, const rpc::CallPtr& call, const etcdserverpb::StatusRequest&,
            const Caller&) {
   const ServerStatus now = context.server.status();
-  auto response = response_at<etcdserverpb::StatusResponse>(context, context.server.local_view().revision());
+  const std::int64_t revision = context.server.local_view().revision();
+  auto response = response_at<etcdserverpb::StatusResponse>(context.server.origin_at(revision), revision);
   response.set_version(std::string(kEtcdVersion));
   response.set_storageversion(std::string(kClusterVersion));
   response.set_dbsize(static_cast<std::int64_t>(context.server.bytes_on_disk()));
   response.set_dbsizeinuse(static_cast<std::int64_t>(context.server.bytes_in_use()));
   response.set_dbsizequota(context.options.quota_bytes);
   response.set_leader(now.leader ? now.leader->value() : 0);
-  response.set_raftindex(now.commit.value());
-  response.set_raftterm(now.term.value());
+  response.set_raftindex(std::max(now.commit, now.applied).value());  // they come from two threads
+  response.set_raftterm(response.header().raft_term());
   response.set_raftappliedindex(now.applied.value());
   response.set_islearner(now.learner);
   response.mutable_downgradeinfo()->set_enabled(context.server.unconfirmed_upgrade().has_value());

@@ -116,6 +116,7 @@ add_subdirectory(crash)
 add_subdirectory(chaos)
 add_subdirectory(soak)
 add_subdirectory(twin)
+add_subdirectory(applications)
 add_subdirectory(tidy)
 add_subdirectory(bench)
 

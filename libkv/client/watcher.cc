@@ -192,6 +192,7 @@ Result<void> Watcher::handle_stream_end(const rpc::Status& status) {
   last_code_ = status.ok() ? ErrorCode::kTemporary : error_class.code;
   // Some servers report an internal error if they were interrupted while they handled the call.
   const bool again = error_class.retry != Retry::kNever || status.ok() || status.code == Code::kInternal ||
+                     status.message == "etcdserver: the store cannot be read" ||
                      replace_token(status.message);
   if (!again) return fail(error_class.code, status.message);
   if (was_created_) print_notice("connection to " + endpoint + " lost" + ": " + errors_[endpoint]);

@@ -209,7 +209,7 @@ class Clients(FaultMatrixTestCase):
         def handle(_stream: int, data: bytes) -> None:
             answer = parse_response(data)
             created[0] += answer.created
-            if answer.canceled:
+            if answer.created and answer.canceled:
                 refused.append((answer.watch_id, answer.reason))
             told.update((answer.watch_id, event.kv.key) for event in answer.events)
 

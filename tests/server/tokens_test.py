@@ -19,7 +19,7 @@ from policy_test import BAD_TOKEN, NO_TOKEN, PERMISSION_DENIED, AuthApi, AuthTes
 from raw_steps import put, txn  # noqa: E402
 from user_api import UserApi  # noqa: E402
 from waiting import wait_until  # noqa: E402
-from watch_stream import WatchStream  # noqa: E402
+from watch_stream import Ended, WatchStream  # noqa: E402
 
 WRONG = ("INVALID_ARGUMENT", "etcdserver: authentication failed, invalid user ID or password")
 
@@ -119,6 +119,8 @@ class TokenValidity(Tokens):
             answer = next(stream)
             self.assertEqual((answer.canceled, list(answer.events)), (True, []))
             self.assertIn(PERMISSION_DENIED[1], answer.reason)
+            self.assertRaisesRegex(Ended, "PERMISSION_DENIED", stream.next)
+        with WatchStream(self.root.channel, metadata_of(token)) as stream:
             stream.create(key=b"r/", range_end=b"r0")
             answer = next(stream)
             self.assertEqual((answer.created, answer.canceled), (True, True))

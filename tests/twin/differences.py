@@ -32,7 +32,7 @@ class Difference:
 INTENDED = (
     Difference("a watch whose user may no longer read its keys",
                "Revoking a permission ends the access to the data.",
-               Rule("permission-revoked", ".*watch", "permission denied|the Go client has closed the channel")),
+               Rule("permission-revoked", ".*watch", "permission denied")),
     Difference("a write that needs space while the disk is nearly full",
                "Clients can still read and delete.",
                Rule("low-disk-.*", "(small|large)-write", "space exceeded")),

@@ -1,4 +1,5 @@
 // The service etcdserverpb.Watch (ETCD_API.md#watch).
+#include <algorithm>
 #include <memory>
 #include <mutex>
 #include <span>
@@ -109,7 +110,8 @@ rpc::Status status_at_end(WatchEnd why) {
     case WatchEnd::kStopped:
       return status_of(ServerError::kStopped);
     case WatchEnd::kStorageError:
-      return status_of(ReadFault{});
+      // After Internal, etcd's Go client would try again for ever, and never tell its application.
+      return {rpc::Code::kDataLoss, status_of(ReadFault{}).message};
   }
   return {};
 }
@@ -157,19 +159,28 @@ class CallSink final : public WatchSink {
     if (created.refused) {
       response.set_canceled(true);
       response.set_cancel_reason(reason_of(created));
+    } else {
+      ++watches_;
     }
     call_->send(response.SerializeAsString());
+    // python-etcd3 takes the refusal for a watch with this ID. With etcd, that watch would work.
+    if (created.refused == WatchRefusal::kTooManyWatches)
+      send_canceled({.watch_id = kNoWatchId, .revision = created.revision, .reason = reason_of(created)},
+                    created.revision);
   }
   void events(const WatchEvents& events) override {
     send_events(response_of(events.revision, events.watch_id), events, context_.options.watch_fragment_bytes,
                 *call_);
   }
+  /// Clients tell their application of the end of a watch only if the stream fails, or if the response has a
+  /// compact_revision. The former would end the other watches too, and the Go client discards such an error
+  /// if its application is busy (ETCD_API.md#how-a-watch-ends).
   void canceled(const WatchCanceled& canceled) override {
-    etcdserverpb::WatchResponse response = response_of(canceled.revision, canceled.watch_id);
-    response.set_canceled(true);
-    response.set_compact_revision(canceled.compacted);
-    response.set_cancel_reason(canceled.reason);
-    call_->send(response.SerializeAsString());
+    --watches_;
+    if (canceled.reason.empty()) return send_canceled(canceled, canceled.compacted);
+    if (watches_ > 0 || is_go_client_) return send_canceled(canceled, canceled.revision);
+    send_canceled(canceled, 0);
+    call_->finish(status_of(KvError::kPermissionDenied));
   }
   void progress(std::int64_t watch_id, std::int64_t revision) override {
     call_->send(response_of(revision, watch_id).SerializeAsString());
@@ -179,14 +190,28 @@ class CallSink final : public WatchSink {
   [[nodiscard]] bool is_memory_short() const override { return call_->is_memory_short(); }
 
  private:
-  [[nodiscard]] etcdserverpb::WatchResponse response_of(std::int64_t revision, std::int64_t watch_id) const {
-    auto response = response_at<etcdserverpb::WatchResponse>(context_, revision);
+  void send_canceled(const WatchCanceled& canceled, std::int64_t compact_revision) {
+    etcdserverpb::WatchResponse response = response_of(canceled.revision, canceled.watch_id);
+    response.set_canceled(true);
+    response.set_compact_revision(compact_revision);
+    response.set_cancel_reason(canceled.reason);
+    call_->send(response.SerializeAsString());
+  }
+
+  /// The term of a stream never decreases: Patroni would take the member for stale.
+  [[nodiscard]] etcdserverpb::WatchResponse response_of(std::int64_t revision, std::int64_t watch_id) {
+    Origin origin = context_.server.origin_at(revision);
+    origin.term = term_ = std::max(term_, origin.term);
+    auto response = response_at<etcdserverpb::WatchResponse>(origin, revision);
     response.set_watch_id(watch_id);
     return response;
   }
 
   const Context& context_;
   const CallPtr call_;
+  const bool is_go_client_ = rpc::find(call_->metadata(), "client-api-version").has_value();
+  std::size_t watches_ = 0;
+  raft::Term term_;           // of the last response
   mutable std::mutex mutex_;  // guards user_
   std::string user_;
 };
@@ -238,6 +263,8 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
   static constexpr std::size_t kBatchBytes = 128U << 10U;
 
   void create(WatchRequest watch) {
+    if (watch.start_revision < 0)
+      return passed(stream_->refuse(reason_of(WatchCreated{.refused = WatchRefusal::kBadRevision})));
     if (!context_.server.auth_enabled()) return passed(stream_->create(std::move(watch)));
     if (const auto known = identify_caller(context_, *call_)) return create_as(*known, std::move(watch));
     call_->pause_requests(true);

@@ -77,11 +77,7 @@ class GoClient(Client):
         return self.stream("range_stream", rows, key=prefix)
 
     def watch(self, prefix, revision):
-        def until_closed(responses):
-            yield from responses
-            raise CallError("watch cancelled: the Go client has closed the channel")  # it drops the server's reason
-
-        return until_closed(self.stream("watch", rows, key=prefix, revision=revision))
+        return self.stream("watch", rows, key=prefix, revision=revision)
 
     def snapshot(self):
         return self.stream("snapshot", base64.b64decode)

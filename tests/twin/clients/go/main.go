@@ -113,6 +113,9 @@ func watch(ctx context.Context, r request) (stream, error) {
 		if !open {
 			return nil, ctx.Err()
 		}
+		if response.Err() != nil && response.CancelReason != "" {
+			return nil, errors.New(response.CancelReason)
+		}
 		var kvs []*mvccpb.KeyValue
 		for _, event := range response.Events {
 			kvs = append(kvs, event.Kv)

@@ -67,7 +67,7 @@ struct Config {
   std::uint8_t election_priority = 0;
   /// For the https URLs of clients and of metrics.
   raft::TlsOptions client_tls;
-  /// For the connections between members, if the peer URLs are https URLs.
+  /// For https peer URLs: those of this member, and those of others that it connects to.
   raft::TlsOptions peer_tls;
   bool uses_peer_tls = false;
   /// Whether the certificates of other members must be valid for the host in a peer URL of a member.
@@ -83,7 +83,7 @@ struct Config {
   /// The values of --cors and --host-whitelist (libkv/api/auth/http_access.h).
   std::vector<std::string> cors_origins;
   std::vector<std::string> host_whitelist{"*"};
-  /// --client-cert-auth: the common name in a client's certificate is the name of a user.
+  /// --client-cert-auth: the name in a client's certificate (client_tls.client_name) is that of a user.
   bool certificate_names = false;
   std::chrono::seconds auth_token_ttl{300};
   /// Set if --auth-token is jwt.

@@ -6,6 +6,7 @@
 
 #include "libkv/machine/tables/ids.h"
 #include "libkv/member/node_options.h"
+#include "libkv/member/peer_schemes.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/checksum.h"
 #include "libraft/base/escape.h"
@@ -112,7 +113,7 @@ raft::Result<void> FirstStart::open() {
 void FirstStart::add_peer(const std::string& name, const std::vector<std::string>& urls,
                           std::optional<raft::NodeId> member) {
   Peer peer{.name = name, .urls = raft::sorted(urls), .endpoints = {}, .member = member};
-  if (auto address = address_of({.peer_urls = peer.urls})) peer.endpoints = std::move(address->endpoints);
+  if (auto parsed = raft::parse_urls(raft::comma_list(peer.urls))) peer.endpoints = std::move(*parsed);
   const bool known = std::ranges::find(peers_, peer.urls, &Peer::urls) != peers_.end();
   if (!known && !peer.endpoints.empty() && peers_.size() < raft::kMembersMax)
     peers_.push_back(std::move(peer));
@@ -223,7 +224,7 @@ void FirstStart::ask(Peer& peer) {
       .ready = ready_for(file_.state.founders),
       // One of the founders may still find out that this member is one as well.
       .replaces = cluster_ && std::ranges::all_of(peers_, &Peer::was_asked) ? replaces_ : std::nullopt};
-  client_->request(
+  client_->request_url(
       peer.endpoints[++peer.requests % peer.endpoints.size()], encode_founding_request(request),
       scaled(config_, kRequestTimeout), [this, &peer](const raft::Result<std::string>& response) {
         peer.is_pending = false;
@@ -298,14 +299,18 @@ std::string FirstStart::on_cluster(const raft::FoundingReport& report, const std
   const std::uint64_t cluster = *report.cluster;
   const auto member_list = decode_member_list(bytes);
   if (!member_list) return member_list.error().text();
-  // The ID of an initial member depends on its URLs and the token. The members of a restored cluster have
-  // other IDs, and no founders.
+  // The ID of an initial member depends on the token and its URLs, whose schemes may have changed since. The
+  // members of a restored cluster have other IDs, and no founders.
   const auto is_known = [&](const kv::MemberInfo& initial) {
     const auto has = [&](raft::NodeId id) {
       return find_member(member_list->members, id) != nullptr ||
              std::ranges::count(report.founders, id, &raft::Founder::member) != 0;
     };
-    return has(initial.id) || has(raft::NodeId(kv::member_id(initial.peer_urls, kMovedToken)));
+    const auto had = [&](const std::vector<std::string>& urls) {
+      return has(raft::NodeId(kv::member_id(urls, config_.initial_cluster_token))) ||
+             has(raft::NodeId(kv::member_id(urls, kMovedToken)));
+    };
+    return had(initial.peer_urls) || had(with_other_schemes(initial.peer_urls));
   };
   if (config_.join_token && config_.join_token->cluster != cluster) return "it belongs to another cluster";
   if (!config_.joins && !report.founders.empty() && std::ranges::none_of(initial_.members, is_known)) {

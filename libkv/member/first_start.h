@@ -56,7 +56,7 @@ class FirstStart {
   struct Peer {
     std::string name;
     std::vector<std::string> urls;  // sorted
-    std::vector<raft::Endpoint> endpoints;
+    std::vector<Url> endpoints;
     std::optional<raft::NodeId> member = {};  // its ID, if it is an initial member
     std::uint64_t requests = 0;               // number sent
     bool is_pending = false;                  // the last request is not done

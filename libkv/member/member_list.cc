@@ -9,6 +9,7 @@
 #include "libkv/member/founding_file.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/node_options.h"
+#include "libkv/member/peer_schemes.h"
 #include "libkv/member/resync.h"
 #include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/bytes.h"
@@ -229,11 +230,11 @@ raft::Result<void> MemberListQuery::ask(const std::vector<std::string>& peer_url
   for (const std::string& text : peer_urls) {
     ASSIGN_OR_RETURN(const Url url, raft::parse_url(text));
     if (!asked_.insert(text).second) continue;
-    client_->request({.host = url.host, .port = url.port}, request_, scaled(config_, timeout),
-                     [this, text](const raft::Result<std::string>& bytes) {
-                       responses_.push_back(
-                           {.url = text, .list = bytes ? decode_member_list(*bytes) : fail(bytes.error())});
-                     });
+    client_->request_url(
+        url, request_, scaled(config_, timeout), [this, text](const raft::Result<std::string>& bytes) {
+          responses_.push_back(
+              {.url = text, .list = bytes ? decode_member_list(*bytes) : fail(bytes.error())});
+        });
   }
   return {};
 }
@@ -325,7 +326,8 @@ std::vector<std::string> peer_urls_in_settings(const Config& config) {
 bool any_member_list(const Config& config, const std::vector<std::string>& peer_urls,
                      const std::function<bool(const MemberList&)>& fits, std::chrono::milliseconds timeout) {
   MemberListQuery query(config);
-  if (!query.ask(peer_urls, timeout)) return false;
+  const auto urls = urls_to_dial(config, peer_urls);
+  if (!urls || !query.ask(texts(*urls), timeout)) return false;
   while (!query.is_done()) {
     const auto response = query.next(timeout);
     if (response && response->list && fits(*response->list)) return true;

@@ -4,7 +4,9 @@
 #include <chrono>
 #include <limits>
 
+#include "libkv/member/peer_schemes.h"
 #include "libkv/server/space/space_policy.h"
+#include "libraft/net/peer_url.h"
 
 namespace kv::member {
 namespace {
@@ -82,11 +84,6 @@ milliseconds scaled(const Config& config, milliseconds usual) {
   return std::max(usual, usual * config.election_timeout.count() / 1000);
 }
 
-std::optional<raft::TlsOptions> peer_tls_of(const Config& config) {
-  if (!config.uses_peer_tls) return std::nullopt;
-  return config.peer_tls;
-}
-
 DescriptorLimits descriptor_limits(std::size_t open_files_max) {
   const std::size_t all = std::min<std::size_t>(open_files_max, std::numeric_limits<int>::max());
   const std::size_t peers = all - raft::disk_files_max(all);
@@ -96,25 +93,18 @@ DescriptorLimits descriptor_limits(std::size_t open_files_max) {
           .peers = static_cast<int>(peers)};
 }
 
-raft::Result<raft::PeerAddress> address_of(const kv::MemberInfo& member) {
-  raft::PeerAddress address{.id = member.id, .endpoints = {}};
-  for (const std::string& text : member.peer_urls) {
-    ASSIGN_OR_RETURN(const Url url, raft::parse_url(text));
-    address.endpoints.push_back({url.host, url.port});
-  }
-  return address;
-}
-
 raft::Result<raft::AsioTransportOptions> transport_options(const Config& config,
                                                            const MemberList& member_list, raft::LogSink log) {
   raft::AsioTransportOptions options;
   options.self = member_list.self;
   options.cluster_id = member_list.cluster;
-  for (const Url& url : config.listen_peer_urls) options.listen.push_back({url.host, url.port});
+  // The endpoints are for transports of programs (Environment::transport), which need not know URLs.
+  options.listen_urls = config.listen_peer_urls;
+  options.listen = raft::endpoints_of(options.listen_urls);
   for (const kv::MemberInfo& member : member_list.members) {
     if (member.id == member_list.self) continue;
-    ASSIGN_OR_RETURN(auto peer, address_of(member));
-    options.peers.push_back(std::move(peer));
+    ASSIGN_OR_RETURN(options.peer_urls[member.id], urls_to_dial(config, member.peer_urls));
+    options.peers.push_back({member.id, raft::endpoints_of(options.peer_urls[member.id])});
   }
   options.limits.descriptors_max = descriptor_limits().peers;
   options.limits.scale_to(config.election_timeout);

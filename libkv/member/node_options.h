@@ -2,7 +2,6 @@
 #pragma once
 
 #include <functional>
-#include <optional>
 #include <string_view>
 
 #include "libkv/member/config.h"
@@ -27,13 +26,6 @@ raft::Result<void> complete_config(Config& config);
 /// Returns a time limit for responses of other members. `usual` suits an election timeout of up to 1 s, and
 /// grows with a longer one, as the limits of the transport do.
 std::chrono::milliseconds scaled(const Config& config, std::chrono::milliseconds usual);
-
-/// Returns nothing if the members do not use TLS between each other.
-std::optional<raft::TlsOptions> peer_tls_of(const Config& config);
-
-/// Returns the address on which a member listens for its peers, or kInvalidArgument if one of its URLs is
-/// invalid.
-raft::Result<raft::PeerAddress> address_of(const kv::MemberInfo& member);
 
 /// The options for the connections to peers. Returns kInvalidArgument if a peer URL is invalid.
 raft::Result<raft::AsioTransportOptions> transport_options(const Config& config,

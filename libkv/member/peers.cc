@@ -3,13 +3,15 @@
 #include <algorithm>
 #include <utility>
 
-#include "libkv/member/node_options.h"
+#include "libkv/member/peer_schemes.h"
+#include "libkv/server/membership/reconfiguration.h"
 #include "libraft/core/describe.h"
 
 namespace kv::member {
 namespace {
 
 constexpr std::chrono::seconds kLookupInterval{5};
+constexpr std::chrono::minutes kSchemeWarningInterval{1};
 /// The time for which each call of look_up() works on the requests.
 constexpr std::chrono::milliseconds kLookupTime{5};
 
@@ -46,12 +48,28 @@ void Peers::log_names(const std::vector<kv::MemberInfo>& members) {
   }
 }
 
+void Peers::check_own_schemes(const std::vector<kv::MemberInfo>& members, Clock::time_point now) {
+  const kv::MemberInfo* const self = find_member(members, self_);
+  if (self == nullptr || now < next_scheme_warning_) return;
+  const std::vector<std::string> wrong = urls_with_wrong_scheme(config_, self->peer_urls);
+  if (wrong.empty()) return;
+  next_scheme_warning_ = now + kSchemeWarningInterval;
+  std::vector<std::string> right = self->peer_urls;
+  for (const std::string& url : wrong) std::erase(right, url);
+  add_missing(with_other_schemes(wrong), right);
+  log_event(log_, raft::LogLevel::kWarning, "peer-scheme-mismatch",
+            {{"urls", raft::comma_list(wrong)},
+             {"listen_peer_urls", raft::comma_list(texts(config_.listen_peer_urls))},
+             {"action", "restart this member with the scheme of its URLs, or run: kvctl member update " +
+                            raft::describe(self_) + " --peer-urls=" + raft::comma_list(right)}});
+}
+
 void Peers::look_up(ReplicaServer& server, const std::vector<kv::MemberInfo>& known, Clock::time_point now) {
   if (server.has_leader()) led_at_ = now;
   const bool is_lost = known.empty() || now - led_at_ >= kLookupInterval;
   if (!lookup_ && now >= next_lookup_ && (must_ask_.exchange(false) || is_lost)) {
     next_lookup_ = now + kLookupInterval;
-    std::vector<std::string> urls = peer_urls_in_settings(config_);
+    std::vector<std::string> urls = without_outdated_http(config_, peer_urls_in_settings(config_));
     for (const kv::MemberInfo& member : known) add_missing(member.peer_urls, urls);
     for (const std::string& own : texts(config_.initial_advertise_peer_urls)) std::erase(urls, own);
     static_cast<void>(lookup_.emplace(config_).ask(urls));  // those before an error are enough
@@ -73,8 +91,9 @@ void Peers::connect(const std::vector<kv::MemberInfo>& members) {
   for (const kv::MemberInfo& member : members) {
     if (member.id == self_) continue;
     current_peers.insert(member.id);
-    const auto address = address_of(urls_changed_ ? with_configured_urls(member, members) : member);
-    const auto known = address ? transport_.set_peer(*address) : raft::fail(address.error());
+    const auto urls =
+        urls_to_dial(config_, (urls_changed_ ? with_configured_urls(member, members) : member).peer_urls);
+    const auto known = urls ? transport_.set_peer_urls(member.id, *urls) : raft::fail(urls.error());
     if (!known) {
       log_event(log_, raft::LogLevel::kWarning, "peer-address-invalid",
                 {{"peer", raft::describe(member.id)}, {"error", known.error().text()}});
@@ -93,9 +112,11 @@ void Peers::connect(const std::vector<kv::MemberInfo>& members) {
 kv::MemberInfo Peers::with_configured_urls(kv::MemberInfo member,
                                            const std::vector<kv::MemberInfo>& table) const {
   const auto configured = config_.initial_cluster.find(member.name);
-  if (configured != config_.initial_cluster.end()) add_missing(configured->second, member.peer_urls);
+  if (configured != config_.initial_cluster.end())
+    add_missing(without_outdated_http(config_, configured->second), member.peer_urls);
   if (!urls_changed_) return member;
-  if (member.name.empty()) add_missing(peer_urls_in_settings(config_), member.peer_urls);
+  if (member.name.empty())
+    add_missing(without_outdated_http(config_, peer_urls_in_settings(config_)), member.peer_urls);
   const std::vector<std::string> own = texts(config_.initial_advertise_peer_urls);
   const bool is_shuffled = std::ranges::any_of(table, [&](const kv::MemberInfo& other) {
     return other.id != self_ && std::ranges::find_first_of(other.peer_urls, own) != other.peer_urls.end();

@@ -44,6 +44,9 @@ class Peers {
   /// its ID.
   void log_names(const std::vector<kv::MemberInfo>& members);
 
+  /// Warns once a minute while the cluster has a URL for this member whose scheme it does not listen on.
+  void check_own_schemes(const std::vector<kv::MemberInfo>& members, Clock::time_point now);
+
   [[nodiscard]] std::vector<kv::api::PeerMetrics> metrics() const;
   void observe_round_trips(kv::api::Metrics& metrics) const;
 
@@ -61,6 +64,7 @@ class Peers {
   std::atomic<bool> must_ask_ = false;
   Clock::time_point led_at_ = config_.environment.now();  // when there last was a leader
   Clock::time_point next_lookup_;
+  Clock::time_point next_scheme_warning_;
   std::optional<MemberListQuery> lookup_;  // while requests are in progress
 };
 

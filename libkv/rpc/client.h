@@ -10,6 +10,7 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "libkv/export.h"
 #include "libkv/rpc/metadata.h"
@@ -23,6 +24,9 @@ struct ClientTlsOptions {
   std::string cert_file;        ///< the client's certificate; empty: none
   std::string key_file;
   bool skip_verify = false;
+  /// If there are any, the server's certificate must have one of these URIs instead of the host. See
+  /// raft::TlsOptions::allowed_uris.
+  std::vector<std::string> allowed_uris = {};
 };
 
 struct ChannelOptions {

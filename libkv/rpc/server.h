@@ -64,8 +64,8 @@ class ServerCall {
   /// The client's address, for example "127.0.0.1:40000". For unix sockets, it is the client's process, for
   /// example "unix:uid=1000,pid=4711".
   [[nodiscard]] virtual std::string_view peer() const = 0;
-  /// The common name of the client's verified certificate. Empty if there is none, and for calls through the
-  /// JSON gateway.
+  /// The name in the client's verified certificate (TlsOptions::client_name). Empty if there is none, and for
+  /// calls through the JSON gateway.
   [[nodiscard]] virtual std::string_view certificate_name() const = 0;
   /// Whether the client has reset the stream, the deadline has expired or the connection was lost.
   [[nodiscard]] virtual bool cancelled() const = 0;

@@ -20,6 +20,7 @@
 #include "libraft/net/net_context.h"
 #include "libraft/net/peer.h"
 #include "libraft/net/peer_listener.h"
+#include "libraft/net/peer_url.h"
 
 namespace raft {
 namespace {
@@ -37,9 +38,9 @@ Result<void> check(const AsioTransportOptions& options) {
   return {};
 }
 
-/// Members ask for certificates only if client_cert_auth requires them.
+/// Members ask for certificates only if the options require them.
 Result<TlsContext> server_tls(TlsOptions options, const LogSink& log) {
-  if (!options.client_cert_auth) options.trusted_ca_file.clear();
+  if (!options.client_cert_auth && options.allowed_uris.empty()) options.trusted_ca_file.clear();
   return TlsContext::for_server(std::move(options), nullptr, log);
 }
 
@@ -64,7 +65,7 @@ class AsioTransport::Impl {
   /// The connections to one member. Snapshots have a separate connection, which is opened when the first one
   /// is sent: behind a chunk of a megabyte, a heartbeat would arrive too late.
   struct PeerConnections {
-    PeerAddress address;
+    std::vector<Url> urls;
     std::shared_ptr<Peer> for_messages;  // both are shared with their pending operations
     std::shared_ptr<Peer> for_snapshots;
   };
@@ -75,7 +76,7 @@ class AsioTransport::Impl {
   void report_unknown_peer() const {
     if (context.on_unknown_peer) context.on_unknown_peer();
   }
-  std::shared_ptr<Peer> make_peer(const PeerAddress& address, ConnectionKind kind);
+  std::shared_ptr<Peer> make_peer(NodeId id, const std::vector<Url>& urls, ConnectionKind kind);
   std::shared_ptr<Peer> connection_to(NodeId peer, ConnectionKind kind);
   void close_everything();
 
@@ -175,8 +176,9 @@ void AsioTransport::send(NodeId to, std::vector<Message> messages) {
   }
 }
 
-std::shared_ptr<Peer> AsioTransport::Impl::make_peer(const PeerAddress& address, ConnectionKind kind) {
-  auto peer = std::make_shared<Peer>(io, context, address, kind, Random(random.next()));
+std::shared_ptr<Peer> AsioTransport::Impl::make_peer(NodeId id, const std::vector<Url>& urls,
+                                                     ConnectionKind kind) {
+  auto peer = std::make_shared<Peer>(io, context, id, urls, kind, Random(random.next()));
   asio::post(io, [peer] { peer->start(); });
   return peer;
 }
@@ -188,23 +190,31 @@ std::shared_ptr<Peer> AsioTransport::Impl::connection_to(NodeId peer, Connection
   if (found == peers.end()) return nullptr;
   PeerConnections& connections = found->second;
   if (kind != ConnectionKind::kSnapshots) return connections.for_messages;
-  if (!connections.for_snapshots) connections.for_snapshots = make_peer(connections.address, kind);
+  if (!connections.for_snapshots) connections.for_snapshots = make_peer(peer, connections.urls, kind);
   return connections.for_snapshots;
 }
 
+Result<void> PeerTransport::set_peer_urls(NodeId peer, const std::vector<Url>& urls) {
+  return set_peer({.id = peer, .endpoints = endpoints_of(urls)});
+}
+
 Result<void> AsioTransport::set_peer(PeerAddress address) {
-  const std::string where = "peer " + describe(address.id);
-  if (address.id == NodeId(0)) return fail(ErrorCode::kInvalidArgument, where, "0 is not a valid member ID");
-  if (address.id == impl_->context.self) return fail(ErrorCode::kInvalidArgument, where, "it is this member");
-  if (address.endpoints.empty()) return fail(ErrorCode::kInvalidArgument, where, "it has no endpoint");
+  return set_peer_urls(address.id, urls_at(address.endpoints, impl_->context.tls.has_value()));
+}
+
+Result<void> AsioTransport::set_peer_urls(NodeId id, const std::vector<Url>& urls) {
+  const std::string where = "peer " + describe(id);
+  if (id == NodeId(0)) return fail(ErrorCode::kInvalidArgument, where, "0 is not a valid member ID");
+  if (id == impl_->context.self) return fail(ErrorCode::kInvalidArgument, where, "it is this member");
+  if (urls.empty()) return fail(ErrorCode::kInvalidArgument, where, "it has no endpoint");
   std::lock_guard lock(impl_->mutex);
-  Impl::PeerConnections& connections = impl_->peers[address.id];
+  Impl::PeerConnections& connections = impl_->peers[id];
   if (!connections.for_messages)
-    connections.for_messages = impl_->make_peer(address, ConnectionKind::kMessages);
+    connections.for_messages = impl_->make_peer(id, urls, ConnectionKind::kMessages);
   for (const auto& peer : {connections.for_messages, connections.for_snapshots}) {
-    if (peer) asio::post(impl_->io, [peer, address] { peer->set_address(address); });
+    if (peer) asio::post(impl_->io, [peer, urls] { peer->set_urls(urls); });
   }
-  connections.address = std::move(address);
+  connections.urls = urls;
   return {};
 }
 
@@ -222,12 +232,13 @@ void AsioTransport::remove_peer(NodeId id) {
 }
 
 bool AsioTransport::Impl::is_member_certificate(const Stream& stream) const {
-  if (!context.verify_peer_hosts || !context.tls || !context.tls->client_cert_auth) return true;
+  if (!stream.has_tls()) return true;  // it has connected to an http URL
+  if (!context.verify_peer_hosts || !context.tls->client_cert_auth || !context.tls->allowed_uris.empty())
+    return true;
   std::unique_lock lock(mutex);
   for (const auto& [id, connections] : peers) {
-    const auto& endpoints = connections.address.endpoints;
-    const auto belongs = [&](const Endpoint& one) { return stream.certificate_is_valid_for(one.host); };
-    if (std::ranges::any_of(endpoints, belongs)) return true;
+    const auto belongs = [&](const Url& one) { return stream.certificate_is_valid_for(one.host); };
+    if (std::ranges::any_of(connections.urls, belongs)) return true;
   }
   lock.unlock();
   report_unknown_peer();
@@ -258,11 +269,17 @@ Result<std::unique_ptr<AsioTransport>> AsioTransport::create(AsioTransportOption
   std::optional<TlsContext> server_context;
   if (options.tls) {
     ASSIGN_OR_RETURN(client_context, TlsContext::for_client(*options.tls, nullptr, options.log));
+  }
+  if (options.listen_urls.empty()) options.listen_urls = urls_at(options.listen, options.tls.has_value());
+  if (std::ranges::any_of(options.listen_urls, &Url::has_tls)) {
+    if (!options.tls) return fail(ErrorCode::kInvalidArgument, "listen_urls", kNoPeerTls);
     ASSIGN_OR_RETURN(server_context, server_tls(*options.tls, options.log));
   }
   auto impl = std::make_unique<Impl>(options, std::move(client_context), std::move(server_context));
-  RETURN_IF_ERROR(impl->listener.open(options.listen));
+  RETURN_IF_ERROR(impl->listener.open(options.listen_urls));
   auto transport = std::make_unique<AsioTransport>(std::move(impl));
+  for (const auto& [id, urls] : options.peer_urls) RETURN_IF_ERROR(transport->set_peer_urls(id, urls));
+  if (!options.peer_urls.empty()) return transport;
   for (const PeerAddress& peer : options.peers) RETURN_IF_ERROR(transport->set_peer(peer));
   return transport;
 } catch (const std::system_error& error) {

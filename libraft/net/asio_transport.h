@@ -23,6 +23,8 @@ class RAFT_EXPORT PeerTransport : public Transport, public Waiter {
   virtual Result<void> set_peer(PeerAddress address) = 0;
   virtual void remove_peer(NodeId peer) = 0;
   [[nodiscard]] virtual TransportCounters counters() const = 0;
+  /// The default is for transports that have no TLS of their own: it calls set_peer().
+  virtual Result<void> set_peer_urls(NodeId peer, const std::vector<Url>& urls);
 };
 
 /// Two members are connected in both directions: each connects to the other, and sends only on connections
@@ -72,6 +74,8 @@ class RAFT_EXPORT AsioTransport final : public PeerTransport {
   /// Adds a peer, or changes its address. kInvalidArgument if the peer is this member itself, has the ID 0,
   /// or has no endpoint.
   Result<void> set_peer(PeerAddress address) override;
+  /// The same with URLs. Each new connection uses TLS exactly if its URL is https, which needs options.tls.
+  Result<void> set_peer_urls(NodeId peer, const std::vector<Url>& urls) override;
   /// Closes the connections to and from a peer. The peer may connect again, and its messages are then
   /// delivered, because Raft itself decides which members count. But if options.is_removed says that it was
   /// removed from the cluster permanently, its connections are refused with this reason.

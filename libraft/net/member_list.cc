@@ -10,6 +10,7 @@
 #include "libraft/base/check.h"
 #include "libraft/base/detached.h"
 #include "libraft/net/frame.h"
+#include "libraft/net/peer_url.h"
 #include "libraft/socket/lookup.h"
 #include "libraft/socket/stream.h"
 
@@ -25,9 +26,14 @@ static_assert(kMemberListRequestBytesMax <= kHandshakeBodyBytesMax);
 /// One request. Tries the addresses of the endpoint in turn. Owned by its pending operations.
 class MemberListRequest : public std::enable_shared_from_this<MemberListRequest> {
  public:
-  MemberListRequest(asio::io_context& io, const Endpoint& endpoint, const std::optional<TlsContext>& tls,
+  MemberListRequest(asio::io_context& io, const Url& url, const std::optional<TlsContext>& tls,
                     const std::string& body, MemberListClient::Done done)
-      : io_(io), endpoint_(endpoint), tls_(tls), done_(std::move(done)), timer_(io) {
+      : io_(io),
+        endpoint_(endpoint_of(url)),
+        has_tls_(url.has_tls()),
+        tls_(tls),
+        done_(std::move(done)),
+        timer_(io) {
     request_ = make_frame(FrameType::kMemberListRequest, body);
   }
 
@@ -66,6 +72,7 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
   }
 
   void begin() {
+    if (has_tls_ && !tls_) return fail_with(kNoPeerTls);
     if (const error_code error = lookup_.get().error) return fail_with(describe_lookup_error(error));
     addresses_ = lookup_.get().addresses;
     deadline_ = Clock::now() + timeout_;
@@ -85,7 +92,7 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
     attempt_ = std::make_shared<Attempt>(io_);
     attempt_->stream.socket().async_connect(
         addresses_[addresses_tried_++], unless_failed(attempt_, "cannot connect: ", [this](std::size_t) {
-          if (tls_) attempt_->stream.use_tls(*tls_, endpoint_.host);
+          if (has_tls_) attempt_->stream.use_tls(*tls_, endpoint_.host);
           attempt_->stream.async_handshake(
               [self = shared_from_this(), attempt = attempt_](const error_code& error) {
                 if (self->attempt_ != attempt) return;
@@ -131,6 +138,7 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
 
   asio::io_context& io_;
   const Endpoint endpoint_;
+  const bool has_tls_;
   const std::optional<TlsContext>& tls_;
   MemberListClient::Done done_;  // null afterwards
   Lookup lookup_;
@@ -152,8 +160,12 @@ class AsioMemberListClient final : public MemberListClient {
 
   void request(const Endpoint& endpoint, const std::string& body, std::chrono::milliseconds timeout,
                Done done) override {
+    request_url(url_at(endpoint, tls_.has_value()), body, timeout, std::move(done));
+  }
+  void request_url(const Url& url, const std::string& body, std::chrono::milliseconds timeout,
+                   Done done) override {
     RAFT_CHECK(body.size() <= kMemberListRequestBytesMax);
-    std::make_shared<MemberListRequest>(io_, endpoint, tls_, body,
+    std::make_shared<MemberListRequest>(io_, url, tls_, body,
                                         [this, done = std::move(done)](Result<std::string> response) {
                                           woken_ = true;
                                           done(std::move(response));
@@ -175,6 +187,11 @@ class AsioMemberListClient final : public MemberListClient {
   asio::io_context io_{1};
   asio::executor_work_guard<asio::io_context::executor_type> work_;
 };
+
+void MemberListClient::request_url(const Url& url, const std::string& body, std::chrono::milliseconds timeout,
+                                   Done done) {
+  request(endpoint_of(url), body, timeout, std::move(done));
+}
 
 Result<std::unique_ptr<MemberListClient>> MemberListClient::create(const std::optional<TlsOptions>& tls) try {
   std::optional<TlsContext> context;

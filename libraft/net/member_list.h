@@ -38,6 +38,10 @@ class RAFT_EXPORT MemberListClient {
   virtual void run_until(std::chrono::steady_clock::time_point time) = 0;
   /// Ends run_until(). May be called by any thread.
   virtual void wake() = 0;
+  /// Like request(), which uses TLS whenever there are options for it, but the scheme decides. The default is
+  /// for clients that have no TLS of their own: it calls request().
+  virtual void request_url(const Url& url, const std::string& body, std::chrono::milliseconds timeout,
+                           Done done);
 };
 
 }  // namespace raft

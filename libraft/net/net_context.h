@@ -55,7 +55,7 @@ class DeduplicatedLog {
 /// Outlives all connections. Constant after the transport has started, except `event_log` (I/O thread only),
 /// `stats` and `io_thread` (any thread).
 struct NetContext : AsioTransportOptions {
-  std::optional<TlsContext> client_tls;  ///< for connections to peers; none: plain TCP
+  std::optional<TlsContext> client_tls;  ///< for connections to https URLs
   std::uint64_t process = 0;             ///< see Hello
   /// Returns whether the certificate of an incoming connection may be that of a member.
   std::function<bool(const Stream&)> is_member_certificate;

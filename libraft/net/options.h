@@ -5,12 +5,14 @@
 #include <cstdint>
 #include <functional>
 #include <limits>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "libraft/base/log_sink.h"
+#include "libraft/base/url.h"
 #include "libraft/core/types.h"
 #include "libraft/socket/endpoint.h"
 #include "libraft/socket/tls_options.h"
@@ -69,9 +71,9 @@ struct AsioTransportOptions {
   std::vector<Endpoint> listen;    ///< port 0 selects a free port, see AsioTransport::bound_ports
   std::vector<PeerAddress> peers;  ///< can be changed later: AsioTransport::set_peer, remove_peer
   TransportLimits limits;
-  std::optional<TlsOptions> tls;  ///< for connections in both directions
+  std::optional<TlsOptions> tls;  ///< for both directions: at all endpoints, and at https URLs
   /// With tls->client_cert_auth: only accept certificates that are valid for the host in one of the addresses
-  /// of the peers. Otherwise every certificate is accepted that satisfies `tls`.
+  /// of the peers. Otherwise, and with tls->allowed_uris, every certificate is accepted that satisfies `tls`.
   bool verify_peer_hosts = true;
   std::uint64_t random_seed = 0;  ///< for the random part of reconnect delays
   /// Returns the response to a node that requests the list of members (libraft/net/member_list.h), at most
@@ -96,6 +98,11 @@ struct AsioTransportOptions {
   std::function<bool()> is_leader = {};
   /// Called in addition to on_other_cluster if that member has said that it is such a leader.
   std::function<void(std::uint64_t cluster, NodeId wanted)> on_other_leader = {};
+  /// If there are any, they replace `listen`, and the scheme of each decides whether it uses TLS. An address
+  /// that has both schemes accepts both.
+  std::vector<Url> listen_urls = {};
+  /// If there are any, they replace `peers`. See AsioTransport::set_peer_urls.
+  std::map<NodeId, std::vector<Url>> peer_urls = {};
 };
 
 }  // namespace raft

@@ -75,6 +75,7 @@ void OutgoingConnection::check_connection() {
   if (stalled_ > context_.limits.stall_timeout) {
     return close_with_error("no data could be sent for " + describe(context_.limits.stall_timeout));
   }
+  if (context_.client_tls) context_.client_tls->refresh();  // for the connection that replaces this one
   const tcp_info statistics = tcp_statistics(stream_.socket());
   const bool is_main = target_.kind == ConnectionKind::kMessages;
   if (is_main) stats_->round_trip_us = statistics.tcpi_rtt;
@@ -117,7 +118,7 @@ void OutgoingConnection::on_connected(std::size_t tried, const error_code& error
   connected_ = true;
   start_timer(connect_deadline_ - Clock::now());
   set_tcp_options(stream_.socket(), context_.tcp_timeouts());
-  if (context_.client_tls) stream_.use_tls(*context_.client_tls, target_.host);
+  if (target_.url.has_tls()) stream_.use_tls(*context_.client_tls, target_.url.host);
   stream_.async_handshake(
       [self = shared_from_this()](const error_code& why) { self->on_tls_handshake(why); });
 }

@@ -75,7 +75,7 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
  public:
   struct Target {
     NodeId peer;
-    std::string host;     ///< which the certificate must name
+    Url url;              ///< https requires NetContext::client_tls
     Addresses addresses;  ///< tried in turn; at least one
     ConnectionKind kind = ConnectionKind::kMessages;
     std::chrono::milliseconds silence_timeout{};  ///< see TransportLimits

@@ -6,19 +6,20 @@
 
 #include "libraft/base/detached.h"
 #include "libraft/core/describe.h"
+#include "libraft/net/peer_url.h"
 
 namespace raft {
 
-Peer::Peer(boost::asio::io_context& io, NetContext& context, PeerAddress address, ConnectionKind kind,
-           Random random)
+Peer::Peer(boost::asio::io_context& io, NetContext& context, NodeId id, std::vector<Url> urls,
+           ConnectionKind kind, Random random)
     : context_(context),
-      id_(address.id),
+      id_(id),
       kind_(kind),
-      stats_(kind == ConnectionKind::kMessages ? context.stats.for_peer(address.id)
+      stats_(kind == ConnectionKind::kMessages ? context.stats.for_peer(id)
                                                : std::make_shared<PeerCounters>()),
       main_(std::make_shared<Sender>(io, context, stats_)),
       entries_(std::make_shared<Sender>(io, context, stats_)),
-      address_(std::move(address)),
+      urls_(std::move(urls)),
       backoff_(context.limits.reconnect_delay_min, context.limits.reconnect_delay_max, random),
       silence_timeout_(context.limits.silence_timeout),
       timer_(io) {}
@@ -32,14 +33,15 @@ void Peer::start() {
   if (!stopped_ && !attempting_) connect();
 }
 
-void Peer::set_address(PeerAddress address) {
-  if (stopped_ || address == address_) return;
-  const Endpoint current = endpoint();
-  address_ = std::move(address);
+void Peer::set_urls(std::vector<Url> urls) {
+  if (stopped_ || urls == urls_) return;
+  const Url current = url();
+  urls_ = std::move(urls);
   hosts_.clear();
-  const auto kept = std::ranges::find(address_.endpoints, current);
-  if (established_ && kept != address_.endpoints.end()) {
-    attempts_ = static_cast<std::size_t>(kept - address_.endpoints.begin());
+  auto kept = std::ranges::find(urls_, current);
+  if (kept == urls_.end()) kept = std::ranges::find(urls_, with_other_scheme(current));
+  if (established_ && kept != urls_.end()) {
+    attempts_ = static_cast<std::size_t>(kept - urls_.begin());
     return;
   }
   attempts_ = 0;
@@ -53,8 +55,12 @@ void Peer::stop() {
   disconnect();
 }
 
-const Endpoint& Peer::endpoint() const {
-  return address_.endpoints[attempts_ % address_.endpoints.size()];
+const Url& Peer::url() const {
+  return urls_[attempts_ % urls_.size()];
+}
+
+Endpoint Peer::endpoint() const {
+  return endpoint_of(url());
 }
 
 void Peer::after(Clock::duration delay, std::function<void()> then) {
@@ -68,6 +74,7 @@ void Peer::after(Clock::duration delay, std::function<void()> then) {
 void Peer::connect() {
   attempting_ = true;
   ++timers_;
+  if (url().has_tls() && !context_.client_tls) return on_lost(kNoPeerTls);
   Host& host = hosts_[describe(endpoint())];
   if (!host.lookup.valid()) host.lookup = Lookups::of_process().begin(endpoint());
   await_lookup({});
@@ -87,14 +94,14 @@ void Peer::await_lookup(Clock::duration waited) {
   if (host.addresses.empty()) return on_lost(describe_lookup_error(error));
   // The first address changes from attempt to attempt, because the server there may not be the member.
   Addresses addresses = host.addresses;
-  const std::size_t first = attempts_ / address_.endpoints.size() % addresses.size();
+  const std::size_t first = attempts_ / urls_.size() % addresses.size();
   std::ranges::rotate(addresses, addresses.begin() + static_cast<std::ptrdiff_t>(first));
   open(*main_, kind_, std::move(addresses), [this] { on_main_established(); });
 }
 
 void Peer::open(Sender& sender, ConnectionKind kind, Addresses addresses, std::function<void()> established) {
   sender.connect({.peer = id_,
-                  .host = endpoint().host,
+                  .url = url(),
                   .addresses = std::move(addresses),
                   .kind = kind,
                   .silence_timeout = silence_timeout_},
@@ -152,12 +159,13 @@ void Peer::disconnect() {
   attempting_ = established_ = false;
 }
 
-/// Each endpoint is a separate subject of the log. Attempts alternate between endpoints, so with a common
+/// Each URL is a separate subject of the log. Attempts alternate between URLs, so with a common
 /// subject every attempt would be logged.
 void Peer::report(LogLevel level, std::string_view event, const std::string& reason) {
   LogFields fields{{"peer", describe(id_)}, {"address", describe(endpoint())}};
-  const std::string subject = log_line("", fields);
+  const std::string subject = log_line(url().scheme, fields);
   if (!reason.empty()) fields.push_back({"reason", reason});
+  fields.push_back({"scheme", url().scheme});
   context_.event_log.report(level, subject, std::string(event) + reason, event, fields);
 }
 

@@ -77,11 +77,11 @@ class ProposalBypass {
 /// Owned by the transport and by its own pending operations.
 class Peer : public std::enable_shared_from_this<Peer> {
  public:
-  /// `address` must have at least one endpoint. `kind` is kMessages or kSnapshots. Only a Peer for kMessages
+  /// `urls` must not be empty. `kind` is kMessages or kSnapshots. Only a Peer for kMessages
   /// updates the counters. It also opens the connection for kEntries if the other member supports it. The two
   /// fail together, because a leader whose heartbeats arrive without its entries would never be replaced.
-  Peer(boost::asio::io_context& io, NetContext& context, PeerAddress address, ConnectionKind kind,
-       Random random);
+  Peer(boost::asio::io_context& io, NetContext& context, NodeId id, std::vector<Url> urls,
+       ConnectionKind kind, Random random);
 
   /// Sends messages whose connection_kind() is `kind`. May be called by any thread.
   void send(ConnectionKind kind, std::vector<Message>&& messages);
@@ -95,8 +95,9 @@ class Peer : public std::enable_shared_from_this<Peer> {
   /// Connects. Called again when the peer has connected to this member, so as not to wait for the next
   /// attempt.
   void start();
-  /// Changes the address. An established connection remains if its endpoint is also in the new address.
-  void set_address(PeerAddress address);
+  /// Changes the URLs. An established connection remains if its host and port are in one of them, whatever
+  /// the scheme: a member gets its new scheme in the cluster before it restarts with it.
+  void set_urls(std::vector<Url> urls);
   /// Closes the connections permanently.
   void stop();
 
@@ -118,7 +119,8 @@ class Peer : public std::enable_shared_from_this<Peer> {
   void on_established();
   void on_lost(const std::string& reason);
   void disconnect();
-  [[nodiscard]] const Endpoint& endpoint() const;
+  [[nodiscard]] const Url& url() const;
+  [[nodiscard]] Endpoint endpoint() const;
   void report(LogLevel level, std::string_view event, const std::string& reason);
 
   NetContext& context_;
@@ -132,9 +134,9 @@ class Peer : public std::enable_shared_from_this<Peer> {
   ProposalBypass bypass_;
 
   // Used only by the I/O thread.
-  PeerAddress address_;
+  std::vector<Url> urls_;
   std::map<std::string, Host> hosts_;  // by endpoint
-  std::size_t attempts_ = 0;           // selects the endpoint
+  std::size_t attempts_ = 0;           // selects the URL
   Backoff backoff_;
   /// Doubles whenever it has ended a connection, in case the network delays everything for longer.
   std::chrono::milliseconds silence_timeout_;

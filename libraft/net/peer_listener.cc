@@ -8,6 +8,7 @@
 #include "libraft/core/describe.h"
 #include "libraft/net/codec.h"
 #include "libraft/net/frame.h"
+#include "libraft/net/peer_url.h"
 #include "libraft/socket/stream.h"
 
 namespace raft {
@@ -295,9 +296,15 @@ PeerListener::PeerListener(boost::asio::io_context& io, NetContext& context, std
                      .is_full = {},
                      .on_refused = [&context] { context.stats.rejected += 1; }}) {}
 
-Result<void> PeerListener::open(const std::vector<Endpoint>& endpoints) {
-  for (const Endpoint& endpoint : endpoints) {
-    ASSIGN_OR_RETURN(ports_.emplace_back(), listener_.listen(endpoint));
+Result<void> PeerListener::open(const std::vector<Url>& urls) {
+  for (const Url& url : urls) {
+    const bool has_both = url.port != 0 && std::ranges::count(urls, with_other_scheme(url)) > 0;
+    if (has_both && !url.has_tls()) {
+      ports_.push_back(url.port);  // the https URL binds it
+      continue;
+    }
+    const TlsUse use = has_both ? TlsUse::kOptional : url.has_tls() ? TlsUse::kRequired : TlsUse::kNone;
+    ASSIGN_OR_RETURN(ports_.emplace_back(), listener_.listen(endpoint_of(url), use));
   }
   return {};
 }

@@ -21,13 +21,13 @@ class IncomingConnection;
 /// except bound_ports.
 class PeerListener {
  public:
-  /// Without `tls`, connections are not encrypted.
+  /// `tls` is required for https URLs.
   PeerListener(boost::asio::io_context& io, NetContext& context, std::optional<TlsContext> tls);
 
-  /// Binds all addresses of each endpoint and listens on them. Until start(), new connections wait in the
+  /// Binds all addresses of each URL and listens on them. Until start(), new connections wait in the
   /// kernel. kUnavailable names the address that cannot be used.
-  Result<void> open(const std::vector<Endpoint>& endpoints);
-  /// The ports on which it listens, in the order of the endpoints. May be called by any thread after open.
+  Result<void> open(const std::vector<Url>& urls);
+  /// The ports on which it listens, in the order of the URLs. May be called by any thread after open.
   [[nodiscard]] const std::vector<std::uint16_t>& bound_ports() const { return ports_; }
 
   void start();

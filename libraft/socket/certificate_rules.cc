@@ -11,10 +11,12 @@
 #include <cctype>
 #include <memory>
 #include <new>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "libraft/socket/certificate_files.h"
+#include "libraft/socket/uri_pattern.h"
 
 namespace raft {
 namespace {
@@ -32,6 +34,23 @@ bool matches_name(std::string_view pattern, std::string_view host) {
     host.remove_prefix(dot);
   }
   return std::ranges::equal(pattern, host, {}, lower, lower);
+}
+
+/// Returns the subject alternative names of the type GEN_DNS or GEN_URI. They may contain any bytes.
+std::vector<std::string> alternative_names(const X509* certificate, int wanted) {
+  const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> names(
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)),
+      GENERAL_NAMES_free);
+  std::vector<std::string> found;
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    int type = 0;
+    const void* const value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names.get(), i), &type);
+    if (type != wanted) continue;
+    const auto* const name = static_cast<const ASN1_STRING*>(value);
+    found.emplace_back(reinterpret_cast<const char*>(ASN1_STRING_get0_data(name)),
+                       static_cast<std::size_t>(ASN1_STRING_length(name)));
+  }
+  return found;
 }
 
 bool is_sent_by_peer(const X509_STORE_CTX* verification, const X509* certificate) {
@@ -76,6 +95,13 @@ struct CertificateRules {
   std::vector<RevocationList> revoked;
   std::vector<std::string> common_names;
   std::vector<std::string> hosts;
+  std::vector<std::string> uris;
+  CertificateName client_name = CertificateName::kCommonName;
+
+  /// Whether a server is accepted or refused for its URIs, so that its host does not matter.
+  [[nodiscard]] bool is_decided_by_uri(const X509* certificate) const {
+    return !uris.empty() && (has_allowed_uri(certificate) || !has_allowed_name(certificate));
+  }
 
   /// Returns an error code of OpenSSL; X509_V_OK if the chain is accepted.
   [[nodiscard]] int check(const STACK_OF(X509) * chain) const {
@@ -92,9 +118,14 @@ struct CertificateRules {
       return X509_CRL_get0_by_cert(list.get(), &entry, certificate) == 1;
     });
   }
+  [[nodiscard]] bool has_allowed_uri(const X509* certificate) const {
+    return std::ranges::find_first_of(uris, alternative_names(certificate, GEN_URI), matches_uri) !=
+           uris.end();
+  }
   [[nodiscard]] bool has_allowed_name(const X509* certificate) const {
-    if (common_names.empty() && hosts.empty()) return true;
-    return std::ranges::count(common_names, common_name_of(certificate)) > 0 ||
+    if (common_names.empty() && hosts.empty() && uris.empty()) return true;
+    return has_allowed_uri(certificate) ||
+           std::ranges::count(common_names, common_name_of(certificate)) > 0 ||
            std::ranges::any_of(hosts,
                                [&](const std::string& host) { return is_valid_for_host(certificate, host); });
   }
@@ -133,10 +164,15 @@ void record_reason(X509_STORE_CTX* verification) {
 
 /// Called by OpenSSL instead of X509_verify_cert(). Every trusted certificate ends a chain, also that of an
 /// intermediate authority or of the other side itself. Purposes and host names are checked here.
-int verify(X509_STORE_CTX* verification, void* rules) {
+int verify(X509_STORE_CTX* verification, void* argument) {
+  const auto& rules = *static_cast<const CertificateRules*>(argument);
   X509_VERIFY_PARAM* const parameters = X509_STORE_CTX_get0_param(verification);
   const char* const expected = X509_VERIFY_PARAM_get0_host(parameters, 0);
-  const std::string host = expected == nullptr ? "" : expected;
+  std::string host = expected == nullptr ? "" : expected;
+  if (rules.is_decided_by_uri(X509_STORE_CTX_get0_cert(verification))) {
+    host.clear();
+    X509_VERIFY_PARAM_set1_ip(parameters, nullptr, 0);
+  }
   X509_VERIFY_PARAM_set1_host(parameters, nullptr, 0);
   X509_VERIFY_PARAM_set_hostflags(parameters, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);  // for name constraints
   X509_VERIFY_PARAM_set_flags(parameters, X509_V_FLAG_PARTIAL_CHAIN);
@@ -148,7 +184,7 @@ int verify(X509_STORE_CTX* verification, void* rules) {
         chain, SSL_is_server(connection_of(verification)) == 1 ? XKU_SSL_CLIENT : XKU_SSL_SERVER);
     if (!host.empty() && !is_valid_for_host(sk_X509_value(chain, 0), host))
       error = X509_V_ERR_HOSTNAME_MISMATCH;
-    if (error == X509_V_OK) error = static_cast<const CertificateRules*>(rules)->check(chain);
+    if (error == X509_V_OK) error = rules.check(chain);
     if (error != X509_V_OK) {
       X509_STORE_CTX_set_error(verification, error);
       outcome = 0;
@@ -167,6 +203,13 @@ Result<void> add_certificate_rules(SSL_CTX* context, const TlsOptions& options) 
   }
   rules->common_names = options.allowed_common_names;
   rules->hosts = options.allowed_hosts;
+  rules->uris = options.allowed_uris;
+  rules->client_name = options.client_name;
+  if (!std::ranges::all_of(rules->uris, is_uri_pattern))
+    return fail(ErrorCode::kInvalidArgument, "allowed_uris", kUriPatternRule);
+  if (!rules->uris.empty() && (SSL_CTX_get_verify_mode(context) & SSL_VERIFY_PEER) == 0)
+    return fail(ErrorCode::kInvalidArgument, "allowed_uris",
+                "needs certificates that are verified with a CA");
   if (SSL_CTX_set_ex_data(context, rules_index(), rules.get()) != 1) throw std::bad_alloc();
   X509_STORE_set_check_issued(SSL_CTX_get_cert_store(context), is_issuer);
   SSL_CTX_set_cert_verify_callback(context, verify, rules.release());
@@ -185,19 +228,9 @@ bool is_valid_for_host(const X509* certificate, const std::string& host) {
   const int as_address = X509_check_ip_asc(const_cast<X509*>(certificate), address.c_str(), 0);
   if (as_address != kNotAnAddress) return as_address == 1;
   // X509_check_host() would refuse "*.svc" and underscores, and take ".example.com" for all its subdomains.
-  const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> names(
-      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)),
-      GENERAL_NAMES_free);
-  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
-    int type = 0;
-    const void* const value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names.get(), i), &type);
-    if (type != GEN_DNS) continue;
-    const auto* const name = static_cast<const ASN1_STRING*>(value);
-    const std::string_view pattern(reinterpret_cast<const char*>(ASN1_STRING_get0_data(name)),
-                                   static_cast<std::size_t>(ASN1_STRING_length(name)));
-    if (!pattern.empty() && matches_name(pattern, host)) return true;
-  }
-  return false;
+  return std::ranges::any_of(alternative_names(certificate, GEN_DNS), [&](const std::string& pattern) {
+    return !pattern.empty() && matches_name(pattern, host);
+  });
 }
 
 std::string common_name_of(const X509* certificate) {
@@ -213,14 +246,27 @@ std::string common_name_of(const X509* certificate) {
   return name;
 }
 
+std::string selected_name_of(const SSL* connection, const X509* certificate) {
+  const CertificateName selected =
+      static_cast<const CertificateRules*>(SSL_CTX_get_ex_data(SSL_get_SSL_CTX(connection), rules_index()))
+          ->client_name;
+  if (selected == CertificateName::kCommonName) return common_name_of(certificate);
+  const std::vector<std::string> uris = alternative_names(certificate, GEN_URI);
+  if (uris.empty() && selected == CertificateName::kUriOrCommonName) return common_name_of(certificate);
+  return uris.size() == 1 ? uris.front() : "";
+}
+
 std::string subject_of(const X509* certificate) {
   const std::unique_ptr<BIO, decltype(&BIO_free)> out(BIO_new(BIO_s_mem()), BIO_free);
   if (!out) throw std::bad_alloc();
   X509_NAME_print_ex(out.get(), X509_get_subject_name(certificate), 0, XN_FLAG_RFC2253);
   char* text = nullptr;
   const long size = BIO_get_mem_data(out.get(), &text);
-  if (size <= 0) return "an empty subject";
-  std::string subject(text, std::min(static_cast<std::size_t>(size), kSubjectBytesMax));
+  std::string subject = size > 0 ? std::string(text, static_cast<std::size_t>(size)) : "";
+  for (const std::string& uri : alternative_names(certificate, GEN_URI))
+    subject.append(subject.empty() ? "URI:" : ",URI:").append(uri);
+  if (subject.empty()) return "an empty subject";
+  subject.resize(std::min(subject.size(), kSubjectBytesMax));
   std::ranges::replace_if(subject, [](char c) { return c < 0x20 || c > 0x7e || c == '"'; }, '?');
   return subject;
 }

@@ -28,7 +28,10 @@ bool is_valid_for_host(const x509_st* certificate, const std::string& host);
 
 /// Returns the last common name if there are several; empty if there is none. It may contain any bytes.
 std::string common_name_of(const x509_st* certificate);
-/// Returns the whole subject for the log, such as "CN=a,O=b": one line of limited length without quotes.
+/// Returns the name that TlsOptions::client_name of `connection` selects; empty if there is none.
+std::string selected_name_of(const ssl_st* connection, const x509_st* certificate);
+/// Returns the subject and the URIs for the log, such as "CN=a,O=b": one line of limited length without
+/// quotes.
 std::string subject_of(const x509_st* certificate);
 
 }  // namespace raft

@@ -11,6 +11,7 @@
 #include <cstring>
 #include <utility>
 
+#include "libraft/base/check.h"
 #include "libraft/base/source_address.h"
 
 namespace raft {
@@ -188,20 +189,26 @@ Listener::~Listener() {
   if (handshakes_) handshakes_->stop();
 }
 
-Result<std::uint16_t> Listener::listen(const Endpoint& endpoint) {
+TlsUse Listener::usual_tls_use() const {
+  if (!options_.tls) return TlsUse::kNone;
+  return options_.tls_is_optional ? TlsUse::kOptional : TlsUse::kRequired;
+}
+
+Result<std::uint16_t> Listener::listen(const Endpoint& endpoint, TlsUse tls) {
+  RAFT_CHECK(tls == TlsUse::kNone || options_.tls.has_value());
   ASSIGN_OR_RETURN(Addresses addresses, resolve(endpoint));
   ASSIGN_OR_RETURN(auto acceptors, raft::listen(io_, std::move(addresses), options_.log));
   error_code ignored;  // cannot fail for a socket that has just been bound
   const std::uint16_t port = acceptors.front().local_endpoint(ignored).port();
   for (tcp::acceptor& acceptor : acceptors) {
-    accept_loops_.push_back(std::make_unique<AcceptLoop>(io_, std::move(acceptor)));
+    accept_loops_.push_back(std::make_unique<AcceptLoop>(io_, std::move(acceptor), tls));
   }
   return port;
 }
 
 Result<void> Listener::listen_unix(const std::string& path) {
   ASSIGN_OR_RETURN(UnixListener bound, raft::listen_unix(io_, path));
-  accept_loops_.push_back(std::make_unique<AcceptLoop>(io_, std::move(bound.acceptor)));
+  accept_loops_.push_back(std::make_unique<AcceptLoop>(io_, std::move(bound.acceptor), usual_tls_use()));
   files_.push_back(std::move(bound.file));
   return {};
 }
@@ -210,10 +217,25 @@ void Listener::start(ChooseContext choose_context, AcceptHandler on_accepted) {
   choose_context_ = std::move(choose_context);
   on_accepted_ = std::move(on_accepted);
   for (const auto& loop : accept_loops_) accept(*loop);
+  if (!options_.tls) return;
+  refresh_timer_.emplace(io_);
+  refresh_certificates();
+}
+
+/// A connection that arrives while the files are being replaced gets those that were loaded last. After hours
+/// without a connection, these would have expired.
+void Listener::refresh_certificates() {
+  refresh_timer_->expires_after(TlsContext::kCheckInterval);
+  refresh_timer_->async_wait([this](const error_code& cancelled) {
+    if (cancelled || !refresh_timer_) return;
+    options_.tls->refresh();
+    refresh_certificates();
+  });
 }
 
 void Listener::stop() {
   files_.clear();
+  refresh_timer_.reset();
   for (const auto& loop : accept_loops_) {
     error_code ignored;
     loop->acceptor.close(ignored);
@@ -253,14 +275,14 @@ void Listener::admit_or_refuse(AcceptLoop& loop, std::string remote) {
     report_refused(remote, reason);
     error_code ignored;
     // The buffer of a new socket has room, so this does not block.
-    if (options_.refusal != nullptr && !options_.tls)
+    if (options_.refusal != nullptr && loop.tls == TlsUse::kNone)
       socket.send(boost::asio::buffer(options_.refusal(reason)), 0, ignored);
     socket.close(ignored);
   } else if (!remote.empty()) {
     set_tcp_options(socket, options_.timeouts);
     auto stream = std::make_unique<Stream>(std::move(socket));
     if (handshakes_) stream->share_handshake_threads(handshakes_, source_of(remote));
-    if (options_.tls) stream->use_tls(*options_.tls, "", options_.tls_is_optional);
+    if (loop.tls != TlsUse::kNone) stream->use_tls(*options_.tls, "", loop.tls == TlsUse::kOptional);
     on_accepted_(std::move(stream), std::move(remote));
   }
   accept(loop);

@@ -61,6 +61,9 @@ struct UnixListener {
 /// cannot be created.
 RAFT_EXPORT Result<UnixListener> listen_unix(boost::asio::io_context& io, const std::string& path);
 
+/// Whether the connections to a listening socket are encrypted.
+enum class TlsUse : std::uint8_t { kNone, kOptional, kRequired };
+
 struct ListenerOptions {
   std::optional<TlsContext> tls;  ///< none: connections are not encrypted
   bool tls_is_optional = false;   ///< with `tls`: also accept connections that are not encrypted
@@ -83,7 +86,7 @@ struct ListenerOptions {
       make_room = nullptr;
 };
 
-/// Every connection from outside enters the process here. All sockets of a listener have the same options.
+/// Every connection from outside enters the process here. All sockets of a listener have the same limits.
 /// Connections that cannot be served are refused: they are closed immediately, and the log says so. Used on
 /// the thread of its io_context; before that runs, on any thread. Must be destroyed after the io_context has
 /// stopped.
@@ -102,7 +105,9 @@ class RAFT_EXPORT Listener {
 
   /// Binds all addresses of `endpoint` and returns the port. Until start(), new connections wait in the
   /// kernel. kUnavailable names the address that cannot be used.
-  Result<std::uint16_t> listen(const Endpoint& endpoint);
+  Result<std::uint16_t> listen(const Endpoint& endpoint) { return listen(endpoint, usual_tls_use()); }
+  /// The same for sockets that differ from the options. Only kNone is possible without options.tls.
+  Result<std::uint16_t> listen(const Endpoint& endpoint, TlsUse tls);
   /// The same for a Unix domain socket. Its file is removed by stop().
   Result<void> listen_unix(const std::string& path);
 
@@ -113,12 +118,16 @@ class RAFT_EXPORT Listener {
  private:
   using Acceptor = boost::asio::basic_socket_acceptor<boost::asio::generic::stream_protocol>;
   struct AcceptLoop {
-    AcceptLoop(boost::asio::io_context& io, Acceptor bound) : acceptor(std::move(bound)), retry_timer(io) {}
+    AcceptLoop(boost::asio::io_context& io, Acceptor bound, TlsUse use)
+        : acceptor(std::move(bound)), tls(use), retry_timer(io) {}
     Acceptor acceptor;
+    TlsUse tls;
     boost::asio::steady_timer retry_timer;  // delays the next attempt after an error
     std::optional<StreamSocket> accepted;   // until it is admitted or refused
   };
 
+  [[nodiscard]] TlsUse usual_tls_use() const;
+  void refresh_certificates();
   void accept(AcceptLoop& loop);
   void on_accept(AcceptLoop& loop, const boost::system::error_code& error, StreamSocket socket);
   void admit_or_refuse(AcceptLoop& loop, std::string remote);
@@ -128,7 +137,8 @@ class RAFT_EXPORT Listener {
 
   boost::asio::io_context& io_;
   const ListenerOptions options_;
-  std::shared_ptr<Handshakes> handshakes_;  // shared with the connections; null without TLS
+  std::optional<boost::asio::steady_timer> refresh_timer_;  // with TLS, from start() to stop()
+  std::shared_ptr<Handshakes> handshakes_;                  // shared with the connections; null without TLS
   std::vector<std::unique_ptr<AcceptLoop>> accept_loops_;
   std::vector<std::unique_ptr<UnixSocketFile>> files_;
   ChooseContext choose_context_;

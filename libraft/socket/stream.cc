@@ -268,7 +268,7 @@ const x509_st* Stream::verified_certificate() const {
 
 std::string Stream::certificate_name() const {
   const x509_st* const certificate = verified_certificate();
-  return certificate == nullptr ? "" : common_name_of(certificate);
+  return certificate == nullptr ? "" : selected_name_of(tls_.get(), certificate);
 }
 
 std::string Stream::certificate_subject() const {

@@ -112,7 +112,7 @@ class RAFT_EXPORT Stream {
   [[nodiscard]] bool has_tls() const { return tls_ != nullptr; }
   /// The protocol that ALPN has chosen in the handshake; empty if there is none.
   [[nodiscard]] std::string_view protocol() const;
-  /// The common name of the other side's certificate; empty if there is none, or if it was not verified.
+  /// The name in the other side's verified certificate (TlsOptions::client_name); empty if there is none.
   [[nodiscard]] std::string certificate_name() const;
   /// The whole subject of this certificate, for the log.
   [[nodiscard]] std::string certificate_subject() const;

@@ -15,6 +15,7 @@
 #include <new>
 #include <optional>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -31,7 +32,7 @@ namespace {
 using AsioTlsContext = boost::asio::ssl::context;
 using boost::system::error_code;
 
-constexpr std::chrono::seconds kFileCheckInterval{1};
+constexpr std::chrono::milliseconds kLoadRetryDelay{50};
 /// A longer list is not sent, because Java refuses handshake messages of more than 32 KiB.
 constexpr int kAuthorityNamesBytesMax = 30000;
 
@@ -123,7 +124,8 @@ Result<AsioTlsContext> load_server(const TlsOptions& options, const char* protoc
   if (!options.trusted_ca_file.empty()) {
     RETURN_IF_ERROR(trust(context, options.trusted_ca_file));
     name_authorities(native, options.trusted_ca_file);
-    const int required = options.client_cert_auth ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
+    const bool is_required = options.client_cert_auth || !options.allowed_uris.empty();
+    const int required = is_required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
     SSL_CTX_set_verify(native, SSL_VERIFY_PEER | required, nullptr);
   }
   RETURN_IF_ERROR(add_certificate_rules(native, options));
@@ -185,22 +187,41 @@ class TlsContext::Loaded {
     std::erase(files_, "");
   }
 
+  /// OpenSSL frees its state when the process exits, so a check should have ended by then.
+  ~Loaded() {
+    if (check_.valid()) check_.wait_for(kCheckInterval);
+  }
+
   /// Loads the files for the first time.
-  Result<void> load() {
-    states_ = current_states(files_);  // first, so that later changes are noticed
-    ASSIGN_OR_RETURN(context_, load_(options_, protocols_));
-    next_check_ = Clock::now() + kFileCheckInterval;
-    return {};
+  Result<void> load(std::chrono::milliseconds replacement_time) {
+    const auto deadline = Clock::now() + replacement_time;
+    for (;; std::this_thread::sleep_for(kLoadRetryDelay)) {
+      states_ = current_states(files_);  // first, so that later changes are noticed
+      auto loaded = load_(options_, protocols_);
+      if (!loaded && Clock::now() < deadline && has_changed_within(replacement_time)) continue;
+      ASSIGN_OR_RETURN(context_, std::move(loaded));
+      next_check_ = Clock::now() + kCheckInterval;
+      return {};
+    }
+  }
+
+  void refresh(Clock::time_point now) {
+    const std::unique_lock lock(mutex_, std::try_to_lock);  // begin() may be waiting for a check
+    if (!lock) return;
+    finish_check(now);
+    if (check_.valid() || now < next_refresh_) return;
+    next_refresh_ = now + kCheckInterval;
+    begin_check();
   }
 
   TlsConnection begin(Clock::time_point now, std::chrono::milliseconds wait_max) {
     const std::lock_guard lock(mutex_);
-    finish_check();
+    finish_check(now);
     if (now >= next_check_ && !check_.valid()) {
-      next_check_ = now + kFileCheckInterval;
+      next_check_ = now + kCheckInterval;
       begin_check();
       check_.wait_for(wait_max);
-      finish_check();
+      finish_check(now);
     }
     return TlsConnection(SSL_new(context_->native_handle()));
   }
@@ -210,7 +231,7 @@ class TlsContext::Loaded {
   struct FileState {
     ino_t inode = 0;
     off_t size = 0;
-    std::int64_t written_ns = 0;
+    std::chrono::nanoseconds changed{};  // st_ctim, which a copy cannot preserve
 
     bool operator==(const FileState&) const = default;
   };
@@ -221,14 +242,21 @@ class TlsContext::Loaded {
       struct stat found{};
       if (::stat(file.c_str(), &found) != 0) found = {};
       states.push_back(
-          {found.st_ino, found.st_size, found.st_mtim.tv_sec * 1'000'000'000 + found.st_mtim.tv_nsec});
+          {found.st_ino, found.st_size,
+           std::chrono::seconds(found.st_ctim.tv_sec) + std::chrono::nanoseconds(found.st_ctim.tv_nsec)});
     }
     return states;
   }
 
+  [[nodiscard]] bool has_changed_within(std::chrono::milliseconds time) const {
+    const auto since = std::chrono::system_clock::now().time_since_epoch() - time;
+    return std::ranges::any_of(current_states(files_),
+                               [&](const FileState& file) { return file.changed > since; });
+  }
+
   struct Check {
     std::vector<FileState> states;
-    std::optional<Result<AsioTlsContext>> loaded;  // none if the files are unchanged
+    std::optional<Result<AsioTlsContext>> loaded;  // none if the files are unchanged, or still changing
   };
 
   /// The files may be on a network file system that hangs, and the caller serves other connections as well.
@@ -237,27 +265,30 @@ class TlsContext::Loaded {
                                            files = files_, known = states_] {
       Check check{.states = current_states(files)};
       if (check.states != known) check.loaded = loader(options, protocols);
+      // The first half of a bundle can be a valid file.
+      if (check.loaded && current_states(files) != check.states) check.loaded.reset();
       return check;
     });
   }
 
   /// After an error, the files that were loaded before stay in use.
-  void finish_check() {
+  void finish_check(Clock::time_point now) {
     if (!check_.valid() || !is_ready(check_)) return;
     Check check = check_.get();
     if (!check.loaded) return;
-    if (!*check.loaded) return report(check.loaded->error().text());
+    if (!*check.loaded) return report(check.loaded->error().text(), now);
     context_ = std::move(**check.loaded);
     states_ = std::move(check.states);
-    failures_ = 0;
+    last_error_.clear();
     log_event(log_, LogLevel::kInfo, "certificates-reloaded", {{"files", joined(files_, ",")}});
   }
 
   /// A certificate and its key are replaced one after the other, so an error is only logged if it lasts.
-  void report(std::string error) {
-    if (error != last_error_) failures_ = 0;
+  void report(std::string error, Clock::time_point now) {
+    if (error != last_error_) report_at_ = now + kReplacementTime;
     last_error_ = std::move(error);
-    if (++failures_ != 2) return;
+    if (now < report_at_) return;
+    report_at_ = Clock::time_point::max();
     log_event(log_, LogLevel::kError, "certificates-not-reloaded",
               {{"error", last_error_}, {"action", "the certificates that were loaded before stay in use"}});
   }
@@ -271,21 +302,27 @@ class TlsContext::Loaded {
   std::optional<AsioTlsContext> context_;
   std::vector<FileState> states_;
   Clock::time_point next_check_;
-  std::future<Check> check_;  // valid while a check is in progress
-  std::string last_error_;    // of the last attempt to load changed files
-  int failures_ = 0;          // consecutive attempts with this error
+  Clock::time_point next_refresh_;
+  std::future<Check> check_;     // valid while a check is in progress
+  std::string last_error_;       // of the last attempt to load changed files
+  Clock::time_point report_at_;  // if this error lasts
 };
 
 Result<TlsContext> TlsContext::for_server(TlsOptions options, const char* protocols, LogSink log) {
   auto loaded = std::make_shared<Loaded>(load_server, std::move(options), protocols, std::move(log));
-  RETURN_IF_ERROR(loaded->load());
+  RETURN_IF_ERROR(loaded->load(kReplacementTime));
   return TlsContext(std::move(loaded));
 }
 
-Result<TlsContext> TlsContext::for_client(TlsOptions options, const char* protocols, LogSink log) {
+Result<TlsContext> TlsContext::for_client(TlsOptions options, const char* protocols, LogSink log,
+                                          std::chrono::milliseconds replacement_time) {
   auto loaded = std::make_shared<Loaded>(load_client, std::move(options), protocols, std::move(log));
-  RETURN_IF_ERROR(loaded->load());
+  RETURN_IF_ERROR(loaded->load(replacement_time));
   return TlsContext(std::move(loaded));
+}
+
+void TlsContext::refresh() const {
+  loaded_->refresh(Clock::now());
 }
 
 TlsConnection TlsContext::begin(const std::string& host, Clock::time_point now,

@@ -29,6 +29,11 @@ class RAFT_EXPORT TlsContext {
  public:
   using Clock = std::chrono::steady_clock;
 
+  static constexpr std::chrono::seconds kCheckInterval{1};
+  /// A certificate and its key are replaced one after the other. So if files cannot be used, but one of them
+  /// has just changed, the first load tries again until that change is this old.
+  static constexpr std::chrono::milliseconds kReplacementTime{2000};
+
   /// Loads the files of a server or of a client. `protocols` are the protocols that ALPN negotiates, in its
   /// format and in order of preference, as a string literal; null: none. `log` learns when changed files are
   /// loaded, or cannot be loaded; null: nothing is logged. kInvalidArgument names the file or option that
@@ -36,7 +41,12 @@ class RAFT_EXPORT TlsContext {
   static Result<TlsContext> for_server(TlsOptions options, const char* protocols = nullptr,
                                        LogSink log = nullptr);
   static Result<TlsContext> for_client(TlsOptions options, const char* protocols = nullptr,
-                                       LogSink log = nullptr);
+                                       LogSink log = nullptr,
+                                       std::chrono::milliseconds replacement_time = kReplacementTime);
+
+  /// Checks the files in the background, at most once in kCheckInterval. Never waits: the next call, or
+  /// begin(), uses the result.
+  void refresh() const;
 
   /// Returns the state of a new connection, before its handshake. `host` is the name or address that the
   /// certificate of the server must contain; empty for servers. If the files cannot be checked within

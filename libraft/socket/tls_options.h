@@ -24,6 +24,13 @@ struct TlsPolicy {
   bool operator==(const TlsPolicy&) const = default;
 };
 
+/// What names the owner of a certificate. A URI is a subject alternative name, such as a SPIFFE ID.
+enum class CertificateName : std::uint8_t {
+  kCommonName,
+  kUri,              ///< a certificate with no URI, or with several, has no name
+  kUriOrCommonName,  ///< the same, but a certificate with no URI has its common name
+};
+
 /// The certificate of a program, and the rules for the certificates of the other side. All files are in PEM
 /// format.
 struct TlsOptions {
@@ -49,6 +56,12 @@ struct TlsOptions {
   std::vector<std::string> allowed_hosts = {};
   /// Only for clients: accept every certificate.
   bool skip_verification = false;
+  /// A third list of allowed names: URIs, which are compared byte by byte. One whose last path segment is an
+  /// asterisk stands for all URIs below that path. A server that has an allowed URI need not be valid for its
+  /// host. A server that allows URIs refuses clients without a certificate.
+  std::vector<std::string> allowed_uris = {};
+  /// Only for servers: what they report as the name of a client.
+  CertificateName client_name = CertificateName::kCommonName;
 
   bool operator==(const TlsOptions&) const = default;
 };

@@ -26,6 +26,8 @@ kvd_python_test(variables SCRIPT variables_test.py LABELS conformance)
 kvd_python_test(move SCRIPT move_test.py LABELS conformance)
 kvd_python_test(tls SCRIPT tls_test.py LABELS conformance)
 kvd_python_test(tls_with_etcd SCRIPT tls_test.py LABELS release ENVIRONMENT KVD_TEST_SERVER=etcd)
+kvd_python_test(peer_schemes SCRIPT peer_schemes_test.py LABELS release)
+kvd_python_test(workload_identities SCRIPT workload_identities_test.py LABELS conformance)
 kvd_python_test(space SCRIPT space_test.py LABELS conformance)
 kvd_python_test(etcd_snapshots SCRIPT etcd_snapshot_test.py LABELS conformance)
 

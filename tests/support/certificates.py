@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import tempfile
 import time
 from dataclasses import dataclass
 from pathlib import Path
@@ -70,10 +71,14 @@ class Authority:
         done = subprocess.run([testenv.tool("openssl", "openssl"), *arguments], check=True, capture_output=True, text=True, timeout=60)
         return done.stdout
 
-    def issue(self, name: str, hosts: str = LOOPBACK) -> Certificates:
+    def issue(self, name: str, hosts: str = LOOPBACK, *options: str) -> Certificates:
         self.create(name, "-CA", self.path("ca.pem"), "-CAkey", self.path("ca.key"), "-addext", f"subjectAltName={hosts}",
-                    "-addext", "basicConstraints=critical,CA:FALSE", "-addext", "extendedKeyUsage=serverAuth,clientAuth")
+                    "-addext", "basicConstraints=critical,CA:FALSE", "-addext", "extendedKeyUsage=serverAuth,clientAuth", *options)
         return Certificates(self.directory / "ca.pem", self.directory / f"{name}.pem", self.directory / f"{name}.key")
+
+    def issue_for_uris(self, name: str, *uris: str) -> Certificates:
+        """Issues a certificate with an empty subject and no host."""
+        return self.issue(name, ",".join(["critical", *(f"URI:{uri}" for uri in uris)]), "-subj", "/")
 
     def run_authority(self, index: str, *arguments: str) -> None:
         """Runs `openssl ca`. `index` is its database of issued certificates."""
@@ -98,12 +103,51 @@ class Authority:
         return self.path("ca.crl")
 
 
+class ManagedFiles:
+    """The files of one program, which an agent replaces while it runs.
+
+    In place, each file is truncated and written, as by spiffe-helper. Otherwise the files are links into `..data`, and
+    that link is replaced, as in the volume of a Kubernetes secret.
+    """
+
+    def __init__(self, directory: Path, first: Certificates, in_place: bool):
+        self.directory, self.in_place = directory, in_place
+        self.paths = Certificates(directory / "authority", directory / "certificate", directory / "key")
+        self.content = {}
+        directory.mkdir(parents=True)
+        if not in_place:
+            for name in vars(first):
+                (directory / name).symlink_to(f"..data/{name}")
+        self.write(**{name: path.read_bytes() for name, path in vars(first).items()})
+
+    def write(self, **files: bytes) -> None:
+        self.content |= files
+        target = self.directory if self.in_place else Path(tempfile.mkdtemp(prefix="..", dir=self.directory))
+        for name, content in (files if self.in_place else self.content).items():
+            (target / name).write_bytes(content)
+        if not self.in_place:
+            (self.directory / "..next").symlink_to(target.name)
+            (self.directory / "..next").rename(self.directory / "..data")
+
+    def trust(self, *authorities: Authority) -> None:
+        self.write(authority=b"".join((one.directory / "ca.pem").read_bytes() for one in authorities))
+
+    def renew(self, new: Certificates, in_between) -> None:
+        """In place, `in_between()` is called while the new certificate has the old key."""
+        if self.in_place:
+            self.write(certificate=new.certificate.read_bytes())
+            in_between()
+        self.write(certificate=new.certificate.read_bytes(), key=new.key.read_bytes())
+
+
 if __name__ == "__main__":
     authority = Authority(Path(sys.argv[1]))
     authority.issue("server")
     authority.issue("client")
     authority.issue("elsewhere", "DNS:elsewhere.example")
     authority.create("stranger", "-addext", f"subjectAltName={LOOPBACK}")
+    authority.issue_for_uris("workload", "spiffe://test/kvd/a")
+    authority.issue("two-uris", "URI:spiffe://test/one,URI:spiffe://test/two")
     authority.issue("expired")
     authority.set_expiry("expired", -60)
     authority.issue("revoked")

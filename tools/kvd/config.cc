@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "libkv/member/peer_schemes.h"
+#include "libraft/socket/uri_pattern.h"
 #include "tools/common/cluster/url.h"
 #include "tools/common/output/text.h"
 #include "tools/kvd/options.h"
@@ -123,16 +125,21 @@ void check_tls(SettingsReader& reader, const std::string& prefix, const raft::Tl
                                       "key-file, or " + option + "auto-tls");
   }
   if (!https && !(tls.cert_file + tls.key_file + tls.trusted_ca_file).empty()) {
-    reader.warn(option + "cert-file, " + option + "key-file and " + option +
-                "trusted-ca-file have no effect: --" + std::string(urls_option) + " has no https URL");
+    reader.warn(option + "cert-file, " + option + "key-file and " + option + "trusted-ca-file " +
+                (prefix.empty() ? "have no effect" : "are only used to connect to other members") + ": --" +
+                std::string(urls_option) + " has no https URL");
   }
   if (tls.client_cert_file.empty() != tls.client_key_file.empty()) {
     reader.add_error(prefix + "client-cert-file", "must be set together with " + option + "client-key-file");
   }
+  if (!std::ranges::all_of(tls.allowed_uris, raft::is_uri_pattern))
+    reader.add_error(prefix.empty() ? "client-cert-allowed-uri" : "peer-cert-allowed-uri",
+                     raft::kUriPatternRule);
   if (!tls.trusted_ca_file.empty()) return;
   if (tls.client_cert_auth)
     reader.add_error(prefix + "client-cert-auth", "needs " + option + "trusted-ca-file");
-  if (!tls.crl_file.empty() || !tls.allowed_hosts.empty() || !tls.allowed_common_names.empty()) {
+  if (!tls.crl_file.empty() || !tls.allowed_hosts.empty() || !tls.allowed_common_names.empty() ||
+      !tls.allowed_uris.empty()) {
     reader.add_error(
         prefix + "trusted-ca-file",
         "must be set: without it, no certificates are requested that could be revoked or allowed");
@@ -167,6 +174,8 @@ void read_client_security(SettingsReader& reader, Config& config) {
   raft::TlsOptions& tls = config.client_tls;
   // As in etcd, the authorities alone are enough to request certificates (ETCD_API.md#certificates).
   tls.client_cert_auth = config.certificate_names || !tls.trusted_ca_file.empty();
+  if (tls.client_name != raft::CertificateName::kCommonName && !config.certificate_names)
+    reader.add_error("client-cert-user", "needs --client-cert-auth");
   const bool clients = std::ranges::any_of(config.listen_client_urls, &Url::has_tls);
   const bool http = std::ranges::any_of(config.listen_client_http_urls, &Url::has_tls);
   const bool metrics = std::ranges::any_of(config.listen_metrics_urls, &Url::has_tls);
@@ -201,6 +210,9 @@ void read_peer_security(SettingsReader& reader, Config& config) {
   config.verify_peer_hosts =
       tls.allowed_common_names.empty() && tls.allowed_hosts.empty() && !config.skips_peer_hosts;
   config.uses_peer_tls = std::ranges::any_of(config.listen_peer_urls, &Url::has_tls);
+  // A member that still listens on http needs no certificate, but must accept those of the others.
+  if (!config.uses_peer_tls && !tls.client_cert_auth && tls.cert_file.empty())
+    tls.skip_verification = std::exchange(config.creates_peer_certificate, false);
   config.creates_peer_certificate =
       config.creates_peer_certificate &&
       use_own_certificate(reader, "peer-", config.data_dir + "/fixtures/peer", config.uses_peer_tls, tls);
@@ -212,8 +224,11 @@ void read_peer_security(SettingsReader& reader, Config& config) {
                        "self-signed certificates cannot be verified");
     }
   }
-  if (config.uses_peer_tls && !std::ranges::all_of(config.listen_peer_urls, &Url::has_tls)) {
-    reader.add_error("listen-peer-urls", "must be either all http or all https");
+  for (const std::string& url :
+       kv::member::urls_with_wrong_scheme(config, texts(config.initial_advertise_peer_urls))) {
+    reader.warn("--initial-advertise-peer-urls has " + url +
+                ", but --listen-peer-urls has the other scheme; use the same in both, unless a proxy adds or "
+                "removes TLS");
   }
   check_tls(reader, "peer-", tls, "listen-peer-urls", config.uses_peer_tls);
   warn_of_open_peer_port(reader, config);

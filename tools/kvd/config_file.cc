@@ -36,13 +36,14 @@ constexpr std::string_view kClients = "client-transport-security";
 constexpr std::string_view kPeers = "peer-transport-security";
 constexpr auto kSections = std::to_array<Section>({
     {kClients, "",
-     "cert-file|key-file|client-cert-file|client-key-file|client-cert-auth|trusted-ca-file|auto-tls"},
+     "cert-file|key-file|client-cert-file|client-key-file|client-cert-auth|trusted-ca-file|auto-tls|"
+     "client-cert-user"},
     {kClients, "client-", "crl-file"},
-    {kClients, "client-cert-", "allowed-hostname"},
+    {kClients, "client-cert-", "allowed-hostname|allowed-uri"},
     {kPeers, "peer-",
      "cert-file|key-file|client-cert-file|client-key-file|client-cert-auth|trusted-ca-file|auto-tls|crl-file|"
      "skip-client-san-verification"},
-    {kPeers, "peer-cert-", "allowed-cn|allowed-hostname"},
+    {kPeers, "peer-cert-", "allowed-cn|allowed-hostname|allowed-uri"},
     // Keys of old versions, which are still found in files that were copied from their examples.
     {kClients, "", "ca-file"},
     {kPeers, "peer-", "ca-file"},

@@ -159,6 +159,9 @@ constexpr OptionSpec alias(std::string_view name, std::string_view alias_of) {
 }
 
 const Words<TlsVersion> kTlsVersions = {{"TLS1.2", TlsVersion::kTls12}, {"TLS1.3", TlsVersion::kTls13}};
+const Words<raft::CertificateName> kUserSources = {{"cn", raft::CertificateName::kCommonName},
+                                                   {"uri", raft::CertificateName::kUri},
+                                                   {"uri-or-cn", raft::CertificateName::kUriOrCommonName}};
 const Words<LogLevel> kLogLevels = {{"debug", LogLevel::kDebug},  {"info", LogLevel::kInfo},
                                     {"warn", LogLevel::kWarning}, {"error", LogLevel::kError},
                                     {"panic", LogLevel::kError},  {"fatal", LogLevel::kError}};
@@ -250,8 +253,12 @@ const auto kOptions = std::to_array<Option>({
               "require client certificates signed by this CA"),
     supported("client-cert-auth", kSwitch, &Config::certificate_names,
               "require client certificates; common name = user"),
+    choice("client-cert-user", client_tls(&Tls::client_name), kUserSources,
+           "source of the user: cn, uri or uri-or-cn"),
     supported("client-cert-allowed-hostname", kText, client_tls(&Tls::allowed_hosts),
               "host names that client certificates may have"),
+    supported("client-cert-allowed-uri", kText, client_tls(&Tls::allowed_uris),
+              "URIs (SPIFFE IDs) that clients may have"),
     supported("client-crl-file", kText, client_tls(&Tls::crl_file), "revoked client certificates"),
     supported("client-cert-file", kText, client_tls(&Tls::client_cert_file),
               "certificate that is checked, but never presented"),
@@ -268,6 +275,8 @@ const auto kOptions = std::to_array<Option>({
               "common names that members may have"),
     supported("peer-cert-allowed-hostname", kText, peer_tls(&Tls::allowed_hosts),
               "host names that members may have"),
+    supported("peer-cert-allowed-uri", kText, peer_tls(&Tls::allowed_uris),
+              "URIs (SPIFFE IDs) that members may have"),
     supported("peer-skip-client-san-verification", kSwitch, &Config::skips_peer_hosts,
               "accept every certificate signed by the CA"),
     supported("peer-crl-file", kText, peer_tls(&Tls::crl_file), "revoked member certificates"),

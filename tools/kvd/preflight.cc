@@ -11,6 +11,7 @@
 
 #include "libkv/member/certificates.h"
 #include "libkv/member/node_options.h"
+#include "libkv/member/peer_schemes.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/tls_context.h"
 #include "tools/common/cluster/url.h"
@@ -47,6 +48,10 @@ std::optional<Failure> check_certificates(const Config& config) {
     auto loaded = raft::TlsContext::for_server(options);
     if (loaded) loaded = raft::TlsContext::for_client(options);
     if (!loaded) return Failure{kExitConfig, loaded.error().text()};
+  }
+  if (const auto tls = kv::member::peer_tls_of(config); tls && !config.uses_peer_tls) {
+    if (const auto loaded = raft::TlsContext::for_client(*tls); !loaded)
+      return Failure{kExitConfig, loaded.error().text()};
   }
   return std::nullopt;
 }

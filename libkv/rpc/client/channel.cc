@@ -94,7 +94,7 @@ raft::Result<std::shared_ptr<Channel>> Channel::connect(ClientLoop& loop, Channe
     ASSIGN_OR_RETURN(auto socket, adopt_socket(context, descriptor));
     return connect_to(client_loop, options, std::nullopt, std::move(socket), connect_limit);
   }
-  ASSIGN_OR_RETURN(const auto tls, load_tls(options, kClientProtocols));
+  ASSIGN_OR_RETURN(const auto tls, client_loop.certificates().load(options, kClientProtocols));
   std::shared_ptr<Channel> channel;
   RETURN_IF_ERROR(try_addresses(
       options, connect_limit,

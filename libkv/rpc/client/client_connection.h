@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "libkv/rpc/client.h"
+#include "libkv/rpc/client/client_socket.h"
 #include "libkv/rpc/grpc/grpc_frame.h"
 #include "libkv/rpc/http2/h2_session.h"
 #include "libkv/rpc/http2/keepalive.h"
@@ -174,8 +175,8 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
   bool released_ = false;
 };
 
-/// The client's I/O thread and its connections. loop() is thread-safe. All other functions must be called on
-/// the event loop's thread.
+/// The client's I/O thread and its connections. loop() and certificates() are thread-safe. All other
+/// functions must be called on the event loop's thread.
 class ClientLoopImpl final : public ClientLoop {
  public:
   ClientLoopImpl() : loop_("kv-rpc-client") { loop_.start(); }
@@ -189,6 +190,7 @@ class ClientLoopImpl final : public ClientLoop {
   }
 
   [[nodiscard]] Loop& loop() { return loop_; }
+  [[nodiscard]] ClientCertificates& certificates() { return certificates_; }
   void add(std::shared_ptr<ClientConnection> connection) { connections_.push_back(std::move(connection)); }
 
   /// Called when the connection was lost.
@@ -198,6 +200,7 @@ class ClientLoopImpl final : public ClientLoop {
   }
 
  private:
+  ClientCertificates certificates_;
   Loop loop_;
   std::vector<std::shared_ptr<ClientConnection>> connections_;  // shared with channels and calls
 };

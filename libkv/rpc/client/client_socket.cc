@@ -2,6 +2,7 @@
 
 #include <sys/un.h>
 
+#include <algorithm>
 #include <boost/asio/local/stream_protocol.hpp>
 
 #include "libkv/rpc/client/client_connection.h"
@@ -16,15 +17,25 @@ constexpr std::chrono::milliseconds kUnacknowledgedMax{20000};
 
 }  // namespace
 
-raft::Result<std::optional<raft::TlsContext>> load_tls(const ChannelOptions& options, const char* protocols) {
+raft::Result<std::optional<raft::TlsContext>> ClientCertificates::load(const ChannelOptions& options,
+                                                                       const char* protocols) {
   if (!options.tls) return std::nullopt;
-  ASSIGN_OR_RETURN(raft::TlsContext context,
-                   raft::TlsContext::for_client({.cert_file = options.tls->cert_file,
-                                                 .key_file = options.tls->key_file,
-                                                 .trusted_ca_file = options.tls->trusted_ca_file,
-                                                 .skip_verification = options.tls->skip_verify},
-                                                protocols));
-  return context;
+  const raft::TlsOptions tls{.cert_file = options.tls->cert_file,
+                             .key_file = options.tls->key_file,
+                             .trusted_ca_file = options.tls->trusted_ca_file,
+                             .skip_verification = options.tls->skip_verify,
+                             .allowed_uris = options.tls->allowed_uris};
+  std::unique_lock lock(mutex_);
+  const auto last = last_;
+  lock.unlock();
+  const bool was_loaded = last && last->first == tls;
+  const auto wait_max = was_loaded ? std::chrono::milliseconds()
+                                   : std::min(options.connect_timeout, raft::TlsContext::kReplacementTime);
+  const auto loaded = raft::TlsContext::for_client(tls, protocols, nullptr, wait_max);
+  if (!loaded && was_loaded) return last->second;
+  if (!loaded) return raft::fail(loaded.error());
+  lock.lock();
+  return last_.emplace(tls, *loaded).second;
 }
 
 raft::Result<raft::StreamSocket> connect_socket(boost::asio::io_context& context,

@@ -4,8 +4,10 @@
 #include <boost/asio/io_context.hpp>
 #include <chrono>
 #include <functional>
+#include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "libkv/rpc/client.h"
 #include "libraft/base/result.h"
@@ -16,9 +18,18 @@ namespace kv::rpc {
 using SteadyClock = std::chrono::steady_clock;
 using ServerAddress = raft::StreamSocket::endpoint_type;
 
-/// Loads the client's certificates; nullopt if the options do not require TLS. `protocols` are those that
-/// ALPN negotiates, in its format; null: none.
-raft::Result<std::optional<raft::TlsContext>> load_tls(const ChannelOptions& options, const char* protocols);
+/// Loads a client's certificates anew for each connection. While the files cannot be used, as when a new
+/// certificate has been written but not yet its key, it returns those of the last connection. Thread-safe.
+class ClientCertificates {
+ public:
+  /// Returns nullopt if the options do not require TLS. `protocols` are those that ALPN negotiates, in its
+  /// format, and the same in each call; null: none.
+  raft::Result<std::optional<raft::TlsContext>> load(const ChannelOptions& options, const char* protocols);
+
+ private:
+  std::mutex mutex_;  // guards last_
+  std::optional<std::pair<raft::TlsOptions, raft::TlsContext>> last_;
+};
 
 /// Runs `context` until its only operation has ended. At `limit`, closes the socket and returns false.
 template <class Socket>

@@ -69,7 +69,7 @@ std::expected<HttpPage, std::string> request_page(boost::asio::io_context& conte
 raft::Result<HttpPage> http_get(const ChannelOptions& server, const std::string& target) {
   const auto limit = SteadyClock::now() + server.connect_timeout;
   // Without ALPN, servers use HTTP/1.1.
-  ASSIGN_OR_RETURN(const auto tls, load_tls(server, nullptr));
+  ASSIGN_OR_RETURN(const auto tls, ClientCertificates().load(server, nullptr));
   const std::string where = name_of(server);
   const std::string request = "GET " + target +
                               " HTTP/1.1\r\nHost: " + (server.unix_path.empty() ? where : host_of(server)) +

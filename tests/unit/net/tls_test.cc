@@ -3,6 +3,7 @@
 #include <atomic>
 
 #include "libraft/net/member_list.h"
+#include "libraft/net/peer_url.h"
 #include "tests/support/certificates.h"
 #include "tests/support/tls_client.h"
 #include "tests/support/wait_limit.h"
@@ -170,6 +171,37 @@ TEST_F(PeerTlsTest, AMemberWithTlsAndOneWithoutCannotConnect) {
   EXPECT_TRUE(a.wait_logged("it does not begin with the magic number of the peer protocol"));
   EXPECT_TRUE(a.wait_logged("event=peer-unreachable"));
   EXPECT_TRUE(b.wait_logged("event=peer-unreachable"));
+}
+
+TEST_F(PeerTlsTest, TheSchemeOfEachUrlDecidesOnBothSides) {
+  AsioTransportOptions options = with(9, tls("server"));
+  options.listen_urls = parse_urls("http://127.0.0.1:0,https://127.0.0.1:0").value();
+  options.verify_peer_hosts = false;
+  Member server(std::move(options));
+  server.start();
+  std::uint64_t id = 0;
+  for (const bool listens_with_tls : {false, true}) {
+    for (const bool dials_with_tls : {false, true}) {
+      Member client(with(++id, tls("server")));
+      const std::uint16_t port = server.transport->bound_ports()[listens_with_tls ? 1 : 0];
+      ASSERT_TRUE(
+          client.transport->set_peer_urls(server.id(), {url_at({"127.0.0.1", port}, dials_with_tls)}));
+      client.start();
+      EXPECT_TRUE(
+          client.wait_logged(listens_with_tls == dials_with_tls ? "peer-connected" : "peer-unreachable"))
+          << id;
+    }
+  }
+}
+
+TEST_F(PeerTlsTest, AnHttpsUrlIsNotDialledWithoutTls) {
+  Member a(1);
+  Member b(2);
+  ASSERT_TRUE(a.transport->set_peer_urls(b.id(), {url_at({"127.0.0.1", b.port()}, true)}));
+  a.start();
+  b.start();
+  EXPECT_TRUE(a.wait_logged(kNoPeerTls));
+  EXPECT_FALSE(a.transport->connected(b.id()));
 }
 
 TEST_F(PeerTlsTest, VersionsAndCipherSuitesCanBeRestricted) {

@@ -9,10 +9,12 @@
 #include <boost/asio/io_context.hpp>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <string>
 #include <vector>
 
 #include "libraft/socket/stream.h"
+#include "libraft/socket/uri_pattern.h"
 #include "tests/support/certificates.h"
 #include "tests/support/temporary_directory.h"
 #include "tests/support/wait_limit.h"
@@ -133,6 +135,17 @@ TEST_F(ReplacedFilesTest, AFileThatIsNotUsableLeavesTheOldOnesInUse) {
   EXPECT_EQ(lines_.size(), 2U);
 }
 
+TEST_F(ReplacedFilesTest, TheFirstLoadWaitsForTheKeyOfANewCertificate) {
+  copy("client.pem", options_.cert_file);
+  EXPECT_FALSE(TlsContext::for_client(options_, nullptr, nullptr, {}));
+  auto loaded = std::async(std::launch::async, [this] {
+    return TlsContext::for_client(options_, nullptr, nullptr, testing::kWaitLimit);
+  });
+  EXPECT_EQ(loaded.wait_for(std::chrono::milliseconds(100)), std::future_status::timeout);
+  copy("client.key", options_.key_file);
+  EXPECT_TRUE(loaded.get());
+}
+
 TEST_F(ReplacedFilesTest, AFileThatHangsDelaysNoConnection) {
   const TlsContext server = server_with(options_, log());
   const TlsContext client = client_with(options_for("client"));
@@ -194,6 +207,60 @@ TEST(TlsContextTest, OnlyAllowedNamesAreAccepted) {
   EXPECT_EQ(outcome({}, {"a.example", "127.0.0.1"}), "client");
   EXPECT_EQ(outcome({}, {"localhost"}), "client");
   EXPECT_EQ(outcome({}, {"client", "127.0.0.2"}), refused) << "the common name is no host name";
+}
+
+TEST(TlsContextTest, AnAllowedUriReplacesTheHostOfAServer) {
+  const auto outcome = [](const std::string& server, const std::vector<std::string>& uris) {
+    TlsOptions options = options_for("client");
+    options.allowed_uris = uris;
+    options.allowed_common_names = {"elsewhere"};
+    return connect(server_with(options_for(server)), client_with(options), Observer::kClient);
+  };
+  EXPECT_EQ(outcome("two-uris", {"spiffe://test/two"}), "two-uris");
+  EXPECT_TRUE(outcome("workload", {}).ends_with("URI:spiffe://test/kvd/a: hostname mismatch"));
+  EXPECT_TRUE(outcome("workload", {"spiffe://test/kvd"}).ends_with("none of the allowed names"));
+  EXPECT_EQ(outcome("server", {"spiffe://test/*"}), refusal("server", "it has none of the allowed names"));
+  EXPECT_EQ(outcome("elsewhere", {"spiffe://test/*"}), refusal("elsewhere", "hostname mismatch"));
+}
+
+TEST(TlsContextTest, AllowedUrisAreNeverWithoutEffect) {
+  TlsOptions options = options_for("server");
+  options.client_cert_auth = false;
+  options.allowed_uris = {"spiffe://test/*"};
+  const TlsContext anonymous = client_with({.trusted_ca_file = options.trusted_ca_file});
+  EXPECT_TRUE(
+      connect(server_with(options), anonymous, Observer::kServer).contains("did not return a certificate"));
+  options.skip_verification = true;
+  EXPECT_FALSE(TlsContext::for_client(options));
+  options.trusted_ca_file.clear();
+  EXPECT_FALSE(TlsContext::for_server(options));
+}
+
+TEST(TlsContextTest, AClientIsNamedByItsOnlyUriOnRequest) {
+  const auto names = [](CertificateName selected) {
+    TlsOptions options = options_for("server");
+    options.client_name = selected;
+    std::string all;
+    for (const char* const who : {"client", "workload", "two-uris"})
+      all += connect(server_with(options), client_with(options_for(who)), Observer::kServer) + ";";
+    return all;
+  };
+  EXPECT_EQ(names(CertificateName::kCommonName), "client;;two-uris;");
+  EXPECT_EQ(names(CertificateName::kUri), ";spiffe://test/kvd/a;;");
+  EXPECT_EQ(names(CertificateName::kUriOrCommonName), "client;spiffe://test/kvd/a;;");
+}
+
+TEST(UriPatternTest, AnAsteriskStandsOnlyForWhatIsBelowAPath) {
+  for (const char* const valid : {"spiffe://a/b", "spiffe://a/*", "urn:a:b"})
+    EXPECT_TRUE(is_uri_pattern(valid)) << valid;
+  for (const char* const invalid :
+       {"", "*", "/*", "a.org", ":a", "a/b:c", "spiffe://*", "spiffe://a*", "spiffe://a/*/b", "a:b c"})
+    EXPECT_FALSE(is_uri_pattern(invalid)) << invalid;
+  EXPECT_TRUE(matches_uri("spiffe://a/b/*", "spiffe://a/b/c/d"));
+  for (const char* const other :
+       {"spiffe://a/b", "spiffe://a/b/", "spiffe://a/bc/d", "spiffe://a/B/c", "spiffe://a/*"})
+    EXPECT_FALSE(matches_uri("spiffe://a/b/*", other)) << other;
+  EXPECT_FALSE(matches_uri("a:b", std::string_view("a:b\0c", 5)));
 }
 
 TEST(TlsContextTest, AClientPresentsItsOwnCertificateIfThereIsOne) {

@@ -330,8 +330,22 @@ TEST(Config, HttpsNeedsACertificate) {
 
 TEST(Config, HttpsForPeersNeedsACertificateToo) {
   EXPECT_TRUE(mentions(checked({"--listen-peer-urls=https://127.0.0.1:1"}).errors, "--peer-cert-file"));
-  EXPECT_TRUE(
-      mentions(checked({"--listen-peer-urls=https://127.0.0.1:1,http://127.0.0.1:2"}).errors, "all https"));
+  EXPECT_TRUE(mentions(checked({"--listen-peer-urls=https://127.0.0.1:1,http://127.0.0.1:2"}).errors,
+                       "--peer-cert-file"));
+}
+
+TEST(Config, AnAdvertisedPeerUrlWithAnotherSchemeThanItsListenerCausesAWarning) {
+  const auto warns = [](const std::string& listen, const std::string& advertise) {
+    const CheckedConfig result = checked(
+        {"--peer-auto-tls", "--listen-peer-urls=" + listen, "--initial-advertise-peer-urls=" + advertise});
+    EXPECT_EQ(result.errors, std::vector<std::string>{});
+    return mentions(result.warnings, "has the other scheme");
+  };
+  EXPECT_TRUE(warns("http://127.0.0.1:1", "https://h:1"));
+  EXPECT_TRUE(warns("https://127.0.0.1:1", "http://h:2"));
+  EXPECT_TRUE(warns("http://127.0.0.1:1,https://127.0.0.1:2", "https://h:1"));
+  EXPECT_FALSE(warns("http://127.0.0.1:1,https://127.0.0.1:1", "https://h:1"));
+  EXPECT_FALSE(warns("https://127.0.0.1:1", "https://h:2"));
 }
 
 TEST(Config, ListensOnAddressesOnly) {
@@ -456,6 +470,9 @@ TEST(Config, RulesThatWouldHaveNoEffectAreRejected) {
   };
   EXPECT_TRUE(mentions(errors({"--client-crl-file=crl"}), "--trusted-ca-file is ''; it must be set"));
   EXPECT_TRUE(mentions(errors({"--peer-cert-allowed-cn=a"}), "--peer-trusted-ca-file is ''; it must be set"));
+  EXPECT_TRUE(mentions(errors({"--peer-cert-allowed-uri=a:b"}), "--peer-trusted-ca-file is ''"));
+  EXPECT_TRUE(mentions(errors({"--client-cert-allowed-uri=example.org"}), "must have URIs like"));
+  EXPECT_TRUE(mentions(errors({"--client-cert-user=uri"}), "needs --client-cert-auth"));
   EXPECT_TRUE(mentions(errors({"--peer-client-cert-file=a"}), "set together with --peer-client-key-file"));
   EXPECT_TRUE(mentions(errors({"--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"}),
                        "must not be set together with --peer-cert-allowed-hostname"));

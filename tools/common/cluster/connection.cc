@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "libraft/base/url.h"
+#include "libraft/socket/uri_pattern.h"
+
 namespace tools {
 namespace {
 
@@ -10,8 +13,12 @@ std::string_view advice_for(std::string_view fault) {
     return " (a member is healthy once it has been connected to the others for 5s; to find members that "
            "do not respond, run: kvctl endpoint health --cluster)";
   }
-  const bool is_explained = fault.contains("certificate has expired") || fault.contains("--cacert");
+  const bool is_explained = fault.contains("certificate has expired") || fault.contains("--cacert") ||
+                            fault.contains("-allowed-uri");
   if (is_explained || !fault.contains("certificate verify failed")) return {};
+  if (fault.contains("none of the allowed names")) return " (check --server-cert-allowed-uri)";
+  if (fault.contains("URI:") && fault.contains(" mismatch"))
+    return " (use --server-cert-allowed-uri to verify the server by its URI)";
   return " (use --cacert to specify the CA certificate of the server)";
 }
 
@@ -30,8 +37,22 @@ Outcome<void> read_connection(const ParsedOptions& parsed, kv::client::Settings&
                   .cert_file = parsed.text("cert"),
                   .key_file = parsed.text("key"),
                   .skip_verify = parsed.is_on("insecure-skip-tls-verify")};
+  TRY(read_allowed_uris(parsed, "server-cert-allowed-uri", settings.tls));
   if (settings.tls.cert_file.empty() == settings.tls.key_file.empty()) return {};
   return refuse_usage("--cert and --key must be used together");
+}
+
+Outcome<void> read_allowed_uris(const ParsedOptions& parsed, std::string_view option,
+                                kv::rpc::ClientTlsOptions& tls) {
+  const std::string list = parsed.text(option);
+  if (list.empty()) return {};
+  const std::string name = std::string("--").append(option);
+  if (tls.skip_verify) return refuse_usage(name + " and --insecure-skip-tls-verify cannot be used together");
+  const auto uris = raft::split_list(list);
+  if (!std::ranges::all_of(uris, raft::is_uri_pattern))
+    return refuse_usage(name + " " + raft::kUriPatternRule);
+  tls.allowed_uris.assign(uris.begin(), uris.end());
+  return {};
 }
 
 Outcome<void> read_credentials(const ParsedOptions& parsed, std::string_view user_option,

@@ -17,6 +17,7 @@ inline constexpr std::array kSecurityOptions = {
     text_option("cacert", "FILE", "verify the server's certificate with these CA certificates"),
     text_option("cert", "FILE", "TLS certificate of the client"),
     text_option("key", "FILE", "private key of the client's certificate"),
+    text_option("server-cert-allowed-uri", "LIST", "verify the server by these URIs, not by its host"),
     OptionSpec{.name = "insecure-skip-tls-verify",
                .help = "do not verify the server's certificate (insecure)"},
     text_option("user", "NAME[:PASSWORD]", "user name; prompts for the password if none is given"),
@@ -27,6 +28,10 @@ inline constexpr std::array<std::string_view, 2> kClientPrefixes = {"KVCTL_", "E
 
 /// Reads these options, except for the user name and password.
 Outcome<void> read_connection(const ParsedOptions& parsed, kv::client::Settings& settings);
+
+/// Sets tls.allowed_uris from an option. Fails with kExitUsage.
+Outcome<void> read_allowed_uris(const ParsedOptions& parsed, std::string_view option,
+                                kv::rpc::ClientTlsOptions& tls);
 
 /// Reads NAME[:PASSWORD] and the password from the given options, and prompts for the password if it is
 /// missing. If the password has an option of its own, the name may contain colons. Fails with kExitUsage,

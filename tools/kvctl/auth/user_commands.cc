@@ -216,6 +216,8 @@ Outcome<etcdserverpb::AuthUserAddRequest> new_user_request(Context& context) {
   }
   request.set_password(context.options.text("new-user-password"));
   if (!request.password().empty()) return request;
+  if (argument.starts_with("spiffe://"))
+    return refuse_usage("a SPIFFE ID would be read as NAME:PASSWORD; add --no-password");
   const auto colon = argument.find(':');
   request.set_name(argument.substr(0, colon));
   if (request.name().empty()) return refuse_usage("the name of the user is empty");

@@ -22,6 +22,7 @@ constexpr std::array kMirrorOptions = {
     text_option("dest-cacert", "FILE", "verify the certificates of DEST with these CA certificates"),
     text_option("dest-cert", "FILE", "TLS certificate of the client for DEST"),
     text_option("dest-key", "FILE", "private key of --dest-cert"),
+    text_option("dest-cert-allowed-uri", "LIST", "verify DEST by these URIs, not by its host"),
     OptionSpec{.name = "dest-insecure-transport",
                .help = "if false, use TLS for a destination without a scheme",
                .default_value = "true"},
@@ -42,6 +43,7 @@ Outcome<Settings> destination_settings(const Context& context) {
                   .cert_file = options.text("dest-cert"),
                   .key_file = options.text("dest-key"),
                   .skip_verify = settings.tls.skip_verify};
+  TRY(read_allowed_uris(options, "dest-cert-allowed-uri", settings.tls));
   if (settings.tls.cert_file.empty() != settings.tls.key_file.empty()) {
     return refuse_usage("--dest-cert and --dest-key must be used together");
   }

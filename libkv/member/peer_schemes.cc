@@ -1,0 +1,69 @@
+#include "libkv/member/peer_schemes.h"
+
+#include <algorithm>
+
+#include "libraft/net/peer_url.h"
+
+namespace kv::member {
+namespace {
+
+bool listens_only_with_tls(const Config& config) {
+  return std::ranges::all_of(config.listen_peer_urls, &Url::has_tls);
+}
+
+}  // namespace
+
+std::optional<raft::TlsOptions> peer_tls_of(const Config& config) {
+  const raft::TlsOptions& tls = config.peer_tls;
+  if (std::ranges::any_of(config.listen_peer_urls, &Url::has_tls)) return tls;
+  const bool is_set =
+      !(tls.cert_file + tls.client_cert_file + tls.trusted_ca_file).empty() || tls.skip_verification;
+  if (is_set && tls.cert_file.empty() == tls.key_file.empty()) return tls;
+  return std::nullopt;
+}
+
+raft::Result<std::vector<Url>> urls_to_dial(const Config& config, const std::vector<std::string>& peer_urls) {
+  std::vector<Url> urls;
+  const auto add = [&urls](const Url& url) {
+    if (std::ranges::count(urls, url) == 0) urls.push_back(url);
+  };
+  for (const std::string& text : peer_urls) {
+    ASSIGN_OR_RETURN(const Url url, raft::parse_url(text));
+    add(url);
+    if (!url.has_tls() && listens_only_with_tls(config)) add(raft::with_other_scheme(url));
+  }
+  return urls;
+}
+
+std::vector<std::string> without_outdated_http(const Config& config, std::vector<std::string> urls) {
+  if (!listens_only_with_tls(config)) return urls;
+  for (std::string& text : urls) {
+    if (const auto url = raft::parse_url(text); url && !url->has_tls())
+      text = raft::with_other_scheme(*url).text();
+  }
+  return urls;
+}
+
+std::vector<std::string> urls_with_wrong_scheme(const Config& config, std::vector<std::string> urls) {
+  const std::vector<Url>& listeners = config.listen_peer_urls;
+  std::erase_if(urls, [&](const std::string& text) {
+    const auto url = raft::parse_url(text);
+    if (!url) return true;
+    // Another port may be forwarded to any of the listeners.
+    const bool is_forwarded = std::ranges::count(listeners, url->port, &Url::port) == 0;
+    return std::ranges::any_of(listeners, [&](const Url& listener) {
+      return listener.scheme == url->scheme && (is_forwarded || listener.port == url->port);
+    });
+  });
+  return urls;
+}
+
+std::vector<std::string> with_other_schemes(const std::vector<std::string>& urls) {
+  std::vector<std::string> others;
+  for (const std::string& text : urls) {
+    if (const auto url = raft::parse_url(text)) others.push_back(raft::with_other_scheme(*url).text());
+  }
+  return others;
+}
+
+}  // namespace kv::member

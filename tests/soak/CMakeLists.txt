@@ -16,5 +16,8 @@ kvd_python_test(soak_users SCRIPT soak.py LABELS chaos ARGUMENTS --seed 19 --sec
   --without writer bulk-writer watcher lease-holder locker stranger application
   --require change-user=20 leader-crash=4 served=1 denied=1 login-again=1)
 
+kvd_python_test(soak_tls SCRIPT soak.py LABELS soak ARGUMENTS --peer-tls --seed 19 --seconds 10 --only change-scheme rotate-ca kill
+  --require change-scheme=1 rotate-ca=1)
+
 kvd_python_test(soak_checkers SCRIPT checkers_test.py LABELS soak)
 kvd_python_test(soak_schedule SCRIPT schedule_test.py LABELS soak)

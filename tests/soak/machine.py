@@ -45,6 +45,7 @@ class Machine(Server):
         self.api = UserApi(self.endpoint, ROOT, PASSWORD)
         self.has_loop_disk, self.disk = has_loop_disk, None
         self.joins = False  # whether it was added to a running cluster
+        self.scheme, self.certificates = "http", None  # for peers
         self.votes = False
         self.is_settled = False  # it has the cluster's state, and is neither joining nor leaving
         self.is_on = False  # its server is expected to run
@@ -64,10 +65,11 @@ class Machine(Server):
 
     @property
     def peer_url(self) -> str:
-        return f"http://127.0.0.1:{self.peer_port}"
+        return f"{self.scheme}://127.0.0.1:{self.peer_port}"
 
     def command(self) -> list:
-        return [*super().command(), f"--initial-cluster-state={'existing' if self.joins else 'new'}"]
+        words = [word.replace("-peer-urls=http:", f"-peer-urls={self.scheme}:") for word in super().command()]
+        return [*words, f"--initial-cluster-state={'existing' if self.joins else 'new'}"]
 
     def start(self) -> "Machine":
         with self.lock:

@@ -22,6 +22,7 @@ import testenv  # noqa: E402
 from disk import has_loop_devices  # noqa: E402
 from faults.processes import FAKETIME  # noqa: E402
 from findings import classify  # noqa: E402
+from operators.tls import set_up_peer_tls  # noqa: E402
 from ports import release_ports  # noqa: E402
 from run import Run  # noqa: E402
 from schedule import CLIENTS, OPERATIONS, choose_settings, choose_steps, load_activities  # noqa: E402
@@ -51,6 +52,7 @@ def parse_options() -> argparse.Namespace:
     add("--seconds", type=positive, default=45, help="length of the schedule of each seed (default: 45)")
     add("--bin", type=Path, metavar="DIR", help="directory of the programs under test (default: those of the release build)")
     add("--from", dest="old", type=Path, metavar="OLD_BUILD", help="upgrade from this kvd, or the one in this directory, and roll back")
+    add("--peer-tls", action="store_true", help="mix http and https between members, change the schemes, and rotate the CA")
     add("--only", nargs="+", metavar="NAME", help="run all of these operations, and no others")
     add("--without", nargs="+", default=[], metavar="NAME", help="leave out these operations or clients")
     add("--require", nargs="+", default=[], type=requirement, metavar="NAME=N", help="go on until these have occurred N times")
@@ -68,6 +70,8 @@ def parse_options() -> argparse.Namespace:
         parser.error("--seeds must be at least 1")
     if len(options.seed or ()) > 1 and (options.seeds or options.minutes):
         parser.error("with --seeds or --minutes, --seed takes one number")
+    if options.peer_tls and options.old:
+        parser.error("--peer-tls and --from cannot be used together")
     if options.bin:
         os.environ["KVD_BIN_DIR"] = str(options.bin)
     os.environ["KVD_BIN_DIR"] = str(testenv.bin_dir().resolve())
@@ -123,6 +127,7 @@ def repetition(seed: int, options) -> str:
              "--require": [f"{name}={count}" for name, count in options.require], "--expect": options.expect and [options.expect]}
     for name, values in lists.items():
         words += [name, *values] if values else []
+    words += ["--peer-tls"] if options.peer_tls else []
     return shlex.join(["tools/dev", "soak", *map(str, words), *(["--strict"] if options.strict else [])])
 
 
@@ -131,6 +136,8 @@ def passes(seed: int, options, available: set) -> bool:
     began, directory = time.monotonic(), Path(tempfile.mkdtemp(prefix=f"kvd-soak-{seed}-"))
     has_loop_disks = any("loops" in OPERATIONS[step.name].needs for step in steps)
     world = World(settings, directory, options.patience, has_loop_disks, str(options.old or ""))
+    if options.peer_tls:
+        set_up_peer_tls(world)
     run = Run(world, seed, clients, steps, options)
     try:
         run.execute()
@@ -164,7 +171,7 @@ def main() -> int:
     load_activities()
     options = parse_options()
     sys.stdout.reconfigure(line_buffering=True)
-    available = {"old-build"} if options.old else set()
+    available = {"old-build"} if options.old else {"peer-tls"} if options.peer_tls else set()
     if options.list:
         for title, table in (("clients", CLIENTS), ("operations", OPERATIONS)):
             print(f"{title}:", *table)

@@ -79,6 +79,7 @@ class World:
         self.has_offline_tools = (testenv.bin_dir() / "kvsnap").exists()  # the build with ThreadSanitizer has none
         self.completed = collections.Counter()  # operations, and events of clients
         self.accounts = {}
+        self.authorities = []  # of the certificates for peers; the last is the current one
         self.troubles = set()
         self.crashes = []  # times
         self.wrong_clocks = []  # periods

@@ -128,6 +128,7 @@ class ImageTest(unittest.TestCase):
     def test_the_default_command_with_etcds_environment(self):
         server = self.serve(self.image.process["args"], environment={"ETCD_NAME": "from-environment"})
         self.assertIn("from-environment", self.image.run("etcdctl", "member", "list"))
+        self.assertIn("etcdutl version: 3.7", self.image.run("etcdutl", "version"))
         self.stop(server)
         self.assertTrue((self.image.root / "var/lib/etcd/from-environment.etcd").is_dir())
 

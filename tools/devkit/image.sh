@@ -49,6 +49,7 @@ make_rootfs() {
   for program in "${PROGRAMS[@]}"; do install -m 755 "$UNPACKED/usr/bin/$program" "$ROOTFS/usr/bin/"; done
   ln -s ../../bin/kvd "$ROOTFS/usr/local/bin/etcd"
   ln -s ../../bin/kvctl "$ROOTFS/usr/local/bin/etcdctl"
+  ln -s ../../bin/kvsnap "$ROOTFS/usr/local/bin/etcdutl"
   libraries "$SYSROOT/$LIBRARIES" | while read -r library; do add_library "$library"; done
   linker=$(patchelf --print-interpreter "$UNPACKED/usr/bin/kvd")
   ln -s "../../$LIBRARIES/${linker##*/}" "$ROOTFS$linker"

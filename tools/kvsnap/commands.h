@@ -2,10 +2,12 @@
 #pragma once
 
 #include <array>
+#include <cstdint>
 #include <ostream>
 #include <string>
 
 #include "tools/backups/backups.h"
+#include "tools/backups/input.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/format.h"
@@ -70,6 +72,18 @@ Outcome<void> status(const ParsedOptions& parsed);
 Outcome<void> test_restore(const ParsedOptions& parsed);
 /// Copies backups and the archive to a remote.
 Outcome<void> upload(const ParsedOptions& parsed);
+
+/// The body of main() if the program is called etcdutl.
+int run_etcdutl(int argc, char** argv);
+
+struct SnapshotHash {
+  std::uint32_t hash = 0;
+  std::int64_t revision = 0;
+  std::int64_t compacted = 0;
+};
+
+/// Returns what HashKV returns for `revision`, or for the latest one if it is 0. Reads `input` twice.
+Outcome<SnapshotHash> hash_snapshot(Input& input, std::int64_t revision);
 
 /// Writes everything that can be read from the snapshot or data directory `path` to the new snapshot
 /// `new_path`, which is valid, and writes to `report` what is missing. Fails with kExitData if nothing can be

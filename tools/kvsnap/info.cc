@@ -121,31 +121,36 @@ Outcome<void> verify(const ParsedOptions& parsed) {
   return {};
 }
 
-Outcome<void> hash(const ParsedOptions& parsed) {
-  const Format format = format_of(parsed);
-  TRY(require_format("kvsnap hash", format, {kSimple, kTable, kJson, kJsonl}));
-  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
+Outcome<SnapshotHash> hash_snapshot(Input& input, std::int64_t revision) {
   HistoryVerifier verifier;
-  TRY_ASSIGN(const SnapshotSummary found, verifier.verify(*input));
-  const std::int64_t revision = parsed.number("rev") == 0 ? found.header.revision : parsed.number("rev");
-  TRY(outcome_in(*input, check_revision(found.header, revision)));
-  TRY(input->rewind());
+  TRY_ASSIGN(const SnapshotSummary found, verifier.verify(input));
+  if (revision == 0) revision = found.header.revision;
+  TRY(outcome_in(input, check_revision(found.header, revision)));
+  TRY(input.rewind());
   kv::HistoryHasher hasher(verifier.keys(), found.header.compacted, revision);
   const auto row = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
     if (key.starts_with(kv::kRecordPrefix)) RETURN_IF_ERROR(hasher.add_row(key, value));
     return {};
   };
-  TRY(read_summary(*input, {.header = {}, .row = row, .activity = "hashing"}));
-  const std::string text = std::to_string(hasher.hash());
+  TRY(read_summary(input, {.header = {}, .row = row, .activity = "hashing"}));
+  return SnapshotHash{.hash = hasher.hash(), .revision = revision, .compacted = found.header.compacted};
+}
+
+Outcome<void> hash(const ParsedOptions& parsed) {
+  const Format format = format_of(parsed);
+  TRY(require_format("kvsnap hash", format, {kSimple, kTable, kJson, kJsonl}));
+  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
+  TRY_ASSIGN(const SnapshotHash found, hash_snapshot(*input, parsed.number("rev")));
+  const std::string text = std::to_string(found.hash);
   if (format == kTable) {
     std::cout << draw_table({"snapshot", "hash", "hash revision"},
-                            {{input->name(), text, std::to_string(revision)}});
+                            {{input->name(), text, std::to_string(found.revision)}});
   } else if (format == kSimple) {
-    std::cout << input->name() << ", " << text << ", " << revision << '\n';
+    std::cout << input->name() << ", " << text << ", " << found.revision << '\n';
   } else {
     JsonWriter json;
-    json.begin_object().key("hash").unsigned_number(hasher.hash()).key("hash_revision").number(revision);
-    std::cout << json.key("compact_revision").number(found.header.compacted).end_object().text() << '\n';
+    json.begin_object().key("hash").unsigned_number(found.hash).key("hash_revision").number(found.revision);
+    std::cout << json.key("compact_revision").number(found.compacted).end_object().text() << '\n';
   }
   return {};
 }

@@ -214,5 +214,6 @@ int main(int argc, char** argv) {
   // protobuf would write to standard error what the errors of kvsnap say.
   tools::silence_protobuf();
   raft::raise_open_files_limit();  // all tables of a member are opened at once
+  if (std::string_view(argv[0]).ends_with("etcdutl")) return tools::kvsnap::run_etcdutl(argc, argv);
   return tools::run_program(tools::kvsnap::kProgram, argc, argv);
 }

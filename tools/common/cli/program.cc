@@ -2,10 +2,12 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
 #include <iostream>
+#include <iterator>
 #include <new>
 #include <string>
 #include <vector>
@@ -56,10 +58,19 @@ Outcome<void> dispatch(const Program& program, std::vector<std::string> words) {
   CompletionTables tables{.commands = {}, .common = program.common};
   for (const Command& command : program.commands) tables.commands.push_back(command.spec);
   if (const auto text = completion_output(program.name, words, tables)) return answer(*text);
-  const auto positions = find_arguments(words, {{}, program.common}, 1);
+  // The options of a command can come before its name.
+  std::vector<OptionSpec> options(program.common.begin(), program.common.end());
+  for (const Command& command : program.commands)
+    std::ranges::copy(command.spec.options, std::back_inserter(options));
+  const auto positions = find_arguments(words, {{}, options}, 2);
   if (positions.empty()) return run_without_command(program, words);
-  const std::string word = words[positions.front()];
+  std::string word = words[positions.front()];
   if (word == "help") return answer(program_help(program));
+  const auto continues = [&](const Command& command) { return command.spec.name.starts_with(word + " "); };
+  if (positions.size() > 1 && std::ranges::any_of(program.commands, continues)) {
+    word += " " + words[positions.back()];
+    words.erase(words.begin() + static_cast<std::ptrdiff_t>(positions.back()));
+  }
   words.erase(words.begin() + static_cast<std::ptrdiff_t>(positions.front()));
   std::vector<std::string_view> names;
   for (const Command& command : program.commands) {

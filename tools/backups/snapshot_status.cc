@@ -1,0 +1,71 @@
+#include "tools/backups/snapshot_status.h"
+
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+#include <system_error>
+
+#include "libkv/etcd/database_reader.h"
+#include "tools/backups/input.h"
+#include "tools/common/output/text.h"
+
+namespace tools {
+namespace {
+
+void print_etcd_status(std::ostream& out, Format format, const kv::EtcdStatus& status) {
+  JsonWriter json;
+  json.begin_object().key("hash").unsigned_number(status.hash).key("revision").number(status.revision);
+  json.key("totalKey").unsigned_number(status.keys).key("totalSize").unsigned_number(status.bytes);
+  std::ostringstream fields;
+  fields << "\"Hash\" : " << status.hash << "\n\"Revision\" : " << status.revision
+         << "\n\"Keys\" : " << status.keys << "\n\"Size\" : " << status.bytes << '\n';
+  const ListItem item{.cells = {format_hex(status.hash, 8), std::to_string(status.revision),
+                                std::to_string(status.keys), format_bytes(status.bytes)},
+                      .json = json.end_object().take(),
+                      .fields = fields.str()};
+  print_list(out, format == Format::kJson ? Format::kJsonl : format,
+             {"hash", "revision", "total keys", "total size"}, {item});
+}
+
+/// Reads and verifies a whole snapshot.
+Outcome<kv::EndMark> verify_stream(std::istream& in, SnapshotVerifier& verifier) {
+  std::string chunk(kReadBytes, '\0');
+  while (in) {
+    in.read(chunk.data(), static_cast<std::streamsize>(chunk.size()));
+    TRY(verifier.push(std::string_view(chunk).substr(0, static_cast<std::size_t>(in.gcount()))));
+  }
+  return verifier.finish();
+}
+
+}  // namespace
+
+Outcome<void> print_snapshot_status(const std::string& path, std::istream& in, std::ostream& out,
+                                    Format format) {
+  std::ifstream file;
+  if (path != "-") {
+    std::error_code ignored;
+    if (std::filesystem::is_directory(path, ignored)) {
+      return refuse(
+          kExitNoInput,
+          path + " is a directory; to inspect the data directory of a stopped member, run: kvsnap info " +
+              shell_word(path));
+    }
+    file.open(path, std::ios::binary);
+    if (!file) return refuse(kExitNoInput, path + ": cannot be read");
+  }
+  SnapshotVerifier verifier;
+  const std::string name = path == "-" ? "standard input" : path;
+  const auto mark = verify_stream(path == "-" ? in : file, verifier);
+  if (!mark) return refuse(mark.error().exit, name + ": " + mark.error().text);
+  kv::EtcdStatus status{.hash = static_cast<std::uint32_t>(mark->chain),
+                        .revision = mark->revision,
+                        .keys = mark->live_keys,
+                        .bytes = verifier.bytes()};
+  if (verifier.is_etcd()) {
+    TRY_ASSIGN(status, kv::read_etcd_status(path));
+  }
+  print_etcd_status(out, format, status);
+  return {};
+}
+
+}  // namespace tools

@@ -1,0 +1,127 @@
+// kvsnap under the name etcdutl: the commands, defaults and output of etcd's tool, for existing scripts.
+#include <array>
+#include <iostream>
+#include <string>
+#include <utility>
+
+#include "libkv/api/context.h"
+#include "libkv/version/version.h"
+#include "tools/backups/input.h"
+#include "tools/backups/snapshot_status.h"
+#include "tools/common/cli/program.h"
+#include "tools/common/output/format.h"
+#include "tools/kvsnap/commands.h"
+
+namespace tools::kvsnap {
+namespace {
+
+constexpr auto kEtcdutlCommon = std::to_array<OptionSpec>({
+    {.name = "help", .letter = 'h', .help = "print help and exit"},
+    {.name = "version", .help = "print the version of kvsnap and exit"},
+    with_letter('w', choice_option("write-out", "FORMAT", "simple|table|json|fields",
+                                   "output format: simple, table, json or fields", "simple")),
+    duration_option("timeout", "has no effect"),
+});
+constexpr auto kEtcdutlRestore =
+    concat(kRestoreOptions, std::array{count_option("initial-memory-map-size", "N", "has no effect")});
+constexpr std::array kEtcdutlHash = {
+    count_option("rev", "N", "hash the history up to revision N (0: latest)")};
+constexpr std::array kEtcdutlDefrag = {text_option("data-dir", "DIR", "has no effect")};
+constexpr auto kEtcdutlMigrate =
+    concat(kEtcdutlDefrag, std::array{text_option("target-version", "VERSION", "has no effect"),
+                                      OptionSpec{.name = "force", .help = "has no effect"}});
+
+Outcome<void> etcdutl_restore(const ParsedOptions& parsed) {
+  Settings settings;
+  for (const OptionSpec& option : kRestoreOptions) {
+    if (parsed.is_set(option.name))
+      settings.emplace(option.name,
+                       Setting{.value = parsed.text(option.name), .origin = parsed.origin(option.name)});
+  }
+  settings.try_emplace("bump-revision", Setting{.value = "0", .origin = "--bump-revision"});
+  if (parsed.text("data-dir").empty() && !parsed.is_set("output-dir"))
+    settings["data-dir"] = {.value = parsed.text("name") + ".etcd", .origin = "--data-dir"};
+  return restore(ParsedOptions(std::move(settings), {kRestoreOptions, kEtcdutlCommon}, parsed.arguments()));
+}
+
+Outcome<void> etcdutl_status(const ParsedOptions& parsed) {
+  return print_snapshot_status(parsed.arguments().front(), std::cin, std::cout, format_of(parsed));
+}
+
+Outcome<void> etcdutl_hash(const ParsedOptions& parsed) {
+  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
+  TRY_ASSIGN(const SnapshotHash found, hash_snapshot(*input, parsed.number("rev")));
+  JsonWriter json;
+  json.begin_object().key("hash").unsigned_number(found.hash).key("hashRevision").number(found.revision);
+  json.key("compactRevision").number(found.compacted);
+  const std::string sum = std::to_string(found.hash);
+  const std::string revision = std::to_string(found.revision);
+  const std::string compacted = std::to_string(found.compacted);
+  const ListItem item{.cells = {sum, revision, compacted},
+                      .json = json.end_object().take(),
+                      .fields = "\"Hash\" : " + sum + "\n\"Hash revision\" : " + revision +
+                                "\n\"Compact revision\" : " + compacted + "\n"};
+  const Format format = format_of(parsed);
+  print_list(std::cout, format == kJson ? kJsonl : format, {"hash", "hash revision", "compact revision"},
+             {item});
+  return {};
+}
+
+Outcome<void> etcdutl_defrag(const ParsedOptions& /*parsed*/) {
+  return refuse_usage(
+      "kvd releases space only while it runs, and goes on serving meanwhile; start the member, and run: "
+      "etcdctl defrag");
+}
+
+Outcome<void> etcdutl_migrate(const ParsedOptions& /*parsed*/) {
+  return refuse_usage(
+      "kvd migrates its data directory by itself; to get the data in the format of etcd, run: kvsnap convert "
+      "--format etcd DATA_DIR FILE");
+}
+
+Outcome<void> etcdutl_version(const ParsedOptions& /*parsed*/) {
+  const std::string version(kv::api::kEtcdVersion);
+  std::cout << "etcdutl version: " << version << "\nAPI version: " << version.substr(0, version.rfind('.'))
+            << "\nkvsnap version: " << kv::build_version() << '\n';
+  return {};
+}
+
+constexpr auto kEtcdutlCommands = std::to_array<Command>({
+    {.spec =
+         {.name = "snapshot restore",
+          .arguments = "SNAPSHOT",
+          .summary = "Create the data directory of a member of a new cluster",
+          .details =
+              "This is kvsnap restore with two other defaults: --data-dir NAME.etcd and --bump-revision 0.",
+          .options = kEtcdutlRestore},
+     .run = etcdutl_restore},
+    {.spec = {.name = "snapshot status",
+              .arguments = "FILE",
+              .summary = "Verify a snapshot and print its status"},
+     .run = etcdutl_status},
+    {.spec = {.name = "hashkv",
+              .arguments = "SNAPSHOT",
+              .summary = "Print the hash of the history",
+              .options = kEtcdutlHash},
+     .run = etcdutl_hash},
+    {.spec = {.name = "defrag", .summary = "Not supported: use etcdctl defrag", .options = kEtcdutlDefrag},
+     .run = etcdutl_defrag},
+    {.spec = {.name = "migrate", .summary = "Not supported: use kvsnap convert", .options = kEtcdutlMigrate},
+     .run = etcdutl_migrate},
+    {.spec = {.name = "version", .summary = "Print the versions of the API and of kvsnap"},
+     .run = etcdutl_version},
+});
+
+}  // namespace
+
+int run_etcdutl(int argc, char** argv) {
+  return run_program(
+      {.name = "etcdutl",
+       .usage = "This is kvsnap with the commands of etcdutl. It creates data directories for kvd.\n\n"
+                "Usage:\n  etcdutl COMMAND [OPTIONS]\n",
+       .common = kEtcdutlCommon,
+       .commands = kEtcdutlCommands},
+      argc, argv);
+}
+
+}  // namespace tools::kvsnap

@@ -51,6 +51,7 @@ Result<Endpoint> parse_endpoint(std::string_view text) {
     endpoint.host = rest.substr(0, colon);
     if (colon != std::string_view::npos) port = rest.substr(colon);
   }
+  if (text.starts_with(':')) endpoint.host = "127.0.0.1";  // etcd's manual has --endpoints=:2379
   if (endpoint.host.empty()) return invalid_endpoint(text, "the host is missing");
   if (endpoint.host.find('/') != std::string::npos) return invalid_endpoint(text, "an endpoint has no path");
   if (!port.empty()) {

@@ -1,5 +1,6 @@
 #include <ranges>
 
+#include "libkv/api/context.h"
 #include "libkv/version/version.h"
 #include "tools/kvctl/command.h"
 
@@ -7,6 +8,7 @@ namespace tools::kvctl {
 namespace {
 
 Outcome<ExitCode> run_version(Context& context) {
+  if (context.io.is_called_etcdctl) context.io.out << "etcdctl version: " << kv::api::kEtcdVersion << '\n';
   context.io.out << "kvctl version: " << kv::build_version()
                  << "\nAPI version: 3.7\nGit SHA: " << kv::build_commit() << '\n';
   return kExitOk;

@@ -127,6 +127,12 @@ Outcome<const Command*> take_command(std::vector<std::string>& words, bool as_et
   for (const std::size_t position : positions) names.push_back(words[position]);
   if (as_etcdctl) expand_as_etcdctl(names);
   if (is_restore(names)) return restore_with_kvsnap(remove_words(words, positions));
+  if (names.size() == 2 && names[0] == "downgrade" && (names[1] == "validate" || names[1] == "enable")) {
+    return refuse_usage(
+        "a rollback of kvd needs no preparation: until the upgrade is confirmed, restart each member with "
+        "the older release. To go back to etcd, restore the file from: kvctl snapshot save --format etcd "
+        "FILE");
+  }
   TRY_ASSIGN(const Command* command, resolve(names));
   const bool two_words = command->spec.name.find(' ') != std::string_view::npos;
   words = remove_words(words, std::span(positions).first(two_words ? 2 : 1));

@@ -119,8 +119,12 @@ Outcome<Request> request_with_peer_urls(const Context& context) {
 Outcome<std::uint64_t> member_to_change(Context& context) {
   const auto members = current_members(context.client);
   if (!members) return refuse(mark_not_applied(failure_of(members.error())));
-  TRY_ASSIGN(const Member member, find_member(*members, context.options.arguments()[0]));
-  return member.id();
+  const auto member = find_member(*members, context.options.arguments()[0]);
+  if (member) return member->id();
+  // Scripts that repeat a removal look for these words.
+  if (context.io.is_called_etcdctl && member.error().exit == kExitNo)
+    return refuse(kExitNo, "etcdserver: member not found: " + member.error().text);
+  return refuse(member.error());
 }
 
 /// Prints the response and, in the simple format, the settings for starting the new member.

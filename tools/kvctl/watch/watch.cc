@@ -111,7 +111,10 @@ Outcome<WatchResult> run_watch_loop(const Context& context, Watcher& watcher, st
                                     std::mutex& output) {
   WatchResult result;
   while (limit == 0 || result.event_count < limit) {
-    TRY_ASSIGN(auto response, watcher.next(until));
+    auto next = watcher.next(until);
+    if (!next && next.error().code == ErrorCode::kCompacted && context.io.is_called_etcdctl)
+      next.error().text.insert(0, "etcdserver: mvcc: required revision has been compacted: ");
+    TRY_ASSIGN(auto response, std::move(next));
     if (!response) break;
     auto& events = *response->mutable_events();
     while (limit != 0 && events.size() > limit - result.event_count) events.RemoveLast();

@@ -216,6 +216,11 @@ rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
     const auto ready = check_in_path(path, "/readyz");
     const bool known = live || ready || path == "/health" || path == "/metrics" ||
                        (path == "/version" && pages == Pages::kClient);
+    if (path.starts_with("/debug/pprof")) {
+      return answer({.status = 404,
+                     .body = "kvd has no Go profiles; for a CPU profile, run: perf record -g -p PID\n",
+                     .headers = {}});
+    }
     if (!known) return answer(rpc::plain_response(404));
     if (request.method != "GET") {
       return answer({.status = 405, .body = "Method Not Allowed\n", .headers = {{"allow", "GET"}}});

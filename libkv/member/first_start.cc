@@ -374,7 +374,13 @@ std::string FirstStart::waits_for() const {
             raft::comma_list(peer.urls) + (peer.problem.empty() ? "" : " (" + peer.problem + ")");
   }
   if (etcd_) return "waiting until a majority has moved from etcd; run kvd move for " + list;
-  return "waiting for " + list + " to found the cluster";
+  const std::size_t majority = (config_.initial_cluster.size() / 2) + 1;
+  const bool has_majority = awaited.size() + majority <= config_.initial_cluster.size();
+  return "waiting for " + list + " to found the cluster" +
+         (has_majority && config_.bootstrap_expect == 0
+              ? "; if the cluster has never run, a majority can start it with --bootstrap-expect=" +
+                    std::to_string(majority)
+              : "");
 }
 
 FirstStart::Clock::time_point FirstStart::next_event() const {

@@ -37,6 +37,11 @@ std::string_view value_of(const Settings& settings, const OptionSpec& option) {
 }  // namespace
 
 raft::Result<Settings> parse_arguments(std::span<const std::string> arguments) {
+  if (!arguments.empty() && (arguments[0] == "gateway" || arguments[0] == "grpc-proxy")) {
+    return fail(ErrorCode::kInvalidArgument, arguments[0],
+                "is not a command of kvd; use etcd's own program, which works in front of kvd: etcd " +
+                    arguments[0] + " start");
+  }
   auto items = read_command_line({arguments.begin(), arguments.end()}, option_tables());
   if (!items) {
     std::string name = items.error().option.substr(0, items.error().option.find('='));

@@ -257,8 +257,10 @@ void SettingsReader::check(const OptionSpec& option, const Setting& setting) {
     if (const std::string error = find_error(option, setting.value); !error.empty())
       add_error(option.name, error);
   } else if (is_requested) {
+    const char* const instead =
+        option.name.starts_with("discovery") ? "; list the members in --initial-cluster instead" : "";
     checked.errors.push_back(setting.origin + " is '" + setting.value +
-                             "'; kvd does not support this option, so it must not be set");
+                             "'; kvd does not support this option, so it must not be set" + instead);
   }
 }
 

@@ -4,3 +4,6 @@ set_tests_properties(twin PROPERTIES TIMEOUT 1800)
 
 kvd_python_test(twin_judge SCRIPT judge_test.py LABELS twin)
 kvd_python_test(twin_scenarios SCRIPT scenarios_test.py LABELS twin)
+
+kvd_python_test(twin_procedures SCRIPT twin.py NEEDS twin LABELS twin SERIAL
+  ARGUMENTS --procedures recovery/restore kubeadm/restore-to-new-directory maintenance/defrag-offline)

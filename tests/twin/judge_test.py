@@ -4,13 +4,19 @@ import contextlib
 import io
 import itertools
 import re
+import sys
 import unittest
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 
 import data
 import judge
 from clients.base import CallError, Refused, row
 from differences import INTENDED, UNAVOIDABLE
 from outcomes import COMPLETE, ERROR, LOST, RANKS, SILENCE, TEST_FAULT, WRONG, Failed, Outcome, observe
+from runbooks import runner
+from runbooks.catalog import PROCEDURES
 from scenarios import MEANWHILE
 from twin import Report, testenv
 
@@ -64,6 +70,23 @@ class Verdicts(unittest.TestCase):
             self.assertEqual(report.failed, failed)
 
 
+class Procedures(unittest.TestCase):
+    def test_a_refusal_passes_only_with_its_advice_and_if_the_rest_works_on_both_servers(self):
+        def steps(defrag=FINE, rest=FINE):
+            return {"etcdutl defrag": defrag, "the procedure": rest}
+
+        advised = Outcome(ERROR, "start the member, and run: etcdctl defrag")
+        for etcd, kvd, passes in ((steps(), steps(), True), (steps(), steps(advised), True), (steps(), steps(DENIED), False),
+                                  (steps(), steps(advised, Outcome(WRONG)), False), (steps(DENIED), steps(advised), False),
+                                  (steps(rest=DENIED), steps(), False), ({}, {}, False)):
+            self.assertEqual(runner.report("maintenance/defrag-offline", etcd, kvd, False)[0], passes, (etcd, kvd))
+
+    def test_procedures_are_selected_by_name_or_page(self):
+        self.assertEqual(runner.select(["proxies", "recovery/restore"]), ["proxies/gateway", "proxies/grpc-proxy", "recovery/restore"])
+        self.assertEqual(runner.select([]), list(PROCEDURES))
+        self.assertRaises(SystemExit, runner.select, ["proxies", "prox"])
+
+
 class Outcomes(unittest.TestCase):
     def test_an_unexpected_exception_is_a_fault_of_the_test(self):
         def throw(error):
@@ -87,7 +110,7 @@ class Differences(unittest.TestCase):
 
     def test_each_rule_is_limited_to_procedures_that_exist(self):
         for rule in (*UNAVOIDABLE, *(one.rule for one in INTENDED)):
-            covered = [name for name in MEANWHILE if re.fullmatch(rule.meanwhile, name)]
+            covered = [name for name in (*MEANWHILE, *PROCEDURES) if re.fullmatch(rule.meanwhile, name)]
             self.assertTrue(covered and "nothing" not in covered, rule)
 
 

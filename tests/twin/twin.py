@@ -18,6 +18,8 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 import judge
 import testenv
 from clients import go_client
+from runbooks import runner
+from runbooks.catalog import PROCEDURES
 from scenarios import SEEDS_PER_SITUATION, batches, scenario
 
 PAIR_SECONDS_MAX = 900 * testenv.time_scale()
@@ -67,23 +69,25 @@ def parse_options():
     which = parser.add_mutually_exclusive_group(required=True)
     which.add_argument("--seed", type=int, nargs="+", metavar="S", help="run these seeds")
     which.add_argument("--seeds", type=int, metavar="N", help="run N consecutive seeds")
-    parser.add_argument("--first", type=int, default=0, metavar="M", help="the first of them (default: 0)")
+    which.add_argument("--procedures", nargs="*", metavar="NAME", help="run these procedures of operators, or pages of them (default: all)")
+    parser.add_argument("--first", type=int, default=0, metavar="M", help="the first of the consecutive seeds (default: 0)")
     parser.add_argument("--bin", type=Path, metavar="DIR", help="the directory of kvd (default: the release build)")
     parser.add_argument("--jobs", type=int, default=3, metavar="J",
                         help=f"pairs of clusters at a time, each with up to {SEEDS_PER_SITUATION} scenarios (default: 3)")
     parser.add_argument("--print", action="store_true", help="print the scenarios, and run nothing")
     parser.add_argument("--verbose", action="store_true", help="also print the differences and errors that pass")
     options = parser.parse_args()
-    if options.jobs < 1 or (not options.seed and options.seeds < 1):
+    if options.jobs < 1 or (options.seeds is not None and options.seeds < 1):
         parser.error("--seeds and --jobs must be at least 1")
     return options
 
 
 def main() -> int:
     options = parse_options()
-    seeds = sorted(set(options.seed or range(options.first, options.first + options.seeds)))
+    seeds = sorted(set(options.seed or range(options.first, options.first + (options.seeds or 0))))
+    procedures = [] if seeds else runner.select(options.procedures)
     if options.print:
-        print(*(f"{seed}: {scenario(seed)}" for seed in seeds), sep="\n")
+        print(*(f"{seed}: {scenario(seed)}" for seed in seeds), *(f"{name}: {PROCEDURES[name].__doc__}" for name in procedures), sep="\n")
         return 0
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # the pairs end with this process
     os.environ["KVD_BIN_DIR"] = str((options.bin or testenv.bin_dir()).resolve())
@@ -91,6 +95,8 @@ def main() -> int:
     if not testenv.etcd_is("3.7"):
         sys.exit(f"the twin test needs etcd 3.7, not {testenv.etcd_version()}: tools/dev etcd builds it")
     print(f"{testenv.binary('kvd')} against etcd {testenv.etcd_version()}", flush=True)
+    if procedures:
+        return runner.run_all(procedures, options.jobs, options.verbose)
     go_client.build()
     report, began = Report(options.verbose), time.monotonic()
     with ThreadPoolExecutor(options.jobs) as pool:

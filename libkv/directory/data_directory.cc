@@ -1,16 +1,15 @@
 #include "libkv/directory/data_directory.h"
 
-#include <fcntl.h>
 #include <leveldb/env.h>
-#include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
+#include <array>
 #include <cstdio>
-#include <cstring>
 #include <filesystem>
 #include <random>
 
+#include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
@@ -50,52 +49,22 @@ constexpr const char* kFirstStart = "/first-start";
 /// Contains what is appended to the names of the parts.
 constexpr const char* kSetAside = "/set-aside";
 
-constexpr const char* kEtcdMember = "/member";
-constexpr const char* kEtcdStates = "/member/snap";
-constexpr const char* kEtcdDatabase = "/member/snap/db";
-constexpr const char* kEtcdLog = "/member/wal";
-constexpr const char* kEtcdSegment = "/member/wal/0000000000000000-0000000000000000.wal";
-/// Where the placeholders are prepared.
-constexpr const char* kNewPlaceholders = "/member.placeholders";
-/// etcd takes this for the directory of a proxy, and does not start if it is a file.
-constexpr const char* kEtcdProxy = "/proxy";
-/// Is recognised by its content, which therefore must never change.
-constexpr std::string_view kPlaceholder =
-    "This is a data directory of kvd. This file keeps etcd from starting here with an empty store.\n";
+/// Without an identity file, one of these shows that a directory is flat.
+constexpr std::array kSignsOfFlatLayout{"/snap",   "/wal/CURRENT",  kFirstStart,
+                                        kSetAside, "/former-peers", "/move-from-etcd"};
 
-std::string real_path(const std::string& path) {
-  std::error_code ignored;
-  return std::filesystem::canonical(path, ignored).string();
-}
+using layout::real_path;
 
-/// A log on another disk may be a mount point, or in a directory that the member cannot change. Its files
-/// then move to a directory in it, as they do if it is shared with a log of etcd, which stays.
+/// A log on another disk may be a mount point or a link, or in a directory that the member cannot change. Its
+/// files then move to a directory in it, as they do if it is shared with a log of etcd, which stays.
 raft::Result<void> set_log_aside(const std::string& log, const std::string& suffix) {
   std::vector<std::string> names;
   leveldb::Env::Default()->GetChildren(log, &names);
   const bool is_shared =
       std::ranges::any_of(names, [](const std::string& name) { return name.ends_with(".wal"); });
-  if (!is_shared && raft::rename_durably(log, log + suffix)) return {};
+  const std::string real = real_path(log);
+  if (!is_shared && !layout::is_elsewhere(log) && raft::rename_durably(real, real + suffix)) return {};
   return move_log_files(log, log + "/wal" + suffix);
-}
-
-/// Swaps two directories in `root`, so that etcd finds one of them at any moment. Some network file systems
-/// cannot do that at once. A placeholder at kEtcdProxy then keeps etcd from starting, until the caller
-/// removes it.
-raft::Result<void> swap_directories(const std::string& path, const std::string& other,
-                                    const std::string& root) {
-  if (::renameat2(AT_FDCWD, path.c_str(), AT_FDCWD, other.c_str(), RENAME_EXCHANGE) == 0) {
-    RETURN_IF_ERROR(raft::sync_path(std::filesystem::path(path).parent_path()));
-    return raft::sync_path(std::filesystem::path(other).parent_path());
-  }
-  if (errno != EINVAL && errno != ENOSYS) return fail(ErrorCode::kIo, path, std::strerror(errno));
-  const std::string scratch = root + kNewPlaceholders;
-  std::error_code ignored;
-  std::filesystem::remove_all(scratch, ignored);
-  RETURN_IF_ERROR(raft::write_durably(root + kEtcdProxy, kPlaceholder));
-  RETURN_IF_ERROR(raft::rename_durably(other, scratch));
-  RETURN_IF_ERROR(raft::rename_durably(path, other));
-  return raft::rename_durably(scratch, path);
 }
 
 raft::Result<void> compare(const std::string& path, const Identity& found, const Identity& identity) {
@@ -112,10 +81,57 @@ raft::Result<void> compare(const std::string& path, const Identity& found, const
 }  // namespace
 
 DataDirectory::DataDirectory(std::string root, const std::string& log, leveldb::Env* disk)
-    : root_(std::move(root)), log_(log.empty() ? root_ + "/wal" : log), disk_(disk) {}
+    : root_(std::move(root)), flat_log_(root_ + "/wal"), disk_(disk) {
+  log_ = log;
+  member_log_ = member() + "/wal";
+}
+
+std::string DataDirectory::member() const {
+  const auto has_home = [this](const char* home) { return files().FileExists(root_ + home + "/identity"); };
+  return has_home(layout::kDatabase) || has_home(layout::kSecondHome) ? root_ : root_ + "/member";
+}
+
+bool DataDirectory::is_flat() const {
+  // The migration needs links, which an Env does not have.
+  if (disk_ != nullptr) return !disk_->FileExists(member() + layout::kDatabase + "/.");
+  const auto has = [this](const char* name) { return files().FileExists(root_ + name); };
+  if (has("/identity") ? layout::is_guard(root_ + "/identity")
+                       : std::ranges::none_of(kSignsOfFlatLayout, has))
+    return false;
+  const std::string folder = member();
+  return !files().FileExists(folder + layout::kDatabase + "/identity") &&
+         !files().FileExists(folder + layout::kSecondHome + "/identity");
+}
+
+std::string DataDirectory::home() const {
+  if (is_flat()) return root_;
+  const std::string folder = member();
+  const auto has = [&](const std::string& name) { return files().FileExists(folder + name); };
+  const bool is_second = !has(layout::kDatabase + std::string("/.")) &&
+                         (has(layout::kSecondHome) || (has(layout::kDatabase) && !has_placeholder()));
+  return folder + (is_second ? layout::kSecondHome : layout::kDatabase);
+}
+
+std::string DataDirectory::top() const {
+  return !is_flat() && exists(member()) ? member() : root_;
+}
+
+const std::string& DataDirectory::log() const {
+  if (has_separate_log()) return log_;
+  return is_flat() ? flat_log_ : member_log_;
+}
 
 DataDirectory DataDirectory::find(const std::string& root) {
-  const std::string place = DataDirectory(root).read(root + kLogPlace).value_or("");
+  const DataDirectory plain(root);
+  // A home or `member` that is given in its place stands for the whole directory.
+  const std::string real = real_path(root);
+  for (const std::string_view home : {layout::kDatabase, layout::kSecondHome}) {
+    if (real.ends_with(home) && plain.identity() && !plain.has_log())
+      return find(real.substr(0, real.size() - home.size()));
+  }
+  if (plain.member() == root && !plain.has_log() && real.ends_with("/member"))
+    return find(std::filesystem::path(real).parent_path());
+  const std::string place = plain.read(plain.home() + kLogPlace).value_or("");
   const std::string own = real_path(root) + "\n";
   if (!place.starts_with(own)) return root;
   const DataDirectory recorded(root, place.substr(own.size(), place.size() - own.size() - 1));
@@ -125,11 +141,12 @@ DataDirectory DataDirectory::find(const std::string& root) {
 }
 
 raft::Result<void> DataDirectory::record_log(const Identity& identity) const {
-  if (read(log_ + kLogOwner) != render(identity)) RETURN_IF_ERROR(write(log_ + kLogOwner, render(identity)));
-  const bool inside = real_path(log_) == real_path(DataDirectory(root_).log());
-  const std::string place = inside ? "" : real_path(root_) + "\n" + real_path(log_) + "\n";
-  return read(root_ + kLogPlace).value_or("") == place ? raft::Result<void>()
-                                                       : write(root_ + kLogPlace, place);
+  if (read(log() + kLogOwner) != render(identity))
+    RETURN_IF_ERROR(write(log() + kLogOwner, render(identity)));
+  const bool inside = real_path(log()) == real_path(DataDirectory(root_, "", disk_).log());
+  const std::string place = inside ? "" : real_path(root_) + "\n" + real_path(log()) + "\n";
+  return read(home() + kLogPlace).value_or("") == place ? raft::Result<void>()
+                                                        : write(home() + kLogPlace, place);
 }
 
 raft::Result<void> DataDirectory::record_log_place(const std::string& root, const std::string& log) const {
@@ -137,7 +154,11 @@ raft::Result<void> DataDirectory::record_log_place(const std::string& root, cons
   std::string place =
       std::filesystem::weakly_canonical(std::filesystem::absolute(root, ignored), ignored).string();
   if (place.size() > 1 && place.ends_with('/')) place.pop_back();
-  return write(root_ + kLogPlace, place + "\n" + real_path(log) + "\n");
+  return write(
+      home() + kLogPlace,
+      place + "\n" +
+          std::filesystem::weakly_canonical(std::filesystem::absolute(log, ignored), ignored).string() +
+          "\n");
 }
 
 leveldb::Env& DataDirectory::files() const {
@@ -154,7 +175,7 @@ bool DataDirectory::exists(const std::string& path, bool if_unknown) const {
 raft::Result<void> DataDirectory::remove(const std::string& path) const {
   if (!exists(path)) return {};
   RETURN_IF_ERROR(raft::to_result(files().RemoveFile(path), path));
-  return disk_ != nullptr ? raft::Result<void>() : raft::sync_path(root_);
+  return disk_ != nullptr ? raft::Result<void>() : raft::sync_path(std::filesystem::path(path).parent_path());
 }
 
 raft::Result<void> DataDirectory::rename(const std::string& from, const std::string& to) const {
@@ -166,47 +187,47 @@ raft::Result<void> DataDirectory::rename(const std::string& from, const std::str
 raft::Result<void> DataDirectory::begin_first_start() const {
   RETURN_IF_ERROR(prepare());
   RETURN_IF_ERROR(remove(last_start_file()));
-  return write(root_ + kFirstStart, "");
+  return write(home() + kFirstStart, "");
 }
 
 /// An older version may have completed the start, without removing the file.
 bool DataDirectory::is_first_start() const {
-  return exists(root_ + kFirstStart) && !exists(last_start_file());
+  return exists(home() + kFirstStart) && !exists(last_start_file());
 }
 
 raft::Result<void> DataDirectory::end_first_start() const {
-  return remove(root_ + kFirstStart);
+  return remove(home() + kFirstStart);
 }
 
 raft::Result<void> DataDirectory::check_log(const Identity& identity) const {
   if (!has_log() && (!is_first_start() || exists(states()))) {
-    return fail(ErrorCode::kCorruption, log_,
+    return fail(ErrorCode::kCorruption, log(),
                 "contains no Raft log, but " + root_ +
                     " belongs to a member that had one; check --wal-dir, and that its disk is mounted; if "
                     "the log is lost, empty the data directory, or run kvctl member replace");
   }
   // A log of an older version does not say whose it is.
-  const std::string inside = DataDirectory(root_).log();
-  if (exists(log_ + kLogOwner) || !exists(inside + kLogOwner)) return check_log_owner(identity);
-  return fail(ErrorCode::kMismatch, log_,
+  const std::string inside = DataDirectory(root_, "", disk_).log();
+  if (exists(log() + kLogOwner) || !exists(inside + kLogOwner)) return check_log_owner(identity);
+  return fail(ErrorCode::kMismatch, log(),
               "is not the log of this member, which is " + inside + "; check --wal-dir");
 }
 
 raft::Result<void> DataDirectory::check_log_owner(const Identity& identity) const {
-  const std::string text = read(log_ + kLogOwner).value_or("");
+  const std::string text = read(log() + kLogOwner).value_or("");
   if (text.empty()) return {};
-  ASSIGN_OR_RETURN(const Identity owner, parse(log_ + kLogOwner, text));
+  ASSIGN_OR_RETURN(const Identity owner, parse(log() + kLogOwner, text));
   // A recovery changes the cluster, and keeps the log.
   if (owner == identity) return {};
   if (owner.member == identity.member && (exists(recovery_file()) || exists(last_recovery_file()))) return {};
-  return fail(ErrorCode::kMismatch, log_,
+  return fail(ErrorCode::kMismatch, log(),
               "is the log of another member or cluster than " + root_ +
                   "; check --wal-dir; after a restore without --wal-dir, replace it by " +
-                  DataDirectory(root_).log());
+                  DataDirectory(root_, "", disk_).log());
 }
 
 raft::Result<void> DataDirectory::check_unchanged(const Identity& identity) const {
-  for (const std::string& part : {identity_file(), log_, states()}) {
+  for (const std::string& part : {identity_file(), log(), states()}) {
     if (!exists(part, true))
       return fail(ErrorCode::kCorruption, part, "was removed while the member was running");
   }
@@ -216,117 +237,58 @@ raft::Result<void> DataDirectory::check_unchanged(const Identity& identity) cons
 
 DataDirectory::State DataDirectory::state() const {
   if (exists(identity_file())) return exists(states()) ? State::kInUse : State::kClaimed;
-  const bool of_etcd = (exists(root_ + kEtcdStates) || exists(root_ + kEtcdLog)) && !has_placeholder();
+  const bool has_etcd_log = files().FileExists(member_log_) && !layout::etcd_log_files(member_log_).empty();
+  const bool of_etcd = has_etcd_database() || (has_etcd_log && !has_placeholder() && !is_moving());
   return of_etcd ? State::kOfEtcd : State::kEmpty;
-}
-
-bool DataDirectory::has_placeholder() const {
-  return is_placeholder(root_ + kEtcdDatabase);
-}
-
-bool DataDirectory::has_only_placeholders(const std::string& directory) const {
-  std::error_code error;
-  for (std::filesystem::recursive_directory_iterator at(directory, error), end; !error && at != end;
-       at.increment(error)) {
-    if (!at->is_directory(error) && !is_placeholder(at->path())) return false;
-  }
-  return !error;
-}
-
-bool DataDirectory::is_placeholder(const std::string& path) const {
-  std::uint64_t size = 0;  // a database is too large to be read
-  return files().GetFileSize(path, &size).ok() && size == kPlaceholder.size() && read(path) == kPlaceholder;
-}
-
-bool DataDirectory::has_etcd_database() const {
-  return files().FileExists(root_ + kEtcdDatabase) && !has_placeholder();
 }
 
 bool DataDirectory::is_moving() const {
   return files().FileExists(move_file());
 }
 
-/// --wal-dir may name the place of etcd's log.
-bool DataDirectory::has_log_among_etcd_data() const {
-  return (real_path(log_) + "/").starts_with(real_path(root_) + kEtcdMember + "/");
+bool DataDirectory::has_log() const {
+  return raft::database_exists(files(), log());
 }
 
-std::pair<std::string, std::string> DataDirectory::etcd_data_renaming() const {
-  std::string renamed;
-  for (int number = 1; renamed.empty() || (exists(renamed) && !has_only_placeholders(renamed)); ++number)
-    renamed = root_ + "/member.of-etcd-" + std::to_string(number);
-  return {root_ + (has_log_among_etcd_data() ? kEtcdStates : kEtcdMember), renamed};
-}
-
-/// `member` is a directory that is or becomes that of etcd.
-raft::Result<void> DataDirectory::create_placeholders(const std::string& member, bool with_log) const {
-  for (const std::string_view file : {kEtcdDatabase, kEtcdSegment}) {
-    const std::filesystem::path path = member + std::string(file.substr(std::strlen(kEtcdMember)));
-    if (exists(path) || (file == kEtcdSegment && !with_log)) continue;
-    RETURN_IF_ERROR(raft::create_directories_durably(path.parent_path()));
-    RETURN_IF_ERROR(write(path, kPlaceholder));
+raft::Result<void> DataDirectory::check_usable() const {
+  if (state() == State::kOfEtcd)
+    return fail(ErrorCode::kMismatch, root_, "contains data of etcd; take it over with kvd move");
+  if (!exists(identity_file()) && (DataDirectory(root_, "", disk_).has_log() || exists(states()))) {
+    return fail(
+        ErrorCode::kMismatch, root_,
+        "contains a log or a state but no identity file, so parts of it are missing; put them back, or, if a "
+        "majority of the cluster works without this member, start it with an empty data directory");
+  }
+  if (!exists(identity_file()) && has_log()) {
+    return fail(
+        ErrorCode::kMismatch, log(),
+        "contains a log, but " + root_ +
+            " belongs to no member; check that its disk is mounted; if it is lost, delete the log too");
+  }
+  if (has_only_placeholders(member())) {
+    return fail(
+        ErrorCode::kMismatch, member(),
+        "has only placeholders, so the data of this member is missing: kvd 0.2 and older keep it beside "
+        "this folder; put back the whole data directory, or restore a backup; to start without data, "
+        "delete the contents of this folder");
+  }
+  if (is_flat()) return {};
+  for (const auto& path : raft::list_directory(home()).value_or(raft::Paths())) {
+    if (path.filename() != "db" && path.extension() != ".db" && path.extension() != ".snap") continue;
+    return fail(ErrorCode::kMismatch, path,
+                "was copied into the database directory, which does not restore it; move it away, and run "
+                "kvsnap restore");
   }
   return {};
 }
 
-raft::Result<std::string> DataDirectory::lock_out_etcd() const {
-  if (disk_ != nullptr) return std::string();  // etcd only sees the machine's files
-  const bool contains_log = has_log_among_etcd_data();
-  if (!has_etcd_database()) {
-    RETURN_IF_ERROR(create_placeholders(root_ + kEtcdMember, !contains_log));
-    return std::string();
-  }
-  const auto [from, to] = etcd_data_renaming();
-  const std::string prepared = root_ + kNewPlaceholders;
-  std::error_code ignored;
-  std::filesystem::remove_all(to, ignored);
-  RETURN_IF_ERROR(create_placeholders(prepared, !contains_log));
-  RETURN_IF_ERROR(raft::rename_durably(contains_log ? prepared + "/snap" : prepared, to));
-  std::filesystem::remove(prepared, ignored);
-  RETURN_IF_ERROR(swap_directories(from, to, root_));
-  if (is_placeholder(root_ + kEtcdProxy)) RETURN_IF_ERROR(remove(root_ + kEtcdProxy));
-  return to;
-}
-
-raft::Result<void> DataDirectory::let_etcd_in(const std::string& kept) const {
-  const std::string place = root_ + (exists(kept + "/db") ? kEtcdStates : kEtcdMember);
-  if (!exists(place)) {
-    RETURN_IF_ERROR(raft::create_directories_durably(std::filesystem::path(place).parent_path()));
-    RETURN_IF_ERROR(raft::rename_durably(kept, place));
-  } else if (!has_etcd_database()) {
-    if (!has_only_placeholders(place))
-      return fail(ErrorCode::kMismatch, place, "has files that kvd did not put there; move them away first");
-    RETURN_IF_ERROR(swap_directories(kept, place, root_));
-    std::error_code ignored;
-    std::filesystem::remove_all(kept, ignored);
-  }
-  return is_placeholder(root_ + kEtcdProxy) ? remove(root_ + kEtcdProxy) : raft::Result<void>();
-}
-
-bool DataDirectory::has_log() const {
-  return raft::database_exists(files(), log_);
-}
-
 raft::Result<void> DataDirectory::prepare() const {
-  if (state() == State::kOfEtcd)
-    return fail(ErrorCode::kMismatch, root_, "contains data of etcd; take it over with kvd move");
-  // --wal-dir of etcd may be the usual place of the log.
-  const bool has_log_directory = exists(DataDirectory(root_).log()) && !is_moving();
-  if (!exists(identity_file()) && (has_log_directory || exists(states()))) {
-    return fail(ErrorCode::kMismatch, root_,
-                "contains a log or a state but no identity file, so it was not created by kvd");
-  }
-  if (!exists(identity_file()) && has_log()) {
-    return fail(
-        ErrorCode::kMismatch, log_,
-        "contains a log, but " + root_ +
-            " belongs to no member; check that its disk is mounted; if it is lost, delete the log too");
-  }
-  if (exists(root_)) return {};
-  if (disk_ != nullptr) return raft::to_result(disk_->CreateDir(root_), root_);
-  if (const auto created = raft::create_directories_durably(root_); !created)
-    return fail(created.error().code, root_, "cannot be created: " + created.error().what);
-  if (::chmod(root_.c_str(), S_IRWXU) != 0) return fail(ErrorCode::kIo, root_, std::strerror(errno));
+  RETURN_IF_ERROR(check_usable());
+  if (disk_ != nullptr)
+    return exists(root_) ? raft::Result<void>() : raft::to_result(disk_->CreateDir(root_), root_);
+  if (is_flat()) return {};
+  for (const std::string& directory : {root_, member(), home()})
+    RETURN_IF_ERROR(layout::create_private(directory));
   return {};
 }
 
@@ -353,37 +315,44 @@ raft::Result<void> DataDirectory::replace_identity(const Identity& identity) con
 raft::Result<Identity> DataDirectory::identity() const {
   const std::string path = identity_file();
   std::string text;
-  if (leveldb::ReadFileToString(&files(), path, &text).ok()) return parse(path, text);
+  const bool is_read = leveldb::ReadFileToString(&files(), path, &text).ok();
+  if (text == layout::kGuard && path != identity_file()) return identity();  // it has just been migrated
+  if (is_read) return parse(path, text);
+  if (has_placeholder() && !exists(states())) {
+    return fail(ErrorCode::kNotFound, member(),
+                "has only placeholders; kvd 0.2 and older keep the data beside this folder");
+  }
   return fail(ErrorCode::kNotFound, path, "cannot be read; is this the data directory of a kvd server?");
 }
 
 raft::Result<void> DataDirectory::order_set_aside() const {
   int number = 1;
   while (exists(identity_file() + ".replaced-" + std::to_string(number))) ++number;
-  return write(root_ + kSetAside, ".replaced-" + std::to_string(number));
+  return write(home() + kSetAside, ".replaced-" + std::to_string(number));
 }
 
 raft::Result<void> DataDirectory::set_aside_if_ordered() const {
-  const auto suffix = read(root_ + kSetAside);
+  const auto suffix = read(home() + kSetAside);
   if (!suffix) return {};
   if (has_placeholder()) {
-    // Without an identity file, older versions would take the placeholders for data of etcd.
-    std::error_code ignored;
-    for (const char* part : {kEtcdSegment, kEtcdLog}) std::filesystem::remove(root_ + part, ignored);
-    std::filesystem::remove_all(root_ + kEtcdStates, ignored);
+    // Without an identity file, the placeholders would be a sign of lost data.
+    if (is_placeholder(member() + layout::kFirstEtcdSegment))
+      RETURN_IF_ERROR(remove(member() + layout::kFirstEtcdSegment));
+    RETURN_IF_ERROR(remove(member() + layout::kDatabase));
+    for (const char* part : {"/wal", "/snap"}) ::rmdir((member() + part).c_str());
   }
-  const std::string log = disk_ != nullptr ? "" : real_path(log_);
-  RETURN_IF_ERROR(log.empty() ? rename(log_, log_ + *suffix) : set_log_aside(log, *suffix));
+  RETURN_IF_ERROR(disk_ != nullptr || !exists(log()) ? rename(log(), log() + *suffix)
+                                                     : set_log_aside(log(), *suffix));
   for (const std::string& part : {states(), resync_file(), identity_file()})
     RETURN_IF_ERROR(rename(part, part + *suffix));
-  return remove(root_ + kSetAside);
+  return remove(home() + kSetAside);
 }
 
 raft::Result<std::shared_ptr<void>> DataDirectory::lock_log() const {
   leveldb::FileLock* lock = nullptr;
-  if (files().LockFile(log_ + "/LOCK", &lock).ok())
+  if (files().LockFile(log() + "/LOCK", &lock).ok())
     return std::shared_ptr<void>(lock, [env = &files()](leveldb::FileLock* held) { env->UnlockFile(held); });
-  return fail(ErrorCode::kUnavailable, log_,
+  return fail(ErrorCode::kUnavailable, log(),
               "is in use by a running kvd, or cannot be written; stop it first");
 }
 

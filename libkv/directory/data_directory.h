@@ -42,41 +42,55 @@ class KV_EXPORT DataDirectory {
   static DataDirectory find(const std::string& root);
 
   [[nodiscard]] const std::string& root() const { return root_; }
-  [[nodiscard]] const std::string& log() const { return log_; }
-  [[nodiscard]] std::string states() const { return root_ + "/snap"; }
-  [[nodiscard]] std::string identity_file() const { return root_ + "/identity"; }
-  [[nodiscard]] std::string founding_file() const { return root_ + "/founding"; }
-  [[nodiscard]] std::string last_start_file() const { return root_ + "/last-start"; }
-  [[nodiscard]] std::string promise_file() const { return root_ + "/lease-reads"; }
-  [[nodiscard]] std::string resync_file() const { return root_ + "/resync"; }
-  [[nodiscard]] std::string recovery_file() const { return root_ + "/recovery"; }
-  [[nodiscard]] std::string last_recovery_file() const { return root_ + "/last-recovery"; }
-  [[nodiscard]] std::string former_cluster_file() const { return root_ + "/former-cluster"; }
-  [[nodiscard]] std::string move_file() const { return root_ + "/move-from-etcd"; }
+  /// The folder `member`, or root() if that is such a folder under any name.
+  [[nodiscard]] std::string member() const;
+  /// Returns whether the data is beside member(), as releases up to 0.2 need it. It moves into member() when
+  /// the upgrade is confirmed, so do not keep the paths below.
+  [[nodiscard]] bool is_flat() const;
+  /// The directory with everything but the log.
+  [[nodiscard]] std::string home() const;
+  /// The outermost directory that the member has to change, whose owner therefore runs it.
+  [[nodiscard]] std::string top() const;
+  [[nodiscard]] const std::string& log() const;
+  [[nodiscard]] bool has_separate_log() const { return !log_.empty(); }
+  [[nodiscard]] std::string states() const { return home() + "/snap"; }
+  [[nodiscard]] std::string identity_file() const { return home() + "/identity"; }
+  [[nodiscard]] std::string founding_file() const { return home() + "/founding"; }
+  [[nodiscard]] std::string last_start_file() const { return home() + "/last-start"; }
+  [[nodiscard]] std::string promise_file() const { return home() + "/lease-reads"; }
+  [[nodiscard]] std::string resync_file() const { return home() + "/resync"; }
+  [[nodiscard]] std::string recovery_file() const { return home() + "/recovery"; }
+  [[nodiscard]] std::string last_recovery_file() const { return home() + "/last-recovery"; }
+  [[nodiscard]] std::string former_cluster_file() const { return home() + "/former-cluster"; }
+  [[nodiscard]] std::string move_file() const { return home() + "/move-from-etcd"; }
 
   [[nodiscard]] State state() const;
   [[nodiscard]] bool is_in_use() const { return state() == State::kInUse; }
   /// Returns whether `kvd move` has ordered to take over the data of etcd, and this is not complete yet.
   [[nodiscard]] bool is_moving() const;
   [[nodiscard]] bool has_log() const;
-  /// Returns whether there is a database of etcd, and not just the placeholder of lock_out_etcd().
+  /// Returns whether there is a database of etcd, and not what lock_out_etcd() has put in its place.
   [[nodiscard]] bool has_etcd_database() const;
   /// Returns kNotFound if the identity file cannot be opened, and kMismatch if its format is not supported.
   raft::Result<Identity> identity() const;
 
   /// Creates the directory (mode 0700) if it does not exist. Returns kMismatch if it contains data without an
-  /// identity file, including that of etcd.
+  /// identity file, including that of etcd, or only the placeholders of a flat directory.
   raft::Result<void> prepare() const;
+  /// Returns the errors of prepare(), without creating anything. Also refuses a backup that was copied onto
+  /// the place of etcd's database, where it would be ignored.
+  raft::Result<void> check_usable() const;
   /// Also creates the identity file. Returns kMismatch, and changes nothing, if the directory belongs to
   /// another member, or has a format that this version does not support.
   raft::Result<void> claim(const Identity& identity) const;
-  /// Puts placeholders where etcd keeps its database and its log. etcd then refuses to start here, instead of
-  /// serving an empty store, and installers see that the member is initialised. If etcd has run here, its
-  /// data is renamed first; returns its new path, or an empty one. Only after claim(), or in a move.
+  /// Puts home(), or a placeholder if is_flat(), where etcd keeps its database. etcd then refuses to start
+  /// here, instead of serving an empty store, and installers see that the member is initialised. If etcd has
+  /// run here, its data is renamed first; returns its new path, or an empty one. Only after claim(), or in a
+  /// move.
   raft::Result<std::string> lock_out_etcd() const;
   /// Undoes that for the data in `kept`, which it has renamed. Fails with kMismatch if etcd has other data.
   raft::Result<void> let_etcd_in(const std::string& kept) const;
-  /// Returns the path that lock_out_etcd() would rename, and its new name.
+  /// Returns the path of etcd's database, and the directory to which lock_out_etcd() would move etcd's files.
   [[nodiscard]] std::pair<std::string, std::string> etcd_data_renaming() const;
   /// Replaces the identity file when the directory gets the data of another cluster.
   raft::Result<void> replace_identity(const Identity& identity) const;
@@ -118,7 +132,9 @@ class KV_EXPORT DataDirectory {
   raft::Result<void> check_log_owner(const Identity& identity) const;
 
   std::string root_;
-  std::string log_;
+  std::string log_;  // as it was given
+  std::string flat_log_;
+  std::string member_log_;
   leveldb::Env* disk_;
 };
 

@@ -18,6 +18,7 @@
 #include "libkv/backup/archive.h"
 #include "libkv/backup/catalog.h"
 #include "libkv/directory/backup_notes.h"
+#include "libkv/directory/migration.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/client_servers.h"
 #include "libkv/member/embed.h"
@@ -90,18 +91,18 @@ std::chrono::sys_seconds utc_now(const Config& config) {
 class BackupSupport {
  public:
   /// Reads the reports of the archivers, so that the first compaction already respects them.
-  BackupSupport(std::string data_dir, std::uint64_t cluster, raft::LogSink log)
-      : data_dir_(std::move(data_dir)),
+  BackupSupport(DataDirectory directory, std::uint64_t cluster, raft::LogSink log)
+      : directory_(std::move(directory)),
         log_(std::move(log)),
         cluster_(cluster),
         clock_(cluster),
-        archiver_(slowest_archiver(data_dir_, cluster_)) {}
+        archiver_(slowest_archiver(directory_.home(), cluster_)) {}
 
   /// Called often, by one thread.
   void poll(KvServer& server, api::Metrics& metrics, std::chrono::steady_clock::time_point now) {
     if (now < next_poll_) return;
     next_poll_ = now + kNotesInterval;
-    const auto archiver = slowest_archiver(data_dir_, cluster_);
+    const auto archiver = slowest_archiver(directory_.home(), cluster_);
     {
       const std::lock_guard lock(mutex_);
       archiver_ = archiver;
@@ -131,9 +132,9 @@ class BackupSupport {
     if (read_.valid() && raft::is_ready(read_) && read_.get()) {
       const Confirmation answer{
           .cluster = cluster_, .index = server.status().applied.value(), .time = read_at_};
-      check_note(write_confirmation(data_dir_ + kConfirmationFile, answer));
+      check_note(write_confirmation(directory_.home() + kConfirmationFile, answer));
     }
-    if (::unlink((data_dir_ + kConfirmRequestFile).c_str()) != 0 || read_.valid()) return;
+    if (::unlink((directory_.home() + kConfirmRequestFile).c_str()) != 0 || read_.valid()) return;
     const auto succeeded = std::make_shared<std::promise<bool>>();
     read_ = succeeded->get_future();
     read_at_ = raft::wall_clock_now();
@@ -149,7 +150,7 @@ class BackupSupport {
     if (!newest || !newest->before) return;
     if (const auto fault = clock_.compare(newest->before->time, raft::wall_clock_now()))
       unnoted_fault_ = fault;
-    if (unnoted_fault_ && check_note(backup::note_clock_fault(data_dir_, *unnoted_fault_)))
+    if (unnoted_fault_ && check_note(backup::note_clock_fault(directory_.home(), *unnoted_fault_)))
       unnoted_fault_.reset();
   }
 
@@ -161,7 +162,7 @@ class BackupSupport {
     return written.has_value();
   }
 
-  const std::string data_dir_;
+  const DataDirectory directory_;
   const raft::LogSink log_;
   const std::uint64_t cluster_;
   std::chrono::steady_clock::time_point next_poll_;
@@ -203,6 +204,7 @@ class RunningNode final : public Member {
   raft::Result<void> check_ports() const;
   Adjustments monitors();
   void serve_clients_if_due();
+  void migrate_if_confirmed();
   void check_certificates();
   void report_expiries(const std::vector<CertificateExpiry>& expiries);
   void save_index();
@@ -218,6 +220,7 @@ class RunningNode final : public Member {
   std::optional<ClientServers> client_servers_;
   bool accepts_clients_ = false;
   bool serving_ = false;
+  bool awaits_confirmation_ = config_.environment.disk == nullptr;
   std::chrono::steady_clock::time_point next_sample_;
   ExpiryLog expiry_log_;
   std::chrono::steady_clock::time_point next_certificate_check_;
@@ -230,9 +233,11 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
   RETURN_IF_ERROR(client_servers_->serve_probes());
   RETURN_IF_ERROR(finish_move(config_, log_, progress, stop));
   RETURN_IF_ERROR(recover_if_forced(config_, log_, progress.step, [this] { return check_ports(); }));
+  if (config_.environment.disk == nullptr) complete_migration(config_.directory(), log_);
   auto participant = std::make_unique<Participant>(config_, log_, std::move(progress), monitors());
   RETURN_IF_ERROR(participant->start(stop));
   participant_ = std::move(participant);
+  migrate_if_confirmed();
   RETURN_IF_ERROR(
       client_servers_->listen(participant_->server(), [this] { return participant_->peers().metrics(); }));
   serve_clients_if_due();
@@ -263,7 +268,7 @@ Adjustments RunningNode::monitors() {
           .server =
               [this](ReplicaServerOptions& options, const ReplicaServerParts& parts) {
                 if (config_.environment.disk != nullptr) return;
-                backups_.emplace(config_.data_dir, options.cluster_id, log_);
+                backups_.emplace(config_.directory(), options.cluster_id, log_);
                 options.disk_space = [this, &machine = *parts.machine] {
                   return measure_disk_space(machine);
                 };
@@ -271,6 +276,13 @@ Adjustments RunningNode::monitors() {
                 options.retained = [this] { return backups_->retained(); };
                 options.verify_files = std::bind_front(verify_files, config_.directory());
               }};
+}
+
+void RunningNode::migrate_if_confirmed() {
+  if (!awaits_confirmation_ || participant_->storage().machine().command_version() < kMemberFolderVersion)
+    return;
+  awaits_confirmation_ = false;
+  migrate_while_running(config_.directory(), log_);
 }
 
 void RunningNode::serve_clients_if_due() {
@@ -324,7 +336,7 @@ std::optional<raft::DiskSpace> RunningNode::measure_disk_space(const KvStateMach
   std::optional<std::uint64_t> inodes;
   const auto of_state = raft::disk_space(
       config_.directory().states(), {.reserve_bytes = raft::budget::kBaseBytes + needed_for_expiry(machine)});
-  const auto of_log = raft::disk_space(config_.wal_dir, {});
+  const auto of_log = raft::disk_space(config_.directory().log(), {});
   for (const auto& space : {of_state, of_log}) {
     if (space && (!fuller || space->free + fuller->required < fuller->free + space->required)) fuller = space;
     if (space && space->free_inodes && (!inodes || *space->free_inodes < *inodes))
@@ -361,6 +373,7 @@ raft::Result<void> RunningNode::run_until(const std::function<bool()>& done) {
 raft::Result<void> RunningNode::tick() {
   RETURN_IF_ERROR(participant_->tick());
   const auto now = config_.environment.now();
+  migrate_if_confirmed();
   serve_clients_if_due();
   if (backups_) backups_->poll(participant_->server(), *metrics_, now);
   if (now >= next_certificate_check_) {
@@ -377,7 +390,7 @@ raft::Result<void> RunningNode::tick() {
 /// Without the index, the next start takes longer, so an error is only logged.
 void RunningNode::save_index() {
   if (config_.environment.disk != nullptr && !raft::free_bytes(config_.data_dir)) return;
-  auto saved = raft::check_room(config_.data_dir, raft::budget::kRoomForCaches);
+  auto saved = raft::check_room(config_.directory().home(), raft::budget::kRoomForCaches);
   if (saved) saved = participant_->storage().machine().save_index();
   if (!saved) log_event(log_, raft::LogLevel::kWarning, "index-not-saved", {{"error", saved.error().text()}});
 }
@@ -391,7 +404,9 @@ void RunningNode::stop(milliseconds limit) {
   if (participant_) participant_->stop();
   client_servers_.reset();
   if (is_orderly) save_index();
+  if (is_orderly) migrate_if_confirmed();
   participant_.reset();
+  if (is_orderly && config_.environment.disk == nullptr) complete_migration(config_.directory(), log_);
 }
 
 /// Runs a member that is ready, until it fails or this object is destroyed. Thread-safe.
@@ -432,7 +447,8 @@ raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink
   if (!log) log = [](raft::LogLevel, std::string_view) {};
   if (!progress.step) progress.step = [](const std::string&) {};
   if (!progress.waiting) progress.waiting = progress.step;
-  ASSIGN_OR_RETURN(const bool finished, finish_recovery(config.data_dir, config.wal_dir, progress.step));
+  ASSIGN_OR_RETURN(const bool finished,
+                   finish_recovery(config.data_dir, config.directory().log(), progress.step));
   if (finished)
     log_event(log, raft::LogLevel::kWarning, "recovery-completed", {{"data_dir", config.data_dir}});
   auto node = std::make_unique<RunningNode>(std::move(config), std::move(log));

@@ -291,7 +291,10 @@ raft::Result<MemberList> decode_member_list(std::string_view bytes) {
   raft::ByteReader reader(bytes);
   MemberList member_list;
   std::uint8_t format = reader.u8();
-  if (format == kJoinFormat) {
+  if (bytes.starts_with(kFormatsRequest)) {
+    member_list.formats = Formats{.command_version = reader.u32(), .is_flat = reader.u8() == 1};
+    format = reader.u8();
+  } else if (format == kJoinFormat) {
     member_list.is_current = reader.u8() == 1;
     const std::uint64_t voters = reader.varint();
     if (voters > raft::kMembersMax) reader.reject();
@@ -333,6 +336,25 @@ bool any_member_list(const Config& config, const std::vector<std::string>& peer_
     if (response && response->list && fits(*response->list)) return true;
   }
   return false;
+}
+
+std::string encode_formats(const Formats& formats) {
+  std::string bytes(kFormatsRequest);
+  raft::ByteWriter writer(bytes);
+  writer.u32(formats.command_version);
+  writer.u8(formats.is_flat ? 1 : 0);
+  return bytes;
+}
+
+std::optional<Formats> ask_for_formats(const Config& config, std::uint64_t cluster) {
+  MemberListQuery query(config, std::string(kFormatsRequest));
+  if (!query.ask(peer_urls_in_settings(config))) return std::nullopt;
+  while (!query.is_done()) {
+    const auto response = query.next(kRequestInterval);
+    if (response && response->list && response->list->cluster == cluster && !response->list->members.empty())
+      return response->list->formats.value_or(Formats());
+  }
+  return std::nullopt;
 }
 
 raft::Result<MemberList> find_member_list(const Config& config, const std::function<void()>& waiting,

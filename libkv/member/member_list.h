@@ -24,6 +24,17 @@ namespace kv::member {
 /// some may not be running yet. It grows with the election timeout, see scaled().
 inline constexpr std::chrono::milliseconds kRequestTimeout{2000};
 
+/// What a new member has to know before it stores anything. The defaults stand for a release up to 0.2.
+struct Formats {
+  std::uint32_t command_version = 0;
+  bool is_flat = true;  ///< see DataDirectory
+};
+inline constexpr std::string_view kFormatsRequest = "\x04";
+/// The response is this, followed by the list of members.
+std::string encode_formats(const Formats& formats);
+/// Returns those of the first member of `cluster` in the settings that responds.
+std::optional<Formats> ask_for_formats(const Config& config, std::uint64_t cluster);
+
 struct MemberList {
   std::uint64_t cluster = 0;
   raft::NodeId self;
@@ -39,6 +50,7 @@ struct MemberList {
   /// Only in a response: whether the leader has confirmed, after the question, that the list is complete.
   bool is_current = true;
   std::vector<raft::NodeId> voters = {};  ///< only in a response: those of the committed configuration
+  std::optional<Formats> formats = {};
 };
 
 /// Encodes the response to a MemberListClient (libraft/net/member_list.h): the cluster and its members.

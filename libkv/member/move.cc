@@ -89,7 +89,8 @@ raft::Result<move::Converted> convert_member(const Config& config, const MoveFil
   ASSIGN_OR_RETURN(const move::EtcdMember etcd, move::read_etcd_member(files.etcd_states, files.etcd_log));
   ASSIGN_OR_RETURN(FoundingFile founding, members_of(etcd, config));
   RETURN_IF_ERROR(remove_converted(files));
-  auto converted = move::convert(etcd, founding.members, *raft::make_disk_env({}), files.converted);
+  RETURN_IF_ERROR(raft::create_directories_durably(directory.home()));
+  auto converted = move::convert(etcd, founding.members, *raft::make_disk_env({}), files.converted());
   if (!converted) {
     RETURN_IF_ERROR(remove_converted(files));
     return converted;
@@ -149,6 +150,7 @@ raft::Result<DataCheck> order_move(const Config& config) {
   if (converted) return DataCheck::kPassed;
   if (converted.error().code != raft::ErrorCode::kUnavailable) return raft::fail(converted.error());
   ASSIGN_OR_RETURN(const DataCheck check, check_running_member(config, files));
+  RETURN_IF_ERROR(raft::create_directories_durably(files.directory.home()));
   RETURN_IF_ERROR(files.directory.write(files.directory.move_file(), ""));
   return check;
 }
@@ -190,8 +192,8 @@ raft::Result<void> finish_move(const Config& config, const raft::LogSink& log, c
   log_event(log, raft::LogLevel::kInfo, "moved-from-etcd",
             {{"msg", is_newest ? "the cluster starts from the data of this member"
                                : "the data comes from another member"},
-             {"way_back", files.record}});
-  return raft::rename_durably(directory.move_file(), files.record);
+             {"way_back", files.record()}});
+  return raft::rename_durably(directory.move_file(), files.record());
 }
 
 }  // namespace kv::member

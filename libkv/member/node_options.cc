@@ -57,7 +57,6 @@ raft::ReplicaOptions replica_options(const Config& config, const MemberList& mem
 }  // namespace
 
 raft::Result<void> complete_config(Config& config) {
-  config.wal_dir = config.directory().log();
   config.joins |= config.join_token.has_value();
   config.uses_peer_tls = std::ranges::any_of(config.listen_peer_urls, &Url::has_tls);
   if (config.advertise_client_urls.empty()) config.advertise_client_urls = config.listen_client_urls;

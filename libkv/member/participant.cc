@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "libkv/machine/command_version.h"
 #include "libkv/member/first_start.h"
 #include "libkv/member/founding_file.h"
 #include "libkv/member/member_list.h"
@@ -61,6 +62,7 @@ raft::Result<void> Participant::start(const std::stop_token& stop) {
   std::optional<FirstStart> first_start;
   const bool founds = FirstStart::is_due(config_);
   if (!founds) {
+    RETURN_IF_ERROR(directory_.check_usable());
     if (!directory_.is_in_use()) progress_.step("contacting the other members of the cluster");
     const auto waiting = [this, is_logged = false]() mutable {
       const std::string text =
@@ -74,6 +76,10 @@ raft::Result<void> Participant::start(const std::stop_token& stop) {
   if (founds || list_.is_lost) {
     first_start.emplace(config_, log_, progress_.waiting);
     ASSIGN_OR_RETURN(list_, first_start->run(stop));
+  }
+  if (!list_.is_initial_member && config_.environment.disk == nullptr && !directory_.has_log()) {
+    list_.formats = ask_for_formats(config_, list_.cluster);
+    if (list_.formats) RETURN_IF_ERROR(check_supported(list_.formats->command_version, kSupportedVersion));
   }
   if (const auto lost = directory_.read(own_file(kLostHistoryFile)))
     return raft::fail(raft::ErrorCode::kCorruption, own_file(kLostHistoryFile), *lost);
@@ -94,7 +100,7 @@ raft::Result<void> Participant::start(const std::stop_token& stop) {
 
 /// The file no longer applies after a recovery or a replacement.
 std::string Participant::own_file(const char* prefix) const {
-  return directory_.root() + prefix + raft::format_hex(list_.cluster) + "-" + raft::describe(list_.self);
+  return directory_.home() + prefix + raft::format_hex(list_.cluster) + "-" + raft::describe(list_.self);
 }
 
 void Participant::stop() {
@@ -124,6 +130,9 @@ raft::Result<void> Participant::bind_peer_port() {
 std::string Participant::respond_to_member_list_request(std::string_view bytes) {
   if (const auto nonce = decode_join_request(bytes)) return respond_to_join_request(*nonce);
   std::string members = encode_member_list(list_.cluster, machine().members());
+  if (bytes == kFormatsRequest)
+    return encode_formats({.command_version = machine().command_version(), .is_flat = directory_.is_flat()}) +
+           members;
   const auto request = decode_founding_request(bytes);
   if (!request) return members;
   return encode_founding_response(

@@ -54,7 +54,7 @@ constexpr std::string_view kCopyPrefix = "before-recovery-";
 
 /// Everything that is needed only until the recovery is complete.
 std::string work_directory(const std::string& data_dir) {
-  return data_dir + "/recovery.partial";
+  return DataDirectory(data_dir).home() + "/recovery.partial";
 }
 std::string unfinished_copy(const std::string& data_dir) {
   return work_directory(data_dir) + "/copy";
@@ -156,7 +156,7 @@ raft::Result<void> copy_old_data(const RecoveryOptions& options) {
   const DataDirectory old(options.data_dir);
   for (const std::string& part :
        {old.identity_file(), old.founding_file(), old.last_start_file(), old.states()}) {
-    if (fs::exists(part, error)) RETURN_IF_ERROR(link_tree(part, copy + part.substr(old.root().size())));
+    if (fs::exists(part, error)) RETURN_IF_ERROR(link_tree(part, copy + part.substr(old.home().size())));
   }
   RETURN_IF_ERROR(link_tree(options.wal_dir, DataDirectory(copy).log()));
   return raft::sync_path(copy);
@@ -167,7 +167,8 @@ std::string name_of_copy(const std::string& data_dir, std::uint64_t cluster) {
   const std::string name = std::string(kCopyPrefix) + raft::describe(raft::NodeId(cluster));
   std::string unused = name;
   std::error_code error;
-  for (int i = 2; fs::exists(data_dir + "/" + unused, error); ++i) unused = name + "-" + std::to_string(i);
+  for (int i = 2; fs::exists(DataDirectory(data_dir).home() + "/" + unused, error); ++i)
+    unused = name + "-" + std::to_string(i);
   return unused;
 }
 
@@ -242,7 +243,8 @@ raft::Result<bool> carry_out_order(const std::string& data_dir, const std::strin
   const auto work = remove_work_later(data_dir);
   std::error_code error;
   const std::string copy = unfinished_copy(data_dir);
-  if (fs::exists(copy, error)) RETURN_IF_ERROR(raft::rename_durably(copy, data_dir + "/" + order->copy));
+  if (fs::exists(copy, error))
+    RETURN_IF_ERROR(raft::rename_durably(copy, DataDirectory(data_dir).home() + "/" + order->copy));
   RETURN_IF_ERROR(lock_log({data_dir, wal_dir}));
   progress("replacing the log");
   ASSIGN_OR_RETURN(const auto log, raft::open_log_store({.env = &env, .path = wal_dir}));
@@ -303,7 +305,7 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
 
   const RecoveryOrder order{
       .identity = recovery.identity, .base = base, .copy = name_of_copy(data_dir, old.cluster)};
-  recovery.copy = data_dir + "/" + order.copy;
+  recovery.copy = DataDirectory(data_dir).home() + "/" + order.copy;
   RETURN_IF_ERROR(raft::write_durably(directory.recovery_file(), render(order)));
   lock.reset();
   RETURN_IF_ERROR(carry_out_order(data_dir, options.wal_dir, options.progress, *env));

@@ -28,7 +28,7 @@ raft::Result<void> set_diverged_data_aside(const DataDirectory& directory, std::
                 "does not name the directory for the diverged state");
   if (!directory.read(former_peers_file(directory)))
     RETURN_IF_ERROR(directory.write(former_peers_file(directory), ""));
-  const std::string aside = directory.root() + "/" + name;
+  const std::string aside = directory.home() + "/" + name;
   std::error_code error;
   if (!std::filesystem::exists(aside, error))
     RETURN_IF_ERROR(raft::rename_durably(directory.states(), aside));
@@ -42,7 +42,7 @@ raft::Result<void> order_resync(const Config& config, raft::NodeId self,
                                 const std::vector<MemberInfo>& members, raft::Index applied) {
   const DataDirectory directory = config.directory();
   std::error_code error;
-  for (const auto& entry : std::filesystem::directory_iterator(directory.root(), error)) {
+  for (const auto& entry : std::filesystem::directory_iterator(directory.home(), error)) {
     if (!entry.path().filename().string().starts_with(kDivergedStatePrefix)) continue;
     return fail(ErrorCode::kAlreadyExists, entry.path().string(),
                 "an earlier diverged state is still here; find out why it diverged, remove this directory, "

@@ -13,7 +13,7 @@ namespace kv::member {
 
 /// Has the peer URLs of the other members, separated by commas. It remains when the data is set aside.
 inline std::string former_peers_file(const DataDirectory& directory) {
-  return directory.root() + "/former-peers";
+  return directory.home() + "/former-peers";
 }
 
 /// Orders that the next start sets the data of the member `self` aside. `applied` is the last entry in its

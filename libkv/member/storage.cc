@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/directory/migration.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/member/last_start.h"
@@ -68,6 +69,8 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   if (directory.state() == DataDirectory::State::kEmpty) RETURN_IF_ERROR(directory.begin_first_start());
   RETURN_IF_ERROR(directory.claim(identity));
   RETURN_IF_ERROR(directory.check_log(identity));
+  if (list.formats && list.formats->is_flat && list.formats->command_version < kMemberFolderVersion)
+    RETURN_IF_ERROR(use_flat_layout(directory));
   auto storage = std::make_unique<Storage>();
   Storage& self = *storage;
   leveldb::Env* const disk = config.environment.disk;

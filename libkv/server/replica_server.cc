@@ -437,7 +437,7 @@ void Member::receive(raft::NodeId from, std::vector<raft::Message> messages) {
   for (const raft::Message& message : messages) {
     const auto* peer_message = std::get_if<raft::PeerMessage>(&message);
     if (peer_message != nullptr && peer_message->bytes != nullptr)
-      components_.on_message(from, peers_.is_member(from), *peer_message->bytes);
+      components_.on_message(from, peers_.is_member(from), *peer_message->bytes, has_state());
   }
   std::erase_if(messages,
                 [](const raft::Message& one) { return std::holds_alternative<raft::PeerMessage>(one); });

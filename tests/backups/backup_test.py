@@ -168,7 +168,7 @@ class Backups(BackupTest):
             (self.directory / "next").replace(offset)
             put(server, key)
         wrong = moment()
-        wait_until(lambda: list(server.data_dir.glob("*.clock")), "the member's note")
+        wait_until(lambda: list(server.home.glob("*.clock")), "the member's note")
         server.terminate()
         self.environment = {"LD_PRELOAD": FAKETIME, "FAKETIME": "+2h"}
         self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log")
@@ -251,7 +251,7 @@ class Backups(BackupTest):
         [base], [before] = self.backups.glob("log/*.snap"), self.status()["periods"]
         self.assertEqual(set(self.restored(base, "--archive", self.backups / "log")), set(keys))
 
-        [report] = server.data_dir.glob("archiver-*[0-9]")
+        [report] = server.home.glob("archiver-*[0-9]")
         report.unlink()
         wait_until(lambda: complete_until() == -1, "the member to forget the archiver")
         wait_until(lambda: put(server, *["lost"] * 50) and self.first_entry(server.data_dir) > 250, "a compacted log")

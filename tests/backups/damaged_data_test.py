@@ -43,7 +43,7 @@ class OneMember(unittest.TestCase):
         self.kvctl("compaction", "--physical", self.kvctl("put", "last", "1", "--print-rev").stdout.split()[-1])
 
     def state(self):
-        return max((self.server.data_dir / "snap").iterdir())
+        return max(self.server.states_dir.iterdir())
 
 
 class Defrag(OneMember):
@@ -146,7 +146,7 @@ class Damage(OneMember):
 
     def test_a_running_member_notices_a_missing_file_of_its_log_and_its_return(self):
         self.kvctl("put", "k", "v")
-        file = max((self.server.data_dir / "wal").glob("segment-*/*.log"))
+        file = max(self.server.log_dir.glob("segment-*/*.log"))
         file.rename(self.backup)
         self.wait_for_doctor(True)
         self.backup.rename(file)
@@ -156,9 +156,9 @@ class Damage(OneMember):
         self.kvctl("put", "k", "v")
         self.kvctl("defrag")
         self.kvctl("put", "k", "the last entry")
-        table, segment = min(self.state().glob("generation-*/*.ldb")), max((self.server.data_dir / "wal").glob("segment-*/*.log"))
+        table, segment = min(self.state().glob("generation-*/*.ldb")), max(self.server.log_dir.glob("segment-*/*.log"))
         last_entry = segment.read_bytes().rindex(b"the last entry")
-        places = ((table, table.stat().st_size - 8, 8), (segment, last_entry, 4096), (self.server.data_dir / "last-start", 0, 8))
+        places = ((table, table.stat().st_size - 8, 8), (segment, last_entry, 4096), (self.server.home / "last-start", 0, 8))
         for path, offset, count in places:
             with self.subTest(path.name), path.open("r+b", buffering=0) as file:
                 intact = os.pread(file.fileno(), count, offset)

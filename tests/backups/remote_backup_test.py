@@ -342,10 +342,10 @@ exec {testenv.tool("rclone", "rclone")} "$@"
         (volume / "restore.partial").mkdir()
         (volume / "restore.partial/unfinished-restore").touch()
         self.run_tool(*restore, code=CANT_CREATE)
-        (volume / "identity").rename(volume / "restore.partial/identity")
+        (volume / "member").rename(volume / "restore.partial/member")
         self.run_tool(*restore)
         self.assertTrue(link.is_symlink())
-        self.assertEqual({path.name for path in volume.iterdir()}, {"identity", "lost+found", "member", "snap", "wal"})
+        self.assertEqual({path.name for path in volume.iterdir()}, {"identity", "lost+found", "member"})
         self.assertEqual(self.keys_in(link), {"k": "v"})
 
     def test_a_member_with_its_log_on_a_volume_is_replaced_recovered_and_repaired(self):

@@ -284,7 +284,7 @@ class DataDirectory(Snapshots):
         """As in a power failure: the log is flushed to disk, the state is not."""
         run("kvctl", "put", "key/first", "v", KVCTL_ENDPOINTS=self.server.endpoint)
         self.server.terminate()
-        state, earlier = self.server.data_dir / "snap", self.directory / "earlier"
+        state, earlier = self.server.states_dir, self.directory / "earlier"
         shutil.copytree(state, earlier)
         self.server.start().wait_healthy()
         fill(self.server, 50)
@@ -305,7 +305,7 @@ class DataDirectory(Snapshots):
         fill(self.server, 100, "more")
         self.server.kill()
         chance = random.Random(1)
-        files = [p for name in ("wal", "snap") for p in (self.server.data_dir / name).rglob("*") if p.is_file()]
+        files = [p for part in (self.server.log_dir, self.server.states_dir) for p in part.rglob("*") if p.is_file()]
         unused = ("LOG", "index")  # the server ignores a damaged index, and builds it from the records
         for path in files:
             data = path.read_bytes()
@@ -316,7 +316,7 @@ class DataDirectory(Snapshots):
                 done = subprocess.run([testenv.binary("kvsnap"), "verify", self.server.data_dir], capture_output=True,
                                       text=True, env=testenv.environment(), check=False)
                 self.assertEqual(done.returncode, DATA, f"{path}, byte {place}: {done.stdout}{done.stderr}")
-                if path.suffix == ".log" and path.is_relative_to(self.server.data_dir / "snap"):
+                if path.suffix == ".log" and path.is_relative_to(self.server.states_dir):
                     self.assertIn(path.name, done.stderr)
                     self.assertEqual(len(run("kvsnap", "ls", self.server.data_dir).splitlines()), 200)
             path.write_bytes(data)
@@ -466,7 +466,7 @@ class Restore(Snapshots):
         clusters = set()
         for name in ("x", "y"):
             run("kvsnap", "restore", self.file, "--data-dir", self.directory / name, "--initial-cluster-token", "same")
-            clusters.add((self.directory / name / "identity").read_text())
+            clusters.add((self.directory / name / "member/snap/db/identity").read_text())
         self.assertEqual(len(clusters), 2)
 
     def test_members_that_are_restored_one_by_one_compute_the_same_id(self):
@@ -478,13 +478,13 @@ class Restore(Snapshots):
                                    "--initial-cluster", server.initial_cluster, *more],
                                   input=self.file.read_bytes(), capture_output=True, env=testenv.environment(), check=True)
             self.assertIn(b"new --initial-cluster-token", done.stderr)
-            found = (server.data_dir / "identity").read_text().splitlines()[1]
+            found = (server.home / "identity").read_text().splitlines()[1]
             shutil.rmtree(server.data_dir)
             return found
 
         same = {cluster_id("r0"), cluster_id("r1"), cluster_id("r2", source="-")}
         self.assertEqual(len(same), 1)
-        others = {(self.server.data_dir / "identity").read_text().splitlines()[1],
+        others = {(self.server.home / "identity").read_text().splitlines()[1],
                   cluster_id("r0", "--initial-cluster-token=again"), cluster_id("r0", "--bump-revision=7")}
         fill(self.server, 1)
         self.file.unlink()
@@ -554,7 +554,7 @@ class Restore(Snapshots):
         self.restore(server, "--output-dir", self.directory / "all", code=USAGE)
         for invalid in ("0", "5eed5eed5eed5eed5", "token"):
             self.restore(server, "--cluster-id", invalid, code=USAGE)
-        old = (self.server.data_dir / "identity").read_text().split()[-3]
+        old = (self.server.home / "identity").read_text().split()[-3]
         self.restore(server, "--cluster-id", old, code=USAGE)
 
 
@@ -583,7 +583,7 @@ class LaggingMember(Snapshots):
             time.sleep(0.02)
 
     def states(self) -> list:
-        return [int(path.name) for path in (self.late.data_dir / "snap").iterdir()]
+        return [int(path.name) for path in self.late.states_dir.iterdir()]
 
     def test_it_gets_a_snapshot(self):
         self.late.kill()
@@ -605,7 +605,7 @@ class LaggingMember(Snapshots):
     def check_that_a_damaged_log_is_not_repaired(self):
         """A member must not forget what it has confirmed to the others."""
         copy = shutil.copytree(self.late.data_dir, self.directory / "copy")
-        log = max((copy / "wal").rglob("*.log"))
+        log = max((copy / "member/wal").rglob("*.log"))
         os.truncate(log, log.stat().st_size // 2)
         done = subprocess.run([testenv.binary("kvwal"), "repair", "--yes", copy], capture_output=True, text=True, check=False,
                               env=testenv.environment())

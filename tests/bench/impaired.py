@@ -34,7 +34,7 @@ COLUMNS = {"pause": "ms", "usual p99": "ms", "p99 after 3 s": "ms", "leases lost
 @contextmanager
 def delayed_disk(part: str, seconds: float, server, _network, _other) -> Iterator[None]:
     """Delays each sync of the files of the log or the state. kvd does not sync its state, so there each write is delayed."""
-    directory = server.data_dir / ("member" if server.kind == "etcd" else "") / part
+    directory = server.data_dir / "member" / part
     calls = "fsync,fdatasync" + (",pwrite64" if (server.kind, part) == ("kvd", "snap") else "")
     files = [f"--trace-path={path}" for path in directory.rglob("*") if path.is_file()]
     command = [testenv.tool("strace", "strace"), "-f", "-o", "/dev/null", "-p", str(server.process.pid), *files,

@@ -37,7 +37,7 @@ def move(server: Server) -> None:
     server.terminate()
     server.kind = "kvd"
     server.start()
-    wait_until((server.data_dir / "founding").exists, "the conversion", 120)
+    wait_until(lambda: (server.home / "founding").exists(), "the conversion", 120)
 
 
 def longest_pause(megabytes: int) -> float:

@@ -115,7 +115,7 @@ def catch_up(cluster: Cluster, **load) -> None:
 
 def database_megabytes(server) -> float:
     """Without the Raft log."""
-    directory = server.data_dir / ("member/snap" if server.kind == "etcd" else "snap")
+    directory = server.data_dir / "member/snap"
     listed = subprocess.run(["du", "-s", "-B1", directory], capture_output=True, check=False)  # files vanish meanwhile
     return int(listed.stdout.split()[0]) / 1e6
 

@@ -68,13 +68,14 @@ def replace_all(chaos_run: ChaosRun, program: str, version: int, what: str) -> N
 
 def confirm(chaos_run: ChaosRun, old: str, version: int) -> None:
     servers = chaos_run.cluster.servers
-    lists = [server.data_dir / "wal" / "SEGMENTS" for server in servers]
-    if version < SEGMENTS_VERSION and any(path.exists() for path in lists):
+    if version < SEGMENTS_VERSION and any((server.log_dir / "SEGMENTS").exists() for server in servers):
         chaos_run.faults.append("a log has segments before the upgrade is confirmed")
     command = [testenv.binary("kvctl"), "--endpoints", servers[0].endpoint, "downgrade", "cancel"]
     wait_until(lambda: subprocess.run(command, env=testenv.environment(), check=False).returncode == 0, "it is confirmed")
     wait_until(lambda: all(server.metric(VERSION) > version for server in servers), "all members use the new commands")
-    wait_until(lambda: all(path.exists() for path in lists), "all logs have segments")
+    wait_until(lambda: all((server.log_dir / "SEGMENTS").exists() for server in servers), "all logs have segments")
+    for server in servers:
+        server.wait_for_log("event=data-directory-migrated")
     chaos_run.expect_writes("confirmed", limit=1)
     server = servers[0]
     new = server.program

@@ -397,7 +397,7 @@ class Log(unittest.TestCase):
         directory = str(self.server.data_dir)
         self.assertIn("OK", self.kvwal("verify", directory))
         self.assertTrue(self.kvwal("ls", directory))
-        wait_until(lambda: "segment-000001/000003.log" in self.kvwal("ls", directory + "/wal/"), "it lists the segments")
+        wait_until(lambda: "segment-000001/000003.log" in self.kvwal("ls", directory + "/member/wal/"), "it lists the segments")
         with Api(self.server.endpoint) as api:
             for _ in range(20):
                 api.put(b"large", b"x" * 100_000)
@@ -413,11 +413,11 @@ class Log(unittest.TestCase):
 
     def test_a_log_that_ends_before_the_state_is_damaged(self):
         with Api(self.server.endpoint) as api:
-            wait_until(lambda: api.put(b"k", b"v") and (self.server.data_dir / "wal" / "SEGMENTS").exists(), "it has segments")
+            wait_until(lambda: api.put(b"k", b"v") and (self.server.log_dir / "SEGMENTS").exists(), "it has segments")
             for n in range(10):
                 api.put(b"large/%d" % n, os.urandom(30_000))
         self.server.terminate()
-        log = max((self.server.data_dir / "wal").rglob("*.log"))
+        log = max(self.server.log_dir.rglob("*.log"))
         os.truncate(log, log.stat().st_size // 2)
         directory = str(self.server.data_dir)
         self.kvwal("verify", directory, code=DATA)
@@ -430,7 +430,7 @@ class Log(unittest.TestCase):
         self.kvwal("repair", directory, "--yes")
         self.kvwal("verify", directory)
         self.assertIn("nothing to repair", self.kvwal("repair", directory))
-        self.assertEqual((self.server.data_dir / "wal.damaged-1" / log.parent.name / log.name).read_bytes(), before)
+        self.assertEqual((self.server.data_dir / "member/wal.damaged-1" / log.parent.name / log.name).read_bytes(), before)
         self.server.start().wait_healthy()
         self.kvwal("repair", directory, "--yes", code=UNAVAILABLE)
         with Api(self.server.endpoint) as api:
@@ -438,12 +438,12 @@ class Log(unittest.TestCase):
 
     def test_repair_says_that_nothing_is_lost_only_if_the_end_of_the_log_is_intact(self):
         with Api(self.server.endpoint) as api:
-            wait_until(lambda: api.put(b"k", b"v") and "segment-000001" in self.kvwal("ls", str(self.server.data_dir / "wal")),
+            wait_until(lambda: api.put(b"k", b"v") and "segment-000001" in self.kvwal("ls", str(self.server.log_dir)),
                        "it has segments")
             for key in (b"first-of-three", b"second", b"third"):
                 api.put(key, os.urandom(40_000))
         self.server.terminate()
-        log = max((self.server.data_dir / "wal").glob("segment-*/*.log"))
+        log = max(self.server.log_dir.glob("segment-*/*.log"))
         whole = log.read_bytes()
 
         def lost() -> str:
@@ -556,7 +556,7 @@ class Log(unittest.TestCase):
             for value in (b"too short to be compressed", b"a later entry"):
                 api.put(b"k", value)
         self.server.terminate()
-        wal = self.server.data_dir / "wal"
+        wal = self.server.log_dir
         victim = next(p for p in sorted(wal.rglob("*")) if p.suffix in (".log", ".ldb") and b"too short" in p.read_bytes())
         data = bytearray(victim.read_bytes())
         data[data.index(b"too short")] ^= 0x40

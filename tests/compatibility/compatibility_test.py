@@ -45,14 +45,18 @@ class Of290e736(unittest.TestCase):
         return done.stdout
 
     def assert_serves_everything(self):
-        """Also after the upgrade has been confirmed, and after a crash."""
+        """Also after the upgrade has been confirmed, and from the folder `member` alone after a crash."""
         self.server.start().wait_healthy()
         self.assertEqual(content(self.server), self.expected)
-        segments = self.server.data_dir / "wal" / "SEGMENTS"
+        segments = self.server.data_dir / "member/wal/SEGMENTS"
         run("kvctl downgrade cancel", self.server)  # refused if there is nothing to confirm
         wait_until(lambda: self.do("kvctl del absent") and segments.exists(), "the log has segments")
         self.do("kvctl put new 1")
+        wait_until((self.server.data_dir / "member/snap/db/identity").exists, "the data is in the folder member")
         self.server.kill()
+        old = self.server.data_dir.rename(self.directory / "old")
+        self.server.data_dir.mkdir()
+        (old / "member").rename(self.server.data_dir / "member")
         self.server.start().wait_healthy()
         self.assertEqual(content(self.server)["history"][:-1], self.expected["history"])
         self.do("kvctl auth enable")

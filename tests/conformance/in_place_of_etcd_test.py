@@ -56,6 +56,8 @@ class InPlaceOfEtcd(unittest.TestCase):
             server.terminate()
             self.assert_only_kvd_starts(server, kvctl)
 
+            for part in (server.log_dir, *server.home.iterdir()):
+                part.rename(server.data_dir / part.name)
             shutil.rmtree(server.data_dir / "member")  # as an older version left it
             server.kind = "etcd"
             serve(server)
@@ -75,11 +77,11 @@ class InPlaceOfEtcd(unittest.TestCase):
         with prepared_cluster(1) as (cluster, kvctl):
             [server] = cluster.servers
             serve(server)
-            log = shutil.copytree(server.data_dir / "wal", cluster.directory / "copied first")
+            log = shutil.copytree(server.log_dir, cluster.directory / "copied first")
             kvctl("put", "k", "v")
             server.terminate()
-            shutil.rmtree(server.data_dir / "wal")
-            log.rename(server.data_dir / "wal")
+            shutil.rmtree(server.log_dir)
+            log.rename(server.log_dir)
             self.assertEqual(server.start().wait_exit(), DATA)
             advice = server.log().splitlines()[-1]
             self.assertIn("kvwal repair", advice)

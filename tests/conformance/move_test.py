@@ -151,7 +151,7 @@ class OneMember(unittest.TestCase):
                     self.assertIn("alarm CORRUPT" if action == "ACTIVATE" else "etcd is running", said)
             server.kill()
             self.assertIn("already", move_stopped(server, "--back"))
-            (server.data_dir / "moved-from-etcd").unlink()
+            (server.home / "moved-from-etcd").unlink()
             before = files_in(server.data_dir)
             self.assertIn("kvd move", run("kvd", *server.command()[1:], code=CONFIG))
             self.assertIn("unsafe-no-fsync", move_stopped(server, "--unsafe-no-fsync", code=CONFIG))
@@ -169,9 +169,10 @@ class OneMember(unittest.TestCase):
                 file.write(b"K")
             self.assertIn("is damaged", move_stopped(server, code=DATA))
             log.unlink()
-            (server.data_dir / "converted-from-etcd").mkdir()  # is deleted before the files and the free space are checked
+            (server.home / "converted-from-etcd").mkdir(parents=True)  # is deleted before the files and the free space are checked
             self.assertIn("--wal-dir", move_stopped(server, code=NO_INPUT))
             self.assertEqual([path.name for path in server.data_dir.iterdir()], ["member"])
+            self.assertFalse(server.home.exists())
 
     def test_a_restored_or_forced_member_takes_its_name_and_urls_from_the_options(self):
         server, backup = self.server, self.cluster.directory / "backup.db"
@@ -212,7 +213,7 @@ class OneMember(unittest.TestCase):
                     file.seek(found.start())
                     file.write(b"\x7f")
             self.assertIn("bucket key", move_stopped(server, code=DATA))
-            self.assertFalse((server.data_dir / "move-from-etcd").exists())
+            self.assertFalse((server.home / "move-from-etcd").exists())
 
     def test_pages_that_etcd_reuses_during_the_check_do_not_count_as_damage(self):
         server = self.server
@@ -242,29 +243,28 @@ class OneMember(unittest.TestCase):
                                   env=testenv.environment() | {"LSAN_OPTIONS": "detect_leaks=0"}) as move:
                 self.assertIn("its data will only be checked when it is converted", output_of(move))
 
-    def test_etcd_does_not_start_empty_where_directories_cannot_be_swapped_at_once(self):
+    def test_etcd_does_not_start_empty_after_an_interruption_at_any_rename(self):
         server = self.server
         with self.cluster:
             put(server, b"key", 3)
             before = state(server)["keys"]
             for options in ((), ("--back",)):
                 server.kill()
-                for number in range(1, 30):
-                    move_stopped(server, "--back")
-                    shutil.rmtree(server.data_dir / "member.placeholders", ignore_errors=True)  # it would save some renames
+                without_database = 0
+                for number in range(1, 50):
                     if options:
                         move_stopped(server)
-                    # As on NFS. The command is killed at one of its renames.
-                    subprocess.run([testenv.tool("strace", "strace"), "-o/dev/null", "--inject=renameat2:error=EINVAL",
-                                    f"--inject=/^rename(at)?$:signal=KILL:when={number}",
-                                    testenv.binary("kvd"), "move", *server.command()[1:], *options],
-                                   check=False, capture_output=True, env=testenv.environment())
-                    if not (server.data_dir / "member").exists():
+                    done = subprocess.run([testenv.tool("strace", "strace"), "-o/dev/null", f"--inject=/^rename:signal=KILL:when={number}",
+                                           testenv.binary("kvd"), "move", *server.command()[1:], *options], check=False,
+                                          capture_output=True, env=testenv.environment() | {"LSAN_OPTIONS": "detect_leaks=0"})
+                    if not (server.data_dir / "member/snap/db").is_file():
+                        without_database += 1
+                        self.assertNotEqual(server.start().wait_exit(), 0)
+                    move_stopped(server, "--back")
+                    if done.returncode == 0:
                         break
-                self.assertFalse((server.data_dir / "member").exists())
-                server.start()
-                wait_until(lambda: not server.is_running(), "etcd to refuse the directory")
-                move_stopped(server, "--back")
+                self.assertEqual(done.returncode, 0)
+                self.assertGreater(without_database, 1)
                 become("etcd", server)
                 wait_healthy(server)
                 self.assertEqual(state(server)["keys"], before)
@@ -310,11 +310,11 @@ class ThreeMembers(unittest.TestCase):
             newest.kill()
             become("kvd", lagging)
             lagging.wait_for_log("waiting until a majority has moved")
-            for name in ("converted-from-etcd", "founding", "member.of-etcd-1", "first-start",
-                         "identity", "wal", "snap", "moved-from-etcd"):
+            for name in ("converted-from-etcd", "founding", "../member.of-etcd-1", "first-start",
+                         "identity", "wal/CURRENT", "snap/db/snap", "moved-from-etcd"):
                 become("kvd", newest)
                 deadline = time.monotonic() + 30 * testenv.time_scale()
-                while not (newest.data_dir / name).exists():
+                while not any((place / name).exists() for place in (newest.data_dir / "member", newest.home)):
                     self.assertLess(time.monotonic(), deadline, name)
                     time.sleep(0.001)
             become("kvd", newest, lagging)

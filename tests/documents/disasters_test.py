@@ -203,8 +203,8 @@ class Disasters(unittest.TestCase):
     def test_5_disk_full(self):
         self.on("b", "systemctl stop kvd && cp -a /var/lib/kvd /root/kvd && mount -t tmpfs -o size=400m tmpfs /var/lib/kvd"
                      " && cp -a /root/kvd/. /var/lib/kvd && rm -r /root/kvd && systemctl start kvd"
-                     " && mkdir /var/lib/kvd/before-recovery-1")
-        self.on("b", "cat /dev/zero >/var/lib/kvd/before-recovery-1/data", exits=1)
+                     " && mkdir /var/lib/kvd/member/snap/db/before-recovery-1")
+        self.on("b", "cat /dev/zero >/var/lib/kvd/member/snap/db/before-recovery-1/data", exits=1)
         self.fill_log()
         self.follow("DISK FULL")
         self.assert_lost()
@@ -215,7 +215,7 @@ class Disasters(unittest.TestCase):
                      " && kvctl del bench/ --prefix")
 
     def test_5_disk_with_damaged_data(self):
-        self.on("b", "rm /var/lib/kvd/snap/*/CURRENT")
+        self.on("b", "rm /var/lib/kvd/member/snap/db/snap/*/CURRENT")
         self.follow("DAMAGED DATA")
         self.assert_lost()
 

@@ -66,7 +66,7 @@ class Service(unittest.TestCase):
         """One test for the whole life of a service, because each start takes a while."""
         machine = Machine("a", "name: one\n")
         machine.run("systemctl start kvd")
-        self.assertTrue((machine.root / "var/lib/kvd/identity").exists(), "the default data directory")
+        self.assertTrue((machine.root / "var/lib/kvd/member/snap/db/identity").exists(), "the default data directory")
         self.assertIn("name=one", machine.wait_for_entry("KVD_EVENT=serving", "KVD_NAME=one", "PRIORITY=6",
                                                          "SYSLOG_IDENTIFIER=kvd"))
         machine.run("systemd-analyze security --threshold=20 kvd")
@@ -87,7 +87,7 @@ class Service(unittest.TestCase):
 
         machine.configure("name: one\ndata-dir: /var/lib/kvd/elsewhere\n")
         machine.run("systemctl start kvd")
-        self.assertTrue((machine.root / "var/lib/kvd/elsewhere/identity").exists(), "the file comes before the unit")
+        self.assertTrue((machine.root / "var/lib/kvd/elsewhere/member/snap/db/identity").exists(), "the file comes before the unit")
 
     def test_the_first_machine_waits_for_the_second(self):
         """The start takes longer than systemd allows for one that does not ask for more time."""

@@ -100,7 +100,7 @@ class Packages(unittest.TestCase):
         run(f"{settings} >/etc/kvd/second.conf; systemctl start kvd@second")
         self.assertEqual(run("kvctl --endpoints 127.0.0.1:3379 put c d"), "OK\n")
         run("kvctl get c", 1)
-        self.assertTrue(exists("/var/lib/kvd-second/wal"))
+        self.assertTrue(exists("/var/lib/kvd-second/member/wal"))
 
     def test_4_completion_is_loaded_by_the_shell(self):
         for program in ("kvctl", "kvd", "kvsnap", "kvwal"):
@@ -131,7 +131,7 @@ class Packages(unittest.TestCase):
         run("kvctl --endpoints 127.0.0.1:3379 get c", UNAVAILABLE)
         self.assertFalse(exists("/usr/bin/kvd"))
         self.assertTrue(exists("/etc/kvd/kvd.conf"))
-        self.assertTrue(exists("/var/lib/kvd/wal"))
+        self.assertTrue(exists("/var/lib/kvd/member/wal"))
 
     def test_7_a_new_installation_uses_them(self):
         run(f"{APT} install ./newer/kvd_*.deb")
@@ -145,7 +145,7 @@ class Packages(unittest.TestCase):
         self.assertIn("the data in /var/lib/kvd is kept; to delete it: rm -r /var/lib/kvd\n", seen)
         self.assertFalse(exists("/etc/kvd/kvd.conf"))
         self.assertFalse(exists("/etc/systemd/system/multi-user.target.wants/kvd.service"))
-        self.assertTrue(exists("/var/lib/kvd/wal"))
+        self.assertTrue(exists("/var/lib/kvd/member/wal"))
         left = run("find / -xdev -name '*kvd*' -o -name '*kvctl*' -o -name '*kvwal*' -o -name '*kvsnap*' | grep -vE '^/(root|proc|sys)/'")
         left = [path for path in left.splitlines() if not Path(__file__).resolve().is_relative_to(path)]  # the sources are mounted
         self.assertEqual(sorted(left), ["/etc/kvd", "/var/lib/kvd", "/var/lib/kvd-backup", "/var/lib/kvd-second"])

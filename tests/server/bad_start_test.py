@@ -135,9 +135,9 @@ class WrongDirectories(unittest.TestCase):
         thief = self.other(flags=(f"--data-dir={self.server.data_dir}",))
         self.assert_exits_with(thief, CONFIG, DATA, names=[str(self.server.data_dir)])
         self.assertEqual(fingerprint(self.server.data_dir), before)
-        (self.server.data_dir / "last-start").unlink()  # older versions did not write this file
+        (self.server.home / "last-start").unlink()  # older versions did not write this file
         self.assert_exits_with(thief, CONFIG, DATA, names=[str(self.server.data_dir)])
-        (self.server.data_dir / "last-start.new").mkdir()  # so that the file cannot be written
+        (self.server.home / "last-start.new").mkdir()  # so that the file cannot be written
         self.server.start().wait_healthy()
         self.server.wait_for_log("event=last-start-write-failed")
         self.assert_keys_exist()
@@ -156,7 +156,7 @@ class WrongDirectories(unittest.TestCase):
 
     def test_identity_of_a_future_version(self):
         self.server.terminate()
-        identity = self.server.data_dir / "identity"
+        identity = self.server.home / "identity"
         kept = identity.read_bytes()
         identity.write_bytes(b"format = 999\n" + kept)
         self.assert_exits_with(self.server, CONFIG, DATA, names=["identity"])
@@ -166,8 +166,8 @@ class WrongDirectories(unittest.TestCase):
 
     def test_log_damaged_in_the_middle(self):
         self.server.terminate()
-        logs = sorted((self.server.data_dir / "wal").rglob("*.log")) + sorted(
-            (self.server.data_dir / "wal").rglob("*.ldb"))
+        logs = sorted(self.server.log_dir.rglob("*.log")) + sorted(
+            self.server.log_dir.rglob("*.ldb"))
         victim = next(path for path in logs if b"value 42" in path.read_bytes())
         data = bytearray(victim.read_bytes())
         at = data.index(b"value 42")

@@ -30,7 +30,7 @@ def kvctl(endpoint: str, *words: str) -> subprocess.CompletedProcess:
 
 def alter_value(server, key: str, value: str) -> None:
     """Changes a value in the state of a stopped server, with correct checksums, as a bug or a faulty disk might do it."""
-    state = max((server.data_dir / "snap").iterdir())
+    state = max(server.states_dir.iterdir())
     subprocess.run([testenv.binary("alter_state"), str(state), key, value], check=True, timeout=60)
 
 
@@ -84,7 +84,7 @@ class Divergence(unittest.TestCase):
             victim.terminate()
             alter_value(victim, "k/007", "wrong")
             self.check_repair(cluster, victim, 2)
-            aside = list(victim.data_dir.glob("snap-diverged-*"))
+            aside = list(victim.home.glob("snap-diverged-*"))
             self.assertEqual(len(aside), 1)
             # The repair is not repeated until somebody has looked at the first case and removed the old state.
             victim.terminate()
@@ -155,7 +155,7 @@ class Divergence(unittest.TestCase):
             victim.terminate()
             alter_value(victim, "k/007", "wrong")
             # With this directory the state is not repaired, so that a restart cannot be what ends the watches.
-            (victim.data_dir / "snap-diverged-1").mkdir()
+            (victim.home / "snap-diverged-1").mkdir()
             for other in others:
                 other.pause()  # so that the difference is not detected yet
             victim.start()

@@ -56,7 +56,7 @@ def lose_disk(server) -> None:
 
 def identity(server) -> dict:
     """Returns the IDs of the cluster and of the member in a data directory, or nothing if it belongs to no cluster."""
-    path = server.data_dir / "identity"
+    path = server.home / "identity"
     return dict(line.split() for line in path.read_text().splitlines()[1:]) if path.exists() else {}
 
 
@@ -138,7 +138,7 @@ class FirstStart(unittest.TestCase):
             kvctl("wait", "member", after[lost.name]["id"], "gone")
             lost.wait_healthy(HEAL_SECONDS)
             self.assertEqual(kvctl("get", "k", "--print-value-only", endpoints=lost.endpoint), "v\n")
-            self.assertEqual(sorted(path.stem for path in lost.data_dir.glob("*.replaced-1")), ["identity", "snap", "wal"])
+            self.assertEqual(sorted(path.stem for path in lost.data_dir.glob("member/**/*.replaced-1")), ["identity", "snap", "wal"])
 
     def test_a_member_with_a_lost_disk_does_not_vote(self):
         with prepared_cluster(3) as (cluster, kvctl):

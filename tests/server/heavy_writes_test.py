@@ -32,7 +32,7 @@ class HeavyWrites(unittest.TestCase):
         self.server = self.enterContext(Cluster("kvd", 1)).servers[0]
         self.api = self.enterContext(Api(self.server.endpoint))
         self.write(range(KEYS))
-        wait_until(lambda: len(list(self.server.data_dir.glob("snap/*/generation-*"))) > 1, "there are several generations")
+        wait_until(lambda: len(list(self.server.home.glob("snap/*/generation-*"))) > 1, "there are several generations")
 
     def write(self, numbers):
         for number in numbers:
@@ -45,7 +45,7 @@ class HeavyWrites(unittest.TestCase):
     def size_of(self, suffix: str) -> int:
         while True:
             try:
-                return sum(file.stat().st_size for file in self.server.data_dir.glob(f"snap/**/*{suffix}"))
+                return sum(file.stat().st_size for file in self.server.home.glob(f"snap/**/*{suffix}"))
             except FileNotFoundError:
                 continue
 

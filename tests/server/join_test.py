@@ -117,7 +117,7 @@ class Join(unittest.TestCase):
             self.refused(server, CONFIG, "is incomplete or mistyped")
             server.joining = good[:2]
             self.refused(server, USAGE, "--token is missing")
-            self.assertFalse((server.data_dir / "identity").exists(), "it has left files behind")
+            self.assertFalse((server.home / "identity").exists(), "it has left files behind")
             server.joining, server.flags = good, (f"--data-dir={other.servers[0].data_dir}",)
             other.servers[0].kill()
             self.refused(server, CONFIG, "belongs to member", "use another --data-dir")

@@ -62,7 +62,7 @@ class LostData(unittest.TestCase):
             server.terminate()
             before = identity(server)
             saved = {path: shutil.copytree(path, f"{path}.saved") for path in (server.data_dir, log)}
-            parts = {name: server.data_dir / name for name in ("identity", "founding", "last-start", "snap")} | {"log": log}
+            parts = {name: server.home / name for name in ("identity", "founding", "last-start", "snap")} | {"log": log}
             for chosen in itertools.product((False, True), repeat=len(parts)):
                 lost = set(itertools.compress(parts, chosen))
                 server.kill()
@@ -86,12 +86,12 @@ class LostData(unittest.TestCase):
     def test_a_member_stops_when_a_part_is_taken_away(self):
         with prepared_cluster(1) as (cluster, _):
             server = cluster.servers[0]
-            for name in ("identity", "wal", "snap"):
+            for part in (server.home / "identity", server.log_dir, server.states_dir):
                 serve(server)
-                moved = (server.data_dir / name).rename(cluster.directory / name)
+                moved = part.rename(cluster.directory / part.name)
                 self.assertEqual(server.wait_exit(), DATA)
-                self.assertIn(f"{name}: was removed while", server.log())
-                moved.rename(server.data_dir / name)
+                self.assertIn(f"{part.name}: was removed while", server.log())
+                moved.rename(part)
 
     def test_a_restored_member_refuses_the_old_log(self):
         with prepared_cluster(1) as (cluster, kvctl):
@@ -108,7 +108,7 @@ class LostData(unittest.TestCase):
             remove(log / "owner")  # as older versions left it
             self.assert_refused(server, CONFIG, f"{log}: is not the log of this member")
             remove(log)
-            (server.data_dir / "wal").rename(log)
+            server.log_dir.rename(log)
             serve(server)
             self.assertEqual(kvctl("get", "k"), "k\nv\n")
 

@@ -234,9 +234,9 @@ class LowDisk(unittest.TestCase):
             leave_free(server, 85 * MIB)
             for _ in range(135):  # an index is due after 128 MiB; these values compress well
                 api.put(b"0", bytes(MIB), SECONDS)
-            self.assertFalse(any(server.data_dir.glob("kvd/snap/*/index")))
+            self.assertFalse(any(server.data_dir.glob("kvd/member/snap/db/snap/*/index")))
             leave_free(server, 200 * MIB)
-            wait_until(lambda: accepts_puts(api) and any(server.data_dir.glob("kvd/snap/*/index")), "the index is saved")
+            wait_until(lambda: accepts_puts(api) and any(server.data_dir.glob("kvd/member/snap/db/snap/*/index")), "the index is saved")
 
     def test_the_migration_after_an_upgrade_waits_for_room(self):
         with on_volumes() as cluster:
@@ -255,14 +255,15 @@ class LowDisk(unittest.TestCase):
                 subprocess.run([testenv.binary("kvctl"), "--endpoints", server.endpoint, "downgrade", "cancel"],
                                capture_output=True, env=testenv.environment(), check=True)
                 server.wait_for_log("event=rewrite-postponed")
-                old_tables = [table for table in data.glob("snap/*/*.ldb") if table.stat().st_size > MIB]
+                server.wait_for_log("event=data-directory-migrated")
+                old_tables = [table for table in data.glob("member/snap/db/snap/*/*.ldb") if table.stat().st_size > MIB]
                 self.assertTrue(old_tables)
                 leave_free(server, 60 * MIB)  # enough for small steps
                 wait_until(lambda: not any(table.exists() for table in old_tables), "the migration goes on by itself", 60)
                 leave_free(server, 80 * MIB)  # a generation of 40 MiB has a reserve of 64
                 wait_until(lambda: accepts_puts(api), "writes resume")
                 api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)
-                self.assertLess(sum(table.stat().st_size for table in data.glob("snap/*/*.ldb")), MIB)
+                self.assertLess(sum(table.stat().st_size for table in data.glob("member/snap/db/snap/*/*.ldb")), MIB)
                 self.assertEqual(count(api), 40)
 
     def test_the_log_shrinks_to_fit_its_own_small_volume(self):
@@ -303,7 +304,7 @@ class LowDisk(unittest.TestCase):
             delete(api, b"0", b"9")
             compact(api)
             server.wait_for_log("event=rewrite-postponed")
-            (server.data_dir / "kvd/confirm").touch()
+            (server.data_dir / "kvd/member/snap/db/confirm").touch()
             server.wait_for_log("event=marker-write-failed", "No space left")
             leave_free(server, 100 * MIB)
             wait_until(lambda: accepts_puts(api), "writes resume")

@@ -104,14 +104,14 @@ class Recovery(unittest.TestCase):
             kvctl("put", "w/key", "old")
             kill_all(cluster)
             survivor = cluster.servers[0]
-            identity = (survivor.data_dir / "identity").read_bytes()
+            identity = (survivor.home / "identity").read_bytes()
             recover(survivor)
             survivor.start().wait_healthy()
             kvctl("put", "w/key", "new", endpoints=survivor.endpoint)
             survivor.terminate()
-            [copy] = survivor.data_dir.glob("before-recovery-*")
+            [copy] = survivor.home.glob("before-recovery-*")
             self.assertEqual((copy / "identity").read_bytes(), identity)
-            self.assertNotEqual((survivor.data_dir / "identity").read_bytes(), identity)
+            self.assertNotEqual((survivor.home / "identity").read_bytes(), identity)
             kept = cluster.directory / "kept"
             copy.rename(kept)
             shutil.rmtree(survivor.data_dir)
@@ -145,14 +145,14 @@ class Recovery(unittest.TestCase):
             for name, lose in losses.items():
                 with self.subTest(name):
                     directory = shutil.copytree(original, survivor.data_dir)
-                    lose(directory)
+                    lose(survivor.home)
                     tool("kvwal", "verify", directory)
                     self.assertIn("nothing to repair", tool("kvwal", "repair", directory))
                     tool("kvsnap", "verify", directory)
                     tool("kvsnap", "restore", directory, "--data-dir", cluster.directory / name)
                     self.assertIn("value", tool("kvsnap", "get", cluster.directory / name, "w/key"))
                     damaged = shutil.copytree(directory, cluster.directory / f"{name} damaged")
-                    (damaged / "wal" / "SEGMENTS").write_bytes(b"damaged")
+                    (damaged / "member/wal" / "SEGMENTS").write_bytes(b"damaged")
                     saved = cluster.directory / f"{name}.snap"
                     self.assertIn("later writes may be lost", tool("kvsnap", "salvage", damaged, saved))
                     self.assertIn("value", tool("kvsnap", "get", saved, "w/key"))
@@ -170,7 +170,7 @@ class Recovery(unittest.TestCase):
             self.assertIn("is running at", recover(survivor, code=UNAVAILABLE))
             third.kill()
             self.assertIn(other.name, recover(survivor, code=UNAVAILABLE))
-            self.assertEqual(list(survivor.data_dir.glob("*recover*")), [], "it has left files behind")
+            self.assertEqual(list(survivor.home.glob("*recover*")), [], "it has left files behind")
             survivor.start().wait_healthy()
             kvctl("put", "w/key", "value")
 
@@ -179,9 +179,9 @@ class Recovery(unittest.TestCase):
             server = cluster.servers[0]
             kvctl("put", "w/key", "value")
             server.kill()
-            identity = (server.data_dir / "identity").read_bytes()
+            identity = (server.home / "identity").read_bytes()
             self.assertIn("nothing to do", recover(server))
-            self.assertEqual((server.data_dir / "identity").read_bytes(), identity)
+            self.assertEqual((server.home / "identity").read_bytes(), identity)
             recover(server, f"--data-dir={cluster.directory / 'nothing'}", code=NO_INPUT)
 
     def test_it_can_be_killed_and_repeated(self):
@@ -202,7 +202,7 @@ class Recovery(unittest.TestCase):
             survivor.start().wait_healthy()
             self.assertEqual(len(values(survivor)), 20000)
             self.assertEqual(list(kvctl.members()), [survivor.name])
-            self.assertEqual([path.name for path in survivor.data_dir.glob("*partial*")], [])
+            self.assertEqual([path.name for path in survivor.home.glob("*partial*")], [])
 
     def test_force_new_cluster_is_carried_out_once(self):
         with started_cluster(3) as (cluster, kvctl):

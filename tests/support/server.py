@@ -27,6 +27,14 @@ def flags_for_users(kind: str) -> tuple:
     return ("--backend-batch-limit=1",) if kind == "etcd" and testenv.etcd_is("3.5") else ()
 
 
+def home_of(data_dir: Path) -> Path:
+    """Returns the directory with everything but the log (libkv/directory/FORMAT.md)."""
+    database = data_dir / "member/snap/db"
+    if (data_dir / "snap").exists() and not any(data_dir.glob("member/snap/*/identity")):
+        return data_dir
+    return database if database.is_dir() or not database.exists() else database.with_name("kvd")
+
+
 class ServerFailed(Exception):
     """A server did not behave as expected. The message contains the end of its log."""
 
@@ -59,6 +67,19 @@ class Server:
     @property
     def data_dir(self) -> Path:
         return self.directory / "data"
+
+    @property
+    def home(self) -> Path:
+        return home_of(self.data_dir)
+
+    @property
+    def states_dir(self) -> Path:
+        return self.home / "snap"
+
+    @property
+    def log_dir(self) -> Path:
+        """The default directory of the Raft log."""
+        return self.data_dir / ("wal" if self.home == self.data_dir else "member/wal")
 
     @property
     def log_path(self) -> Path:

@@ -20,7 +20,7 @@ constexpr std::chrono::milliseconds kAskAgainInterval{500};
 }  // namespace
 
 Outcome<void> ask_for_confirmation(const std::string& data_dir) {
-  const std::string path = data_dir + kv::kConfirmRequestFile;
+  const std::string path = kv::DataDirectory(data_dir).home() + kv::kConfirmRequestFile;
   const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
   if (fd >= 0) ::close(fd);
   if (fd >= 0 || errno == EEXIST) return {};
@@ -31,7 +31,7 @@ Outcome<kv::Confirmation> confirm(const std::string& data_dir, std::chrono::mill
                                   std::chrono::milliseconds limit) {
   TRY(check_readable(data_dir));
   TRY_ASSIGN(const auto identity, kv::DataDirectory(data_dir).identity());
-  const std::string request = data_dir + kv::kConfirmRequestFile;
+  const std::string request = kv::DataDirectory(data_dir).home() + kv::kConfirmRequestFile;
   const std::uint64_t asked = raft::wall_clock_now();
   const auto start = std::chrono::steady_clock::now();
   auto next_request = start;
@@ -43,7 +43,7 @@ Outcome<kv::Confirmation> confirm(const std::string& data_dir, std::chrono::mill
     }
     std::this_thread::sleep_for(kAnswerPollInterval);
     runs = runs || ::access(request.c_str(), F_OK) != 0;
-    const auto answer = kv::read_confirmation(data_dir + kv::kConfirmationFile);
+    const auto answer = kv::read_confirmation(kv::DataDirectory(data_dir).home() + kv::kConfirmationFile);
     if (answer && answer->cluster == identity.cluster && answer->time >= asked &&
         answer->time <= raft::wall_clock_now())
       return *answer;

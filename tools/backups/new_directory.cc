@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "libkv/directory/backup_notes.h"
+#include "libkv/directory/layout.h"
 #include "libraft/base/durable_file.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/process/descriptors.h"
@@ -24,7 +25,11 @@ namespace fs = std::filesystem;
 constexpr const char* kUnfinished = "/unfinished-restore";
 /// The directory for the files in a directory that exists.
 constexpr std::string_view kInside = "restore.partial";
-constexpr std::string_view kIdentityName = "identity";
+
+/// Whether this entry of a data directory or of its folder `member` contains the identity.
+bool has_identity(const std::string& name) {
+  return name == "member" || name == "snap";
+}
 
 Outcome<void> create_private_directory(const std::string& path) {
   if (auto created = raft::create_directories_durably(fs::path(path).parent_path().string()); !created)
@@ -50,16 +55,16 @@ Outcome<std::vector<std::string>> names_in(const std::string& directory) {
 Outcome<void> check_empty(const std::string& path, const std::string& partial) {
   std::error_code error;
   TRY_ASSIGN(std::vector<std::string> names, names_in(path));
-  std::erase_if(names, [](const std::string& name) {
+  std::erase_if(names, [&](const std::string& name) {
     // An archiver that still runs can have written its notes again.
     return name == "lost+found" || name == kInside || name.starts_with(kv::kArchiverPrefix) ||
-           "/" + name == kv::kConfirmRequestFile;
+           "/" + name == kv::kConfirmRequestFile || kv::layout::is_leftover(fs::path(path) / name);
   });
   const bool was_interrupted =
-      fs::exists(partial + kUnfinished, error) && fs::exists(fs::path(partial) / kIdentityName, error);
+      fs::exists(partial + kUnfinished, error) &&
+      std::ranges::any_of(names_in(partial).value_or(std::vector<std::string>()), has_identity);
   const auto was_moved = [&](const std::string& name) {
-    return was_interrupted && (name == "member" || name == "snap" || name == "wal" || name == "wal-dir") &&
-           !fs::exists(fs::path(partial) / name, error);
+    return was_interrupted && name == "wal" && !fs::exists(fs::path(partial) / name, error);
   };
   if (!std::ranges::all_of(names, was_moved))
     return refuse(kExitCantCreate, path + ": already exists and is not empty; choose a new directory");
@@ -116,7 +121,7 @@ Outcome<void> NewDirectory::move_up() {
   TRY(give_to_owner_of(path_, partial_));
   ::chmod(path_.c_str(), S_IRWXU);  // not allowed on a volume that belongs to another user
   TRY_ASSIGN(std::vector<std::string> names, names_in(partial_));
-  std::ranges::partition(names, [](const std::string& name) { return name != kIdentityName; });
+  std::ranges::partition(names, [](const std::string& name) { return !has_identity(name); });
   // From here on, a failure leaves the marker, by which the next restore recognizes the files.
   const std::string partial = std::exchange(partial_, {});
   for (const std::string& name : names) {

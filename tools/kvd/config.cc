@@ -85,7 +85,6 @@ void check_bootstrap_expect(SettingsReader& reader, const Config& config) {
 
 void read_member(SettingsReader& reader, Config& config) {
   if (config.data_dir.empty()) config.data_dir = config.name + ".etcd";
-  config.wal_dir = config.directory().log();
   if (std::ranges::find_first_of(config.listen_client_http_urls, config.listen_client_urls) !=
       config.listen_client_http_urls.end()) {
     reader.add_error("listen-client-http-urls", "must have other URLs than --listen-client-urls");

@@ -83,7 +83,7 @@ int print_error(const raft::Error& error, std::string_view consequence = "") {
 /// Says how to repair a damaged data directory, such as a copy that was made while the member was running,
 /// unless the error does.
 std::string repair_advice(const raft::Error& error, const Config& config) {
-  const bool in_log = error.where.starts_with(config.wal_dir) || error.where == "data directory";
+  const bool in_log = error.where.starts_with(config.directory().log()) || error.where == "data directory";
   const bool lacks_file =
       (in_log || error.where.starts_with(config.directory().states())) && error.what.contains("No such file");
   if ((error.code != raft::ErrorCode::kCorruption && !lacks_file) || !config.directory().is_in_use())
@@ -324,10 +324,10 @@ void show_step(const std::string& step) {
 
 /// `kvd recover`: creates a cluster of one member from a data directory, and prints the result.
 raft::Result<void> recover_command(const Config& config) {
-  RETURN_IF_ERROR(become_owner(config.data_dir));
+  RETURN_IF_ERROR(become_owner(config.directory().top()));
   const kv::member::RecoveryProgress progress = show_step;
   ASSIGN_OR_RETURN(const bool finished,
-                   kv::member::finish_recovery(config.data_dir, config.wal_dir, progress));
+                   kv::member::finish_recovery(config.data_dir, config.directory().log(), progress));
   if (finished) {
     show_step("");
     std::printf("%s: the interrupted recovery is complete; start kvd with its usual settings\n",

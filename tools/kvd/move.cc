@@ -95,7 +95,8 @@ constexpr std::chrono::milliseconds kConversionPollInterval{100};
 template <class Change>
 auto as_owner(const Config& config, const Change& change) -> decltype(change()) {
   struct stat found{};
-  if (::geteuid() != 0 || ::stat(config.data_dir.c_str(), &found) != 0 || found.st_uid == 0) return change();
+  if (::geteuid() != 0 || ::stat(config.directory().top().c_str(), &found) != 0 || found.st_uid == 0)
+    return change();
   const auto failure = [&] {
     return raft::fail(raft::ErrorCode::kIo, config.data_dir,
                       "cannot run as the owner of the directory: " + std::string(std::strerror(errno)));

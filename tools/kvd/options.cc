@@ -172,7 +172,7 @@ const auto kOptions = std::to_array<Option>({
     heading("Member"),
     supported("name", kText, &Config::name, "name of this member"),
     supported("data-dir", kText, &Config::data_dir, "data directory [<name>.etcd]"),
-    supported("wal-dir", kText, &Config::wal_dir, "directory of the Raft log [<data-dir>/wal]"),
+    supported("wal-dir", kText, &Config::wal_dir, "directory of the Raft log [<data-dir>/member/wal]"),
     supported("listen-client-urls", kText, &Config::listen_client_urls, "URLs to listen on for clients",
               {.default_value = "http://localhost:2379", .empty_is_default = true}),
     supported("listen-client-http-urls", kText, &Config::listen_client_http_urls,

@@ -130,9 +130,9 @@ std::optional<Failure> find_start_error(const Config& config, bool moves) {
   }
   if (auto start_error = check_certificates(config)) return start_error;
   if (auto start_error = check_token_keys(config)) return start_error;
-  if (auto start_error = check_directory("data-dir", config.data_dir)) return start_error;
+  if (auto start_error = check_directory("data-dir", config.directory().top())) return start_error;
   if (auto start_error = moves ? std::nullopt : check_for_etcd(config.directory())) return start_error;
-  return check_directory("wal-dir", config.wal_dir);
+  return check_directory("wal-dir", config.directory().log());
 }
 
 void report_contradictions(const Settings& settings, const Settings& of_file, CheckedConfig& checked) {

@@ -248,19 +248,31 @@ Outcome<std::unique_ptr<Input>> open_snapshot(const ParsedOptions& parsed, const
   return open_input(path);
 }
 
-/// Creates the directory for --wal-dir, unless the log is in the data directory.
-Outcome<void> create_log_directory(const ParsedOptions& parsed, NewDirectory& directory) {
+/// Creates the directory for --wal-dir, unless the log is in the data directory. Returns whether it is beside
+/// the folder `member` there.
+Outcome<bool> create_log_directory(const ParsedOptions& parsed, NewDirectory& directory) {
   const auto normal = [](const std::string& path) {
     std::error_code ignored;
     return (std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored) / "")
         .string();
   };
   const std::string log = parsed.text("wal-dir");
-  if (log.empty() || normal(log) == normal(kv::DataDirectory(parsed.text("data-dir")).log())) return {};
+  if (log.empty() || normal(log) == normal(parsed.text("data-dir") + "/member/wal")) return false;
+  if (normal(log) == normal(parsed.text("data-dir") + "/wal")) return true;
   if (normal(log).starts_with(normal(parsed.text("data-dir"))) ||
       normal(parsed.text("data-dir")).starts_with(normal(log)))
     return refuse_usage("--wal-dir and --data-dir must not contain each other");
-  return directory.create(log);
+  TRY(directory.create(log));
+  return false;
+}
+
+/// Turns a new data directory into the contents of its folder `member`.
+Outcome<void> unwrap_member_folder(const std::string& directory) {
+  for (const char* part : {"/wal", "/snap"})
+    TRY(raft::rename_durably(directory + "/member" + part, directory + part));
+  std::error_code ignored;
+  for (const char* rest : {"/member", "/identity"}) std::filesystem::remove(directory + rest, ignored);
+  return {};
 }
 
 }  // namespace
@@ -292,9 +304,16 @@ Outcome<void> restore(const ParsedOptions& parsed) {
       cluster.id = derive_cluster_id(parsed, cluster.initial, old);
   }
   NewDirectory log;
-  TRY(create_log_directory(parsed, log));
+  TRY_ASSIGN(const bool is_log_beside, create_log_directory(parsed, log));
   NewDirectory directory;
-  TRY(directory.create(parent));
+  // A folder `member` that exists may be a mount point or a link, and the only place with room for the data.
+  const kv::DataDirectory place(parent);
+  std::error_code unknown;
+  const bool fills_member = !restores_all(parsed) && !place.is_flat() &&
+                            std::filesystem::exists(std::filesystem::symlink_status(place.member(), unknown));
+  TRY(directory.create(fills_member ? place.member() : parent));
+  if (is_log_beside && fills_member) TRY(log.create(parsed.text("wal-dir")));
+  const std::string new_log = is_log_beside && !fills_member ? directory.partial() + "/wal" : log.partial();
   const std::string work = directory.partial() + "/.work";
   // Declared after the directories, so that its database is closed before they are removed.
   std::unique_ptr<Input> state;
@@ -306,16 +325,17 @@ Outcome<void> restore(const ParsedOptions& parsed) {
     state = std::move(input);
   }
   TRY_ASSIGN(const kv::SnapshotHeader header,
-             create_members(*state, parsed, cluster, directory.partial(), log.partial()));
+             create_members(*state, parsed, cluster, directory.partial(), new_log));
   state.reset();
   std::error_code ignored;
   std::filesystem::remove_all(work, ignored);
   // The log comes first, because the data directory counts as complete once it is there.
-  if (!log.partial().empty()) {
-    TRY(log.finish());
+  if (!log.partial().empty()) TRY(log.finish());
+  if (!new_log.empty()) {
     const kv::DataDirectory restored(directory.partial());
     TRY(restored.record_log_place(parsed.text("data-dir"), parsed.text("wal-dir")));
   }
+  if (fills_member) TRY(unwrap_member_folder(directory.partial()));
   TRY(directory.finish());
   print_result(parsed, cluster, parent, header);
   return {};

@@ -71,7 +71,7 @@ class Archiver {
         history_(directory_.current(identity.cluster)),
         writer_(places_.archive, identity.cluster, identity.member) {}
 
-  [[nodiscard]] bool is_outdated() const { return is_outdated_; }
+  [[nodiscard]] bool is_outdated() const { return is_outdated_ || home() != first_home_; }
 
   /// `base` is the entry before the first one of the log.
   Outcome<void> open(raft::Index base) {
@@ -88,7 +88,7 @@ class Archiver {
     known_ = std::max(end_.index, newest == nullptr ? 0 : newest->index);
     keep_confirmation_before(base.value());
     if (failed_) return refuse(*failed_);
-    member_faults_ = list_archive(places_.data_dir).value_or(ArchiveFiles()).clock_faults;
+    member_faults_ = list_archive(home()).value_or(ArchiveFiles()).clock_faults;
     log_.emplace(*env_, wal_, base);
     return {};
   }
@@ -166,7 +166,9 @@ class Archiver {
     TRY(check_readable(places_.archive));
     // An older copy of the data directory has an older report, or none.
     const bool is_replaced = reported_ && file_state(report_path()) != *reported_;
-    return is_replaced || directory_.current(identity_.cluster) != history_ ? give_up() : Outcome<void>();
+    return is_replaced || is_outdated() || directory_.current(identity_.cluster) != history_
+               ? give_up()
+               : Outcome<void>();
   }
 
   Outcome<void> give_up() {
@@ -295,7 +297,7 @@ class Archiver {
       if (base > last_) skip_to(base);
       seen_ = std::max(seen_, base);
     }
-    const auto newest = kv::read_confirmation(places_.data_dir + kv::kConfirmationFile);
+    const auto newest = kv::read_confirmation(home() + kv::kConfirmationFile);
     if (!newest || newest->cluster != identity_.cluster) return {};
     if (std::exchange(last_answer_, newest->time) != newest->time && ++answers_ > kEarlierAnswersMax)
       TRY(check_not_behind(*newest));
@@ -314,18 +316,18 @@ class Archiver {
         .cluster = identity_.cluster, .archived = last_, .complete_until = restorable_until_};
     if (const auto uploaded = kv::read_note(places_.archive + kUploadedFile, 2))
       report.uploaded_until = (*uploaded)[0] == identity_.cluster ? (*uploaded)[1] : 0;
-    const auto written = kv::write_archiver_report(places_.data_dir, real_archive(), report);
+    const auto written = kv::write_archiver_report(home(), real_archive(), report);
     reported_ = written ? std::optional(file_state(report_path())) : std::nullopt;
     if (!written) warn_once(refuse(written.error()));
   }
 
+  [[nodiscard]] std::string home() const { return kv::DataDirectory(places_.data_dir).home(); }
   [[nodiscard]] std::string real_archive() const {
     std::error_code ignored;
     return std::filesystem::canonical(places_.archive, ignored).string();
   }
   [[nodiscard]] std::string report_path() const {
-    return places_.data_dir + "/" + std::string(kv::kArchiverPrefix) +
-           std::to_string(raft::checksum(real_archive()));
+    return home() + "/" + std::string(kv::kArchiverPrefix) + std::to_string(raft::checksum(real_archive()));
   }
 
   void warn_once(const Outcome<void>& told) {
@@ -334,6 +336,7 @@ class Archiver {
   }
 
   const ArchivePlaces places_;
+  const std::string first_home_ = home();  // a migration changes it, and the place of the log
   const std::string wal_;
   const kv::Identity identity_;
   const BackupDirectory directory_;
@@ -377,11 +380,12 @@ Outcome<void> archive(const ParsedOptions& parsed) {
   const std::string& given = parsed.arguments().front();
   const std::string to = parsed.text("to");
   if (to.empty()) return refuse_usage("--to is missing: the directory of the archive");
-  TRY_ASSIGN(const std::string wal, wal_directory(given));
+  TRY_ASSIGN(std::string wal, wal_directory(given));
   // The log may be given as well, if it is in the data directory.
   const bool is_log =
       wal == given && !kv::DataDirectory(given).identity() && kv::DataDirectory(given + "/..").identity();
-  const std::string data_dir = is_log ? given + "/.." : given;
+  std::error_code ignored;
+  const std::string data_dir = is_log ? std::filesystem::canonical(given + "/..", ignored).string() : given;
   TRY_ASSIGN(const auto identity, kv::DataDirectory(data_dir).identity());
   for (;; std::this_thread::sleep_for(kArchiveInterval)) {
     TRY_ASSIGN(const raft::InspectedLog log, inspect(wal));
@@ -391,6 +395,7 @@ Outcome<void> archive(const ParsedOptions& parsed) {
     Outcome<void> done = archiver.open(log.log.state.base.index);
     if (done) done = parsed.is_on("follow") ? archiver.follow() : archiver.run_once();
     if (!archiver.is_outdated()) return done;
+    TRY_ASSIGN(wal, wal_directory(data_dir));
   }
 }
 

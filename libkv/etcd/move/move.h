@@ -66,9 +66,12 @@ raft::Result<Converted> convert(const EtcdMember& from, const std::vector<Member
 struct MoveFiles {
   explicit MoveFiles(const DataDirectory& data);
 
+  /// The state, until it is known whether the cluster starts from it.
+  [[nodiscard]] std::string converted() const;
+  /// The name of DataDirectory::move_file() after the move.
+  [[nodiscard]] std::string record() const;
+
   DataDirectory directory;
-  std::string converted;  ///< the state, until it is known whether the cluster starts from it
-  std::string record;     ///< the name of DataDirectory::move_file() after the move
   std::string etcd_states;
   std::string etcd_log;
 };

@@ -60,7 +60,7 @@ std::string describe_way_back(const std::string& data_dir) {
 /// Returns the description of the last conversion.
 std::optional<std::string> read_move_record(const DataDirectory& directory) {
   const auto text = directory.read(directory.move_file());
-  return text && !text->empty() ? text : directory.read(directory.root() + kMoveRecord);
+  return text && !text->empty() ? text : directory.read(directory.home() + kMoveRecord);
 }
 
 /// Returns the directory with etcd's files that the description names; empty if there is none.
@@ -68,18 +68,28 @@ std::string kept_directory(const DataDirectory& directory) {
   const std::string text = read_move_record(directory).value_or("");
   const std::size_t at = text.rfind(kKeptName);
   if (at == std::string::npos) return "";
-  return directory.root() + "/" +
-         text.substr(at, text.find_first_not_of("0123456789", at + kKeptName.size()) - at);
+  const std::string name =
+      "/" + text.substr(at, text.find_first_not_of("0123456789", at + kKeptName.size()) - at);
+  std::error_code ignored;
+  return (std::filesystem::exists(directory.member() + name, ignored) ? directory.member()
+                                                                      : directory.root()) +
+         name;
 }
 
 }  // namespace
 
 MoveFiles::MoveFiles(const DataDirectory& data)
     : directory(data),
-      converted(data.root() + kConvertedDirectory),
-      record(data.root() + kMoveRecord),
-      etcd_states(data.root() + "/member/snap"),
-      etcd_log(has_etcd_log(data.log()) ? data.log() : data.root() + "/member/wal") {}
+      etcd_states(data.member() + "/snap"),
+      etcd_log(has_etcd_log(data.log()) ? data.log() : data.member() + "/wal") {}
+
+std::string MoveFiles::converted() const {
+  return directory.home() + kConvertedDirectory;
+}
+
+std::string MoveFiles::record() const {
+  return directory.home() + kMoveRecord;
+}
 
 raft::Result<std::shared_ptr<void>> lock_move(const std::string& root) {
   const int fd = ::open(root.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -92,8 +102,10 @@ raft::Result<std::shared_ptr<void>> lock_move(const std::string& root) {
 
 raft::Result<void> remove_converted(const MoveFiles& files) {
   std::error_code error;
-  std::filesystem::remove_all(files.converted, error);
-  if (error) return raft::fail(raft::ErrorCode::kIo, files.converted, error.message());
+  std::filesystem::remove_all(files.converted(), error);
+  if (error) return raft::fail(raft::ErrorCode::kIo, files.converted(), error.message());
+  if (files.directory.has_etcd_database())
+    ::rmdir(files.directory.home().c_str());  // if nothing else is in it
   return {};
 }
 
@@ -106,7 +118,7 @@ raft::Result<void> check_etcd_files(const MoveFiles& files) {
     return raft::fail(raft::ErrorCode::kNotFound, files.etcd_log, "contains no log of etcd; check --wal-dir");
   std::error_code error;
   const std::uint64_t bytes = std::filesystem::file_size(files.etcd_states + "/db", error);
-  RETURN_IF_ERROR(check_space(files.directory.root(), error ? 0 : bytes));
+  RETURN_IF_ERROR(check_space(files.directory.top(), error ? 0 : bytes));
   return check_space(files.directory.log(), 0);
 }
 
@@ -141,7 +153,7 @@ raft::Result<void> check_etcd_has_not_served(const DataDirectory& directory) {
                       "etcd, run kvd move with the same options; to start with that of kvd, move " +
                           directory.etcd_data_renaming().first + " away");
   };
-  const auto database = bbolt::open_database(directory.root() + "/member/snap/db");
+  const auto database = bbolt::open_database(directory.member() + "/snap/db");
   if (!database || read_move_record(directory)) return has_served();
   return for_each(*database, etcd::kKeyBucket,
                   [&](std::string_view, std::string_view) -> raft::Result<void> { return has_served(); });
@@ -155,7 +167,7 @@ raft::Result<void> adopt_state(const MoveFiles& files, raft::Index applied) {
                                         .path = files.directory.log(),
                                         .first_base = {applied, kConvertedTerm},
                                         .may_use_segments = [] { return false; }}));
-  return raft::rename_durably(files.converted, files.directory.states());
+  return raft::rename_durably(files.converted(), files.directory.states());
 }
 
 raft::Result<std::string> move_back(const std::string& data_dir) {
@@ -181,11 +193,11 @@ raft::Result<std::string> move_back(const std::string& data_dir) {
   RETURN_IF_ERROR(directory.let_etcd_in(kept));
   if (directory.is_moving()) {
     std::error_code ignored;
-    std::filesystem::remove_all(data_dir + kConvertedDirectory, ignored);
-    RETURN_IF_ERROR(raft::rename_durably(directory.move_file(), data_dir + kMoveRecord));
+    std::filesystem::remove_all(directory.home() + kConvertedDirectory, ignored);
+    RETURN_IF_ERROR(raft::rename_durably(directory.move_file(), directory.home() + kMoveRecord));
   }
   if (directory.is_in_use())
-    done += "etcd lacks what clients have written to kvd. That stays in " + data_dir +
+    done += "etcd lacks what clients have written to kvd. That stays in " + directory.home() +
             ", where kvsnap can read it.\n";
   return done + "Next, start etcd. kvd does not start here before another kvd move.\n";
 }

@@ -1,5 +1,5 @@
 // The chunks of a snapshot that this member is receiving, in a file, so that the transfer can continue after
-// a restart (libkv/machine/FORMAT.md#an-incomplete-snapshot-data-dirsnappartial).
+// a restart (libkv/machine/FORMAT.md#an-incomplete-snapshot-snappartial).
 #pragma once
 
 #include <cstdint>

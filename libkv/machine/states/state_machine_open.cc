@@ -1,5 +1,5 @@
 // Finds the directory with the current state, or creates the first state
-// (libkv/machine/FORMAT.md#which-directory-is-used-data-dirsnapn).
+// (libkv/machine/FORMAT.md#which-directory-is-used-snapn).
 #include <leveldb/env.h>
 
 #include <algorithm>

@@ -50,7 +50,7 @@ def defrag(world, numbers):
             world.revision_at(machine)  # it has applied the compaction
             if "Finished" not in world.kvctl("defrag", at=machine):
                 continue  # it has said why something remains
-            found = world.run(["grep", "-rlsF", secret, machine.data_dir / "snap"], on=machine).stdout.split()
+            found = world.run(["grep", "-rlsF", secret, machine.states_dir], on=machine).stdout.split()
             if found and disks == machine.disks:
                 raise Wrong("not-erased", f"defrag has succeeded at {machine}, but a deleted value is in {found}")
 

@@ -8,6 +8,7 @@
 #include <fstream>
 
 #include "libkv/directory/data_directory.h"
+#include "libkv/directory/migration.h"
 
 namespace kv {
 namespace {
@@ -23,6 +24,10 @@ class IdentityTest : public ::testing::Test {
     directory_ = ::mkdtemp(pattern.data());
   }
   ~IdentityTest() override { std::filesystem::remove_all(directory_); }
+  void claim_flat() {
+    ASSERT_TRUE(DataDirectory(directory_).claim({1, 2}) && use_flat_layout(directory_));
+    ASSERT_TRUE(DataDirectory(directory_).is_flat());
+  }
   std::string directory_;
 };
 
@@ -57,7 +62,7 @@ TEST_F(IdentityTest, AnUnknownFormatIsRejectedAndNotChanged) {
 }
 
 TEST_F(IdentityTest, AFlippedBitIsReportedWithThePath) {
-  const std::string path = directory_ + "/identity";
+  const std::string path = directory_ + "/member/snap/db/identity";
   ASSERT_TRUE(DataDirectory(directory_).claim({0x1f, 0x2e}));
   std::string whole(std::filesystem::file_size(path), ' ');
   std::ifstream(path).read(whole.data(), static_cast<std::streamsize>(whole.size()));
@@ -73,18 +78,20 @@ TEST_F(IdentityTest, AFlippedBitIsReportedWithThePath) {
 
 TEST_F(IdentityTest, DataWithoutAnIdentityFileIsRejected) {
   std::filesystem::create_directory(directory_ + "/wal");
+  std::ofstream(directory_ + "/wal/CURRENT") << "x";
   EXPECT_FALSE(DataDirectory(directory_).claim({1, 2}));
 }
 
 TEST_F(IdentityTest, ThePlaceholdersForEtcdAreNotTakenForItsData) {
   const DataDirectory directory(directory_);
-  ASSERT_TRUE(directory.claim({1, 2}));
+  claim_flat();
   for (int start = 0; start < 2; ++start) EXPECT_EQ(directory.lock_out_etcd(), "");
   EXPECT_GT(std::filesystem::file_size(directory_ + "/member/snap/db"), 0) << "etcd would fill an empty file";
   EXPECT_FALSE(std::filesystem::is_empty(directory_ + "/member/wal"));
   EXPECT_FALSE(directory.has_etcd_database());
   std::filesystem::remove(directory.identity_file());
   EXPECT_EQ(directory.state(), DataDirectory::State::kEmpty);
+  EXPECT_FALSE(directory.prepare()) << "they show that data is lost";
 }
 
 TEST_F(IdentityTest, DataOfEtcdIsKept) {
@@ -95,7 +102,8 @@ TEST_F(IdentityTest, DataOfEtcdIsKept) {
   };
   run_etcd("1");
   EXPECT_FALSE(directory.claim({1, 2}));
-  ASSERT_TRUE(directory.replace_identity({1, 2}));
+  std::filesystem::remove_all(directory_ + "/member");
+  claim_flat();
   for (const std::string number : {"1", "2"}) {
     run_etcd(number);
     EXPECT_EQ(directory.lock_out_etcd(), directory_ + "/member.of-etcd-" + number);
@@ -111,7 +119,8 @@ TEST_F(IdentityTest, DataOfEtcdIsKept) {
 
 TEST_F(IdentityTest, AReplacedMemberIsNotInitialised) {
   const DataDirectory directory(directory_);
-  ASSERT_TRUE(directory.claim({1, 2}) && directory.lock_out_etcd());
+  claim_flat();
+  ASSERT_TRUE(directory.lock_out_etcd());
   ASSERT_TRUE(directory.order_set_aside() && directory.set_aside_if_ordered());
   EXPECT_TRUE(std::filesystem::is_empty(directory_ + "/member"));
 }

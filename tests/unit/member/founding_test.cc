@@ -31,10 +31,11 @@ std::string content(const std::string& path) {
 
 TEST(FoundingFile, IsReadAsItWasWritten) {
   const TemporaryDirectory directory;
+  ASSERT_TRUE(DataDirectory(directory.path()).prepare());
   EXPECT_FALSE(read_founding_file(directory.path()));
   ASSERT_TRUE(write_founding_file(directory.path(), sample_file()));
   EXPECT_EQ(read_founding_file(directory.path()), sample_file());
-  EXPECT_EQ(content(directory.path() + "/founding"),
+  EXPECT_EQ(content(directory.path() + "/member/snap/db/founding"),
             "kvd founding, format 1\n"
             "options 0000000000000033\n"
             "self 000000000000000a 0000000000000011\n"
@@ -50,7 +51,8 @@ TEST(FoundingFile, IsReadAsItWasWritten) {
 
 TEST(FoundingFile, IsIgnoredIfItIsDamaged) {
   const TemporaryDirectory directory;
-  const std::string path = directory.path() + "/founding";
+  ASSERT_TRUE(DataDirectory(directory.path()).prepare());
+  const std::string path = directory.path() + "/member/snap/db/founding";
   ASSERT_TRUE(write_founding_file(directory.path(), sample_file()));
   const std::string whole = content(path);
   for (std::size_t at = 0; at < whole.size(); ++at) {

@@ -71,6 +71,7 @@ class LastStartFile : public ::testing::Test {
   LastStartFile() {
     std::string pattern = ::testing::TempDir() + "last-start-XXXXXX";
     directory_ = ::mkdtemp(pattern.data());
+    EXPECT_TRUE(DataDirectory(directory_).prepare());
   }
   ~LastStartFile() override { std::filesystem::remove_all(directory_); }
   std::string directory_;
@@ -105,7 +106,7 @@ TEST_F(LastStartFile, IsReadAsItWasWritten) {
 TEST_F(LastStartFile, AFlippedBitIsReportedWithThePath) {
   ASSERT_TRUE(
       write_last_start(directory_, make_last_start(kLast, options("a", "http://new:1"), {"http://old:1"})));
-  const std::string path = directory_ + "/last-start";
+  const std::string path = DataDirectory(directory_).last_start_file();
   std::ifstream in(path, std::ios::binary);
   const std::string whole{std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
   for (std::size_t bit = 0; bit < whole.size() * 8; ++bit) {

@@ -27,8 +27,8 @@ class RecoveryTest : public ::testing::Test {
  protected:
   RecoveryTest() {
     EXPECT_TRUE(DataDirectory(data_dir_).claim(kOld));
-    const auto log =
-        raft::open_log_store({.env = env_.get(), .path = data_dir_ + "/wal", .first_base = kFirstEntry});
+    const auto log = raft::open_log_store(
+        {.env = env_.get(), .path = data_dir_ + "/member/wal", .first_base = kFirstEntry});
     std::vector<raft::Entry> entries;
     for (std::uint64_t i = 0; i < kKeys; ++i) {
       const kv::PutOp put{.key = "key/" + std::to_string(i), .value = "value"};
@@ -47,7 +47,7 @@ class RecoveryTest : public ::testing::Test {
                                                  raft::Index log_base,
                                                  const std::vector<kv::MemberInfo>& members = {}) {
     auto machine = kv::KvStateMachine::open({.env = env_.get(),
-                                             .path = data_dir + "/snap",
+                                             .path = data_dir + "/member/snap/db/snap",
                                              .members = members,
                                              .cluster_id = cluster,
                                              .log_base = log_base,
@@ -58,7 +58,7 @@ class RecoveryTest : public ::testing::Test {
 
   static RecoveryOptions options(const std::string& data_dir) {
     return {.data_dir = data_dir,
-            .wal_dir = data_dir + "/wal",
+            .wal_dir = data_dir + "/member/wal",
             .is_running = [](std::uint64_t, const kv::MemberInfo&) { return false; },
             .progress = [](const std::string&) {}};
   }
@@ -74,7 +74,7 @@ class RecoveryTest : public ::testing::Test {
     const std::string removal =
         kv::encode_command(raft::NodeId(1), kKeys, kv::RemoveMemberOp{raft::NodeId(1)});
     const std::string others = raft::encode_membership({.voters = {raft::NodeId(2), raft::NodeId(3)}});
-    const auto log = raft::open_log_store({.env = env_.get(), .path = data_dir + "/wal"});
+    const auto log = raft::open_log_store({.env = env_.get(), .path = data_dir + "/member/wal"});
     std::vector entries{entry(last + 1, raft::EntryType::kCommand, removal),
                         entry(last + 2, raft::EntryType::kConfiguration, others)};
     entries.resize(appended);
@@ -88,7 +88,7 @@ class RecoveryTest : public ::testing::Test {
     EXPECT_NE(identity->cluster, kOld.cluster);
     EXPECT_EQ(identity->member, kOld.member);
     EXPECT_TRUE(was_recovered(data_dir));
-    const auto log = raft::open_log_store({.env = env_.get(), .path = data_dir + "/wal"});
+    const auto log = raft::open_log_store({.env = env_.get(), .path = data_dir + "/member/wal"});
     ASSERT_TRUE(log) << log.error().text();
     const raft::LogState& found = (*log)->initial_state();
     EXPECT_EQ(found.last, found.base.index);
@@ -138,7 +138,7 @@ TEST_F(RecoveryTest, ASecondRecoveryFromTheSameDataDoesNotReuseRevisions) {
 }
 
 TEST_F(RecoveryTest, OnlyEntriesAfterTheCommitIndexAreUncertain) {
-  auto log = raft::open_log_store({.env = env_.get(), .path = data_dir_ + "/wal"});
+  auto log = raft::open_log_store({.env = env_.get(), .path = data_dir_ + "/member/wal"});
   ASSERT_TRUE((*log)->append({.hard_state = raft::HardState{raft::Term(4), {}},
                               .entries = {},
                               .commit = kFirstEntry.index + (kKeys - 3)}));
@@ -156,7 +156,7 @@ TEST_F(RecoveryTest, ACrashAtAnyStepIsHarmless) {
     fs::copy(data_dir_, images.back(), fs::copy_options::recursive);
     SCOPED_TRACE(step);
     const auto identity = DataDirectory(images.back()).identity();
-    const bool decided = fs::exists(images.back() + "/recovery");
+    const bool decided = fs::exists(images.back() + "/member/snap/db/recovery");
     EXPECT_TRUE(decided || (identity && *identity == kOld));
   };
   ASSERT_TRUE(recover_member(interrupted));
@@ -164,7 +164,7 @@ TEST_F(RecoveryTest, ACrashAtAnyStepIsHarmless) {
   std::size_t completed = 0;
   for (const std::string& image : images) {
     SCOPED_TRACE(image);
-    const auto finished = finish_recovery(image, image + "/wal", [](const std::string&) {});
+    const auto finished = finish_recovery(image, image + "/member/wal", [](const std::string&) {});
     ASSERT_TRUE(finished) << finished.error().text();
     completed += *finished ? 1 : 0;
     if (!*finished) {
@@ -173,7 +173,7 @@ TEST_F(RecoveryTest, ACrashAtAnyStepIsHarmless) {
       EXPECT_TRUE(*recovery);
     }
     expect_recovered(image);
-    EXPECT_FALSE(fs::exists(image + "/recovery.partial"));
+    EXPECT_FALSE(fs::exists(image + "/member/snap/db/recovery.partial"));
     fs::remove_all(image);
   }
   EXPECT_EQ(completed, 4U) << "steps after the point of no return";

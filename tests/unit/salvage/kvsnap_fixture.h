@@ -25,8 +25,8 @@ class DataDirectory {
  public:
   explicit DataDirectory(std::string path) : path_(std::move(path)) {
     EXPECT_TRUE(kv::DataDirectory(path_).claim(kIdentity));
-    log_ =
-        std::move(*raft::open_log_store({.env = env_.get(), .path = path_ + "/wal", .first_base = kFirst}));
+    log_ = std::move(
+        *raft::open_log_store({.env = env_.get(), .path = path_ + "/member/wal", .first_base = kFirst}));
     open();
   }
 
@@ -78,7 +78,7 @@ class DataDirectory {
   void open() {
     auto machine = kv::KvStateMachine::open(
         {.env = env_.get(),
-         .path = path_ + "/snap",
+         .path = path_ + "/member/snap/db/snap",
          .members = {{.id = raft::NodeId(1), .name = "a", .peer_urls = {"http://10.0.0.1:2380"}}},
          .cluster_id = kIdentity.cluster,
          .log_base = kFirst.index,

@@ -61,6 +61,12 @@ TEST_F(ComponentRegistryTest, AcceptsOnlyPeerUrlsFromServersThatAreNotMembers) {
   EXPECT_EQ(notifications_, "second told word by 7, ");
 }
 
+TEST_F(ComponentRegistryTest, AMemberWithoutAStateAlsoLearnsTheVersionOfItsCluster) {
+  for (char kind = 1; kind < 8; ++kind)
+    components_.on_message(raft::NodeId(7), false, std::string("\x01") + kind + "word", false);
+  EXPECT_EQ(notifications_, "first told word by 7, second told word by 7, ");
+}
+
 TEST_F(ComponentRegistryTest, IgnoresUnknownAndMalformedMessages) {
   receive("");
   receive("\x01");

@@ -215,7 +215,7 @@ TEST(Config, TheDefaultsCreateAClusterOfOneMember) {
   const CheckedConfig result = checked({});
   EXPECT_EQ(result.errors, std::vector<std::string>{});
   EXPECT_EQ(result.config.data_dir, "default.etcd");
-  EXPECT_EQ(result.config.wal_dir, "default.etcd/wal");
+  EXPECT_EQ(result.config.directory().log(), "default.etcd/member/wal");
   EXPECT_EQ(result.config.initial_cluster.at("default"), (std::vector<std::string>{"http://localhost:2380"}));
 }
 

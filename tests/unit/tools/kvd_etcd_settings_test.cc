@@ -239,7 +239,7 @@ TEST(EtcdSettings, NoClusterIsFoundedBecauseOfSuchAVariable) {
   const Variables elsewhere{{"ETCD_DATA_DIR", parent.path() + "/other"}};
   const std::string data = parent.path() + "/a.etcd";
   EXPECT_EQ(errors(elsewhere, "data-dir: " + data), 0) << "there is no data yet";
-  std::filesystem::create_directories(data + "/member/snap");
+  ASSERT_TRUE(kv::DataDirectory(data).claim({1, 2}));
   EXPECT_EQ(errors(elsewhere, "data-dir: " + data), 1);
   EXPECT_EQ(errors(elsewhere, "name: " + parent.path() + "/a"), 1) << "the default follows from the name";
 }

@@ -51,6 +51,8 @@ TEST_F(PreflightTest, AFileInsteadOfTheDirectoryIsReported) {
 
 TEST_F(PreflightTest, TheDataOfAnEtcdServerIsDetected) {
   std::filesystem::create_directories(config_.data_dir + "/member/snap");
+  EXPECT_FALSE(find_start_error(config_)) << "an empty folder may be a mount point";
+  std::ofstream(config_.data_dir + "/member/snap/db") << "x";
   expect_start_error(kExitConfig, config_.data_dir + ": contains data of etcd");
   EXPECT_FALSE(config_.directory().is_in_use());
   std::ofstream(config_.data_dir + "/identity") << "x";

@@ -45,7 +45,11 @@ Failure failure_of(const raft::Error& error) {
 Outcome<void> check_readable(const std::string& directory) {
   std::error_code error;
   const std::filesystem::directory_iterator files(directory, error);
-  if (!error) return {};
+  if (!error) {
+    // Everything in a data directory is in this folder, which may have stricter permissions.
+    const std::string member = directory + "/member";
+    return std::filesystem::is_directory(member, error) ? check_readable(member) : Outcome<void>();
+  }
   if (error == std::errc::permission_denied)
     return refuse(kExitNoPermission,
                   directory + ": permission denied; run this as root or as the user of kvd");

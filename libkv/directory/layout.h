@@ -1,0 +1,48 @@
+// The names in a data directory (FORMAT.md), and the file operations that this module's sources share.
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "libkv/directory/data_directory.h"
+#include "libkv/export.h"
+#include "libraft/base/result.h"
+
+namespace kv::layout {
+
+// Relative to DataDirectory::member().
+inline constexpr const char* kDatabase = "/snap/db";
+/// The home while something else has the name kDatabase.
+inline constexpr const char* kSecondHome = "/snap/kvd";
+inline constexpr const char* kFirstEtcdSegment = "/wal/0000000000000000-0000000000000000.wal";
+
+// These texts are recognised in existing directories, so they must never change.
+inline constexpr std::string_view kPlaceholder =
+    "This is a data directory of kvd. This file keeps etcd from starting here with an empty store.\n";
+inline constexpr std::string_view kGuard =
+    "kvd data directory, format 2\nThe data is in member/. This file only keeps kvd 0.2 and older from "
+    "starting here.\n";
+
+/// Whether an entry of a data directory is no data: the guard, a link of the migration, or etcd's kept files.
+KV_EXPORT bool is_leftover(const std::filesystem::path& path);
+bool is_guard(const std::string& path);
+bool is_migration_link(const std::string& path);
+/// Returns the segments of an etcd log and their temporary files, but no placeholder.
+std::vector<std::filesystem::path> etcd_log_files(const std::string& directory);
+
+/// Puts the home in the place of etcd's database, which must not be there, and returns its path.
+raft::Result<std::string> occupy_database(const DataDirectory& directory);
+
+bool is_writable(const std::string& path);
+/// Whether the path is a link or a mount point.
+bool is_elsewhere(const std::string& path);
+/// Returns an empty string if the path does not exist.
+std::string real_path(const std::string& path);
+/// Creates a directory with mode 0700, if it does not exist.
+raft::Result<void> create_private(const std::string& path);
+/// Removes a file, a link or a tree durably, if it exists.
+raft::Result<void> remove_tree(const std::string& path);
+
+}  // namespace kv::layout

@@ -4,9 +4,10 @@
 #   dpkg      a system with Debian's tools for packages
 #   root      root, if necessary through sudo
 #   mounts    mount and network namespaces; a user namespace can take the place of root
+#   networks  the same, with PID namespaces, bridges and veth devices
 #   machines  root, dpkg, and the namespaces and file systems of containers
 #   kubernetes  root, namespaces, and the programs of Kubernetes: in the directory KVD_KUBERNETES, in build/deps, or on the PATH
-#   twin      mounts, Go, and the etcd that tools/dev builds with it
+#   twin      networks, Go, and the etcd that tools/dev builds with it
 set -euo pipefail
 
 readonly WHAT=$1
@@ -38,13 +39,13 @@ fi
 if [[ $WHAT == twin ]]; then
   command -v go >/dev/null || skip "needs Go, for etcd 3.7 and its client"
   [[ -x ${KVD_TEST_TOOLS:-$(dirname "$0")/../../build/deps/etcd/bin}/etcd ]] || skip "needs etcd 3.7, which tools/dev etcd builds"
-  exec "$0" mounts env "PATH=$PATH" "$@" # sudo has another PATH, which may lack Go
+  exec "$0" networks env "PATH=$PATH" "$@" # sudo has another PATH, which may lack Go
 fi
 
 as_root=()
 if [[ $(id -u) -eq 0 ]]; then
   :
-elif [[ $WHAT == mounts ]] && unshare --map-root-user --mount mount -t tmpfs probe /mnt 2>/dev/null; then
+elif [[ $WHAT == mounts || $WHAT == networks ]] && unshare --map-root-user --mount mount -t tmpfs probe /mnt 2>/dev/null; then
   # Tests reserve ports in a directory that is named after their user.
   as_root=(unshare --map-root-user env "KVD_TEST_USER=$UID")
 elif sudo -n true 2>/dev/null; then
@@ -57,7 +58,7 @@ fi
 case $WHAT in
   root) probe=(true) ;;
   mounts) probe=(unshare --mount --net mount -t tmpfs probe /mnt) ;;
-  kubernetes)
+  kubernetes | networks)
     probe=(unshare --mount --net --uts --pid --fork --mount-proc env "PATH=$PATH:/usr/sbin:/sbin"
       sh -ec 'mount -t tmpfs probe /mnt; ip link add lan type bridge; ip link add type veth')
     ;;

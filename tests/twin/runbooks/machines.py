@@ -151,8 +151,12 @@ class Machine(Shell):
         limit = f"ETCDCTL_DIAL_TIMEOUT={seconds}s ETCDCTL_COMMAND_TIMEOUT={seconds}s " if seconds else ""
         return f"{limit}ETCDCTL_ENDPOINTS={self.client_url} etcdctl {words}"
 
-    def serves(self, consistency: str = "l") -> None:
+    def serves(self, consistency: str = "l", unless: str = "") -> None:
+        """Waits for a successful read. Fails at once if the member exits, or logs a line that matches `unless`."""
+
         def read():
+            if unless and (refusal := re.search(f"{unless}.*", self.log())):
+                raise Failed(ERROR, refusal[0])
             if self.process.poll() is not None:
                 raise Failed(ERROR, f"{self.name} exits with {self.process.returncode}: {self.log()[-700:].strip()}")
             self.run(self.ctl(f"get probe --consistency={consistency}", seconds=3))

@@ -1,11 +1,8 @@
 """etcd's page "Failure modes"."""
 
-import re
 import time
 
-from outcomes import ERROR, Failed
 from runbooks.lab import peers
-from runbooks.machines import eventually
 
 
 def follower_and_leader(lab):
@@ -61,13 +58,7 @@ def late_member(lab):
     cluster = lab.machines()
     for one in cluster[:2]:
         one.start(initial_cluster=peers(cluster))
-
-    def serve():
-        if waits := re.search("waiting for m3 .*--bootstrap-expect.*", cluster[0].log()):
-            raise Failed(ERROR, waits[0])
-        lab.run(cluster[0].ctl("endpoint health", seconds=3))
-
-    if not lab.attempt("serve without the third member", lambda: eventually(serve, despite="endpoint health")):
+    if not lab.attempt("serve without the third member", lambda: cluster[0].serves(unless="waiting for m3 .*--bootstrap-expect")):
         for one in cluster[:2]:
             one.stop()
             one.start(bootstrap_expect=2)

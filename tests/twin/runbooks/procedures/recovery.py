@@ -1,5 +1,6 @@
 """etcd's page "Disaster recovery"."""
 
+from runbooks.lab import original
 from runbooks.machines import flags, require
 
 
@@ -80,6 +81,19 @@ def from_database(lab):
     lab.check_data([one])
 
 
+def original_etcdutl(lab):
+    """Restore with etcd's own etcdutl, which is still installed on the machine."""
+    (one,) = lab.cluster(1)
+    lab.backup(one)
+    one.destroy()
+    lab.run(f"{original('etcdutl')} snapshot restore backup.db --data-dir {one.data}")
+    one.start()
+    if not lab.attempt("start on etcd's files", one.serves):
+        one.run(f"kvd move {flags(one.options)}")
+        one.start()
+    lab.check_data([one])
+
+
 def separate_log(lab):
     """Restore a member whose log is on another disk."""
     (one,) = lab.cluster(1, wal_dir="m1/log")
@@ -103,6 +117,37 @@ def force_new_cluster(lab):
         for one in others:
             lab.add(one)
         lab.check(cluster)
+
+
+def force_left_in_unit(lab):
+    """The majority is lost a second time, while the option is still set from the first."""
+    survivor, other = lab.cluster(2)
+    other.destroy()
+    survivor.restart(force_new_cluster="true")
+    lab.check([survivor])
+    lab.add(other)
+    lab.check([survivor, other])
+    other.destroy()
+    survivor.stop()
+    survivor.start()
+    if not lab.attempt("force again", lambda: survivor.serves(unless="--force-new-cluster has no effect")):
+        survivor.stop()
+        survivor.run(f"kvd recover --data-dir {survivor.data}")
+        survivor.start()
+    lab.check([survivor])
+
+
+def force_before_stopping_others(lab):
+    """Reduce a cluster to one member, and stop the others only afterwards."""
+    one, *others = lab.cluster()
+    one.stop()
+    one.start(force_new_cluster="true")
+    forced = lab.attempt("force beside a majority", one.serves)
+    for other in others:
+        other.kill()
+    if not forced:
+        one.start()
+    lab.check([one])
 
 
 def force_elsewhere(lab):

@@ -6,8 +6,9 @@
 namespace kv::rpc {
 namespace {
 
-/// Of all threads together: one can be written while another is applied.
+/// Of all threads together: one can be written while another is applied, and shorter ones share an fsync.
 constexpr std::size_t kOpenLargeRequestsMin = 2;
+constexpr std::size_t kOpenLargeBytesMin = 1536U << 10U;
 /// If none has ended for this time, as without a leader, all begin, so that their time limits do too.
 constexpr std::chrono::seconds kStuckTime{1};
 /// Under constant load, one request in each period runs alone, which shows whether the delay has risen.
@@ -21,6 +22,7 @@ LargeRequests::Turn::~Turn() {
   --all_.open_;
   --all_.totals_.open;
   all_.open_bytes_ -= bytes_;
+  all_.totals_.open_bytes -= bytes_;
   if (was_alone_) all_.measured_period_ = all_.period();
   if (!all_.waiting_.empty()) all_.loop_.at_turn_end([&all = all_] { all.start_waiting(false); });
 }
@@ -58,7 +60,8 @@ std::int64_t LargeRequests::period() const {
 bool LargeRequests::has_room() const {
   if (period() > totals_.last_small_period + 1) return true;
   if (!waiting_.empty() && measured_period_ != period()) return open_ == 0;
-  return open_ == 0 || totals_.open < kOpenLargeRequestsMin || open_bytes_ < window_.bytes();
+  return open_ == 0 || totals_.open < kOpenLargeRequestsMin || totals_.open_bytes < kOpenLargeBytesMin ||
+         open_bytes_ < window_.bytes();
 }
 
 void LargeRequests::begin(Turn& turn) {
@@ -68,12 +71,14 @@ void LargeRequests::begin(Turn& turn) {
   ++open_;
   ++totals_.open;
   open_bytes_ += turn.bytes_;
+  totals_.open_bytes += turn.bytes_;
 }
 
 void LargeRequests::start_waiting(bool all) {
   if (all) {
     ++round_;
     totals_.open -= open_;
+    totals_.open_bytes -= open_bytes_;
     open_ = open_bytes_ = 0;
   }
   while (!waiting_.empty() && (all || has_room())) {

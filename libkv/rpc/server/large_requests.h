@@ -63,6 +63,7 @@ class LargeRequests {
   /// What all I/O threads of a server share.
   struct Totals {
     std::atomic<std::size_t> open = 0;
+    std::atomic<std::size_t> open_bytes = 0;
     std::atomic<std::int64_t> last_small_period = 0;  ///< in which a small request has arrived
   };
 

@@ -25,14 +25,18 @@ Backlog::~Backlog() {
   total_bytes_ -= events_.size() * kBacklogEntryBytes;
 }
 
-void Backlog::append(const Event& event, Copies& copies) {
-  std::shared_ptr<const Event>& copy = copies[&event];
+void Backlog::append(const Event& event, bool with_previous, Copies& copies) {
+  const std::size_t size = event.message(with_previous).size();
+  std::shared_ptr<const Event>& copy = copies[&event][size > event.plain_bytes ? 1 : 0];
   if (copy == nullptr) {
-    const auto counted = std::make_shared<const CountedEvent>(event, total_bytes_);
+    Event needed = event;
+    needed.encoded.resize(size);
+    needed.encoded.shrink_to_fit();
+    const auto counted = std::make_shared<const CountedEvent>(std::move(needed), total_bytes_);
     copy = {counted, &counted->event};
   }
   events_.push_back(copy);
-  bytes_ += event.bytes();
+  bytes_ += copy->bytes();
   total_bytes_ += kBacklogEntryBytes;
 }
 

@@ -162,6 +162,7 @@ class Hub {
   [[nodiscard]] bool keep_matched(Watcher& watcher, Backlog::Copies& copies);
   void send_backlog(Watcher& watcher);
   void limit_backlogs();
+  void limit_large_read();
   void drop_backlog(Watcher& watcher);
   void cancel_compacted(Watcher& watcher);
 
@@ -179,6 +180,7 @@ class Hub {
   bool reading_replaced_ = false;  // the state has been replaced during the read, so the result is of no use
   std::optional<LargeRevision> large_;  // while it is read
   std::uint64_t large_reads_ = 0;
+  bool reads_oldest_ = false;               // see next_revision_to_read()
   std::vector<Watcher*> matched_watchers_;  // watchers that the current revision matches
   WatchCounts counts_;
   std::size_t watches_with_previous_ = 0;

@@ -37,23 +37,24 @@ std::vector<Watcher*> Hub::lagging_watchers() const {
   return all;
 }
 
-/// Overtaken watchers give their turns to the last of them, so that they share one pass over the history.
+/// Overtaken watchers give every other turn to the last of them, so that they share one pass over the
+/// history.
 std::int64_t Hub::next_revision_to_read() {
   const WatcherList& waiting = groups_.at(WatcherState::kReadingDisk);
   Watcher& first = *waiting.front();
   if (!first.is_overtaken()) return first.next;
-  groups_.move(first, WatcherState::kReadingDisk);
-  return std::ranges::min(waiting, {}, &Watcher::next)->next;
+  reads_oldest_ = !reads_oldest_;
+  return reads_oldest_ ? std::ranges::min(waiting, {}, &Watcher::next)->next : first.next;
 }
 
 /// Returns false if that would go far beyond the limit, as a large revision or very many watchers can.
 bool Hub::keep_matched(Watcher& watcher, Backlog::Copies& copies) {
   std::size_t bytes = 0;
-  for (const Event* event : watcher.matched) bytes += event->bytes();
+  for (const Event* event : watcher.matched) bytes += Backlog::bytes_of(*event, watcher.request.prev_kv);
   if (bytes > options_.limits.backlog_bytes_max || backlog_bytes_ / 2 > options_.limits.backlog_bytes_max)
     return false;
   if (!watcher.backlog) watcher.backlog = std::make_unique<Backlog>(backlog_bytes_);
-  for (const Event* event : watcher.matched) watcher.backlog->append(*event, copies);
+  for (const Event* event : watcher.matched) watcher.backlog->append(*event, watcher.request.prev_kv, copies);
   return true;
 }
 
@@ -76,6 +77,16 @@ void Hub::limit_backlogs() {
                            [](const Watcher* one) { return one->backlog->bytes(); });
   for (Watcher* watcher : watchers) {
     if (!fits()) drop_backlog(*watcher);
+  }
+}
+
+/// Stops collecting a large revision for the watchers that could neither send nor keep it.
+void Hub::limit_large_read() {
+  for (Watcher* watcher : unsynced_watchers_in(large_->slice)) {
+    if (watcher->large_read_bytes <= options_.limits.backlog_bytes_max || !watcher->is_overtaken()) continue;
+    if (has_room(*watcher->stream)) continue;
+    watcher->large_read = 0;
+    drop_backlog(*watcher);
   }
 }
 

@@ -212,7 +212,10 @@ void Hub::add_part(const ChangesOp& op, ChangesResult read) {
     large_ = {.next_read = op,
               .slice = {.revisions = {}, .from = op.from, .to = op.from, .with_previous = op.previous}};
     ++large_reads_;
-    for (Watcher* watcher : unsynced_watchers_in(large_->slice)) watcher->large_read = large_reads_;
+    for (Watcher* watcher : unsynced_watchers_in(large_->slice)) {
+      watcher->large_read = large_reads_;
+      watcher->large_read_bytes = 0;
+    }
     large_->slice.large_read = large_reads_;
     large_->next_read.to = op.from;
   }
@@ -221,9 +224,10 @@ void Hub::add_part(const ChangesOp& op, ChangesResult read) {
     counts_.encoded += part.events.size();
     for (Event& event : part.events) {
       std::size_t needed = 0;
-      groups_.unsynced().visit(event.key, [&](const Watcher& watcher) {
-        if (watcher.large_read == large_reads_ && watcher.wants(event))
-          needed = std::max(needed, event.message(watcher.request.prev_kv).size());
+      groups_.unsynced().visit(event.key, [&](Watcher& watcher) {
+        if (watcher.large_read != large_reads_ || !watcher.wants(event)) return;
+        watcher.large_read_bytes += Backlog::bytes_of(event, watcher.request.prev_kv);
+        needed = std::max(needed, event.message(watcher.request.prev_kv).size());
       });
       if (needed == 0) continue;
       event.encoded.resize(needed);
@@ -234,6 +238,7 @@ void Hub::add_part(const ChangesOp& op, ChangesResult read) {
   kept.events.shrink_to_fit();
   large_->slice.revisions.push_back(large_->parts.emplace_back(share(std::move(kept))).get());
   large_->next_read.from_sub = read.next_sub;
+  limit_large_read();
   if (read.next_sub == 0) serve(std::exchange(large_, std::nullopt)->slice);
 }
 

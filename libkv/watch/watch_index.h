@@ -55,6 +55,7 @@ struct Watcher {
   bool sent_events = false;  // whether events were sent since the last periodic progress notification
   std::vector<const Event*> matched;  // events that are about to be sent; empty otherwise
   std::uint64_t large_read = 0;       // the last read of a large revision that has kept its events
+  std::size_t large_read_bytes = 0;   // their size
   std::int64_t overtaken_to = 0;      // the events up to this revision cannot wait on disk
   std::unique_ptr<Backlog> backlog;   // events before `next` that are not sent yet; null if there are none
 

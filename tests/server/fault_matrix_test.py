@@ -250,9 +250,9 @@ class Clients(FaultMatrixTestCase):
     def test_a_slow_watcher_is_cancelled_if_it_would_miss_events(self):
         """Row 15: a slow watcher gets its events from the history, without a gap.
 
-        If they are compacted before it gets them, the watch is cancelled, with the compacted revision.
+        If they are compacted and too many to keep in memory, the watch is cancelled, with the compacted revision.
         """
-        value = b"v" * 100_000
+        value = b"v" * 1_000_000
         first = self.put(b"slow/0", value)
         told, ended = [], []
 
@@ -265,7 +265,7 @@ class Clients(FaultMatrixTestCase):
         with ConnectionGroup() as crowd:
             client = crowd.add(Client(self.cluster.servers[0].client_port, handle, window=65535))
             client.call(WATCH, create_watch(b"slow/", b"slow0", start=first), ends=False)
-            for number in range(400):  # 40 MB, more than client and server buffer
+            for number in range(150):  # 150 MB, more than client and server buffer
                 last = self.put(b"slow/%d" % (number % 7), value)
             self.api.kv.Compact(pb.CompactionRequest(revision=last, physical=True), timeout=PATIENCE)
             crowd.read_until(lambda: ended or (told and told[-1] == last), PATIENCE, "the end of its watch")

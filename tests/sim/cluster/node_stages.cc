@@ -194,7 +194,7 @@ void Node::on_applied(const kv::AppliedBatch& batch) {
   for (const kv::AppliedCommand& one : batch.outcomes) {
     if (one.origin == self_) count_events(one);
   }
-  if (!streams_.empty()) schedule_watches();
+  if (!streams_.empty() || machine_->compacting()) schedule_watches();
 }
 
 void Node::count_events(const kv::AppliedCommand& applied) {

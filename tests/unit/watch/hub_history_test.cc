@@ -109,6 +109,22 @@ TEST_F(HubWithLargeRevision, ResponsesKeepItsEventsWithoutACopy) {
   EXPECT_TRUE(last.expired());
 }
 
+TEST_F(HubWithLargeRevision, ItIsNotCollectedForAPausedWatchBeyondTheLimitOfBacklogs) {
+  options_.limits.backlog_bytes_max = 1;
+  hub_.reset();
+  const auto paused = watch(1, {.key = "a", .range_end = "d"});
+  const auto reading = watch(2, {.key = "a", .range_end = "c"});
+  paused->queued = options_.limits.stream_bytes_max;
+  put("x", Collect::kNothing);
+  hub().compacted(3);
+  while (hub().sync_watchers()) {
+  }
+  answer(hub().take_read().value());
+  EXPECT_EQ(paused->calls, Calls{"canceled 0 compacted 3"});
+  settle();
+  EXPECT_EQ(reading->received[0], " a@2 b@2");
+}
+
 TEST_F(HubWithLargeRevision, NoPartIsSentIfTheRestIsCompacted) {
   const auto sink = watch(1, {.key = "a", .range_end = "d"});
   answer(hub().take_read().value());
@@ -471,6 +487,14 @@ TEST_F(PausedWatches, BeyondTheLimitOnlyTheOneWithTheMostEventsIsCancelled) {
   compact_patiently(revision_);
   EXPECT_EQ(stuck->calls, (Calls{"created 0 at 1", "canceled 0 compacted 12"}));
   EXPECT_EQ(resume(*modest), " a@10 a@11 a@12");
+}
+
+TEST_F(PausedWatches, KeepNoPreviousValuesThatOnlyOthersWant) {
+  const auto sink = pause("a");
+  apply({delete_at(2, "a", key_value("a", std::string(100'000, 'v'), 1, 1, 1))});
+  put("x");
+  compact_patiently(revision_);
+  EXPECT_EQ(resume(*sink), " a@2");
 }
 
 TEST_F(PausedWatches, EventsThatAreStillOnDiskNeedNoMemory) {

@@ -22,10 +22,6 @@ class Connections(KvctlTestCase):
         self.kvctl("ls", "none", "--endpoints", address, "--insecure-transport", code=NO)
         self.kvctl("ls", "none", "--endpoints", address, "--insecure-transport=false", "--dial-timeout", "1s", code=UNAVAILABLE)
 
-    def test_discovery_does_not_fall_back_to_the_default_endpoint(self):
-        self.kvctl("version", "-d", "example.invalid", code=USAGE, KVCTL_ENDPOINTS="")
-        self.kvctl("ls", "none", "-d", "example.invalid", "--insecure-discovery=false", code=NO)
-
     def test_a_streamed_range_equals_a_plain_one(self):
         self.kvctl("import", stdin="".join(json.dumps({"key": f"s/{i:03}", "value": "v"}) + "\n" for i in range(400)).encode())
         for options in ((), ("--limit", "3"), ("--limit", "399"), ("--limit", "400"), ("--keys-only",), ("--count-only",)):

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """ETCD_ variables that etcd does not know do not stop kvd."""
 
+import os
 import re
 import subprocess
 import sys
@@ -84,4 +85,5 @@ class Variables(unittest.TestCase):
 
 
 if __name__ == "__main__":
+    os.environ.setdefault("KVD_TEST_TOOLS", str(testenv.ROOT / "build/deps/etcd/bin"))
     unittest.main(verbosity=2)

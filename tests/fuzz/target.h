@@ -34,6 +34,7 @@ extern const Target kKvctlInput;
 extern const Target kLogRecords;
 extern const Target kPeerFrames;
 extern const Target kSnapshots;
+extern const Target kSrvResponses;
 extern const Target kTypedText;
 extern const Target kUrls;
 

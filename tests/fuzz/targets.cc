@@ -9,7 +9,7 @@ std::span<const Target* const> targets() {
                                    &kDatabaseFiles,    &kDatabaseRows,  &kEtcdLogs,    &kFoundingMessages,
                                    &kGrpcMessages,     &kHttp1Requests, &kHttp2Frames, &kJsonRequests,
                                    &kKubernetesValues, &kKvctlInput,    &kLogRecords,  &kPeerFrames,
-                                   &kSnapshots,        &kTypedText,     &kUrls};
+                                   &kSnapshots,        &kSrvResponses,  &kTypedText,   &kUrls};
   return kAll;
 }
 

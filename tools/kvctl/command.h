@@ -72,15 +72,17 @@ inline constexpr std::array kLineFormats = {Format::kSimple, Format::kJsonl};
 inline constexpr std::array kJsonFormats = {Format::kSimple, Format::kJson, Format::kJsonl};
 inline constexpr std::array kNumberFormats = {Format::kSimple, Format::kJson, Format::kJsonl, Format::kRaw};
 inline constexpr std::array kTableFormats = {Format::kSimple, Format::kJson, Format::kJsonl, Format::kTable};
-inline constexpr std::array kChangeFormats = {Format::kSimple, Format::kJson, Format::kJsonl,
-                                              Format::kFields};
-inline constexpr std::array kKeyFormats = {Format::kSimple, Format::kJson, Format::kJsonl, Format::kFields,
-                                           Format::kRaw};
+inline constexpr std::array kChangeFormats = {Format::kSimple, Format::kJson, Format::kJsonl, Format::kFields,
+                                              Format::kProtobuf};
+inline constexpr std::array kKeyFormats = {Format::kSimple, Format::kJson, Format::kJsonl,
+                                           Format::kFields, Format::kRaw,  Format::kProtobuf};
 inline constexpr std::array kListFormats = {Format::kSimple, Format::kJson, Format::kJsonl, Format::kFields,
                                             Format::kTable};
+inline constexpr auto kMemberListFormats = std::to_array(
+    {Format::kSimple, Format::kJson, Format::kJsonl, Format::kFields, Format::kTable, Format::kProtobuf});
 /// For commands that print no result, and those for which etcdctl prints text in every format.
-inline constexpr std::array kAnyFormat = {Format::kSimple, Format::kJson, Format::kJsonl,
-                                          Format::kFields, Format::kRaw,  Format::kTable};
+inline constexpr std::array kAnyFormat = {Format::kSimple, Format::kJson,  Format::kJsonl,   Format::kFields,
+                                          Format::kRaw,    Format::kTable, Format::kProtobuf};
 
 struct Command {
   /// Returns the exit code, or a failure, which is printed as "Error: …".

@@ -35,7 +35,7 @@ extern const CommandList kGetCommand, kWriteCommands, kEditCommand, kTxnCommand,
     kDiffCommand, kRestoreKeysCommand, kCompactionCommand, kExportCommand, kImportCommand, kMakeMirrorCommand,
     kWatchCommand, kWaitKeyCommand, kLockCommands, kLeaseCommands, kLeaseRunCommand, kClusterStatusCommand,
     kEndpointCommands, kDoctorCommand, kTopCommand, kMemberCommands, kWaitCommands, kCertCreateCommand,
-    kSnapshotCommands, kSpaceCommands, kBenchCommand, kAuthCommands, kCompletionCommand;
+    kSnapshotCommands, kSpaceCommands, kBenchCommand, kCheckPerfCommand, kAuthCommands, kCompletionCommand;
 
 std::span<const Command> commands() {
   static const CommandList all = [] {
@@ -52,7 +52,8 @@ std::span<const Command> commands() {
     add_group("Leases", {kLeaseCommands, kLeaseRunCommand});
     add_group("Cluster", {kClusterStatusCommand, kEndpointCommands, kDoctorCommand, kTopCommand,
                           kMemberCommands, kWaitCommands, kCertCreateCommand});
-    add_group("Backup and maintenance", {kSnapshotCommands, kSpaceCommands, kBenchCommand});
+    add_group("Backup and maintenance",
+              {kSnapshotCommands, kSpaceCommands, kBenchCommand, kCheckPerfCommand});
     add_group("Users and permissions", {kAuthCommands});
     add_group("Other", {kCompletionCommand, kAboutCommands});
     return list;

@@ -59,7 +59,8 @@ std::vector<std::string> find_values(const std::vector<std::string>& words, cons
   const bool keys = placeholder == "KEY" || placeholder == "RANGE_END" || placeholder.starts_with("PREFIX");
   if (!keys && placeholder != "MEMBER") return {};
   const auto parsed = parse_with_saved_settings({}, connection_options(words), environment);
-  if (!parsed) return {};
+  // A DNS lookup could take longer than kTimeLimit.
+  if (!parsed || (parsed->is_set("discovery-srv") && !parsed->is_set("endpoints"))) return {};
   auto settings = read_settings(*parsed);
   if (!settings || !read_credentials(*parsed, "user", "password", {}, *settings)) return {};
   settings->timeout = settings->dial_timeout = kTimeLimit;

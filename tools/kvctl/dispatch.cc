@@ -10,6 +10,7 @@
 #include "tools/common/cli/help.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/descriptors.h"
+#include "tools/kvctl/cluster/discovery.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/settings.h"
 
@@ -166,6 +167,13 @@ std::vector<std::string> split_off_command(const Command& command, std::vector<s
   return to_run;
 }
 
+/// etcdctl prefers DNS to --endpoints, except in the commands that go to each endpoint.
+bool uses_discovery(const CommandSpec& command, const ParsedOptions& parsed, bool as_etcdctl) {
+  if (command.offline || parsed.text("discovery-srv").empty()) return false;
+  if (!parsed.is_set("endpoints")) return true;
+  return as_etcdctl && command.name != "defrag" && !command.name.starts_with("endpoint ");
+}
+
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
                               const std::vector<std::string>& to_run, const Environment& environment,
                               Io& io) {
@@ -181,6 +189,8 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
     settings.format = Format::kSimple;
   TRY(require_format("kvctl " + std::string(command.spec.name), settings.format,
                      std::vector(command.formats.begin(), command.formats.end())));
+  const bool discovers = uses_discovery(command.spec, parsed, io.is_called_etcdctl);
+  if (discovers) TRY(discover_endpoints(parsed, io.err, settings));
   if (!command.spec.offline) TRY(read_credentials(parsed, "user", "password", io.ask_secret, settings));
   Client client(settings, settings.debug ? &io.err : nullptr);
   Context context{.settings = settings, .options = parsed, .command = to_run, .client = client, .io = io};
@@ -188,7 +198,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   if (!outcome && outcome.error().text == "etcdserver: user name is empty") {
     outcome.error().text += "; authentication is enabled: specify a user with --user or KVCTL_USER";
   }
-  if (!outcome && outcome.error().exit == kExitUnavailable && !parsed.is_set("endpoints")) {
+  if (!outcome && outcome.error().exit == kExitUnavailable && !discovers && !parsed.is_set("endpoints")) {
     outcome.error().text += "; use --endpoints or KVCTL_ENDPOINTS to specify the addresses of the servers";
   }
   return outcome;

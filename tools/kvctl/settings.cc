@@ -18,8 +18,8 @@ namespace tools::kvctl {
 namespace {
 
 constexpr std::array kFormatOptions = {
-    with_letter('w', choice_option("write-out", "FORMAT", "simple|json|jsonl|raw|fields|table",
-                                   "output format: simple, json, jsonl, raw, fields or table", "simple")),
+    with_letter('w', choice_option("write-out", "FORMAT", "simple|json|jsonl|raw|fields|table|protobuf",
+                                   "simple, json, jsonl, raw, fields, table or protobuf", "simple")),
     OptionSpec{.name = "hex",
                .help = "print keys and values as \\xHH, and IDs in JSON as hexadecimal strings"},
     choice_option("consistency", "l|s", "l|s", "consistency of reads: l (linearizable) or s (serializable)",
@@ -37,10 +37,11 @@ constexpr std::array kTransportOptions = {
     count_option("max-request-bytes", "N", "do not send larger requests (0: no limit)"),
     count_option("max-recv-bytes", "N", "do not accept larger responses (0: 2 GiB)"),
     with_letter('d', text_option("discovery-srv", "DOMAIN",
-                                 "not supported: requires --endpoints, which is used instead")),
-    text_option("discovery-srv-name", "NAME", "accepted for compatibility with etcdctl; has no effect"),
+                                 "find the servers in the DNS SRV records of this domain")),
+    text_option("discovery-srv-name", "NAME", "suffix of the service name in these records"),
     OptionSpec{.name = "insecure-discovery",
-               .help = "accepted for compatibility with etcdctl; has no effect"},
+               .help = "if false, ignore the records of servers without TLS",
+               .default_value = "true"},
 };
 constexpr std::array kMessageOptions = {
     OptionSpec{.name = "debug", .help = "log every request to standard error"},
@@ -54,8 +55,6 @@ constexpr auto kSettingsOptions = concat(kServerOptions, kFormatOptions, kDecode
 /// Reads kTransportOptions, after the endpoints.
 Outcome<void> read_transport(const ParsedOptions& parsed, Settings& settings) {
   using namespace std::chrono_literals;
-  if (!parsed.text("discovery-srv").empty() && !parsed.is_set("endpoints"))
-    return refuse_usage("--discovery-srv is not supported; list the servers in --endpoints");
   settings.token = parsed.text("auth-jwt-token");
   if (!settings.token.empty() && !parsed.text("user").empty())
     return refuse_usage("--auth-jwt-token and --user cannot be used together");
@@ -208,6 +207,8 @@ Outcome<ParsedOptions> parse_with_saved_settings(std::span<const OptionSpec> own
   const bool is_named = given.is_set("context");
   if (!is_named && given.is_set("endpoints") && !is_for_endpoints(context, given.text("endpoints")))
     return given;
+  // The same holds for endpoints from DNS.
+  if (!is_named && !given.text("discovery-srv").empty() && context.contains("endpoints")) return given;
   if (given.is_set("user") || given.is_set("auth-jwt-token")) {
     context.erase("user");
     context.erase("password");

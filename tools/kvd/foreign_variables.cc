@@ -13,8 +13,9 @@ namespace {
 
 /// tests/conformance/variables_test.py tries all options that etcd lacks.
 constexpr auto kNotInEtcd = std::to_array<std::string_view>(
-    {"audit-log", "bootstrap-expect", "discovery", "election-priority", "io-threads", "lease-reads",
-     "max-client-connections", "max-connections-per-address", "member-list-without-login", "peer",
+    {"audit-log", "bootstrap-expect", "client-cert-allowed-uri", "client-cert-user", "discovery",
+     "election-priority", "io-threads", "lease-reads", "max-client-connections",
+     "max-connections-per-address", "member-list-without-login", "peer", "peer-cert-allowed-uri",
      "replace-lost-members", "token"});
 
 bool is_foreign(std::string_view name, const Setting& setting) {

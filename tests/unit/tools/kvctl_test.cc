@@ -196,8 +196,9 @@ TEST_F(Kvctl, MistakesAreUsageErrors) {
 TEST_F(Kvctl, FormatsThatACommandLacksAreRefused) {
   EXPECT_EQ(
       run({"get", "k", "-w", "table"}),
-      (RunResult{64, "",
-                 "Error: kvctl get supports the output formats simple, json, jsonl, raw and fields\n"}));
+      (RunResult{
+          64, "",
+          "Error: kvctl get supports the output formats simple, json, jsonl, raw, fields and protobuf\n"}));
   EXPECT_EQ(run({"status", "-w", "raw"}).exit, kExitUsage);
   EXPECT_EQ(run({"bench", "put", "-w", "table"}).exit, kExitUsage);
   EXPECT_EQ(etcd.size(), 0U);

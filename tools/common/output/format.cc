@@ -18,6 +18,7 @@ constexpr auto kFormatNames = std::to_array<std::pair<Format, std::string_view>>
     {Format::kJsonl, "jsonl"},
     {Format::kRaw, "raw"},
     {Format::kFields, "fields"},
+    {Format::kProtobuf, "protobuf"},
 });
 
 /// A wider cell does not widen its column, so that one very long key does not inflate all rows.

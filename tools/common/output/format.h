@@ -14,7 +14,7 @@ namespace tools {
 using kv::JsonEscapes;
 using kv::JsonWriter;
 
-enum class Format : std::uint8_t { kSimple, kJson, kJsonl, kRaw, kFields, kTable };
+enum class Format : std::uint8_t { kSimple, kJson, kJsonl, kRaw, kFields, kTable, kProtobuf };
 
 /// `name` must be the name of a format.
 Format parse_format(std::string_view name);

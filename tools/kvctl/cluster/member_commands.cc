@@ -146,8 +146,9 @@ Outcome<ExitCode> run_list(Context& context) {
   request.set_linearizable(!context.settings.serializable);
   TRY_ASSIGN(const auto response, context.client.call(request));
   const Format format = context.settings.format;
-  if (format == Format::kJson || format == Format::kFields) show_response(context, response, "");
-  if (format == Format::kJson) return kExitOk;
+  const bool is_one_message = format == Format::kJson || format == Format::kProtobuf;
+  if (is_one_message || format == Format::kFields) show_response(context, response, "");
+  if (is_one_message) return kExitOk;
   std::vector<ListItem> items;
   for (const Member& member : response.members()) items.push_back(member_item(member, context.settings.hex));
   print_list(context.io.out, format, {"ID", "status", "name", "peer addrs", "client addrs", "is learner"},
@@ -244,7 +245,11 @@ Outcome<ExitCode> run_move_leader(Context& context) {
     if (!status || status->header().member_id() != leader) continue;
     etcdserverpb::MoveLeaderRequest request;
     request.set_targetid(target.id());
-    TRY(client.call(request));
+    TRY_ASSIGN(const auto moved, client.call(request));
+    if (context.settings.format == Format::kProtobuf) {
+      context.io.out << moved.SerializeAsString();
+      return kExitOk;
+    }
     context.io.out << "Leadership transferred from " << id_text(leader) << " to " << id_text(target.id())
                    << '\n';
     return kExitOk;
@@ -264,7 +269,7 @@ Outcome<ExitCode> run_downgrade_cancel(Context& context) {
 }  // namespace
 
 extern const CommandList kMemberCommands = {
-    Command(run_list, kListFormats,
+    Command(run_list, kMemberListFormats,
             {.name = "member list",
              .summary = "List the members of the cluster",
              .examples = "kvctl member list -w table"}),

@@ -34,8 +34,8 @@ void write_kv(JsonWriter& json, const mvccpb::KeyValue& kv, const KvJsonOptions&
   }
 }
 
-/// Prints the responses that contain keys, in all formats except json. simple and fields are as in etcdctl;
-/// jsonl and raw have only the key-value pairs.
+/// Prints the responses that contain keys, in all formats except json and protobuf. simple and fields are as
+/// in etcdctl; jsonl and raw have only the key-value pairs.
 class KeyPrinter {
  public:
   KeyPrinter(std::ostream& out, const Style& style) : out_(out), style_(style) {}
@@ -217,6 +217,10 @@ EnvironmentVariables event_variables(const mvccpb::Event& event, std::int64_t re
 
 template <std::derived_from<google::protobuf::Message> Response>
 void print(std::ostream& out, const Style& style, const Response& response) {
+  if (style.format == Format::kProtobuf) {
+    out << response.SerializeAsString();
+    return;
+  }
   if (style.format != Format::kJson) return KeyPrinter(out, style).print(response);
   out << response_json(response, style.hex) << '\n';
 }

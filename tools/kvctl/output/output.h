@@ -53,7 +53,7 @@ inline std::string field_line(const std::string& name, std::string_view bytes) {
 std::string header_fields(const etcdserverpb::ResponseHeader& header);
 
 /// Prints any other response: as one object in the formats json and jsonl, as its header followed by `fields`
-/// in the format fields, and as `text` in all others.
+/// in the format fields, serialized in the format protobuf, and as `text` in all others.
 void show_response(const Context& context, const auto& response, const std::string& text,
                    const std::string& fields = {}) {
   std::ostream& out = context.io.out;
@@ -61,6 +61,8 @@ void show_response(const Context& context, const auto& response, const std::stri
     out << to_json(response, context.settings.hex) << '\n';
   } else if (context.settings.format == Format::kFields) {
     out << header_fields(response.header()) << fields;
+  } else if (context.settings.format == Format::kProtobuf) {
+    out << response.SerializeAsString();
   } else {
     out << value_for(out, text);
   }

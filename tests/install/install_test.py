@@ -106,18 +106,18 @@ int main() {
         self.assertEqual(printed, "swapped to 2\nwatched 1\nlisted k/a\nremoved 1\nheld by me\n1 member\ndownloaded\nrevision 6\n")
 
     def libraries(self) -> dict:
-        return {name: self.lib / f"lib{name}.so.0.2" for name in ("raft", "kv")}
+        return {name: self.lib / f"lib{name}.so.0.3" for name in ("raft", "kv")}
 
     def programs(self) -> list:
         return [bin_dir() / name for name in PROGRAMS]
 
     def test_sonames_and_dependencies(self):
         for name, path in self.libraries().items():
-            self.assertIn(f"Library soname: [lib{name}.so.0.2]", run("readelf", "-d", path))
+            self.assertIn(f"Library soname: [lib{name}.so.0.3]", run("readelf", "-d", path))
         for path in [self.libraries()["kv"], *self.programs()]:
-            self.assertIn("Shared library: [libraft.so.0.2]", run("readelf", "-d", path), path)
+            self.assertIn("Shared library: [libraft.so.0.3]", run("readelf", "-d", path), path)
         for path in self.programs():
-            self.assertIn("Shared library: [libkv.so.0.2]", run("readelf", "-d", path), path)
+            self.assertIn("Shared library: [libkv.so.0.3]", run("readelf", "-d", path), path)
         # Only libkv uses nghttp2, so kvctl does not depend on it directly.
         self.assertNotIn("libnghttp2", run("readelf", "-d", bin_dir() / "kvctl"))
 

@@ -49,6 +49,14 @@ class Ids(unittest.TestCase):
                 self.kvctl("import", text=exported)
                 self.assertEqual(self.lease_of_key(), lease, exported)
 
+    def test_a_short_decimal_id_is_not_guessed_but_suggested(self):
+        self.kvctl("lease", "grant", "600", "--id=dec:100")
+        for command in ("revoke", "timetolive", "keep-alive"):
+            done = subprocess.run([testenv.binary("kvctl"), "--endpoints", self.server.endpoint, "lease", command, "100"],
+                                  capture_output=True, text=True, check=False, env=testenv.environment())
+            self.assertIn("write dec:100", done.stderr)
+        self.assertIn("revoked", self.kvctl("lease", "revoke", "dec:100"))
+
     def test_members(self):
         for form in self.printed("ID", "member", "list"):
             self.assertIn("updated", self.kvctl("member", "update", form, f"--peer-urls=http://127.0.0.1:{self.server.peer_port}"))

@@ -34,6 +34,17 @@ void show_lease(const Context& context, const auto& response, const std::string&
                 field_line("ID", response.id()) + field_line("TTL", response.ttl()) + more_fields);
 }
 
+/// For a lease that was not found. The other reading of a short ID is never used unasked: a repeated revoke
+/// would then hit another lease.
+void suggest_decimal(Context& context, std::int64_t missing) {
+  const std::string& text = context.options.arguments()[0];
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  request.set_id(parse_integer(text).value_or(missing));
+  if (request.id() == missing || text.starts_with('0')) return;
+  if (const auto other = context.client.call(request); other && other->grantedttl() > 0)
+    context.notify(text + " was read as hexadecimal; for the lease with this decimal ID, write dec:" + text);
+}
+
 Outcome<ExitCode> run_lease_grant(Context& context) {
   etcdserverpb::LeaseGrantRequest request;
   const std::string& text = context.options.arguments()[0];
@@ -60,7 +71,9 @@ Outcome<ExitCode> run_lease_revoke(Context& context) {
   etcdserverpb::LeaseRevokeRequest request;
   TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.arguments()[0]));
   request.set_id(id);
-  return call_and_show(context, request, "lease " + lease_text(id) + " revoked\n");
+  auto outcome = call_and_show(context, request, "lease " + lease_text(id) + " revoked\n");
+  if (!outcome && outcome.error().exit == kExitNo) suggest_decimal(context, id);
+  return outcome;
 }
 
 Outcome<ExitCode> run_lease_time(Context& context) {
@@ -77,6 +90,7 @@ Outcome<ExitCode> run_lease_time(Context& context) {
   for (const std::string& key : response.keys()) fields += "\"Key\" : " + quote(key) + '\n';
   show_lease(context, response, response.grantedttl() == 0 && response.ttl() <= 0 ? "already expired" : text,
              fields);
+  if (response.grantedttl() == 0) suggest_decimal(context, id);
   return kExitOk;
 }
 
@@ -113,7 +127,10 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
     show_lease(
         context, response,
         has_ended ? "expired or revoked." : "keepalived with TTL(" + std::to_string(response.ttl()) + ")");
-    if (has_ended) return kExitNo;
+    if (has_ended) {
+      suggest_decimal(context, id);
+      return kExitNo;
+    }
     if (context.options.is_on("once")) return kExitOk;
     std::this_thread::sleep_for(renew_interval(response.ttl()));
   }

@@ -24,10 +24,9 @@ void write_kv(JsonWriter& json, const mvccpb::KeyValue& kv, const KvJsonOptions&
     write_number(json, "version", kv.version());
   }
   if (kv.lease() == 0) return;
-  // kvctl import takes a string of digits for a decimal ID, as kvsnap dump writes it, unless it begins with
-  // 0.
+  // Without a leading 0, kvctl import would take these digits for a decimal ID of kvsnap dump.
   const std::string hex = id_text(static_cast<std::uint64_t>(kv.lease()));
-  if (json_options.hex_ids && hex.size() > 1 && parse_integer(hex)) {
+  if (json_options.is_export && json_options.hex_ids && hex.size() > 1 && parse_integer(hex)) {
     json.key("lease").string("0" + hex);
   } else {
     json.key("lease").id(kv.lease());
@@ -189,11 +188,10 @@ std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_option
 std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode) {
   JsonWriter json(JsonEscapes::kPlain, hex_ids);
   json.begin_object().key("type").string(event_type(event));
-  write_kv(json, event.kv(),
-           {.value = event.type() == mvccpb::Event::PUT, .hex_ids = hex_ids, .decode = decode});
+  write_kv(json, event.kv(), {.value = event.type() == mvccpb::Event::PUT, .decode = decode});
   if (event.has_prev_kv()) {
     json.key("prev").begin_object();
-    write_kv(json, event.prev_kv(), {.hex_ids = hex_ids, .decode = decode});
+    write_kv(json, event.prev_kv(), {.decode = decode});
     json.end_object();
   }
   return json.end_object().take();

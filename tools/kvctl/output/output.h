@@ -81,6 +81,7 @@ struct KvJsonOptions {
   bool metadata = true;  ///< revisions and version
   bool hex_ids = false;  ///< see JsonWriter
   bool decode = false;   ///< add the member "decoded" for objects of Kubernetes
+  bool is_export = false;
 };
 
 /// Returns one JSON object without a newline, as read by kvctl import: {"key":…,"value":…}, or "key_b64" and

@@ -49,8 +49,8 @@ Outcome<ExitCode> run_export(Context& context) {
   Pages pages(context.client, {.range = prefix_range(context.options.text("prefix")),
                                .revision = state.revision,
                                .serializable = context.settings.serializable});
-  const KvJsonOptions json_options{.metadata = context.options.is_on("metadata"),
-                                   .hex_ids = context.settings.hex};
+  const KvJsonOptions json_options{
+      .metadata = context.options.is_on("metadata"), .hex_ids = context.settings.hex, .is_export = true};
   std::uint64_t keys = 0;
   GrantedTtls ttls;
   while (pages.more()) {

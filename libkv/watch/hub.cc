@@ -120,9 +120,12 @@ void Hub::check_permissions() {
       auto reason = stream.sink->refusal(watcher.request);
       if (!reason) continue;
       const std::int64_t watch_id = watcher.request.watch_id;
+      const std::int64_t sent = watcher.state == WatcherState::kSynced
+                                    ? current_
+                                    : std::clamp<std::int64_t>(watcher.next - 1, 1, current_);
       remove(watcher);
       stream.sink->canceled(
-          {.watch_id = watch_id, .revision = current_, .compacted = 0, .reason = std::move(*reason)});
+          {.watch_id = watch_id, .revision = sent, .compacted = 0, .reason = std::move(*reason)});
     }
   }
 }

@@ -29,6 +29,15 @@ TEST_F(HubTest, RecentEventsAreSentFromMemory) {
   EXPECT_EQ(sink->calls, (Calls{"created 0 at 4", "events 0 at 4: +a@2 +a@4", "events 0 at 5: +a@5"}));
 }
 
+TEST_F(HubTest, AWatchThatLosesItsPermissionIsToldWhereToResume) {
+  for (int i = 0; i < 5; ++i) put("a", Collect::kNothing);
+  const auto sink = open(1);
+  hub().create(1, {.key = "a", .start_revision = 4});
+  sink->denial = "denied";
+  hub().check_permissions();
+  EXPECT_EQ(sink->calls, (Calls{"created 0 at 6", "canceled 0 denied after 3"}));
+}
+
 TEST_F(HubTest, OlderEventsAreReadFromDiskInSlices) {
   options_.limits.slice_revisions_max = 2;
   for (int i = 0; i < 5; ++i) put("a", Collect::kNothing);

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -37,6 +38,8 @@ class Recorder final : public WatchSink {
   void canceled(const WatchCanceled& canceled) override {
     std::string line = "canceled " + std::to_string(canceled.watch_id);
     if (canceled.compacted != 0) line += " compacted " + std::to_string(canceled.compacted);
+    if (!canceled.reason.empty())
+      line += " " + canceled.reason + " after " + std::to_string(canceled.revision);
     calls.push_back(line);
   }
   void progress(std::int64_t watch_id, std::int64_t revision) override {
@@ -45,7 +48,9 @@ class Recorder final : public WatchSink {
   void ended(WatchEnd why) override { calls.push_back("ended " + std::to_string(static_cast<int>(why))); }
   [[nodiscard]] std::size_t queued_bytes() const override { return queued; }
   [[nodiscard]] bool is_memory_short() const override { return is_short; }
+  [[nodiscard]] std::optional<std::string> refusal(const WatchRequest&) const override { return denial; }
 
+  std::optional<std::string> denial;
   std::vector<std::string> calls;
   std::vector<WatchRefusal> refusals;
   std::map<std::int64_t, std::string> received;  // for each watch: key@revision of all events

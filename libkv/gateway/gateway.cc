@@ -410,8 +410,9 @@ void serve(const rpc::Server& server, const GatewayOptions& options, const Metho
   const std::string path = "/" + std::string(types.service()->full_name()) + "/" + std::string(types.name());
   const rpc::Method* const method = server.find(path);
   if (method == nullptr) {
-    return answer(error_page({Code::kUnimplemented, "unknown method " + types.name() + " for service " +
-                                                        std::string(types.service()->full_name())}));
+    return answer(
+        error_page({Code::kUnimplemented, "unknown method " + std::string(types.name()) + " for service " +
+                                              std::string(types.service()->full_name())}));
   }
   const auto deadline = deadline_of(request.headers);
   if (!deadline) return answer(error_page(deadline.error()));

@@ -49,13 +49,14 @@ class Ids(unittest.TestCase):
                 self.kvctl("import", text=exported)
                 self.assertEqual(self.lease_of_key(), lease, exported)
 
-    def test_a_short_decimal_id_is_not_guessed_but_suggested(self):
-        self.kvctl("lease", "grant", "600", "--id=dec:100")
-        for command in ("revoke", "timetolive", "keep-alive"):
-            done = subprocess.run([testenv.binary("kvctl"), "--endpoints", self.server.endpoint, "lease", command, "100"],
-                                  capture_output=True, text=True, check=False, env=testenv.environment())
-            self.assertIn("write dec:100", done.stderr)
-        self.assertIn("revoked", self.kvctl("lease", "revoke", "dec:100"))
+    def test_a_short_or_rounded_decimal_id_is_not_guessed_but_explained(self):
+        for lease, given, advice in ((100, "100", "write dec:100"), (2**62 + 1, "4611686018427388000", "4000000000000001, rounded")):
+            self.kvctl("lease", "grant", "600", f"--id=dec:{lease}")
+            for command in ("revoke", "timetolive", "keep-alive"):
+                done = subprocess.run([testenv.binary("kvctl"), "--endpoints", self.server.endpoint, "lease", command, given],
+                                      capture_output=True, text=True, check=False, env=testenv.environment())
+                self.assertIn(advice, done.stderr)
+            self.assertIn("revoked", self.kvctl("lease", "revoke", f"dec:{lease}"))
 
     def test_members(self):
         for form in self.printed("ID", "member", "list"):

@@ -45,6 +45,23 @@ void suggest_decimal(Context& context, std::int64_t missing) {
     context.notify(text + " was read as hexadecimal; for the lease with this decimal ID, write dec:" + text);
 }
 
+/// For a lease that was not found: fails if its decimal ID looks like that of another one, rounded to a
+/// double.
+Outcome<void> check_not_rounded(Context& context, std::int64_t missing) {
+  const std::string& text = context.options.arguments()[0];
+  const auto rounded = static_cast<double>(missing);
+  const bool looks_rounded = text.ends_with('0') || text == format_fixed(rounded, 0);
+  if (text.size() <= 16 || parse_integer(text) != missing || !looks_rounded) return {};
+  const auto all = context.client.call(etcdserverpb::LeaseLeasesRequest());
+  if (!all) return {};  // the user may not be allowed to list them
+  for (const auto& lease : all->leases()) {
+    if (static_cast<double>(lease.id()) == rounded)
+      return refuse_usage("there is no lease " + text + ", but this may be the ID of lease " +
+                          lease_text(lease.id()) + ", rounded by a program such as jq; print IDs with --hex");
+  }
+  return {};
+}
+
 Outcome<ExitCode> run_lease_grant(Context& context) {
   etcdserverpb::LeaseGrantRequest request;
   const std::string& text = context.options.arguments()[0];
@@ -72,7 +89,9 @@ Outcome<ExitCode> run_lease_revoke(Context& context) {
   TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.arguments()[0]));
   request.set_id(id);
   auto outcome = call_and_show(context, request, "lease " + lease_text(id) + " revoked\n");
-  if (!outcome && outcome.error().exit == kExitNo) suggest_decimal(context, id);
+  if (outcome || outcome.error().exit != kExitNo) return outcome;
+  TRY(check_not_rounded(context, id));
+  suggest_decimal(context, id);
   return outcome;
 }
 
@@ -82,6 +101,9 @@ Outcome<ExitCode> run_lease_time(Context& context) {
   request.set_id(id);
   request.set_keys(context.options.is_on("keys"));
   TRY_ASSIGN(const auto response, context.client.call(request));
+  if (response.grantedttl() == 0) {
+    TRY(check_not_rounded(context, id));
+  }
   std::string text = "granted with TTL(" + std::to_string(response.grantedttl()) + "s), remaining(" +
                      std::to_string(response.ttl()) + "s)";
   const auto name = [&context](const std::string& key) { return name_for(context.io.out, key); };
@@ -124,6 +146,9 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
       renewed = renewer.renew(id, timeout, {});
     TRY_ASSIGN(const auto response, std::move(renewed));
     const bool has_ended = response.ttl() <= 0;
+    if (has_ended) {
+      TRY(check_not_rounded(context, id));
+    }
     show_lease(
         context, response,
         has_ended ? "expired or revoked." : "keepalived with TTL(" + std::to_string(response.ttl()) + ")");

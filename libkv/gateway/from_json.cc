@@ -140,7 +140,6 @@ bool MessageBuilder::store(Value value, auto get, auto set, auto add) {
   const Level& level = levels_.back();
   const Reflection& reflection = *level.message->GetReflection();
   if (level.is_duplicate) return (reflection.*get)(*level.message, level.field) == value || fail_duplicate();
-  if (value == Value() && chosen_in_oneof(*level.message, *level.field) != nullptr) return true;
   if (!check_oneof()) return false;
   (reflection.*(level.field->is_repeated() ? add : set))(level.message, level.field, std::move(value));
   return true;

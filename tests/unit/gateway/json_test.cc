@@ -140,7 +140,7 @@ TEST(FromJson, RefusesToDropAPartOfARequest) {
   for (const char* body :
        {R"({"success":[{"request_put":{},"request_delete_range":{}}]})", R"({"success":[{}],"success":[{}]})",
         R"({"success":[{"request_put":{},"requestPut":{}}]})", R"({"success":[{}],"success":null})",
-        R"({"compare":[{"version":5,"mod_revision":7}]})", R"({"compare":[{"value":"YQ==","lease":7}]})",
+        R"({"compare":[{"version":5,"mod_revision":0}]})", R"({"compare":[{"value":"YQ==","lease":7}]})",
         R"({"compare":[{"range_end":"YQ==","rangeEnd":""}]})", R"({"compare":[{"key":"","key":[97]}]})"}) {
     const auto txn = read<etcdserverpb::TxnRequest>(body);
     EXPECT_TRUE(!txn && txn.error().starts_with("proto: ")) << body;
@@ -149,7 +149,7 @@ TEST(FromJson, RefusesToDropAPartOfARequest) {
 
 TEST(FromJson, AcceptsRepetitionsThatLoseNothing) {
   for (const char* body : {R"({"version":5,"version":"5"})", R"({"version":null,"version":5,"lease":null})",
-                           R"({"value":"","lease":0,"version":5,"mod_revision":"0"})",
+                           R"({"value":"","lease":0,"mod_revision":"0","version":5})",
                            R"({"other":{"version":[1]},"other":2,"version":5})"}) {
     const auto compare = read<etcdserverpb::Compare>(body);
     EXPECT_TRUE(compare && compare->version() == 5) << body;

@@ -46,8 +46,13 @@ def raised_version(world, machine) -> int:
 def install(world, numbers, program: str, version: int) -> None:
     """Restarts one member after the other with this build."""
     world.program = program
-    while any(machine.program != program for machine in world.members):
-        with world.claim(numbers, where=lambda machine: machine.program != program) as (machine,):
+
+    def is_done() -> bool:
+        return all(machine.program == program for machine in world.members)
+
+    while not is_done():
+        # The last member with the other build may be removed while this waits for it.
+        with world.claim(numbers, where=lambda machine: machine.program != program or is_done()) as (machine,):
             stop(world, machine)
             machine.program = program
             world.start(machine)

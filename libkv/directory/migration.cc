@@ -159,11 +159,12 @@ raft::Result<void> migrate(const DataDirectory& directory, bool may_copy, const 
 raft::Result<void> migrate_and_tidy(const DataDirectory& directory, const raft::LogSink& log) {
   if (directory.read(directory.member() + kMigrating)) RETURN_IF_ERROR(migrate(directory, true, log));
   if (directory.is_flat()) {
-    if (::access((directory.member() + "/snap").c_str(), F_OK) == 0) return {};
+    const std::string member = directory.member();
+    if (::access((member + "/snap").c_str(), F_OK) == 0 && !layout::is_elsewhere(member)) return {};
     log_event(log, raft::LogLevel::kWarning, "data-outside-member-folder",
               {{"msg",
-                "member/ is missing or empty, but the data beside it is used; to reset this member, empty "
-                "the whole data directory"},
+                "until the upgrade is confirmed, the data is beside member/, so deleting or mounting that "
+                "folder does not affect it; use the whole data directory"},
                {"data_dir", directory.root()}});
     return {};
   }

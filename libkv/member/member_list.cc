@@ -348,7 +348,8 @@ std::string encode_formats(const Formats& formats) {
 
 std::optional<Formats> ask_for_formats(const Config& config, std::uint64_t cluster) {
   MemberListQuery query(config, std::string(kFormatsRequest));
-  if (!query.ask(peer_urls_in_settings(config))) return std::nullopt;
+  const auto urls = urls_to_dial(config, peer_urls_in_settings(config));
+  if (!urls || !query.ask(texts(*urls))) return std::nullopt;
   while (!query.is_done()) {
     const auto response = query.next(kRequestInterval);
     if (response && response->list && response->list->cluster == cluster && !response->list->members.empty())

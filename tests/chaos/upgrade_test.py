@@ -31,6 +31,7 @@ FLAGS = ("--snapshot-count=100", "--snapshot-catchup-entries=10")
 MISSED_WRITES = 300
 VERSION = "kvd_command_version"  # the metric with the version that the cluster uses (libkv/machine/command_version.h)
 SEGMENTS_VERSION = 6
+LOOKS_INTO_MEMBER_VERSION = 5  # the first release ignores that folder
 
 
 def revision(chaos_run: ChaosRun, server) -> int:
@@ -83,6 +84,9 @@ def confirm(chaos_run: ChaosRun, old: str, version: int) -> None:
     server.program = old
     if (status := server.start().wait_exit(30)) != 78:
         chaos_run.faults.append(f"after the confirmation, the older build ended with {status}")
+    (server.data_dir / "identity").unlink()  # as if only the folder member had been copied
+    if version >= LOOKS_INTO_MEMBER_VERSION and (status := server.start().wait_exit(30)) != 78:
+        chaos_run.faults.append(f"on the folder member alone, the older build ended with {status}")
     server.program = new
     server.start().wait_healthy(30)
 

@@ -29,6 +29,20 @@ std::string content(const std::string& path) {
   return {std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
 }
 
+TEST(Formats, PrecedeTheListOfMembers) {
+  const std::string list = encode_member_list(0xc1, sample_file().members);
+  const std::string bytes = encode_formats({.command_version = 9, .is_flat = false}) + list;
+  EXPECT_EQ(bytes.substr(0, 6), std::string("\x04\x09\0\0\0\0", 6));
+  const auto decoded = decode_member_list(bytes);
+  ASSERT_TRUE(decoded && decoded->formats);
+  EXPECT_EQ(decoded->formats->command_version, 9U);
+  EXPECT_FALSE(decoded->formats->is_flat);
+  EXPECT_EQ(decoded->cluster, 0xc1U);
+  EXPECT_FALSE(decode_member_list(list)->formats) << "as an older release responds";
+  for (std::size_t size = 0; size < bytes.size(); ++size)
+    EXPECT_FALSE(decode_member_list(bytes.substr(0, size))) << size;
+}
+
 TEST(FoundingFile, IsReadAsItWasWritten) {
   const TemporaryDirectory directory;
   ASSERT_TRUE(DataDirectory(directory.path()).prepare());

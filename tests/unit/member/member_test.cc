@@ -9,8 +9,11 @@
 #include "libkv/client/lock.h"
 #include "libkv/client/txn.h"
 #include "libkv/client/watcher.h"
+#include "libkv/machine/command_version.h"
 #include "libkv/member/embed.h"
+#include "libkv/member/member_list.h"
 #include "tests/support/fault_env.h"
+#include "tests/support/temporary_directory.h"
 #include "tools/kvd/config.h"
 
 namespace kv::member {
@@ -46,6 +49,22 @@ class UnansweredClient final : public raft::MemberListClient {
 
  private:
   std::atomic<std::chrono::steady_clock::time_point>& now_;
+};
+
+/// Responds like a cluster of a later release, to which the member at port 1 has been added.
+class NewerClusterClient final : public raft::MemberListClient {
+ public:
+  void request(const raft::Endpoint&, const std::string& body, std::chrono::milliseconds,
+               Done done) override {
+    const std::string formats = encode_formats({.command_version = kSupportedVersion + 1, .is_flat = false});
+    const MemberList list{.cluster = 0xc1,
+                          .members = {{.id = raft::NodeId(1), .peer_urls = {"http://127.0.0.1:1"}}},
+                          .is_current = true};
+    done(body == kFormatsRequest ? formats + encode_member_list(list.cluster, list.members)
+                                 : encode_join_response(list));
+  }
+  void run_until(std::chrono::steady_clock::time_point) override {}
+  void wake() override {}
 };
 
 class MemberTest : public ::testing::Test {
@@ -101,6 +120,20 @@ TEST_F(MemberTest, AFirstStartCanBeRepeatedAfterAPowerFailureAtAnyStep) {
     ASSERT_TRUE(put(*start(), "k"));
   }
   EXPECT_GT(step, 20U);
+}
+
+TEST_F(MemberTest, IsRefusedBeforeItStoresAnythingIfItIsTooOldForItsCluster) {
+  const raft::testing::TemporaryDirectory directory;
+  config_.data_dir = directory.path();
+  config_.joins = true;
+  config_.initial_cluster = {{"default", {"http://127.0.0.1:1"}}, {"b", {"http://127.0.0.1:2"}}};
+  config_.environment.disk = nullptr;
+  config_.environment.member_list_client = [](const auto&) { return std::make_unique<NewerClusterClient>(); };
+  const auto started = Member::start(config_);
+  ASSERT_FALSE(started);
+  EXPECT_EQ(started.error().code, raft::ErrorCode::kMismatch);
+  EXPECT_TRUE(started.error().what.contains("install the version")) << started.error().text();
+  EXPECT_TRUE(std::filesystem::is_empty(directory.path()));
 }
 
 TEST_F(MemberTest, ADiskErrorEndsTheRun) {

@@ -206,6 +206,8 @@ class OneMember(unittest.TestCase):
             put(server, b"damaged", 1)
             database = server.data_dir / "member/snap/db"
             wait_until(lambda: b"damaged0" in database.read_bytes(), "the write in the database")
+            server.terminate()
+            server.flags = ONLY_IN_THE_LOG  # a commit could copy the row while it is being damaged
             become("etcd", server)  # its log is no longer needed
             wait_healthy(server)
             with database.open("r+b") as file:

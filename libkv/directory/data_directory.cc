@@ -87,6 +87,7 @@ DataDirectory::DataDirectory(std::string root, const std::string& log, leveldb::
 }
 
 std::string DataDirectory::member() const {
+  if (disk_ != nullptr) return root_ + "/member";
   const auto has_home = [this](const char* home) { return files().FileExists(root_ + home + "/identity"); };
   return has_home(layout::kDatabase) || has_home(layout::kSecondHome) ? root_ : root_ + "/member";
 }
@@ -201,10 +202,15 @@ raft::Result<void> DataDirectory::end_first_start() const {
 
 raft::Result<void> DataDirectory::check_log(const Identity& identity) const {
   if (!has_log() && (!is_first_start() || exists(states()))) {
-    return fail(ErrorCode::kCorruption, log(),
-                "contains no Raft log, but " + root_ +
-                    " belongs to a member that had one; check --wal-dir, and that its disk is mounted; if "
-                    "the log is lost, empty the data directory, or run kvctl member replace");
+    const std::string place = disk_ == nullptr ? read(home() + kLogPlace).value_or("") : "";
+    const std::size_t line = place.find('\n') + 1;
+    const std::string last = line == 0 ? "" : " in " + place.substr(line, place.size() - line - 1);
+    return fail(
+        ErrorCode::kCorruption, log(),
+        "contains no Raft log, but " + root_ + " belongs to a member that had one" + last +
+            "; check --wal-dir, and that its disk is mounted; if the log is lost and a majority works "
+            "without this member, empty the data directory, or run kvctl member replace; otherwise "
+            "kvsnap restore can read the database");
   }
   // A log of an older version does not say whose it is.
   const std::string inside = DataDirectory(root_, "", disk_).log();
@@ -266,6 +272,11 @@ raft::Result<void> DataDirectory::check_usable() const {
             " belongs to no member; check that its disk is mounted; if it is lost, delete the log too");
   }
   if (has_only_placeholders(member())) {
+    if (exists(root_ + "/identity.ignored")) {
+      return fail(ErrorCode::kMismatch, root_,
+                  "has the data from before member/ was replaced; to use it again, rename identity.ignored "
+                  "to identity");
+    }
     return fail(
         ErrorCode::kMismatch, member(),
         "has only placeholders, so the data of this member is missing: kvd 0.2 and older keep it beside "
@@ -273,6 +284,9 @@ raft::Result<void> DataDirectory::check_usable() const {
         "delete the contents of this folder");
   }
   if (is_flat()) return {};
+  if (!exists(identity_file()) && !is_moving() && exists(member() + "/member" + layout::kDatabase))
+    return fail(ErrorCode::kMismatch, member() + "/member",
+                "has data one level too deep; move its contents up");
   for (const auto& path : raft::list_directory(home()).value_or(raft::Paths())) {
     if (path.filename() != "db" && path.extension() != ".db" && path.extension() != ".snap") continue;
     return fail(ErrorCode::kMismatch, path,
@@ -334,6 +348,7 @@ raft::Result<void> DataDirectory::order_set_aside() const {
 raft::Result<void> DataDirectory::set_aside_if_ordered() const {
   const auto suffix = read(home() + kSetAside);
   if (!suffix) return {};
+  if (disk_ == nullptr) RETURN_IF_ERROR(remove(member() + layout::kMigrating));
   if (has_placeholder()) {
     // Without an identity file, the placeholders would be a sign of lost data.
     if (is_placeholder(member() + layout::kFirstEtcdSegment))

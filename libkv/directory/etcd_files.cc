@@ -79,7 +79,8 @@ bool DataDirectory::has_placeholder() const {
 
 bool DataDirectory::has_only_placeholders(const std::string& directory) const {
   return !exists(identity_file()) && !is_moving() &&
-         (is_placeholder(directory + layout::kDatabase) ||
+         (files().FileExists(directory + layout::kMigrating) ||
+          is_placeholder(directory + layout::kDatabase) ||
           is_placeholder(directory + layout::kFirstEtcdSegment));
 }
 

@@ -17,6 +17,8 @@ inline constexpr const char* kDatabase = "/snap/db";
 /// The home while something else has the name kDatabase.
 inline constexpr const char* kSecondHome = "/snap/kvd";
 inline constexpr const char* kFirstEtcdSegment = "/wal/0000000000000000-0000000000000000.wal";
+/// Exists until the flat data has been removed. It shows that this data is a duplicate.
+inline constexpr const char* kMigrating = "/migrating";
 
 // These texts are recognised in existing directories, so they must never change.
 inline constexpr std::string_view kPlaceholder =

@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
+#include <span>
 #include <string>
 #include <system_error>
 
@@ -24,9 +25,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// In `member`, until the flat data has been removed. It shows that this data is a duplicate.
-constexpr const char* kMigrating = "/migrating";
-
 /// What belongs to a member besides its identity, state and log. A flat directory may have the user's files
 /// too.
 constexpr std::array kSmallFiles{
@@ -34,13 +32,21 @@ constexpr std::array kSmallFiles{
     "former-cluster", "former-peers",    "founding", "last-recovery", "last-start", "lease-reads",
     "lost-history-*", "moved-from-etcd", "recovery", "resync",        "set-aside",  "wal-dir"};
 
+/// The entries that come and go in a log or among the states, and the placeholder for etcd's log.
+constexpr std::array kChangingNames{"000000*",     "[0-9][0-9][0-9][0-9][0-9][0-9].l[od][gb]",
+                                    "MANIFEST-*",  "partial",
+                                    "partial.old", "segment-*"};
+
+bool matches(const fs::path& path, std::span<const char* const> patterns) {
+  return std::ranges::any_of(
+      patterns, [&](const char* pattern) { return ::fnmatch(pattern, path.filename().c_str(), 0) == 0; });
+}
+
 raft::Paths small_files_in(const std::string& directory) {
   raft::Paths paths = raft::list_directory(directory).value_or(raft::Paths());
   std::erase_if(paths, [](const fs::path& path) {
     std::error_code ignored;
-    return !fs::is_regular_file(path, ignored) || std::ranges::none_of(kSmallFiles, [&](const char* pattern) {
-      return ::fnmatch(pattern, path.filename().c_str(), 0) == 0;
-    });
+    return !fs::is_regular_file(path, ignored) || !matches(path, kSmallFiles);
   });
   return paths;
 }
@@ -69,12 +75,19 @@ bool is_same(const std::string& one, const std::string& other) {
   return fs::equivalent(one, other, ignored);
 }
 
-/// Removes placeholders and the result of an earlier attempt. A mount point or a user's link stays.
-raft::Result<void> clear_target(const std::string& path) {
+/// Removes the placeholder and an earlier copy of `source`. Other files, a mount point and a user's link
+/// stay.
+raft::Result<void> clear_target(const std::string& path, const std::string& source) {
   if (layout::is_migration_link(path)) return layout::remove_tree(path);
+  std::error_code error;
+  if (!fs::exists(path, error)) return {};
+  if (fs::equivalent(path, source, error) || error || !fs::exists(source, error))
+    return raft::fail(raft::ErrorCode::kIo, path, "cannot be told apart from " + source);
   const raft::Paths of_etcd = layout::etcd_log_files(path);
-  for (const fs::path& entry : raft::list_directory(path).value_or(raft::Paths())) {
-    if (entry.filename() != "lost+found" && std::ranges::count(of_etcd, entry) == 0)
+  ASSIGN_OR_RETURN(const raft::Paths entries, raft::list_directory(path));
+  for (const fs::path& entry : entries) {
+    const bool is_copy = matches(entry, kChangingNames) || fs::exists(source / entry.filename(), error);
+    if (is_copy && entry.filename() != "lost+found" && std::ranges::count(of_etcd, entry) == 0)
       RETURN_IF_ERROR(layout::remove_tree(entry));
   }
   ::rmdir(path.c_str());
@@ -90,18 +103,28 @@ raft::Result<void> copy_part(const std::string& from, const std::string& to) {
   return {};
 }
 
+/// A link within the data directory is relative, so that a copy does not lead to the original's files.
+std::string link_text(const std::string& root, const std::string& target, const fs::path& link) {
+  const std::string inside = layout::real_path(root) + "/";
+  const std::string real = layout::real_path(target);
+  const std::string parent = layout::real_path(link.parent_path());
+  return real.starts_with(inside) && parent.starts_with(inside)
+             ? fs::path(real).lexically_relative(parent).string()
+             : real;
+}
+
 /// Makes the state or the log available at `to`. It is available at `from` at every moment.
 raft::Result<void> bring_part(const std::string& root, const std::string& from, const std::string& to,
                               bool may_copy) {
   if (!is_same(from, to)) {
-    RETURN_IF_ERROR(clear_target(to));
+    RETURN_IF_ERROR(clear_target(to, from));
     // A part that the user has put on another disk stays there.
     const bool stays = layout::is_elsewhere(from);
-    const std::string link = stays ? layout::real_path(from) : to.substr(root.size() + 1);
+    const std::string link = stays ? link_text(root, from, to) : to.substr(root.size() + 1);
     if (::symlink(link.c_str(), to.c_str()) != 0 ||
         (!stays && ::renameat2(AT_FDCWD, from.c_str(), AT_FDCWD, to.c_str(), RENAME_EXCHANGE) != 0)) {
       if (!may_copy) return raft::fail(raft::ErrorCode::kUnavailable, to, std::strerror(errno));
-      RETURN_IF_ERROR(clear_target(to));
+      RETURN_IF_ERROR(clear_target(to, from));
       RETURN_IF_ERROR(copy_part(from, to));
     }
   }
@@ -124,7 +147,8 @@ raft::Result<void> fill_member_folder(const DataDirectory& directory, bool may_c
   if (filled || !directory.is_flat()) return filled;
   // Copies would become outdated, and take space.
   if (!layout::is_elsewhere(directory.states())) RETURN_IF_ERROR(layout::remove_tree(home));
-  if (moves_log && !is_same(directory.log(), log)) RETURN_IF_ERROR(clear_target(log));
+  static_cast<void>(directory.lock_out_etcd());  // so that one placeholder is there at every moment
+  if (moves_log && !is_same(directory.log(), log)) RETURN_IF_ERROR(clear_target(log, directory.log()));
   RETURN_IF_ERROR(directory.lock_out_etcd());
   return filled;
 }
@@ -146,7 +170,7 @@ raft::Result<void> remove_flat_data(const DataDirectory& directory) {
   if (layout::etcd_log_files(directory.member() + "/wal").empty())
     RETURN_IF_ERROR(layout::remove_tree(segment));
   RETURN_IF_ERROR(directory.record_log(identity));
-  return layout::remove_tree(directory.member() + kMigrating);
+  return layout::remove_tree(directory.member() + layout::kMigrating);
 }
 
 raft::Result<void> migrate(const DataDirectory& directory, bool may_copy, const raft::LogSink& log) {
@@ -157,7 +181,7 @@ raft::Result<void> migrate(const DataDirectory& directory, bool may_copy, const 
 }
 
 raft::Result<void> migrate_and_tidy(const DataDirectory& directory, const raft::LogSink& log) {
-  if (directory.read(directory.member() + kMigrating)) RETURN_IF_ERROR(migrate(directory, true, log));
+  if (directory.read(directory.member() + layout::kMigrating)) RETURN_IF_ERROR(migrate(directory, true, log));
   if (directory.is_flat()) {
     const std::string member = directory.member();
     if (::access((member + "/snap").c_str(), F_OK) == 0 && !layout::is_elsewhere(member)) return {};
@@ -177,17 +201,20 @@ raft::Result<void> migrate_and_tidy(const DataDirectory& directory, const raft::
   const auto text = directory.read(flat);
   if (!text || layout::is_guard(flat)) return {};
   log_event(log, raft::LogLevel::kWarning, "old-data-ignored",
-            {{"msg", "the data in member/ is used; snap and wal beside it can be deleted"},
+            {{"msg",
+              "the data in member/ is used; the former data is not in the folder that it has replaced, but "
+              "in snap, wal and identity.ignored beside it"},
              {"data_dir", directory.root()}});
   RETURN_IF_ERROR(directory.write(flat + ".ignored", *text));
   return directory.write(flat, layout::kGuard);
 }
 
 void log_postponed(const raft::Error& error, const raft::LogSink& log) {
-  log_event(
-      log, raft::LogLevel::kWarning, "migration-postponed",
-      {{"msg", "data is still outside of member/; the next stop or start of this member copies it there"},
-       {"error", error.text()}});
+  log_event(log, raft::LogLevel::kWarning, "migration-postponed",
+            {{"msg",
+              "data is still outside of member/; the next stop or start of this member copies it there; if "
+              "that data does not outlive the container, save a snapshot first"},
+             {"error", error.text()}});
 }
 
 }  // namespace
@@ -195,12 +222,19 @@ void log_postponed(const raft::Error& error, const raft::LogSink& log) {
 void migrate_while_running(const DataDirectory& directory, const raft::LogSink& log) {
   if (!directory.is_flat()) return;
   auto done = layout::create_private(directory.member());
-  if (done) done = directory.write(directory.member() + kMigrating, "");
+  if (done) done = directory.write(directory.member() + layout::kMigrating, "");
   if (done) done = migrate(directory, false, log);
   if (!done) log_postponed(done.error(), log);
 }
 
 void complete_migration(const DataDirectory& directory, const raft::LogSink& log) {
+  if (layout::is_guard(directory.root() + "/identity") && ::access(directory.home().c_str(), F_OK) != 0) {
+    log_event(
+        log, raft::LogLevel::kWarning, "member-folder-empty",
+        {{"msg",
+          "a member has run here, but its data is gone; unless it was reset, check that its disk is mounted"},
+         {"path", directory.member()}});
+  }
   if (!directory.identity() || !directory.has_log()) return;
   const auto lock = directory.lock_log();
   if (!lock) return;

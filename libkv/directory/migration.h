@@ -19,7 +19,8 @@ inline constexpr std::uint32_t kMemberFolderVersion = 8;
 /// small files.
 KV_EXPORT void migrate_while_running(const DataDirectory& directory, const raft::LogSink& log);
 
-/// Does what migrate_while_running() has left, if anything, unless a member runs. Logs the result.
+/// Does what migrate_while_running() has left, if anything, unless a member runs. Logs the result, and
+/// warns if `member` and the rest of the directory do not agree.
 KV_EXPORT void complete_migration(const DataDirectory& directory, const raft::LogSink& log);
 
 /// Gives the flat layout to a claimed directory without a log, so that the member can be rolled back like its

@@ -79,7 +79,14 @@ raft::Result<void> Participant::start(const std::stop_token& stop) {
   }
   if (!list_.is_initial_member && config_.environment.disk == nullptr && !directory_.has_log()) {
     list_.formats = ask_for_formats(config_, list_.cluster);
-    if (list_.formats) RETURN_IF_ERROR(check_supported(list_.formats->command_version, kSupportedVersion));
+    if (list_.formats) {
+      RETURN_IF_ERROR(check_supported(list_.formats->command_version, kSupportedVersion));
+    } else if (directory_.is_first_start() || !directory_.identity()) {
+      log_event(log_, raft::LogLevel::kWarning, "configuration-warning",
+                {{"msg",
+                  "no member has reported its version; a rollback of this one to 0.2 will need an empty data "
+                  "directory"}});
+    }
   }
   if (const auto lost = directory_.read(own_file(kLostHistoryFile)))
     return raft::fail(raft::ErrorCode::kCorruption, own_file(kLostHistoryFile), *lost);

@@ -19,7 +19,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "soak"))
 import testenv
 from disk import LoopDisk
 from first_start_test import CONFIG, prepared_cluster, serve
-from lost_data_test import remove, wait_for_voters
+from lost_data_test import DATA, remove, wait_for_voters
 from mounts import enter_namespace, mount_volume
 from waiting import wait_until
 
@@ -97,7 +97,11 @@ class Folder(Base):
         self.assert_only_in_member("first")
         saved = self.member.rename(self.work / "member.bak")
         self.tool("kvwal", "verify", saved)
+        shutil.copytree(saved, self.member / "member")
+        self.assert_refused("one level too deep")
+        remove(self.member)
         serve(self.server)
+        self.server.wait_for_log("event=member-folder-empty")
         self.assertEqual(self.server.metric("etcd_debugging_mvcc_keys_total"), 0)
         self.server.terminate()
         remove(self.member)
@@ -151,6 +155,7 @@ class Folder(Base):
         option = f"--wal-dir={self.data}/wal"
         self.server.flags += (option,)
         self.store("saved")
+        self.assertIn(f"had one in {self.data}/wal;", self.tool("kvd", *self.server.command()[1:-1], code=DATA))
         self.tool("kvsnap", "restore", self.data, "--data-dir", self.work / "saved")
         remove(self.member)
         self.assert_refused("belongs to no member")
@@ -177,6 +182,9 @@ class Upgrade(Base):
             remove(path)
         self.assert_refused("has only placeholders")
         empty(self.member)
+        (self.member / "migrating").touch()
+        self.assert_refused("the data of this member is missing")
+        empty(self.member)
         self.store("new")
 
     def test_the_folder_is_removed_or_replaced_before_the_confirmation(self):
@@ -186,11 +194,15 @@ class Upgrade(Base):
         remove(self.member)
         self.store("old")
         self.server.wait_for_log("event=data-outside-member-folder")
-        remove(self.member)
+        placeholders = self.member.rename(self.work / "placeholders")
         saved.rename(self.member)
         self.assert_serves("swapped in")
         self.server.wait_for_log("event=old-data-ignored")
-        self.assertTrue((self.data / "snap").exists())
+        remove(self.member)
+        placeholders.rename(self.member)
+        self.assert_refused("rename identity.ignored to identity")
+        (self.data / "identity.ignored").rename(self.data / "identity")
+        self.assert_serves("old")
 
     def test_an_archiver_goes_on(self):
         self.unpack_release()
@@ -230,6 +242,19 @@ class Upgrade(Base):
         self.server.kill()
         self.assert_serves("later")
         self.assertTrue((self.member / "wal").samefile(self.data / "wal"))
+        self.assertFalse((self.member / "wal").readlink().is_absolute(), "a copy would use the log of the original")
+
+    def test_other_files_in_the_place_of_the_log_are_kept(self):
+        self.unpack_release()
+        notes = self.member / "wal/notes.log"
+        notes.touch()
+        serve(self.server)
+        self.confirm("migration-postponed")
+        self.ask("put", "k", "later")
+        self.server.terminate()
+        self.assert_only_in_member("later")
+        self.assertTrue(notes.exists())
+        self.assertIn("later", self.tool("kvwal", "dump", self.data / "wal"), "scripts still name the old place")
 
     def test_a_member_that_joins_before_the_confirmation_has_the_old_layout(self):
         self.unpack_release()

@@ -377,7 +377,7 @@ class Archiver {
 }  // namespace
 
 Outcome<void> archive(const ParsedOptions& parsed) {
-  const std::string& given = parsed.arguments().front();
+  const std::string given = source_of(parsed.arguments().front());
   const std::string to = parsed.text("to");
   if (to.empty()) return refuse_usage("--to is missing: the directory of the archive");
   TRY_ASSIGN(std::string wal, wal_directory(given));

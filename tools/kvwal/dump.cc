@@ -296,13 +296,13 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const std::st
 
 Outcome<void> dump(const ParsedOptions& parsed) {
   TRY_ASSIGN(const Selection selection, Selection::make(parsed));
-  TRY(print_selected(parsed, parsed.arguments().front(), selection));
+  TRY(print_selected(parsed, source_of(parsed.arguments().front()), selection));
   return {};
 }
 
 Outcome<void> grep(const ParsedOptions& parsed) {
   TRY_ASSIGN(const Selection selection, Selection::make(parsed, parsed.arguments()[0]));
-  TRY_ASSIGN(const std::uint64_t count, print_selected(parsed, parsed.arguments()[1], selection));
+  TRY_ASSIGN(const std::uint64_t count, print_selected(parsed, source_of(parsed.arguments()[1]), selection));
   if (count == 0) return refuse(kExitNo, "");
   return {};
 }

@@ -83,7 +83,7 @@ void print_table(const Files& files, const std::vector<Run>& runs) {
 }  // namespace
 
 Outcome<void> list(const ParsedOptions& parsed) {
-  const std::string& given = parsed.arguments().front();
+  const std::string given = source_of(parsed.arguments().front());
   std::vector<Run> runs;
   std::uint64_t cluster = 0;
   const auto add = [&](const raft::Entry& entry) { add_entry(runs, entry, cluster); };

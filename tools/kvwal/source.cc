@@ -36,6 +36,15 @@ Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, 
   return problems.empty() ? Outcome<void>() : refuse(kExitData, problems);
 }
 
+std::string source_of(const std::string& argument) {
+  const std::filesystem::path path = (std::filesystem::path(argument) / "").parent_path();
+  const std::string parent = path.has_parent_path() ? path.parent_path().string() : ".";
+  std::error_code ignored;
+  const bool has_moved = path.filename() == "wal" && !std::filesystem::exists(path, ignored) &&
+                         kv::DataDirectory(parent).has_log();
+  return has_moved ? parent : argument;
+}
+
 Outcome<std::string> wal_directory(const std::string& given) {
   TRY(check_readable(given));
   std::error_code error;

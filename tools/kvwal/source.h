@@ -11,6 +11,9 @@
 
 namespace tools::kvwal {
 
+/// Returns `argument`, or the data directory if it names the place that the log had there up to 0.2.
+std::string source_of(const std::string& argument);
+
 /// Returns the directory of the log: `given` itself, or the one in it if `given` is a data directory. Fails
 /// with 66 if it does not exist, and with 77 without permission to read it.
 Outcome<std::string> wal_directory(const std::string& given);

@@ -68,7 +68,7 @@ Outcome<void> verify_history(const std::string& directory, std::uint64_t cluster
 }  // namespace
 
 Outcome<void> verify(const ParsedOptions& parsed) {
-  const std::string& given = parsed.arguments().front();
+  const std::string given = source_of(parsed.arguments().front());
   if (const std::vector<std::uint64_t> histories = kv::backup::histories_in(given); !histories.empty()) {
     Outcome<void> all;
     for (const std::uint64_t cluster : histories) {

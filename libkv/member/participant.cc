@@ -272,7 +272,7 @@ raft::Result<void> Participant::tick() {
   publish(now);
   const std::vector<MemberInfo> known = server_->members();
   peers_->log_names(known);
-  peers_->check_own_schemes(known, now);
+  if (last_start_.peer_urls.replaces.empty()) peers_->check_own_schemes(known, now);
   // A new member has no table of members until it has received a snapshot.
   peers_->look_up(*server_, known.empty() ? list_.members : known, now);
   return {};

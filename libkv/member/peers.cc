@@ -57,11 +57,15 @@ void Peers::check_own_schemes(const std::vector<kv::MemberInfo>& members, Clock:
   std::vector<std::string> right = self->peer_urls;
   for (const std::string& url : wrong) std::erase(right, url);
   add_missing(with_other_schemes(wrong), right);
+  const std::string advice =
+      peer_tls_of(config_)
+          ? "restart this member with the scheme of its URLs, or run: "
+          : "all members need --peer-cert-file before a URL changes to https; before you restart any, run: ";
   log_event(log_, raft::LogLevel::kWarning, "peer-scheme-mismatch",
             {{"urls", raft::comma_list(wrong)},
              {"listen_peer_urls", raft::comma_list(texts(config_.listen_peer_urls))},
-             {"action", "restart this member with the scheme of its URLs, or run: kvctl member update " +
-                            raft::describe(self_) + " --peer-urls=" + raft::comma_list(right)}});
+             {"action", advice + "kvctl member update " + raft::describe(self_) +
+                            " --peer-urls=" + raft::comma_list(right)}});
 }
 
 void Peers::look_up(ReplicaServer& server, const std::vector<kv::MemberInfo>& known, Clock::time_point now) {
@@ -70,7 +74,9 @@ void Peers::look_up(ReplicaServer& server, const std::vector<kv::MemberInfo>& kn
   if (!lookup_ && now >= next_lookup_ && (must_ask_.exchange(false) || is_lost)) {
     next_lookup_ = now + kLookupInterval;
     std::vector<std::string> urls = without_outdated_http(config_, peer_urls_in_settings(config_));
-    for (const kv::MemberInfo& member : known) add_missing(member.peer_urls, urls);
+    for (const kv::MemberInfo& member : known) {
+      if (const auto dialled = urls_to_dial(config_, member.peer_urls)) add_missing(texts(*dialled), urls);
+    }
     for (const std::string& own : texts(config_.initial_advertise_peer_urls)) std::erase(urls, own);
     static_cast<void>(lookup_.emplace(config_).ask(urls));  // those before an error are enough
   }

@@ -35,13 +35,17 @@ void Peer::start() {
 
 void Peer::set_urls(std::vector<Url> urls) {
   if (stopped_ || urls == urls_) return;
-  const Url current = url();
   urls_ = std::move(urls);
   hosts_.clear();
-  auto kept = std::ranges::find(urls_, current);
-  if (kept == urls_.end()) kept = std::ranges::find(urls_, with_other_scheme(current));
+  auto kept = std::ranges::find(urls_, dialled_);
+  if (kept == urls_.end()) kept = std::ranges::find(urls_, with_other_scheme(dialled_));
   if (established_ && kept != urls_.end()) {
     attempts_ = static_cast<std::size_t>(kept - urls_.begin());
+    if (kept->has_tls() && !dialled_.has_tls())
+      report(LogLevel::kWarning, "peer-not-encrypted",
+             !context_.client_tls
+                 ? kNoPeerTls
+                 : "its URL is https now, but the connection from before remains until that member restarts");
     return;
   }
   attempts_ = 0;
@@ -55,12 +59,8 @@ void Peer::stop() {
   disconnect();
 }
 
-const Url& Peer::url() const {
-  return urls_[attempts_ % urls_.size()];
-}
-
 Endpoint Peer::endpoint() const {
-  return endpoint_of(url());
+  return endpoint_of(dialled_);
 }
 
 void Peer::after(Clock::duration delay, std::function<void()> then) {
@@ -73,8 +73,9 @@ void Peer::after(Clock::duration delay, std::function<void()> then) {
 
 void Peer::connect() {
   attempting_ = true;
+  dialled_ = urls_[attempts_ % urls_.size()];
   ++timers_;
-  if (url().has_tls() && !context_.client_tls) return on_lost(kNoPeerTls);
+  if (dialled_.has_tls() && !context_.client_tls) return on_lost(kNoPeerTls);
   Host& host = hosts_[describe(endpoint())];
   if (!host.lookup.valid()) host.lookup = Lookups::of_process().begin(endpoint());
   await_lookup({});
@@ -101,7 +102,7 @@ void Peer::await_lookup(Clock::duration waited) {
 
 void Peer::open(Sender& sender, ConnectionKind kind, Addresses addresses, std::function<void()> established) {
   sender.connect({.peer = id_,
-                  .url = url(),
+                  .url = dialled_,
                   .addresses = std::move(addresses),
                   .kind = kind,
                   .silence_timeout = silence_timeout_},
@@ -125,6 +126,9 @@ void Peer::on_established() {
   stats_->connects += 1;
   stats_->connected = true;
   report(LogLevel::kInfo, "peer-connected", "");
+  if (!dialled_.has_tls() && std::ranges::any_of(context_.listen_urls, &Url::has_tls))
+    report(LogLevel::kWarning, "peer-not-encrypted",
+           "this member listens on https, but that one has an http URL");
 }
 
 void Peer::on_lost(const std::string& reason) {
@@ -163,9 +167,9 @@ void Peer::disconnect() {
 /// subject every attempt would be logged.
 void Peer::report(LogLevel level, std::string_view event, const std::string& reason) {
   LogFields fields{{"peer", describe(id_)}, {"address", describe(endpoint())}};
-  const std::string subject = log_line(url().scheme, fields);
+  const std::string subject = log_line(dialled_.scheme, fields);
   if (!reason.empty()) fields.push_back({"reason", reason});
-  fields.push_back({"scheme", url().scheme});
+  fields.push_back({"scheme", dialled_.scheme});
   context_.event_log.report(level, subject, std::string(event) + reason, event, fields);
 }
 

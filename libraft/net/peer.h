@@ -119,7 +119,6 @@ class Peer : public std::enable_shared_from_this<Peer> {
   void on_established();
   void on_lost(const std::string& reason);
   void disconnect();
-  [[nodiscard]] const Url& url() const;
   [[nodiscard]] Endpoint endpoint() const;
   void report(LogLevel level, std::string_view event, const std::string& reason);
 
@@ -135,6 +134,7 @@ class Peer : public std::enable_shared_from_this<Peer> {
 
   // Used only by the I/O thread.
   std::vector<Url> urls_;
+  Url dialled_;  // of the current attempt or connection, which can outlive its entry in urls_
   std::map<std::string, Host> hosts_;  // by endpoint
   std::size_t attempts_ = 0;           // selects the URL
   Backoff backoff_;

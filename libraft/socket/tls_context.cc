@@ -217,9 +217,10 @@ class TlsContext::Loaded {
   TlsConnection begin(Clock::time_point now, std::chrono::milliseconds wait_max) {
     const std::lock_guard lock(mutex_);
     finish_check(now);
-    if (now >= next_check_ && !check_.valid()) {
+    if (now >= next_check_ && !(check_.valid() && was_awaited_)) {
       next_check_ = now + kCheckInterval;
-      begin_check();
+      if (!check_.valid()) begin_check();
+      was_awaited_ = true;
       check_.wait_for(wait_max);
       finish_check(now);
     }
@@ -261,6 +262,7 @@ class TlsContext::Loaded {
 
   /// The files may be on a network file system that hangs, and the caller serves other connections as well.
   void begin_check() {
+    was_awaited_ = false;
     check_ = run_detached("certificates", [loader = load_, options = options_, protocols = protocols_,
                                            files = files_, known = states_] {
       Check check{.states = current_states(files)};
@@ -304,6 +306,7 @@ class TlsContext::Loaded {
   Clock::time_point next_check_;
   Clock::time_point next_refresh_;
   std::future<Check> check_;     // valid while a check is in progress
+  bool was_awaited_ = false;     // a check that hangs delays only one connection
   std::string last_error_;       // of the last attempt to load changed files
   Clock::time_point report_at_;  // if this error lasts
 };

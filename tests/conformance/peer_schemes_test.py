@@ -100,6 +100,7 @@ class PeerSchemes(unittest.TestCase):
             member.scheme = "https"
         self.restart(*self.members)
         self.await_urls()
+        self.assertNotIn("peer-scheme-mismatch", "".join(member.log() for member in self.members))
         self.list_urls_in_options()
         lost = self.members[0]
         lost.kill()
@@ -131,6 +132,24 @@ class PeerSchemes(unittest.TestCase):
             self.ask(*line.partition("kvctl ")[2].rstrip('"').split())
             member.scheme = "https"
         self.await_urls()
+
+    def test_connections_that_remain_without_tls_are_reported(self):
+        first, second = self.add("http", "http")
+        first.listens = ("http", "https")
+        self.restart(first, second)
+        first.wait_for_log("event=peer-not-encrypted", "has an http URL")
+        self.register(first, "https")
+        second.wait_for_log("event=peer-not-encrypted", "until that member restarts")
+        first.kill()
+        self.assertTrue(second.wait_for_log("event=peer-disconnected")[0].endswith("scheme=http"))
+
+    def test_an_https_url_in_a_cluster_without_certificates_is_reported(self):
+        self.flags = ()
+        first, second = self.add("http", "http")
+        self.restart(first, second)
+        self.register(first, "https")
+        first.wait_for_log("event=peer-scheme-mismatch", "all members need --peer-cert-file")
+        second.wait_for_log("has no certificate or CA")
 
     def test_an_https_url_is_never_used_without_tls(self):
         for member in self.add("https", "https"):

@@ -116,8 +116,7 @@ raft::Result<void> check_owner(const std::string& name, const Urls& peer_urls, c
       "belongs to member '" + name + "' with the peer URLs " + raft::comma_list(peer_urls) +
           ", but the options are those of '" + config.name + "' with " + raft::comma_list(configured) +
           "; use another --data-dir; to change both the name and the peer URLs of this member, restart it "
-          "after each change; to make it a cluster of its own, " +
-          (config.force_new_cluster ? "run kvd recover" : "add --force-new-cluster"));
+          "after each change; to make it a cluster of its own, add --force-new-cluster");
 }
 
 bool are_default_urls(const Urls& peer_urls) {

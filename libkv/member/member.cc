@@ -240,6 +240,7 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
   migrate_if_confirmed();
   RETURN_IF_ERROR(
       client_servers_->listen(participant_->server(), [this] { return participant_->peers().metrics(); }));
+  rearm_force_option(config_, log_);
   serve_clients_if_due();
   return {};
 }

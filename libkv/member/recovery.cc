@@ -208,19 +208,38 @@ raft::Result<kv::MemberInfo> take_self(std::vector<kv::MemberInfo>& members, con
   return self;
 }
 
-/// Members that run without a quorum are no obstacle: they cannot commit anything.
+/// Asks a member for a read that its leader confirms, for long enough that an election can end.
+bool confirms_a_read(const Config& config, const kv::MemberInfo& member) {
+  MemberListQuery query(config, encode_join_request(config.environment.random()));
+  const auto deadline = config.environment.now() + 3 * config.election_timeout;
+  while (config.environment.now() < deadline && query.ask(member.peer_urls, kProbeTimeout)) {
+    const auto response = query.next(kProbeTimeout);
+    if (response && response->list && response->list->is_current) return true;
+    config.environment.sleep(config.heartbeat_interval);
+  }
+  return false;
+}
+
+/// Members that run without a quorum are no obstacle: they cannot commit anything. Counting them is not
+/// enough, because `members` may be outdated, and they may reach members that this one cannot.
 raft::Result<void> check_quorum_lost(const RecoveryOptions& options, const Identity& identity,
                                      const std::vector<kv::MemberInfo>& members) {
+  std::vector<kv::MemberInfo> others;
   std::string running;
-  const std::size_t available = count_voters(members, [&](const kv::MemberInfo& member) {
-    if (member.id.value() == identity.member) return true;
-    options.progress("checking whether member " + raft::describe(member.id) + " is running");
-    if (!options.is_running(identity.cluster, member)) return false;
-    running += (running.empty() ? "member " : " and member ") + raft::describe(member.id) + " (" +
-               member.name + ") is running at " + raft::comma_list(member.peer_urls);
-    return true;
-  });
-  if (running.empty() || available <= count_voters(members) / 2) return {};
+  std::size_t votes = 0;
+  for (const kv::MemberInfo& member : members) {
+    if (member.id.value() != identity.member) {
+      options.progress("checking whether member " + raft::describe(member.id) + " is running");
+      if (!options.is_running(identity.cluster, member)) continue;
+      others.push_back(member);
+      running += (running.empty() ? "member " : " and member ") + raft::describe(member.id) + " (" +
+                 member.name + ") is running at " + raft::comma_list(member.peer_urls);
+    }
+    if (!member.learner) ++votes;
+  }
+  const bool has_majority = votes > count_voters(members) / 2 ||
+                            (options.has_quorum && std::ranges::any_of(others, options.has_quorum));
+  if (others.empty() || !has_majority) return {};
   return fail(ErrorCode::kUnavailable, options.data_dir,
               "was not recovered, because " + running +
                   ", so the cluster has a majority if you start this member without --force-new-cluster; to "
@@ -269,7 +288,7 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   }
   ASSIGN_OR_RETURN(auto lock, lock_log(directory));
   RETURN_IF_ERROR(directory.check_log(old));
-  RETURN_IF_ERROR(read_last_start(directory));
+  ASSIGN_OR_RETURN(const auto last_start, read_last_start(directory));
   const auto work = remove_work_later(data_dir);
   RETURN_IF_ERROR(copy_old_data(options));
   // The log is applied to a second copy, because entries that are not committed must not get into the old
@@ -287,6 +306,12 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   ASSIGN_OR_RETURN(const auto members, old_members(state, directory, raft::NodeId(old.member)));
   recovery.others = members;
   ASSIGN_OR_RETURN(const kv::MemberInfo self, take_self(recovery.others, old, data_dir));
+  if (!options.may_be_unstarted && !last_start && self.name.empty()) {
+    return fail(ErrorCode::kMismatch, data_dir,
+                "was restored as one of several members, which --force-new-cluster would split; remove the "
+                "option; to run this member alone, run: kvd recover --data-dir " +
+                    raft::shell_word(data_dir));
+  }
   RETURN_IF_ERROR(check_quorum_lost(options, old, members));
   recovery.name = self.name;
   recovery.last = state.machine->applied().index;
@@ -334,7 +359,11 @@ RecoveryOptions recovery_options(const Config& config, RecoveryProgress progress
     const auto is_of_cluster = [cluster](const MemberList& list) { return list.cluster == cluster; };
     return any_member_list(config, member.peer_urls, is_of_cluster, kProbeTimeout);
   };
-  return {config.data_dir, config.directory().log(), is_running, std::move(progress)};
+  return {.data_dir = config.data_dir,
+          .wal_dir = config.directory().log(),
+          .is_running = is_running,
+          .progress = std::move(progress),
+          .has_quorum = [&config](const kv::MemberInfo& member) { return confirms_a_read(config, member); }};
 }
 
 raft::Result<void> recover_if_forced(const Config& config, const raft::LogSink& log,
@@ -348,7 +377,9 @@ raft::Result<void> recover_if_forced(const Config& config, const raft::LogSink& 
               {{"msg", "--force-new-cluster has no effect, as " + reason}});
     return raft::Result<void>();
   };
-  if (was_recovered(config.data_dir)) {
+  // Settings with another name and other URLs are not those in which the option was left.
+  ASSIGN_OR_RETURN(const auto last, read_last_start(directory));
+  if (was_recovered(config.data_dir) && (!last || check_owner(last->name, last->peer_urls.urls, config))) {
     return no_effect(
         "this member has not been started without it since its last use; remove the option; if the "
         "majority is lost again, stop this member and run: kvd recover --data-dir " +
@@ -356,23 +387,30 @@ raft::Result<void> recover_if_forced(const Config& config, const raft::LogSink& 
   }
   RETURN_IF_ERROR(check_join_token(config, *identity));
   RETURN_IF_ERROR(check_ports());
-  ASSIGN_OR_RETURN(const auto recovery, recover_member(recovery_options(config, progress)));
+  RecoveryOptions options = recovery_options(config, progress);
+  options.may_be_unstarted = false;
+  ASSIGN_OR_RETURN(const auto recovery, recover_member(options));
   if (!recovery) return no_effect("this cluster has no other member; remove the option");
   log_recovery(*recovery, log);
   return {};
 }
 
-raft::Result<void> record_force_option(const Config& config, const Identity& identity,
-                                       const raft::LogSink& log) {
-  if (config.environment.disk != nullptr || config.force_new_cluster == was_recovered(config.data_dir))
+raft::Result<void> record_force_option(const Config& config, const Identity& identity) {
+  if (config.environment.disk != nullptr || !config.force_new_cluster || was_recovered(config.data_dir))
     return {};
   const DataDirectory directory = config.directory();
-  if (config.force_new_cluster)
-    return directory.write(directory.last_recovery_file(), render(RecoveryOrder{.identity = identity}));
+  auto written = directory.write(directory.last_recovery_file(), render(RecoveryOrder{.identity = identity}));
+  if (!written) written.error().what += "; a start without --force-new-cluster does not need this file";
+  return written;
+}
+
+void rearm_force_option(const Config& config, const raft::LogSink& log) {
+  if (config.environment.disk != nullptr || config.force_new_cluster || !was_recovered(config.data_dir))
+    return;
+  const DataDirectory directory = config.directory();
   // A member must be able to start with a full disk.
   if (const auto emptied = directory.write(directory.last_recovery_file(), ""); !emptied)
     log_event(log, raft::LogLevel::kError, "marker-write-failed", {{"error", emptied.error().text()}});
-  return {};
 }
 
 raft::Result<std::optional<Recovery>> recover_member(const RecoveryOptions& options) {

@@ -30,6 +30,10 @@ struct RecoveryOptions {
   std::uint64_t cluster = draw_id();           ///< the ID of the new cluster
   /// For the databases. It must use the real file system. Null: that of libraft/disk/disk_env.h.
   std::shared_ptr<leveldb::Env> env = nullptr;
+  /// Returns whether a running member can complete a linearizable read. Null: none can.
+  std::function<bool(const kv::MemberInfo& member)> has_quorum = nullptr;
+  /// False if the request may be older than the restore that has created the directory.
+  bool may_be_unstarted = true;
 };
 
 /// `config` must exist longer than the result.
@@ -54,8 +58,8 @@ struct Recovery {
 /// Until the new state is complete and durable, the old data is not changed. After that,
 /// finish_recovery() completes the recovery if the process has crashed.
 ///
-/// Errors: kUnavailable if this member is running, or enough others for a majority with it, kNotFound if
-/// there is no data, kMismatch if the data cannot be used, and those of the databases.
+/// Errors: kUnavailable if this member is running, or the cluster has a majority with or without it,
+/// kNotFound if there is no data, kMismatch if the data cannot be used, and those of the databases.
 KV_EXPORT raft::Result<std::optional<Recovery>> recover_member(const RecoveryOptions& options);
 
 /// Completes a recovery that was interrupted after the point of no return. Returns false if there is none.
@@ -69,9 +73,11 @@ raft::Result<void> recover_if_forced(const Config& config, const raft::LogSink& 
                                      const RecoveryProgress& progress,
                                      const std::function<raft::Result<void>()>& check_ports);
 
-/// Records whether this start has --force-new-cluster. The caller must hold the lock of the log.
-raft::Result<void> record_force_option(const Config& config, const Identity& identity,
-                                       const raft::LogSink& log);
+/// Records that this start has --force-new-cluster, if so. The caller must hold the lock of the log.
+raft::Result<void> record_force_option(const Config& config, const Identity& identity);
+
+/// Called after a successful start. If it lacks --force-new-cluster, lets the option act again.
+void rearm_force_option(const Config& config, const raft::LogSink& log);
 
 /// Returns whether this member was recovered, or started with --force-new-cluster, and has not been started
 /// without that option since.

@@ -89,7 +89,7 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
                                .has_segment_thread = disk == nullptr};
   adjust.log(log_options);
   ASSIGN_OR_RETURN(self.log_, raft::open_log_store(log_options));
-  RETURN_IF_ERROR(record_force_option(config, identity, log));
+  RETURN_IF_ERROR(record_force_option(config, identity));
   RETURN_IF_ERROR(directory.end_first_start());
   // A member must be able to start with a full disk.
   const auto recorded = directory.record_log(identity);

@@ -23,7 +23,7 @@ from ports import free_port  # noqa: E402
 from server import Server  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
-OK, NO_INPUT, UNAVAILABLE, NOBODY = 0, 66, 69, 65534
+OK, NO_INPUT, UNAVAILABLE, CONFIG, NOBODY = 0, 66, 69, 78, 65534
 FORCE = ("--force-new-cluster",)
 
 
@@ -256,9 +256,9 @@ class ForcedStart(unittest.TestCase):
             first = restart(cluster.servers[0], FORCE).wait_healthy(WAIT_SECONDS)
             cluster.servers = [first]
             grow(cluster, kvctl, "added", FORCE)
-            first.flags, running = (), first.process
-            self.assertEqual(first.start().wait_exit(), UNAVAILABLE)  # a start that fails must not count as one without the option
-            first.process = running
+            first.kill()
+            with socket.create_server(("127.0.0.1", first.client_port)):
+                self.assertEqual(restart(first).wait_exit(), UNAVAILABLE)  # a start that fails does not count as one without the option
             for server in cluster.servers:
                 kill_all(cluster)
                 restart(server, FORCE).wait_for_log("--force-new-cluster has no effect", "kvd recover")
@@ -276,6 +276,29 @@ class ForcedStart(unittest.TestCase):
                 self.assertEqual(list(server.data_dir.rglob("*recover*")), [])
             server.start().wait_healthy(WAIT_SECONDS)
             self.assertEqual(list(kvctl.members()), [server.name])
+
+    def test_an_outdated_member_does_not_split_from_a_cluster_that_works(self):
+        with started_cluster(4) as (cluster, kvctl):
+            leader = cluster.leader()
+            outdated, *others = [server for server in cluster.servers if server is not leader]
+            outdated.kill()
+            for server in (outdated, *others):
+                kvctl("member", "remove", server.name, endpoints=leader.endpoint)
+                server.kill()
+            self.assertEqual(restart(outdated, FORCE).wait_exit(), UNAVAILABLE)
+            outdated.wait_for_log(f"({leader.name}) is running at")
+
+    def test_a_leftover_option_does_not_split_a_restored_cluster(self):
+        with started_cluster(2) as (cluster, kvctl):
+            server, backup = cluster.servers[0], cluster.directory / "backup"
+            kvctl("snapshot", "save", str(backup))
+            kill_all(cluster)
+            shutil.rmtree(server.data_dir)
+            subprocess.run([testenv.binary("kvsnap"), "restore", backup, "--data-dir", server.data_dir, "--name", server.name,
+                            "--initial-cluster", server.initial_cluster], check=True, capture_output=True, env=testenv.environment())
+            self.assertEqual(restart(server, FORCE).wait_exit(), CONFIG)
+            self.assertIn("is now the only member", recover(server))
+            server.start().wait_healthy(WAIT_SECONDS)
 
     def test_another_survivor_without_a_quorum_is_no_obstacle(self):
         with started_cluster(4) as (cluster, kvctl):
@@ -303,9 +326,9 @@ class NewAddress(unittest.TestCase):
         with started_cluster(1) as (cluster, kvctl):
             kvctl("put", "w/key", "v")
             self.serves_elsewhere(cluster, kvctl, FORCE)
+            self.serves_elsewhere(cluster, kvctl, FORCE)
             recover(cluster.servers[0])
             self.serves_elsewhere(cluster, kvctl)
-            self.serves_elsewhere(cluster, kvctl, FORCE)
 
     def test_after_a_recovery_that_was_not_told_where_the_log_is(self):
         cluster = Cluster("kvd", 2)

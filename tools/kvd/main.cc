@@ -340,8 +340,10 @@ raft::Result<void> recover_command(const Config& config) {
   if (*recovery) {
     std::fputs(describe(**recovery).c_str(), stdout);
   } else {
-    std::printf("%s: nothing to do, as this member is the only one of its cluster\n",
-                config.data_dir.c_str());
+    std::printf(
+        "%s: nothing to do, as this member is the only one of its cluster; its next start may have any name "
+        "and URLs\n",
+        config.data_dir.c_str());
   }
   return {};
 }

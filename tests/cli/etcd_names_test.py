@@ -23,10 +23,13 @@ class Names(KvctlTestCase):
     def put(self):
         return json.loads(self.call("etcdctl put k v -w json"))["header"]["revision"]
 
-    def test_a_missing_key_is_no_failure_for_etcdctl(self):
-        for more in ("", "--prefix", "--prefix --stream", f"--endpoints=:{self.server.client_port}"):
-            self.assertEqual(self.call(f"etcdctl get missing {more}"), "")
-            self.kvctl("get", "missing", *more.split(), code=NO)
+    def test_a_missing_key_has_the_exit_code_of_earlier_releases(self):
+        self.call("etcdctl get missing", NO)
+        self.call("etcdctl get missing --allow-missing")
+
+    def test_an_endpoint_can_be_a_port_alone(self):
+        self.put()
+        self.assertEqual(self.call(f"etcdctl get k --endpoints=:{self.server.client_port}"), "k\nv\n")
 
     def test_errors_contain_the_words_of_etcd(self):
         old = self.put()

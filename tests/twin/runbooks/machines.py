@@ -159,6 +159,6 @@ class Machine(Shell):
                 raise Failed(ERROR, refusal[0])
             if self.process.poll() is not None:
                 raise Failed(ERROR, f"{self.name} exits with {self.process.returncode}: {self.log()[-700:].strip()}")
-            self.run(self.ctl(f"get probe --consistency={consistency}", seconds=3))
+            self.run(self.ctl(f"get probe --count-only -w fields --consistency={consistency}", seconds=3))
 
         eventually(read, despite="get probe")

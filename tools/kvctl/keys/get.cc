@@ -88,7 +88,7 @@ Outcome<ExitCode> run_get(Context& context) {
     kv.set_value(context.options.text("default"));
   }
   print(context.io.out, style, response);
-  const bool excused = with_default || context.options.is_on("allow-missing") || context.io.is_called_etcdctl;
+  const bool excused = with_default || context.options.is_on("allow-missing");
   return missing && !excused ? kExitNo : kExitOk;
 }
 

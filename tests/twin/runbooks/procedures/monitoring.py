@@ -27,6 +27,15 @@ def metrics_and_probes(lab):
     lab.run(f"{page}/livez; {page}/readyz?exclude=linearizable_read; {page}/health?serializable=true")
 
 
+def probe_by_read(lab):
+    """Check a member by reading a key that does not exist."""
+    (one,) = lab.cluster(1)
+    probe = "get none" if lab.attempt("get a missing key", lab.run, "etcdctl get none") else "get none --allow-missing"
+    lab.run(one.ctl(probe), "^$")
+    one.stop()
+    lab.fails(one.ctl(probe, seconds=2))
+
+
 def status(lab):
     """Scripts find the leader and the members in the output of etcdctl."""
     leader, *_ = lab.leader_first(lab.cluster())

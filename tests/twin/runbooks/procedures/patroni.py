@@ -52,7 +52,7 @@ def shared_store(lab):
     require(not replica.dcs.set_config_value("{}", version), "a concurrent change is accepted")
     eventually(lambda: require(replica.dcs.get_cluster().config.data == {"pause": True}, "the replica does not see the change"))
     other.dcs.delete_cluster()
-    lab.run("etcdctl get --prefix /service/other/", "^$")
+    lab.run("etcdctl get --prefix /service/other/ --count-only -w fields", '"Count" : 0')
     _settle(lab, primary, replica)
 
 

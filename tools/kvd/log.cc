@@ -63,7 +63,8 @@ std::string journal_field(std::string_view key, std::string_view value) {
 }
 
 /// Sends a journal entry with the line as the message, and each field of the event.
-bool send_entry(JournalSend send, raft::LogLevel level, std::string_view event, const raft::LogFields& own) {
+bool send_entry(const JournalSend& send, raft::LogLevel level, std::string_view event,
+                const raft::LogFields& own) {
   std::vector<std::string> fields{"MESSAGE=" + raft::log_line(event, own),
                                   "PRIORITY=" + std::string(priority(level).substr(1, 1)),
                                   "SYSLOG_IDENTIFIER=kvd", journal_field("event", event)};
@@ -212,8 +213,8 @@ bool stderr_is_journal() {
 
 JournalSend find_journal() {
   if (::access(kJournalSocket, F_OK) != 0) return nullptr;
-  return [](const iovec* fields, int count) {
-    return send_datagram(kJournalSocket, encode_journal_entry({fields, fields + count})) ? 0 : -1;
+  return [journal = std::make_shared<DatagramSender>(kJournalSocket)](const iovec* fields, int count) {
+    return journal->send(encode_journal_entry({fields, fields + count})) ? 0 : -1;
   };
 }
 

@@ -37,7 +37,7 @@ class LogQueue {
 };
 
 /// A function like sd_journal_sendv(3), which sends one entry. Returns a negative number if it was not sent.
-using JournalSend = int (*)(const struct iovec* fields, int count);
+using JournalSend = std::function<int(const struct iovec* fields, int count)>;
 
 struct LogOptions {
   raft::LogLevel level = raft::LogLevel::kInfo;

@@ -1,6 +1,8 @@
 #include "tools/kvd/notify.h"
 
 #include <cstdlib>
+#include <memory>
+#include <tuple>
 #include <utility>
 
 #include "tools/kvd/systemd.h"
@@ -99,8 +101,8 @@ void ServiceNotifier::reloading() const {
 
 ServiceNotifier make_service_notifier() {
   const char* const variable = std::getenv("NOTIFY_SOCKET");
-  const std::string address = variable == nullptr ? "" : variable;
-  return {[address](const std::string& message) { send_datagram(address, message); },
+  const auto sender = std::make_shared<DatagramSender>(variable == nullptr ? "" : variable);
+  return {[sender](const std::string& message) { std::ignore = sender->send(message); },
           watchdog_interval(std::getenv("WATCHDOG_USEC"), std::getenv("WATCHDOG_PID"))};
 }
 

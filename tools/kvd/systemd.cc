@@ -8,22 +8,26 @@
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 namespace tools::kvd {
 
-bool send_datagram(std::string_view address, std::string_view message) {
-  sockaddr_un target{.sun_family = AF_UNIX};
-  if (address.empty() || address.size() >= sizeof target.sun_path) return false;
-  address.copy(target.sun_path, address.size());
-  if (address.front() == '@') target.sun_path[0] = '\0';
-  const auto length = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + address.size());
+DatagramSender::DatagramSender(std::string address)
+    : address_(std::move(address)),
+      socket_(address_.empty() ? -1 : ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0)) {}
 
-  const int sender = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (sender < 0) return false;
-  const auto sent = TEMP_FAILURE_RETRY(::sendto(sender, message.data(), message.size(), MSG_NOSIGNAL,
-                                                reinterpret_cast<const sockaddr*>(&target), length));
-  ::close(sender);
-  return sent >= 0;
+DatagramSender::~DatagramSender() {
+  if (socket_ >= 0) ::close(socket_);
+}
+
+bool DatagramSender::send(std::string_view message) const {
+  sockaddr_un target{.sun_family = AF_UNIX};
+  if (socket_ < 0 || address_.size() >= sizeof target.sun_path) return false;
+  address_.copy(target.sun_path, address_.size());
+  if (address_.front() == '@') target.sun_path[0] = '\0';
+  const auto length = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + address_.size());
+  return TEMP_FAILURE_RETRY(::sendto(socket_, message.data(), message.size(), MSG_NOSIGNAL,
+                                     reinterpret_cast<const sockaddr*>(&target), length)) >= 0;
 }
 
 std::string encode_journal_entry(std::span<const iovec> fields) {

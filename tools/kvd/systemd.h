@@ -14,9 +14,22 @@ namespace tools::kvd {
 
 inline constexpr const char* kJournalSocket = "/run/systemd/journal/socket";
 
-/// Sends a message to a Unix socket: a path, or an abstract name that begins with '@'. Returns whether it was
-/// sent.
-bool send_datagram(std::string_view address, std::string_view message);
+/// Sends messages to a Unix socket, also after the process has run out of file descriptors. Thread-safe.
+class DatagramSender {
+ public:
+  /// `address` is a path, or an abstract name that begins with '@'. If it is empty, nothing is sent.
+  explicit DatagramSender(std::string address);
+  DatagramSender(const DatagramSender&) = delete;
+  DatagramSender& operator=(const DatagramSender&) = delete;
+  ~DatagramSender();
+
+  /// Returns whether the message was sent.
+  [[nodiscard]] bool send(std::string_view message) const;
+
+ private:
+  const std::string address_;
+  const int socket_;
+};
 
 /// Encodes a journal entry. Each field is NAME=VALUE, and the value may contain any bytes.
 std::string encode_journal_entry(std::span<const iovec> fields);

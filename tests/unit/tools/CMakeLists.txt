@@ -1,6 +1,6 @@
 kvd_test(kvd_config_test
   SOURCES durable_file_test.cc join_token_test.cc kvd_config_test.cc kvd_etcd_settings_test.cc kvd_join_test.cc kvd_log_test.cc
-    kvd_notify_test.cc kvd_preflight_test.cc kvd_log_queue_test.cc kvd_reload_test.cc
+    kvd_notify_test.cc kvd_preflight_test.cc kvd_log_queue_test.cc kvd_reload_test.cc kvd_systemd_test.cc
   LINKS kvd_lib certificate_support test_support
   LABELS unit)
 kvd_test(kvctl_test

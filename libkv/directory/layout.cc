@@ -10,6 +10,7 @@
 #include <fstream>
 #include <system_error>
 
+#include "libkv/directory/mount_point.h"
 #include "libraft/base/durable_file.h"
 
 namespace kv::layout {
@@ -71,9 +72,8 @@ bool is_writable(const std::string& path) {
 }
 
 bool is_elsewhere(const std::string& path) {
-  struct statx found{};
-  return ::statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, STATX_TYPE, &found) == 0 &&
-         (S_ISLNK(found.stx_mode) || (found.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0);
+  std::error_code ignored;
+  return fs::is_symlink(path, ignored) || is_mount_point(path);
 }
 
 std::string real_path(const std::string& path) {

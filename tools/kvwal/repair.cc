@@ -11,6 +11,7 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libkv/directory/link_tree.h"
+#include "libkv/directory/mount_point.h"
 #include "libkv/machine/state_machine.h"
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/machine/states/state_directory.h"
@@ -204,10 +205,7 @@ Outcome<void> swap_logs(const std::string& wal, const std::string& repaired, con
 
 /// A log on another disk may be a mount point, or in a directory that this user cannot change.
 bool can_be_renamed(const std::string& wal) {
-  struct statx found{};
-  const bool is_mount_point = ::statx(AT_FDCWD, wal.c_str(), 0, 0, &found) == 0 &&
-                              (found.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
-  return !is_mount_point && ::access(fs::path(wal).parent_path().c_str(), W_OK) == 0;
+  return !kv::is_mount_point(wal) && ::access(fs::path(wal).parent_path().c_str(), W_OK) == 0;
 }
 
 /// Like swap_logs(), for a directory that has to stay.

@@ -8,6 +8,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -59,7 +60,7 @@ class RecipeSink final : public WatchSink {
   void events(const WatchEvents& events) override {
     std::vector<mvccpb::Event> copied;
     for (const Event* event : events.events)
-      copied.emplace_back().ParseFromString(std::string(event->message(false)));
+      std::ignore = copied.emplace_back().ParseFromString(std::string(event->message(false)));
     wake(std::move(copied), events.revision);
   }
   void canceled(const WatchCanceled&) override { wake({}, 0); }

@@ -44,7 +44,7 @@ class LeaseServiceTest : public ServicesTest {
                                          {.on_message =
                                               [&](const std::string& bytes) {
                                                 const std::lock_guard lock(mutex);
-                                                answers.emplace_back().ParseFromString(bytes);
+                                                EXPECT_TRUE(answers.emplace_back().ParseFromString(bytes));
                                               },
                                           .on_done =
                                               [&](rpc::Status got) {

@@ -254,7 +254,7 @@ TEST_F(LockElectionTest, ObserversReceiveEachLeaderAndEachValue) {
                        {.on_message =
                             [&](const std::string& bytes) {
                               v3electionpb::LeaderResponse response;
-                              response.ParseFromString(bytes);
+                              EXPECT_TRUE(response.ParseFromString(bytes));
                               const std::lock_guard guard(mutex);
                               seen.push_back(response.kv().key() + "=" + response.kv().value());
                               changed.notify_all();

@@ -1,6 +1,7 @@
 // Requests, endpoints, lines of an import, and the requests of benchmarks.
 #include "tools/kvctl/keys/requests.h"
 
+#include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
 #include <sstream>
@@ -67,10 +68,12 @@ TEST(RangeRequest, IsCreatedFromAllOptions) {
             {"a", "--limit", "3", "--rev", "7", "--sort-by", "modify", "--keys-only", "--consistency", "s",
              "--min-mod-rev", "1", "--max-mod-rev", "2", "--min-create-rev", "3", "--max-create-rev", "4"}));
   ASSERT_TRUE(request);
-  EXPECT_EQ(request->ShortDebugString(),
-            "key: \"a\" limit: 3 revision: 7 sort_order: ASCEND sort_target: MOD serializable: true "
-            "keys_only: true "
-            "min_mod_revision: 1 max_mod_revision: 2 min_create_revision: 3 max_create_revision: 4");
+  std::string text;
+  ASSERT_TRUE(google::protobuf::TextFormat::PrintToString(*request, &text));
+  EXPECT_EQ(text,
+            "key: \"a\"\nlimit: 3\nrevision: 7\nsort_order: ASCEND\nsort_target: MOD\nserializable: true\n"
+            "keys_only: true\n"
+            "min_mod_revision: 1\nmax_mod_revision: 2\nmin_create_revision: 3\nmax_create_revision: 4\n");
 }
 
 TEST(PutRequest, LeasesAreHexadecimal) {

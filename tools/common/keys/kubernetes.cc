@@ -156,7 +156,7 @@ const UnknownField* field_in(const UnknownFieldSet& fields, int number, UnknownF
 
 std::string bytes_in(const UnknownFieldSet& fields, int number) {
   const UnknownField* const field = field_in(fields, number, UnknownField::TYPE_LENGTH_DELIMITED);
-  return field != nullptr ? field->length_delimited() : "";
+  return field != nullptr ? std::string(field->length_delimited()) : "";
 }
 
 /// Decodes one object.
@@ -214,7 +214,7 @@ class ObjectDecoder {
 
   Decoded field(const UnknownField& value, Shape shape, int depth) {
     if (value.type() == UnknownField::TYPE_LENGTH_DELIMITED)
-      return delimited(value.length_delimited(), shape, depth);
+      return delimited(std::string(value.length_delimited()), shape, depth);
     const std::uint64_t number = value.type() == UnknownField::TYPE_VARINT    ? value.varint()
                                  : value.type() == UnknownField::TYPE_FIXED32 ? value.fixed32()
                                                                               : value.fixed64();

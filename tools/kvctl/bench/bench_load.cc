@@ -7,6 +7,7 @@
 #include <mutex>
 #include <random>
 #include <thread>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -30,7 +31,7 @@ class UpdateCaller final : public BenchCaller {
   using BenchCaller::BenchCaller;
 
   void call(Channel& channel, std::uint64_t key, SteadyTime) override {
-    if (request_.compare().empty()) request_.ParseFromString(template_.make(key));
+    if (request_.compare().empty()) std::ignore = request_.ParseFromString(template_.make(key));
     channel.unary(template_.path(), request_.SerializeAsString(), token_.options(),
                   [this](const kv::rpc::UnaryResult& result) { on_response(result); });
   }

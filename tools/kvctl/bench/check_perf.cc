@@ -190,7 +190,7 @@ Outcome<ExitCode> run_check_perf(Context& context) {
                                      shell_word(plan.prefix));
   }
   raft::raise_open_files_limit();
-  Settings settings = context.settings;
+  kv::client::Settings settings = context.client.settings();
   if (!context.options.is_set("timeout")) settings.timeout = kPerfTimeout;
   // A cluster can be checked while a member is down.
   std::erase_if(settings.endpoints, [&](const Endpoint& endpoint) {

@@ -1,7 +1,7 @@
 // Turns off protobuf's own log, which newer versions write through Abseil.
 #pragma once
 
-#include <google/protobuf/message_lite.h>
+#include <google/protobuf/stubs/common.h>
 
 #if GOOGLE_PROTOBUF_VERSION >= 4022000
 #include <absl/base/log_severity.h>

@@ -34,6 +34,7 @@ def setUpModule():
     subprocess.run(["tar", "-cf", successor, "-C", HOME, "new"], check=True)
     subprocess.run([SOURCE / "tools/devkit/rpm.sh", successor, HOME], check=True)
     shutil.copy(*PACKAGES.glob("*.rpm"), HOME / "old.rpm")
+    run(f"{APT} install rpm >/dev/null")
 
 
 class Portable(unittest.TestCase):
@@ -67,11 +68,19 @@ class Portable(unittest.TestCase):
         self.check_life_cycle("/usr/local", "umask 077; old/install.sh", "new/install.sh", "old/install.sh --remove")
 
     def test_the_rpm_as_a_service(self):
-        run(f"{APT} install rpm >/dev/null")
         self.assertRegex(run("rpm -qp --requires old.rpm"), r"glibc >= 2\.\d+")
         self.assertNotIn(".so", run("rpm -qp --provides old.rpm"))
         same_files = "cd old && find bin lib share -type f | xargs -I @ cmp @ /usr/@"
         self.check_life_cycle("/usr", f"{RPM} -i old.rpm && {same_files}", f"{RPM} -U kvd-99.0-*.rpm", f"{RPM} -e kvd")
+
+    def test_no_package_is_installed_behind_the_archive(self):
+        run("old/install.sh")
+        self.assertIn("install.sh --remove", run(f"! {RPM} -i old.rpm"))
+        for package in PACKAGES.glob("kvd_*.deb"):
+            shutil.copy(package, HOME)
+            self.assertIn("install.sh --remove", run(f"! dpkg -i {package.name}"))
+        self.assertFalse(exists("/usr/bin/kvd"))
+        run("old/install.sh --remove && rm -r /etc/kvd /etc/default/kvd-backup /var/lib/kvd && userdel kvd")
 
     def test_each_bundled_library_has_a_version_and_a_licence(self):
         components = json.loads((HOME / "old/share/kvd/sbom.cdx.json").read_text())["components"]

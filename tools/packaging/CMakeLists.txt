@@ -85,7 +85,7 @@ set(CPACK_DEBIAN_KVD_PACKAGE_SUGGESTS "kv-tools")
 set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_SUGGESTS "age, rclone")
 set(debian ${CMAKE_CURRENT_SOURCE_DIR}/debian)
 set(CPACK_DEBIAN_KVD_PACKAGE_CONTROL_EXTRA
-  ${debian}/postinst ${debian}/prerm ${debian}/postrm)
+  ${debian}/preinst ${debian}/postinst ${debian}/prerm ${debian}/postrm)
 set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_CONTROL_EXTRA
   ${debian}/kv_tools/postinst ${debian}/kv_tools/prerm ${debian}/kv_tools/postrm)
 

@@ -7,7 +7,6 @@
 %global _buildhost localhost
 %global _binary_payload w6.gzdio
 %global _binary_filedigest_algorithm 8
-%global clamp_mtime_to_source_date_epoch 1
 %global use_source_date_epoch_as_buildtime 1
 
 Name: kvd
@@ -30,8 +29,14 @@ whose licences are in /usr/share/licenses/kvd.
 mkdir -p "%{buildroot}/usr"
 cd "%{kvd_tree}"
 cp -a bin lib share "%{buildroot}/usr"
-install -D -m 644 share/kvd/kvd.conf "%{buildroot}/etc/kvd/kvd.conf"
-install -D -m 644 share/kvd/kvd-backup "%{buildroot}/etc/default/kvd-backup"
+install -D -p -m 644 share/kvd/kvd.conf "%{buildroot}/etc/kvd/kvd.conf"
+install -D -p -m 644 share/kvd/kvd-backup "%{buildroot}/etc/default/kvd-backup"
+
+%pre
+if [ -e /usr/local/share/kvd/installed-files ]; then
+  echo "kvd: the installation from the archive would hide this package; first run its install.sh --remove, which keeps settings and data" >&2
+  exit 1
+fi
 
 %post
 systemd-sysusers kvd.conf

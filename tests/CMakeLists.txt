@@ -65,7 +65,7 @@ function(kvd_test name)
   endif()
 endfunction()
 
-# The system's Python, which can import Debian's packages grpcio and etcd3.
+# The system's Python, which can import Debian's packages grpcio and etcd3. With conda-forge's toolchain, tools/dev names another.
 find_program(KVD_TEST_PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH REQUIRED)
 # Tests of real processes multiply their timeouts by this number, as builds with sanitizers are slower.
 set(KVD_TIME_SCALE 1)

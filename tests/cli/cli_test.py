@@ -46,7 +46,7 @@ class KvctlTestCase(unittest.TestCase):
         shutil.rmtree(cls.directory, ignore_errors=True)
 
     def environment(self, **extra):
-        path = f"{testenv.bin_dir()}:/usr/bin:/bin"
+        path = testenv.shell_path()
         return testenv.environment(**({"PATH": path, "KVCTL_ENDPOINTS": self.server.endpoint} | extra))
 
     def kvctl(self, *arguments, stdin=b"", code=OK, **environment):

@@ -91,7 +91,7 @@ class Completion(unittest.TestCase):
         cls.cluster = Cluster("kvd", 1)
         cls.cluster.start()
         cls.environment = testenv.environment(
-            PATH=f"{testenv.bin_dir()}:/usr/bin:/bin", KVCTL_ENDPOINTS=cls.cluster.servers[0].endpoint
+            PATH=testenv.shell_path(), KVCTL_ENDPOINTS=cls.cluster.servers[0].endpoint
         )
         cls.directory = Path(tempfile.mkdtemp(prefix="completion-test-"))
         (cls.directory / "from-a-file").write_text("of the file")

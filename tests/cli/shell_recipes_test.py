@@ -37,7 +37,7 @@ class Recipes(unittest.TestCase):
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.cluster = self.enterContext(Cluster("kvd", 3))
         self.environment = testenv.environment(
-            PATH=f"{testenv.bin_dir()}:/usr/bin:/bin", KVCTL_TIMEOUT=f"{30 * testenv.time_scale()}s",
+            PATH=testenv.shell_path(), KVCTL_TIMEOUT=f"{30 * testenv.time_scale()}s",
             KVCTL_ENDPOINTS=",".join(server.endpoint for server in self.cluster.servers))
         testenv.tool("jq", "jq")
         for name, text in PROGRAMS.items():

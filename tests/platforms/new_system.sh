@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs a shell command on a new, minimal system, as an ordinary user with sudo, in a copy of the sources without .git.
-# usage: new_system.sh [--again] bookworm|trixie|noble COMMAND
+# usage: new_system.sh [--again] bookworm|trixie|noble|minimal COMMAND
+# minimal is Debian 12 without apt, sudo, Python and a compiler, but with this machine's micromamba.
 # The system is in build/platforms, and shares this machine's network. --again: use that of the last call, with today's sources.
 # Packages come from the mirror that apt uses here, or from mmdebstrap's default for a release of another distribution.
 set -euo pipefail
@@ -12,17 +13,23 @@ AGAIN=no
 readonly ROOT AGAIN SUITE=$1 COMMAND=$2 SYSTEM=$ROOT/build/platforms/$1 AUTHORITIES=/etc/ssl/certs/ca-certificates.crt
 
 make_system() {
-  local label=Debian components=main mirror
+  local label=Debian components=main mirror contents
   [[ $SUITE != noble ]] || label=Ubuntu components=main,universe
   # shellcheck disable=SC2016  # apt-get replaces it
   mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Identifier: Packages' "Label: $label" | sed -n 1p)
   rm -rf "$SYSTEM"
   mkdir -p "$SYSTEM"
   # Every installed system has procps. As a dependency of cmake, its boot script would count as a new service.
-  mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io --include=sudo,passwd,mount,procps --components="$components" \
-    "$SUITE" "$SYSTEM" ${mirror:+"$mirror"} </dev/null
+  contents=(--variant=apt '--include=sudo,passwd,mount,procps' "$SUITE")
+  [[ $SUITE != minimal ]] || contents=(--variant=essential '--include=passwd,mount' bookworm)
+  mmdebstrap --quiet --dpkgopt=force-unsafe-io --components="$components" "${contents[@]}" "$SYSTEM" ${mirror:+"$mirror"} </dev/null
   chroot "$SYSTEM" useradd --uid 1234 --create-home --shell /bin/bash user
-  echo 'user ALL=(ALL) NOPASSWD: ALL' >"$SYSTEM/etc/sudoers.d/user"
+  if [[ $SUITE == minimal ]]; then
+    install "${KVD_MICROMAMBA:-$(command -v micromamba)}" "$SYSTEM/usr/local/bin/micromamba"
+    install -D -m 644 "$AUTHORITIES" "$SYSTEM$AUTHORITIES"
+  else
+    echo 'user ALL=(ALL) NOPASSWD: ALL' >"$SYSTEM/etc/sudoers.d/user"
+  fi
   printf '%s\n' "127.0.0.1 localhost $HOSTNAME" >"$SYSTEM/etc/hosts"
   # pip and npm trust whom this machine trusts.
   cp "$AUTHORITIES" "$SYSTEM/etc/authorities.crt"

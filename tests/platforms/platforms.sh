@@ -3,6 +3,29 @@
 
 readonly PLATFORMS=$ROOT/tests/platforms
 
+# The preset dev compiles every source by itself.
+platform_sources() {
+  step "each source by itself" "$ROOT/tools/dev" build dev
+}
+
+# An ordinary user without apt, sudo and a compiler, and the release that this user makes.
+platform_minimal() {
+  local built=$ROOT/build/platforms/minimal/home/user/kvd/build system=("$PLATFORMS/new_system.sh" --again minimal)
+  KVD_MICROMAMBA=$(command -v micromamba) || fail "test platforms minimal: needs micromamba"
+  export KVD_MICROMAMBA
+  step "minimal run" "$PLATFORMS/new_system.sh" minimal 'tests/platforms/confined.sh tools/dev run'
+  [[ -d $built ]] || return 0  # skipped
+  step "minimal test" "${system[@]}" 'tests/platforms/confined.sh tools/dev test'
+  ! grep ': warning:' "$LOGS/minimal-run.log" "$built/logs/release-compiler.log" || fail "conda-forge's g++ warns"
+  step "minimal release" "${system[@]}" 'tests/platforms/confined.sh tools/dev release; tests/packages/run_archive.sh build/dist'
+  install_packages package rpm
+  step "Debian packages" "$ROOT/tools/dev" package
+  step "archive and RPM as services" "$ROOT/tests/support/needs.sh" machines "$ROOT/tests/documents/debian.sh" --bare \
+    /usr/bin/python3 -B "$ROOT/tests/packages/portable_test.py" "$built/dist"
+  step "archive in a mixed cluster" /usr/bin/python3 -B "$PLATFORMS/release_cluster.py" "$built"/dist/*.tar.gz "$ROOT/build/packages" \
+    "$built"/conda/env/*-conda-linux-gnu/sysroot
+}
+
 platform_cmake() {
   step "plain CMake and subprojects" /usr/bin/python3 -B "$PLATFORMS/cmake_test.py" Build
 }
@@ -40,7 +63,7 @@ platform_compilers() {
 # test_platforms [PART...]
 test_platforms() {
   local part
-  [[ $# -gt 0 ]] || set -- cmake arm64 debian12 debian13 compilers
+  [[ $# -gt 0 ]] || set -- sources cmake minimal arm64 debian12 debian13 compilers
   for part; do
     declare -F "platform_$part" >/dev/null || usage_error "test platforms: unknown part '$part'"
   done

@@ -32,10 +32,60 @@ class Scripts(unittest.TestCase):
     def test_without_apt_only_what_is_missing_is_named(self):
         self.imitate("cmake", "")
         self.imitate("c++", "! grep -q leveldb")
-        code, said = self.run_script("tools/dev", "build")
+        code, said = self.run_script("tools/dev", "build", KVD_TOOLCHAIN="system")
         self.assertEqual(code, 1)
         self.assertRegex(said, "(?s)leveldb/db.h.*ninja")
         self.assertNotRegex(said, "cmake|zstd")
+
+    def bare_tree(self):
+        """Returns tools/dev in a tree in which nothing has been built."""
+        tree = self.work / "tree"
+        for name in ("tools/devkit", "tests/platforms"):
+            shutil.copytree(ROOT / name, tree / name)
+        for name in ("cat", "rm", "mkdir", "env", "timeout"):
+            (self.work / name).symlink_to(shutil.which(name))
+        return shutil.copy(ROOT / "tools/dev", tree / "tools")
+
+    def test_without_apt_and_conda_one_line_says_what_to_get(self):
+        code, said = self.run_script(self.bare_tree(), "run")
+        self.assertEqual(code, 1)
+        self.assertRegex(said, r"\Atools/dev: install micromamba .*\n\Z")
+
+    def test_without_root_the_toolchain_is_fetched_once_into_the_build_directory(self):
+        dev, conda = self.bare_tree(), self.work / "tree/build/conda"
+        self.imitate("id", "echo 1000")
+        for name in ("sudo", "dpkg", "dpkg-query", "apt-get"):
+            self.imitate(name, "exit 1")
+        self.imitate("mamba", 'mkdir "$5"; echo "home $HOME" >&2')
+        self.imitate("cmake", 'echo "compiler $CXX" >&2')
+        for fetches in (1, 0):
+            code, said = self.run_script(dev, "build", HOME=str(self.work))
+            self.assertEqual((code, said.count(f"home {conda}/cache")), (0, fetches), said)
+            self.assertIn(f"compiler {conda}/env/bin/g++", said)
+
+    def test_apt_takes_the_headers_that_match_an_installed_library(self):
+        self.imitate("id", "echo 0")
+        for name in ("find", "comm", "chmod", "rm", "cmake"):
+            self.imitate(name, "")
+        self.imitate("tee", "sed d")
+        self.imitate("env", 'echo "$*" >&2')
+        self.imitate("dpkg", "exit 1")
+        self.imitate("dpkg-query", 'case $4 in libssl-dev) ;; *) echo "ii " ;; esac')
+        self.imitate("apt-get", 'echo "Inst libssl3 [3.1] (3.2 Debian)"; echo "Inst libssl-dev (3.2 Debian)"')
+        for offered, expected in (("3.1", "libssl-dev=3.1"), ("3.2", "libssl-dev")):
+            self.imitate("apt-cache", f'echo "libssl-dev | {offered} | main"')
+            self.assertIn(f"Use-Pty=0 {expected}\n", self.run_script("tools/dev", "build", KVD_TOOLCHAIN="system")[1])
+
+    def test_a_source_that_compiles_only_in_a_unity_build_is_found(self):
+        unit = self.work / "build/Unity/all.cxx"
+        unit.parent.mkdir(parents=True)
+        (self.work / "a.cc").write_text("#include <cstddef>\n")
+        (self.work / "b.cc").write_text("std::size_t size;\n")
+        unit.write_text(f'#include "{self.work}/a.cc"\n#include "{self.work}/b.cc"\n')
+        (self.work / "build/compile_commands.json").write_text(f'[{{"file": "{unit}", "command": "c++ -o all.o -c {unit}"}}]')
+        code, said = self.run_script("tests/platforms/single_sources.py", self.work / "build", PATH=os.defpath)
+        self.assertEqual(code, 1)
+        self.assertRegex(said, "(?s)b.cc:1.*1 of 2 sources")
 
     def test_nothing_is_installed_if_apt_would_remove_a_package(self):
         self.imitate("id", "echo 0")

@@ -26,6 +26,11 @@ def bin_dir() -> Path:
     return Path(os.environ.get("KVD_BIN_DIR") or ROOT / "build" / "release" / "bin").absolute()
 
 
+def shell_path() -> str:
+    """Returns a PATH with the programs under test and the usual tools. Those from conda-forge are next to its Python."""
+    return f"{bin_dir()}:{Path(sys.executable).parent}:/usr/bin:/bin"
+
+
 def binary(name: str) -> str:
     """Returns the path of a program of this project."""
     path = bin_dir() / name

@@ -47,6 +47,7 @@ describe_conda() {
 # from there, on machines where anybody may own that path. Replaces it with a directory of root, padded with slashes.
 forget_environment() {
   local LC_ALL=C safe=/usr/lib/kvd pattern
+  ((${#safe} <= ${#CONDA_ENVIRONMENT})) || { echo "archive.sh: the path $CONDA_ENVIRONMENT is too short" >&2 && exit 1; }
   while ((${#safe} < ${#CONDA_ENVIRONMENT})); do safe+=/; done
   # shellcheck disable=SC2001  # only bash 5.2 has & in replacements
   pattern=$(sed 's/[][\.*^$/]/\\&/g' <<<"$CONDA_ENVIRONMENT")

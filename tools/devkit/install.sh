@@ -59,14 +59,34 @@ as_root() {
   fi
 }
 
+# can_be_root: asks for a password only if sudo would accept it.
+can_be_root() {
+  [[ $(id -u) -eq 0 ]] || { [[ $(LC_ALL=C sudo -n -v 2>&1) != *'may not run sudo'* ]] && sudo true </dev/null 2>/dev/null; }
+}
+
 # plan PACKAGE...: prints what apt would do to install them: `Inst NAME ...` and `Remv NAME ...`.
 plan() { apt-get install --simulate -qq --no-install-recommends "$@"; }
+
+# installed_versions PACKAGE...: prints NAME=VERSION for those new packages whose newest version would upgrade an installed package
+# of the same source, like libssl-dev and libssl3, if apt also has the version that matches the installed one.
+installed_versions() {
+  local name version
+  plan "$@" | awk '$1 == "Inst" { if ($3 ~ /^\[/) old[$4] = substr($3, 2, length($3) - 2); else new[$2] = $3 }
+    END { for (name in new) if (new[name] in old) print name, old[new[name]] }' | while read -r name version; do
+    [[ $(apt-cache madison "$name") != *" $version |"* ]] || echo "$name=$version"
+  done
+}
 
 enabled_units() { find /etc/systemd -path '*.wants/*' 2>/dev/null | sort || true; }
 
 # apt_install PACKAGE...: names and installs the packages and their dependencies. Some of these have services, like the timer of
 # man-db. policy-rc.d keeps them from starting, and they are disabled again.
 apt_install() (
+  mapfile -t matching < <(installed_versions "$@")
+  if [[ ${#matching[@]} -gt 0 ]]; then
+    for name; do [[ " ${matching[*]}" == *" $name="* ]] || matching+=("$name"); done
+    if steps=$(plan "${matching[@]}" 2>/dev/null) && [[ $steps != *Remv* ]]; then set -- "${matching[@]}"; fi
+  fi
   steps=$(plan "$@") || fail "apt cannot install: $*"
   removed=$(awk '$1 == "Remv" { printf " %s", $2 }' <<<"$steps")
   [[ -z $removed ]] || fail "nothing was installed, because apt would remove$removed. If you agree, run: sudo apt-get install $*"
@@ -97,12 +117,13 @@ apt_unpack() (
 # install_packages GROUP...: provides what the groups need. Changes nothing if all is there.
 install_packages() {
   local missing install unpack boost steps
+  [[ ${KVD_TOOLCHAIN:-} != conda || $1 != build ]] || fail "this command needs the system's compiler; unset KVD_TOOLCHAIN"
   missing=$(missing_of "$@")
   [[ -n $missing ]] || return 0
   has_apt || fail "this system has no apt; please install what is missing:" \
     "$(awk '{ printf "\n  %s (in Debian: %s)", $2, $1 }' <<<"$missing")"
   if [[ $(id -u) -eq 0 ]] || grep -qv ' unpack$' <<<"$missing" || sudo -n true 2>/dev/null; then
-    as_root true </dev/null 2>/dev/null ||
+    can_be_root ||
       fail "packages are missing; as root, run: apt-get install$(awk '!$3 { printf " %s", $1 }' <<<"$missing")"
     as_root apt-get update -qq || say "apt could not update all lists of packages"
     missing=$(missing_of "$@")

@@ -59,11 +59,19 @@ step() {
 }
 
 # configure PRESET [CMAKE ARGUMENT...]: warnings are errors only on the systems whose compilers are known to print none.
+# A build directory of the other toolchain is configured from scratch.
 configure() {
-  local strict=OFF
-  ! grep -qsE '^VERSION_CODENAME=(bookworm|trixie)$' /etc/os-release || strict=ON
-  CMAKE_PREFIX_PATH=$DEPS/usr${CMAKE_PREFIX_PATH:+:$CMAKE_PREFIX_PATH} cmake -S "$ROOT" --preset "$1" -DKVD_WERROR=$strict \
-    -DCMAKE_CXX_COMPILER_LAUNCHER="$ROOT/tools/devkit/cached.sh" "${@:2}"
+  local strict=OFF options=()
+  if [[ ${KVD_TOOLCHAIN:-} == conda ]]; then
+    options=(-Wno-unused-cli -DKVD_TEST_PYTHON="$PYTHON" '-DCMAKE_IGNORE_PREFIX_PATH=/;/usr;/usr/local')
+    is_conda_build "$1" || options+=(--fresh)
+  else
+    ! grep -qsE '^VERSION_CODENAME=(bookworm|trixie)$' /etc/os-release || strict=ON
+    local -x CMAKE_PREFIX_PATH=$DEPS/usr${CMAKE_PREFIX_PATH:+:$CMAKE_PREFIX_PATH}
+    ! is_conda_build "$1" || options=(--fresh)
+  fi
+  cmake -S "$ROOT" --preset "$1" -DKVD_WERROR=$strict -DCMAKE_CXX_COMPILER_LAUNCHER="$ROOT/tools/devkit/cached.sh" \
+    "${options[@]}" "${@:2}"
 }
 
 # compile PRESET TARGET...
@@ -259,7 +267,7 @@ test_all() {
     esac
   done
   if [[ ${parts[*]} == quick ]]; then
-    install_packages build quick
+    provide_toolchain quick
   else
     install_packages build test
     keep_sudo

@@ -124,6 +124,9 @@ def low_disk_reclaim(side):
     with low_disk(side, too_little_space(side)):
         side.step("delete", side.delete, "bulk/0/")
         side.step("compact", side.compact)
+        if side.has_backup:  # which keeps the deleted data on both servers, until it is complete
+            time.sleep(NOTICE_SECONDS)
+            side.finishing.set()
         side.step("write into the freed space", side.accepts_writes)
 
 

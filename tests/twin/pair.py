@@ -25,6 +25,7 @@ SLOW_SECONDS = 65
 
 
 def play(side: Side, scenarios: list) -> dict:
+    side.has_backup = any("snapshot" in one.calls for one in scenarios)
     applications = [Application(one, side) for one in scenarios]
     for started in [in_background(one.start) for one in applications]:
         started.result()

@@ -79,6 +79,7 @@ class Side:
         self.root, self.loaded_revision, self.steps = "", 0, {}
         self.last_outage, self.outage_is_over = None, True
         self.crowded_from = self.crowded_until = math.inf
+        self.has_backup = False  # whether an application reads a snapshot
         self.finishing = threading.Event()  # once it is set, applications go on at full speed, and end
         self.last_progress = time.monotonic()
 

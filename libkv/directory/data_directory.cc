@@ -197,10 +197,17 @@ bool DataDirectory::is_first_start() const {
 }
 
 raft::Result<void> DataDirectory::end_first_start() const {
+  if (disk_ == nullptr) RETURN_IF_ERROR(remove(home() + layout::kRestored));
   return remove(home() + kFirstStart);
 }
 
 raft::Result<void> DataDirectory::check_log(const Identity& identity) const {
+  if (disk_ == nullptr && exists(last_start_file()) && exists(home() + layout::kRestored)) {
+    return fail(
+        ErrorCode::kMismatch, member(),
+        "has a restored member that was copied over an older one, so their files are mixed; move this "
+        "folder away, and copy or restore again");
+  }
   if (!has_log() && (!is_first_start() || exists(states()))) {
     const std::string place = disk_ == nullptr ? read(home() + kLogPlace).value_or("") : "";
     const std::size_t line = place.find('\n') + 1;

@@ -20,6 +20,9 @@ inline constexpr const char* kFirstEtcdSegment = "/wal/0000000000000000-00000000
 /// Exists until the flat data has been removed. It shows that this data is a duplicate.
 inline constexpr const char* kMigrating = "/migrating";
 
+/// In the home of a restored member, until its first start.
+inline constexpr const char* kRestored = "/restored";
+
 // These texts are recognised in existing directories, so they must never change.
 inline constexpr std::string_view kPlaceholder =
     "This is a data directory of kvd. This file keeps etcd from starting here with an empty store.\n";

@@ -164,6 +164,12 @@ class Folder(Base):
         self.tool("kvwal", "verify", self.data)
         self.assert_serves("saved")
 
+    def test_a_restore_that_is_copied_over_it_is_refused(self):
+        self.store("saved")
+        self.tool("kvsnap", "restore", self.data, "--data-dir", self.work / "restored")
+        shell("cp", "-a", self.work / "restored/member", self.data)
+        self.assert_refused("their files are mixed")
+
     def test_k0s_finds_a_database_that_is_no_directory(self):
         self.store("saved")
         self.server.environment = {"_K0S_MANAGED": "yes"}
@@ -192,6 +198,7 @@ class Upgrade(Base):
         saved = self.member.rename(self.work / "saved")
         self.unpack_release()
         remove(self.member)
+        self.assertIn("beside member/", self.restore(saved, code=CANT_CREATE))
         self.store("old")
         self.server.wait_for_log("event=data-outside-member-folder")
         placeholders = self.member.rename(self.work / "placeholders")

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "libkv/directory/data_directory.h"
+#include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
 #include "libkv/machine/member_info.h"
 #include "libkv/machine/states/state_directory.h"
@@ -207,6 +208,7 @@ Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& pa
     const kv::DataDirectory directory(directory_of(name, parent, parsed));
     TRY(directory.claim({cluster.id, cluster.member_id(name)}));
     TRY(directory.lock_out_etcd());
+    TRY(directory.write(directory.home() + kv::layout::kRestored, ""));
     if (name == cluster.restored.front()) {
       TRY_ASSIGN(header, write_databases(input, parsed, cluster, first));
     } else {
@@ -308,6 +310,12 @@ Outcome<void> restore(const ParsedOptions& parsed) {
   NewDirectory directory;
   // A folder `member` that exists may be a mount point or a link, and the only place with room for the data.
   const kv::DataDirectory place(parent);
+  if (place.is_flat() && place.is_in_use()) {
+    return refuse(kExitCantCreate,
+                  parent +
+                      ": already exists and is not empty: until an upgrade from 0.2 is confirmed, the data "
+                      "is beside member/, not in it; move all its contents away, or choose a new directory");
+  }
   std::error_code unknown;
   const bool fills_member = !restores_all(parsed) && !place.is_flat() &&
                             std::filesystem::exists(std::filesystem::symlink_status(place.member(), unknown));

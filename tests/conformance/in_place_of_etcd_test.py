@@ -94,7 +94,9 @@ class InPlaceOfEtcd(unittest.TestCase):
             [server] = cluster.servers
             serve(server)
             kvctl("put", "k", "copied")
+            server.pause()  # or a file may vanish between the listing and its copy
             copy = shutil.copytree(server.data_dir, cluster.directory / "copy")
+            server.resume()
             for value in ("before the upgrade", "after it"):
                 kvctl("put", "k", value)
                 server.terminate()

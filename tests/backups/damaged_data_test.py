@@ -145,8 +145,12 @@ class Damage(OneMember):
         self.assertTrue(self.server.is_running())
 
     def test_a_running_member_notices_a_missing_file_of_its_log_and_its_return(self):
-        self.kvctl("put", "k", "v")
-        file = max(self.server.log_dir.glob("segment-*/*.log"))
+        def files_in_use():
+            self.kvctl("put", "k", "the last entry")
+            return [one for one in self.server.log_dir.glob("segment-*/*.log") if b"the last entry" in one.read_bytes()]
+
+        wait_until(files_in_use, "the first segment is in use")  # a member stops if it loses a file that it is just creating
+        file = max(files_in_use())
         file.rename(self.backup)
         self.wait_for_doctor(True)
         self.backup.rename(file)

@@ -59,7 +59,7 @@ struct StateMachineObserver {
 
 struct KvStateMachineOptions {
   leveldb::Env* env = nullptr;  ///< not owned
-  std::string path;             ///< <data-dir>/snap; contains one directory for each state (FORMAT.md)
+  std::string path;             ///< DataDirectory::states(): one directory for each state (FORMAT.md)
   /// The initial members. Only used to create a new state.
   std::vector<MemberInfo> members;
   std::size_t value_cache_bytes = 64U << 20U;

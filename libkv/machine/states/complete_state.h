@@ -26,8 +26,8 @@ namespace kv {
 
 /// Where the files of a member are.
 struct MemberPaths {
-  std::string states;  ///< <data-dir>/snap
-  std::string log;     ///< <data-dir>/wal
+  std::string states;  ///< DataDirectory::states()
+  std::string log;     ///< DataDirectory::log()
 };
 
 struct CompleteStateOptions {

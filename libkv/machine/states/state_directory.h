@@ -1,4 +1,4 @@
-// The directories of the states, `<data-dir>/snap/<N>`. N is the log index at which the state was installed.
+// The directories of the states, `snap/<N>`. N is the log index at which the state was installed.
 #pragma once
 
 #include <string>

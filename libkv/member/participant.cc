@@ -95,7 +95,7 @@ raft::Result<void> Participant::start(const std::stop_token& stop) {
   // the first start it is open already, and answers the members that have not founded the cluster yet.
   if (!first_start) RETURN_IF_ERROR(bind_peer_port());
   ASSIGN_OR_RETURN(storage_, Storage::open(config_, list_, adjust_, log_, progress_.step));
-  RETURN_IF_ERROR(update_last_start());
+  RETURN_IF_ERROR(update_last_start(first_start.has_value()));
   RETURN_IF_ERROR(keep_earlier_promise(config_));
   if (first_start) {
     first_start.reset();
@@ -189,7 +189,7 @@ void Participant::on_other_cluster(bool is_leader, std::uint64_t cluster, raft::
 }
 
 /// Saves the options of this start. Must be called before the cluster is informed of them.
-raft::Result<void> Participant::update_last_start() {
+raft::Result<void> Participant::update_last_start(bool is_new) {
   const std::vector<MemberInfo> members = machine().members();
   ASSIGN_OR_RETURN(const auto last, read_last_start(directory_));
   const MemberInfo* const self = find_member(members, list_.self);
@@ -200,7 +200,8 @@ raft::Result<void> Participant::update_last_start() {
     RETURN_IF_ERROR(check_owner(self->name, known, config_));
   last_start_ = make_last_start(last, config_, known);
   // A single member that was restored takes the URLs of its first start, so that others can join it there.
-  const bool is_restored_alone = !last && self != nullptr && self->name.empty() && members.size() == 1 &&
+  const bool is_restored_alone = !is_new && !last && self != nullptr && self->name.empty() &&
+                                 members.size() == 1 &&
                                  (founders_.empty() || (are_default_urls(known) && !list_.is_initial_member));
   if (is_restored_alone)
     last_start_ = make_last_start(LastStart{.peer_urls = {.urls = raft::sorted(known)}}, config_, known);

@@ -65,7 +65,7 @@ class Participant {
 
   // The steps of start(), in this order.
   raft::Result<void> bind_peer_port();
-  raft::Result<void> update_last_start();
+  raft::Result<void> update_last_start(bool is_new);
   raft::Result<void> start_replica();
 
   std::string respond_to_member_list_request(std::string_view bytes);

@@ -86,7 +86,8 @@ class DefaultLimits(LongRunningTestCase):
         holders = [self.start(*words, "--ttl=5", "--", "sleep", "6", KVCTL_ENDPOINTS=proxy)
                    for words in (("lock", "job"), ("elect", "primary", "me"), ("lease", "run"))]
         lease = self.kvctl("lease", "grant", "60").split()[1]
-        self.assertIn(b"TTL(60)", self.kvctl("lease", "keep-alive", "--once", lease, KVCTL_ENDPOINTS=proxy))
+        # The proxy drops a response that arrives before it has counted the request, and asks again after a third of the TTL.
+        self.assertIn(b"TTL(60)", self.kvctl("lease", "keep-alive", "--once", "--timeout=28s", lease, KVCTL_ENDPOINTS=proxy))
         self.kvctl("snapshot", "save", self.directory / "saved", KVCTL_ENDPOINTS=proxy)
         for holder in holders:
             self.assertEqual(holder.end(), 0, holder.err)

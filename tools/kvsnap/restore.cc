@@ -20,6 +20,7 @@
 #include "libkv/machine/tables/ids.h"
 #include "libkv/machine/tables/member_table.h"
 #include "libkv/snapshot/format.h"
+#include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"

@@ -226,7 +226,13 @@ class LowDisk(unittest.TestCase):
             self.assertTrue(accepts_puts(api))
             backup.cancel()
             wait_until(lambda: shutil.disk_usage(server.data_dir).free > 110 * MIB, "the old files are removed")
-            api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)
+
+            def defragments():
+                error = api.maintenance.Defragment.future(pb.DefragmentRequest(), timeout=SECONDS).exception()
+                self.assertTrue(error is None or "a snapshot that is being read" in error.details(), error)
+                return error is None
+
+            wait_until(defragments, "the member has noticed the end of the backup")
 
     def test_a_skipped_index_is_saved_when_space_returns(self):
         with on_volumes(log_megabytes=400) as cluster, Api(cluster.endpoints) as api:

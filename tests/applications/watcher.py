@@ -14,7 +14,10 @@ if user:  # the library itself logs in only over TLS
 client.watcher = etcd3.watch.Watcher(etcdrpc.WatchStub(client.channel), metadata=metadata)
 news = queue.Queue()
 for key in keys:
-    client.add_watch_callback(key, lambda response, key=key: news.put((key, response)), start_revision=1)
+    try:
+        client.add_watch_callback(key, lambda response, key=key: news.put((key, response)), start_revision=1)
+    except Exception as error:  # the library raises it here if it arrives before this thread has woken up
+        news.put((key, error))
 while keys:
     key, response = news.get()
     if isinstance(response, Exception):

@@ -142,6 +142,7 @@ std::vector<Server*> Servers::stop_all() {
 }
 
 void Servers::start_recovered(Node& member, std::uint64_t cluster) {
+  was_recovered_ = true;
   cluster_id_ = cluster;
   Machine& machine = machine_of(member.host());
   machine.is_off = false;

@@ -58,6 +58,8 @@ class Server {
 
   /// Changes the host in its peer URL. There must be no process.
   void move_to(const std::string& host);
+  /// From the next start on, it supports the newest commands.
+  void upgrade() { is_upgraded_ = true; }
   [[nodiscard]] const std::string& host() const { return settings_.listen_peer_urls.front().host; }
   /// Gives this new server the name and the data of `original`. It keeps its own address.
   void clone(const Server& original, Node& member);

@@ -182,6 +182,9 @@ void Servers::on_failed(Machine& machine, const raft::Error& error) {
   } else if (machine.joins() &&
              (error.where == "--token" || error.where == "--initial-advertise-peer-urls")) {
     restart(machine);  // the members that have responded do not know this one yet
+  } else if (was_recovered_ && error.what.contains("install the version that the other members run")) {
+    machine.server->upgrade();  // the survivor has chosen the command version alone
+    restart(machine);
   } else {
     cluster_.fail("server " + name_of(machine.number) +
                   " stops, although its disk had no fault: " + error.text());

@@ -143,6 +143,7 @@ class Servers {
   std::set<raft::NodeId> returned_;    // and have run again with an empty disk
   std::uint64_t cluster_id_ = 0;
   std::string reported_loss_;
+  bool was_recovered_ = false;
 };
 
 }  // namespace sim

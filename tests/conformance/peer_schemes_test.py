@@ -138,6 +138,7 @@ class PeerSchemes(unittest.TestCase):
         first.listens = ("http", "https")
         self.restart(first, second)
         first.wait_for_log("event=peer-not-encrypted", "has an http URL")
+        second.wait_for_log("event=peer-connected")  # only a complete connection outlasts a change of the URL
         self.register(first, "https")
         second.wait_for_log("event=peer-not-encrypted", "until that member restarts")
         first.kill()

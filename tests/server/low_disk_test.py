@@ -100,6 +100,15 @@ def count(api, first=b"0", end=b"9"):
     return api.range(first, SECONDS, range_end=end, count_only=True, serializable=True).count
 
 
+def table_sizes(data):
+    """Returns the size of each table outside of the generations."""
+    sizes = {}
+    for table in data.glob("member/snap/db/snap/*/*.ldb"):
+        with contextlib.suppress(FileNotFoundError):  # LevelDB has compacted it meanwhile
+            sizes[table] = table.stat().st_size
+    return sizes
+
+
 class LowDisk(unittest.TestCase):
     def test_deletion_revocation_expiry_compaction_and_restart_use_the_reserve(self):
         with on_volumes() as cluster, Api(cluster.endpoints) as api:
@@ -116,9 +125,9 @@ class LowDisk(unittest.TestCase):
             server.kill()
             leave_free(server, 20 * MIB)
             server.start().wait_for_log("event=serving")
-            grpc.channel_ready_future(api.channel).result(SECONDS)
-            compact(api)
-            wait_until(lambda: accepts_puts(api), "writes resume")
+            with Api(server.endpoint) as restarted:  # the old channel is ready until it notices the kill
+                compact(restarted)
+                wait_until(lambda: accepts_puts(restarted), "writes resume")
 
     def test_a_lease_whose_keys_have_filled_the_disk_can_end(self):
         with on_volumes(megabytes=300, log_megabytes=400) as cluster, Api(cluster.endpoints) as api:
@@ -262,14 +271,14 @@ class LowDisk(unittest.TestCase):
                                capture_output=True, env=testenv.environment(), check=True)
                 server.wait_for_log("event=rewrite-postponed")
                 server.wait_for_log("event=data-directory-migrated")
-                old_tables = [table for table in data.glob("member/snap/db/snap/*/*.ldb") if table.stat().st_size > MIB]
+                old_tables = [table for table, size in table_sizes(data).items() if size > MIB]
                 self.assertTrue(old_tables)
                 leave_free(server, 60 * MIB)  # enough for small steps
                 wait_until(lambda: not any(table.exists() for table in old_tables), "the migration goes on by itself", 60)
                 leave_free(server, 80 * MIB)  # a generation of 40 MiB has a reserve of 64
                 wait_until(lambda: accepts_puts(api), "writes resume")
                 api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)
-                self.assertLess(sum(table.stat().st_size for table in data.glob("member/snap/db/snap/*/*.ldb")), MIB)
+                self.assertLess(sum(table_sizes(data).values()), MIB)
                 self.assertEqual(count(api), 40)
 
     def test_the_log_shrinks_to_fit_its_own_small_volume(self):

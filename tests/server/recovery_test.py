@@ -165,6 +165,7 @@ class Recovery(unittest.TestCase):
     def test_it_is_refused_while_members_run(self):
         with started_cluster(3) as (cluster, kvctl):
             survivor, other, third = cluster.servers
+            values(survivor)  # waits until it has the names that the others have published
             self.assertIn("stop it first", recover(survivor, code=UNAVAILABLE))
             survivor.kill()
             self.assertIn("is running at", recover(survivor, code=UNAVAILABLE))
@@ -281,7 +282,8 @@ class ForcedStart(unittest.TestCase):
         with started_cluster(4) as (cluster, kvctl):
             leader = cluster.leader()
             outdated, *others = [server for server in cluster.servers if server is not leader]
-            outdated.kill()
+            values(outdated)  # waits until it has the names that the others have published
+            outdated.terminate()
             for server in (outdated, *others):
                 kvctl("member", "remove", server.name, endpoints=leader.endpoint)
                 server.kill()

@@ -135,6 +135,7 @@ class Paused(WithValues):
         self.assertEqual(self.client.ended_streams.intersection(streams), set(), "none was reset")
 
     def test_unread_snapshots_hold_up_no_backup(self):
+        wait_until(lambda: self.server.metric("kvd_command_version") > 1, "no entry can come between the snapshots")
         streams = [self.begin("/etcdserverpb.Maintenance/Snapshot", b"") for _ in range(10)]
         self.assertTrue(self.read(streams[-1]) == self.read(streams[0]))
 

@@ -5,6 +5,6 @@ kvd_module(tools_common
     cluster/connection.cc cluster/join_token.cc
     files/atomic_file.cc files/line_reader.cc
     keys/key_diff.cc keys/key_usage.cc keys/kubernetes.cc
-    output/format.cc output/histogram.cc output/progress.cc output/text.cc output/timestamp.cc
+    output/format.cc output/histogram.cc output/layout.cc output/progress.cc output/text.cc output/timestamp.cc
     process/child.cc process/descriptors.cc process/signals.cc process/supervisor.cc
   LINKS raft_base kv_client kv_json kv_version Boost::program_options OpenSSL::Crypto)

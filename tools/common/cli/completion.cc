@@ -4,6 +4,7 @@
 #include <boost/algorithm/string/replace.hpp>
 #include <set>
 
+#include "libraft/base/text.h"
 #include "tools/common/cluster/url.h"
 #include "tools/common/output/text.h"
 
@@ -24,6 +25,12 @@ bool is_placeholder(std::string_view name) {
   return std::ranges::any_of(name, [](char c) { return c >= 'A' && c <= 'Z'; });
 }
 
+/// `subject` is the name of an option, or the first word of a command.
+std::string specific_placeholder(std::string_view placeholder, std::string_view subject) {
+  const bool is_generic = placeholder == "ID" || placeholder == "NAME" || placeholder.starts_with("NAME[");
+  return is_generic ? raft::upper_case(std::string(subject)) : std::string(placeholder);
+}
+
 /// Completes the last of `words`, the command line without the program's name. An invalid command line has no
 /// completions.
 class Completer {
@@ -33,6 +40,8 @@ class Completer {
     if (previous_words_.empty()) return;
     word_ = std::move(previous_words_.back());
     previous_words_.pop_back();
+    asks_for_help_ = !previous_words_.empty() && previous_words_.front() == "help";
+    if (asks_for_help_) previous_words_.erase(previous_words_.begin());
   }
 
   /// Returns what the shells' scripts read: the kind, then one word per line, followed by a tab and its
@@ -48,7 +57,7 @@ class Completer {
       suggest_option();
     } else if (command_ == nullptr) {
       suggest_command(positions.empty() ? "" : previous_words_[positions[0]] + " ");
-    } else {
+    } else if (!asks_for_help_) {
       suggest_argument();
     }
     return paths_.empty() ? "words\n" + lines_ : paths_;
@@ -107,7 +116,9 @@ class Completer {
   void suggest_value(const OptionSpec& given, std::size_t skip) {
     const OptionSpec& option = options().resolve(given);
     if (option.kind == ValueKind::kSwitch) return suggest("true|false", skip);
-    suggest(option.choices.empty() ? option.placeholder : option.choices, skip);
+    suggest(option.choices.empty() ? specific_placeholder(option.placeholder, option.name)
+                                   : std::string(option.choices),
+            skip);
   }
 
   /// Suggests the next word of the commands that begin with `noun`: commands may have two words, such as
@@ -125,16 +136,21 @@ class Completer {
     const std::size_t given =
         find_arguments(previous_words_, options(), previous_words_.size()).size() - command_words_;
     const auto names = argument_names(command_->arguments);
-    if (given < names.size()) suggest(names[given], 0);
+    const std::string_view command = command_->name;
+    if (names.empty() || command.ends_with(" add")) return;  // what is added has a new name
+    if (given >= names.size() && !names.back().ends_with("...")) return;
+    suggest(
+        specific_placeholder(names[std::min(given, names.size() - 1)], command.substr(0, command.find(' '))),
+        0);
   }
 
   /// `names`: the words to choose from, or the placeholder of the value in --help. Several are separated by
   /// '|'.
   void suggest(std::string_view names, std::size_t skip) {
     for (const std::string_view name : split_list(names, '|')) {
-      if (name == "FILE" || name == "SNAPSHOT") {
+      if (name == "FILE" || name == "NEW-FILE" || name == "DAMAGED" || name.starts_with("SNAPSHOT")) {
         add_paths("files", skip);
-      } else if (name == "DIR") {
+      } else if (name.ends_with("DIR") || name == "ARCHIVE" || name == "BACKUPS") {
         add_paths("directories", skip);
       } else if (name == "@FILE") {
         if (word_.substr(skip).starts_with('@')) add_paths("files", skip + 1);
@@ -153,6 +169,7 @@ class Completer {
   const CompletionTables& tables_;
   std::vector<std::string> previous_words_;
   std::string word_;
+  bool asks_for_help_ = false;
   const CommandSpec* command_ = nullptr;
   std::size_t command_words_ = 0;
   std::set<std::string> suggested_;

@@ -14,7 +14,8 @@
 namespace tools {
 
 /// Returns the values of a placeholder of --help, such as KEY or MEMBER, that begin with `begin`. Used for
-/// values that only a server knows.
+/// values that only a server knows. NAME and ID are replaced by what they name: USER for `--user NAME`, LEASE
+/// for `lease revoke ID`.
 using ValueSource =
     std::function<std::vector<std::string>(std::string_view placeholder, const std::string& begin)>;
 

@@ -5,6 +5,8 @@
 #include <numeric>
 #include <vector>
 
+#include "tools/common/output/layout.h"
+
 namespace tools {
 namespace {
 
@@ -69,6 +71,46 @@ std::string command_help(std::string_view program, const CommandSpec& command, s
   if (!command.options.empty()) out += "\nOptions:\n" + option_list(command.options);
   if (!command.examples.empty()) out += section("Examples", command.examples);
   if (!hint.empty()) out += '\n' + std::string(hint) + '\n';
+  return out;
+}
+
+std::string group_help(std::string_view program, std::string_view group,
+                       std::span<const CommandSpec> commands) {
+  const std::string begin = std::string(group) + ' ';
+  std::string list;
+  for (const CommandSpec& command : commands) {
+    if (command.name.starts_with(begin)) list += help_line(command.name, command.summary);
+  }
+  if (list.empty()) return list;
+  const std::string usage = std::string(program) + ' ' + begin + "COMMAND";
+  return "Usage:\n  " + usage + " [OPTIONS] [ARGUMENTS]\n\nCommands:\n" + list + "\nRun \"" + usage +
+         " --help\" for help on a command.\n";
+}
+
+std::string fit_help(std::string_view page, std::size_t columns) {
+  constexpr std::size_t kFullLineMin = 60;  // a shorter line was ended on purpose
+  constexpr std::size_t kWidthMax = 100;
+  if (columns == 0) return std::string(page);
+  columns = std::min(columns, kWidthMax);
+  std::string out;
+  std::string paragraph;
+  bool is_example = false;
+  while (!page.empty()) {
+    const std::string_view line = page.substr(0, page.find('\n'));
+    page.remove_prefix(std::min(line.size() + 1, page.size()));
+    if (line.starts_with(' ')) {
+      const std::size_t indent = std::min(line.find_first_not_of(' '), line.size());
+      const std::size_t second = line.find_first_not_of(' ', line.find("  ", indent));
+      const std::size_t label = second == std::string_view::npos ? indent : second;
+      out += wrapped(line.substr(0, label), line.substr(label), is_example ? 0 : columns);
+      continue;
+    }
+    is_example = line.starts_with("Example");
+    paragraph.append(paragraph.empty() ? "" : " ").append(line);
+    if (line.size() >= kFullLineMin && page.find_first_not_of(" \n") == 0) continue;
+    out += wrapped("", paragraph, columns);
+    paragraph.clear();
+  }
   return out;
 }
 

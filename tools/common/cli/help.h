@@ -12,6 +12,14 @@ namespace tools {
 /// Returns the help page of a command. `hint` is its last line, e.g. where the common options are listed.
 std::string command_help(std::string_view program, const CommandSpec& command, std::string_view hint);
 
+/// Returns the help page of the commands whose first word is `group`, or an empty string if there are none.
+std::string group_help(std::string_view program, std::string_view group,
+                       std::span<const CommandSpec> commands);
+
+/// Breaks the paragraphs and lists of a help page anew for `columns`, unless that is 0. Examples stay whole,
+/// so that they can be pasted.
+std::string fit_help(std::string_view page, std::size_t columns);
+
 /// Returns the line for a command or an option in a list. The summary begins at `column`, if there is room.
 std::string help_line(std::string_view name, std::string_view summary, std::size_t column = 26);
 

@@ -137,9 +137,11 @@ Outcome<void> set(const OptionSpec& spec, Setting setting, const OptionTables& t
     if (!find_choice(setting.value, "true|t|1").empty()) setting.value = "true";
     if (!find_choice(setting.value, "false|f|0").empty()) setting.value = "false";
   }
+  if (const auto number = parse_measured(setting.value, resolved.measure))
+    setting.value = std::to_string(*number);
   if (const std::string error = find_value_error(resolved, setting.value); !error.empty()) {
     return refuse_usage("invalid value \"" + setting.value + "\" for --" + std::string(spec.name) + ": " +
-                        error);
+                        error + std::string(other_forms(resolved.measure)));
   }
   if (resolved.kind == ValueKind::kChoice) setting.value = find_choice(setting.value, resolved.choices);
   settings.insert_or_assign(std::string(resolved.name), std::move(setting));
@@ -154,6 +156,34 @@ ArgumentCount count_arguments(std::string_view usage) {
 }
 
 }  // namespace
+
+std::optional<std::int64_t> parse_measured(std::string_view text, Measure measure) {
+  using namespace std::chrono_literals;
+  if (measure == Measure::kNone) return std::nullopt;
+  if (measure == Measure::kBytes) return parse_size(text);
+  const auto duration = parse_duration_with_unit(text);
+  const std::chrono::milliseconds unit = measure == Measure::kDays      ? 86'400'000ms
+                                         : measure == Measure::kSeconds ? 1000ms
+                                                                        : 1ms;
+  if (!duration || *duration % unit != 0ns) return std::nullopt;
+  return *duration / unit;
+}
+
+std::string_view other_forms(Measure measure) {
+  switch (measure) {
+    case Measure::kNone:
+      break;
+    case Measure::kBytes:
+      return " (bytes, or with a unit: 500kB, 8MiB)";
+    case Measure::kMilliseconds:
+      return " (milliseconds, or with a unit: 300ms, 2s)";
+    case Measure::kSeconds:
+      return " (seconds, or with a unit: 90s, 7d)";
+    case Measure::kDays:
+      return " (days, or with a unit: 48h, 2w)";
+  }
+  return "";
+}
 
 const OptionSpec* OptionTables::find(std::string_view name) const {
   for (const OptionSpec& spec : all()) {

@@ -32,6 +32,16 @@ enum class ValueKind {
   kUnknown,   ///< the next word is the value, unless it is an option
 };
 
+/// What a number counts. It can then also be written as a size or as a duration.
+enum class Measure { kNone, kBytes, kMilliseconds, kSeconds, kDays };
+
+/// Converts a size or a duration to a number of `measure`. Returns nothing for a duration without a unit, or
+/// one that is not a whole multiple.
+std::optional<std::int64_t> parse_measured(std::string_view text, Measure measure);
+
+/// Continues an error message such as "must be an integer" with the other forms of the value.
+std::string_view other_forms(Measure measure);
+
 /// What a program does with an option.
 enum class Support {
   kSupported,
@@ -62,6 +72,7 @@ struct OptionSpec {
   bool no_max_in_etcd = false;    ///< so kvd lowers a larger value to range.max, with a warning
   Support support = Support::kSupported;
   bool only_on_command_line = false;  ///< cannot be set in the environment or the configuration file
+  Measure measure = Measure::kNone;   ///< of a kCount or a kNumber
 };
 
 /// These describe an option with a value, and without a one-letter form.
@@ -77,6 +88,16 @@ constexpr OptionSpec count_option(std::string_view name, std::string_view placeh
                                   std::string_view default_value = {}) {
   OptionSpec option = text_option(name, placeholder, help, default_value);
   option.kind = ValueKind::kCount;
+  return option;
+}
+/// ParsedOptions::number() returns the value in `measure`, which must not be kNone.
+constexpr OptionSpec measured_option(std::string_view name, Measure measure, std::string_view help,
+                                     std::string_view default_value = {}) {
+  const std::string_view placeholder = measure == Measure::kBytes  ? "BYTES"
+                                       : measure == Measure::kDays ? "DAYS"
+                                                                   : "TIME";
+  OptionSpec option = count_option(name, placeholder, help, default_value);
+  option.measure = measure;
   return option;
 }
 constexpr OptionSpec duration_option(std::string_view name, std::string_view help,

@@ -15,6 +15,7 @@
 #include "libkv/version/version.h"
 #include "tools/common/cli/completion.h"
 #include "tools/common/cli/help.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/descriptors.h"
 
@@ -34,11 +35,15 @@ Outcome<void> answer(const std::string& text) {
   return {};
 }
 
+Outcome<void> answer_help(const std::string& page) {
+  return answer(fit_help(page, layout_columns(std::cout)));
+}
+
 Outcome<void> run_without_command(const Program& program, const std::vector<std::string>& words) {
   TRY_ASSIGN(const ParsedOptions parsed, parse_options({{}, program.common}, words));
   if (parsed.is_on("version"))
     return answer(std::string(program.name) + " " + kv::build_version() + " (" + kv::build_commit() + ")\n");
-  TRY(answer(program_help(program)));
+  TRY(answer_help(program_help(program)));
   return parsed.is_on("help") ? Outcome<void>() : refuse_usage("");
 }
 
@@ -47,7 +52,9 @@ Outcome<void> run_command(const Program& program, const Command& command,
   TRY_ASSIGN(const ParsedOptions parsed, parse_options({command.spec.options, program.common}, words));
   const std::string name(program.name);
   const std::string hint = "Run \"" + name + " --help\" for the options that every command has.";
-  if (parsed.is_on("help")) return answer(command_help(name, command.spec, hint));
+  if (parsed.is_on("help")) return answer_help(command_help(name, command.spec, hint));
+  if (parsed.origin("write-out") == "--write-out" && parsed.text("write-out") == "simple")
+    set_layout_columns(std::cout, 0);
   TRY(check_arguments(name, command.spec, parsed.arguments().size()));
   return run_with_descriptors([&] { return command.run(parsed); });
 } catch (const std::bad_alloc&) {
@@ -65,7 +72,11 @@ Outcome<void> dispatch(const Program& program, std::vector<std::string> words) {
   const auto positions = find_arguments(words, {{}, options}, 2);
   if (positions.empty()) return run_without_command(program, words);
   std::string word = words[positions.front()];
-  if (word == "help") return answer(program_help(program));
+  if (word == "help") {
+    words.erase(words.begin() + static_cast<std::ptrdiff_t>(positions.front()));
+    words.insert(words.begin(), "--help");
+    return dispatch(program, std::move(words)) ? Outcome<void>() : answer_help(program_help(program));
+  }
   const auto continues = [&](const Command& command) { return command.spec.name.starts_with(word + " "); };
   if (positions.size() > 1 && std::ranges::any_of(program.commands, continues)) {
     word += " " + words[positions.back()];
@@ -77,6 +88,12 @@ Outcome<void> dispatch(const Program& program, std::vector<std::string> words) {
     if (command.spec.name == word) return run_command(program, command, words);
     names.push_back(command.spec.name);
   }
+  if (word == "version") return run_without_command(program, {"--version"});
+  if (word == "completion")
+    return refuse_usage("usage: " + std::string(program.name) + " completion bash|zsh|fish");
+  const bool wants_help = std::ranges::count(words, "--help") + std::ranges::count(words, "-h") > 0;
+  if (const std::string page = group_help(program.name, word, tables.commands); wants_help && !page.empty())
+    return answer_help(page);
   return no_such_command(word, nearest(word, names),
                          "run \"" + std::string(program.name) + " --help\" for a list of commands");
 }
@@ -85,6 +102,7 @@ Outcome<void> dispatch(const Program& program, std::vector<std::string> words) {
 
 int run_program(const Program& program, int argc, char** argv) {
   set_terminal(std::cout, ::isatty(STDOUT_FILENO) == 1);
+  if (program.name != "etcdutl") set_layout_columns(std::cout, terminal_columns());
   const std::string name(program.name);
   const Outcome<void> done = dispatch(program, {argv + 1, argv + argc});
   if (!done && !done.error().text.empty()) {

@@ -18,7 +18,7 @@ struct Command {
 struct Program {
   std::string_view name;
   std::string_view usage;              ///< the beginning of --help, complete lines
-  std::span<const OptionSpec> common;  ///< must contain "help" and "version"
+  std::span<const OptionSpec> common;  ///< must contain "help", "version" and "write-out"
   std::span<const Command> commands;
 };
 

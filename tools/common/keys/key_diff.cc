@@ -8,17 +8,16 @@
 namespace tools {
 namespace {
 
-void print_line(std::ostream& out, char sign, const std::string& key, const MaybeKey& before,
-                const MaybeKey& after, bool decode) {
+std::string change_json(const MaybeKey& before, const MaybeKey& after, bool decode) {
   JsonWriter json;
   json.begin_object();
-  json.key("change").string(sign == '+' ? "added" : sign == '-' ? "removed" : "changed");
-  json.member("key", key);
+  json.key("change").string(!before ? "added" : !after ? "removed" : "changed");
+  json.member("key", before ? before->key : after->key);
   if (before) json.member("before", before->value);
   if (after) json.member("after", after->value);
   if (decode && before) write_decoded(json, before->value, "before_decoded");
   if (decode && after) write_decoded(json, after->value, "after_decoded");
-  out << json.end_object().take() << '\n';
+  return json.end_object().take();
 }
 
 }  // namespace
@@ -27,7 +26,8 @@ void print_change(std::ostream& out, const KeyDiffOptions& options, const MaybeK
                   const MaybeKey& after) {
   const char sign = !before ? '+' : !after ? '-' : '~';
   const std::string& key = before ? before->key : after->key;
-  if (options.format == Format::kJsonl) return print_line(out, sign, key, before, after, options.decode);
+  if (options.format == Format::kJsonl)
+    return JsonList(out, options.format).add(change_json(before, after, options.decode));
   out << sign << ' ' << utf8_name_for(out, key) << '\n';
   if (!options.values) return;
   const auto shown = [&](const std::string& value) {
@@ -75,11 +75,17 @@ Outcome<void> for_each_difference(
 Outcome<bool> print_key_diff(std::ostream& out, const KeyDiffOptions& options, const KeySequence& first,
                              const KeySequence& second) {
   bool any = false;
+  JsonList list(out, options.format);
   TRY(for_each_difference(first, second, [&](const MaybeKey& before, const MaybeKey& after) {
-    print_change(out, options, before, after);
+    if (options.format == Format::kJson) {
+      list.add(change_json(before, after, options.decode));
+    } else {
+      print_change(out, options, before, after);
+    }
     any = true;
     return Outcome<void>();
   }));
+  list.finish();
   return any;
 }
 

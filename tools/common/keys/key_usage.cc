@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "libraft/base/text.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 
 namespace tools {
@@ -56,16 +57,23 @@ Outcome<void> KeyUsage::print(std::ostream& out, std::string_view command, Forma
     json.begin_object().member("name", name).key("bytes").unsigned_number(directory.bytes);
     json.key("keys").unsigned_number(directory.keys).key("changes").unsigned_number(directory.changes);
     items.push_back(
-        {.cells = {std::to_string(directory.bytes), std::to_string(directory.keys),
-                   std::to_string(directory.changes), name.empty() ? "." : utf8_name_for(out, name)},
+        {.cells = {is_for_people(out) ? format_bytes(directory.bytes) : std::to_string(directory.bytes),
+                   std::to_string(directory.keys), std::to_string(directory.changes),
+                   name.empty() ? "." : utf8_name_for(out, name)},
          .json = json.end_object().take()});
   };
   for (const auto& [name, directory] : directories_) add_item(name, directory);
   for (const auto& [bytes, key] : largest_) add_item(key.first, key.second);
-  if (format == Format::kSimple) {
+  const std::vector<std::string> heading{is_for_people(out) ? "size" : "bytes", "keys", "changes", "name"};
+  if (format == Format::kSimple && is_for_people(out)) {
+    std::vector<std::vector<std::string>> rows;
+    rows.reserve(items.size());
+    for (ListItem& item : items) rows.push_back(std::move(item.cells));
+    if (!rows.empty()) out << draw_columns(heading, rows);
+  } else if (format == Format::kSimple) {
     for (const ListItem& item : items) out << raft::joined(item.cells, "\t") << '\n';
   } else {
-    print_list(out, format, {"bytes", "keys", "changes", "name"}, items);
+    print_list(out, format, heading, items);
   }
   return {};
 }

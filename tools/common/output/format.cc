@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "libraft/base/text.h"
-#include "libraft/base/utf8.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 
 namespace tools {
@@ -23,13 +23,6 @@ constexpr auto kFormatNames = std::to_array<std::pair<Format, std::string_view>>
 
 /// A wider cell does not widen its column, so that one very long key does not inflate all rows.
 constexpr std::size_t kColumnWidthMax = 1000;
-
-/// Returns the number of characters. Bytes that are not valid UTF-8 count as one character each.
-std::size_t width_of(std::string_view text) {
-  std::size_t width = 0;
-  for (; !text.empty(); ++width) text.remove_prefix(std::max<std::size_t>(raft::utf8_length(text), 1));
-  return width;
-}
 
 std::string rule(const std::vector<std::size_t>& widths) {
   std::string out = "+";
@@ -86,16 +79,32 @@ std::string draw_table(const std::vector<std::string>& heading,
   return out + rule(widths);
 }
 
+void JsonList::add(std::string_view object) {
+  if (format_ == Format::kJsonl) out_ << object << '\n';
+  if (format_ == Format::kJson) out_ << (is_empty_ ? "[" : ",\n") << object;
+  is_empty_ = false;
+}
+
+void JsonList::finish() {
+  if (format_ == Format::kJson) out_ << (is_empty_ ? "[]\n" : "]\n");
+}
+
 void print_list(std::ostream& out, Format format, const std::vector<std::string>& heading,
                 const std::vector<ListItem>& items) {
   std::vector<std::vector<std::string>> rows;
+  const std::size_t columns = layout_columns(out);
   for (const ListItem& item : items) {
-    if (format == Format::kSimple) out << name_for(out, raft::joined(item.cells, ", ")) << '\n';
+    if (format == Format::kSimple && columns == 0)
+      out << name_for(out, raft::joined(item.cells, ", ")) << '\n';
     if (format == Format::kFields) out << item.fields;
     if (format == Format::kJsonl) out << item.json << '\n';
-    if (format == Format::kTable) rows.push_back(item.cells);
+    if (format == Format::kTable || columns != 0) rows.push_back(item.cells);
   }
-  if (format == Format::kTable) out << draw_table(heading, rows);
+  if (format == Format::kSimple && !rows.empty()) out << draw_fitted(heading, rows, columns);
+  if (format == Format::kTable) {
+    const std::string table = draw_table(heading, rows);
+    out << (columns == 0 || fits(table, columns) ? table : draw_fitted(heading, rows, columns));
+  }
   if (format == Format::kJson) out << '[' << raft::joined(items, ",", std::mem_fn(&ListItem::json)) << "]\n";
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <ostream>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,7 +36,21 @@ struct ListItem {
   std::string fields;
 };
 
-/// In the format json, the items are an array.
+/// Prints objects as they come: as an array in the format json, as lines in jsonl, and not at all in others.
+class JsonList {
+ public:
+  JsonList(std::ostream& out, Format format) : out_(out), format_(format) {}
+
+  void add(std::string_view object);
+  void finish();
+
+ private:
+  std::ostream& out_;
+  Format format_;
+  bool is_empty_ = true;
+};
+
+/// In the format json, the items are an array. For people (layout.h), the simple format has a heading too.
 void print_list(std::ostream& out, Format format, const std::vector<std::string>& heading,
                 const std::vector<ListItem>& items);
 

@@ -1,6 +1,7 @@
 // Converts bytes, numbers, durations and sizes to and from text, for options and output.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <ostream>
@@ -16,13 +17,23 @@ using raft::format_bytes;
 using raft::format_duration;
 using raft::format_fixed;
 using raft::format_hex;
-using raft::parse_duration;
 using raft::parse_integer;
 using raft::parse_number;
 using raft::printable;
 using raft::printable_text;
 using raft::quote;
 using raft::shell_word;
+
+/// Parses a duration of at most 100 years: in Go's format ("300ms", "1.5h", "1m30s"), with days and weeks
+/// ("7d", "2w"), or in words ("1 day 2 hours").
+std::optional<std::chrono::nanoseconds> parse_duration_with_unit(std::string_view text);
+
+/// Also accepts a number of seconds without a unit.
+std::optional<std::chrono::nanoseconds> parse_duration(std::string_view text);
+
+/// Parses a number of bytes: "4096", in powers of 1000 ("20 kB", "1.5GB", "2G"), or in powers of 1024
+/// ("8GiB", "8Gi"). The case of the unit does not matter.
+std::optional<std::int64_t> parse_size(std::string_view text);
 
 /// Writes each byte as \xHH, like etcdctl --hex.
 std::string hex_escape(std::string_view bytes);

@@ -13,23 +13,12 @@
 
 #include "libraft/base/text.h"
 #include "tools/common/files/line_reader.h"
+#include "tools/common/output/text.h"
 
 namespace tools {
 namespace {
 
-struct TimeUnit {
-  std::string_view name;  // a plural may end with "s"
-  std::uint64_t milliseconds;
-};
-constexpr std::uint64_t kSecond = 1000;
-constexpr std::uint64_t kMinute = 60 * kSecond;
-constexpr std::uint64_t kHour = 60 * kMinute;
-constexpr std::uint64_t kDay = 24 * kHour;
-constexpr std::array kTimeUnits = {
-    TimeUnit{"s", kSecond}, TimeUnit{"sec", kSecond}, TimeUnit{"second", kSecond},
-    TimeUnit{"m", kMinute}, TimeUnit{"min", kMinute}, TimeUnit{"minute", kMinute},
-    TimeUnit{"h", kHour},   TimeUnit{"hour", kHour},  TimeUnit{"d", kDay},
-    TimeUnit{"day", kDay},  TimeUnit{"w", 7 * kDay},  TimeUnit{"week", 7 * kDay}};
+constexpr std::uint64_t kDay = 86'400'000;  // in milliseconds
 
 /// Reads a text from left to right.
 class Scanner {
@@ -60,7 +49,6 @@ class Scanner {
     for (int weight = 100; const auto digit = number(1, 1); weight /= 10) fraction += *digit * weight;
     return fraction;
   }
-  void skip_spaces() { take_while(" ", rest_.size()); }
 
  private:
   std::string_view take_while(std::string_view characters, std::size_t count_max) {
@@ -73,29 +61,12 @@ class Scanner {
   std::string_view rest_;
 };
 
-std::optional<std::uint64_t> find_time_unit(std::string_view name) {
-  for (const TimeUnit& unit : kTimeUnits) {
-    const bool is_plural =
-        unit.name.size() > 1 && name.ends_with('s') && name.substr(0, name.size() - 1) == unit.name;
-    if (name == unit.name || is_plural) return unit.milliseconds;
-  }
-  return std::nullopt;
-}
-
-/// Parses "1 day 2 hours ago", "2h30m" and the like. Returns the time in milliseconds.
+/// Parses a duration, with or without "ago". Returns it in milliseconds.
 std::optional<std::uint64_t> parse_age(std::string_view text) {
-  Scanner scanner(text);
-  std::uint64_t age = 0;
-  do {
-    const auto count = scanner.number(1, 9);
-    scanner.skip_spaces();
-    const auto unit = find_time_unit(scanner.word());
-    if (!count || !unit) return std::nullopt;
-    age += static_cast<std::uint64_t>(*count) * *unit;
-    scanner.skip_spaces();
-  } while (!scanner.at_end() && Scanner(scanner).word() != "ago");
-  const std::string_view last = scanner.word();
-  return scanner.at_end() && (last.empty() || last == "ago") ? std::optional(age) : std::nullopt;
+  if (text.ends_with(" ago")) text.remove_suffix(4);
+  const auto age = parse_duration_with_unit(text);
+  if (!age) return std::nullopt;
+  return static_cast<std::uint64_t>(std::chrono::floor<std::chrono::milliseconds>(*age).count());
 }
 
 /// Parses "@1797516005.12". Returns milliseconds since 1970.

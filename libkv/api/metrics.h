@@ -76,6 +76,9 @@ class Metrics {
   /// Sets the space on the disk of this member. Until then, the page does not contain it.
   virtual void set_disk_space(const raft::DiskSpace& space) = 0;
   virtual void set_backups(const BackupMetrics& /*backups*/) {}
+  /// Sets whether the data directory still has the layout of an older release, although the upgrade is
+  /// confirmed.
+  virtual void set_migration_postponed(bool /*is_postponed*/) {}
 
   /// Returns the page in Prometheus' text format. Gauges have the current values of `server` and `peers`.
   virtual std::string page(KvServer& server, const std::vector<PeerMetrics>& peers,

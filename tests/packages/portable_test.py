@@ -88,6 +88,8 @@ class Portable(unittest.TestCase):
         for one in components:
             self.assertRegex(one["version"], r"^\d", one)
             self.assertTrue(list((HOME / "old/share/licenses/kvd" / one["name"]).iterdir()), one)
+        runtime = [file.read_bytes() for file in HOME.glob("old/share/licenses/kvd/libstdc*/*") if file.is_file()]
+        self.assertIn(b"Version 3, 29 June 2007", b"".join(runtime), "the text of the GPL")
 
     def test_the_symbol_check_names_a_file_that_needs_a_newer_glibc(self):
         check = [SOURCE / "tools/devkit/needed_glibc.sh", HOME / "old/bin"]

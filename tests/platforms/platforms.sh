@@ -26,6 +26,18 @@ platform_minimal() {
     "$built"/conda/env/*-conda-linux-gnu/sysroot
 }
 
+# The newest clang with the newest libraries. Its warnings do not depend on the optimisation.
+platform_clang() (
+  local packages prefix=$CONDA/clang build=$ROOT/build/clang
+  mapfile -t packages < <(conda_packages)
+  conda_create "$prefix" "$CONDA/cache" "${packages[@]}" clangxx || fail "test platforms clang: needs micromamba, mamba or conda"
+  export PATH=$prefix/bin:$PATH PKG_CONFIG_LIBDIR=$prefix/lib/pkgconfig
+  step "clang configure" cmake -S "$ROOT" -B "$build" --preset release -DCMAKE_CXX_COMPILER="$prefix/bin/clang++" \
+    -DCMAKE_CXX_FLAGS_RELEASE=-O0 -DCMAKE_PREFIX_PATH="$prefix" '-DCMAKE_IGNORE_PREFIX_PATH=/;/usr;/usr/local'
+  step "clang build" compile clang all
+  step "clang demo" "$ROOT/tools/devkit/run.sh" "$build/bin" --size 100
+)
+
 platform_cmake() {
   step "plain CMake and subprojects" /usr/bin/python3 -B "$PLATFORMS/cmake_test.py" Build
 }
@@ -63,7 +75,7 @@ platform_compilers() {
 # test_platforms [PART...]
 test_platforms() {
   local part
-  [[ $# -gt 0 ]] || set -- sources cmake minimal arm64 debian12 debian13 compilers
+  [[ $# -gt 0 ]] || set -- sources cmake minimal clang arm64 debian12 debian13 compilers
   for part; do
     declare -F "platform_$part" >/dev/null || usage_error "test platforms: unknown part '$part'"
   done

@@ -25,9 +25,12 @@ readonly LICENSES=$TOP/share/licenses/kvd
 
 # describe_debian LIBRARY, describe_conda LIBRARY: copy the licence of its package, and print the package as a CycloneDX component.
 describe_debian() {
-  local package
+  local package text
   package=$(package_of "$1")
   install -D "$SYSROOT/usr/share/doc/$package/copyright" "$LICENSES/$package/copyright"
+  for text in /usr/share/common-licenses/*; do
+    ! grep -qE "$text([^-]|$)" "$LICENSES/$package/copyright" || cp -L "$text" "$LICENSES/$package"
+  done
   ask_dpkg --show "$package:$ARCHITECTURE" | cut -f 2 |
     jq -R --arg name "$package" '{type: "library", $name, version: ., purl: "pkg:deb/debian/\($name)@\(@uri)"}'
 }
@@ -39,6 +42,9 @@ describe_conda() {
     [[ ! -d $folder ]] || cp -rLT "$folder" "$LICENSES/$package"
   done
   [[ -d $LICENSES/$package ]] || { echo "archive.sh: $unpacked has no licence" >&2 && exit 1; }
+  # The packages of GCC's runtime have only its exception to the GPL.
+  [[ $(jq -r .license "$record") != GPL-3* ]] ||
+    cp "$(jq -r .extracted_package_dir "$CONDA_ENVIRONMENT"/conda-meta/binutils-[0-9]*.json)/info/licenses/COPYING3" "$LICENSES/$package"
   jq '{type: "library", name, version, licenses: [{expression: .license}],
     purl: "pkg:conda/\(.name)@\(.version)?build=\(.build)&channel=conda-forge&subdir=\(.subdir)"}' "$record"
 }

@@ -17,9 +17,11 @@
 #include <utility>
 
 #include "libkv/gateway/json.h"
+#include "libkv/gateway/result_lines.h"
 #include "libkv/gateway/routes.h"
 #include "libkv/rpc/grpc/grpc_headers.h"
 #include "libkv/rpc/http/http_text.h"
+#include "libkv/rpc/limits.h"
 #include "libkv/rpc/server.h"
 #include "libraft/base/units.h"
 
@@ -200,11 +202,16 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   [[nodiscard]] bool cancelled() const override { return cancelled_.load(std::memory_order_acquire); }
 
   void send(std::string message) override {
+    send_parts({std::make_shared<const std::string>(std::move(message))});
+  }
+
+  void send_parts(MessageParts parts) override {
     if (finished_.load(std::memory_order_acquire)) return;
-    posted_bytes_ += message.size();
-    post_urgent([self = shared_from_this(), message = std::move(message)] {
-      self->posted_bytes_ -= message.size();
-      self->write(message);
+    const std::size_t bytes = size_of(parts);
+    posted_bytes_ += bytes;
+    post_urgent([self = shared_from_this(), parts = std::move(parts), bytes]() mutable {
+      self->write(std::move(parts));
+      self->posted_bytes_ -= bytes;
     });
   }
 
@@ -214,22 +221,21 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   }
 
   void reply(std::string message) override {
-    if (message.size() > kConvertedBytesMax && !types_.server_streaming())
+    if (types_.server_streaming()) {
+      send(std::move(message));
+      return finish({});
+    }
+    if (message.size() > kConvertedBytesMax)
       return reply_in_pieces(std::make_shared<WholeMessage>(std::move(message)));
     if (finished_.exchange(true)) return;
     response_bytes_ = message.size();
-    if (message.size() > kSmallMessageBytes && !types_.server_streaming()) {
+    if (message.size() > kSmallMessageBytes) {
       // Shared because a posted task must be copyable.
       const auto json = std::make_shared<std::expected<std::string, rpc::Status>>(response_json(message));
       return post_urgent([self = shared_from_this(), json] { self->send_whole_response(std::move(*json)); });
     }
     post_urgent([self = shared_from_this(), message = std::move(message)] {
-      if (self->types_.server_streaming()) {
-        self->write(message);
-        self->end({});
-      } else {
-        self->send_whole_response(self->response_json(message));
-      }
+      self->send_whole_response(self->response_json(message));
     });
   }
 
@@ -263,15 +269,20 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   void post_slow(std::function<void()> work) override { exchange_->post_slow(std::move(work)); }
   void post_sliced(rpc::Steps steps) override { exchange_->post_sliced(std::move(steps)); }
   [[nodiscard]] bool is_memory_short() const override { return exchange_->is_memory_short(); }
-  void hold_memory(std::size_t bytes) override { exchange_->hold_memory(bytes); }
+  void hold_memory(std::size_t bytes) override {
+    handler_bytes_ = bytes;
+    count_memory();
+  }
   void hold_data(const std::function<bool()>& is_outdated, std::size_t final_bytes) override {
     exchange_->hold_data(is_outdated, final_bytes);
   }
   [[nodiscard]] std::size_t queued_bytes() const override {
-    return posted_bytes_.load(std::memory_order_relaxed) + exchange_->queued_bytes();
+    return posted_bytes_.load(std::memory_order_relaxed) + lines_.bytes() + exchange_->queued_bytes();
   }
 
  private:
+  void count_memory() { exchange_->hold_memory(handler_bytes_ + lines_.bytes()); }
+
   /// After an error, the text is incomplete, so that no client takes it for a response.
   void write_next_piece(const std::shared_ptr<rpc::ResponsePieces>& pieces,
                         const std::shared_ptr<JsonStream>& json, std::size_t left) {
@@ -316,7 +327,8 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
 
   void pass_requests() {
     const auto may_pass = [this] {
-      return handler_ && !is_paused_ && !finished_.load(std::memory_order_acquire);
+      return handler_ && !is_paused_ && lines_.bytes() <= rpc::kStreamQueueBytesMax &&
+             !finished_.load(std::memory_order_acquire);
     };
     if (requests_.empty()) read_requests();
     for (; may_pass() && !requests_.empty(); requests_.pop_front()) {
@@ -330,13 +342,37 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     if (reader_.has_ended() && !std::exchange(is_half_closed_, true)) handler_->on_half_close();
   }
 
-  void write(const std::string& message) {
-    if (ended_) return;
-    const auto json = response_json(message);
-    if (!json) return end(json.error());
+  /// A large response is converted as the client reads it, and the later ones wait behind it.
+  void write(MessageParts parts) {
+    if (ended_ || last_status_) return;
     method_.observer->sent();
     begin();
-    exchange_->write("{\"result\":" + *json + "}\n");
+    if (is_converting_ || size_of(parts) > kSmallMessageBytes) {
+      lines_.add(std::move(parts));
+      return is_converting_ ? count_memory() : write_lines();
+    }
+    std::string message;
+    for (const auto& part : parts) message += *part;
+    const auto json = response_json(message);
+    if (!json) return end(json.error());
+    exchange_->write(std::string(kResultBegin).append(*json).append(kResultEnd));
+  }
+
+  void write_lines() {
+    count_memory();
+    is_converting_ = !lines_.empty();
+    if (!is_converting_) return last_status_ ? end(*last_status_) : void();
+    exchange_->post_piece(lines_.bytes(), [this, self = shared_from_this()](std::size_t bytes) {
+      auto text = lines_.convert(std::min(bytes, kConvertedBytesMax));
+      const bool is_converted = text.has_value();
+      if (text) exchange_->write(std::move(*text));
+      post_urgent([this, self, is_converted] {
+        is_converting_ = false;
+        if (!is_converted) return end(unconvertible());
+        write_lines();
+        pass_requests();
+      });
+    });
   }
 
   void expire() {
@@ -348,6 +384,10 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
 
   void end(const rpc::Status& status) {
     if (ended_) return;
+    if (is_converting_) {
+      if (!last_status_) last_status_ = status;
+      return;
+    }
     if (!status.ok() && !begun_) {
       answer_(error_page(status));
     } else {
@@ -392,13 +432,17 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   std::atomic<std::size_t> response_bytes_ = 0;  // of a unary call, before it becomes JSON
   std::atomic<std::size_t> posted_bytes_ =
       0;  ///< bytes of messages that are posted to the connection's thread
+  std::atomic<std::size_t> handler_bytes_ = 0;  // of hold_memory()
+  ResultLines lines_{*types_.output_type()};
   // The following members are used on the connection's thread only.
   Clock::time_point began_;
   std::unique_ptr<rpc::StreamHandler> handler_;
   RequestReader reader_;
-  std::deque<std::string> requests_;    // read, but not passed to the handler yet
-  std::optional<rpc::Status> refusal_;  // why the request after them cannot be read
-  bool is_drained_ = false;             // reader_ has no further complete request
+  std::deque<std::string> requests_;        // read, but not passed to the handler yet
+  std::optional<rpc::Status> refusal_;      // why the request after them cannot be read
+  bool is_drained_ = false;                 // reader_ has no further complete request
+  std::optional<rpc::Status> last_status_;  // ends the call after lines_
+  bool is_converting_ = false;              // the text of lines_ is not completely written
   bool is_paused_ = false;
   bool is_half_closed_ = false;
   bool begun_ = false;

@@ -54,6 +54,26 @@ class WithValues(unittest.TestCase):
         self.group.read_until(lambda: stream in self.client.ended_streams, PATIENCE, "complete")
         return self.messages.pop(stream)
 
+    def watch_as_json(self):
+        """Returns the response, after the watch is created."""
+        connection = http.client.HTTPConnection(self.server.endpoint, timeout=PATIENCE)
+        self.addCleanup(connection.close)
+        request = {"create_request": {**json.loads(ALL_AS_JSON), "prev_kv": True}}
+        connection.request("POST", "/v3/watch", json.dumps(request))
+        response = connection.getresponse()
+        self.assertTrue(json.loads(response.readline())["result"]["created"])
+        return response
+
+    def put_small_values(self, count):
+        values = [number.to_bytes(4) * 500 for number in range(count)]
+        puts = [{"request_put": {"key": b"k/small/%05d" % number, "value": value}} for number, value in enumerate(values)]
+        for first in range(0, count, 100):
+            self.api.kv.Txn(rpc_pb2.TxnRequest(success=puts[first : first + 100]), timeout=PATIENCE)
+        return values
+
+    def assert_deleted(self, line, values):
+        self.assertTrue([base64.b64decode(event["prev_kv"]["value"]) for event in json.loads(line)["result"]["events"]] == values)
+
     def assert_all_values(self, *responses):
         self.assertTrue([kv.value for one in responses for kv in rpc_pb2.RangeResponse.FromString(one).kvs] == VALUES)
 
@@ -120,6 +140,29 @@ class Paused(WithValues):
         self.group.read_until(has_all, PATIENCE, "complete")
         self.assertTrue(events == [(value, b"") for value in VALUES] + [(value, value) for value in VALUES * 2])
 
+    def test_a_json_watch_gets_later_events_after_a_large_revision(self):
+        values = VALUES + self.put_small_values(300)
+        response = self.watch_as_json()
+        self.api.raw("/etcdserverpb.KV/DeleteRange", ALL, PATIENCE)
+        revisions = [self.api.put(b"k/", b"", timeout=PATIENCE).header.revision for _ in range(3)]
+        events = []
+        while len(events) < len(values) + len(revisions):
+            events += json.loads(response.readline())["result"]["events"]
+        self.assertTrue([base64.b64decode(event["prev_kv"]["value"]) for event in events[:-3]] == values)
+        self.assertEqual([int(event["kv"]["mod_revision"]) for event in events[-3:]], revisions)
+
+    def test_a_json_watch_ends_after_the_revision_that_it_has_begun(self):
+        response = self.watch_as_json()
+        self.api.raw("/etcdserverpb.KV/DeleteRange", ALL, PATIENCE)
+        beginning = response.read(1)
+        self.api.auth.UserAdd(rpc_pb2.AuthUserAddRequest(name="root", password="secret"), timeout=PATIENCE)
+        self.api.auth.UserGrantRole(rpc_pb2.AuthUserGrantRoleRequest(user="root", role="root"), timeout=PATIENCE)
+        self.api.auth.AuthEnable(rpc_pb2.AuthEnableRequest(), timeout=PATIENCE)
+        deletion, cancellation, error = (beginning + response.read()).splitlines()
+        self.assert_deleted(deletion, VALUES)
+        self.assertTrue(json.loads(cancellation)["result"]["canceled"])
+        self.assertEqual(json.loads(error)["error"]["http_code"], 403)
+
     def test_paused_streams_that_fit_into_memory_together_survive_a_compaction(self):
         streams = [self.begin(RANGE + "Stream", ALL) for _ in range(8)]
         revision = self.api.put(b"other", b"", timeout=PATIENCE).header.revision
@@ -152,7 +195,7 @@ class Paused(WithValues):
 
 class Crowds(WithValues):
     CLIENTS = 1000
-    MEMORY_MAX = 1 << 30  # their responses have 10 GB
+    MEMORY_MAX = 1 << 30  # their responses have 6 GB or more
 
     @classmethod
     def setUpClass(cls):
@@ -174,6 +217,25 @@ class Crowds(WithValues):
         for one in sockets:
             wait_until(lambda one=one: len(one.recv(1000, socket.MSG_PEEK)) == 1000, "each response has begun", PATIENCE)
         self.assert_all_values(self.api.raw(RANGE, ALL, PATIENCE))
+        self.assert_little_memory()
+
+    def test_many_watches_of_a_large_revision_that_are_never_read(self):
+        values = VALUES + self.put_small_values(5000)
+        request = rpc_pb2.WatchRequest(create_request={"key": b"k/", "range_end": b"k0", "prev_kv": True})
+        unread = []
+        for _ in range(150):
+            unread.append(self.watch_as_json())
+            client = Client(self.server.client_port, None)
+            self.enterContext(client.socket)
+            client.call(WATCH, request.SerializeToString())
+        response = self.watch_as_json()
+        wait_until(lambda: self.server.metric("etcd_debugging_mvcc_watcher_total") == 301, "all watch", PATIENCE)
+        self.api.raw("/etcdserverpb.KV/DeleteRange", ALL, PATIENCE)
+        self.assert_deleted(response.readline(), values)
+        wait_until(lambda: self.server.metric("etcd_debugging_mvcc_events_total") == 301 * len(values), "all are served", PATIENCE)
+        self.assert_little_memory()
+
+    def assert_little_memory(self):
         peak = int(Path(f"/proc/{self.server.process.pid}/status").read_text().split("VmHWM:")[1].split()[0]) << 10
         print(f"peak memory: {peak >> 20} MiB")
         self.assertLess(peak, self.MEMORY_MAX)

@@ -23,6 +23,7 @@
 #include "libkv/api/proto/lock.pb.h"
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/api/proto/sessions.pb.h"
+#include "libkv/api/watch/shared_parts.h"
 #include "libkv/rpc/server.h"
 #include "libraft/base/worker.h"
 
@@ -60,6 +61,8 @@ struct SharedState {
   SnapshotStreams snapshots;
   /// Shared with renewals that wait for the leader, which may outlive the server.
   std::shared_ptr<std::atomic<std::size_t>> waiting_renewals = std::make_shared<std::atomic<std::size_t>>(0);
+  /// Used by the thread of the watches, which may outlive the server too.
+  std::shared_ptr<SharedParts> watch_parts = std::make_shared<SharedParts>();
 };
 
 /// Serves a request of a unary method: answers the call, now or later. May move from the request, which is

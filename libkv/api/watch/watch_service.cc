@@ -11,6 +11,7 @@
 #include "libkv/api/call/unary.h"
 #include "libkv/api/context.h"
 #include "libkv/api/kv/encode.h"
+#include "libkv/api/watch/shared_parts.h"
 #include "libkv/mvcc/read/wire_sink.h"
 #include "libkv/watch/watches.h"
 
@@ -22,6 +23,8 @@ using rpc::CallPtr;
 constexpr std::size_t kEventsField = 11;  // of a WatchResponse
 /// All watchers share one copy of an event of this size.
 constexpr std::size_t kSharedBytesMin = 4096;
+/// The smaller events of a revision with more than so many are shared in groups of this size.
+constexpr std::size_t kSharedEvents = 64;
 
 std::string reason_of(const WatchCreated& created) {
   switch (*created.refused) {
@@ -45,31 +48,38 @@ std::size_t size_of(std::string_view event) {
 
 /// Appends the encoded events to the other fields. Protobuf accepts fields in any order.
 void send_response(etcdserverpb::WatchResponse& head, bool fragment, std::span<const Event* const> events,
-                   bool with_previous, rpc::ServerCall& call) {
+                   bool with_previous, SharedParts& shared, rpc::ServerCall& call) {
   head.set_fragment(fragment);
   std::string bytes = head.SerializeAsString();
   std::size_t size = bytes.size();
+  bool has_large_revision = false;
   for (const Event* event : events) {
+    has_large_revision |= event->revision.sub >= kSharedEvents && events.size() > kSharedEvents;
     if (const auto message = event->message(with_previous); message.size() < kSharedBytesMin)
       size += size_of(message);
   }
-  bytes.reserve(size);
+  if (!has_large_revision) bytes.reserve(size);
   std::vector<std::shared_ptr<const std::string>> parts;
-  const auto end_part = [&] {
-    parts.push_back(std::make_shared<const std::string>(std::exchange(bytes, {})));
+  const auto end_part = [&](const Event& last) {
+    if (bytes.empty()) return;
+    parts.push_back(has_large_revision ? shared.share(last.revision, bytes)
+                                       : std::make_shared<const std::string>(std::exchange(bytes, {})));
+    bytes.clear();
   };
+  if (has_large_revision) end_part(*events.front());  // the other fields differ between the watchers
   for (const Event* event : events) {
     const std::string_view message = event->message(with_previous);
     bytes += nested_prefix(kEventsField, message.size());
     if (message.size() < kSharedBytesMin) {
       bytes += message;
+      if (has_large_revision && (event->revision.sub + 1) % kSharedEvents == 0) end_part(*event);
     } else {
-      end_part();
+      end_part(*event);
       parts.push_back(event->shared_message(with_previous));
     }
   }
   if (parts.empty()) return call.send(std::move(bytes));
-  if (!bytes.empty()) end_part();
+  end_part(*events.back());
   call.send_parts(std::move(parts));
 }
 
@@ -87,18 +97,18 @@ std::size_t fragment_of(std::span<const Event* const> events, bool with_previous
 /// Encodes events and sends the response. If the watch asked for fragments and the response has at
 /// least `fragment_bytes`, it is split into fragments below that size; a single event is never split.
 void send_events(etcdserverpb::WatchResponse head, const WatchEvents& events, std::size_t fragment_bytes,
-                 rpc::ServerCall& call) {
+                 SharedParts& shared, rpc::ServerCall& call) {
   const bool with_previous = events.request->prev_kv;
   const std::size_t head_bytes = head.ByteSizeLong();
   std::span<const Event* const> left = events.events;
   if (!events.request->fragment ||
       fragment_of(left, with_previous, head_bytes, fragment_bytes) == left.size())
-    return send_response(head, false, left, with_previous, call);
+    return send_response(head, false, left, with_previous, shared, call);
   constexpr std::size_t kFragmentFlagBytes = 2;
   while (!left.empty()) {
     const std::size_t count =
         fragment_of(left, with_previous, head_bytes + kFragmentFlagBytes, fragment_bytes);
-    send_response(head, count < left.size(), left.first(count), with_previous, call);
+    send_response(head, count < left.size(), left.first(count), with_previous, shared, call);
     left = left.subspan(count);
   }
 }
@@ -136,8 +146,9 @@ std::optional<std::string> watch_refusal(const Context& context, const Caller& c
 class CallSink final : public WatchSink {
  public:
   /// A certificate also names the user of a stream that was opened before authentication was enabled.
-  CallSink(const Context& context, CallPtr call)
+  CallSink(const Context& context, CallPtr call, std::shared_ptr<SharedParts> shared)
       : context_(context),
+        shared_(std::move(shared)),
         call_(std::move(call)),
         user_(context.options.certificate_names ? call_->certificate_name() : "") {}
 
@@ -170,7 +181,7 @@ class CallSink final : public WatchSink {
   }
   void events(const WatchEvents& events) override {
     send_events(response_of(events.revision, events.watch_id), events, context_.options.watch_fragment_bytes,
-                *call_);
+                *shared_, *call_);
   }
   /// Clients tell their application of the end of a watch only if the stream fails, or if the response has a
   /// compact_revision. The former would end the other watches too, and the Go client discards such an error
@@ -208,6 +219,7 @@ class CallSink final : public WatchSink {
   }
 
   const Context& context_;
+  const std::shared_ptr<SharedParts> shared_;
   const CallPtr call_;
   const bool is_go_client_ = rpc::find(call_->metadata(), "client-api-version").has_value();
   std::size_t watches_ = 0;
@@ -234,8 +246,10 @@ WatchRequest to_watch(etcdserverpb::WatchCreateRequest& request) {
 /// Passes on the requests of one stream in order. Used on the call's thread only.
 class WatchCall final : public rpc::StreamHandler, public std::enable_shared_from_this<WatchCall> {
  public:
-  WatchCall(const Context& context, CallPtr call)
-      : context_(context), call_(std::move(call)), sink_(std::make_shared<CallSink>(context, call_)) {
+  WatchCall(const Context& context, CallPtr call, const SharedState& state)
+      : context_(context),
+        call_(std::move(call)),
+        sink_(std::make_shared<CallSink>(context, call_, state.watch_parts)) {
     auto refusal = intercept(context, *call_);
     if (!refusal && context.server.has_diverged()) refusal = status_of(ServerError::kCorrupt);
     if (refusal) {
@@ -301,8 +315,8 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
 }  // namespace
 
 std::unique_ptr<rpc::StreamHandler> open_watch(const Context& context, const CallPtr& call,
-                                               SharedState& /*state*/) {
-  return std::make_unique<SharedHandler>(std::make_shared<WatchCall>(context, call));
+                                               SharedState& state) {
+  return std::make_unique<SharedHandler>(std::make_shared<WatchCall>(context, call, state));
 }
 
 }  // namespace kv::api

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <vector>
 
 namespace kv::rpc::large_requests_test {
 namespace {
@@ -32,6 +33,16 @@ TEST(LargeRequests, ConnectionsTakeTurnsOnceThereAreSmallRequests) {
   }
   EXPECT_EQ(begun, "abcMef");
   EXPECT_EQ(totals.open, 0U);
+}
+
+TEST(LargeRequests, ShorterOnesBeginTogetherSoThatTheyShareASync) {
+  Loop loop("test");
+  LargeRequests::Totals totals;
+  LargeRequests requests(loop, totals);
+  std::shared_ptr<LargeRequests::Line> line;
+  EXPECT_EQ(requests.enter(line, kLargeRequestBytes), nullptr);
+  std::vector<std::shared_ptr<LargeRequests::Turn>> turns(6);
+  for (auto& turn : turns) EXPECT_TRUE((turn = requests.enter(line, 256U << 10U))->has_begun());
 }
 
 TEST(RequestWindow, KeepsAPathBusyWithoutALongQueueWhenItsDelayChanges) {

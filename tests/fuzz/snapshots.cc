@@ -1,4 +1,3 @@
-#include <leveldb/helpers/memenv.h>
 #include <zstd.h>
 
 #include <algorithm>
@@ -10,6 +9,7 @@
 #include "libraft/base/checksum.h"
 #include "tests/fuzz/sample_state.h"
 #include "tests/fuzz/target.h"
+#include "tests/support/memory_env.h"
 
 namespace fuzz {
 namespace {

@@ -24,5 +24,5 @@ kvd_test(api_test
     snapshot_service_test.cc
     validate_test.cc
     watch_service_test.cc
-  LINKS kv_api memenv
+  LINKS kv_api leveldb::leveldb
   LABELS unit threads)

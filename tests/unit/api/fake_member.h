@@ -3,7 +3,6 @@
 #pragma once
 
 #include <leveldb/env.h>
-#include <leveldb/helpers/memenv.h>
 
 #include <atomic>
 #include <chrono>
@@ -17,6 +16,7 @@
 #include "libkv/server/requests/election_waiters.h"
 #include "libkv/server/server.h"
 #include "libkv/server/watch_service.h"
+#include "tests/support/memory_env.h"
 #include "tests/unit/server/fake_member_context.h"
 
 namespace kv::api::testing {

@@ -1,13 +1,12 @@
 // Two members in memory. One of them installs a snapshot of the other's state.
 #pragma once
 
-#include <leveldb/helpers/memenv.h>
-
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "libkv/machine/states/state_directory.h"
+#include "tests/support/memory_env.h"
 #include "tests/unit/machine/machine_fixture.h"
 
 namespace kv::installing {

@@ -3,7 +3,6 @@
 
 #include <gtest/gtest.h>
 #include <leveldb/env.h>
-#include <leveldb/helpers/memenv.h>
 
 #include <condition_variable>
 #include <future>
@@ -12,6 +11,7 @@
 
 #include "libkv/server/replica_server.h"
 #include "tests/support/local_network.h"
+#include "tests/support/memory_env.h"
 #include "tests/support/memory_log.h"
 #include "tests/support/wait_limit.h"
 

@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 #include <leveldb/env.h>
-#include <leveldb/helpers/memenv.h>
 
 #include <condition_variable>
 #include <latch>
@@ -13,6 +12,7 @@
 #include <vector>
 
 #include "libkv/machine/state_machine.h"
+#include "tests/support/memory_env.h"
 #include "tests/support/wait_limit.h"
 
 namespace kv {

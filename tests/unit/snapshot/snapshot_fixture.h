@@ -3,7 +3,6 @@
 
 #include <gtest/gtest.h>
 #include <leveldb/env.h>
-#include <leveldb/helpers/memenv.h>
 
 #include <memory>
 #include <string>
@@ -13,6 +12,7 @@
 #include "libkv/mvcc/store.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libkv/snapshot/state_source.h"
+#include "tests/support/memory_env.h"
 
 namespace kv {
 

@@ -175,10 +175,12 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
       cancelled_.store(true, std::memory_order_release);
       end_call(rpc::Code::kCancelled);
     });
+    exchange_->on_stop([self] { self->finish({Code::kUnavailable, "etcdserver: server stopped"}); });
     if (deadline_ && *deadline_ <= began_) return expire();
     if (deadline_) exchange_->set_deadline(*deadline_, [self] { self->expire(); });
     if (!types_.client_streaming() && requests_.empty()) requests_.emplace_back();  // the body is empty
     if (method_.unary) {
+      delay_stop();
       method_.observer->received();
       return method_.unary(self, std::exchange(requests_, {}).front());
     }
@@ -265,6 +267,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
       post_urgent([self = shared_from_this()] { self->pass_requests(); });
   }
 
+  void delay_stop() override { exchange_->delay_stop(); }
   void post(std::function<void()> work) override { exchange_->post(std::move(work)); }
   void post_slow(std::function<void()> work) override { exchange_->post_slow(std::move(work)); }
   void post_sliced(rpc::Steps steps) override { exchange_->post_sliced(std::move(steps)); }

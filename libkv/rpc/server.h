@@ -127,6 +127,9 @@ class ServerCall {
   /// has stopped reading loses the call. A stream instead lets go of the data by itself, at the latest when
   /// it has queued `final_bytes`; other calls pass 0.
   virtual void hold_data(const std::function<bool()>& /*is_outdated*/, std::size_t /*final_bytes*/) {}
+  /// This stream ends by itself, so Server::drain() waits for it as for a unary call. Must be called on the
+  /// connection's thread.
+  virtual void delay_stop() {}
 
   /// Optional. The handler can set it, and it is called when the call ends, both on the connection's thread.
   std::function<void(const ServerCall&, const CallEnd&)> on_end;
@@ -230,6 +233,10 @@ class HttpExchange {
   /// on that thread.
   virtual void set_deadline(std::chrono::steady_clock::time_point /*when*/,
                             const std::function<void()>& /*expired*/) {}
+  /// See ServerCall::delay_stop().
+  virtual void delay_stop() {}
+  /// Server::drain() calls `end` instead of cutting the response off. Both happen on the connection's thread.
+  virtual void on_stop(const std::function<void()>& /*end*/) {}
 
   /// Sent after the headers that begin() gets. A handler can set them before it passes the request on.
   Metadata added_headers;

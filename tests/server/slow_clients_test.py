@@ -163,6 +163,11 @@ class Paused(WithValues):
         self.assertTrue(json.loads(cancellation)["result"]["canceled"])
         self.assertEqual(json.loads(error)["error"]["http_code"], 403)
 
+    def test_a_json_watch_is_told_that_the_member_stops(self):
+        response = self.watch_as_json()
+        self.server.terminate(PATIENCE)
+        self.assertEqual(json.loads(response.read())["error"]["code"], 14)
+
     def test_paused_streams_that_fit_into_memory_together_survive_a_compaction(self):
         streams = [self.begin(RANGE + "Stream", ALL) for _ in range(8)]
         revision = self.api.put(b"other", b"", timeout=PATIENCE).header.revision

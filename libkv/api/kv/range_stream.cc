@@ -217,6 +217,7 @@ void serve_stream(const Context& context, const rpc::CallPtr& call, etcdserverpb
                   SharedState& /*state*/) {
   if (const auto error = validate(request)) return refuse(call, status_of(*error));
   if (auto refusal = unsupported_option(request)) return refuse(call, std::move(*refusal));
+  call->delay_stop();
   const bool serializable = request.serializable();
   RangeOp op = to_op(request);
   RangeOp all = op;

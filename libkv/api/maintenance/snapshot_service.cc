@@ -166,6 +166,7 @@ void serve_stream(const Context& context, const rpc::CallPtr& call,
     return refuse(call,
                   {rpc::Code::kInvalidArgument, "kvd: the metadata snapshot-format must be etcd or kvd"});
   }
+  call->delay_stop();
   with_caller(context, call, [&context, &streams = state.snapshots, call, format](const Caller& caller) {
     post_with_memory(*call, kSenderBytes, [&context, &streams, call, caller, format] {
       call->hold_memory(kSenderBytes);

@@ -56,7 +56,7 @@ void GrpcCall::open(RequestHead& head) {
   head_bytes_ = head.bytes();
   method_.observer->started();
   began_ = Clock::now();
-  if (method_.unary) worker.on_unary_started();
+  if (method_.unary) delay_stop();
   if (head.timeout()) {
     deadline_ = worker.loop().now() + *head.timeout();
     worker.loop().arm(*this, *deadline_);
@@ -401,7 +401,7 @@ void GrpcCall::mark_finished(Code code) {
   const auto took = Clock::now() - began_;
   method_.observer->handled(code, took);
   if (on_end) on_end(*this, {code, took, response_bytes_});
-  if (method_.unary) server_->worker().on_unary_finished();
+  if (delays_stop_) server_->worker().on_unary_finished();
   if (handler_) end_handler();
 }
 
@@ -443,6 +443,10 @@ void GrpcCall::abandon() {
   if (finished_) return;
   cancelled_.store(true, std::memory_order_relaxed);
   mark_finished(Code::kCancelled);
+}
+
+void GrpcCall::delay_stop() {
+  if (!finished_ && !std::exchange(delays_stop_, true)) server_->worker().on_unary_started();
 }
 
 void GrpcCall::on_shutdown() {

@@ -62,6 +62,7 @@ class GrpcCall final : public ServerCall,
   // ServerCall: on the event loop's thread.
   [[nodiscard]] bool congested() const override;
   void pause_requests(bool paused) override;
+  void delay_stop() override;
 
  private:
   // ServerStream
@@ -133,6 +134,7 @@ class GrpcCall final : public ServerCall,
   bool is_paused_ = false;       // by the handler
   bool paused_end_ = false;
   bool dispatched_ = false;  // the request of the unary call was received
+  bool delays_stop_ = false;
   bool headers_sent_ = false;
   bool finished_ = false;  // by the handler, the deadline or the end of the connection
   std::size_t response_bytes_ = 0;

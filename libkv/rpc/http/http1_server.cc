@@ -60,7 +60,7 @@ class Http1Server final : public Protocol, private HttpResponseWriter, private P
     worker_.shared().report_limit(remote_.address, limit);
   }
   PacedCall& call() override { return *this; }
-  Loop& loop() override { return worker_.loop(); }
+  ServerWorker& worker() override { return worker_; }
   void resume_body() override { worker_.loop().flush_next_turn(connection_); }
   Holding review() override;
   void give_up(std::string_view limit) override { connection_.close_at_limit(limit); }
@@ -354,6 +354,7 @@ void Http1Server::on_connection_lost() {
 
 void Http1Server::end() {
   closing_ = true;
+  if (exchange_ && exchange_->stop()) return;
   if (streaming_) {
     // Without the last chunk, the client notices that the response is incomplete.
     streaming_ = false;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "libkv/rpc/server/server_worker.h"
+
 namespace kv::rpc {
 
 // Posted functions must be copyable, so they hold their data by shared_ptr.
@@ -132,10 +134,26 @@ void HttpExchangeImpl::on_closed(std::function<void()> closed) {
 void HttpExchangeImpl::set_deadline(Timer::Clock::time_point when, const std::function<void()>& expired) {
   if (writer_ == nullptr) return;
   expired_ = expired;
-  writer_->loop().arm(deadline_, when);
+  writer_->worker().loop().arm(deadline_, when);
+}
+
+void HttpExchangeImpl::delay_stop() {
+  if (writer_ != nullptr && !std::exchange(delays_stop_, true)) writer_->worker().on_unary_started();
+}
+
+void HttpExchangeImpl::on_stop(const std::function<void()>& end) {
+  if (writer_ != nullptr) stopped_ = end;
+}
+
+bool HttpExchangeImpl::stop() {
+  if (!stopped_) return false;
+  post_urgent(std::exchange(stopped_, nullptr));
+  return true;
 }
 
 void HttpExchangeImpl::complete() {
+  if (std::exchange(delays_stop_, false)) writer_->worker().on_unary_finished();
+  stopped_ = nullptr;
   deadline_.disarm();
   expired_ = nullptr;
   writer_ = nullptr;

@@ -15,6 +15,8 @@
 
 namespace kv::rpc {
 
+class ServerWorker;
+
 /// Writes responses to a connection. Used on the event loop's thread only.
 class HttpResponseWriter {
  public:
@@ -31,7 +33,7 @@ class HttpResponseWriter {
   [[nodiscard]] virtual bool congested() const = 0;
   virtual void report_limit(std::string_view limit) = 0;
   virtual PacedCall& call() = 0;
-  virtual Loop& loop() = 0;
+  virtual ServerWorker& worker() = 0;
   /// HttpExchangeImpl::wants_body() has become true. Must not call the reader at once.
   virtual void resume_body() = 0;
 
@@ -74,6 +76,10 @@ class HttpExchangeImpl final : public InboxReceiver,
   [[nodiscard]] bool wants_body() const { return body_reader_ && !is_body_paused_; }
   /// Requires wants_body().
   void on_body(std::string_view piece, bool is_last);
+  void delay_stop() override;
+  void on_stop(const std::function<void()>& end) override;
+  /// The server stops. Returns whether the handler ends the response.
+  [[nodiscard]] bool stop();
   /// The response is complete.
   void complete();
   /// The connection was closed, or is about to be.
@@ -97,6 +103,8 @@ class HttpExchangeImpl final : public InboxReceiver,
   // Used on the event loop's thread only.
   std::function<void()> closed_;
   std::function<void()> expired_;
+  std::function<void()> stopped_;
+  bool delays_stop_ = false;
   CallbackTimer deadline_{[this] { post_urgent(std::exchange(expired_, nullptr)); }};
   std::size_t streamed_ = 0;  // the part of queued_bytes_ that the writer has got
   BodyReader body_reader_;

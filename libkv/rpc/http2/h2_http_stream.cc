@@ -100,6 +100,7 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   }
 
   void on_shutdown() override {
+    if (exchange_ && exchange_->stop()) return;
     if (answered_ && exchange_) return server_.session().reset(id, H2Error::kCancel);
     respond(plain_response(503));
   }
@@ -161,7 +162,7 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   [[nodiscard]] bool congested() const override { return server_.congested(); }
   void report_limit(std::string_view limit) override { server_.report_limit(limit); }
   PacedCall& call() override { return *this; }
-  Loop& loop() override { return server_.worker().loop(); }
+  ServerWorker& worker() override { return server_.worker(); }
   void resume_body() override { server_.resume_input_later(*this); }
 
   void serve() {

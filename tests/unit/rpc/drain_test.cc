@@ -46,6 +46,25 @@ TEST(Drain, CompletesUnaryCallsAndEndsStreams) {
   EXPECT_FALSE(refused.sent);
 }
 
+TEST(Drain, CompletesHttpRequestsThatAskForIt) {
+  std::promise<std::function<void(HttpResponse)>> asked;
+  auto server = Server::create({.io_threads = 1}, {}, {});
+  server->set_http([&asked](const HttpRequest& request, const auto& answer) {
+    request.exchange->delay_stop();
+    asked.set_value(answer);
+  });
+  const auto port = server->listen("127.0.0.1", 0, std::nullopt);
+  ASSERT_TRUE(port);
+  server->start();
+  RawSocket client(*port);
+  ASSERT_TRUE(client.send("GET / HTTP/1.1\r\nhost: a\r\n\r\n"));
+  const auto answer = asked.get_future().get();
+  auto drained = std::async(std::launch::async, [&] { server->drain(seconds(60)); });
+  EXPECT_EQ(drained.wait_for(milliseconds(100)), std::future_status::timeout);
+  answer({.body = "answered in time", .headers = {}});
+  EXPECT_TRUE(client.read_until("answered in time"));
+}
+
 TEST(Drain, EndsCallsAfterTheTimeLimit) {
   TestServer server;
   TestClient client(server.port);

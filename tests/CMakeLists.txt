@@ -11,9 +11,10 @@ kvd_precompiled(kvd_test_headers <gtest/gtest.h> ${KVD_HEADERS})
 target_link_libraries(kvd_test_headers PRIVATE GTest::gtest)
 target_compile_options(kvd_test_headers PRIVATE ${KVD_UNOPTIMISED})
 
-# ld takes seconds to link a test, so mold does it. The builds with sanitizers use lld.
-find_program(KVD_MOLD ld.mold)
-if(KVD_MOLD AND NOT KVD_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
+# ld takes seconds to link a test, so mold does it, if it works with this compiler. The builds with sanitizers use lld.
+include(CheckLinkerFlag)
+check_linker_flag(CXX -fuse-ld=mold KVD_MOLD_WORKS)
+if(KVD_MOLD_WORKS AND NOT KVD_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   set(KVD_TEST_LINKER -fuse-ld=mold)
 endif()
 

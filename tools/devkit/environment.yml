@@ -32,7 +32,6 @@ dependencies:
   - gawk
   - gtest
   - jq
-  - mold
   - patchelf
   - pip
   - procps-ng

@@ -56,6 +56,7 @@ SUGGESTED = {
     "kvd --data-dir ": ["directories 0"],
     "kvd --enable-p": ["words"],  # accepted only for compatibility with etcd
     "kvsnap restore file --bump": ["words", "--bump-revision"],
+    "kvctl help member re": ["words", "remove", "replace"],
     "kvd reco": ["words", "recover"],
     "kvwal dump ": ["directories 0"],
     "kvwal dump / --values ": ["words", "none", "escaped", "hex"],
@@ -119,7 +120,7 @@ class Completion(unittest.TestCase):
         shell.enter("kvctl put blob @from\t", r"\nOK")
         shell.enter("kvctl get blob", r"\nof the file")
         shell.enter("kvsnap inf\tfrom\t", r"kvsnap: from-a-file: ")
-        shell.enter("kvwal ver\t--write-out=jso\t/nowhere", r"kvwal: /nowhere")
+        shell.enter("kvwal ver\t--write-out=tab\t/nowhere", r"kvwal: /nowhere")
         shell.enter("kvd con\tche\t--config-file=from\t", r"kvd: from-a-file line 1")
 
     def test_suggestions(self):

@@ -9,7 +9,7 @@
 
 namespace fuzz {
 
-/// What people type or paste: points in time, and the lines of files.
+/// What people type or paste: points in time, durations, sizes, and the lines of files.
 const Target kTypedText{
     .name = "typed_text",
     .parse =
@@ -18,6 +18,9 @@ const Target kTypedText{
           if (const auto time = tools::parse_timestamp(input, kNow))
             RAFT_CHECK(tools::parse_timestamp(tools::format_timestamp(*time), kNow).value() == *time);
           if (const auto id = tools::parse_id(input)) RAFT_CHECK(tools::parse_id(tools::id_text(*id)) == id);
+          if (const auto size = tools::parse_size(input))
+            RAFT_CHECK(tools::parse_size(std::to_string(*size)) == size);
+          if (const auto duration = tools::parse_duration(input)) RAFT_CHECK(duration->count() >= 0);
           const std::string quoted = tools::quote(input);
           std::string_view rest = quoted;
           RAFT_CHECK(tools::unquote(rest) == input);
@@ -35,6 +38,8 @@ const Target kTypedText{
                                           "yesterday 12:16",
                                           "1:30:05.5 PM +0545",
                                           "today",
+                                          "1.5 GiB",
+                                          "2w3d1.5h",
                                           "dec:-9223372036854775808",
                                           "backups/2026-12-17T020000Z.snap",
                                           "\uFEFFput\u00a0k \"a\\\"\u00a0\"\r\r\n'b''c'\r",

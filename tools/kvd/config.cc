@@ -91,8 +91,9 @@ void read_member(SettingsReader& reader, Config& config) {
   }
   config.watch_progress_interval = std::max(kWatchProgressMin, config.watch_progress_interval);
   if (!parse_integer(reader.text("quota-backend-bytes"))) {
-    reader.add_error("quota-backend-bytes",
-                     "must be a whole number; 0 means 2 GiB, a negative number means no limit");
+    reader.add_error(
+        "quota-backend-bytes",
+        "must be a whole number or a size such as 8GiB; 0 means 2 GiB, a negative number means no limit");
   }
 }
 

@@ -55,9 +55,10 @@ std::optional<Failure> find_start_error(const Config& config, bool moves = false
 /// of one. `checked` is the result for `settings`, and `of_file` has the settings of the file alone.
 void report_contradictions(const Settings& settings, const Settings& of_file, CheckedConfig& checked);
 
-/// Returns the text of --help.
-std::string help_text();
-std::string move_help_text();
+/// Returns the text of --help, for kvd itself or for one of its commands.
+std::string help_text(std::string_view command = {});
+/// Rewrites `help COMMAND`, -h and `version`, which the other programs have too, as --help and --version.
+void use_options_for_help(std::vector<std::string>& words);
 
 /// Returns the output for the completion scripts of the shells (tools/common/cli/completion.h), or nothing if
 /// `words` does not ask for it.

@@ -1,6 +1,7 @@
 // Generates --help and the shell completion from the table of options.
 #include "tools/common/cli/help.h"
 
+#include <algorithm>
 #include <array>
 #include <string>
 
@@ -26,19 +27,23 @@ std::string line_of(const OptionSpec& option) {
   return help_line("--" + std::string(option.name), text, kColumn);
 }
 
-}  // namespace
-
-std::optional<std::string> completion_text(const std::vector<std::string>& words) {
-  return completion_output(
-      "kvd", words,
-      {.commands = {{.name = "join", .summary = "join a cluster that runs"},
-                    {.name = "move",
-                     .summary = "take over the data of a member of etcd",
-                     .options = kMoveOptions},
-                    {.name = "recover", .summary = "continue alone after a majority is lost"},
-                    {.name = "config check", .summary = "check the settings, and exit"}},
-       .common = option_tables().common()});
-}
+constexpr auto kServerCommands = std::to_array<CommandSpec>({
+    {.name = "join",
+     .arguments = "--peer URLS --token TOKEN [OPTIONS]",
+     .summary = "Join a running cluster",
+     .details = "First run kvctl member add, which prints this command with the URLs and the token."},
+    {.name = "move", .summary = "Take over the data of a member of etcd", .options = kMoveOptions},
+    {.name = "recover",
+     .arguments = "--data-dir DIR [OPTIONS]",
+     .summary = "Continue alone after a majority is lost",
+     .details = "Creates a new cluster from the data of this member, which must be stopped. Read\n"
+                "LOSS OF QUORUM in kvd(8) first."},
+    {.name = "config check",
+     .arguments = "[OPTIONS]",
+     .summary = "Check the settings, and exit",
+     .details = "Checks the options, the environment, the configuration file and the certificates.",
+     .examples = "kvd config check --config-file /etc/kvd/kvd.conf"},
+});
 
 std::string move_help_text() {
   std::string text =
@@ -54,7 +59,31 @@ std::string move_help_text() {
   return text + "\nSee MIGRATION FROM ETCD in kvd(8).\n";
 }
 
-std::string help_text() {
+}  // namespace
+
+std::optional<std::string> completion_text(const std::vector<std::string>& words) {
+  return completion_output(
+      "kvd", words,
+      {.commands = {kServerCommands.begin(), kServerCommands.end()}, .common = option_tables().common()});
+}
+
+void use_options_for_help(std::vector<std::string>& words) {
+  if (words.empty()) return;
+  if (words.front() == "version") words.front() = "--version";
+  if (words.front() == "help") {
+    words.erase(words.begin());
+    words.emplace_back("--help");
+  }
+  // After an option, it could be a value.
+  if (words.back() == "-h" && (words.size() == 1 || !words[words.size() - 2].starts_with('-')))
+    words.back() = "--help";
+  if (words == std::vector<std::string>{"config", "--help"}) words.insert(words.begin() + 1, "check");
+}
+
+std::string help_text(std::string_view command) {
+  if (command == "move") return move_help_text();
+  const auto* const spec = std::ranges::find(kServerCommands, command, &CommandSpec::name);
+  if (spec != kServerCommands.end()) return command_help("kvd", *spec, "Run \"kvd --help\" for the options.");
   std::string text =
       "Usage: kvd [OPTIONS]\n"
       "       kvd join --peer URLS --token TOKEN [OPTIONS]   join a running cluster\n"

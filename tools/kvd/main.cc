@@ -24,8 +24,10 @@
 #include "libraft/base/text.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/lookup.h"
+#include "tools/common/cli/help.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/protobuf_log.h"
 #include "tools/common/process/descriptors.h"
 #include "tools/kvd/config.h"
@@ -389,6 +391,7 @@ void tune_allocator() {
 int main_with(std::vector<std::string> arguments) {
   if (const auto text = completion_text(arguments))
     return std::fputs(text->c_str(), stdout) < 0 ? kExitIo : kExitOk;
+  use_options_for_help(arguments);
   const bool check_only = arguments.size() >= 2 && arguments[0] == "config" && arguments[1] == "check";
   const bool join = !arguments.empty() && arguments[0] == "join";
   const bool recover = !arguments.empty() && arguments[0] == "recover";
@@ -401,8 +404,15 @@ int main_with(std::vector<std::string> arguments) {
   auto collected = collect_settings(arguments);
   if (!collected) return print_error(collected.error());
   Settings& settings = collected->settings;
-  if (is_switched_on(settings, "help"))
-    return std::fputs((moves ? move_help_text() : help_text()).c_str(), stdout) < 0 ? kExitIo : kExitOk;
+  if (is_switched_on(settings, "help")) {
+    const char* const command = check_only ? "config check"
+                                : join     ? "join"
+                                : moves    ? "move"
+                                : recover  ? "recover"
+                                           : "";
+    return std::fputs(fit_help(help_text(command), terminal_columns()).c_str(), stdout) < 0 ? kExitIo
+                                                                                            : kExitOk;
+  }
   if (is_switched_on(settings, "version")) return print_version(), kExitOk;
   if (const auto missing = join ? missing_for_join(settings) : std::nullopt)
     return print_error(*missing, kExitUsage);

@@ -34,14 +34,14 @@ std::optional<std::int64_t> parse_go_integer(std::string text) {
   return negative ? -number : number;
 }
 
-/// Parses a duration in Go's format: "300ms", "5s", "1h30m". Returns nothing if it has no unit.
+/// As in Go, only 0 needs no unit.
 std::optional<std::chrono::nanoseconds> parse_go_duration(std::string_view text) {
-  const bool has_unit = text == "0" || text.find_last_of("smh") + 1 == text.size();
-  return has_unit ? parse_duration(text) : std::nullopt;
+  return parse_duration_with_unit(text == "0" ? "0s" : text);
 }
 
 PlainValue plain_number(const OptionSpec& option, const std::string& text) {
-  const auto number = parse_go_integer(text);
+  auto number = parse_go_integer(text);
+  if (!number) number = parse_measured(text, option.measure);
   if (!number) return {.text = text};
   const std::string usual(option.default_value);
   if (*number == 0 && option.zero_is_default) return {.text = usual};
@@ -116,7 +116,7 @@ std::string find_error(const OptionSpec& option, const std::string& value) {
   const auto number = parse_integer(value);
   if (number && *number >= option.range.min && *number <= option.range.max) return "";
   return "must be a whole number from " + std::to_string(option.range.min) + " to " +
-         std::to_string(option.range.max);
+         std::to_string(option.range.max) + std::string(other_forms(option.measure));
 }
 
 /// 0.0.0.0 includes the IPv6 addresses, whose port could not be bound again.

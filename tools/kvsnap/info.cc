@@ -142,11 +142,9 @@ Outcome<void> hash(const ParsedOptions& parsed) {
   TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
   TRY_ASSIGN(const SnapshotHash found, hash_snapshot(*input, parsed.number("rev")));
   const std::string text = std::to_string(found.hash);
-  if (format == kTable) {
-    std::cout << draw_table({"snapshot", "hash", "hash revision"},
-                            {{input->name(), text, std::to_string(found.revision)}});
-  } else if (format == kSimple) {
-    std::cout << input->name() << ", " << text << ", " << found.revision << '\n';
+  if (format == kTable || format == kSimple) {
+    print_list(std::cout, format, {"snapshot", "hash", "hash revision"},
+               {{.cells = {input->name(), text, std::to_string(found.revision)}}});
   } else {
     JsonWriter json;
     json.begin_object().key("hash").unsigned_number(found.hash).key("hash_revision").number(found.revision);

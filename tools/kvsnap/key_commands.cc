@@ -8,6 +8,7 @@
 #include "tools/common/keys/key_usage.h"
 #include "tools/common/keys/kubernetes.h"
 #include "tools/common/output/format.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 
@@ -90,14 +91,23 @@ Outcome<void> dump(const ParsedOptions& parsed) {
 }
 
 Outcome<void> disk_usage(const ParsedOptions& parsed) {
-  const std::string prefix = parsed.arguments().size() > 1 ? parsed.arguments()[1] : "";
-  KeyUsage usage({.prefix = prefix,
-                  .delimiter = parsed.text("delim"),
-                  .depth = static_cast<std::uint64_t>(parsed.number("depth"))});
-  if (parsed.text("delim").empty()) return refuse_usage("--delim must not be empty");
+  std::string prefix = parsed.arguments().size() > 1 ? parsed.arguments()[1] : "";
+  const std::string delimiter = parsed.text("delim");
+  if (delimiter.empty()) return refuse_usage("--delim must not be empty");
   TRY_ASSIGN(const kv::LiveKeyMap keys,
              keys_in(parsed, {.prefix = prefix, .values = kv::LiveKeyValues::kDiscard}));
-  for (const auto& [key, live] : keys) usage.add(key, live.value_bytes, live.version);
+  // As in kvctl du, people can write a directory without the delimiter at its end.
+  const bool is_text = format_of(parsed) == kSimple || format_of(parsed) == kTable;
+  if (is_for_people(std::cout) && is_text && !prefix.empty() && !prefix.ends_with(delimiter)) {
+    const auto first = keys.lower_bound(prefix + delimiter);
+    if (first != keys.end() && first->first.starts_with(prefix + delimiter)) prefix += delimiter;
+  }
+  KeyUsage usage({.prefix = prefix,
+                  .delimiter = delimiter,
+                  .depth = static_cast<std::uint64_t>(parsed.number("depth"))});
+  for (const auto& [key, live] : keys) {
+    if (key.starts_with(prefix)) usage.add(key, live.value_bytes, live.version);
+  }
   TRY(usage.print(std::cout, "kvsnap du", format_of(parsed)));
   std::cerr << usage.notice();
   if (usage.empty()) return refuse(kExitNo, "");
@@ -107,8 +117,8 @@ Outcome<void> disk_usage(const ParsedOptions& parsed) {
 Outcome<void> diff(const ParsedOptions& parsed) {
   const KeyDiffOptions options{
       .format = format_of(parsed), .values = parsed.is_on("values"), .decode = parsed.is_on("decode")};
-  TRY(require_format("kvsnap diff", options.format, {kSimple, kJsonl}));
-  const bool keep = options.values || options.format == kJsonl;
+  TRY(require_format("kvsnap diff", options.format, {kSimple, kJson, kJsonl}));
+  const bool keep = options.values || options.format != kSimple;
   const kv::LiveKeyOptions wanted{.prefix = parsed.text("prefix"),
                                   .values = keep ? kv::LiveKeyValues::kKeep : kv::LiveKeyValues::kDigest};
   TRY_ASSIGN(kv::LiveKeyMap before, keys_in(parsed, wanted, 0));

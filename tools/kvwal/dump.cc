@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
+#include <iostream>
 #include <map>
 #include <memory>
 #include <optional>
@@ -24,6 +25,7 @@
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/follower.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/common/output/layout.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/entry_printer.h"
 #include "tools/kvwal/selection.h"
@@ -278,17 +280,28 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const std::st
                                       const Selection& selection) {
   const auto revisions = parsed.is_on("follow") ? nullptr : open_revisions(given);
   DeletionFinder deletions(selection);
+  const Format format = format_of(parsed);
+  // An array would never end, so as in kvctl watch, each entry is a document of its own.
+  JsonList objects(std::cout, format == Format::kJson && parsed.is_on("follow") ? Format::kJsonl : format);
   std::uint64_t count = 0;
   const auto visit = [&](const raft::Entry& raw) {
     const LogEntry entry(raw);
     Effect effect = revisions ? revisions->find(entry) : Effect();
     effect.deleted = deletions.find(entry, effect);
     if (!selection.contains(entry, !effect.deleted.empty())) return;
-    print_entry(parsed, entry, effect);
+    if (format == Format::kSimple) {
+      if (count == 0 && is_for_people(std::cout)) std::cout << kEntryHeading << '\n';
+      std::cout << entry_line(parsed, entry, effect) << '\n';
+    } else {
+      objects.add(entry_line(parsed, entry, effect));
+    }
     ++count;
   };
-  TRY(parsed.is_on("follow") ? follow(given, selection.from(), visit)
-                             : read_entries(given, revisions ? raft::Index() : selection.from(), visit));
+  const Outcome<void> read = parsed.is_on("follow")
+                                 ? follow(given, selection.from(), visit)
+                                 : read_entries(given, revisions ? raft::Index() : selection.from(), visit);
+  if (read || count > 0) objects.finish();
+  if (!read) return refuse(read.error());
   return count;
 }
 

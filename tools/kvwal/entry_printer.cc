@@ -13,6 +13,7 @@
 #include "tools/common/output/format.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
+#include "tools/kvwal/commands.h"
 #include "tools/kvwal/source.h"
 
 namespace tools::kvwal {
@@ -300,13 +301,13 @@ std::string table_line(const LogEntry& entry, const Effect& effect, Values value
 
 }  // namespace
 
-void print_entry(const ParsedOptions& parsed, const LogEntry& entry, const Effect& effect) {
+std::string entry_line(const ParsedOptions& parsed, const LogEntry& entry, const Effect& effect) {
   const Values values = parsed.text("values") == "none"  ? Values::kNone
                         : parsed.text("values") == "hex" ? Values::kHex
                         : parsed.is_on("decode")         ? Values::kDecoded
                                                          : Values::kEscaped;
-  const auto line = parsed.text("write-out") == "jsonl" ? json_line : table_line;
-  std::printf("%s\n", line(entry, effect, values).c_str());
+  const auto line = format_of(parsed) == Format::kSimple ? table_line : json_line;
+  return line(entry, effect, values);
 }
 
 }  // namespace tools::kvwal

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "tools/common/cli/options.h"
@@ -26,7 +27,10 @@ struct Effect {
   std::vector<std::string> deleted;      ///< the keys that it has deleted in `revision`
 };
 
+/// The titles of the columns of entry_line() in the simple format.
+inline constexpr std::string_view kEntryHeading = "     INDEX   TERM  TIME                      CONTENT";
+
 /// Reads kPrinterOptions and --write-out.
-void print_entry(const ParsedOptions& parsed, const LogEntry& entry, const Effect& effect);
+std::string entry_line(const ParsedOptions& parsed, const LogEntry& entry, const Effect& effect);
 
 }  // namespace tools::kvwal

@@ -2,6 +2,7 @@
 #include <cinttypes>
 #include <cstdio>
 #include <filesystem>
+#include <iostream>
 #include <map>
 #include <string>
 #include <utility>
@@ -9,6 +10,7 @@
 
 #include "libkv/backup/archive.h"
 #include "tools/common/output/format.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvwal/commands.h"
@@ -52,11 +54,12 @@ void add_entry(std::vector<Run>& runs, const raft::Entry& entry, std::uint64_t c
   if (runs.back().time == 0) runs.back().time = entry.time;
 }
 
-void print_json(const Files& files, const std::vector<Run>& runs) {
+void print_json(Format format, const Files& files, const std::vector<Run>& runs) {
+  JsonList objects(std::cout, format);
   for (const auto& [name, bytes] : files) {
     JsonWriter json;
     json.begin_object().key("file").string(name).key("bytes").unsigned_number(bytes).end_object();
-    std::printf("%s\n", json.text().c_str());
+    objects.add(json.text());
   }
   for (const Run& run : runs) {
     JsonWriter json;
@@ -64,12 +67,23 @@ void print_json(const Files& files, const std::vector<Run>& runs) {
     json.key("first").unsigned_number(run.first.value()).key("last").unsigned_number(run.last.value());
     if (run.time != 0) json.key("time").string(format_timestamp(run.time));
     if (run.cluster != 0) json.key("cluster").string(id_text(run.cluster));
-    std::printf("%s\n", json.end_object().text().c_str());
+    objects.add(json.end_object().text());
   }
+  objects.finish();
+}
+
+void print_files(const Files& files) {
+  if (!is_for_people(std::cout)) {
+    for (const auto& [name, bytes] : files) std::printf("%-30s %12" PRIu64 " bytes\n", name.c_str(), bytes);
+    return;
+  }
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& [name, bytes] : files) rows.push_back({format_bytes(bytes), name});
+  std::cout << draw_columns({"size", "file"}, rows) << '\n';
 }
 
 void print_table(const Files& files, const std::vector<Run>& runs) {
-  for (const auto& [name, bytes] : files) std::printf("%-30s %12" PRIu64 " bytes\n", name.c_str(), bytes);
+  print_files(files);
   std::uint64_t cluster = 0;
   for (const Run& run : runs) {
     if (std::exchange(cluster, run.cluster) != run.cluster)
@@ -96,8 +110,8 @@ Outcome<void> list(const ParsedOptions& parsed) {
   if (!read && read.error().exit != kExitData) return read;
   const auto log = wal_directory(given);
   const auto files = files_of(log ? *log : given);
-  if (parsed.text("write-out") == "jsonl") {
-    print_json(files, runs);
+  if (format_of(parsed) != Format::kSimple) {
+    print_json(format_of(parsed), files, runs);
   } else {
     print_table(files, runs);
   }

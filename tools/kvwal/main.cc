@@ -14,8 +14,8 @@ namespace {
 constexpr auto kCommon = std::to_array<OptionSpec>({
     {.name = "help", .letter = 'h', .help = "print help and exit"},
     {.name = "version", .help = "print the version and exit"},
-    with_letter('w', choice_option("write-out", "FORMAT", "table|jsonl",
-                                   "output format: table, or jsonl (one JSON object per line)", "table")),
+    with_letter('w', choice_option("write-out", "FORMAT", "simple|table|json|jsonl",
+                                   "output format: simple, table, json or jsonl", "simple")),
 });
 
 constexpr std::array kFollow = {OptionSpec{
@@ -35,6 +35,14 @@ constexpr auto kArchive = std::to_array<OptionSpec>({
 constexpr std::string_view kWhat =
     "DIR is the data directory of a server, its wal directory, or an archive that\n"
     "kvwal archive has written. The server can be running.";
+
+/// For commands that only report what they do. Scripts may pass jsonl to all commands, so that is accepted.
+template <Outcome<void> (*kRun)(const ParsedOptions&)>
+Outcome<void> without_json(const ParsedOptions& parsed) {
+  if (format_of(parsed) == Format::kJson)
+    return require_format("this command", Format::kJson, {Format::kSimple});
+  return kRun(parsed);
+}
 
 constexpr auto kCommands = std::to_array<Command>({
     {{.name = "ls",
@@ -75,13 +83,13 @@ constexpr auto kCommands = std::to_array<Command>({
       .summary = "Repair a damaged log, or show what would be lost",
       .options = kRepair,
       .examples = "kvwal repair /var/lib/kvd"},
-     repair},
+     without_json<repair>},
     {{.name = "archive",
       .arguments = "DATA_DIR",
       .summary = "Copy committed entries to an archive, for kvsnap restore",
       .options = kArchive,
       .examples = "kvwal archive /var/lib/kvd --to /backup/log --follow"},
-     archive},
+     without_json<archive>},
 });
 
 constexpr std::string_view kUsage =

@@ -146,7 +146,7 @@ Outcome<void> stat(const ParsedOptions& parsed) {
         if (selection.contains(entry)) statistics.add(entry);
       });
   if (!read && read.error().exit != kExitData) return read;
-  if (parsed.text("write-out") == "jsonl") {
+  if (format_of(parsed) != Format::kSimple) {
     statistics.print_json();
   } else {
     statistics.print_text();

@@ -5,6 +5,7 @@
 #include <cinttypes>
 #include <cstdio>
 #include <filesystem>
+#include <iostream>
 
 #include "libkv/backup/archive.h"
 #include "libkv/machine/states/complete_state.h"
@@ -12,6 +13,7 @@
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/read_only.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvwal/commands.h"
@@ -51,13 +53,35 @@ Outcome<void> verify_files(leveldb::Env& env, const std::string& directory) {
   return outcome_of(database->verify());
 }
 
-Outcome<void> verify_history(const std::string& directory, std::uint64_t cluster) {
+void print_log_json(const raft::InspectedLog& inspected) {
+  const auto& state = inspected.log.state;
+  JsonWriter json;
+  json.begin_object().key("ok").boolean(true).key("first").unsigned_number(state.base.index.next().value());
+  json.key("last").unsigned_number(state.last.value()).key("committed").unsigned_number(state.commit.value());
+  json.key("term").unsigned_number(state.hard_state.term.value());
+  if (state.hard_state.voted_for) json.key("voted_for").string(raft::describe(*state.hard_state.voted_for));
+  json.key("bytes")
+      .unsigned_number(state.payload_bytes)
+      .key("torn_bytes")
+      .unsigned_number(inspected.torn_bytes);
+  std::cout << json.end_object().text() << '\n';
+}
+
+/// Adds the result to `json`, or prints it if that is null.
+Outcome<void> verify_history(const std::string& directory, std::uint64_t cluster, JsonWriter* json) {
   raft::Index first;
   raft::Entry last;
   TRY(read_history(directory, cluster, raft::Index(), [&](const raft::Entry& entry) {
     if (first == raft::Index()) first = entry.index;
     last = entry;
   }));
+  if (json != nullptr) {
+    json->begin_object().key("cluster").string(id_text(cluster)).key("first").unsigned_number(first.value());
+    json->key("last").unsigned_number(last.index.value());
+    if (last.time != 0) json->key("end").string(format_timestamp(last.time));
+    json->end_object();
+    return {};
+  }
   std::printf("%s: OK, entries %" PRIu64 " to %" PRIu64 ", until %s, cluster %s\n", directory.c_str(),
               first.value(), last.index.value(),
               last.time == 0 ? "an unknown time" : format_timestamp(last.time).c_str(),
@@ -69,11 +93,16 @@ Outcome<void> verify_history(const std::string& directory, std::uint64_t cluster
 
 Outcome<void> verify(const ParsedOptions& parsed) {
   const std::string given = source_of(parsed.arguments().front());
+  const bool is_json = format_of(parsed) == Format::kJson;  // with jsonl, scripts expect the text
   if (const std::vector<std::uint64_t> histories = kv::backup::histories_in(given); !histories.empty()) {
     Outcome<void> all;
+    JsonWriter json;
+    json.begin_object().key("histories").begin_array();
     for (const std::uint64_t cluster : histories) {
-      if (auto verified = verify_history(given, cluster); all) all = std::move(verified);
+      if (auto verified = verify_history(given, cluster, is_json ? &json : nullptr); all)
+        all = std::move(verified);
     }
+    if (is_json) std::cout << json.end_array().key("ok").boolean(all.has_value()).end_object().text() << '\n';
     return all;
   }
   TRY_ASSIGN(const std::string directory, wal_directory(given));
@@ -83,6 +112,10 @@ Outcome<void> verify(const ParsedOptions& parsed) {
   TRY_ASSIGN(const raft::InspectedLog inspected, inspect_with_states(*env, given, directory, states));
   if (inspected.damage) return refuse(damage_failure(given, inspected));
   TRY(verify_files(*env, directory));
+  if (is_json) {
+    print_log_json(inspected);
+    return {};
+  }
   const raft::RecoveredLog& log = inspected.log;
   std::printf("%s: OK\n", directory.c_str());
   const raft::Index base = log.state.base.index;
@@ -90,7 +123,9 @@ Outcome<void> verify(const ParsedOptions& parsed) {
                                     ? ("none after entry " + std::to_string(base.value())).c_str()
                                     : describe({{base.next(), log.state.last}}).c_str());
   std::printf("committed %" PRIu64 "\n", log.state.commit.value());
-  std::printf("payload   %" PRIu64 " bytes\n", log.state.payload_bytes);
+  const std::uint64_t bytes = log.state.payload_bytes;
+  std::cout << "payload   "
+            << (is_for_people(std::cout) ? format_bytes(bytes) : std::to_string(bytes) + " bytes") << '\n';
   std::printf("term      %" PRIu64 "\n", log.state.hard_state.term.value());
   const auto& voted_for = log.state.hard_state.voted_for;
   std::printf("voted for %s\n", voted_for ? raft::describe(*voted_for).c_str() : "none");

@@ -6,6 +6,7 @@
 #include <array>
 #include <cstdlib>
 #include <ctime>
+#include <random>
 #include <sstream>
 
 #include "tools/common/cli/help.h"
@@ -29,9 +30,31 @@ TEST(Units, ParsesGoDurations) {
   EXPECT_EQ(parse_duration("10us"), 10us);
 }
 
-TEST(Units, RefusesInvalidDurations) {
+TEST(Units, AllSpellingsOfADurationOrASizeAgree) {
+  for (unsigned seed = 0; seed < 500; ++seed) {
+    SCOPED_TRACE(seed);
+    const auto count = static_cast<std::int64_t>(std::mt19937(seed)() % 5000);
+    const std::string number = std::to_string(count);
+    EXPECT_EQ(parse_duration(number + "w"), count * 168h);
+    EXPECT_EQ(parse_duration(number + ".5d1ms"), count * 24h + 12h + 1ms);
+    EXPECT_EQ(parse_duration(number + " days 1 minute"), count * 24h + 1min);
+    EXPECT_EQ(parse_size(number), count);
+    EXPECT_EQ(parse_size(number + ".5 kB"), count * 1000 + 500);
+    for (const char* unit : {"GiB", "Gi", " gib"}) EXPECT_EQ(parse_size(number + unit), count << 30U);
+    const std::string printed = format_bytes(static_cast<std::uint64_t>(count * count));
+    EXPECT_LE(std::abs(parse_size(printed).value() - count * count), count * count / 15) << printed;
+  }
+}
+
+TEST(Units, RefusesInvalidSizes) {
   for (const std::string_view text :
-       {"", "s", "-1s", "5x", "1s5", "1e3s", " 5s", "99999999h", "1..2s", "."}) {
+       {"", "kB", "-1kB", "1.5", "1.5B", "1iB", "1kk", "1 ", "1e3", "0.0001kB", "9000PiB", "1kB2"})
+    EXPECT_FALSE(parse_size(text)) << text;
+}
+
+TEST(Units, RefusesInvalidDurations) {
+  for (const std::string_view text : {"", "s", "-1s", "5x", "1s5", "1e3s", " 5s", "99999999h", "1..2s", ".",
+                                      "d", "1d5", "1ds", "1M", "1d ", "36526d", "5000w5000w"}) {
     EXPECT_FALSE(parse_duration(text)) << text;
   }
 }

@@ -8,6 +8,7 @@
 #include "libkv/api/monitoring/call_counters.h"
 #include "libkv/api/monitoring/metrics_page.h"
 #include "libkv/auth/auth_table.h"
+#include "libkv/machine/command_version.h"
 #include "libkv/version/version.h"
 #include "libraft/core/describe.h"
 
@@ -101,6 +102,8 @@ void add_raft(MetricsPage& page, const ServerStatus& status) {
   page.gauge("kvd_command_version",
              "Version of the replicated commands that the cluster uses; all members support it.",
              status.command_version);
+  page.gauge("kvd_command_version_supported",
+             "Newest version of the replicated commands that this member supports.", kSupportedVersion);
   page.gauge("kvd_state_diverged",
              "Whether this member's state has diverged from that of a majority: 1 or 0.", status.diverged);
   page.gauge("kvd_state_verified_index",
@@ -304,6 +307,8 @@ class PrometheusMetrics final : public Metrics {
     certificates_ = std::move(certificates);
   }
 
+  void set_migration_postponed(bool is_postponed) override { migration_postponed_ = is_postponed; }
+
   void set_disk_space(const raft::DiskSpace& space) override {
     std::lock_guard lock(mutex_);
     disk_space_ = space;
@@ -335,6 +340,9 @@ class PrometheusMetrics final : public Metrics {
     add_connections(page, calls_, options.connections_max);
     add_clients(page);
     add_versions(page, status, options);
+    page.gauge("kvd_migration_postponed",
+               "Whether the data directory still has to be migrated after a confirmed upgrade: 1 or 0.",
+               migration_postponed_.load());
     add_process(page);
     const std::lock_guard lock(mutex_);
     add_disk_space(page);
@@ -455,6 +463,7 @@ class PrometheusMetrics final : public Metrics {
   std::atomic<std::uint64_t> health_successes_ = 0;
   std::atomic<std::uint64_t> health_failures_ = 0;
   std::atomic<std::uint64_t> slow_applies_ = 0;
+  std::atomic<bool> migration_postponed_ = false;
   LatencyHistogram log_sync_{LatencyHistogram::doubling(0.001, 14)};
   LatencyHistogram commit_{LatencyHistogram::doubling(0.001, 14)};
   LatencyHistogram apply_{LatencyHistogram::doubling(

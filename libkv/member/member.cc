@@ -284,6 +284,7 @@ void RunningNode::migrate_if_confirmed() {
     return;
   awaits_confirmation_ = false;
   migrate_while_running(config_.directory(), log_);
+  metrics_->set_migration_postponed(config_.directory().is_flat());
 }
 
 void RunningNode::serve_clients_if_due() {

@@ -59,7 +59,8 @@ class Ids(unittest.TestCase):
             self.assertIn("revoked", self.kvctl("lease", "revoke", f"dec:{lease}"))
 
     def test_members(self):
-        for form in self.printed("ID", "member", "list"):
+        member = int(self.kvctl("member", "list").split(",")[0], 16)
+        for form in (*self.printed("ID", "member", "list"), hex(member), f"dec:{member}"):
             self.assertIn("updated", self.kvctl("member", "update", form, f"--peer-urls=http://127.0.0.1:{self.server.peer_port}"))
 
     def test_clusters(self):

@@ -256,7 +256,11 @@ class Upgrade(Base):
         notes = self.member / "wal/notes.log"
         notes.touch()
         serve(self.server)
-        self.confirm("migration-postponed")
+        self.assertIn("not confirmed", self.ask("upgrade", "status"))
+        self.assertIn("is confirmed", self.ask("upgrade", "confirm"))
+        self.server.wait_for_log("event=migration-postponed")
+        wait_until(lambda: "is postponed on n1" in self.ask("upgrade", "status"), "the member tells kvctl")
+        self.assertIn("No upgrade", self.ask("upgrade", "confirm"))
         self.ask("put", "k", "later")
         self.server.terminate()
         self.assert_only_in_member("later")

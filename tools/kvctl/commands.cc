@@ -26,7 +26,7 @@ const CommandList kAboutCommands = {
     Command(run_help, kAnyFormat,
             {.name = "help",
              .arguments = "[COMMAND]",
-             .summary = "Print help for kvctl or for a command",
+             .summary = "Print help for kvctl, a command or a group",
              .argument_count = ArgumentCount{.min = 0, .max = 2},
              .offline = true})};
 
@@ -35,7 +35,8 @@ extern const CommandList kGetCommand, kWriteCommands, kEditCommand, kTxnCommand,
     kDiffCommand, kRestoreKeysCommand, kCompactionCommand, kExportCommand, kImportCommand, kMakeMirrorCommand,
     kWatchCommand, kWaitKeyCommand, kLockCommands, kLeaseCommands, kLeaseRunCommand, kClusterStatusCommand,
     kEndpointCommands, kDoctorCommand, kTopCommand, kMemberCommands, kWaitCommands, kCertCreateCommand,
-    kSnapshotCommands, kSpaceCommands, kBenchCommand, kCheckPerfCommand, kAuthCommands, kCompletionCommand;
+    kSnapshotCommands, kSpaceCommands, kBenchCommand, kCheckPerfCommand, kAuthCommands, kCompletionCommand,
+    kUpgradeCommands;
 
 std::span<const Command> commands() {
   static const CommandList all = [] {
@@ -50,8 +51,8 @@ std::span<const Command> commands() {
     add_group("Watching and waiting", {kWatchCommand, kWaitKeyCommand});
     add_group("Locks and elections", {kLockCommands});
     add_group("Leases", {kLeaseCommands, kLeaseRunCommand});
-    add_group("Cluster", {kClusterStatusCommand, kEndpointCommands, kDoctorCommand, kTopCommand,
-                          kMemberCommands, kWaitCommands, kCertCreateCommand});
+    add_group("Cluster", {kEndpointCommands, kClusterStatusCommand, kDoctorCommand, kTopCommand,
+                          kMemberCommands, kUpgradeCommands, kWaitCommands, kCertCreateCommand});
     add_group("Backup and maintenance",
               {kSnapshotCommands, kSpaceCommands, kBenchCommand, kCheckPerfCommand});
     add_group("Users and permissions", {kAuthCommands});

@@ -1,7 +1,8 @@
-// Shell completion for kvctl, including keys and member names from the cluster.
+// Shell completion for kvctl, including keys, members, leases, users and roles from the cluster.
 #include "libkv/client/pages.h"
 #include "tools/common/cli/options.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
@@ -21,8 +22,10 @@ std::vector<std::string> connection_options(const std::vector<std::string>& word
     const auto equals = word.find('=');
     const OptionSpec* option = tables.find(word.substr(2, equals - 2));
     if (option == nullptr) continue;
+    const bool value_follows = equals == std::string_view::npos && tables.takes_value(*option);
+    if (value_follows && i + 2 == words.size()) break;
     options.emplace_back(word);
-    if (equals == std::string_view::npos && tables.takes_value(*option)) options.push_back(words[++i]);
+    if (value_follows) options.push_back(words[++i]);
   }
   return options;
 }
@@ -52,12 +55,37 @@ std::vector<std::string> find_members(Client& client) {
   return names;
 }
 
+std::vector<std::string> find_leases(Client& client) {
+  const auto leases = client.call(etcdserverpb::LeaseLeasesRequest());
+  std::vector<std::string> ids;
+  if (!leases) return ids;
+  for (const auto& lease : leases->leases()) ids.push_back(lease_text(lease.id()));
+  return ids;
+}
+
+std::vector<std::string> find_users(Client& client) {
+  const auto users = client.call(etcdserverpb::AuthUserListRequest());
+  if (!users) return {};
+  return {users->users().begin(), users->users().end()};
+}
+
+std::vector<std::string> find_roles(Client& client) {
+  const auto roles = client.call(etcdserverpb::AuthRoleListRequest());
+  if (!roles) return {};
+  return {roles->roles().begin(), roles->roles().end()};
+}
+
 /// Returns nothing if no server can be reached, or if a password is required but not given, because
 /// completion cannot prompt for it.
 std::vector<std::string> find_values(const std::vector<std::string>& words, const Environment& environment,
                                      std::string_view placeholder, const std::string& begin) {
   const bool keys = placeholder == "KEY" || placeholder == "RANGE_END" || placeholder.starts_with("PREFIX");
-  if (!keys && placeholder != "MEMBER") return {};
+  const auto find_names = placeholder == "MEMBER"  ? find_members
+                          : placeholder == "LEASE" ? find_leases
+                          : placeholder == "USER"  ? find_users
+                          : placeholder == "ROLE"  ? find_roles
+                                                   : nullptr;
+  if (!keys && find_names == nullptr) return {};
   const auto parsed = parse_with_saved_settings({}, connection_options(words), environment);
   // A DNS lookup could take longer than kTimeLimit.
   if (!parsed || (parsed->is_set("discovery-srv") && !parsed->is_set("endpoints"))) return {};
@@ -65,7 +93,7 @@ std::vector<std::string> find_values(const std::vector<std::string>& words, cons
   if (!settings || !read_credentials(*parsed, "user", "password", {}, *settings)) return {};
   settings->timeout = settings->dial_timeout = kTimeLimit;
   Client client(*settings);
-  return keys ? find_keys(client, begin) : find_members(client);
+  return keys ? find_keys(client, begin) : find_names(client);
 }
 
 Outcome<ExitCode> run_completion(Context& context) {
@@ -77,15 +105,16 @@ Outcome<ExitCode> run_completion(Context& context) {
 
 }  // namespace
 
-extern const CommandList kCompletionCommand = {
-    Command(run_completion, kTextFormat,
-            {.name = "completion",
-             .arguments = "bash|zsh|fish",
-             .summary = "Print the script that completes kvctl's command lines in a shell.",
-             .details = "The Debian package installs it. Keys and members come from the cluster.",
-             .examples = "source <(kvctl completion bash)\n"
-                         "kvctl completion fish | source",
-             .offline = true})};
+extern const CommandList kCompletionCommand = {Command(
+    run_completion, kTextFormat,
+    {.name = "completion",
+     .arguments = "bash|zsh|fish",
+     .summary = "Print the script that completes kvctl's command lines in a shell.",
+     .details =
+         "The Debian package installs it. Keys, members, leases, users and roles come from the cluster.",
+     .examples = "source <(kvctl completion bash)\n"
+                 "kvctl completion fish | source",
+     .offline = true})};
 
 CompletionTables completion_tables(std::vector<std::string> words, const Environment& environment) {
   CompletionTables tables{.commands = {}, .common = common_options()};

@@ -8,6 +8,7 @@
 
 #include "libraft/base/text.h"
 #include "tools/common/cli/help.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/descriptors.h"
 #include "tools/kvctl/cluster/discovery.h"
@@ -116,13 +117,18 @@ std::vector<std::string> remove_words(const std::vector<std::string>& words,
   return rest;
 }
 
-/// Finds the command, and removes its name from the command line.
-Outcome<const Command*> take_command(std::vector<std::string>& words, bool as_etcdctl) {
+/// Returns the positions of the words that may be the name of the command.
+std::vector<std::size_t> name_positions(const std::vector<std::string>& words) {
   // The options of a command can come before its name.
   std::vector<OptionSpec> options(common_options().begin(), common_options().end());
   for (const Command& command : commands())
     std::ranges::copy(command.spec.options, std::back_inserter(options));
-  const auto positions = find_arguments(words, {{}, options}, 2);
+  return find_arguments(words, {{}, options}, 2);
+}
+
+/// Finds the command, and removes its name from the command line.
+Outcome<const Command*> take_command(std::vector<std::string>& words, bool as_etcdctl) {
+  const auto positions = name_positions(words);
   std::vector<std::string> names;
   names.reserve(positions.size());
   for (const std::size_t position : positions) names.push_back(words[position]);
@@ -189,6 +195,8 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
     settings.format = Format::kSimple;
   TRY(require_format("kvctl " + std::string(command.spec.name), settings.format,
                      std::vector(command.formats.begin(), command.formats.end())));
+  if (settings.format == Format::kSimple && parsed.origin("write-out") == "--write-out")
+    set_layout_columns(io.out, 0);
   const bool discovers = uses_discovery(command.spec, parsed, io.is_called_etcdctl);
   if (discovers) TRY(discover_endpoints(parsed, io.err, settings));
   if (!command.spec.offline) TRY(read_credentials(parsed, "user", "password", io.ask_secret, settings));
@@ -212,6 +220,11 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
   if (words == std::vector<std::string>{"--version"}) words = {"version"};
   if (asks_for_help(words) && find_arguments(words, {{}, common_options()}, 1).empty())
     return print_help(io.out, {});
+  if (asks_for_help(words)) {
+    const auto positions = name_positions(words);
+    if (positions.size() == 1 && !verbs_of(words[positions[0]]).empty())
+      return print_help(io.out, {words[positions[0]]});
+  }
   TRY_ASSIGN(const Command* command, take_command(words, io.is_called_etcdctl));
   const std::vector<std::string> to_run = split_off_command(*command, words, io.is_called_etcdctl);
   if (asks_for_help(words)) return print_help(io.out, {std::string(command->spec.name)});
@@ -220,31 +233,43 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
   return refuse(kExitOs, "out of memory");
 }
 
+Outcome<std::string> help_page(const std::vector<std::string>& arguments) {
+  if (is_restore(arguments)) return restore_with_kvsnap({});
+  if (arguments.size() == 1 && find_command(arguments[0]) == nullptr && !verbs_of(arguments[0]).empty()) {
+    std::vector<CommandSpec> specs;
+    for (const Command& command : commands()) specs.push_back(command.spec);
+    return group_help("kvctl", arguments[0], specs);
+  }
+  if (!arguments.empty()) {
+    TRY_ASSIGN(const Command* command, resolve(arguments));
+    return command_help("kvctl", command->spec, kHint);
+  }
+  std::string page =
+      "kvctl is a command-line client for clusters of kvd and etcd.\n\n"
+      "Usage:\n  kvctl [OPTIONS] COMMAND [ARGUMENTS]\n";
+  std::string_view group;
+  for (const Command& command : commands()) {
+    if (command.group != group) page += "\n" + std::string(command.group) + ":\n";
+    group = command.group;
+    page += help_line(command.spec.name, command.spec.summary);
+  }
+  page += "\nOptions:\n" + option_list(common_options());
+  return page +
+         "\nOptions can also be set in the environment: KVCTL_ENDPOINTS for --endpoints, and so on.\n"
+         "Run \"kvctl help COMMAND\" for help on a command. See also the manual page kvctl(1).\n";
+}
+
 }  // namespace
 
 Outcome<ExitCode> print_help(std::ostream& out, const std::vector<std::string>& arguments) {
-  if (is_restore(arguments)) return restore_with_kvsnap({});
-  if (!arguments.empty()) {
-    TRY_ASSIGN(const Command* command, resolve(arguments));
-    out << command_help("kvctl", command->spec, kHint);
-    return kExitOk;
-  }
-  out << "kvctl is a command-line client for clusters of kvd and etcd.\n\n"
-         "Usage:\n  kvctl [OPTIONS] COMMAND [ARGUMENTS]\n";
-  std::string_view group;
-  for (const Command& command : commands()) {
-    if (command.group != group) out << "\n" + std::string(command.group) + ":\n";
-    group = command.group;
-    out << help_line(command.spec.name, command.spec.summary);
-  }
-  out << "\nOptions:\n" + option_list(common_options());
-  out << "\nOptions can also be set in the environment: KVCTL_ENDPOINTS for --endpoints, and so on.\n"
-         "Run \"kvctl help COMMAND\" for help on a command. See also the manual page kvctl(1).\n";
+  TRY_ASSIGN(const std::string page, help_page(arguments));
+  out << fit_help(page, layout_columns(out));
   return kExitOk;
 }
 
 int run(std::vector<std::string> words, const Environment& environment, Io& io) {
   set_terminal(io.out, io.out_is_terminal);
+  if (io.out_is_terminal && !io.is_called_etcdctl) set_layout_columns(io.out, terminal_columns());
   auto outcome = run_with_descriptors([&] { return run_words(std::move(words), environment, io); });
   io.out.flush();
   if (!io.out) {

@@ -102,7 +102,7 @@ std::string VersionMonitor::describe_missing_support(Time now, const std::vector
   }
   if (!text.empty()) return text;
   if (cluster_() == kBaseVersion) return "all members support it, and are about to agree on it";
-  return "all members support it, but the upgrade is not confirmed (kvctl downgrade cancel)";
+  return "all members support it, but the upgrade is not confirmed (kvctl upgrade confirm)";
 }
 
 }  // namespace kv

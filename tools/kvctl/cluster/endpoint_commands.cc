@@ -1,36 +1,83 @@
 // status, endpoint status, endpoint health, endpoint hashkv: the request is sent to each endpoint separately.
+#include <algorithm>
+#include <future>
 #include <thread>
 
+#include "tools/common/output/layout.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/cluster_report.h"
+#include "tools/kvctl/diagnosis/status.h"
 #include "tools/kvctl/output/endpoint_output.h"
 
 namespace tools::kvctl {
 namespace {
 
-/// Sends the request to all endpoints and prints the responses. For each endpoint that fails, prints "Failed
-/// to get the `what` of endpoint ..." to standard error. Returns kExitNo if some of the endpoints fail, and
-/// the exit code of the first failure if all of them do.
-Outcome<ExitCode> query_and_print(Context& context, std::string_view what,
-                                  const std::vector<std::string>& heading,
-                                  const std::function<Outcome<ListItem>(Client&, const Endpoint&)>& query) {
-  TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
-  const auto results = query_all(context.client, endpoints, query);
+using EndpointQuery = std::function<Outcome<ListItem>(Client&, const Endpoint&)>;
+using EndpointResults = std::vector<Outcome<ListItem>>;
+
+/// Returns kExitNo if some of the endpoints have failed, and the exit code of the first one if all have.
+ExitCode exit_code_of(const EndpointResults& results) {
+  const auto failures = std::ranges::count_if(results, [](const auto& result) { return !result; });
+  if (failures == 0) return kExitOk;
+  return failures == std::ssize(results) ? results.front().error().exit : kExitNo;
+}
+
+void report_failure(Context& context, std::string_view what, const Endpoint& endpoint,
+                    const Failure& failure) {
+  context.io.err << "Failed to get the " << what << " of endpoint " << endpoint.text << " (" << failure.text
+                 << ")\n";
+}
+
+ExitCode print_results(Context& context, std::string_view what, const std::vector<std::string>& heading,
+                       const std::vector<Endpoint>& endpoints, const EndpointResults& results) {
   std::vector<ListItem> successful;
-  ExitCode first_failure = kExitOk;
   for (std::size_t i = 0; i < results.size(); ++i) {
     if (results[i]) {
       successful.push_back(*results[i]);
-      continue;
+    } else {
+      report_failure(context, what, endpoints[i], results[i].error());
     }
-    if (first_failure == kExitOk) first_failure = results[i].error().exit;
-    context.io.err << "Failed to get the " << what << " of endpoint " << endpoints[i].text << " ("
-                   << results[i].error().text << ")\n";
   }
   print_list(context.io.out, context.settings.format, heading, successful);
-  if (successful.size() == endpoints.size()) return kExitOk;
-  return successful.empty() ? first_failure : kExitNo;
+  return exit_code_of(results);
+}
+
+/// Sends the request to all endpoints and prints the responses.
+Outcome<ExitCode> query_and_print(Context& context, std::string_view what,
+                                  const std::vector<std::string>& heading, const EndpointQuery& query) {
+  TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
+  return print_results(context, what, heading, endpoints, query_all(context.client, endpoints, query));
+}
+
+/// Prints the status of the whole cluster, or that of the endpoints if they do not tell its members. The
+/// endpoints alone decide the exit code, so that it does not depend on where the output goes.
+Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::string>& heading,
+                                      const EndpointQuery& query) {
+  TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
+  const Client client(context.client, context.settings);
+  auto pending = std::async(std::launch::async, [&] { return query_all(client, endpoints, query); });
+  const auto status = read_status(context.client);
+  const EndpointResults results = pending.get();
+  const ExitCode exit = exit_code_of(results);
+  if (exit != kExitOk && exit != kExitNo) {
+    if (context.options.is_set("watch") || status)
+      return print_results(context, "status", heading, endpoints, results);
+    return refuse(exit, status.error().text);
+  }
+  if (!status) {
+    context.notify("the cluster as a whole cannot be checked: " + status.error().text);
+    return print_results(context, "status", heading, endpoints, results);
+  }
+  context.io.out << status_screen(*status, layout_columns(context.io.out)) << std::flush;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    const auto explains = [&](const MemberReport& member) {
+      return !member.status && member.endpoint.ends_with(endpoints[i].text);
+    };
+    if (!results[i] && std::ranges::none_of(status->now.members, explains))
+      report_failure(context, "status", endpoints[i], results[i].error());
+  }
+  return exit;
 }
 
 /// Returns why the endpoint is not healthy, or an empty string if it is. As for etcdctl, an endpoint is
@@ -76,6 +123,10 @@ Outcome<ExitCode> print_endpoint_status(Context& context, bool with_build) {
   };
   std::vector<std::string> heading = kStatusHeading;
   if (with_build) heading.insert(heading.end(), {"kvd version", "kvd commit"});
+  const Format format = context.settings.format;
+  if (is_for_people(context.io.out) &&
+      (format == Format::kSimple || (with_build && format == Format::kTable)))
+    return print_status_screen(context, heading, query);
   return query_and_print(context, "status", heading, query);
 }
 
@@ -133,10 +184,12 @@ constexpr std::array kStatusOptions = {
 
 constexpr CommandSpec status_spec(std::string_view name, std::string_view examples) {
   return {.name = name,
-          .summary = name == "status" ? "Like endpoint status, with the version and commit of kvd"
-                                      : "Print the status of each endpoint",
+          .summary = name == "status" ? "Show health, leader, storage, backups and upgrades"
+                                      : "Like status; for scripts, the columns of etcdctl",
           .details =
-              "Prints version, database size, leader, Raft term and Raft index of each server.\n"
+              "On a terminal, checks the whole cluster, and prints the result on one screen.\n"
+              "\n"
+              "Into a pipe, prints version, database size, leader, Raft term and index of each endpoint.\n"
               "The version is that of etcd's API; kvctl status adds the version and commit of kvd.\n"
               "\n"
               "Exits with code 1 if some endpoints do not respond. If none does, the exit code is\n"
@@ -149,7 +202,7 @@ constexpr CommandSpec status_spec(std::string_view name, std::string_view exampl
 
 extern const CommandList kEndpointCommands = {
     Command(run_endpoint_status<true>, kListFormats,
-            status_spec("status", "kvctl status -w table --cluster")),
+            status_spec("status", "kvctl status\nkvctl status --watch 5s")),
     Command(run_endpoint_status<false>, kListFormats,
             status_spec("endpoint status", "kvctl endpoint status --endpoints a:2379,b:2379 -w table")),
     Command(run_health, kListFormats,

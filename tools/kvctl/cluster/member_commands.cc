@@ -1,4 +1,4 @@
-// The commands that list and change the members: member ..., move-leader and downgrade cancel.
+// The commands that list and change the members: member ... and move-leader.
 #include <algorithm>
 #include <array>
 #include <cstdint>
@@ -11,6 +11,7 @@
 #include "tools/common/cli/outcome.h"
 #include "tools/common/cluster/join_token.h"
 #include "tools/common/output/format.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
@@ -19,7 +20,6 @@
 namespace tools::kvctl {
 namespace {
 
-using etcdserverpb::DowngradeRequest;
 using etcdserverpb::Member;
 using etcdserverpb::MemberAddRequest;
 using etcdserverpb::MemberAddResponse;
@@ -141,6 +141,16 @@ void print_added(Context& context, const MemberAddResponse& response, const std:
   }
 }
 
+std::string members_for_people(const etcdserverpb::MemberListResponse& response, std::size_t columns) {
+  std::vector<std::vector<std::string>> rows;
+  for (const Member& member : response.members()) {
+    rows.push_back({id_text(member.id()), member.name().empty() ? "(unstarted)" : member.name(),
+                    member.islearner() ? "learner" : "voter", raft::joined(member.peerurls(), " "),
+                    raft::joined(member.clienturls(), " ")});
+  }
+  return draw_fitted({"ID", "name", "role", "peer URLs", "client URLs"}, rows, columns);
+}
+
 Outcome<ExitCode> run_list(Context& context) {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(!context.settings.serializable);
@@ -149,6 +159,10 @@ Outcome<ExitCode> run_list(Context& context) {
   const bool is_one_message = format == Format::kJson || format == Format::kProtobuf;
   if (is_one_message || format == Format::kFields) show_response(context, response, "");
   if (is_one_message) return kExitOk;
+  if (format == Format::kSimple && is_for_people(context.io.out)) {
+    context.io.out << members_for_people(response, layout_columns(context.io.out));
+    return kExitOk;
+  }
   std::vector<ListItem> items;
   for (const Member& member : response.members()) items.push_back(member_item(member, context.settings.hex));
   print_list(context.io.out, format, {"ID", "status", "name", "peer addrs", "client addrs", "is learner"},
@@ -257,22 +271,13 @@ Outcome<ExitCode> run_move_leader(Context& context) {
   return refuse(kExitUnavailable, "the leader " + id_text(leader) + " could not be reached at any endpoint");
 }
 
-Outcome<ExitCode> run_downgrade_cancel(Context& context) {
-  DowngradeRequest request;
-  request.set_action(DowngradeRequest::CANCEL);
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  show_response(context, response, "Downgrade cancel success, cluster version " + response.version() + "\n",
-                field_line("Version", response.version()));
-  return kExitOk;
-}
-
 }  // namespace
 
 extern const CommandList kMemberCommands = {
     Command(run_list, kMemberListFormats,
             {.name = "member list",
              .summary = "List the members of the cluster",
-             .examples = "kvctl member list -w table"}),
+             .examples = "kvctl member list"}),
     Command(run_add, kChangeFormats,
             {.name = "member add",
              .arguments = "NAME",
@@ -319,13 +324,6 @@ extern const CommandList kMemberCommands = {
              .summary = "Transfer leadership to another member",
              .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.\n"
                         "It must be a voting member.",
-             .examples = "kvctl move-leader n2"}),
-    Command(run_downgrade_cancel, kAnyFormat,
-            {.name = "downgrade cancel",
-             .summary = "Confirm an upgrade of the cluster: its members cannot be downgraded any more",
-             .details =
-                 "kvctl endpoint status shows whether members can still be downgraded. If nobody confirms\n"
-                 "the upgrade, it is confirmed automatically after 24 hours.",
-             .examples = "kvctl downgrade cancel"})};
+             .examples = "kvctl move-leader n2"})};
 
 }  // namespace tools::kvctl

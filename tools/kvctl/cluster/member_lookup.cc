@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "libraft/base/text.h"
+#include "tools/common/cluster/id.h"
 #include "tools/common/output/text.h"
 
 namespace tools::kvctl {
@@ -18,12 +19,12 @@ std::string describe_member(const Member& member) {
 }  // namespace
 
 Outcome<Member> find_member(const etcdserverpb::MemberListResponse& members, const std::string& text) {
-  const auto hexadecimal = parse_number<std::uint64_t>(text, 16);
+  const auto id = parse_id(text);
   const auto decimal = parse_number<double>(text, std::chars_format::fixed);
   std::vector<Member> matches;
   for (const Member& member : members.members()) {
     const bool named = !text.empty() && member.name() == text;
-    if (named || member.id() == hexadecimal || static_cast<double>(member.id()) == decimal) {
+    if (named || member.id() == id || static_cast<double>(member.id()) == decimal) {
       matches.push_back(member);
     }
   }

@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
@@ -23,6 +24,13 @@ constexpr std::array kDefragOptions = {
 };
 
 void print_alarms(const Context& context, const AlarmResponse& response) {
+  if (context.settings.format == Format::kSimple && is_for_people(context.io.out)) {
+    std::vector<std::vector<std::string>> rows;
+    for (const auto& alarm : response.alarms())
+      rows.push_back({id_text(alarm.memberid()), AlarmType_Name(alarm.alarm())});
+    context.io.out << (rows.empty() ? "no alarms\n" : draw_columns({"member", "alarm"}, rows));
+    return;
+  }
   const bool in_lines = context.settings.format == Format::kJsonl;
   std::string text;
   std::string fields;

@@ -84,6 +84,21 @@ std::string MemberReport::name() const {
   return member.name().empty() ? id_text(member.id()) : member.name();
 }
 
+std::string MemberReport::role() const {
+  if (!status) return member.name().empty() ? "has not started" : "does not respond";
+  if (leads()) return "leader";
+  if (status->leader() == 0) return "no leader";
+  return member.islearner() ? "learner" : "follower";
+}
+
+std::string ClusterReport::names_of(const std::function<bool(const MemberReport&)>& filter) const {
+  std::string names;
+  for (const MemberReport& member : members) {
+    if (filter(member)) names += (names.empty() ? "" : ", ") + member.name();
+  }
+  return names;
+}
+
 const MemberReport* ClusterReport::leader() const {
   const auto found = std::ranges::find_if(members, &MemberReport::leads);
   return found == members.end() ? nullptr : &*found;

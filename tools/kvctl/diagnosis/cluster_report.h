@@ -1,8 +1,9 @@
-// What the members of a cluster report about themselves, for doctor and top.
+// What the members of a cluster report about themselves, for status, doctor and top.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -32,6 +33,8 @@ struct MemberReport {
 
   /// The name; the ID if the member has not started yet, so that its name is not known.
   [[nodiscard]] std::string name() const;
+  /// "leader", "follower" or "learner", or why the member has none of these roles.
+  [[nodiscard]] std::string role() const;
   [[nodiscard]] bool leads() const { return status && status->leader() == member.id(); }
 };
 
@@ -53,6 +56,8 @@ struct ClusterReport {
   [[nodiscard]] const MemberReport* leader() const;
   /// The latest revision of the store that a member has reported; 0 if none has.
   [[nodiscard]] std::int64_t revision() const;
+  /// The names of the members that pass `filter`, separated by commas.
+  [[nodiscard]] std::string names_of(const std::function<bool(const MemberReport&)>& filter) const;
 };
 
 /// Reads the page /metrics. Only `endpoint`, `metrics` and `clock` of the result are set.

@@ -1,11 +1,11 @@
 // doctor: reports what is wrong in the cluster, or soon will be.
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <thread>
 
 #include "libraft/base/text.h"
 #include "tools/common/output/format.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/findings.h"
@@ -13,13 +13,6 @@
 
 namespace tools::kvctl {
 namespace {
-
-constexpr std::chrono::seconds kTimeToCatchUp{1};
-
-std::string severity_name(Severity severity) {
-  constexpr std::array kNames = {"note", "warning", "error"};  // in the order of Severity
-  return kNames[static_cast<std::size_t>(severity)];
-}
 
 /// Reads the report again after a second if there are members that have not applied all committed entries. It
 /// is then certain that they are behind.
@@ -45,16 +38,12 @@ ListItem finding_item(const Finding& finding) {
   return {{severity_name(finding.severity), finding.member, finding.text, finding.next}, json.take()};
 }
 
-std::string count_text(const std::vector<Finding>& findings, Severity severity) {
-  const auto count = std::ranges::count(findings, severity, &Finding::severity);
-  return std::to_string(count) + " " + severity_name(severity) + (count == 1 ? "" : "s");
-}
-
 void print_text(std::ostream& out, const std::vector<Finding>& findings, std::size_t members) {
   for (const Finding& finding : findings) {
     const std::string severity = severity_name(finding.severity) + ": ";
-    out << severity << (finding.member.empty() ? "" : printable(finding.member) + ": ")
-        << printable(finding.text) << '\n'
+    const std::string member = finding.member.empty() ? "" : printable(finding.member) + ": ";
+    // The next command stays on one line, so that it can be pasted.
+    out << wrapped(severity, member + printable(finding.text), layout_columns(out))
         << "  next: " << printable(finding.next) << '\n';
   }
   out << members << (members == 1 ? " member" : " members")

@@ -1,6 +1,7 @@
 #include "tools/kvctl/diagnosis/findings.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <functional>
 #include <set>
@@ -8,6 +9,7 @@
 
 #include "libraft/disk/disk_env.h"
 #include "tools/common/output/text.h"
+#include "tools/kvctl/diagnosis/upgrade_state.h"
 
 namespace tools::kvctl {
 namespace {
@@ -95,6 +97,11 @@ class Examination {
       check_limits(member);
     }
     std::ranges::stable_sort(findings_, std::ranges::greater(), &Finding::severity);
+    return std::move(findings_);
+  }
+
+  std::vector<Finding> run_on_backups(const MemberReport& member) {
+    check_backups(member);
     return std::move(findings_);
   }
 
@@ -246,13 +253,13 @@ class Examination {
                       if (!builds.empty()) return builds.front().label("version");
                       return member.status ? member.status->version() : "";
                     });
-    const auto unconfirmed = std::ranges::find_if(cluster_.members, [](const MemberReport& member) {
-      return member.status && member.status->downgradeinfo().enabled();
-    });
-    if (unconfirmed != cluster_.members.end()) {
+    const UpgradeState upgrade = upgrade_state(cluster_);
+    if (upgrade.stage == UpgradeState::Stage::kUnconfirmed) {
       add(Severity::kNote, "",
           "the members can still be downgraded, and do not use all functions of the new version",
-          "kvctl downgrade cancel");
+          upgrade.next);
+    } else if (upgrade.stage == UpgradeState::Stage::kMigrationPostponed) {
+      add(Severity::kWarning, "", "the upgrade is " + upgrade.text, upgrade.next);
     }
   }
 
@@ -501,6 +508,21 @@ std::uint64_t missing_entries(const ClusterReport& earlier, const MemberReport& 
 
 std::vector<Finding> find_problems(const ClusterReport& earlier, const ClusterReport& now, sys_seconds time) {
   return Examination(earlier, now, time).run();
+}
+
+std::vector<Finding> find_backup_problems(const ClusterReport& cluster, const MemberReport& member,
+                                          sys_seconds time) {
+  return Examination(cluster, cluster, time).run_on_backups(member);
+}
+
+std::string severity_name(Severity severity) {
+  constexpr std::array kNames = {"note", "warning", "error"};  // in the order of Severity
+  return kNames[static_cast<std::size_t>(severity)];
+}
+
+std::string count_text(const std::vector<Finding>& findings, Severity severity) {
+  const auto count = std::ranges::count(findings, severity, &Finding::severity);
+  return std::to_string(count) + " " + severity_name(severity) + (count == 1 ? "" : "s");
 }
 
 bool is_short_of_quota(const ClusterReport& cluster) {

@@ -16,6 +16,9 @@ enum class Severity : std::uint8_t {
   kError,    ///< clients are affected, or one more failure would affect them
 };
 
+/// A member that has not applied a committed entry after this time does not keep up.
+inline constexpr std::chrono::seconds kTimeToCatchUp{1};
+
 struct Finding {
   Severity severity = Severity::kNote;
   std::string member;  ///< its name; empty: the whole cluster
@@ -30,6 +33,14 @@ struct Finding {
 /// report is not checked: etcd reports less than kvd. `time` is the current time.
 std::vector<Finding> find_problems(const ClusterReport& earlier, const ClusterReport& now,
                                    std::chrono::sys_seconds time);
+
+/// Returns those of the findings that are about the backups of `member`.
+std::vector<Finding> find_backup_problems(const ClusterReport& cluster, const MemberReport& member,
+                                          std::chrono::sys_seconds time);
+
+std::string severity_name(Severity severity);
+/// Returns, for example, "2 warnings".
+std::string count_text(const std::vector<Finding>& findings, Severity severity);
 
 /// Returns how many entries a member has not applied although they had been committed in the report
 /// `earlier`.

@@ -19,6 +19,7 @@
 
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/diagnosis/status.h"
 #include "tools/kvctl/diagnosis/top_view.h"
 #include "tools/kvctl/keys/history.h"
 
@@ -133,14 +134,6 @@ constexpr std::size_t kSampledKeysMax = 1024;
 constexpr std::chrono::seconds kSampleTimeMax{1};
 /// How often keys and signals are checked while the members respond.
 constexpr std::chrono::milliseconds kKeyInterval{50};
-constexpr std::chrono::milliseconds kDialTimeoutMax{1000};
-
-/// Returns settings with which members that do not respond hardly delay an update.
-Settings settings_for_updates(Settings settings) {
-  settings.dial_timeout = std::min(settings.dial_timeout, kDialTimeoutMax);
-  settings.waits_for_servers = false;
-  return settings;
-}
 
 /// Reads a report at a time, and compares it with the previous one.
 class Observer {
@@ -252,19 +245,6 @@ Outcome<ExitCode> run_top(Context& context) {
   return context.io.out_is_terminal ? show_screen(context, count) : print_lines(context, count);
 }
 
-Outcome<ExitCode> run_cluster_status(Context& context) {
-  // The lag is measured against what was committed at the first report.
-  TRY_ASSIGN(const ClusterReport before, read_cluster(context.client));
-  const auto responds = [](const MemberReport& member) { return member.status.has_value(); };
-  Client client(context.client, settings_for_updates(context.settings));
-  TRY_ASSIGN(const ClusterReport now, read_cluster(client));
-  for (const std::string& line : overview_lines(before, now)) context.io.out << line << '\n';
-  const bool is_well =
-      now.leader() != nullptr && now.alarms.empty() && std::ranges::all_of(now.members, responds);
-  if (is_well) return kExitOk;
-  return refuse(kExitNo, "the cluster is not well; for details, run: kvctl doctor");
-}
-
 constexpr std::array kTopOptions = {
     duration_option("interval", "time between two updates", "2s"),
     count_option("count", "N", "exit after N updates (0: never)"),
@@ -275,13 +255,6 @@ constexpr std::array kTopOptions = {
 };
 
 }  // namespace
-
-extern const CommandList kClusterStatusCommand = {Command(
-    run_cluster_status, kTextFormat,
-    {.name = "cluster status",
-     .summary = "Print the name, role, version and lag of each member",
-     .details =
-         "Exits with code 1 if a member does not respond, there is no leader, or an alarm is active."})};
 
 extern const CommandList kTopCommand = {Command(
     run_top, kTextFormat,

@@ -108,12 +108,6 @@ bool is_unary(const MetricSeries& series) {
   return series.label("grpc_type") == "unary";
 }
 
-std::string role_of(const MemberReport& member) {
-  if (member.leads()) return "leader";
-  if (member.status->leader() == 0) return "no leader";
-  return member.member.islearner() ? "learner" : "follower";
-}
-
 Row member_row(const ClusterReport& before, const MemberReport& member, double seconds) {
   if (!member.status) return {printable(member.name()), "does not respond: " + printable(member.problem)};
   const MemberActivity change(before, member, seconds);
@@ -123,7 +117,7 @@ Row member_row(const ClusterReport& before, const MemberReport& member, double s
   };
   const DurationCounts requests = change.durations("grpc_server_handling_seconds", is_unary);
   return {printable(member.name()),
-          role_of(member),
+          member.role(),
           std::to_string(missing_entries(before, member)),
           change.is_known() ? rate_text(change.rate("grpc_server_handled_total", is_unary))
                             : std::string(kNoValue),
@@ -232,7 +226,7 @@ std::vector<std::string> overview_lines(const ClusterReport& before, const Clust
   for (const MemberReport& member : now.members) {
     Row& row = rows.emplace_back(Row{shortened(member.name(), 23), id_text(member.member.id())});
     if (!member.status) {
-      row.push_back(member.member.name().empty() ? "has not started" : "does not respond");
+      row.push_back(member.role());
       continue;
     }
     const auto& builds = member.metrics.series("kvd_build_info");
@@ -241,7 +235,7 @@ std::vector<std::string> overview_lines(const ClusterReport& before, const Clust
                        : "kvd " + builds.front().label("version") + " " + builds.front().label("commit");
     row.insert(
         row.end(),
-        {role_of(member), shortened(version, 18), std::to_string(missing_entries(before, member)),
+        {member.role(), shortened(version, 18), std::to_string(missing_entries(before, member)),
          format_bytes(static_cast<std::uint64_t>(std::max<std::int64_t>(0, member.status->dbsize())))});
   }
   return with_table({top_lines(now, now).front()}, rows, 4);

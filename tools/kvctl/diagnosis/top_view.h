@@ -27,7 +27,7 @@ std::vector<PrefixShare> busiest_prefixes(std::span<const std::string> keys, std
 /// are those between the reports; if both have the same time, they are omitted.
 std::vector<std::string> top_lines(const ClusterReport& before, const ClusterReport& now);
 
-/// Returns the lines of `cluster status`: one for each member. They have at most 100 characters.
+/// Returns the lines of `cluster status` for a pipe: one for each member. They have at most 100 characters.
 std::vector<std::string> overview_lines(const ClusterReport& before, const ClusterReport& now);
 
 /// Returns the lines for --clients: the requests that have taken most time at all members together.

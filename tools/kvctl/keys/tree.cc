@@ -5,6 +5,7 @@
 #include "libkv/client/pages.h"
 #include "tools/common/keys/key_usage.h"
 #include "tools/common/output/format.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
@@ -17,14 +18,49 @@ constexpr auto kTreeOptions = concat(kDelimiterOption, kPastStateOptions);
 struct TreeOptions {
   std::string prefix;
   std::string delimiter;
-  PagesOptions keys;  ///< reads the keys below the prefix, without their values
+  PagesOptions keys;       ///< reads the keys below the prefix, without their values
+  std::size_t hidden = 0;  ///< bytes at the beginning of the keys that ls and tree leave out
 };
+
+Outcome<std::int64_t> count_below(const Context& context, const std::string& prefix, std::int64_t revision) {
+  const KeyRange range = prefix_range(prefix);
+  etcdserverpb::RangeRequest request;
+  request.set_key(range.key);
+  request.set_range_end(range.range_end);
+  request.set_revision(revision);
+  request.set_count_only(true);
+  request.set_serializable(context.settings.serializable);
+  TRY_ASSIGN(const auto response, context.client.call(request));
+  return response.count();
+}
+
+/// People write a directory without the delimiter at its end, as in a shell.
+Outcome<void> enter_directory(const Context& context, std::int64_t revision, TreeOptions& options) {
+  if (options.prefix.empty() || options.prefix.ends_with(options.delimiter)) return {};
+  const std::string directory = options.prefix + options.delimiter;
+  TRY_ASSIGN(const std::int64_t inside, count_below(context, directory, revision));
+  if (inside == 0) {
+    const std::size_t parent = options.prefix.rfind(options.delimiter);
+    options.hidden = parent == std::string::npos ? 0 : parent + options.delimiter.size();
+    return {};
+  }
+  // The user may have permission only for the directory.
+  if (count_below(context, options.prefix, revision).value_or(0) > inside)
+    context.notify("showing " + quote(directory) + "; other keys also begin with " + quote(options.prefix));
+  options.prefix = directory;
+  options.hidden = directory.size();
+  return {};
+}
 
 Outcome<TreeOptions> tree_options(const Context& context) {
   TreeOptions options{.prefix = {}, .delimiter = context.options.text("delim")};
   if (!context.options.arguments().empty()) options.prefix = context.options.arguments()[0];
   if (options.delimiter.empty()) return refuse_usage("--delim must not be empty");
   TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
+  options.hidden = options.prefix.size();
+  const Format format = context.settings.format;
+  if (is_for_people(context.io.out) && (format == Format::kSimple || format == Format::kTable))
+    TRY(enter_directory(context, state.revision, options));
   options.keys = {.range = prefix_range(options.prefix),
                   .revision = state.revision,
                   .keys_only = true,
@@ -63,7 +99,7 @@ Outcome<ExitCode> run_ls(Context& context) {
       const bool is_directory = end != std::string::npos;
       if (is_directory) directory = kv.key().substr(0, end + tree.delimiter.size());
       const std::string& path = is_directory ? directory : kv.key();
-      print_name(context.io.out, format, path.substr(tree.prefix.size()), is_directory, !found);
+      print_name(context.io.out, format, path.substr(tree.hidden), is_directory, !found);
       found = true;
     }
     // The remaining keys of this directory do not have to be read.
@@ -120,10 +156,12 @@ Outcome<ExitCode> run_tree(Context& context) {
   const auto depth = static_cast<std::uint64_t>(context.options.number("depth"));
   Branch root;
   const auto visit = [&](const mvccpb::KeyValue& kv) {
-    add_path(root, options, std::string_view(kv.key()).substr(options.prefix.size()), depth);
+    add_path(root, options, std::string_view(kv.key()).substr(options.hidden), depth);
   };
   TRY(for_each_key(context.client, options.keys, visit));
-  context.io.out << (options.prefix.empty() ? "." : name_for(context.io.out, options.prefix)) << '\n';
+  context.io.out << (options.hidden == 0 ? "."
+                                         : name_for(context.io.out, options.prefix.substr(0, options.hidden)))
+                 << '\n';
   Drawing drawing{context.io.out};
   draw(drawing, root, "", options.delimiter);
   context.notify(std::to_string(drawing.directories) + " directories, " + std::to_string(drawing.keys) +
@@ -182,16 +220,18 @@ Outcome<ExitCode> run_du(Context& context) {
 }  // namespace
 
 extern const CommandList kTreeCommands = {
-    Command(run_ls, kJsonFormats,
-            {.name = "ls",
-             .arguments = "[PREFIX]",
-             .summary = "List keys like the files in a directory",
-             .details = "Treats keys as paths and lists the names directly below PREFIX. Names of\n"
-                        "directories end with the delimiter. Exits with code 1 if no key was found.",
-             .options = kTreeOptions,
-             .examples = "kvctl ls\n"
-                         "kvctl ls app/cfg/\n"
-                         "kvctl ls a. --delim . -w jsonl"}),
+    Command(
+        run_ls, kJsonFormats,
+        {.name = "ls",
+         .arguments = "[PREFIX]",
+         .summary = "List keys like the files in a directory",
+         .details = "Treats keys as paths and lists the names directly below PREFIX. Names of\n"
+                    "directories end with the delimiter. Scripts must write it at the end of PREFIX, too.\n"
+                    "Exits with code 1 if no key was found.",
+         .options = kTreeOptions,
+         .examples = "kvctl ls\n"
+                     "kvctl ls app/cfg/\n"
+                     "kvctl ls a. --delim . -w jsonl"}),
     Command(run_tree, kTextFormat,
             {.name = "tree",
              .arguments = "[PREFIX]",
@@ -203,7 +243,7 @@ extern const CommandList kTreeCommands = {
             {.name = "du",
              .arguments = "[PREFIX]",
              .summary = "Print the size and number of keys, by directory",
-             .details = "Prints for each directory the size of its keys and values in bytes, the number of\n"
+             .details = "Prints for each directory the size of its keys and values, the number of\n"
                         "keys, and how often these keys have been written since they were created. Only\n"
                         "--history includes older revisions. Exits with code 1 if no key was found.",
              .options = kDuOptions,

@@ -98,7 +98,7 @@ Outcome<ExitCode> run_diff(Context& context) {
 }  // namespace
 
 extern const CommandList kDiffCommand = {
-    Command(run_diff, kLineFormats,
+    Command(run_diff, kJsonFormats,
             {.name = "diff",
              .arguments = "[PREFIX [PREFIX2]]",
              .summary = "Compare prefixes, revisions or clusters",

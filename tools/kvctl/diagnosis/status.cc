@@ -1,0 +1,107 @@
+#include "tools/kvctl/diagnosis/status.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "tools/common/output/layout.h"
+#include "tools/kvctl/cluster/member_lookup.h"
+#include "tools/kvctl/diagnosis/findings.h"
+#include "tools/kvctl/diagnosis/top_view.h"
+
+namespace tools::kvctl {
+namespace {
+
+constexpr std::chrono::milliseconds kDialTimeoutMax{1000};
+
+/// Returns why a linearizable read fails, or an empty string. A refusal does not prove a quorum, so a user
+/// who may not read the key asks for the members instead.
+std::string try_linearizable_read(Client& client, const Endpoint& /*endpoint*/) {
+  const auto key = client.get("health");
+  if (key) return "";
+  if (key.error().code != ErrorCode::kNoPermission) return key.error().text;
+  const auto members = current_members(client);
+  return members ? "" : members.error().text;
+}
+
+/// Tries all voting members that respond.
+void try_reads(const Client& client, ClusterStatus& status) {
+  std::vector<Endpoint> endpoints;
+  std::vector<std::uint64_t> ids;
+  for (const MemberReport& member : status.now.members) {
+    const auto endpoint = parse_endpoint(member.endpoint);
+    if (!member.status || member.member.islearner() || !endpoint) continue;
+    if (member.status->leader() == 0) {
+      status.reads[member.member.id()] = "it knows no leader";
+      continue;
+    }
+    // An endpoint of the user may have TLS without saying so in its text.
+    const auto& given = client.settings().endpoints;
+    const auto same = std::ranges::find(given, member.endpoint, &Endpoint::text);
+    endpoints.push_back(same == given.end() ? *endpoint : *same);
+    ids.push_back(member.member.id());
+  }
+  const auto results = query_all<std::string>(client, endpoints, try_linearizable_read);
+  for (std::size_t i = 0; i < ids.size(); ++i) status.reads[ids[i]] = results[i];
+}
+
+bool is_well(const ClusterReport& cluster) {
+  const auto responds = [](const MemberReport& member) { return member.status.has_value(); };
+  return cluster.leader() != nullptr && cluster.alarms.empty() &&
+         std::ranges::all_of(cluster.members, responds);
+}
+
+Outcome<ExitCode> print_overview(Context& context) {
+  // The lag is measured against what was committed at the first report.
+  TRY_ASSIGN(const ClusterReport before, read_cluster(context.client));
+  Client client(context.client, settings_for_updates(context.settings));
+  TRY_ASSIGN(const ClusterReport now, read_cluster(client));
+  for (const std::string& line : overview_lines(before, now)) context.io.out << line << '\n';
+  if (is_well(now)) return kExitOk;
+  return refuse(kExitNo, "the cluster is not well; for details, run: kvctl doctor");
+}
+
+Outcome<ExitCode> run_cluster_status(Context& context) {
+  std::ostream& out = context.io.out;
+  const bool is_text = context.settings.format == Format::kSimple;
+  if (is_text && !is_for_people(out)) return print_overview(context);
+  TRY_ASSIGN(const ClusterStatus status, read_status(context.client));
+  out << (is_text ? status_screen(status, layout_columns(out)) : status_json(status) + '\n');
+  return is_well(status.now) ? kExitOk : kExitNo;
+}
+
+}  // namespace
+
+kv::client::Settings settings_for_updates(kv::client::Settings settings) {
+  settings.dial_timeout = std::min(settings.dial_timeout, kDialTimeoutMax);
+  settings.waits_for_servers = false;
+  return settings;
+}
+
+Outcome<ClusterStatus> read_status(Client& client) {
+  ClusterStatus status;
+  TRY_ASSIGN(status.earlier, read_cluster(client));
+  status.now = status.earlier;
+  const auto is_behind = [&](const MemberReport& member) {
+    return missing_entries(status.earlier, member) > 0;
+  };
+  if (std::ranges::any_of(status.now.members, is_behind)) {
+    std::this_thread::sleep_for(kTimeToCatchUp);
+    TRY_ASSIGN(status.now, read_cluster(client));
+  }
+  status.time = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  try_reads(without_waiting(client), status);
+  std::ranges::sort(status.now.members, {}, &MemberReport::name);
+  return status;
+}
+
+extern const CommandList kClusterStatusCommand = {Command(
+    run_cluster_status, kJsonFormats,
+    {.name = "cluster status",
+     .summary = "Like status; for scripts, a line for each member",
+     .details = "Exits with code 1 if a member does not respond, there is no leader, or an alarm is active.",
+     .examples = "kvctl cluster status -w json | jq -r .health"})};
+
+}  // namespace tools::kvctl

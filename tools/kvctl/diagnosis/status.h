@@ -1,0 +1,16 @@
+// Asks the members for what kvctl status shows.
+#pragma once
+
+#include "tools/common/cli/outcome.h"
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/diagnosis/status_view.h"
+
+namespace tools::kvctl {
+
+/// Fails like read_cluster().
+Outcome<ClusterStatus> read_status(Client& client);
+
+/// Returns settings with which members that do not respond hardly delay a further report.
+kv::client::Settings settings_for_updates(kv::client::Settings settings);
+
+}  // namespace tools::kvctl

@@ -1,0 +1,28 @@
+// The content of kvctl status: health, leader, storage, backups and upgrade on one screen.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "tools/kvctl/diagnosis/cluster_report.h"
+
+namespace tools::kvctl {
+
+struct ClusterStatus {
+  ClusterReport earlier;  ///< see find_problems()
+  ClusterReport now;
+  /// The results of linearizable reads, by member ID: an error, or empty if the read has succeeded.
+  std::map<std::uint64_t, std::string> reads;
+  std::chrono::sys_seconds time;
+};
+
+/// Calls a cluster healthy only if all voting members have served a read and doctor has nothing to warn of.
+std::string status_screen(const ClusterStatus& status, std::size_t columns);
+
+/// Returns the same answers as one object.
+std::string status_json(const ClusterStatus& status);
+
+}  // namespace tools::kvctl

@@ -10,4 +10,5 @@ kvd_test(kvctl_test
     find_most_nodes_test.cc findings_test.cc input_parsers_test.cc kubernetes_test.cc top_view_test.cc
   LINKS kvctl_lib
   LABELS unit threads)
+target_link_libraries(kvctl_test PRIVATE util)  # openpty(), before glibc 2.34
 target_compile_definitions(kvctl_test PRIVATE KVD_SOURCE_DIR="${CMAKE_SOURCE_DIR}")

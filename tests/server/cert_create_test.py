@@ -115,6 +115,53 @@ class CertCreate(unittest.TestCase):
         done = subprocess.run(verify, capture_output=True, text=True, check=False, timeout=60)
         self.assertEqual(done.returncode, 0, done.stderr)
 
+    def test_users_log_in_with_the_printed_commands(self):
+        printed = self.kvctl("cert", "create", f"--initial-cluster=n1=https://127.0.0.1:{free_port()}", "--client=root,alice",
+                             f"--output-dir={self.certs}").stdout
+        server = self.install("n1")
+        self.addCleanup(server.kill)
+        server.start().wait_healthy(30)
+        port = f":{server.client_port}"
+        for saved in self.certs.glob("*/kvctl.conf"):
+            saved.write_text(saved.read_text().replace(":2379", port))
+        steps = [line.replace(":2379", port) for line in printed.splitlines() if line.startswith(("  export", "  kvctl", "  KVCTL"))]
+        steps.insert(-2, "kvctl auth enable")
+        environment = testenv.environment(PATH=testenv.shell_path(), KVCTL_TIMEOUT="60s")
+        self.assertIn("User: alice", subprocess.check_output(["bash", "-ec", "\n".join(steps)], text=True, env=environment))
+        for directory, code in (("client-root", 0), ("client-alice", 77), ("client", 77), ("n1", 77)):
+            done = self.kvctl("put", "a", "1", "--timeout=60s", KVCTL_CONFIG=str(self.certs / directory / "kvctl.conf"))
+            self.assertEqual(done.returncode, code, (directory, done.stderr))
+
+    def openssl(self, line: str) -> bool:
+        return subprocess.run([testenv.tool("openssl", "openssl"), *line.split()], cwd=self.certs, capture_output=True, check=False).returncode == 0
+
+    def test_a_ca_outlasts_its_certificates(self):
+        members = "n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"
+        self.create(members)
+        self.assertTrue(self.openssl(f"x509 -in ca.crt -checkend {2 * 3650 * 86400}"))
+        for name in ("n1", "n2", "client"):
+            shutil.rmtree(self.certs / name)
+        self.assertTrue(self.openssl("x509 -in ca.crt -signkey ca.key -days 0 -out ca.crt"))
+        self.assertIn("ca.crt expire", self.create(members, code=CANNOT_CREATE))
+        self.assertFalse((self.certs / "n1").exists())
+        self.assertTrue(self.openssl("x509 -in ca.crt -signkey ca.key -days 30 -out ca.crt"))
+        printed = self.create(members)
+        self.assertRegex(printed, "valid for only (29|30) days")
+        self.assertNotIn("member add", printed)
+        self.assertEqual([self.openssl(f"x509 -in n1/member.crt -checkend {days * 86400}") for days in (28, 31)], [True, False])
+
+    def test_files_that_do_not_work_are_not_reported_as_kept(self):
+        self.create("n1=https://10.0.0.1:2380")
+        shutil.copy(self.certs / "client/client.key", self.certs / "n1/member.key")
+        self.assertIn("key of another certificate", self.create("n1=https://10.0.0.1:2380", code=CANNOT_CREATE))
+
+    def test_a_user_of_an_older_cluster_is_told_of_the_missing_setting(self):
+        self.create("n1=https://10.0.0.1:2380")
+        settings, line = self.certs / "n1/kvd.conf", "client-cert-auth = true"
+        self.assertNotIn(line, self.kvctl("cert", "create", "--client=alice", f"--output-dir={self.certs}").stdout)
+        settings.write_text(settings.read_text().replace(line, ""))
+        self.assertIn(line, self.kvctl("cert", "create", "--client=bob", f"--output-dir={self.certs}").stdout)
+
     def test_invalid_lists_are_refused(self):
         for members in ("", "n1", "n1=http://10.0.0.1:2380", "../n1=https://10.0.0.1:2380", "client=https://10.0.0.1:2380"):
             self.assertIn("--initial-cluster", self.create(members, code=USAGE))

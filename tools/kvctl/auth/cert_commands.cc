@@ -1,15 +1,14 @@
 // cert create: certificates and configuration files for the members of a cluster that uses TLS.
 #include <fcntl.h>
-#include <openssl/pem.h>
-#include <openssl/x509v3.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <map>
-#include <memory>
+#include <set>
 
 #include "libraft/base/durable_file.h"
 #include "libraft/base/text.h"
@@ -17,6 +16,8 @@
 #include "tools/common/cli/outcome.h"
 #include "tools/common/cluster/url.h"
 #include "tools/common/output/text.h"
+#include "tools/common/output/timestamp.h"
+#include "tools/kvctl/auth/certificate_check.h"
 #include "tools/kvctl/command.h"
 
 namespace tools::kvctl {
@@ -31,6 +32,9 @@ constexpr std::array kCreateOptions = {
     count_option("days", "N", "validity of the certificates", "3650"),
 };
 constexpr std::int64_t kDaysMax = 36500;
+/// A new CA outlives its first certificates by this time, so that it can sign their renewals.
+constexpr std::chrono::days kCaReserve{7300};
+constexpr std::string_view kUsersSetting = "client-cert-auth = true";
 constexpr std::string_view kClient = "client";
 /// Where the members expect their files.
 constexpr std::string_view kInstalled = "/etc/kvd/";
@@ -50,23 +54,35 @@ Outcome<std::string> read_pem_file(const fs::path& path) {
   return text;
 }
 
-/// Returns the authority in `directory`. Creates it if there is none.
+std::string date_text(std::chrono::sys_seconds time) {
+  const std::chrono::milliseconds since_1970 = time.time_since_epoch();
+  return format_timestamp(static_cast<std::uint64_t>(since_1970.count())).substr(0, sizeof("YYYY-MM-DD") - 1);
+}
+
+/// Returns the CA in `directory`. If there is none, returns a new one, which is not saved yet.
 Outcome<raft::NewCertificate> open_authority(const fs::path& directory, std::chrono::days validity) {
-  const fs::path certificate = directory / "ca.crt";
-  const fs::path key = directory / "ca.key";
-  std::error_code error;
-  if (fs::exists(certificate, error)) {
-    raft::NewCertificate existing;
-    TRY_ASSIGN(existing.certificate, read_pem_file(certificate));
-    TRY_ASSIGN(existing.key, read_pem_file(key));
-    return existing;
+  if (std::error_code error; !fs::exists(directory / "ca.crt", error)) {
+    return outcome_of(raft::create_certificate(
+        {.common_name = "certificate authority", .hosts = {}, .is_authority = true}, validity + kCaReserve));
   }
-  TRY_ASSIGN(auto created,
-             raft::create_certificate(
-                 {.common_name = "certificate authority", .hosts = {}, .is_authority = true}, validity));
-  TRY(create_file(key, created.key));
-  TRY(create_file(certificate, created.certificate));
-  return created;
+  raft::NewCertificate existing;
+  TRY_ASSIGN(existing.certificate, read_pem_file(directory / "ca.crt"));
+  TRY_ASSIGN(existing.key, read_pem_file(directory / "ca.key"));
+  return existing;
+}
+
+/// Returns for how many whole days the CA in `directory` is still valid. Fails if there are none.
+Outcome<std::chrono::days> days_left(const raft::NewCertificate& authority, const fs::path& directory) {
+  const std::string path = directory / "ca.crt";
+  const auto expiry = expiry_of(authority.certificate);
+  if (!expiry) return refuse(kExitData, path + ": is not a certificate");
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  const auto left = std::chrono::floor<std::chrono::days>(*expiry - now);
+  if (left.count() > 0) return left;
+  return refuse(kExitCantCreate, "the CA " + path + (*expiry < now ? " expired on " : " expires on ") +
+                                     date_text(*expiry) +
+                                     "; create a new one with another --output-dir, and install its .crt and "
+                                     ".key files on all members and clients. Nothing was written");
 }
 
 /// A directory with a certificate that the authority has signed, its key, and configuration files.
@@ -75,37 +91,39 @@ struct Identity {
   std::string stem;  ///< of the names of the certificate and the key
   raft::CertificateSubject subject;
   std::string server_settings;  ///< empty: none
+  raft::NewCertificate files;
+  bool is_new = false;
 };
 
-/// Fails unless an existing directory has what would be created: a valid certificate of `authority` for the
-/// hosts.
-Outcome<void> check_existing(const Identity& identity, const fs::path& authority) {
-  const auto text = read_pem_file(identity.directory / (identity.stem + ".crt")).value_or("");
-  const std::unique_ptr<BIO, decltype(&BIO_free)> bio(
-      BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free);
-  const std::unique_ptr<X509, decltype(&X509_free)> certificate(
-      PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr), X509_free);
-  const auto is_named = [&](const std::string& host) {
-    return X509_check_ip_asc(certificate.get(), host.c_str(), 0) == 1 ||
-           X509_check_host(certificate.get(), host.data(), host.size(), 0, nullptr) == 1;
+/// Reads the certificate and the key, or creates them in memory. Fails unless they work.
+Outcome<void> prepare_identity(Identity& identity, std::chrono::days validity,
+                               const raft::NewCertificate& authority) {
+  std::error_code error;
+  identity.is_new = !fs::exists(identity.directory, error);
+  const auto read = [&](const std::string& name) {
+    return read_pem_file(identity.directory / name).value_or("");
   };
+  if (identity.is_new) {
+    TRY_ASSIGN(identity.files, raft::create_certificate(identity.subject, validity, &authority));
+  } else {
+    identity.files = {.certificate = read(identity.stem + ".crt"), .key = read(identity.stem + ".key")};
+  }
+  const bool is_foreign =
+      !identity.is_new && !identity.files.key.empty() && read("ca.crt") != authority.certificate;
   const std::string problem =
-      !certificate || !read_pem_file(identity.directory / (identity.stem + ".key")) ? "is incomplete"
-      : read_pem_file(identity.directory / "ca.crt").value_or("") != read_pem_file(authority).value_or("?")
-          ? "belongs to another authority"
-      : X509_cmp_current_time(X509_get0_notAfter(certificate.get())) < 0 ? "has an expired certificate"
-      : !std::ranges::all_of(identity.subject.hosts, is_named) ? "has a certificate for other addresses"
-                                                               : "";
+      is_foreign ? "belongs to another CA"
+                 : find_certificate_problem(identity.files, identity.subject, authority.certificate);
   if (problem.empty()) return {};
   return refuse(kExitCantCreate, identity.directory.string() + " " + problem +
-                                     "; to replace it, move the directory away. Nothing was written");
+                                     (identity.is_new ? "; check ca.crt and the clock"
+                                                      : "; to replace it, move the directory away") +
+                                     ". Nothing was written");
 }
 
-Outcome<void> create_identity(const Identity& identity, const std::string& endpoints,
-                              std::chrono::days validity, const raft::NewCertificate& authority) {
+Outcome<void> save_identity(const Identity& identity, const std::string& endpoints,
+                            const raft::NewCertificate& authority) {
   const fs::path& directory = identity.directory;
   const std::string& stem = identity.stem;
-  TRY_ASSIGN(const auto created, raft::create_certificate(identity.subject, validity, &authority));
   std::error_code error;
   fs::create_directory(directory, error);
   if (error) return refuse(kExitCantCreate, directory.string() + ": " + error.message());
@@ -113,8 +131,8 @@ Outcome<void> create_identity(const Identity& identity, const std::string& endpo
   if (!identity.server_settings.empty()) TRY(create_file(directory / "kvd.conf", identity.server_settings));
   TRY(create_file(directory / "kvctl.conf", "endpoints = " + endpoints + "\ncacert = ca.crt\ncert = " + stem +
                                                 ".crt\nkey = " + stem + ".key\n"));
-  TRY(create_file(directory / (stem + ".crt"), created.certificate));
-  return create_file(directory / (stem + ".key"), created.key);
+  TRY(create_file(directory / (stem + ".crt"), identity.files.certificate));
+  return create_file(directory / (stem + ".key"), identity.files.key);
 }
 
 struct CertifiedMember {
@@ -152,6 +170,7 @@ std::string configuration(const CertifiedMember& member, const std::string& init
   for (const std::string prefix : {"", "peer-"}) {
     text += "\n" + prefix + "cert-file = " + installed + "member.crt\n" + prefix + "key-file = " + installed +
             "member.key\n" + prefix + "trusted-ca-file = " + installed + "ca.crt\n";
+    if (prefix.empty()) text.append(kUsersSetting).append("\n");
   }
   return text;
 }
@@ -225,17 +244,93 @@ void print_client_steps(std::ostream& out, const fs::path& directory, const std:
       << "/ca.key secret: whoever has it can create certificates for this cluster.\n";
 }
 
+/// Returns the directories of members in `directory`.
+std::vector<fs::path> member_directories(const fs::path& directory) {
+  std::vector<fs::path> found;
+  std::error_code error;
+  for (const auto& entry : fs::directory_iterator(directory, error)) {
+    if (fs::exists(entry.path() / "member.crt", error)) found.push_back(entry.path());
+  }
+  return found;
+}
+
+Outcome<std::set<std::string>> read_users(const std::string& list,
+                                          const std::vector<CertifiedMember>& cluster) {
+  std::set<std::string> users;
+  if (list.empty()) return users;
+  for (const std::string_view user : raft::split_list(list, ',')) {
+    if (user.empty() || user.size() > 64 || user.contains('/'))
+      return refuse_usage("--client: a name must have from 1 to 64 bytes, and no slash");
+    if (std::ranges::count(cluster, "client-" + std::string(user), &CertifiedMember::name) > 0)
+      return refuse_usage("--client: the directory for " + quote(user) + " is that of a member");
+    users.emplace(user);
+  }
+  return users;
+}
+
+void print_user_steps(std::ostream& out, const fs::path& directory, const std::set<std::string>& users) {
+  const auto names_users = [](const fs::path& member) {
+    return read_pem_file(member / "kvd.conf").value_or("").contains(std::string("\n").append(kUsersSetting));
+  };
+  if (const auto members = member_directories(directory); !std::ranges::all_of(members, names_users)) {
+    out << "\nCertificates only log in if " << kInstalled
+        << "kvd.conf has this line. Where it is missing, add it and restart the member:\n  " << kUsersSetting
+        << '\n';
+  }
+  out << "\nTo add the users, run:\n";
+  for (const std::string& user : users) out << "  kvctl user add " << shell_word(user) << " --no-password\n";
+  if (users.contains("root")) out << "  kvctl user grant-role root root\n";
+  out << "After kvctl auth enable, a certificate has only the roles of the user with its name. To log in:\n";
+  for (const std::string& user : users)
+    out << "  KVCTL_CONFIG=" << shell_word((directory / ("client-" + user) / "kvctl.conf").string())
+        << " kvctl --context default user get " << shell_word(user) << '\n';
+}
+
+/// Says until when the certificates work. `validity` is that of the new ones.
+void report_validity(const Context& context, const std::vector<Identity>& identities,
+                     std::chrono::days validity, const raft::NewCertificate& authority) {
+  const auto end_of = [&](const Identity& identity) {
+    return date_text(std::min(*expiry_of(identity.files.certificate), *expiry_of(authority.certificate)));
+  };
+  for (const Identity& identity : identities) {
+    if (!identity.is_new && context.options.is_set("days"))
+      context.notify(printable(identity.directory.string()) + " was not renewed, and expires on " +
+                     end_of(identity));
+  }
+  const auto created = std::ranges::find_if(identities, &Identity::is_new);
+  if (created == identities.end()) return;
+  if (validity.count() == context.options.number("days"))
+    return context.notify("the new certificates expire on " + end_of(*created));
+  context.io.err << "warning: the new certificates are valid for only " << validity.count() << " days, until "
+                 << end_of(*created) << ", because the CA in ca.crt expires then\n";
+}
+
+void warn_of_shared_ports(std::ostream& err, const std::vector<CertifiedMember>& members) {
+  std::set<std::string> taken;
+  for (const CertifiedMember& member : members) {
+    for (const Url& url : member.peer_urls) taken.insert(url.text());
+  }
+  for (const CertifiedMember& member : members) {
+    if (taken.insert(member.client_url().text()).second) continue;
+    err << "warning: " << member.client_url().text() << " is used twice; give " << quote(member.name)
+        << " another client port in its kvd.conf, and in each kvctl.conf\n";
+  }
+}
+
 Outcome<ExitCode> run_create(Context& context) {
   const std::string list = context.options.text("initial-cluster");
   TRY_ASSIGN(const std::vector<CertifiedMember> members, read_members(list));
   const std::int64_t days = context.options.number("days");
   if (days < 1 || days > kDaysMax)
     return refuse_usage("--days: must be from 1 to " + std::to_string(kDaysMax));
+  if (context.options.text("output-dir").empty()) return refuse_usage("--output-dir must not be empty");
   std::error_code error;
   const fs::path directory =
       (fs::absolute(context.options.text("output-dir"), error) / "").lexically_normal().parent_path();
   if (error) return refuse_usage("--output-dir: " + error.message());
-  const bool is_new_cluster = !fs::exists(directory / "ca.crt", error);
+  const bool is_new_ca = !fs::exists(directory / "ca.crt", error);
+  // With a CA of the user's, or if all members are renewed at once, there is no other member to join.
+  const bool is_new_cluster = is_new_ca || (members.size() > 1 && member_directories(directory).empty());
   const auto known = known_members(directory);
   if (members.empty() && (known.empty() || !context.options.is_set("client")))
     return refuse_usage(
@@ -267,30 +362,35 @@ Outcome<ExitCode> run_create(Context& context) {
   }
   identities.emplace_back(directory / kClient, "client",
                           raft::CertificateSubject{.common_name = "client", .hosts = {}});
-  const std::string users = context.options.text("client");
-  for (const std::string_view user : raft::split_list(users, ',')) {
-    if (users.empty()) break;
-    if (user.empty() || user.size() > 64 || user.contains('/'))
-      return refuse_usage("--client: a name must have from 1 to 64 bytes, and no slash");
-    identities.emplace_back(directory / ("client-" + std::string(user)), "client",
-                            raft::CertificateSubject{.common_name = std::string(user), .hosts = {}});
+  TRY_ASSIGN(const auto users, read_users(context.options.text("client"), cluster));
+  std::set<std::string> new_users;
+  for (const std::string& user : users) {
+    identities.emplace_back(directory / ("client-" + user), "client",
+                            raft::CertificateSubject{.common_name = user, .hosts = {}});
+    if (!fs::exists(identities.back().directory, error)) new_users.insert(user);
   }
-  for (const Identity& identity : identities) {
-    if (fs::exists(identity.directory, error)) TRY(check_existing(identity, directory / "ca.crt"));
-  }
+  TRY_ASSIGN(const raft::NewCertificate authority, open_authority(directory, std::chrono::days(days)));
+  TRY_ASSIGN(const std::chrono::days left, days_left(authority, directory));
+  const std::chrono::days validity = std::min(std::chrono::days(days), left);
+  for (Identity& identity : identities) TRY(prepare_identity(identity, validity, authority));
 
   fs::create_directories(directory, error);
   if (error) return refuse(kExitCantCreate, directory.string() + ": " + error.message());
-  TRY_ASSIGN(const raft::NewCertificate authority, open_authority(directory, std::chrono::days(days)));
+  if (is_new_ca) {
+    TRY(create_file(directory / "ca.key", authority.key));
+    TRY(create_file(directory / "ca.crt", authority.certificate));
+  }
   const std::string endpoints =
       raft::joined(cluster, ",", [](const auto& member) { return member.client_url().text(); });
   for (const Identity& identity : identities) {
-    const bool exists = fs::exists(identity.directory, error);
-    if (!exists) TRY(create_identity(identity, endpoints, std::chrono::days(days), authority));
-    context.notify((exists ? "kept " : "created ") + printable(identity.directory.string()));
+    if (identity.is_new) TRY(save_identity(identity, endpoints, authority));
+    context.notify((identity.is_new ? "created " : "kept ") + printable(identity.directory.string()));
   }
+  report_validity(context, identities, validity, authority);
+  if (!steps.empty()) warn_of_shared_ports(context.io.err, cluster);
   if (!steps.empty()) context.io.out << "To set up the machines, run:\n" << steps;
   if (is_new_cluster) print_client_steps(context.io.out, directory, endpoints);
+  if (!new_users.empty()) print_user_steps(context.io.out, directory, new_users);
   return kExitOk;
 }
 

@@ -1,5 +1,6 @@
 #include "libkv/snapshot/live_keys.h"
 
+#include "libkv/lease/lease_row.h"
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/format.h"
@@ -21,6 +22,10 @@ std::string kept_value(std::string_view value, LiveKeyValues how) {
 }  // namespace
 
 raft::Result<void> LiveKeys::add_row(std::string_view key, std::string_view value) {
+  if (key.starts_with(kLeasePrefix)) {
+    ASSIGN_OR_RETURN(const LeaseInfo lease, decode_lease(key, value));
+    ttls_[lease.id] = lease.ttl;
+  }
   if (!key.starts_with(kRecordPrefix)) return {};
   ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
   if (parsed.is_mark || parsed.revision.main > options_.revision) return {};
@@ -38,6 +43,13 @@ raft::Result<void> LiveKeys::add_row(std::string_view key, std::string_view valu
                                     .value_bytes = record.value.size(),
                                     .value = kept_value(record.value, options_.values)};
   return {};
+}
+
+LiveKeyMap LiveKeys::take() {
+  for (auto& [key, live] : keys_) {
+    if (const auto found = ttls_.find(live.lease); found != ttls_.end()) live.ttl = found->second;
+  }
+  return std::move(keys_);
 }
 
 }  // namespace kv

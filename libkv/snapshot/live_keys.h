@@ -19,6 +19,7 @@ struct LiveKey {
   std::int64_t modified = 0;
   std::int64_t version = 0;
   std::int64_t lease = 0;
+  std::int64_t ttl = 0;  ///< of the lease, in seconds, as granted; 0 if the snapshot does not have the lease
   std::uint64_t value_bytes = 0;
   std::string value;  ///< see LiveKeyValues
 };
@@ -46,11 +47,12 @@ class KV_EXPORT LiveKeys {
   /// Takes the next row of a snapshot, of any table.
   [[nodiscard]] raft::Result<void> add_row(std::string_view key, std::string_view value);
   /// Returns the keys in ascending order, after the last row.
-  [[nodiscard]] LiveKeyMap take() { return std::move(keys_); }
+  [[nodiscard]] LiveKeyMap take();
 
  private:
   const LiveKeyOptions options_;
   LiveKeyMap keys_;
+  std::map<std::int64_t, std::int64_t> ttls_;  // by lease
 };
 
 }  // namespace kv

@@ -18,7 +18,7 @@ MODULES = {
     "libkv/etcd/bbolt": ("kv_bbolt", ["raft_base"]),
     "libkv/mvcc": ("kv_mvcc", ["raft_base", "raft_core", "raft_disk"]),
     "libkv/watch": ("kv_watch", ["raft_base", "kv_mvcc"]),
-    "libkv/snapshot": ("kv_snapshot", ["raft_base", "raft_core", "raft_disk", "kv_mvcc"]),
+    "libkv/snapshot": ("kv_snapshot", ["raft_base", "raft_core", "raft_disk", "kv_lease", "kv_mvcc"]),
     "libkv/lease": ("kv_lease", ["raft_base", "kv_mvcc"]),
     "libkv/session": ("kv_session", ["raft_base", "kv_mvcc"]),
     "libkv/auth": ("kv_auth", ["raft_base", "kv_mvcc"]),

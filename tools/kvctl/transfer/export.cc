@@ -31,10 +31,14 @@ class GrantedTtls {
     gave_up_ = !found && found.error().is_temporary() && context.settings.serializable;
     if (!found && !gave_up_) return refuse(found.error());
     if (gave_up_)
-      context.notify("note: leases are exported without their times to live: " + found.error().text);
+      context.io.err << "warning: leases are exported without their times to live: " << found.error().text
+                     << '\n';
     if (ttls_.size() == kLeasesMax) ttls_.clear();
     return ttls_[lease] = found ? found->grantedttl() : 0;
   }
+
+  /// If so, 0 means that the TTL is not known.
+  [[nodiscard]] bool gave_up() const { return gave_up_; }
 
  private:
   static constexpr std::size_t kLeasesMax = 100'000;
@@ -59,6 +63,8 @@ Outcome<ExitCode> run_export(Context& context) {
       std::string line = kv_json(kv, json_options);
       TRY_ASSIGN(const std::int64_t ttl, ttls.of(context, kv.lease()));
       if (ttl > 0) line.insert(line.size() - 1, ",\"ttl\":" + std::to_string(ttl));
+      if (ttl <= 0 && kv.lease() != 0 && !ttls.gave_up())
+        line.insert(line.size() - 1, ",\"lease_ended\":true");
       context.io.out << line << '\n';
     }
     if (!context.io.out) return refuse(kExitIo, "");

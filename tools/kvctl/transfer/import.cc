@@ -1,12 +1,12 @@
 #include <filesystem>
 #include <fstream>
-#include <random>
 
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
+#include "tools/kvctl/transfer/import_leases.h"
 #include "tools/kvctl/transfer/importer.h"
 
 namespace tools::kvctl {
@@ -18,7 +18,7 @@ constexpr std::array kImportOptions = {
     choice_option("mode", "MODE", "overwrite|create",
                   "overwrite existing keys, or create: write only new keys", "overwrite"),
     OptionSpec{.name = "dry-run", .help = "check the input without writing anything"},
-    text_option("ttl", "TIME", "time to live of leases for which the input has none", "60"),
+    text_option("ttl", "TIME", "time to live of leases for which the input has none"),
     OptionSpec{.name = "permanent", .help = "write keys that had a lease without one"},
 };
 
@@ -28,21 +28,22 @@ struct Tally {
   std::uint64_t with_flags = 0;
 };
 
+Outcome<ImportLeases::Options> read_lease_options(const ParsedOptions& options) {
+  const bool permanent = options.is_on("permanent");
+  if (!options.is_set("ttl")) return ImportLeases::Options{.permanent = permanent, .ttl = std::nullopt};
+  if (permanent) return refuse_usage("--ttl and --permanent cannot be used together");
+  TRY_ASSIGN(const auto ttl, read_ttl(options.text("ttl")));
+  return ImportLeases::Options{.permanent = false, .ttl = ttl.count()};
+}
+
 /// Reads all keys, settles their leases, and passes them to `handle_line`.
-Outcome<Tally> read_lines(const Context& context, std::istream& in, Progress& progress,
+Outcome<Tally> read_lines(ImportLeases& leases, std::istream& in, Progress& progress,
                           const ImportVisitor& handle_line) {
-  const bool permanent = context.options.is_on("permanent");
-  if (permanent && context.options.is_set("ttl"))
-    return refuse_usage("--ttl and --permanent cannot be used together");
-  TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
-  std::mt19937_64 random(std::random_device{}());
   Tally tally;
-  TRY(read_import(in, [&](ImportLine line, std::size_t number) {
+  TRY(read_import(in, [&](ImportLine line, std::size_t number) -> Outcome<void> {
     tally.with_lease += line.had_lease ? 1 : 0;
     tally.with_flags += line.had_flags ? 1 : 0;
-    if (line.had_lease && line.lease == 0) line.lease = static_cast<std::int64_t>(random() >> 1U);
-    if (permanent) line.lease = 0;
-    if (line.ttl == 0) line.ttl = ttl.count();
+    if (auto settled = leases.settle(line); !settled) return refuse(mark_not_applied(settled.error()));
     progress.update(++tally.keys, 0);
     return handle_line(std::move(line), number);
   }));
@@ -66,8 +67,7 @@ void print_import_json(const Context& context, const Tally& tally, const ImportC
                          {"with_lease", tally.with_lease}});
 }
 
-void summarise(std::ostream& err, const Tally& tally, const ImportCounts& counts, const std::string& took,
-               bool permanent) {
+void summarise(std::ostream& err, const Tally& tally, const ImportCounts& counts, const std::string& took) {
   err << "imported " << tally.keys << " lines in " << took << ": " << counts.written << " written";
   if (counts.unchanged > 0) err << ", " << counts.unchanged << " unchanged";
   if (counts.skipped > 0) {
@@ -76,20 +76,18 @@ void summarise(std::ostream& err, const Tally& tally, const ImportCounts& counts
         << ")";
   }
   err << '\n';
-  if (tally.with_lease > 0) {
-    err << "note: " << tally.with_lease << " keys were attached to a lease; "
-        << (permanent ? "they have none now\n"
-                      : "they expire unless it is renewed, which --permanent prevents\n");
-  }
   if (tally.with_flags > 0)
     err << "note: " << tally.with_flags << " keys had flags of Consul, which are not stored\n";
 }
 
 Outcome<ExitCode> check_only(Context& context, std::istream& in) {
+  TRY_ASSIGN(const auto lease_options, read_lease_options(context.options));
+  ImportLeases leases(nullptr, lease_options);
   Progress progress(context.progress(), "checking", "keys");
-  TRY_ASSIGN(const Tally tally, read_lines(context, in, progress,
+  TRY_ASSIGN(const Tally tally, read_lines(leases, in, progress,
                                            [](const ImportLine&, std::size_t) { return Outcome<void>(); }));
   if (auto* err = context.notices()) *err << "dry run: " << tally.keys << " keys read, nothing was written\n";
+  leases.report(context.io.err, context.settings.quiet);
   print_import_json(context, tally, {});
   return kExitOk;
 }
@@ -103,6 +101,8 @@ Failure with_advice(Failure failure, const ImportCounts& counts) {
 Outcome<ExitCode> import_from(Context& context, std::istream& in) {
   const auto began = std::chrono::steady_clock::now();
   const bool create = context.options.text("mode") == "create";
+  TRY_ASSIGN(const auto lease_options, read_lease_options(context.options));
+  ImportLeases leases(&context.client, lease_options);
   Importer importer(
       create ? ImportMode::kCreate : ImportMode::kOverwrite,
       [&context](const TxnRequest& request) { return outcome_of(context.client.call(request)); },
@@ -110,18 +110,21 @@ Outcome<ExitCode> import_from(Context& context, std::istream& in) {
   Outcome<Tally> tally;
   {
     Progress progress(context.progress(), "importing", "keys");
-    tally = read_lines(context, in, progress, [&importer](ImportLine line, std::size_t number) {
+    tally = read_lines(leases, in, progress, [&importer](ImportLine line, std::size_t number) {
       return importer.add(std::move(line), number);
     });
   }
   // The lines before an invalid one are still written. The error message says how many keys that were.
   const auto counts = importer.finish();
+  if (importer.counts().written > 0) leases.report(context.io.err, context.settings.quiet);
+  if (const std::uint64_t detached = importer.counts().detached; detached > 0 && !lease_options.permanent)
+    context.io.err << "warning: overwritten keys that had a lease, and no longer expire: " << detached
+                   << '\n';
   if (!counts) return refuse(with_advice(counts.error(), importer.counts()));
   if (!tally) return refuse(with_advice(tally.error(), *counts));
   const auto took =
       std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
-  if (auto* err = context.notices())
-    summarise(*err, *tally, *counts, format_duration(took), context.options.is_on("permanent"));
+  if (auto* err = context.notices()) summarise(*err, *tally, *counts, format_duration(took));
   print_import_json(context, *tally, *counts);
   return counts->skipped > 0 ? kExitConflict : kExitOk;
 }
@@ -149,8 +152,9 @@ extern const CommandList kImportCommand = {Command(
      .details = "Reads the output of kvctl export: one JSON object per line, with \"key\" and\n"
                 "\"value\", or with \"key_b64\" and \"value_b64\" (base64) for data that is not UTF-8.\n"
                 "Also reads arrays of such objects, and the output of etcdctl get -w json and of\n"
-                "consul kv export. Keys that had a lease get it again, and expire with it. An import\n"
-                "that failed can safely be repeated.\n"
+                "consul kv export. Keys that had a lease get it again, and expire with it. If\n"
+                "neither the input, the cluster nor --ttl has its TTL, they are written without a\n"
+                "lease, with a warning. An import that failed can safely be repeated.\n"
                 "\n"
                 "Exits with code 2 if --mode create found keys that have a different value, and\n"
                 "with code 65 if a line is malformed.",

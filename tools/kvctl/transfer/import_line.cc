@@ -38,13 +38,17 @@ Outcome<std::string> take_bytes(const json::object& object, const std::string& n
   return std::move(*bytes);
 }
 
-/// IDs are numbers, decimal strings in dumps of kvsnap, or hexadecimal strings with --hex.
-std::int64_t lease_in(const json::value& value) {
-  if (const auto* text = value.if_string()) {
-    const std::string digits(text->data(), text->size());
-    const auto decimal = raft::parse_number<std::int64_t>(digits);
-    return decimal && !digits.starts_with('0') ? *decimal : parse_lease_id(digits).value_or(0);
-  }
+/// An ID in a string is decimal in dumps of kvsnap, and hexadecimal with --hex. Of the two, only dumps say
+/// how long the lease lives, though not those before 0.3.0. `export --hex` does too, and writes a leading 0.
+void read_lease_text(const std::string& text, bool is_etcds, ImportLine& line) {
+  line.lease = parse_lease_id(text).value_or(0);
+  const auto decimal = raft::parse_number<std::int64_t>(text);
+  if (is_etcds || !decimal || text.starts_with('0') || *decimal == line.lease) return;
+  line.other_lease = *decimal;
+  if (line.ttl != 0 || line.lease_ended) std::swap(line.lease, line.other_lease);
+}
+
+std::int64_t lease_number(const json::value& value) {
   if (value.is_uint64()) return static_cast<std::int64_t>(value.get_uint64());  // a negative ID of kvctl 0.2
   boost::system::error_code error;
   const auto number = value.to_number<std::int64_t>(error);
@@ -81,12 +85,17 @@ Outcome<ImportLine> read_object(const json::value& value, bool of_etcd) {
   if (result.key.empty()) return bad_line("the key is empty");
   const auto is_set = [](const json::value& one) { return !one.is_null() && one != 0 && one != "0"; };
   result.had_lease = is_set(member("lease")) || is_set(member("ttl"));
-  result.lease = lease_in(member("lease"));
+  result.lease_ended = member("lease_ended") == true;
   if (const json::value ttl = member("ttl"); is_set(ttl)) {
     const auto seconds = read_ttl(ttl.is_string() ? std::string(ttl.get_string()) : json::serialize(ttl));
     if (!seconds)
       return bad_line("\"ttl\" must be a whole number of seconds, or a duration such as \"1m30s\"");
     result.ttl = seconds->count();
+  }
+  if (const json::value lease = member("lease"); lease.is_string()) {
+    read_lease_text(std::string(lease.get_string()), is_etcds, result);
+  } else {
+    result.lease = lease_number(lease);
   }
   return result;
 }

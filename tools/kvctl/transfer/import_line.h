@@ -13,10 +13,12 @@ namespace tools::kvctl {
 struct ImportLine {
   std::string key;
   std::string value;
-  bool had_lease = false;  ///< the key was attached to a lease
-  std::int64_t lease = 0;  ///< its ID, if that is known
-  std::int64_t ttl = 0;    ///< of the lease, in seconds; 0: not known
-  bool had_flags = false;  ///< Consul has stored a number with the key
+  bool had_lease = false;        ///< the key was attached to a lease
+  std::int64_t lease = 0;        ///< its ID, if that is known
+  std::int64_t ttl = 0;          ///< of the lease, in seconds; 0: not known
+  bool had_flags = false;        ///< Consul has stored a number with the key
+  bool lease_ended = false;      ///< before the key was exported
+  std::int64_t other_lease = 0;  ///< the less likely meaning of an ID that can be decimal or hexadecimal
 
   bool operator==(const ImportLine&) const = default;
 };

@@ -134,6 +134,7 @@ Outcome<void> Importer::send(std::span<const ImportLine> part) {
   const std::lock_guard lock(mutex_);
   counts_.written += more.written;
   counts_.unchanged += more.unchanged;
+  counts_.detached += more.detached;
   counts_.skipped += more.skipped;
   if (counts_.first_skipped.empty()) counts_.first_skipped = more.first_skipped;
   return {};
@@ -142,8 +143,24 @@ Outcome<void> Importer::send(std::span<const ImportLine> part) {
 Outcome<ImportCounts> Importer::overwrite(std::span<const ImportLine> part) const {
   Txn txn;
   for (const ImportLine& line : part) txn.then(put_op(line.key, line.value, line.lease));
+  // The first attempt writes nothing if a key would lose its lease, so that these keys can be counted.
+  Txn guarded = txn;
+  for (const ImportLine& line : part) {
+    if (line.lease == 0) guarded.when(lease_of(line.key) == 0).otherwise(get_op({line.key}));
+  }
+  ImportCounts counts{.written = part.size()};
+  if (const auto response = send_(guarded.request)) {
+    if (response->succeeded()) return counts;
+    for (const auto& one : response->responses()) {
+      for (const auto& kv : one.response_range().kvs()) counts.detached += kv.lease() != 0 ? 1 : 0;
+    }
+  } else if (const auto exit = response.error().exit;
+             exit != kExitNoPermission && (exit != kExitLimit || part.size() > 1)) {
+    return refuse(response.error());
+  }
+  // This also serves a user who may only write, and a key that is too large for the comparison.
   TRY(send_(txn.request));
-  return ImportCounts{.written = part.size()};
+  return counts;
 }
 
 Outcome<ImportCounts> Importer::create(std::span<const ImportLine> part) const {

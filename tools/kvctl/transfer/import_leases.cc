@@ -1,0 +1,85 @@
+#include "tools/kvctl/transfer/import_leases.h"
+
+#include <algorithm>
+#include <cstddef>
+
+#include "tools/common/cluster/connection.h"
+#include "tools/common/output/text.h"
+
+namespace tools::kvctl {
+namespace {
+
+constexpr std::size_t kRememberedLeasesMax = 100'000;
+/// Nobody renews a lease that has ended, so its locks and registrations must not stay.
+constexpr std::int64_t kEndedLeaseSeconds = 60;
+
+}  // namespace
+
+Outcome<void> ImportLeases::settle(ImportLine& line) {
+  if (!line.had_lease) return {};
+  if (choices_.size() == kRememberedLeasesMax) choices_.clear();
+  const auto [known, is_new] = choices_.try_emplace({line.lease, line.ttl, line.lease_ended});
+  Choice& choice = known->second;
+  if (is_new || line.lease == 0) {
+    TRY_ASSIGN(choice, choose(line));
+  }
+  line.lease = choice.lease;
+  line.ttl = choice.ttl;
+  if (Keys& keys = keys_[choice.fate]; keys.count++ == 0) keys.first = line.key;
+  return {};
+}
+
+Outcome<ImportLeases::Choice> ImportLeases::choose(const ImportLine& line) {
+  if (options_.permanent) return Choice{.fate = Fate::kPermanent};
+  std::int64_t id = line.lease;
+  for (const std::int64_t candidate : {line.lease, line.other_lease}) {
+    if (candidate == 0 || client_ == nullptr) continue;
+    etcdserverpb::LeaseTimeToLiveRequest request;
+    request.set_id(candidate);
+    TRY_ASSIGN(const auto found, client_->call(request));
+    if (found.ttl() < 0) continue;
+    if (line.ttl == 0 || line.ttl == found.grantedttl()) {
+      remaining_min_ = std::min<std::int64_t>(remaining_min_.value_or(found.ttl()), found.ttl());
+      return Choice{Fate::kExisting, candidate, found.grantedttl()};
+    }
+    if (candidate == id) id = 0;  // another lease has this ID here
+  }
+  if (id == 0) id = static_cast<std::int64_t>(random_() >> 1U);
+  if (line.ttl != 0) return Choice{Fate::kRecreated, id, line.ttl};
+  if (options_.ttl) return Choice{Fate::kGivenTtl, id, *options_.ttl};
+  if (line.lease_ended) return Choice{Fate::kEnded, id, kEndedLeaseSeconds};
+  return Choice{.fate = Fate::kUnknownTtl};
+}
+
+std::string ImportLeases::describe(Fate fate) const {
+  const auto seconds = [](std::int64_t count) { return std::to_string(count) + "s"; };
+  switch (fate) {
+    case Fate::kRecreated:
+      return "keys whose lease starts again with its full TTL";
+    case Fate::kExisting:
+      return "keys that expire with a lease that exists already, in " + seconds(*remaining_min_) +
+             " at the earliest";
+    case Fate::kGivenTtl:
+      return "keys whose lease gets the " + seconds(*options_.ttl) + " of --ttl";
+    case Fate::kEnded:
+      return "keys whose lease had ended, and that expire in " + seconds(kEndedLeaseSeconds) +
+             " without --ttl or --permanent";
+    case Fate::kUnknownTtl:
+      return std::string("keys whose lease has no TTL in the input, and that never expire without --ttl") +
+             (client_ == nullptr ? ", unless the cluster has that lease" : "");
+    case Fate::kPermanent:
+      break;
+  }
+  return "keys that lose their lease because of --permanent";
+}
+
+void ImportLeases::report(std::ostream& out, bool quiet) const {
+  for (const auto& [fate, keys] : keys_) {
+    const bool is_warning = fate == Fate::kEnded || fate == Fate::kUnknownTtl;
+    if (quiet && !is_warning) continue;
+    out << (is_warning ? "warning: " : "note: ") << describe(fate) << ": " << keys.count
+        << " (the first: " << quote(keys.first) << ")\n";
+  }
+}
+
+}  // namespace tools::kvctl

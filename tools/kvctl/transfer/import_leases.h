@@ -1,0 +1,58 @@
+// Chooses the leases of imported keys, and reports what has become of their TTLs.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <ostream>
+#include <random>
+#include <string>
+#include <tuple>
+
+#include "libkv/client/client.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/kvctl/transfer/import_line.h"
+
+namespace tools::kvctl {
+
+/// Not thread-safe.
+class ImportLeases {
+ public:
+  struct Options {
+    bool permanent = false;           ///< no key gets a lease
+    std::optional<std::int64_t> ttl;  ///< in seconds, for leases whose TTL is not in the input
+  };
+
+  /// Without a client, the cluster is taken to have no leases.
+  ImportLeases(kv::client::Client* client, Options options) : client_(client), options_(options) {}
+
+  /// Sets the lease with which a key is written, and the TTL with which that is granted if it does not exist.
+  Outcome<void> settle(ImportLine& line);
+  /// With `quiet`, reports only the changes of TTLs that no option has asked for.
+  void report(std::ostream& out, bool quiet) const;
+
+ private:
+  enum class Fate : std::uint8_t { kRecreated, kExisting, kGivenTtl, kEnded, kUnknownTtl, kPermanent };
+  struct Choice {
+    Fate fate = Fate::kPermanent;
+    std::int64_t lease = 0;
+    std::int64_t ttl = 0;
+  };
+  struct Keys {
+    std::uint64_t count = 0;
+    std::string first;
+  };
+
+  Outcome<Choice> choose(const ImportLine& line);
+  [[nodiscard]] std::string describe(Fate fate) const;
+
+  kv::client::Client* const client_;
+  const Options options_;
+  std::mt19937_64 random_{std::random_device{}()};
+  std::map<std::tuple<std::int64_t, std::int64_t, bool>, Choice>
+      choices_;  // by what the input says of a lease
+  std::map<Fate, Keys> keys_;
+  std::optional<std::int64_t> remaining_min_;  // seconds, among the existing leases
+};
+
+}  // namespace tools::kvctl

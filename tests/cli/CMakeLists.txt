@@ -1,6 +1,9 @@
 # Tests of kvctl as people and scripts use it. They start it very often, so they run in the optimised build.
 kvd_python_test(browse SCRIPT browse_test.py LABELS tools)
 kvd_python_test(ids SCRIPT ids_test.py LABELS tools)
+kvd_python_test(contexts SCRIPT contexts_test.py LABELS tools)
+kvd_python_test(empty_values SCRIPT empty_values_test.py NEEDS mounts LABELS release)
+kvd_python_test(ttls SCRIPT ttls_test.py LABELS tools)
 kvd_python_test(text SCRIPT text_test.py LABELS tools)
 kvd_python_test(etcdctl_options SCRIPT etcdctl_options_test.py LABELS tools)
 kvd_python_test(etcd_names SCRIPT etcd_names_test.py LABELS tools)

@@ -121,7 +121,8 @@ class Discovery(AsEtcdctl):
             self.assertIn("has no SRV records", self.stderr)
 
     def test_kvctl_prefers_given_endpoints_but_not_a_saved_context(self):
-        self.kvctl("put", "k", "v", "-d", "none.test", "--insecure-discovery=false")
+        self.kvctl("put", "k", "v", "-d", "none.test", "--insecure-discovery=false", "--endpoints", self.server.endpoint)
+        self.kvctl("put", "k", "v", "-d", "a.test", KVCTL_ENDPOINTS="127.0.0.1:1")
         saved = self.directory / "kvctl.conf"
         saved.write_text("endpoints = 127.0.0.1:1\nuser = without-password\n")
         self.kvctl("get", "k", "-d", "a.test", KVCTL_ENDPOINTS="", KVCTL_CONFIG=str(saved))

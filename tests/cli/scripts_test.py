@@ -140,7 +140,7 @@ class CommandLines(ScriptTestCase):
         closed = f"127.0.0.1:{free_port()}"
         contexts = f"[here]\nendpoints = {self.server.endpoint}\n\n"
         contexts += f"# another\n[there]\nendpoints = {closed}\ncacert = ca.crt\ndial-timeout = 1ms\n"
-        saved = {"HOME": str(self.directory), "XDG_CONFIG_HOME": "", "KVCTL_CONFIG": "", "KVCTL_ENDPOINTS": ""}
+        saved = {"HOME": str(self.directory), "XDG_CONFIG_HOME": "", "KVCTL_ENDPOINTS": None}
         file.write_text(f"context = here\n{contexts}")
         self.kvctl("put", "saved", "1", **saved)
         self.kvctl("get", "saved", "--context", "there", code=77, **saved | {"KVCTL_ENDPOINTS": self.server.endpoint})

@@ -2,9 +2,9 @@
 
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"
+#include "tools/common/cluster/contexts.h"
 #include "tools/kvctl/keys/txn_parser.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/settings.h"
 #include "tools/kvctl/transfer/import_line.h"
 
 namespace fuzz {
@@ -34,7 +34,7 @@ void parse_kvctl_input(std::string_view input) {
   RAFT_CHECK(imported || imported.error().text.starts_with("line ") ||
              imported.error().text.starts_with("element "));
   std::istringstream settings{std::string(input)};
-  const auto saved = tools::kvctl::parse_saved_settings(settings, "file");
+  const auto saved = tools::parse_saved_settings(settings, "file");
   RAFT_CHECK(saved ||
              (saved.error().exit == tools::kExitConfig && saved.error().text.starts_with("file line ")));
   std::istringstream transaction{std::string(input)};

@@ -77,7 +77,7 @@ def time_scale() -> float:
     return float(os.environ.get("KVD_TIME_SCALE", "1"))
 
 
-def environment(**extra: str) -> dict:
-    """Returns the environment for a child process, without the caller's settings for kvd, kvctl and etcd."""
+def environment(**extra: str | None) -> dict:
+    """Returns the environment for a child process, without the caller's settings for kvd, kvctl and etcd. None unsets."""
     kept = {k: v for k, v in os.environ.items() if not k.startswith(("KVD_", "KVCTL_", "ETCD"))}
-    return {**SANITIZER_ENVIRONMENT, **kept, "LC_ALL": "C.UTF-8", **extra}
+    return {k: v for k, v in {**SANITIZER_ENVIRONMENT, **kept, "LC_ALL": "C.UTF-8", **extra}.items() if v is not None}

@@ -15,6 +15,7 @@
 #include "libkv/snapshot/format.h"
 #include "libraft/node/snapshot.h"
 #include "tools/common/cluster/connection.h"
+#include "tools/common/cluster/sources.h"
 #include "tools/common/output/progress.h"
 
 namespace tools {
@@ -66,8 +67,6 @@ class FileInput final : public Input {
   bool started_ = false;
 };
 
-constexpr auto kMemberOptions = concat(kServerOptions, kSecurityOptions);
-
 class MemberInput final : public Input {
  public:
   MemberInput(kv::client::Settings settings, std::string url)
@@ -87,14 +86,21 @@ class MemberInput final : public Input {
   kv::client::SnapshotDownload download_{client_};
 };
 
-/// Downloads a snapshot. The options of the connection are read from the environment variables of kvctl.
-Outcome<std::unique_ptr<Input>> open_member(const std::string& url) {
-  TRY_ASSIGN(const auto parsed,
-             parse_options({{}, kMemberOptions}, {"--endpoints", url}, process_environment, kClientPrefixes));
-  kv::client::Settings settings;
-  TRY(read_connection(parsed, settings));
-  TRY(read_credentials(parsed, "user", "password", read_password_from_terminal, settings));
-  return std::make_unique<MemberInput>(std::move(settings), url);
+constexpr std::string_view kContextScheme = "context:";
+
+bool names_member(const std::string& path) {
+  return path.starts_with("http://") || path.starts_with("https://") || path.starts_with(kContextScheme);
+}
+
+/// Downloads a snapshot, with the connection settings that kvctl would use.
+Outcome<std::unique_ptr<Input>> open_member(const std::string& place,
+                                            const std::optional<std::string>& context) {
+  TRY_ASSIGN(kv::client::Settings settings,
+             place.starts_with(kContextScheme)
+                 ? settings_of_context(place.substr(kContextScheme.size()), process_environment,
+                                       read_password_from_terminal)
+                 : settings_for_member(place, context, process_environment, read_password_from_terminal));
+  return std::make_unique<MemberInput>(std::move(settings), place);
 }
 
 constexpr const char* kEtcdDatabase = "/member/snap/db";
@@ -215,12 +221,17 @@ Outcome<int> open_for_reading(const std::string& path) {
 
 Outcome<std::unique_ptr<Input>> open_input(const std::string& path) {
   if (path == "-") return std::make_unique<FileInput>(STDIN_FILENO, "standard input");
-  if (path.starts_with("http://") || path.starts_with("https://")) return open_member(path);
+  if (names_member(path)) return open_member(path, std::nullopt);
   if (is_from_etcd(path)) return open_etcd(path);
   std::error_code ignored;
   if (std::filesystem::is_directory(path, ignored)) return open_directory(path);
   TRY_ASSIGN(const int fd, open_for_reading(path));
   return std::make_unique<FileInput>(fd, path);
+}
+
+Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const ParsedOptions& parsed) {
+  const bool has_context = parsed.exists("context") && parsed.origin("context") == "--context";
+  return has_context && names_member(path) ? open_member(path, parsed.text("context")) : open_input(path);
 }
 
 bool is_from_etcd(const std::string& path) {

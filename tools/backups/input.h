@@ -14,6 +14,7 @@
 #include "libkv/salvage/state_salvager.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/error.h"
+#include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/text.h"
 
@@ -94,6 +95,12 @@ Outcome<int> open_for_reading(const std::string& path);
 /// of failures: 65 if the state is damaged, 66 if there is nothing, 69 if a member of etcd is running, 74 or
 /// 77 if the file cannot be opened.
 Outcome<std::unique_ptr<Input>> open_input(const std::string& path);
+
+inline constexpr OptionSpec kContextOption =
+    text_option("context", "NAME", "connect to a URL with this context of kvctl");
+
+/// The same for a command that may have kContextOption. In both, context:NAME can take the place of a URL.
+Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const ParsedOptions& parsed);
 
 /// Whether `path` is a data directory of etcd, or a file with a database of etcd.
 bool is_from_etcd(const std::string& path);

@@ -2,7 +2,7 @@
 kvd_module(tools_common
   SOURCES
     cli/completion.cc cli/help.cc cli/options.cc cli/outcome.cc cli/password.cc cli/program.cc
-    cluster/connection.cc cluster/join_token.cc
+    cluster/connection.cc cluster/contexts.cc cluster/join_token.cc cluster/sources.cc
     files/atomic_file.cc files/line_reader.cc
     keys/key_diff.cc keys/key_usage.cc keys/kubernetes.cc
     output/format.cc output/histogram.cc output/layout.cc output/progress.cc output/text.cc output/timestamp.cc

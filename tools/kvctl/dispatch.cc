@@ -180,13 +180,18 @@ bool uses_discovery(const CommandSpec& command, const ParsedOptions& parsed, boo
   return as_etcdctl && command.name != "defrag" && !command.name.starts_with("endpoint ");
 }
 
+Outcome<ClientOptions> options_of(const CommandSpec& command, const std::vector<std::string>& words,
+                                  const Environment& environment, bool as_etcdctl) {
+  if (!command.offline) return parse_with_saved_settings(command.options, words, environment, as_etcdctl);
+  TRY_ASSIGN(ParsedOptions parsed,
+             parse_options({command.options, common_options()}, words, environment, kClientPrefixes));
+  return ClientOptions{std::move(parsed), std::nullopt, ""};
+}
+
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
                               const std::vector<std::string>& to_run, const Environment& environment,
                               Io& io) {
-  TRY_ASSIGN(const ParsedOptions parsed,
-             command.spec.offline ? parse_options({command.spec.options, common_options()}, words,
-                                                  environment, kClientPrefixes)
-                                  : parse_with_saved_settings(command.spec.options, words, environment));
+  TRY_ASSIGN(const ClientOptions parsed, options_of(command.spec, words, environment, io.is_called_etcdctl));
   TRY(check_arguments("kvctl", command.spec, parsed.arguments().size()));
   TRY_ASSIGN(Settings settings, read_settings(parsed));
   // A format in the environment is meant for the commands that have it.
@@ -200,9 +205,12 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   const bool discovers = uses_discovery(command.spec, parsed, io.is_called_etcdctl);
   if (discovers) TRY(discover_endpoints(parsed, io.err, settings));
   if (!command.spec.offline) TRY(read_credentials(parsed, "user", "password", io.ask_secret, settings));
+  settings.login_endpoints = parsed.login_endpoints;
   Client client(settings, settings.debug ? &io.err : nullptr);
   Context context{.settings = settings, .options = parsed, .command = to_run, .client = client, .io = io};
   auto outcome = command.run(context);
+  if (!outcome && (outcome.error().exit == kExitNoPermission || outcome.error().exit == kExitUnavailable))
+    outcome.error().text += parsed.unused;
   if (!outcome && outcome.error().text == "etcdserver: user name is empty") {
     outcome.error().text += "; authentication is enabled: specify a user with --user or KVCTL_USER";
   }

@@ -2,15 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <boost/algorithm/string/trim.hpp>
-#include <filesystem>
-#include <fstream>
-#include <functional>
+#include <utility>
 
-#include "libraft/base/text.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cluster/connection.h"
-#include "tools/common/files/line_reader.h"
 #include "tools/common/keys/kubernetes.h"
 #include "tools/common/output/text.h"
 
@@ -71,61 +66,6 @@ Outcome<void> read_transport(const ParsedOptions& parsed, Settings& settings) {
   return {};
 }
 
-using SavedContext = std::map<std::string, std::string>;
-
-constexpr std::size_t kSettingBytesMax = 64U << 10U;
-
-/// The files in the order in which they are searched.
-std::vector<std::string> settings_files(const Environment& environment) {
-  const auto variable = [&](const std::string& name) { return environment(name).value_or(""); };
-  if (!variable("KVCTL_CONFIG").empty()) return {variable("KVCTL_CONFIG")};
-  std::string own = variable("XDG_CONFIG_HOME");
-  if (own.empty() && !variable("HOME").empty()) own = variable("HOME") + "/.config";
-  if (own.empty()) return {"/etc/kvd/kvctl.conf"};
-  return {own + "/kvd/kvctl.conf", "/etc/kvd/kvctl.conf"};
-}
-
-Outcome<void> check_secrets(const SavedContext& context, const std::string& path) {
-  using std::filesystem::perms;
-  const auto user = context.find("user");
-  const bool has_password =
-      context.contains("password") || (user != context.end() && user->second.contains(':'));
-  std::error_code error;
-  if (!has_password ||
-      (std::filesystem::status(path, error).permissions() & perms::others_read) == perms::none)
-    return {};
-  return refuse(kExitConfig,
-                path + " contains a password, and everybody can read it; run: chmod 600 " + shell_word(path));
-}
-
-/// Returns the context `name`, or the current one if the name is empty, from the first file that has it.
-Outcome<SavedContext> find_context(std::string name, const Environment& environment) {
-  for (const std::string& path : settings_files(environment)) {
-    std::ifstream file(path, std::ios::binary);
-    if (!file && path == environment("KVCTL_CONFIG")) return refuse(kExitNoInput, path + ": cannot be read");
-    TRY_ASSIGN(SavedSettings saved, parse_saved_settings(file, path));
-    if (name.empty() && saved.current != "default") name = saved.current;
-    const auto found = saved.contexts.find(name.empty() ? "default" : name);
-    if (found == saved.contexts.end()) continue;
-    TRY(check_secrets(found->second, path));
-    return std::move(found->second);
-  }
-  if (name.empty()) return SavedContext();
-  return refuse(kExitConfig, "there is no context " + quote(name) + " in " +
-                                 raft::joined(settings_files(environment), " or "));
-}
-
-/// Whether all `endpoints` are among those of the context. Others get neither its password nor its
-/// certificate.
-bool is_for_endpoints(const SavedContext& context, const std::string& endpoints) {
-  if (!context.contains("endpoints")) return true;
-  const auto known = parse_endpoints(context.at("endpoints"), "endpoints");
-  const auto wanted = parse_endpoints(endpoints, "--endpoints");
-  return known && wanted && std::ranges::all_of(*wanted, [&known](const Endpoint& one) {
-           return std::ranges::any_of(*known, std::bind_front(same_address, one));
-         });
-}
-
 }  // namespace
 
 void use_tls_by_default(std::vector<Endpoint>& endpoints) {
@@ -149,77 +89,20 @@ Outcome<Settings> read_settings(const ParsedOptions& parsed) {
   return settings;
 }
 
-bool same_address(const Endpoint& a, const Endpoint& b) {
-  return a.host == b.host && a.port == b.port && a.unix_path == b.unix_path;
-}
-
-Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string& path) {
-  const OptionTables allowed(kServerOptions, kSecurityOptions);
-  SavedSettings saved;
-  std::string section;
-  LineReader reader(in, kSettingBytesMax);
-  std::string line;
-  for (auto next = reader.next(line); next != LineReader::Next::kEnd; next = reader.next(line)) {
-    const auto invalid = [&](const std::string& why) {
-      return refuse(kExitConfig, (path + " line " + std::to_string(reader.number()) + ": ").append(why));
-    };
-    if (next != LineReader::Next::kLine) return invalid("is too long, or cannot be read");
-    boost::trim(line);
-    if (line.empty() || line.starts_with('#')) continue;
-    if (line.size() > 2 && line.starts_with('[') && line.ends_with(']')) {
-      section = boost::trim_copy(line.substr(1, line.size() - 2));
-      if (section.empty()) return invalid("the context has no name");
-      saved.contexts.try_emplace(section);
-      continue;
-    }
-    const std::size_t equals = line.find('=');
-    if (equals == std::string::npos) return invalid("must be NAME = VALUE, or [CONTEXT]");
-    const std::string name = boost::trim_copy(line.substr(0, equals));
-    std::string value = boost::trim_copy(line.substr(equals + 1));
-    if (value.size() >= 2 && value.front() == value.back() && (value.front() == '"' || value.front() == '\''))
-      value = value.substr(1, value.size() - 2);
-    if (name == "context" && section.empty()) {
-      saved.current = value;
-      continue;
-    }
-    const OptionSpec* option = allowed.find(name);
-    if (option == nullptr)
-      return invalid(quote(name) + " is not one of " + raft::joined(allowed.names(), ", "));
-    const auto checked =
-        parse_options({{}, common_options()}, {std::string("--").append(name).append("=").append(value)});
-    if (!checked) return invalid(checked.error().text);
-    if (option->placeholder == "FILE" && !value.empty())
-      value = std::filesystem::path(path).parent_path() / value;
-    if (!saved.contexts[section.empty() ? "default" : section]
-             .emplace(allowed.resolve(*option).name, value)
-             .second)
-      return invalid(quote(name) + " is set twice in this context");
-  }
-  return saved;
-}
-
-Outcome<ParsedOptions> parse_with_saved_settings(std::span<const OptionSpec> own,
+Outcome<ClientOptions> parse_with_saved_settings(std::span<const OptionSpec> own,
                                                  std::vector<std::string> words,
-                                                 const Environment& environment) {
-  const OptionTables tables(own, common_options());
-  TRY_ASSIGN(ParsedOptions given, parse_options(tables, words, environment, kClientPrefixes));
-  TRY_ASSIGN(SavedContext context, find_context(given.text("context"), environment));
-  const bool is_named = given.is_set("context");
-  if (!is_named && given.is_set("endpoints") && !is_for_endpoints(context, given.text("endpoints")))
-    return given;
-  // The same holds for endpoints from DNS.
-  if (!is_named && !given.text("discovery-srv").empty() && context.contains("endpoints")) return given;
-  if (given.is_set("user") || given.is_set("auth-jwt-token")) {
-    context.erase("user");
-    context.erase("password");
-  }
-  for (const auto& [name, value] : context) {
-    // --context on the command line also takes precedence over the environment.
-    const bool is_kept =
-        given.origin("context") == "--context" ? given.origin(name).starts_with("--") : given.is_set(name);
-    if (!is_kept) words.insert(words.begin(), std::string("--").append(name).append("=").append(value));
-  }
-  return context.empty() ? given : parse_options(tables, words, environment, kClientPrefixes);
+                                                 const Environment& environment, bool as_etcdctl) {
+  return parse_client_options({own, common_options()}, std::move(words), environment, as_etcdctl);
+}
+
+Outcome<Settings> in_context(Settings settings, const std::string& name, const AskSecret& ask_secret) {
+  TRY_ASSIGN(kv::client::Settings saved, settings_of_context(name, process_environment, ask_secret));
+  settings.endpoints = std::move(saved.endpoints);
+  settings.tls = std::move(saved.tls);
+  settings.user = std::move(saved.user);
+  settings.password = std::move(saved.password);
+  settings.token.clear();
+  return settings;
 }
 
 }  // namespace tools::kvctl

@@ -21,6 +21,7 @@ inline constexpr auto kSourceOptions = std::to_array<OptionSpec>({
 });
 inline constexpr auto kNewClusterOptions = std::to_array<OptionSpec>({
     text_option("data-dir", "DIR", "data directory of the member; it must not exist, or be empty"),
+    kContextOption,
     text_option("wal-dir", "DIR", "directory of the member's log, if it is not in the data directory"),
     text_option("output-dir", "DIR", "create the data directories of all members here: DIR/NAME"),
     text_option("name", "NAME", "name of this member", "default"),

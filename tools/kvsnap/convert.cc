@@ -60,7 +60,7 @@ Outcome<void> write_for_etcd(Input& input, AtomicFile& file) {
 Outcome<void> convert(const ParsedOptions& parsed) {
   const std::string& from = parsed.arguments()[0];
   const std::string& to = parsed.arguments()[1];
-  TRY_ASSIGN(const auto input, open_input(from));
+  TRY_ASSIGN(const auto input, open_input(from, parsed));
   AtomicFile file(to);
   TRY(file.open());
   if (parsed.text("format") == "etcd") {

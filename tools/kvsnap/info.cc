@@ -83,7 +83,7 @@ void print_json(const SnapshotSummary& found) {
 Outcome<void> info(const ParsedOptions& parsed) {
   const Format format = format_of(parsed);
   TRY(require_format("kvsnap info", format, {kSimple, kJson, kJsonl}));
-  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
+  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front(), parsed));
   TRY_ASSIGN(const SnapshotSummary found, read_summary(*input));
   if (format == kSimple) {
     print_text(input->name(), found);
@@ -96,7 +96,7 @@ Outcome<void> info(const ParsedOptions& parsed) {
 Outcome<void> verify(const ParsedOptions& parsed) {
   const Format format = format_of(parsed);
   TRY(require_format("kvsnap verify", format, {kSimple, kJson, kJsonl}));
-  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
+  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front(), parsed));
   HistoryVerifier verifier;
   TRY_ASSIGN(const SnapshotSummary found, verifier.verify(*input));
   const std::uint64_t entry = found.header.last.index.value();
@@ -139,7 +139,7 @@ Outcome<SnapshotHash> hash_snapshot(Input& input, std::int64_t revision) {
 Outcome<void> hash(const ParsedOptions& parsed) {
   const Format format = format_of(parsed);
   TRY(require_format("kvsnap hash", format, {kSimple, kTable, kJson, kJsonl}));
-  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
+  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front(), parsed));
   TRY_ASSIGN(const SnapshotHash found, hash_snapshot(*input, parsed.number("rev")));
   const std::string text = std::to_string(found.hash);
   if (format == kTable || format == kSimple) {

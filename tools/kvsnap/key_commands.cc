@@ -26,6 +26,8 @@ std::string json_line(std::string_view key, const kv::LiveKey& live, bool with_v
   json.key("create_revision").number(live.create).key("mod_revision").number(live.modified);
   json.key("version").number(live.version);
   if (live.lease != 0) json.key("lease").string(std::to_string(live.lease));
+  if (live.ttl != 0) json.key("ttl").number(live.ttl);
+  if (live.lease != 0 && live.ttl == 0) json.key("lease_ended").boolean(true);
   return json.end_object().take();
 }
 
@@ -58,7 +60,7 @@ void print_keys(const ParsedOptions& parsed, const kv::LiveKeyMap& keys, bool wi
 
 Outcome<kv::LiveKeyMap> keys_in(const ParsedOptions& parsed, kv::LiveKeyOptions options,
                                 std::size_t argument = 0) {
-  TRY_ASSIGN(const auto input, open_input(parsed.arguments()[argument]));
+  TRY_ASSIGN(const auto input, open_input(parsed.arguments()[argument], parsed));
   return read_keys(*input, parsed, std::move(options));
 }
 

@@ -27,18 +27,22 @@ constexpr OptionSpec kValueOnly{.name = "print-value-only", .help = "print value
 constexpr OptionSpec kRevision = count_option("rev", "N", "read the data as of revision N (0: latest)");
 
 constexpr std::array kList = {kPrefix, kRevision,
-                              count_option("limit", "N", "print at most N keys (0: no limit)", "0")};
-constexpr std::array kGet = {kRevision, kValueOnly, kDecodeOption[0]};
-constexpr std::array kDump = {kPrefix, kRevision, kValueOnly, kDecodeOption[0]};
-constexpr auto kUsageOptions = concat(std::array{kRevision}, kDelimiterOption, kDepthOptions);
+                              count_option("limit", "N", "print at most N keys (0: no limit)", "0"),
+                              kContextOption};
+constexpr std::array kGet = {kRevision, kValueOnly, kDecodeOption[0], kContextOption};
+constexpr std::array kDump = {kPrefix, kRevision, kValueOnly, kDecodeOption[0], kContextOption};
+constexpr auto kUsageOptions = concat(std::array{kRevision, kContextOption}, kDelimiterOption, kDepthOptions);
 constexpr std::array kDiff = {kPrefix, kRevision, kDecodeOption[0],
-                              OptionSpec{.name = "values", .help = "simple format: also print the values"}};
+                              OptionSpec{.name = "values", .help = "simple format: also print the values"},
+                              kContextOption};
 constexpr std::array kHash = {kRevision};
+constexpr std::array kInfo = {kContextOption};
 
-constexpr std::array kConvert = {choice_option("format", "FORMAT", "kvd|etcd",
-                                               "format of the file: kvd, or etcd for etcd's tools", "kvd")};
+constexpr std::array kConvert = {
+    choice_option("format", "FORMAT", "kvd|etcd", "format of the file: kvd, or etcd for etcd's tools", "kvd"),
+    kContextOption};
 
-constexpr std::array kVerify = {kArchiveOption};
+constexpr std::array kVerify = {kArchiveOption, kContextOption};
 constexpr OptionSpec kKeepDays =
     count_option("keep-days", "N", "delete what is not needed to restore the last N days");
 constexpr OptionSpec kTimeout =
@@ -65,14 +69,16 @@ constexpr std::string_view kWhichBackups =
     "BACKUPS is a directory of backups, or rclone:PATH for its copy on a remote.";
 
 constexpr std::string_view kWhere =
-    "SNAPSHOT is a file, - for standard input, the data directory of a member, or the\n"
-    "URL of a running member. Snapshots and data directories of etcd are read as well.";
+    "SNAPSHOT is a file, - for standard input, the data directory of a member, the URL\n"
+    "of a running member, or context:NAME for the cluster of a context of kvctl.\n"
+    "Snapshots and data directories of etcd are read as well.";
 
 constexpr auto kCommands = std::to_array<Command>({
     {{.name = "info",
       .arguments = "SNAPSHOT",
       .summary = "Print a summary of a snapshot",
       .details = kWhere,
+      .options = kInfo,
       .examples = "kvsnap info backup.snap"},
      info},
     {{.name = "verify",

@@ -248,7 +248,7 @@ Outcome<std::unique_ptr<Input>> open_snapshot(const ParsedOptions& parsed, const
             ": has no checksum, so it is a copy of etcd's database, which lacks the last writes if etcd "
             "was killed; restore the data directory or a snapshot instead, or add --skip-hash-check");
   }
-  return open_input(path);
+  return open_input(path, parsed);
 }
 
 /// Creates the directory for --wal-dir, unless the log is in the data directory. Returns whether it is beside

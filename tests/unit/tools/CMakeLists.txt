@@ -12,3 +12,4 @@ kvd_test(kvctl_test
   LABELS unit threads)
 target_link_libraries(kvctl_test PRIVATE util)  # openpty(), before glibc 2.34
 target_compile_definitions(kvctl_test PRIVATE KVD_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+kvd_test(sources_test SOURCES sources_test.cc LINKS tools_common LABELS unit)

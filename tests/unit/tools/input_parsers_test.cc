@@ -8,9 +8,9 @@
 #include <sstream>
 
 #include "libraft/base/base64.h"
+#include "tools/common/cluster/contexts.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/settings.h"
 #include "tools/kvctl/transfer/import_line.h"
 
 namespace tools::kvctl {

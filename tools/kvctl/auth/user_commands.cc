@@ -126,6 +126,10 @@ Outcome<ExitCode> run_grant_permission(Context& context) {
   request.set_name(context.options.arguments()[0]);
   TRY_ASSIGN(const auto type, permission_type(context.options.arguments()[1]));
   TRY_ASSIGN(KeyRange range, permission_range(context.options, 2));
+  if (context.options.arguments()[2].empty() && !range.range_end.empty() && !context.io.is_called_etcdctl) {
+    context.io.err << "warning: KEY is empty, so the permission is for all keys"
+                   << (covers_all_keys(range) ? "\n" : " before RANGE_END\n");
+  }
   request.mutable_perm()->set_permtype(type);
   request.mutable_perm()->set_key(std::move(range.key));
   request.mutable_perm()->set_range_end(std::move(range.range_end));

@@ -42,18 +42,19 @@ constexpr std::array kDiffOptions = {
     count_option("to-rev", "N", "read the second side as of revision N (0: latest)"),
     text_option("to-at", "TIME", "read the second side as of TIME"),
     text_option("to-endpoints", "LIST", "read the second side from the cluster at these endpoints"),
+    text_option("to-context", "NAME", "read the second side from the cluster of this context"),
     text_option("snapshot", "FILE", "read the first side from this snapshot"),
     OptionSpec{.name = "values", .help = "simple format: also print the values"},
 };
 
 Outcome<void> check_sides(const ParsedOptions& options) {
   const auto is_set = [&options](std::string_view name) { return options.is_set(name); };
-  constexpr std::array<std::string_view, 6> kOtherSide = {"from-rev", "from-at",      "to-rev",
-                                                          "to-at",    "to-endpoints", "snapshot"};
+  constexpr std::array<std::string_view, 7> kOtherSide = {"from-rev",     "from-at",    "to-rev",  "to-at",
+                                                          "to-endpoints", "to-context", "snapshot"};
   if (options.arguments().size() < 2 && std::ranges::none_of(kOtherSide, is_set)) {
     return refuse_usage(
-        "specify what to compare with: PREFIX2, --at, --rev, --to-at, --to-rev, --to-endpoints or "
-        "--snapshot");
+        "specify what to compare with: PREFIX2, --at, --rev, --to-at, --to-rev, --to-endpoints, "
+        "--to-context or --snapshot");
   }
   if (is_set("snapshot") && (is_set("from-rev") || is_set("from-at"))) {
     return refuse_usage("--snapshot cannot be used together with --from-rev or --from-at");
@@ -71,6 +72,24 @@ Outcome<KeySequence> side_of(const Context& context, Client& client, const std::
       prefix.size());
 }
 
+Outcome<Settings> second_settings(const Context& context) {
+  Settings settings = context.settings;
+  if (context.options.is_set("to-context")) {
+    TRY_ASSIGN(settings, in_context(settings, context.options.text("to-context"), context.io.ask_secret));
+    settings.login_endpoints.reset();
+  }
+  if (!context.options.is_set("to-endpoints")) return settings;
+  const std::string endpoints = context.options.text("to-endpoints");
+  TRY_ASSIGN(settings.endpoints, parse_endpoints(endpoints, "--to-endpoints"));
+  if (settings.login_endpoints && !lists_endpoints(*settings.login_endpoints, endpoints)) {
+    context.notify(
+        "note: --to-endpoints does not get the password of the first cluster; to log in there, use "
+        "--to-context");
+    settings.user = settings.password = settings.token = "";
+  }
+  return settings;
+}
+
 Outcome<ExitCode> run_diff(Context& context) {
   TRY(check_sides(context.options));
   std::vector<std::string> prefixes = context.options.arguments();
@@ -81,12 +100,8 @@ Outcome<ExitCode> run_diff(Context& context) {
   } else {
     TRY_ASSIGN(first, side_of(context, context.client, prefixes.front(), "from-rev", "from-at"));
   }
-  Settings second_settings = context.settings;
-  if (context.options.is_set("to-endpoints")) {
-    TRY_ASSIGN(second_settings.endpoints,
-               parse_endpoints(context.options.text("to-endpoints"), "--endpoints"));
-  }
-  Client other(second_settings);
+  TRY_ASSIGN(const Settings settings, second_settings(context));
+  Client other(settings);
   TRY_ASSIGN(const auto second, side_of(context, other, prefixes.back(), "to-rev", "to-at"));
   const KeyDiffOptions options{.format = context.settings.format,
                                .values = context.options.is_on("values"),

@@ -12,7 +12,8 @@ Outcome<bool> KeyRestorer::leaves_out(const KeyState& past) {
 Outcome<void> KeyRestorer::add(const MaybeKey& past, const MaybeKey& current) {
   Change change{.past = past ? *past : KeyState(),
                 .existed = past.has_value(),
-                .current_revision = current ? current->mod_revision : 0};
+                .current_revision = current ? current->mod_revision : 0,
+                .current_lease = current ? current->lease : 0};
   if (!past) change.past.key = current->key;
   const std::size_t bytes = change.past.key.size() + change.past.value.size();
   if (pending_.size() >= kBatchKeysMax || bytes_ + bytes > kBatchBytesMax) TRY(flush());
@@ -103,6 +104,7 @@ void KeyRestorer::count(const Change& change) {
     ++counts_.created;
   } else {
     ++counts_.changed;
+    if (!has_lost_lease(change.past) && change.past.lease != change.current_lease) ++counts_.other_lease;
   }
 }
 

@@ -17,10 +17,11 @@
 namespace tools::kvctl {
 
 struct RestoreCounts {
-  std::uint64_t created = 0;     ///< keys that had been deleted
-  std::uint64_t changed = 0;     ///< keys that had another value
-  std::uint64_t deleted = 0;     ///< keys that did not exist then
-  std::uint64_t lost_lease = 0;  ///< keys whose leases do not exist any more, see LostLeases
+  std::uint64_t created = 0;      ///< keys that had been deleted
+  std::uint64_t changed = 0;      ///< keys that had another value
+  std::uint64_t deleted = 0;      ///< keys that did not exist then
+  std::uint64_t lost_lease = 0;   ///< keys whose leases do not exist any more, see LostLeases
+  std::uint64_t other_lease = 0;  ///< changed keys that get or lose a lease, or get another one
   std::uint64_t conflicts =
       0;                       ///< keys that another client has changed meanwhile, and that were not restored
   std::string first_conflict;  ///< one of these keys
@@ -60,6 +61,7 @@ class KeyRestorer {
     KeyState past;
     bool existed = false;               // at that revision
     std::int64_t current_revision = 0;  // at which the key was last modified; 0: it does not exist
+    std::int64_t current_lease = 0;
   };
 
   Outcome<void> write(std::span<const Change> changes);

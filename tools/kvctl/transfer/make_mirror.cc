@@ -1,9 +1,11 @@
 // make-mirror: copies all keys to another cluster, and then every change.
 #include <algorithm>
+#include <utility>
 
 #include "libkv/client/pages.h"
 #include "libkv/client/watcher.h"
 #include "tools/common/output/progress.h"
+#include "tools/common/output/text.h"
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/transfer/mirror_writer.h"
@@ -19,6 +21,7 @@ constexpr std::array kMirrorOptions = {
     OptionSpec{.name = "no-dest-prefix", .help = "remove the prefix in the other cluster"},
     count_option("rev", "N", "do not copy all keys first; start with the changes of revision N"),
     count_option("max-txn-ops", "N", "maximum number of changes in a transaction", "128"),
+    text_option("dest-context", "NAME", "copy to the cluster of this context, instead of DEST"),
     text_option("dest-cacert", "FILE", "verify the certificates of DEST with these CA certificates"),
     text_option("dest-cert", "FILE", "TLS certificate of the client for DEST"),
     text_option("dest-key", "FILE", "private key of --dest-cert"),
@@ -35,8 +38,18 @@ constexpr std::chrono::seconds kReportInterval{30};
 
 Outcome<Settings> destination_settings(const Context& context) {
   const ParsedOptions& options = context.options;
+  if (options.is_set("dest-context") != options.arguments().empty())
+    return refuse_usage("specify the destination either as DEST or with --dest-context");
+  if (options.is_set("dest-context")) {
+    for (const char* const name : {"dest-cacert", "dest-cert", "dest-key", "dest-cert-allowed-uri",
+                                   "dest-insecure-transport", "dest-user", "dest-password"}) {
+      if (options.is_set(name))
+        return refuse_usage(options.origin(name) + " and --dest-context cannot be used together");
+    }
+    return in_context(context.settings, options.text("dest-context"), context.io.ask_secret);
+  }
   Settings settings = context.settings;
-  TRY_ASSIGN(settings.endpoints, parse_endpoints(options.arguments()[0], "--endpoints"));
+  TRY_ASSIGN(settings.endpoints, parse_endpoints(options.arguments()[0], "DEST"));
   if (!options.is_on("dest-insecure-transport")) use_tls_by_default(settings.endpoints);
   settings.token.clear();  // it is for the source
   settings.tls = {.trusted_ca_file = options.text("dest-cacert"),
@@ -51,13 +64,18 @@ Outcome<Settings> destination_settings(const Context& context) {
   return settings;
 }
 
-Outcome<PrefixMapping> prefix_mapping(const ParsedOptions& options) {
+Outcome<PrefixMapping> prefix_mapping(const ParsedOptions& options, bool as_etcdctl) {
   PrefixMapping mapping{.prefix = options.text("prefix"), .destination = options.text("prefix")};
   if (options.is_on("no-dest-prefix") && options.is_set("dest-prefix")) {
     return refuse_usage("--dest-prefix and --no-dest-prefix cannot be used together");
   }
   if (options.is_on("no-dest-prefix")) mapping.destination.clear();
   if (options.is_set("dest-prefix")) mapping.destination = options.text("dest-prefix");
+  if (as_etcdctl || !mapping.destination.empty()) return mapping;
+  if (options.is_set("prefix") && mapping.prefix.empty())
+    return refuse_usage("--prefix is empty; to copy all keys, leave it out");
+  if (options.is_set("dest-prefix"))
+    return refuse_usage("--dest-prefix is empty; to write the keys without a prefix, use --no-dest-prefix");
   return mapping;
 }
 
@@ -122,7 +140,10 @@ class Mirror {
     Pages pages(context_.client, {.range = prefix_range(prefix_)});
     while (pages.more()) {
       TRY_ASSIGN(const auto page, pages.next({.stop = signals_.interrupted()}));
-      for (const auto& kv : page.kvs()) TRY(writer_.put(kv));
+      for (const auto& kv : page.kvs()) {
+        warn_of_lease(kv);
+        TRY(writer_.put(kv));
+      }
       progress.update(writer_.written(), pages.total());
     }
     TRY(writer_.flush());
@@ -132,11 +153,19 @@ class Mirror {
   Outcome<void> apply_response(const etcdserverpb::WatchResponse& response) {
     const auto& events = response.events();
     for (int i = 0; i < events.size(); ++i) {
+      warn_of_lease(events[i].kv());
       TRY(writer_.apply(events[i]));
       const bool last = i + 1 == events.size();
       if (last || events[i + 1].kv().mod_revision() != events[i].kv().mod_revision()) writer_.end_revision();
     }
     return writer_.flush();
+  }
+
+  void warn_of_lease(const mvccpb::KeyValue& kv) {
+    if (kv.lease() == 0 || context_.io.is_called_etcdctl || std::exchange(has_warned_, true)) return;
+    context_.io.err << "warning: keys with a lease, such as " << quote(kv.key())
+                    << ", have no TTL in the destination: they only expire there while make-mirror runs"
+                    << std::endl;
   }
 
   bool wait_before_retry(const Failure& failure) {
@@ -160,11 +189,12 @@ class Mirror {
   const std::string prefix_;
   MirrorWriter writer_;
   std::int64_t next_;  // the next revision to copy; 0: the existing keys have not been copied yet
+  bool has_warned_ = false;
   Clock::time_point last_report_ = Clock::now();
 };
 
 Outcome<ExitCode> run_make_mirror(Context& context) {
-  TRY_ASSIGN(PrefixMapping mapping, prefix_mapping(context.options));
+  TRY_ASSIGN(PrefixMapping mapping, prefix_mapping(context.options, context.io.is_called_etcdctl));
   TRY_ASSIGN(const Settings settings, destination_settings(context));
   Notifier notifier;
   SignalCatcher signals(notifier);
@@ -185,7 +215,7 @@ Outcome<ExitCode> run_make_mirror(Context& context) {
 extern const CommandList kMakeMirrorCommand = {Command(
     run_make_mirror, kAnyFormat,
     {.name = "make-mirror",
-     .arguments = "DEST",
+     .arguments = "[DEST]",
      .summary = "Copy keys to another cluster and keep them up to date",
      .details = "DEST is a list of endpoints of the other cluster, separated by commas. First copies\n"
                 "all keys, and then every change, until it is interrupted. Changes of one revision\n"

@@ -136,6 +136,7 @@ constexpr std::array kRestoreOptions = {
     duration_option("ttl", "restore keys whose lease has ended with a new lease of this TTL"),
     OptionSpec{.name = "permanent", .help = "restore keys whose lease has ended without a lease"},
     OptionSpec{.name = "delete-new", .help = "also delete the keys that did not exist then"},
+    OptionSpec{.name = "all", .help = "allow an empty PREFIX, which stands for all keys"},
     OptionSpec{.name = "dry-run", .help = "only print what would be changed"},
 };
 
@@ -146,6 +147,8 @@ Outcome<KeySelection> read_selection(const ParsedOptions& options) {
   const auto kind = options.is_on("exact") ? kKeys : options.is_on("glob") ? kPatterns : kPrefixes;
   if (kind != kPrefixes && std::ranges::count(options.arguments(), "") > 0)
     return refuse_usage("a key or a pattern must not be empty");
+  if (std::ranges::count(options.arguments(), "") > 0 && !options.is_on("all") && !options.is_on("dry-run"))
+    return refuse_usage("an empty prefix would restore all keys in the store; add --all to confirm");
   return KeySelection(kind, options.arguments());
 }
 
@@ -202,7 +205,7 @@ Outcome<kv::LiveKeyMap> backup_keys(const ParsedOptions& options, const kv::back
   if (names_backups(source)) {
     TRY_ASSIGN(input, open_from_backups(source, options, target, scratch.path()));
   } else {
-    TRY_ASSIGN(input, open_input(source));
+    TRY_ASSIGN(input, open_input(source, options));
     if (!target.archive.empty() || target.time) {
       TRY_ASSIGN(input, open_target(*input, target, scratch.path()));
     }
@@ -281,6 +284,10 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
       *notices << "no key matched " << quote(argument) << " then\n";
   }
   const RestoreCounts& counts = restorer.counts();
+  if (counts.other_lease > 0) {
+    context.io.err << "warning: keys whose TTL changes, because they had another lease or none then: "
+                   << counts.other_lease << '\n';
+  }
   print_counts(context, {{"created", counts.created},
                          {"changed", counts.changed},
                          {"deleted", counts.deleted},

@@ -1,0 +1,70 @@
+#!/usr/bin/env python3
+"""Contexts in all commands that reach a cluster. Both clusters have the same password, so a login shows that it was sent."""
+
+import subprocess
+import unittest
+
+from cli_test import NO, NO_PERMISSION, OK, USAGE, KvctlTestCase
+
+import testenv
+from cluster import Cluster
+from waiting import wait_until
+
+
+class TwoClusters(KvctlTestCase):
+    flags = ("--bcrypt-cost=4",)
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.other = cls.enterClassContext(Cluster("kvd", 1, cls.flags)).servers[0]
+        cls.file = cls.directory / "kvctl.conf"
+        text = "context = first\n"
+        for name, server in (("first", cls.server), ("second", cls.other)):
+            text += f"[{name}]\nendpoints = {server.endpoint}\nuser = root:same\n"
+            for line in (f"put name {name}", "user add root:same", "user add guest:guest", "auth enable"):
+                subprocess.run([testenv.binary("kvctl"), "--endpoints", server.endpoint, "--timeout=60s", *line.split()],
+                               env=testenv.environment(), capture_output=True, check=True)
+        cls.file.write_text(f"{text}[guest]\nendpoints = {cls.server.endpoint}\nuser = guest:guest\n")
+        cls.file.chmod(0o600)
+
+    def environment(self, **extra):
+        return testenv.environment(**{"KVCTL_CONFIG": str(self.file), "KVCTL_TIMEOUT": "60s"} | extra)
+
+    def kvsnap(self, *words, code=OK, **variables):
+        done = self.run_raw([testenv.binary("kvsnap"), *words], **variables)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stdout
+
+    def test_no_command_sends_the_password_to_the_other_cluster(self):
+        url = f"http://{self.other.endpoint}"
+        for source in ({}, {"KVCTL_CONTEXT": "first"}, {"KVCTL_ENDPOINTS": self.server.endpoint, "KVCTL_USER": "root:same"}):
+            self.assertEqual(self.kvctl("get", "name", "-w", "raw", **source), b"first")
+            self.kvctl("get", "name", "--endpoints", url, code=NO_PERMISSION, **source)
+            self.assertIn("not used", self.stderr)
+            self.kvsnap("info", url, code=NO_PERMISSION, **source)
+            for words in (("diff", "--to-endpoints"), ("make-mirror",), ("restore-keys", "name", "--snapshot")):
+                for context in ((), ("--context=first",)):
+                    self.kvctl(*words, url, *context, code=NO_PERMISSION, **source)
+
+    def test_a_user_in_the_environment_does_not_replace_that_of_a_context(self):
+        self.kvctl("del", "name", "--context=guest", code=NO_PERMISSION, ETCDCTL_USER="root:same")
+        self.kvsnap("info", "context:guest", code=NO_PERMISSION, KVCTL_USER="root:same")
+
+    def test_kvsnap_uses_contexts_but_only_for_clusters(self):
+        self.assertEqual(self.kvsnap("get", f"http://{self.server.endpoint}", "name", "-w", "raw"), b"first")
+        self.assertEqual(self.kvsnap("--context=second", "get", f"http://{self.other.endpoint}", "name", "-w", "raw"), b"second")
+        self.assertIn(b"~ name", self.kvsnap("diff", "context:first", "context:second", code=NO))
+        self.kvsnap("info", "context:", code=USAGE)
+        self.kvsnap("backup", str(self.server.data_dir), "--to", str(self.directory / "backups"), "--timeout=60s", KVCTL_CONTEXT="missing")
+
+    def test_the_second_cluster_of_a_command_has_its_own_context(self):
+        self.assertIn(b"~ name", self.kvctl("diff", "--to-context=second", code=NO))
+        command = [testenv.binary("kvctl"), "make-mirror", "-q", "--dest-context=second", "--dest-prefix=copy/"]
+        mirror = self.enterContext(subprocess.Popen(command, env=self.environment()))
+        self.addCleanup(mirror.kill)
+        wait_until(lambda: b"first" in self.kvctl("export", "--context=second"), "the key is copied")
+
+
+if __name__ == "__main__":
+    unittest.main()

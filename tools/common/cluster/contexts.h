@@ -1,0 +1,36 @@
+// Contexts: connection settings that are saved in files under a name; see FILES in kvctl(1).
+#pragma once
+
+#include <istream>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "tools/common/cli/options.h"
+#include "tools/common/cli/outcome.h"
+
+namespace tools {
+
+struct SavedSettings {
+  std::string current = "default";  ///< the context to use without --context
+  /// The values of options, by the names of the contexts and of the options.
+  std::map<std::string, std::map<std::string, std::string>> contexts;
+};
+
+/// Parses the content of the file `path`. Relative paths in it start at its directory. Fails with
+/// kExitConfig.
+Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string& path);
+
+struct SavedContext {
+  std::string name = "default";
+  std::map<std::string, std::string> values;
+};
+
+/// Returns the context `name`, or the current one if the name is empty, from the first file that has it.
+/// If no context is chosen and there is no default one, the result has no values.
+Outcome<SavedContext> find_context(std::string name, const Environment& environment);
+
+/// Returns the sorted names of the contexts in all files that are valid.
+std::vector<std::string> context_names(const Environment& environment);
+
+}  // namespace tools

@@ -1,0 +1,46 @@
+// Chooses the address of a cluster and the identity of its client among the command line, the environment and
+// the contexts. CHOOSING A CLUSTER in kvctl(1) has the rules.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "libkv/client/settings.h"
+#include "tools/common/cli/options.h"
+#include "tools/common/cli/outcome.h"
+#include "tools/common/cli/password.h"
+
+namespace tools {
+
+/// A command line, completed from the environment and a context.
+struct ClientOptions : ParsedOptions {
+  /// The endpoints for which the password or the token is meant. Nothing: any that the command line names.
+  std::optional<std::string> login_endpoints;
+  /// Names the credentials that were not used. To be appended to the message if the client does not get in.
+  std::string unused;
+};
+
+/// `tables` must have kServerOptions, kSecurityOptions and --context. With `as_etcdctl`, the variables apply
+/// to any endpoints, and empty ones count as not set.
+Outcome<ClientOptions> parse_client_options(const OptionTables& tables, std::vector<std::string> words,
+                                            const Environment& environment, bool as_etcdctl = false);
+
+/// Returns the settings for the member at `url`. The context, which is the current one by default, is only
+/// used if it lists the member.
+Outcome<kv::client::Settings> settings_for_member(const std::string& url,
+                                                  const std::optional<std::string>& context,
+                                                  const Environment& environment,
+                                                  const AskSecret& ask_secret);
+
+/// Returns the settings in a context, without any credentials from the environment: those may be meant for
+/// another cluster that the command uses.
+Outcome<kv::client::Settings> settings_of_context(const std::string& name, const Environment& environment,
+                                                  const AskSecret& ask_secret);
+
+bool same_address(const kv::client::Endpoint& a, const kv::client::Endpoint& b);
+
+/// Whether both are valid lists of endpoints, and `known` has all of `wanted`.
+bool lists_endpoints(const std::string& known, const std::string& wanted);
+
+}  // namespace tools

@@ -220,6 +220,7 @@ Outcome<void> swap_files(const std::string& wal, const std::string& repaired, co
 
 Outcome<void> repair(const ParsedOptions& parsed) {
   std::string data_dir = parsed.arguments().front();
+  if (data_dir.empty()) return refuse(kExitNoInput, "DATA_DIR is an empty string");
   while (data_dir.size() > 1 && data_dir.ends_with('/')) data_dir.pop_back();
   const std::string wal =
       parsed.text("wal-dir").empty() ? kv::DataDirectory::find(data_dir).log() : parsed.text("wal-dir");

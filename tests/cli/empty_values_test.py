@@ -95,7 +95,8 @@ class EmptyValues(unittest.TestCase):
         words = [word.format(mirror=self.mirror.endpoint, data=self.server.data_dir) for word in words]
         usual = {"HOME": str(self.home), "XDG_CONFIG_HOME": None, "KVCTL_ENDPOINTS": self.server.endpoint, "KVCTL_TIMEOUT": "60s",
                  "EDITOR": "true", "VISUAL": "true"}
-        return subprocess.Popen([testenv.binary(words[0]), *words[1:]], cwd=self.home / "current", env=testenv.environment(**usual | variables),
+        return subprocess.Popen([testenv.binary(words[0]), *words[1:]], cwd=self.home / "current",
+                                env=testenv.environment(**usual | variables),
                                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True)
 
     def succeed(self, line):

@@ -86,7 +86,8 @@ class Ttls(ScriptTestCase):
         self.assertIn(b'"from/a", have no TTL', mirror.stderr.readline())
 
     def test_a_user_who_may_only_write_can_import(self):
-        for line in ("user add root:r", "user add w:w", "role add w", "role grant-permission w write in", "user grant-role w w", "auth enable"):
+        for line in ("user add root:r", "user add w:w", "role add w", "role grant-permission w write in", "user grant-role w w",
+                     "auth enable"):
             self.kvctl(*line.split())
         self.addCleanup(self.kvctl, "auth", "disable", "--user=root:r")
         self.kvctl("import", "--user=w:w", stdin=b'{"key":"in","value":"1"}')
